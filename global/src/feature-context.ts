@@ -7,10 +7,10 @@ import type { Daemon } from "@patina/daemon";
 import { catalogOnDemand, type GlobalContext } from "@patina/features";
 import type { Rib } from "@patina/placement";
 import type { Hono } from "hono";
-import type { Borders } from "./index/borders.js";
+import type { PublisherAuth } from "./index/publisher-auth.js";
 import type { Reloads } from "./index/reloads.js";
 import type { RibFiles } from "./index/rib-files.js";
-import type { Resolving } from "./placement/resolving.js";
+import type { RouterDriver } from "./placement/router-driver.js";
 import { regionRequests } from "./regions/region-requests.js";
 
 interface Parts {
@@ -19,12 +19,12 @@ interface Parts {
   readonly rib: Rib;
   readonly files: RibFiles;
   readonly reloads: Reloads;
-  readonly borders: Borders;
-  readonly resolving: Resolving;
+  readonly borders: PublisherAuth;
+  readonly routerDriver: RouterDriver;
 }
 
-export function featureContext({ daemon, routes, rib, files, reloads, borders, resolving }: Parts): GlobalContext {
-  const { config, router } = resolving;
+export function featureContext({ daemon, routes, rib, files, reloads, borders, routerDriver }: Parts): GlobalContext {
+  const { config, router } = routerDriver;
   const distance = (region: string): number => router.links.find(region)?.rttMs ?? Number.MAX_VALUE;
   // All regions that have published or may publish, with the shortest round trip first.
   const regions = (): string[] =>

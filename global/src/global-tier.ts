@@ -9,21 +9,21 @@ import { API } from "@patina/contract";
 import { type Daemon } from "@patina/daemon";
 import { LINK_PATH, linkSocket, streamWatch, Watches, watchSocket } from "@patina/view-io";
 import { defaultRouterConfig, type Feature, gradesOf, type RegionState, Rib } from "@patina/placement";
-import { Closing, systemNow } from "@patina/system";
+import { CleanupStack, systemNow } from "@patina/system";
 import { RouterMetrics, watchView } from "@patina/telemetry";
 import { Hono } from "hono";
 import type { GlobalConfig } from "./config.js";
-import { Borders } from "./index/borders.js";
+import { PublisherAuth } from "./index/publisher-auth.js";
 import { featureContext } from "./feature-context.js";
 import * as features from "./features.js";
-import { Doubts } from "./regions/doubts.js";
+import { RepairRequests } from "./regions/repair-requests.js";
 import { recordOwnName } from "./own-name.js";
 import { introduceRouters, introduceToExistingRegions } from "./regions/introductions.js";
 import { logContacts, recordRegionOutages } from "./regions/outages.js";
-import { Resolving } from "./placement/resolving.js";
+import { RouterDriver } from "./placement/router-driver.js";
 import { Reloads } from "./index/reloads.js";
 import { RibFiles } from "./index/rib-files.js";
-import { StoreRows } from "./index/store-rows.js";
+import { IndexRows } from "./index/index-rows.js";
 import { addAuditRoutes } from "./index/audit-routes.js";
 import { addIndexRoutes, publicationCheck } from "./index/index-routes.js";
 import { addRevokedHostsRoute } from "./index/revoked-hosts-route.js";
@@ -33,7 +33,7 @@ import { addRetireRoute } from "./index/retire-route.js";
 import { addRouterRoutes } from "./placement/router-routes.js";
 
 export class GlobalTier {
-  readonly #closing = new Closing();
+  readonly #closing = new CleanupStack();
   #reloads: Reloads | undefined;
 
   private constructor() {}
@@ -59,9 +59,9 @@ export class GlobalTier {
     const { log } = daemon;
     const files = new RibFiles(config.node_dir, log);
     this.#closing.add(async () => files.close());
-    const rib = openRib(daemon, files, (region) => doubts.tell(region));
-    const doubts = new Doubts((region) => rib.regions.get(region)?.apis ?? [], log);
-    this.#closing.add(() => doubts.close());
+    const rib = openRib(daemon, files, (region) => repairRequests.tell(region));
+    const repairRequests = new RepairRequests((region) => rib.regions.get(region)?.apis ?? [], log);
+    this.#closing.add(() => repairRequests.close());
     const metrics = new RouterMetrics(daemon.metrics.registry, {
       apps: () => rib.fib.size,
       quarantined: () => rib.quarantine.size,
@@ -69,45 +69,45 @@ export class GlobalTier {
     const reloads = (this.#reloads = new Reloads(rib));
     const borders = await openBorders(daemon, config);
     this.#closing.add(() => borders.close());
-    watchLeftOut(daemon, { rib, borders, files });
+    watchSkippedItems(daemon, { rib, borders, files });
     const { keep, address_column: addressColumn, only, spill: spills } = config.endpoints;
     const rules = { addressColumn, only, spills };
     const isOff = (feature: Feature) => (): boolean => files.switches.features.includes(feature);
-    const resolving: Resolving = new Resolving({
+    const routerDriver: RouterDriver = new RouterDriver({
       map: () => {
         const { fib, regions } = rib;
-        const isStale = daemon.freshness.late.size > 0 || daemon.store.refusesWrites;
+        const isStale = daemon.freshness.late.size > 0 || daemon.database.refusesWrites;
         return { fib, regions, complete: daemon.hasSynced && reloads.isLoaded, expected: borders.regions, isStale };
       },
       switches: () => files.switches,
-      onDoubt: (doubt) => doubts.tell(doubt),
+      onWrongRow: (doubt) => repairRequests.tell(doubt),
       onUpdate: watchView(daemon.metrics.registry, {
-        followed: () => resolving.router.view.size,
+        followed: () => routerDriver.router.view.size,
         watchers: () => watches.watchers,
       }),
       metrics,
       config: { ...defaultRouterConfig, silentKeepMs: keep * 1000, endpointRules: rules },
     });
-    const { router } = resolving;
+    const { router } = routerDriver;
     this.#closing.add(() => router.close());
-    watchRegions(daemon, { rib, borders, metrics, resolving });
+    watchRegions(daemon, { rib, borders, metrics, routerDriver });
     const watches: Watches = new Watches({ view: router.view, rules, isOff: isOff("watch") });
     this.#closing.add(() => watches.close());
     rib.follow((app) => router.source.onRoutes(app));
     // The map is loaded in steps, because loading a large map at once would block the main thread for longer than the
     // watchdog allows. An error while loading makes the process exit.
-    reloads.again().catch(() => undefined);
-    files.onSwitched(() => reloads.again());
+    reloads.reload().catch(() => undefined);
+    files.onSwitched(() => reloads.reload());
     const routes = new Hono();
     addIndexRoutes(routes, { daemon, rib, borders, metrics });
-    addAuditRoutes(routes, { index: new StoreRows(daemon.store), rib, reloads });
+    addAuditRoutes(routes, { index: new IndexRows(daemon.database), rib, reloads });
     addRevokedHostsRoute(routes, daemon);
     addRetireRoute(routes, { daemon, rib, borders });
-    const direct = addRouterRoutes(routes, { daemon, rib, resolving, reloads, borders });
+    const direct = addRouterRoutes(routes, { daemon, rib, routerDriver, reloads, borders });
     addMapRoutes(routes, { rib, reloads, files }, daemon.events);
     addQueryRoutes(routes, { rib, router, isOff: isOff("query") });
     serve(routes, API.watchApp, async (c) => streamWatch(c, watches, c.req.param("app")));
-    const context = featureContext({ daemon, routes, rib, files, reloads, borders, resolving });
+    const context = featureContext({ daemon, routes, rib, files, reloads, borders, routerDriver });
     const sockets = new Map([
       ["/v1/watch", watchSocket(watches)],
       [LINK_PATH, linkSocket(router.feed)],
@@ -124,8 +124,8 @@ export class GlobalTier {
   }
 }
 
-async function openBorders(daemon: Daemon, { borders, gossip }: GlobalConfig): Promise<Borders> {
-  return Borders.open({
+async function openBorders(daemon: Daemon, { borders, gossip }: GlobalConfig): Promise<PublisherAuth> {
+  return PublisherAuth.open({
     authorities: borders.authorities,
     existing: Object.keys(borders.existing_regions),
     isInsecure: gossip.insecure,
@@ -138,9 +138,9 @@ async function openBorders(daemon: Daemon, { borders, gossip }: GlobalConfig): P
  * Reports the invalid CA files, switches and index rows that this router is skipping so that the valid ones keep
  * working.
  */
-function watchLeftOut(
+function watchSkippedItems(
   daemon: Daemon,
-  { rib, borders, files }: { readonly rib: Rib; readonly borders: Borders; readonly files: RibFiles },
+  { rib, borders, files }: { readonly rib: Rib; readonly borders: PublisherAuth; readonly files: RibFiles },
 ): void {
   daemon.watchFinding("unusable-authorities", () => borders.fault);
   daemon.watchFinding("unusable-switches", () => files.complaint);
@@ -158,13 +158,18 @@ function watchRegions(
     rib,
     borders,
     metrics,
-    resolving,
-  }: { readonly rib: Rib; readonly borders: Borders; readonly metrics: RouterMetrics; readonly resolving: Resolving },
+    routerDriver,
+  }: {
+    readonly rib: Rib;
+    readonly borders: PublisherAuth;
+    readonly metrics: RouterMetrics;
+    readonly routerDriver: RouterDriver;
+  },
 ): void {
-  const { router } = resolving;
+  const { router } = routerDriver;
   // A region whose CA has been removed is no longer expected. Its row stays, but its missing heartbeats raise no alert.
   const expected = (): RegionState[] => [...rib.regions.values()].filter(({ region }) => borders.mayPublish(region));
-  metrics.watchRegions(() => gradesOf(expected(), systemNow(), resolving.config));
+  metrics.watchRegions(() => gradesOf(expected(), systemNow(), routerDriver.config));
   const lost = (): string[] =>
     expected().flatMap(({ region }) => (router.links.find(region)?.contact === "lost" ? region : []));
   watchLost(daemon, lost);
@@ -192,9 +197,9 @@ function watchLost(daemon: Daemon, lost: () => readonly string[]): void {
 }
 
 /** Creates the map, which is empty until it is loaded. */
-function openRib(daemon: Daemon, files: RibFiles, tell: Doubts["tell"]): Rib {
+function openRib(daemon: Daemon, files: RibFiles, reportToRegion: RepairRequests["tell"]): Rib {
   const rib = new Rib({
-    rows: new StoreRows(daemon.store),
+    rows: new IndexRows(daemon.database),
     journal: files.journal,
     quarantine: files.quarantine,
     switches: () => files.switches,
@@ -203,7 +208,7 @@ function openRib(daemon: Daemon, files: RibFiles, tell: Doubts["tell"]): Rib {
       const { table, app, region, reason, origin } = row;
       daemon.log.error({ table, app, region, reason, origin }, "a row was quarantined: lookups are ignoring it");
       files.saveQuarantine();
-      setImmediate(() => tell({ region, reason, ...(app === undefined ? {} : { app }) }));
+      setImmediate(() => reportToRegion({ region, reason, ...(app === undefined ? {} : { app }) }));
     },
   });
   daemon.onEvent((event) => {

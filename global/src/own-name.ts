@@ -12,14 +12,14 @@ import { everySeconds, type Stop } from "@patina/system";
  * do not keep taking it from each other.
  */
 export function recordOwnName(daemon: Daemon): Stop {
-  const { store, nodeId, config, log } = daemon;
+  const { database, nodeId, config, log } = daemon;
   let isDue = true;
   const record = async (): Promise<void> => {
     if (!isDue || config.worker === undefined || !daemon.hasSynced) return;
     isDue = false;
-    const others = store.workers.nodesNamed(config.worker).filter((node) => node !== nodeId);
+    const others = database.workers.nodesNamed(config.worker).filter((node) => node !== nodeId);
     const rows = [
-      ...store.workers.naming(nodeId, config.worker),
+      ...database.workers.naming(nodeId, config.worker),
       ...others.map((node) => ({ table: WORKERS_TABLE_NAME, values: { node }, deleted: true })),
     ];
     if (rows.length === 0) return;

@@ -9,7 +9,7 @@ import { defaultConsulLimits } from "@patina/features/consul";
 import { defaultMembershipConfig } from "@patina/membership";
 import { defaultLiveQueriesConfig, defaultReaderPoolConfig } from "@patina/queries";
 import { CREATE_ONLY_TEST_EVERY_MS } from "@patina/backup";
-import { defaultStoreLimits, EVENTS_MAX, schemaLimits } from "@patina/database";
+import { defaultDatabaseLimits, EVENTS_MAX, schemaLimits } from "@patina/database";
 import { defaultBorderConfig, defaultSummaryConfig } from "@patina/border";
 import { logLimits } from "@patina/telemetry";
 import { defaultCatalogLimits, defaultViewConfig, defaultWatchConfig } from "@patina/view";
@@ -34,12 +34,12 @@ const LIMITS = {
   "Indexed apps per region": count(defaultSummaryConfig.appsMax),
   "Apps waiting for room in a full index": count(defaultSummaryConfig.overflowMax),
   "Rows per round of an index audit, approximately": count(defaultBorderConfig.rowsPerRound),
-  "Rows changed per transaction": count(defaultStoreLimits.transactionRowsMax),
-  "Rows touched by a transaction's SQL": count(defaultStoreLimits.touchesMax),
+  "Rows changed per transaction": count(defaultDatabaseLimits.transactionRowsMax),
+  "Rows touched by a transaction's SQL": count(defaultDatabaseLimits.touchesMax),
   "Items per list in a request": count(LIST_ITEMS_MAX),
-  "Bytes changed per transaction": bytes(defaultStoreLimits.transactionBytesMax),
-  "SQL text of a write or a live query": bytes(defaultStoreLimits.sqlBytesMax),
-  "Row size": bytes(defaultStoreLimits.rowBytesMax),
+  "Bytes changed per transaction": bytes(defaultDatabaseLimits.transactionBytesMax),
+  "SQL text of a write or a live query": bytes(defaultDatabaseLimits.sqlBytesMax),
+  "Row size": bytes(defaultDatabaseLimits.rowBytesMax),
   "Request body size, except for bulk loads": bytes(defaultApiLimits.bodyBytesMax),
   "Concurrent bulk loads per agent": count(defaultApiLimits.bulk.loadsMax),
   "Rejected lines listed in a bulk load's response": count(defaultApiLimits.bulk.rejectedMax),
@@ -51,12 +51,12 @@ const LIMITS = {
   "Live queries per agent": count(defaultLiveQueriesConfig.queriesMax),
   "Live-query clients per agent": count(defaultLiveQueriesConfig.clientsMax),
   "Rows per live query": count(defaultLiveQueriesConfig.rowsMax),
-  "Size of the write-ahead log during a long read": bytes(defaultStoreLimits.walBytesMax),
+  "Size of the write-ahead log during a long read": bytes(defaultDatabaseLimits.walBytesMax),
   "Time that a restarted agent waits to check its data against a peer": seconds(defaultAgentConfig.aloneAfterMs),
   "Rate at which an agent pushes changes": `${bytes(defaultAgentConfig.gossip.originBytesPerSecond)}/s`,
   "Rows read in one batch for a peer that is catching up": count(defaultAgentConfig.gossip.repairLookupsMax),
-  "Deletion records kept after every member has received them": count(defaultStoreLimits.deletionsKeptMax),
-  "Quarantined changes, which the agent cannot apply": bytes(defaultStoreLimits.quarantineBytesMax),
+  "Deletion records kept after every member has received them": count(defaultDatabaseLimits.deletionsKeptMax),
+  "Quarantined changes, which the agent cannot apply": bytes(defaultDatabaseLimits.quarantineBytesMax),
   "Recorded events per cluster": count(EVENTS_MAX),
   "Tables per schema": count(schemaLimits.tablesMax),
   "Indexes and views per schema": count(schemaLimits.indexesAndViewsMax),

@@ -13,13 +13,13 @@ import { BorderDriver } from "./border/border-driver.js";
 import { regionalConfigSchema } from "./config.js";
 import * as features from "./features.js";
 import { appClasses } from "./machines/app-list.js";
-import { Detail } from "./machines/detail.js";
+import { AppReader } from "./machines/app-reader.js";
 import { silentNodesIn } from "./machines/silent-nodes.js";
 import { openWorkerView } from "./placement/worker-view.js";
 import { regionalRoutes } from "./routes.js";
 import { SCHEMA_FILES, asFirstReleased } from "./tier.js";
 import { recordWorkerOutages } from "./workers/outages.js";
-import { serveHealth } from "./workers/hurt-apps-route.js";
+import { serveHealth } from "./workers/unhealthy-apps-route.js";
 import { WorkerParts } from "./workers/worker-parts.js";
 
 await runProgram({
@@ -40,26 +40,34 @@ await runProgram({
     });
     const workers = new WorkerParts(daemon, {
       addressColumn: config.endpoints.address_column,
-      witness: finder,
+      routerReports: finder,
       silent: silentNodesIn(daemon),
     });
     let stopTicking: Stop | undefined;
     try {
       const { address_column: addressColumn, only, keep, spill: spills } = config.endpoints;
       const endpointRules = { addressColumn, only, spills };
-      const detail = new Detail(daemon.store, (name) => border.lastClass(name));
+      const appReader = new AppReader(daemon.database, (name) => border.lastClass(name));
       const worker = openWorkerView({
         daemon,
-        detail,
+        appReader,
         workers: workers.workers,
-        vouching: workers.vouching,
+        availability: workers.availability,
         routers,
         rules: endpointRules,
         keepMs: keep * 1000,
       });
-      const { routes, handlers } = regionalRoutes({ daemon, border, workers, detail, worker, endpointRules, routers });
+      const { routes, handlers } = regionalRoutes({
+        daemon,
+        border,
+        workers,
+        appReader,
+        worker,
+        endpointRules,
+        routers,
+      });
       const followCatalog = catalogOnDemand(daemon, worker.catalog);
-      const knownHurt = serveHealth(routes, { daemon, workers, detail, endpointRules });
+      const knownUnhealthyApps = serveHealth(routes, { daemon, workers, appReader, endpointRules });
       const context = {
         daemon,
         routes,
@@ -68,8 +76,8 @@ await runProgram({
         ownRegion: config.cluster.name,
         routers: () => routers.inOrder(daemon.nodeId),
         followCatalog,
-        knownHurt,
-        standalone: { ...standaloneRegion(daemon, detail, routers), location: config.location },
+        knownUnhealthyApps,
+        standalone: { ...standaloneRegion(daemon, appReader, routers), location: config.location },
         isSwitchedOff: () => false,
       };
       workers.start();
@@ -104,11 +112,11 @@ function tierOf(config: ReturnType<typeof regionalConfigSchema.parse>, routers: 
 }
 
 /** What the features need in order to describe a fleet that consists of this region alone, without routers. */
-function standaloneRegion(daemon: Daemon, detail: Detail, routers: Routers) {
+function standaloneRegion(daemon: Daemon, appReader: AppReader, routers: Routers) {
   return {
     isStandalone: () => routers.isStandalone,
     isWholeFleet: () => routers.isWholeFleet,
-    appClasses: async () => appClasses(daemon, detail),
+    appClasses: async () => appClasses(daemon, appReader),
   };
 }
 

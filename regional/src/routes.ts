@@ -19,13 +19,13 @@ import { addMoveRoutes } from "./moves/moves.js";
 import { addWorkerRoutes } from "./workers/routes.js";
 import { machinesOf } from "./machines/machines.js";
 import { staleMsOf } from "./machines/staleness.js";
-import type { Detail } from "./machines/detail.js";
+import type { AppReader } from "./machines/app-reader.js";
 import { explainApp } from "./border/explain.js";
 import { directPlacement } from "./placement/direct-placement.js";
 import { PlacementFinder } from "./placement/placement.js";
-import { parseToken, type Waiting } from "./placement/read-your-writes.js";
+import { parseToken, type WriteWaiter } from "./placement/read-your-writes.js";
 import type { WorkerView } from "./placement/worker-view.js";
-import { ReleasedStreams } from "./machines/released-streams.js";
+import { AppStreams } from "./machines/app-streams.js";
 import type { WorkerParts } from "./workers/worker-parts.js";
 import { addWorkerReportRoute } from "./workers/worker-report.js";
 
@@ -35,15 +35,15 @@ export interface RegionalParts {
   readonly daemon: Daemon;
   readonly border: BorderDriver;
   readonly workers: WorkerParts;
-  readonly detail: Detail;
+  readonly appReader: AppReader;
   readonly worker: WorkerView;
   readonly endpointRules: EndpointRules;
   readonly routers: Routers;
 }
 
 export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; readonly handlers: ExtraHandlers } {
-  const { daemon, workers, detail, worker, endpointRules: rules, routers } = parts;
-  const { cluster } = daemon.store;
+  const { daemon, workers, appReader, worker, endpointRules: rules, routers } = parts;
+  const { cluster } = daemon.database;
   const { view, feed, watchFeed, watches, waiting, source } = worker;
   const onFailure = (): void => routers.noteFailure();
   const finder = new PlacementFinder({
@@ -56,15 +56,19 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
     rules,
     onFailure,
   });
-  const streams = new ReleasedStreams({ feed, watchFeed, cluster, rules, hasSynced: () => daemon.hasSynced });
+  const streams = new AppStreams({ feed, watchFeed, cluster, rules, hasSynced: () => daemon.hasSynced });
   const app = new Hono();
 
-  serve(app, API.listRegionApps, async (c) => (c.req.query("count") === "true" ? appCount : appList)(daemon, detail));
-  serve(app, API.explainInRegion, (c) => explainApp({ ...parts, vouching: workers.vouching }, c.req.param("app")));
+  serve(app, API.listRegionApps, async (c) =>
+    (c.req.query("count") === "true" ? appCount : appList)(daemon, appReader),
+  );
+  serve(app, API.explainInRegion, (c) =>
+    explainApp({ ...parts, availability: workers.availability }, c.req.param("app")),
+  );
   addBorderRoutes(app, parts);
   addWorkerReportRoute(app, parts);
   serve(app, API.getPlacement, async (c) => {
-    const waited = await waitedOf(c, waiting);
+    const waited = await awaitRequestedWrite(c, waiting);
     const query = new URL(c.req.url).searchParams;
     if (waited.waited === true) query.delete("wait"); // This agent has the write, so the router need not wait for it.
     const isEverywhere = query.get("everywhere") === "true" || query.has("regions");
@@ -97,13 +101,13 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
   return { routes: app, handlers: { direct, sockets } };
 }
 
-function addInstancesRoute(app: Hono, { daemon, detail, workers, worker: { waiting, parts } }: RegionalParts): void {
-  const { name: region, generation } = daemon.store.cluster;
+function addInstancesRoute(app: Hono, { daemon, appReader, workers, worker: { waiting, parts } }: RegionalParts): void {
+  const { name: region, generation } = daemon.database.cluster;
   serve(app, API.listInstances, async (c) => {
     const name = c.req.param("app");
     const limit = limitOf(c);
-    const waited = await waitedOf(c, waiting);
-    const placement = detail.app(name);
+    const waited = await awaitRequestedWrite(c, waiting);
+    const placement = appReader.app(name);
     if (placement === undefined && (!daemon.hasSynced || staleMsOf(daemon) > 0)) {
       // The app cannot be called absent, because other agents of the region may have rows that this one lacks.
       throw new AppError("not-ready", `this agent has not caught up with region ${region} yet`);
@@ -118,7 +122,7 @@ function addInstancesRoute(app: Hono, { daemon, detail, workers, worker: { waiti
       });
     }
     const options = { limit, after: c.req.query("after") };
-    const { leftOut, next = null, ...found } = machinesOf(daemon.store, workers.vouching, name, options);
+    const { leftOut, next = null, ...found } = machinesOf(daemon.database, workers.availability, name, options);
     const more = leftOut === 0 ? {} : { left_out: leftOut, next };
     const ageMs = Math.max(parts.ageMsOf(found.machines), staleMsOf(daemon));
     return { region, generation, ...placement, age_ms: ageMs, ...waited, ...more, ...found };
@@ -126,10 +130,10 @@ function addInstancesRoute(app: Hono, { daemon, detail, workers, worker: { waiti
 }
 
 function addBorderRoutes(app: Hono, { daemon, border, routers }: RegionalParts): void {
-  const { name: region, generation } = daemon.store.cluster;
+  const { name: region, generation } = daemon.database.cluster;
   serve(app, API.getBorder, () => ({ region, generation, ...border.counts }));
   serve(app, API.reportDoubts, async (c) => {
-    return { taken: border.onDoubts((await bodyOf(c, API.reportDoubts)).rows) };
+    return { taken: border.onWrongRows((await bodyOf(c, API.reportDoubts)).rows) };
   });
   serve(app, API.introduceRouters, async (c) => {
     routers.onIntroduced((await bodyOf(c, API.introduceRouters)).global);
@@ -162,7 +166,7 @@ function limitOf(c: Context): number {
  * Waits for the write that `wait=` names, if any. `waited` is true once the write has arrived, and false if it belongs
  * to another region.
  */
-async function waitedOf(c: Context, waiting: Waiting): Promise<{ waited?: boolean }> {
+async function awaitRequestedWrite(c: Context, waiting: WriteWaiter): Promise<{ waited?: boolean }> {
   const text = c.req.query("wait");
   if (text === undefined) return {};
   const withinMs = Number(c.req.query("wait_ms") ?? WAIT_DEFAULT_MS);

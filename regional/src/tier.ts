@@ -25,7 +25,7 @@ export const PLACEMENT_VIEW = "app_placement";
 /** The time limits of the publisher ("border"), which sends the region's apps to the routers. */
 export const BORDER = {
   /** How long the publisher examines changed apps at a time, so that a flood of writes never blocks the thread. */
-  lookMs: 2,
+  sliceMs: 2,
   /** The deadline of a request to a global agent. */
   answerMs: 2000,
   /** The deadline of a large request or response is extended by the time that its bytes take at this rate. */

@@ -35,13 +35,13 @@ export function addAppList(app: Hono, fib: Fib): void {
 export async function firstAfter(fib: Fib, after: string, count: number, part = ""): Promise<readonly string[]> {
   const slices = new Slices();
   if (part === "") return fib.appsAfter(after, count);
-  const kept: string[] = [];
-  for (let last: string | undefined = after; last !== undefined && kept.length < count; await slices.next()) {
+  const matches: string[] = [];
+  for (let last: string | undefined = after; last !== undefined && matches.length < count; await slices.next()) {
     const names = fib.appsAfter(last, NAMES_PER_TURN);
-    kept.push(...names.filter((name) => name.toLowerCase().includes(part)));
+    matches.push(...names.filter((name) => name.toLowerCase().includes(part)));
     last = names.at(-1);
   }
-  return kept.slice(0, count);
+  return matches.slice(0, count);
 }
 
 function limitOf(c: Context): number {

@@ -11,11 +11,11 @@ import type { Rib, StoredPlacement } from "@patina/placement";
 import { Slices } from "@patina/system";
 import type { Context, Hono } from "hono";
 import type { Reloads } from "./reloads.js";
-import type { StoreRows, WithdrawnRow } from "./store-rows.js";
+import type { IndexRows, WithdrawnRow } from "./index-rows.js";
 import { INDEX } from "../tier.js";
 
 export interface AuditParts {
-  readonly index: StoreRows;
+  readonly index: IndexRows;
   readonly rib: Rib;
   readonly reloads: Pick<Reloads, "assertLoaded">;
 }
@@ -40,7 +40,7 @@ export function addAuditRoutes(app: Hono, { index, rib, reloads }: AuditParts): 
  * Reads one page of the wanted parts. Withdrawn rows come first, so that an app which is published again meanwhile
  * still appears among the live rows.
  */
-async function partsPage(c: Context, index: StoreRows): Promise<IndexPage> {
+async function partsPage(c: Context, index: IndexRows): Promise<IndexPage> {
   const slices = new Slices();
   const region = c.req.query("region") ?? "";
   const isWanted = wantedIn(c);
@@ -49,16 +49,16 @@ async function partsPage(c: Context, index: StoreRows): Promise<IndexPage> {
   const page = { withdrawn: [] as ReturnType<typeof withdrawnOf>[], rows: [] as ReturnType<typeof rowOf>[] };
   let [bytes, scanned] = [0, 0];
   // Counts one scanned row, and its bytes if it is sent. Returns true if the page must end here.
-  const isFull = (sent?: object): boolean => {
+  const fillsPage = (sent?: object): boolean => {
     if (sent !== undefined) bytes += Buffer.byteLength(JSON.stringify(sent));
     return bytes >= partBytesPerPage || ++scanned >= scannedPerPageMax;
   };
   const withdrawnBatches = row === undefined ? index.withdrawn(region, scannedPerStep, app) : [];
-  for (const some of withdrawnBatches) {
-    for (const each of some) {
+  for (const batch of withdrawnBatches) {
+    for (const each of batch) {
       const sent = isWanted(each.app) ? withdrawnOf(each) : undefined;
       if (sent !== undefined) page.withdrawn.push(sent);
-      if (isFull(sent)) return { ...page, next: `withdrawn:${each.app}` };
+      if (fillsPage(sent)) return { ...page, next: `withdrawn:${each.app}` };
     }
     await slices.next();
   }
@@ -67,14 +67,14 @@ async function partsPage(c: Context, index: StoreRows): Promise<IndexPage> {
     for (const [number, name] of names) {
       const sent = isWanted(name) ? rowOf(index.placementAt(number)) : undefined;
       if (sent !== undefined) page.rows.push(sent);
-      if (isFull(sent)) return { ...page, next: `row:${number}` };
+      if (fillsPage(sent)) return { ...page, next: `row:${number}` };
       after = number;
     }
     if (names.length < scannedPerStep) return { ...page, next: null };
   }
 }
 
-async function placementsPage(c: Context, index: StoreRows): Promise<IndexPage> {
+async function placementsPage(c: Context, index: IndexRows): Promise<IndexPage> {
   const region = c.req.query("region") ?? "";
   const after = c.req.query("after");
   const isWithdrawnAsked = c.req.query("withdrawn") === "true" && after === undefined;
@@ -88,11 +88,11 @@ async function placementsPage(c: Context, index: StoreRows): Promise<IndexPage> 
  * Reads all withdrawn rows. It yields between batches, because there may be a day's worth of them, and lookups must not
  * be blocked.
  */
-async function allWithdrawn(index: StoreRows, region: string): Promise<IndexPage["withdrawn"]> {
+async function allWithdrawn(index: IndexRows, region: string): Promise<IndexPage["withdrawn"]> {
   const slices = new Slices();
   const withdrawn = [];
-  for (const some of index.withdrawn(region, INDEX.rowsPerPageMax)) {
-    withdrawn.push(...some.map(withdrawnOf));
+  for (const batch of index.withdrawn(region, INDEX.rowsPerPageMax)) {
+    withdrawn.push(...batch.map(withdrawnOf));
     await slices.next();
   }
   return withdrawn;

@@ -14,11 +14,11 @@ const UNWATCHED_EVERY_MS = 1000;
 
 export class DirectoryWatch {
   readonly #dir: string;
-  readonly #look: () => Promise<void> | void;
+  readonly #reload: () => Promise<void> | void;
   readonly #only: string | undefined;
   #watcher: FSWatcher | undefined;
   #timer: NodeJS.Timeout | undefined;
-  #looking = Promise.resolve();
+  #reloading = Promise.resolve();
   /** True if the pending timer has the short delay, so that further events need not replace it. */
   #isSoon = false;
   #isClosed = false;
@@ -27,9 +27,9 @@ export class DirectoryWatch {
    * Create the watch before first reading the files, so that no change is missed. Reloads never overlap. With `only`,
    * other file names are ignored.
    */
-  constructor(dir: string, look: () => Promise<void> | void, only?: string) {
+  constructor(dir: string, reload: () => Promise<void> | void, only?: string) {
     this.#dir = dir;
-    this.#look = look;
+    this.#reload = reload;
     this.#only = only;
     this.#watch();
   }
@@ -38,14 +38,14 @@ export class DirectoryWatch {
    * Schedules a reload. Callers use this for changes that the kernel does not report, such as those behind a symbolic
    * link.
    */
-  lookWithin(delayMs: number): void {
+  reloadWithin(delayMs: number): void {
     if (this.#isClosed) return;
     if (delayMs <= GATHER_MS && !this.#isSoon) this.#stopTimer();
     this.#isSoon ||= delayMs <= GATHER_MS;
     this.#timer ??= setTimeout(() => {
       this.#stopTimer();
       this.#watch();
-      this.#looking = this.#looking.then(async () => (this.#isClosed ? undefined : this.#look()));
+      this.#reloading = this.#reloading.then(async () => (this.#isClosed ? undefined : this.#reload()));
     }, delayMs);
   }
 
@@ -65,10 +65,10 @@ export class DirectoryWatch {
     this.#watcher?.close();
     try {
       this.#watcher = watch(this.#dir, (_, name) => {
-        if (this.#only === undefined || name === null || name === this.#only) this.lookWithin(GATHER_MS);
-      }).on("error", () => this.lookWithin(UNWATCHED_EVERY_MS));
+        if (this.#only === undefined || name === null || name === this.#only) this.reloadWithin(GATHER_MS);
+      }).on("error", () => this.reloadWithin(UNWATCHED_EVERY_MS));
     } catch {
-      this.lookWithin(UNWATCHED_EVERY_MS); // If the directory is missing, the reload will report that.
+      this.reloadWithin(UNWATCHED_EVERY_MS); // If the directory is missing, the reload will report that.
     }
   }
 }

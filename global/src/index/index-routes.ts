@@ -22,8 +22,8 @@ import { systemNow } from "@patina/system";
 import type { RouterMetrics } from "@patina/telemetry";
 import type { Context, Hono } from "hono";
 import { z } from "zod";
-import type { Borders } from "./borders.js";
-import { StoreRows } from "./store-rows.js";
+import type { PublisherAuth } from "./publisher-auth.js";
+import { IndexRows } from "./index-rows.js";
 
 /**
  * One published row; a null class withdraws the app. Rows are validated individually, so that one invalid name does not
@@ -40,7 +40,7 @@ const placement = z.strictObject({
 export interface IndexParts {
   readonly daemon: Daemon;
   readonly rib: Rib;
-  readonly borders: Borders;
+  readonly borders: PublisherAuth;
   readonly metrics: RouterMetrics;
 }
 
@@ -53,10 +53,11 @@ export function publicationCheck({
   borders,
   metrics,
 }: Pick<IndexParts, "borders" | "metrics">): (c: Context) => Promise<string> {
-  return async (c) => counted(metrics, async () => `region:${(await borders.claimantOf(c))?.region ?? ""}`);
+  return async (c) =>
+    countingRejections(metrics, async () => `region:${(await borders.authenticateHeaders(c))?.region ?? ""}`);
 }
 
-async function counted<T>(metrics: RouterMetrics, work: () => Promise<T>): Promise<T> {
+async function countingRejections<T>(metrics: RouterMetrics, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (thrown) {
@@ -67,18 +68,18 @@ async function counted<T>(metrics: RouterMetrics, work: () => Promise<T>): Promi
 
 export function addIndexRoutes(app: Hono, parts: IndexParts): void {
   const { daemon, metrics } = parts;
-  const door = new Admission();
+  const admission = new Admission();
   /** How many index rows publishers have changed through this router since it started, including repairs. */
   let rowsWritten = 0;
   serve(app, API.getIndex, () => ({ rows_written: rowsWritten }));
 
   serve(app, API.publish, (c) =>
-    counted(metrics, async () => {
-      const holder = await parts.borders.holderOf(c);
+    countingRejections(metrics, async () => {
+      const sender = await parts.borders.authenticate(c);
       const { region, generation: epoch, rows: sent } = await bodyOf(c, API.publish);
-      const { rows, refused } = sortedOut(sent);
+      const { rows, refused } = validateRows(sent);
       const stamps = rows.map(({ high_water }) => BigInt(high_water));
-      judge(parts, door, holder?.region, { region, generation: epoch, stamps });
+      assertAdmitted(parts, admission, sender?.region, { region, generation: epoch, stamps });
       const written = await writeRows(
         daemon,
         placementWrites(
@@ -96,18 +97,18 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
   );
 
   serve(app, API.heartbeat, (c) =>
-    counted(metrics, async () => {
-      const holder = await parts.borders.holderOf(c);
+    countingRejections(metrics, async () => {
+      const sender = await parts.borders.authenticate(c);
       const region = regionIn(c);
       const beat = await bodyOf(c, API.heartbeat);
       const stamps = [BigInt(beat.high_water)];
-      const sentMs = holder?.sentMs;
-      judge(parts, door, holder?.region, { region, generation: beat.generation, stamps, sentMs });
-      if (holder !== undefined) daemon.confirmTime();
+      const sentMs = sender?.sentMs;
+      assertAdmitted(parts, admission, sender?.region, { region, generation: beat.generation, stamps, sentMs });
+      if (sender !== undefined) daemon.confirmTime();
       const { high_water: highWater, location, ...rest } = beat;
       const apis = rest.apis.flatMap((api) => (typeof api === "string" ? (usableApi(api) ?? []) : []));
-      const told = { ...rest, apis, highWater: BigInt(highWater), location: location ?? undefined };
-      const write = heartbeatWrite(region, told, sentMs, systemNow().wallMs);
+      const validated = { ...rest, apis, highWater: BigInt(highWater), location: location ?? undefined };
+      const write = heartbeatWrite(region, validated, sentMs, systemNow().wallMs);
       const written = await writeRows(daemon, [write]);
       return { written, revoked: revokedDigest(daemon.access.revocations, region) };
     }),
@@ -121,13 +122,18 @@ const HINTS: Partial<Record<Refusal["code"], string>> = {
 };
 
 /** Throws if the admission rules reject the publication. `sender` is the region that signed it. */
-function judge({ daemon, rib }: IndexParts, door: Admission, holder: string | undefined, what: Publication): void {
+function assertAdmitted(
+  { daemon, rib }: IndexParts,
+  admission: Admission,
+  sender: string | undefined,
+  what: Publication,
+): void {
   const { region, sentMs } = what;
   // Only a heartbeat has to be newer than the previous one. App rows are ordered by their own timestamps.
-  const [row] = sentMs === undefined ? [] : new StoreRows(daemon.store).regions(region);
+  const [row] = sentMs === undefined ? [] : new IndexRows(daemon.database).regions(region);
   const heartbeat = row && lastHeartbeat(row);
   const known = { generation: rib.regions.get(region)?.generation ?? 0, rows: rib.fib.appsIn(region), heartbeat };
-  const refusal = door.judge(holder, what, known, systemNow());
+  const refusal = admission.judge(sender, what, known, systemNow());
   if (refusal === undefined) return;
   const hint = HINTS[refusal.code];
   throw new AppError(refusal.code, refusal.reason, hint === undefined ? {} : { hint });
@@ -138,7 +144,7 @@ interface RefusedRow {
   readonly reason: string;
 }
 
-function sortedOut(sent: readonly unknown[]): { rows: z.infer<typeof placement>[]; refused: RefusedRow[] } {
+function validateRows(sent: readonly unknown[]): { rows: z.infer<typeof placement>[]; refused: RefusedRow[] } {
   const rows: z.infer<typeof placement>[] = [];
   const refused: RefusedRow[] = [];
   for (const row of sent) {

@@ -8,9 +8,9 @@
  */
 import { closeSync, ftruncateSync, openSync, readFileSync, writeSync } from "node:fs";
 import { messageOf } from "@patina/base";
-import type { TakingJournal } from "@patina/placement";
+import type { ApplyJournal } from "@patina/placement";
 
-export class Journal implements TakingJournal {
+export class Journal implements ApplyJournal {
   readonly #path: string;
   #file: number | undefined;
   /** The rows that were being processed when the previous process ended. */

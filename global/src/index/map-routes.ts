@@ -20,8 +20,8 @@ export function addMapRoutes(app: Hono, { rib, reloads, files }: MapParts, event
   serve(app, API.listMapQuarantine, () => ({ rows: rib.quarantine.list().map(toDocument) }));
   serve(app, API.retryMapQuarantine, async () => {
     const before = rib.quarantine.size;
-    rib.quarantine.acquit();
-    await reloads.again();
+    rib.quarantine.clearSuspects();
+    await reloads.reload();
     files.saveQuarantine();
     const { size } = rib.quarantine;
     return { applied: Math.max(0, before - size), remaining: size }; // Others may have been quarantined meanwhile.

@@ -11,7 +11,7 @@ import { Slices } from "@patina/system";
 export class Reloads {
   readonly #rib: Rib;
   #running: Promise<void> | undefined;
-  #asked = 0;
+  #requestCount = 0;
   #isClosed = false;
   #isLoaded = false;
 
@@ -33,13 +33,13 @@ export class Reloads {
   }
 
   /** Requests a reload, and resolves once every row has been read after this call. An error makes the process exit. */
-  again(): Promise<void> {
-    this.#asked++;
-    this.#running ??= this.#orEnd(this.#run());
+  reload(): Promise<void> {
+    this.#requestCount++;
+    this.#running ??= this.#exitOnError(this.#run());
     return this.#running;
   }
 
-  async #orEnd(run: Promise<void>): Promise<void> {
+  async #exitOnError(run: Promise<void>): Promise<void> {
     return run.catch((thrown: unknown) => {
       // Raise an uncaught exception before any other row is applied, so that the crash journal still names the row that
       // failed.
@@ -57,16 +57,16 @@ export class Reloads {
 
   async #run(): Promise<void> {
     const slices = new Slices();
-    let taken = 0;
+    let handledCount = 0;
     try {
-      while (taken !== this.#asked) {
-        taken = this.#asked;
+      while (handledCount !== this.#requestCount) {
+        handledCount = this.#requestCount;
         await slices.next();
         if (this.#isClosed) return;
         for (const _ of this.#rib.reloading()) {
           await slices.next();
           if (this.#isClosed) return;
-          if (taken !== this.#asked) break;
+          if (handledCount !== this.#requestCount) break;
         }
       }
       this.#isLoaded = true;

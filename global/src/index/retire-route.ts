@@ -9,18 +9,18 @@ import { API, PUBLISHED_ROWS_MAX } from "@patina/contract";
 import { defaultRouterConfig, gradeOf } from "@patina/placement";
 import { systemNow, Slices } from "@patina/system";
 import type { Hono } from "hono";
-import { StoreRows } from "./store-rows.js";
+import { IndexRows } from "./index-rows.js";
 import { type IndexParts, writeRows } from "./index-routes.js";
 
 export function addRetireRoute(app: Hono, { daemon, rib, borders }: Omit<IndexParts, "metrics">): void {
   serve(app, API.retireRegion, async (c) => {
     const region = c.req.param("region");
-    const index = new StoreRows(daemon.store);
+    const index = new IndexRows(daemon.database);
     const [heartbeat] = index.regions(region);
     if (heartbeat === undefined) throw new AppError("region-unknown", `there is no region ${region}`);
     // A plaintext fleet has no CA to remove, so there only missing heartbeats show that a region has stopped.
-    const isHeard = gradeOf(rib.regions.get(region), systemNow(), defaultRouterConfig).grade === "fresh";
-    if (borders.regions.includes(region) || (borders.mayPublish(region) && isHeard)) {
+    const hasRecentHeartbeat = gradeOf(rib.regions.get(region), systemNow(), defaultRouterConfig).grade === "fresh";
+    if (borders.regions.includes(region) || (borders.mayPublish(region) && hasRecentHeartbeat)) {
       throw new AppError("bad-request", `region ${region} may still publish`, {
         hint: "First stop its agents, and remove its CA from the routers: ops/guide/operate/regions.md#retiring-a-region.",
       });
@@ -41,8 +41,8 @@ export function addRetireRoute(app: Hono, { daemon, rib, borders }: Omit<IndexPa
       await writeRows(daemon, [removal("regions", { region }, heartbeat)]);
       return apps;
     };
-    const deed = { action: "retire", subject: `region ${region}` };
-    return { region, apps: await daemon.events.during(leaseOf(c), deed, removeAll, (apps) => `${apps} apps`) };
+    const operation = { action: "retire", subject: `region ${region}` };
+    return { region, apps: await daemon.events.during(leaseOf(c), operation, removeAll, (apps) => `${apps} apps`) };
   });
 }
 

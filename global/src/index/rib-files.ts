@@ -15,7 +15,7 @@ import type { Logger } from "@patina/telemetry";
 import { z } from "zod";
 import { DirectoryWatch } from "./directory-watch.js";
 import { Journal } from "./journal.js";
-import { KeptFile, keptText } from "./kept-file.js";
+import { JsonStateFile, stateFileText } from "./json-state-file.js";
 
 const route = z.object({
   region: z.string(),
@@ -58,31 +58,31 @@ export class RibFiles {
   readonly journal: Journal;
   readonly quarantine: Quarantine;
   readonly #log: Logger;
-  readonly #quarantineFile: KeptFile<QuarantineFile>;
+  readonly #quarantineFile: JsonStateFile<QuarantineFile>;
   /**
    * Writes the quarantine file in the background while the router is serving, so that no response waits for the disk.
    */
   readonly #quarantineWriter: BackgroundFile;
-  readonly #switchesFile: KeptFile<Switches>;
+  readonly #switchesFile: JsonStateFile<Switches>;
   readonly #onSwitched = new Set<() => Promise<void>>();
   readonly #watch: DirectoryWatch;
   #saving: NodeJS.Timeout | undefined;
   #switches = NOTHING_OFF;
   /** Resolves when the listeners have applied the switches. */
-  #followed: Promise<unknown> = Promise.resolve();
-  #complaint: string | undefined;
+  #applied: Promise<unknown> = Promise.resolve();
+  #switchesError: string | undefined;
 
   constructor(dir: string, log: Logger) {
     this.#log = log;
     this.journal = new Journal(join(dir, "map-journal.json"));
-    this.#quarantineFile = new KeptFile<QuarantineFile>(join(dir, "map-quarantine.json"), quarantineFile);
+    this.#quarantineFile = new JsonStateFile<QuarantineFile>(join(dir, "map-quarantine.json"), quarantineFile);
     this.#quarantineWriter = new BackgroundFile(this.#quarantineFile.path, (failure) => {
       if (failure !== undefined) this.#saveAgainLater(failure);
     });
-    this.#switchesFile = new KeptFile<Switches>(join(dir, SWITCHES_FILE), API.setSwitches.body());
+    this.#switchesFile = new JsonStateFile<Switches>(join(dir, SWITCHES_FILE), API.setSwitches.body());
     this.quarantine = this.#readQuarantine();
-    this.#watch = new DirectoryWatch(dir, () => this.#look(), SWITCHES_FILE);
-    this.#look();
+    this.#watch = new DirectoryWatch(dir, () => this.#reloadSwitches(), SWITCHES_FILE);
+    this.#reloadSwitches();
   }
 
   get switches(): Switches {
@@ -91,7 +91,7 @@ export class RibFiles {
 
   /** Why the switches file cannot be read, or undefined if it can. */
   get complaint(): string | undefined {
-    return this.#complaint;
+    return this.#switchesError;
   }
 
   onSwitched(listener: () => Promise<void>): void {
@@ -120,7 +120,7 @@ export class RibFiles {
   #saveNow(): void {
     clearTimeout(this.#saving);
     this.#saving = undefined;
-    this.#quarantineWriter.write(keptText(toFile(this.quarantine.list(), this.quarantine.suspects())));
+    this.#quarantineWriter.write(stateFileText(toFile(this.quarantine.list(), this.quarantine.suspects())));
   }
 
   /**
@@ -135,9 +135,9 @@ export class RibFiles {
         { rows: interrupted.slice(0, 10).map((entry) => entry.slice(0, 1000)) },
         "the process ended while it applied rows",
       );
-    const alone = suspectsIn(interrupted);
-    const quarantine = new Quarantine(rows, [...suspects, ...alone]);
-    if (alone.length > 0) this.#saveBeforeServing(toFile(rows, [...suspects, ...alone]));
+    const newSuspects = suspectsIn(interrupted);
+    const quarantine = new Quarantine(rows, [...suspects, ...newSuspects]);
+    if (newSuspects.length > 0) this.#saveBeforeServing(toFile(rows, [...suspects, ...newSuspects]));
     return quarantine;
   }
 
@@ -174,7 +174,7 @@ export class RibFiles {
     this.#saving ??= setTimeout(() => this.#saveNow(), SAVE_AGAIN_AFTER_MS);
   }
 
-  #look(): void {
+  #reloadSwitches(): void {
     const read = this.#readSwitches();
     // The promise is deliberately left unhandled: an error here comes from applying a row, and must make the process
     // exit.
@@ -185,16 +185,16 @@ export class RibFiles {
   #readSwitches(): Switches | undefined {
     try {
       const read = this.#switchesFile.readIfChanged(NOTHING_OFF);
-      this.#complaint = undefined;
+      this.#switchesError = undefined;
       return read;
     } catch (thrown) {
       const complaint = messageOf(thrown);
-      if (complaint !== this.#complaint)
+      if (complaint !== this.#switchesError)
         this.#log.error(
           { complaint },
           "cannot read the switches file. Correct it, or nothing will be switched off after the next start",
         );
-      this.#complaint = complaint;
+      this.#switchesError = complaint;
       return undefined;
     }
   }
@@ -203,9 +203,9 @@ export class RibFiles {
     if (JSON.stringify(switches) !== JSON.stringify(this.#switches)) {
       this.#switches = switches;
       this.#log.warn({ switches }, "switches changed");
-      this.#followed = Promise.all([...this.#onSwitched].map((listener) => listener()));
+      this.#applied = Promise.all([...this.#onSwitched].map((listener) => listener()));
     }
-    await this.#followed;
+    await this.#applied;
   }
 }
 

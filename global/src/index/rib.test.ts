@@ -11,33 +11,33 @@ import { partOf, type RowWrite } from "@patina/base";
 import type { Answer, API } from "@patina/contract";
 import { placementWrites, Rib } from "@patina/placement";
 import { newDbId, newNodeId, systemNow } from "@patina/system";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { createLogger } from "@patina/telemetry";
 import { INDEX } from "../tier.js";
 import { addAuditRoutes } from "./audit-routes.js";
 import { Reloads } from "./reloads.js";
 import { RibFiles } from "./rib-files.js";
-import { StoreRows } from "./store-rows.js";
+import { IndexRows } from "./index-rows.js";
 
 const schemaSql = ["010-placements", "020-regions"]
   .map((name) => readFileSync(new URL(`../../schema/${name}.sql`, import.meta.url), "utf8"))
   .join("\n");
 const log = createLogger("silent", "test");
 let dir: string;
-let store: SqliteStore;
+let database: ReplicatedDatabase;
 let opened: { close: () => Promise<void> | void }[] = [];
 let hlc = 1n;
 
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), "patina-rib-"));
   const cluster = { name: "global", generation: 1 };
-  store = new SqliteStore({ path: join(dir, "state.db"), cluster, node: newNodeId(), newDbId, schemaSql });
+  database = new ReplicatedDatabase({ path: join(dir, "state.db"), cluster, node: newNodeId(), newDbId, schemaSql });
 });
 
 afterEach(async () => {
   for (const each of opened) await each.close();
   opened = [];
-  store.close();
+  database.close();
   rmSync(dir, { recursive: true, force: true });
 });
 
@@ -47,7 +47,7 @@ function start(endsOver?: string): { readonly rib: Rib; readonly files: RibFiles
   opened.push(files);
   const told: string[] = [];
   const rib = new Rib({
-    rows: new StoreRows(store),
+    rows: new IndexRows(database),
     journal: files.journal,
     quarantine: files.quarantine,
     switches: () => files.switches,
@@ -59,7 +59,7 @@ function start(endsOver?: string): { readonly rib: Rib; readonly files: RibFiles
   });
   const reloads = new Reloads(rib);
   opened.push(reloads);
-  files.onSwitched(() => reloads.again());
+  files.onSwitched(() => reloads.reload());
   rib.follow((app) => {
     if (app === endsOver) throw new Error("the process ends here");
   });
@@ -69,7 +69,7 @@ function start(endsOver?: string): { readonly rib: Rib; readonly files: RibFiles
 
 function write(rib: Rib | undefined, row: Omit<RowWrite, "stamp">): void {
   const { wallMs } = systemNow();
-  const [outcome] = store.commit([{ kind: "rows", rows: [{ ...row, stamp: { epoch: 1, hlc: hlc++ } }] }], wallMs);
+  const [outcome] = database.commit([{ kind: "rows", rows: [{ ...row, stamp: { epoch: 1, hlc: hlc++ } }] }], wallMs);
   if (outcome?.ok !== true) throw outcome?.error ?? new Error("no outcome");
   rib?.onChanged(outcome.rows);
 }
@@ -247,7 +247,7 @@ test("a reload in steps neither loses nor reverts changes that happen between tw
 test("a region's rows come in pages, each row once, and no rows of other regions", async () => {
   for (const app of ["", "a", "b", "c", "d"]) write(undefined, placement(app, "standby", "iad"));
   for (const app of ["b", "bb"]) write(undefined, placement(app, "standby", "fra"));
-  const rows = new StoreRows(store);
+  const rows = new IndexRows(database);
   const pages = [];
   for (let after: string | undefined; pages.length < 9;) {
     const page = (await rows.placementsOf("iad", after, 2)).map(({ app }) => String(app));
@@ -271,14 +271,14 @@ test("a reload that is requested during another one starts it again", async () =
   const { rib } = start();
   for (let i = 0; i < 1100; i++) write(undefined, placement(`app-${i}`));
   const reloads = new Reloads(rib);
-  const first = reloads.again();
+  const first = reloads.reload();
   while (rib.fib.size === 0) await new Promise((resolve) => setImmediate(resolve));
   expect(rib.fib.size).toBeLessThan(1100);
   write(undefined, placement("aaa")); // On a page that has already been read.
-  await Promise.all([first, reloads.again()]);
+  await Promise.all([first, reloads.reload()]);
   expect(rib.fib.size).toBe(1101);
   write(undefined, placement("new"));
-  await reloads.again();
+  await reloads.reload();
   expect(rib.fib.size).toBe(1102);
 });
 
@@ -316,8 +316,8 @@ test("a region gets only its own removed rows, in pages", () => {
   for (let i = 0; i < 5; i++) withdraw(`gone-${i}`, "iad");
   for (const region of ["fra", "miad", "iad-2"]) for (let i = 0; i < 20; i++) withdraw(`gone-${i}`, region);
   write(undefined, placement("there"));
-  const read = vi.spyOn(store, "read");
-  const pieces = [...new StoreRows(store).withdrawn("iad", 2)].map((rows) => rows.map(({ app }) => app));
+  const read = vi.spyOn(database, "read");
+  const pieces = [...new IndexRows(database).withdrawn("iad", 2)].map((rows) => rows.map(({ app }) => app));
   expect(pieces).toEqual([["gone-0", "gone-1"], ["gone-2", "gone-3"], ["gone-4"]]);
   expect(read.mock.results.flatMap(({ value }) => value as unknown[])).toHaveLength(5);
 });
@@ -343,7 +343,7 @@ describe("the routes of an audit", () => {
     const { rib } = start();
     const app = new Hono().onError((thrown) => problemResponse(thrown));
     const reloads = isLoaded ? { assertLoaded: () => undefined } : new Reloads(rib);
-    addAuditRoutes(app, { index: new StoreRows(store), rib, reloads });
+    addAuditRoutes(app, { index: new IndexRows(database), rib, reloads });
     return async (path) => (await app.request(`/v1/placements/${path}`)).json() as never;
   }
 
@@ -356,7 +356,7 @@ describe("the routes of an audit", () => {
         apps.map((app, i) => ({ app, class: i % 2 === 0 ? "serving" : undefined, highWater: 1n })),
       );
     });
-    expect(store.commit([{ kind: "rows", rows }], systemNow().wallMs)).toMatchObject([{ ok: true }]);
+    expect(database.commit([{ kind: "rows", rows }], systemNow().wallMs)).toMatchObject([{ ok: true }]);
     const get = routes();
     const read: string[] = [];
     for (let after: string | null = ""; after !== null;) {

@@ -10,7 +10,7 @@ import type { Daemon } from "@patina/daemon";
 import { gradeOf, type Rib } from "@patina/placement";
 import { systemNow } from "@patina/system";
 import { regionRequests } from "../regions/region-requests.js";
-import type { Resolving } from "./resolving.js";
+import type { RouterDriver } from "./router-driver.js";
 import { toDocument } from "../index/map-routes.js";
 
 /** A safety limit on the number of regions that are asked. Real fleets have fewer. */
@@ -21,16 +21,16 @@ const ROWS = `SELECT region, class, _patina_epoch, _patina_hlc, _patina_version,
 export interface ExplainParts {
   readonly daemon: Daemon;
   readonly rib: Rib;
-  readonly resolving: Resolving;
+  readonly routerDriver: RouterDriver;
 }
 
 type Explanation = GivenAnswer<typeof API.explain>;
 
 export async function explainApp(parts: ExplainParts, app: string): Promise<Explanation> {
-  const { daemon, rib, resolving } = parts;
+  const { daemon, rib, routerDriver } = parts;
   const names = [...rib.regions.keys()].sort().slice(0, REGIONS_MAX);
   const [placement, regions] = await Promise.all([
-    resolving.resolve(app, {}),
+    routerDriver.resolve(app, {}),
     Promise.all(names.map((region) => explainRegion(parts, app, region))),
   ]);
   return {
@@ -42,7 +42,7 @@ export async function explainApp(parts: ExplainParts, app: string): Promise<Expl
       peers: daemon.reachable().length,
       index: indexRows(daemon, app),
       map: rib.fib.lookup(app).map(({ highWater, ...route }) => ({ ...route, high_water: String(highWater) })),
-      asks: resolving.router.source.plan(app, {}).asks.map(({ region }) => region),
+      asks: routerDriver.router.source.plan(app, {}).asks.map(({ region }) => region),
       quarantine: rib.quarantine
         .list()
         .filter((row) => row.app === app || row.app === undefined)
@@ -53,7 +53,7 @@ export async function explainApp(parts: ExplainParts, app: string): Promise<Expl
 }
 
 function indexRows(daemon: Daemon, app: string): Explanation["router"]["index"] {
-  return daemon.store.read(ROWS, [app]).map(([region, cls, epoch, hlc, version, origin]) => ({
+  return daemon.database.read(ROWS, [app]).map(([region, cls, epoch, hlc, version, origin]) => ({
     region: String(region),
     class: String(cls),
     generation: Number(epoch),
@@ -65,7 +65,7 @@ function indexRows(daemon: Daemon, app: string): Explanation["router"]["index"] 
 }
 
 async function explainRegion(
-  { rib, resolving }: ExplainParts,
+  { rib, routerDriver }: ExplainParts,
   app: string,
   region: string,
 ): Promise<Explanation["regions"][number]> {
@@ -74,13 +74,13 @@ async function explainRegion(
   const known = {
     region,
     generation: state?.generation ?? null,
-    ...gradeOf(state, now, resolving.config),
-    ...resolving.healthOf(region),
+    ...gradeOf(state, now, routerDriver.config),
+    ...routerDriver.healthOf(region),
   };
   try {
     return {
       ...known,
-      says: await regionRequests(resolving.router.links).ask(region, async (client) =>
+      says: await regionRequests(routerDriver.router.links).ask(region, async (client) =>
         client.call(API.explainInRegion, { path: { app } }),
       ),
     };

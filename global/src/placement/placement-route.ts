@@ -10,25 +10,25 @@ import type { Placement, ResolveOptions } from "@patina/placement";
 import { PLACEMENT_STATUS, resolveOptions } from "@patina/view-io";
 import { monotonicMs } from "@patina/system";
 import type { AgentMetrics } from "@patina/telemetry";
-import type { Recalled } from "@patina/view";
+import type { CachedPlacement } from "@patina/view";
 import type { Hono } from "hono";
 import { LRUCache } from "lru-cache";
 import { AgedText } from "./aged-text.js";
-import type { Resolving } from "./resolving.js";
+import type { RouterDriver } from "./router-driver.js";
 
 /** The size of the cache. The least recently used responses are evicted first. */
 const PREPARED_BYTES_MAX = 64 << 20;
 /** A `RevalidatedEntry` also holds the objects from which its text was made, which take about twice the text's size. */
-const COMPARED_BYTES_PER_BYTE = 3;
+const REVALIDATED_SIZE_FACTOR = 3;
 
 /** A cached response that is served without asking the regions. */
-interface Aged {
-  readonly agesAt: Recalled["agesAt"];
+interface MaxAgeEntry {
+  readonly agesAt: CachedPlacement["agesAt"];
   readonly text: AgedText;
 }
 
 /** A cached response that is served only after the regions have confirmed that nothing has changed. */
-interface Compared {
+interface RevalidatedEntry {
   readonly options: ResolveOptions;
   readonly placement: Placement;
   readonly answer: DirectAnswer;
@@ -42,15 +42,15 @@ type Send = (answer: DirectAnswer) => void;
  */
 export function addPlacementRoute(
   app: Hono,
-  resolving: Resolving,
+  routerDriver: RouterDriver,
   onAnswered: AgentMetrics["onAnswered"],
 ): DirectRoute {
-  const byUrl = new LRUCache<string, Aged | Compared>({
+  const byUrl = new LRUCache<string, MaxAgeEntry | RevalidatedEntry>({
     maxSize: PREPARED_BYTES_MAX,
     sizeCalculation: (it, url) =>
-      url.length + ("text" in it ? it.text.bytes : it.answer.bytes * COMPARED_BYTES_PER_BYTE),
+      url.length + ("text" in it ? it.text.bytes : it.answer.bytes * REVALIDATED_SIZE_FACTOR),
   });
-  const askAgain = (url: string, { options, placement: earlier, answer }: Compared, send: Send): void => {
+  const revalidate = (url: string, { options, placement: earlier, answer }: RevalidatedEntry, send: Send): void => {
     const beganMs = monotonicMs();
     const done = (placement: Placement): void => {
       const sent = placement === earlier ? answer : answerOf(placement);
@@ -59,18 +59,18 @@ export function addPlacementRoute(
       onAnswered(API.getPlacement.at, sent.status, (monotonicMs() - beganMs) / 1000);
       send(sent);
     };
-    resolving.ask(earlier.app, options, done, earlier);
+    routerDriver.ask(earlier.app, options, done, earlier);
   };
   serve(app, API.getPlacement, async (c) => {
     const [name, options] = [c.req.param("app"), resolveOptions((it) => c.req.query(it))];
     const { pathname, search } = new URL(c.req.url);
-    const recalled = options.maxAgeMs === undefined ? undefined : resolving.router.resolver.recall(name, options);
+    const recalled = options.maxAgeMs === undefined ? undefined : routerDriver.router.resolver.fromCache(name, options);
     if (recalled !== undefined) {
       byUrl.set(pathname + search, { agesAt: recalled.agesAt, text: new AgedText(recalled.placement) });
-      resolving.count("found");
+      routerDriver.count("found");
       return recalled.placement;
     }
-    const placement = await resolving.resolve(name, options);
+    const placement = await routerDriver.resolve(name, options);
     // A URL with `wait` refers to one particular write, so it will not be requested again.
     const isRepeated = options.maxAgeMs === undefined && options.wait === undefined;
     if (isRepeated && isWorthKeeping(placement))
@@ -81,10 +81,10 @@ export function addPlacementRoute(
   return (url) => {
     const prepared = byUrl.get(url);
     if (prepared === undefined) return undefined;
-    if (!("text" in prepared)) return (send: Send) => askAgain(url, prepared, send);
+    if (!("text" in prepared)) return (send: Send) => revalidate(url, prepared, send);
     const ages = prepared.agesAt(monotonicMs());
     if (ages === undefined) return void byUrl.delete(url);
-    resolving.count("found");
+    routerDriver.count("found");
     return { status: PLACEMENT_STATUS.found, ...prepared.text.at(ages) };
   };
 }

@@ -25,20 +25,25 @@ export interface RouterParts extends ExplainParts {
 
 /** Adds the routes, and returns the fast path that serves common lookups without the HTTP framework. */
 export function addRouterRoutes(app: Hono, parts: RouterParts): DirectRoute {
-  const { rib, resolving, reloads } = parts;
+  const { rib, routerDriver, reloads } = parts;
   serve(app, API.explain, async (c) => explainApp(parts, c.req.param("app")));
   const publishers = new Publishers();
   const rollCall = new RollCall(systemNow().monotonicMs);
   rib.followRegions((region) =>
-    publishers.note(region, rib.regions.get(region)?.apis[0], systemNow().monotonicMs, hearsMostRouters(parts.daemon)),
+    publishers.note(
+      region,
+      rib.regions.get(region)?.apis[0],
+      systemNow().monotonicMs,
+      reachesMostRouters(parts.daemon),
+    ),
   );
   serve(app, API.listRegions, (c) => {
     const { isGuest, cluster, node } = leaseOf(c).caller;
     const now = systemNow();
     const regions = [...rib.regions.values()].map((region) => ({
       ...region,
-      ...gradeOf(region, now, resolving.config),
-      ...resolving.healthOf(region.region),
+      ...gradeOf(region, now, routerDriver.config),
+      ...routerDriver.healthOf(region.region),
       ...publishers.of(region.region),
       trusted: parts.borders.regions.includes(region.region),
     }));
@@ -52,15 +57,15 @@ export function addRouterRoutes(app: Hono, parts: RouterParts): DirectRoute {
     return next().then(() => c.res);
   });
   addAppList(app, rib.fib);
-  const { router, config } = resolving;
-  const onAnswered = (result: Placement["result"]): void => resolving.count(result);
+  const { router, config } = routerDriver;
+  const onAnswered = (result: Placement["result"]): void => routerDriver.count(result);
   const endpoints = addEndpointsRoute(app, {
     view: router.view,
     rules: config.endpointRules,
     seed: parts.daemon.nodeId,
     onAnswered,
   });
-  const placement = addPlacementRoute(app, resolving, parts.daemon.metrics.onAnswered);
+  const placement = addPlacementRoute(app, routerDriver, parts.daemon.metrics.onAnswered);
   return (url, request) => endpoints(url, request) ?? placement(url, request);
 }
 
@@ -68,8 +73,8 @@ export function addRouterRoutes(app: Hono, parts: RouterParts): DirectRoute {
  * Whether this router can reach a majority of the routers. If not, it may be missing a competing publisher's
  * heartbeats.
  */
-function hearsMostRouters(daemon: Pick<Daemon, "members" | "nodeId" | "store">): boolean {
-  const heard = new Set(daemon.members().flatMap(({ nodeId, state }) => (isUpFor("work", state) ? nodeId : [])));
-  const voters = daemon.store.members.voters();
-  return voters.filter((node) => node === daemon.nodeId || heard.has(node)).length * 2 > voters.length;
+function reachesMostRouters(daemon: Pick<Daemon, "members" | "nodeId" | "database">): boolean {
+  const alive = new Set(daemon.members().flatMap(({ nodeId, state }) => (isUpFor("work", state) ? nodeId : [])));
+  const voters = daemon.database.members.voters();
+  return voters.filter((node) => node === daemon.nodeId || alive.has(node)).length * 2 > voters.length;
 }

@@ -34,13 +34,13 @@ export interface Gathered {
 }
 
 /** Errors that depend on the agent, so that another one may succeed. */
-const OF_ONE_AGENT: ReadonlySet<string> = new Set(["agent-unreachable", "too-many", "not-ready"]);
+const AGENT_SPECIFIC_ERRORS: ReadonlySet<string> = new Set(["agent-unreachable", "too-many", "not-ready"]);
 
 export async function scatter(options: ScatterOptions): Promise<Gathered> {
   const { targets, deadlineMs } = options;
   const signal = AbortSignal.any([options.signal, deadlineSignal(deadlineMs)]);
-  const gathering = new Gathering(options.write);
-  const outcomes = await Promise.all(targets.map(async (target) => queryRegion(target, options, gathering, signal)));
+  const merger = new RowMerger(options.write);
+  const outcomes = await Promise.all(targets.map(async (target) => queryRegion(target, options, merger, signal)));
   const missing = outcomes.flatMap((outcome) => outcome ?? []);
   const faults = missing.map(({ error }) => error).filter(({ code }) => code.startsWith("sql-"));
   return {
@@ -61,7 +61,7 @@ interface Failed {
 async function queryRegion(
   { region, link }: Target,
   { statement, deadlineMs }: ScatterOptions,
-  gathering: Gathering,
+  merger: RowMerger,
   signal: AbortSignal,
 ): Promise<Failed | undefined> {
   const path = `/v1/queries?timeout=${Math.max(1, Math.ceil(deadlineMs / 1000))}`;
@@ -73,15 +73,16 @@ async function queryRegion(
     return startingWith(checked(first.value), events);
   };
   // Only `begin` is retried at another agent. Once rows have been forwarded, a retry would send them twice.
-  const isOfOneAgent = (thrown: unknown): boolean => !signal.aborted && OF_ONE_AGENT.has(asAppError(thrown).code);
+  const isOfOneAgent = (thrown: unknown): boolean =>
+    !signal.aborted && AGENT_SPECIFIC_ERRORS.has(asAppError(thrown).code);
   try {
-    await gathering.take(region, await requestAny(link, begin, { isOfOneAgent }));
+    await merger.take(region, await requestAny(link, begin, { isOfOneAgent }));
     return undefined;
   } catch (thrown) {
     const error = signal.aborted
       ? new AppError("sql-deadline", `no answer within ${deadlineMs} ms`)
       : asAppError(thrown);
-    return { region, error, rows: gathering.rowsOf(region) };
+    return { region, error, rows: merger.rowsOf(region) };
   }
 }
 
@@ -105,7 +106,7 @@ function checked(event: Event): Event {
 }
 
 /** Merges the rows of all regions. The columns of the first region apply to all. */
-class Gathering {
+class RowMerger {
   readonly #write: (event: unknown) => Promise<void>;
   readonly #rowsByRegion = new Map<string, number>();
   #columns: string | undefined;

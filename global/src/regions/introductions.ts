@@ -24,7 +24,7 @@ export function introduceRouters(daemon: Daemon, regions: () => Iterable<RegionS
   const rng = new Rng(newSeed());
   let timer: NodeJS.Timeout | undefined;
   let notBeforeMs = systemNow().monotonicMs + EVERY_MS;
-  const plan = (): void => {
+  const schedule = (): void => {
     clearTimeout(timer);
     const now = systemNow();
     const { freshMs } = defaultRouterConfig;
@@ -38,13 +38,13 @@ export function introduceRouters(daemon: Daemon, regions: () => Iterable<RegionS
       if (api !== undefined) introduceTo(daemon, api, "debug");
     }
     notBeforeMs = systemNow().monotonicMs + EVERY_MS;
-    plan();
+    schedule();
   };
   daemon.onStop(() => {
     notBeforeMs = Infinity;
-    plan();
+    schedule();
   });
-  return plan;
+  return schedule;
 }
 
 /** Calls the workers of `borders.existing_regions` now, and in every later round until their region has published. */

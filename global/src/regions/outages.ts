@@ -20,7 +20,7 @@ const CONTACT_LINES = {
 export function logContacts(log: Daemon["log"], links: RegionLinks): void {
   links.onRegion((region, link) => {
     let known = link?.contact;
-    link?.onStanding(() => {
+    link?.onStatusChange(() => {
       if (link.contact === known) return;
       known = link.contact;
       log[known === "lost" ? "warn" : "info"]({ region }, CONTACT_LINES[known ?? "live"]);

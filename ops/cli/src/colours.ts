@@ -7,11 +7,12 @@
 import { newDbId } from "@patina/system";
 import picocolors from "picocolors";
 
-const MARK = `<${newDbId()}:`;
-const MARKS = new RegExp(`${MARK}(\\d+)>`, "g");
+const PLACEHOLDER_PREFIX = `<${newDbId()}:`;
+const PLACEHOLDERS = new RegExp(`${PLACEHOLDER_PREFIX}(\\d+)>`, "g");
 
 function colour(on: number, off: number): (text: string) => string {
-  return (text) => (picocolors.isColorSupported ? `${MARK}${on}>${text}${MARK}${off}>` : text);
+  return (text) =>
+    picocolors.isColorSupported ? `${PLACEHOLDER_PREFIX}${on}>${text}${PLACEHOLDER_PREFIX}${off}>` : text;
 }
 
 /** These functions wrap text in colour placeholders, so their results must be printed through `output.ts`. */
@@ -24,9 +25,9 @@ export const pc = {
 };
 
 export function withColours(text: string): string {
-  return text.replace(MARKS, "\u001b[$1m");
+  return text.replace(PLACEHOLDERS, "\u001b[$1m");
 }
 
 export function withoutColours(text: string): string {
-  return text.replace(MARKS, "");
+  return text.replace(PLACEHOLDERS, "");
 }

@@ -5,19 +5,19 @@
  */
 import type { Command } from "commander";
 
-type Add = (program: Command) => void;
-type Load = () => Promise<Add>;
+type AddCommand = (program: Command) => void;
+type LoadCommand = () => Promise<AddCommand>;
 
-const sql: Load = async () => (await import("./commands/sql.js")).addSql;
-const handoff: Load = async () => (await import("./commands/handoff.js")).addHandoff;
-const region: Load = async () => (await import("./commands/region.js")).addRegion;
-const apps: Load = async () => (await import("./commands/apps.js")).addApps;
-const config: Load = async () => (await import("./commands/check.js")).addConfig;
+const sql: LoadCommand = async () => (await import("./commands/sql.js")).addSql;
+const handoff: LoadCommand = async () => (await import("./commands/handoff.js")).addHandoff;
+const region: LoadCommand = async () => (await import("./commands/region.js")).addRegion;
+const apps: LoadCommand = async () => (await import("./commands/apps.js")).addApps;
+const config: LoadCommand = async () => (await import("./commands/check.js")).addConfig;
 
 const LAST_GROUP = "Get help:";
 
 /** The commands, grouped under their help headings in the order in which a newcomer needs them. */
-const GROUPS: Readonly<Record<string, Readonly<Record<string, Load>>>> = {
+const GROUPS: Readonly<Record<string, Readonly<Record<string, LoadCommand>>>> = {
   "Try Patina:": {
     tour: async () => (await import("./commands/tour.js")).addTour,
     dev: async () => (await import("./commands/dev.js")).addDev,

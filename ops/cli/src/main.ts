@@ -3,16 +3,16 @@
  * file prints the error with its hint, and sets the exit status that belongs to the error's code.
  */
 import { asAppError, ERRORS, EXIT } from "@patina/base";
-import { waitForFarAddresses } from "@patina/system";
+import { raiseConnectAttemptTimeout } from "@patina/system";
 import { CommanderError } from "commander";
 import { pc } from "./colours.js";
-import { withObviousMeaning } from "./help/guesses.js";
+import { expandShorthands } from "./help/guesses.js";
 import { note } from "./output.js";
 import { programFor } from "./program.js";
 import { withCommentsAsSql } from "./sql-comments.js";
 
-waitForFarAddresses();
-const argv = withObviousMeaning(withCommentsAsSql(process.argv));
+raiseConnectAttemptTimeout();
+const argv = expandShorthands(withCommentsAsSql(process.argv));
 const program = await programFor(argv[2]);
 
 // A reader that closes the pipe early, such as `head`, must not abort a running restore.

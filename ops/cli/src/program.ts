@@ -21,7 +21,10 @@ Exit status: 0 success · 1 failure · 2 usage error · 3 not found · 4 unreach
 7 a check found a problem · 20–41 object store or key error · 70 internal error (see ops/guide/reference/errors.md)`;
 
 /** `word` is the first command-line argument. If it names a command, only that command is loaded. */
-export async function programFor(word: string | undefined, complain: (text: string) => void = note): Promise<Command> {
+export async function programFor(
+  word: string | undefined,
+  printError: (text: string) => void = note,
+): Promise<Command> {
   const program = new Command("patina")
     .description("Patina is a multi-region service discovery system.")
     .version(version)
@@ -31,7 +34,7 @@ export async function programFor(word: string | undefined, complain: (text: stri
   await addCommands(program, word);
   for (const command of commandsIn(program)) {
     refuseTwoRegions(command);
-    command.configureOutput({ outputError: (text) => complain(withGuess(command, text.trimEnd())) });
+    command.configureOutput({ outputError: (text) => printError(withGuess(command, text.trimEnd())) });
     command.addHelpText("after", () => examplesText(command));
   }
   return program.addHelpText("after", STATUS_HELP);

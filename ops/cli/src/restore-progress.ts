@@ -46,20 +46,20 @@ class Rate {
 
 class Lines implements RestoreProgress {
   readonly #rate = new Rate();
-  #told = "";
-  #toldMs = 0;
+  #lastStep = "";
+  #lastPrintedMs = 0;
 
   show(agent: string, progress: Progress): void {
     const { phase, done, total } = progress;
     const { bytesPerSecond, remainingS } = this.#rate.of(agent, progress);
     const nowMs = systemNow().monotonicMs;
-    if (this.#told === agent + phase && nowMs - this.#toldMs < LINE_EVERY_MS) return;
-    [this.#told, this.#toldMs] = [agent + phase, nowMs];
+    if (this.#lastStep === agent + phase && nowMs - this.#lastPrintedMs < LINE_EVERY_MS) return;
+    [this.#lastStep, this.#lastPrintedMs] = [agent + phase, nowMs];
     note(JSON.stringify({ agent, phase, done, total, bytes_per_s: bytesPerSecond, remaining_s: remainingS }));
   }
 
   end(): void {
-    this.#told = "";
+    this.#lastStep = "";
   }
 }
 

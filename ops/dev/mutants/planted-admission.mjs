@@ -68,7 +68,7 @@ export const PLANTED_ADMISSION = [
   {
     name: "admission: other members' versions are refused with a branch",
     file: "packages/backup/src/restoring/guarded-search.ts",
-    from: "!shutOut.has(originNode(origin))",
+    from: "!excluded.has(originNode(origin))",
     to: "false",
     test: RULES,
   },
@@ -96,14 +96,14 @@ export const PLANTED_ADMISSION = [
   {
     name: "admission: a lowered row beats a later deletion",
     file: "packages/database/src/files/lower-stamps.ts",
-    from: "deleted.hlc <= rightUntil",
+    from: "deleted.hlc <= correctUntil",
     to: "true",
     test: RULES,
   },
   {
     name: "admission: an earlier deletion beats a lowered row",
     file: "packages/database/src/files/lower-stamps.ts",
-    from: "deleted.hlc <= rightUntil",
+    from: "deleted.hlc <= correctUntil",
     to: "false",
     test: RULES,
   },
@@ -123,7 +123,7 @@ export const PLANTED_ADMISSION = [
   },
   {
     name: "admission: a restored database keeps its taker's fleet",
-    file: "packages/database/src/files/fleet-mark.ts",
+    file: "packages/database/src/files/fleet-record.ts",
     from: ' && node === readMeta(db, "node")',
     to: "",
     test: RULES,
@@ -131,7 +131,7 @@ export const PLANTED_ADMISSION = [
   {
     name: "admission: stamps from the future are no finding",
     file: "packages/backup/src/future-stamps.ts",
-    from: "!isAhead(store.highWater(), nowMs)",
+    from: "!isAhead(database.highWater(), nowMs)",
     to: "true",
     test: RULES,
   },

@@ -28,7 +28,7 @@ export const PLANTED_BAD_ITEMS = [
   {
     name: "a change that cannot be applied holds up its writer's next ones",
     file: "packages/database/src/apply/remote-applier.ts",
-    from: "if (refusal?.isLeft === true) {",
+    from: "if (refusal?.isDeferred === true) {",
     to: "if (refusal !== undefined) {",
     test: "packages/database/src/proof/bad-changes.test.ts",
   },

@@ -19,7 +19,7 @@ export const PLANTED_BUSY = [
   {
     name: "busy: the main thread makes the first commit of a new log",
     file: "packages/daemon/src/maintenance/maintenance.worker.ts",
-    from: "of.transaction(rewriteHeader).immediate();",
+    from: "connection.transaction(rewriteHeader).immediate();",
     to: "void rewriteHeader;",
     test: SYNCS,
   },

@@ -185,14 +185,14 @@ export const PLANTED_CHECKPOINTS = [
   {
     name: "a merge of branches brings forgotten deletions back",
     file: "packages/database/src/edit-image.ts",
-    from: "if (isMissed) removeForgotten(target, source, forgetting);",
+    from: "if (hasMissedPurgedDeletions) applyPurgedDeletions(target, source, forgetting);",
     to: "",
     test: HISTORIES,
   },
   {
     name: "a rollback takes tokens back",
     file: "packages/restore/src/procedures/opening.ts",
-    from: "witnesses.length > 0 || isCopy",
+    from: "replicas.length > 0 || isCopy",
     to: "isCopy",
     test: HISTORIES,
   },

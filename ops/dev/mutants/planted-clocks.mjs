@@ -6,7 +6,7 @@ export const PLANTED_CLOCKS = [
   {
     name: "clocks: a stamp takes any wall time",
     file: "packages/replication/src/replica/local-writes.ts",
-    from: "witnessedMsOf(now)",
+    from: "safeWallMsOf(now)",
     to: "now.wallMs",
     test: "ops/sim/src/explore/explore.test.ts",
   },

@@ -17,8 +17,8 @@ export const PLANTED_GUARANTEES = [
   {
     name: "access: a reader may write",
     file: "packages/api/src/rights.ts",
-    from: "LEVELS.indexOf(had) >= LEVELS.indexOf(right);",
-    to: 'LEVELS.indexOf(had) >= LEVELS.indexOf(right === "write" ? "read" : right);',
+    from: "LEVELS.indexOf(effectiveLevel) >= LEVELS.indexOf(right);",
+    to: 'LEVELS.indexOf(effectiveLevel) >= LEVELS.indexOf(right === "write" ? "read" : right);',
     test: "ops/e2e/src/security/access.test.ts",
   },
   {

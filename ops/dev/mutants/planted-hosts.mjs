@@ -65,7 +65,7 @@ export const PLANTED_HOSTS = [
   {
     name: "hosts: status is silent about a row that no host vouches for",
     file: "regional/src/machines/former-hosts.ts",
-    from: " && areGivenUp(orders, claimants)",
+    from: " && areAllRemoved(orders, claimants)",
     to: "",
     complaint: /reported: /,
   },
@@ -100,8 +100,8 @@ export const PLANTED_HOSTS = [
   {
     name: "hosts: an agent vouches for the former hosts of its own name",
     file: "regional/src/machines/former-hosts.ts",
-    from: "if (store.workers.nodesNamed(worker).length < 2 ||",
-    to: "if (worker === store.owners.self.worker || store.workers.nodesNamed(worker).length < 2 ||",
+    from: "if (database.workers.nodesNamed(worker).length < 2 ||",
+    to: "if (worker === database.owners.self.worker || database.workers.nodesNamed(worker).length < 2 ||",
     complaint: /agreed: /,
   },
 ].map((bug) => ({ ...bug, test: HOSTS }));

@@ -7,8 +7,8 @@ export const PLANTED_IN_CLUSTERS = [
   {
     name: "a repair of lost data waits until an unstable member is stable",
     file: "packages/replication/src/peer-selection.ts",
-    from: "const fit = this.#store.isComplete ? reachable",
-    to: "const fit = this.#store !== undefined ? reachable",
+    from: "const fit = this.#database.isComplete ? reachable",
+    to: "const fit = this.#database !== undefined ? reachable",
     test: "packages/replication/src/agent.test.ts",
   },
   {
@@ -90,17 +90,17 @@ export const PLANTED_IN_CLUSTERS = [
   },
   {
     name: "agent: frames of a superseded process are still read",
-    file: `${AGENT}/streams/name-conflict.ts`,
+    file: `${AGENT}/streams/duplicate-peer.ts`,
     from: "const older = [...starts].filter(([, start]) => isLater(latest, start));",
     to: "const older = [...starts].filter(() => false);",
-    test: `${AGENT}/streams/self-conflict.test.ts`,
+    test: `${AGENT}/streams/superseded-state.test.ts`,
   },
   {
     name: "agent: frames of an older start keep a dead later start alive",
-    file: `${AGENT}/streams/name-conflict.ts`,
+    file: `${AGENT}/streams/duplicate-peer.ts`,
     from: "return start === undefined || member === undefined || start.boot >= member.boot;",
     to: "return true;",
-    test: `${AGENT}/streams/self-conflict.test.ts`,
+    test: `${AGENT}/streams/superseded-state.test.ts`,
   },
   {
     name: "agent: another generation's greeting is accepted",

@@ -41,7 +41,7 @@ export const PLANTED_IN_OLD_COPIES = [
   },
   {
     name: "merging: an outdated copy takes versions without their deletions",
-    file: "packages/replication/src/replica/forgetting.ts",
+    file: "packages/replication/src/replica/purge-announcements.ts",
     from: "return this.#outdating.has(peer);",
     to: "return false;",
     test: "ops/sim/src/explore/explore.test.ts",
@@ -84,7 +84,7 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "lineage: an answer among many origins never fits its lane",
     file: "packages/replication/src/streams/lanes.ts",
-    from: "if (!isSequel) queue",
+    from: "if (!isContinuation) queue",
     to: "queue",
     test: "packages/replication/src/streams/lanes.test.ts",
   },
@@ -98,14 +98,14 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: a copy that is not outdated removes rows",
     file: "packages/replication/src/replica/merge.ts",
-    from: "if (!isOutdated(store.held, store.deletions.forgotten(), heads)) return undefined;",
+    from: "if (!isOutdated(database.held, database.deletions.forgotten(), heads)) return undefined;",
     to: "",
     test: "packages/replication/src/replica/merge.test.ts",
   },
   {
     name: "merging: an outdated peer brings deleted rows back",
     file: "packages/replication/src/replica/merge.ts",
-    from: "isSuspect ? store.deletions.settled() : new Map()",
+    from: "isPeerOutdated ? database.deletions.settled() : new Map()",
     to: "new Map()",
     test: "packages/replication/src/replica/merge.test.ts",
   },
@@ -126,8 +126,8 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: one incomplete member is enough to repair a lost writer",
     file: "packages/replication/src/replica/lost-writer-repair.ts",
-    from: "if (isComplete && !canHelp",
-    to: "if (!canHelp",
+    from: "if (isComplete && !hasVersionsBeyond",
+    to: "if (!hasVersionsBeyond",
     test: "packages/replication/src/replica/lost-writer-repair.test.ts",
   },
   {

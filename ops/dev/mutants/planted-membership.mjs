@@ -16,7 +16,7 @@ export const PLANTED_MEMBERSHIP = [
     file: `${MEMBERSHIP}/membership.ts`,
     from: "if (!this.#isLatestBoot(sender)) return;",
     to: "",
-    test: "packages/replication/src/streams/self-conflict.test.ts",
+    test: "packages/replication/src/streams/superseded-state.test.ts",
   },
   {
     name: "membership: the boot number does not count",

@@ -36,7 +36,7 @@ export const PLANTED_ROUTER = [
   {
     name: "a drained machine is the last resort",
     file: "packages/endpoints/src/judge.ts",
-    from: 'started.filter(({ reason }) => isLastResort(reason) || reason === "region-lost")',
+    from: 'started.filter(({ reason }) => canFailOpen(reason) || reason === "region-lost")',
     to: "started",
     test: "packages/endpoints/src/out.test.ts",
   },

@@ -49,13 +49,13 @@ export const PLANTED_YEAR = [
   {
     name: "year: all apps rest after a change of a large one",
     file: "packages/view/src/feed/topics.ts",
-    from: "const wasResting = this.#resting.has(app);",
+    from: "const wasCoolingDown = this.#coolingDown.has(app);",
     to: `for (const other of topics.some(({ machines }) => machines >= 1000) ? this.#byApp.keys() : []) {
-      if (other === app || this.#resting.has(other)) continue;
-      this.#resting.set(other, undefined);
-      this.#options.clock.after(12_000, () => this.#endRest(other));
+      if (other === app || this.#coolingDown.has(other)) continue;
+      this.#coolingDown.set(other, undefined);
+      this.#options.clock.after(12_000, () => this.#endCooldown(other));
     }
-    const wasResting = this.#resting.has(app);`,
+    const wasCoolingDown = this.#coolingDown.has(app);`,
     test: YEAR,
     env: ONE_EPISODE,
     complaint: /bystanders: \w+ of bystander at \S+: (dead|missing)/,

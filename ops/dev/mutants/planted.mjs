@@ -230,8 +230,8 @@ export const PLANTED = [
   {
     name: "gossip: a tombstone is forgotten before every member has reported",
     file: "packages/gossip/src/stability.ts",
-    from: "copies.every((copy) =>",
-    to: "copies.some((copy) =>",
+    from: "replicas.every((replica) =>",
+    to: "replicas.some((replica) =>",
     test: "packages/gossip/src/stability.test.ts",
   },
   {

@@ -49,7 +49,7 @@ const EXCEPTIONS: readonly Exception[] = [
       "global/src/index/journal.ts",
       "packages/api/src/server/port.ts",
       "packages/data-dir/src/waiting-note.ts",
-      "packages/backup/src/restoring/ended-mark.ts",
+      "packages/backup/src/restoring/generation-over-marker.ts",
       "packages/system/src/threads/expendable.ts",
     ],
   },
@@ -69,7 +69,7 @@ const EXCEPTIONS: readonly Exception[] = [
     paths: [
       "ops/cli/src/commands/tour.ts",
       "packages/data-dir/src/disk-probe.ts",
-      "packages/data-dir/src/stand-in.ts",
+      "packages/data-dir/src/fallback-copy.ts",
       "packages/restore/src/procedures/opening.ts",
       "packages/backup/src/restoring/restore-aside.ts",
       "packages/database/src/files/delta.ts",

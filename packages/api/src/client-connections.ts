@@ -55,14 +55,14 @@ export class Connections extends Agent {
     const opened = spare?.readyState === "open" ? Promise.resolve(spare.ref().setTimeout(0)) : this.#open(target);
     const deliver = (socket: Socket): void => {
       if (target.isAbandoned?.() !== true) return done?.(null, socket);
-      this.#keep(name, socket);
+      this.#keepAsSpare(name, socket);
       fail(new Error("the request was given up"));
     };
     opened.then(deliver, fail);
     return undefined;
   }
 
-  #keep(name: string, socket: Socket): void {
+  #keepAsSpare(name: string, socket: Socket): void {
     this.#spare.get(name)?.destroy();
     this.#spare.set(name, socket);
     const isSpare = (): boolean => this.#spare.get(name) === socket;

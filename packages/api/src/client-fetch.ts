@@ -8,8 +8,8 @@ import { OPERATION_HEADER } from "@patina/contract";
 import { Connections } from "./client-connections.js";
 import { ownError } from "./client-errors.js";
 import { currentIdentity, currentOperation } from "./client-identity.js";
-import { type Answered, send, type Sending } from "./client-request.js";
-import { expectedNameAt, wayTo } from "./client-ways.js";
+import { type LightResponse, send, type OutgoingRequest } from "./client-request.js";
+import { expectedNameAt, reachableUrlOf } from "./client-url-overrides.js";
 
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 
@@ -41,7 +41,7 @@ let trusted: Trusted | undefined;
 /** Like `fetch`, but it trusts this process's CAs, never times out on an idle response, and follows no redirects. */
 export async function trustingFetch(url: string, init: RequestInit): Promise<Response> {
   const { origin } = new URL(url);
-  const api = wayTo(origin);
+  const api = reachableUrlOf(origin);
   const { method, headers, body: stream } = new Request(url, init);
   const isWhole = typeof init.body === "string" || init.body instanceof Uint8Array;
   const body = isWhole ? Buffer.from(init.body as string) : (stream ?? undefined);
@@ -54,7 +54,7 @@ export async function trustingFetch(url: string, init: RequestInit): Promise<Res
 
 /** Like `trustingFetch`, but also sends this process's credential. */
 export async function authorizedFetch(url: string, init: RequestInit): Promise<Response> {
-  const authorization = await currentIdentity()?.authorize(wayTo(new URL(url).origin));
+  const authorization = await currentIdentity()?.authorize(reachableUrlOf(new URL(url).origin));
   const headers = {
     ...Object.fromEntries(new Headers(init.headers)),
     ...(authorization === undefined ? {} : { authorization }),
@@ -70,7 +70,7 @@ export function identifiedFetch(urls: readonly string[], sign: Sign | undefined)
   const apis = urls.map((url) => url.replace(/\/$/, ""));
   const prepare = async (url: string, method: string, body: Uint8Array | undefined) => {
     const named = apis.find((it) => url.startsWith(`${it}/`)) ?? "";
-    const [api, path] = [wayTo(named), url.slice(named.length)];
+    const [api, path] = [reachableUrlOf(named), url.slice(named.length)];
     const signed = await sign?.({ method, path, body: body ?? new Uint8Array() });
     const socketPath = socketOf(api);
     if (socketPath !== undefined)
@@ -104,8 +104,13 @@ function socketOf(api: string): string | undefined {
  * Sends a request and follows redirects, which a proxy in front of the agents may return. As with `fetch`, the
  * credential is not sent to another origin. A redirect that would silently turn a write into a GET is not followed.
  */
-async function sendFollowing(way: Connections, url: string, sending: Sending, left = REDIRECTS_MAX): Promise<Answered> {
-  const answer = await send(way, url, sending);
+async function sendFollowing(
+  pool: Connections,
+  url: string,
+  sending: OutgoingRequest,
+  left = REDIRECTS_MAX,
+): Promise<LightResponse> {
+  const answer = await send(pool, url, sending);
   const location = answer.headers.get("location");
   const redirects = sending.method === "GET" ? [301, 302, 303, 307, 308] : [307, 308];
   const isRepeatable = sending.socketPath === undefined && (sending.body ?? new Uint8Array()) instanceof Uint8Array;
@@ -113,7 +118,7 @@ async function sendFollowing(way: Connections, url: string, sending: Sending, le
   if (!URL.canParse(location, url)) return answer;
   await answer.body.cancel();
   const { href, origin } = new URL(location, url);
-  if (origin === new URL(url).origin) return sendFollowing(way, href, sending, left - 1);
+  if (origin === new URL(url).origin) return sendFollowing(pool, href, sending, left - 1);
   const { authorization: _, ...headers } = sending.headers;
   return sendFollowing(connectionsTo(origin), href, { ...sending, headers }, left - 1);
 }

@@ -31,8 +31,8 @@ let operation: string | undefined;
 /**
  * Labels all later writes of this process as one operation, so that agents record them as one event in their event log.
  */
-export function useOperation(told: Readonly<Record<"id" | "user", string> & { reason?: string }>): void {
-  operation = new URLSearchParams(told).toString();
+export function useOperation(fields: Readonly<Record<"id" | "user", string> & { reason?: string }>): void {
+  operation = new URLSearchParams(fields).toString();
 }
 
 export function currentOperation(): string | undefined {

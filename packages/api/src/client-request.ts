@@ -9,7 +9,7 @@ import { pipeline } from "node:stream/promises";
 import { NotSent } from "@patina/client/transport";
 import type { Connections, Target } from "./client-connections.js";
 
-export interface Sending {
+export interface OutgoingRequest {
   readonly method: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Uint8Array | AsyncIterable<Uint8Array> | undefined;
@@ -23,8 +23,8 @@ export interface Sending {
  * otherwise an error whose `cause` says what failed. That error is a `NotSent` if the request has certainly not been
  * sent.
  */
-export async function send(agent: Connections, url: string, sending: Sending): Promise<Answered> {
-  const { method, headers, body, signal, socketPath } = sending;
+export async function send(agent: Connections, url: string, outgoing: OutgoingRequest): Promise<LightResponse> {
+  const { method, headers, body, signal, socketPath } = outgoing;
   signal?.throwIfAborted();
   const { protocol, host, hostname, port, pathname, search } = new URL(url);
   if (!/^https?:$/.test(protocol)) throw new NotSent("fetch failed", { cause: new Error("unknown scheme") });
@@ -42,7 +42,7 @@ export async function send(agent: Connections, url: string, sending: Sending): P
     isAbandoned: () => signal?.aborted === true,
   };
   return new Promise((resolve, reject) => {
-    const sent = request(target, (incoming) => resolve(new Answered((answer = incoming), signal)));
+    const sent = request(target, (incoming) => resolve(new LightResponse((answer = incoming), signal)));
     let answer: IncomingMessage | undefined;
     const fail = (cause: unknown): void =>
       reject(new (sent.socket === null ? NotSent : Error)("fetch failed", { cause }));
@@ -61,7 +61,7 @@ export async function send(agent: Connections, url: string, sending: Sending): P
   });
 }
 
-export class Answered {
+export class LightResponse {
   readonly #incoming: IncomingMessage;
   readonly #signal: AbortSignal | undefined;
   #body: ReadableStream<Uint8Array> | undefined;

@@ -17,7 +17,7 @@ import {
   type PatinaError,
 } from "@patina/client/transport";
 import {
-  type Addressed,
+  type UrlParameters,
   type Answer,
   API,
   type Arguments,
@@ -38,7 +38,7 @@ export { isUntrusted } from "./client-errors.js";
 export { dropOpeningConnections } from "./client-connections.js";
 export { authorizedFetch, type Sign, trustingFetch } from "./client-fetch.js";
 export { type Identity, useIdentity, useOperation } from "./client-identity.js";
-export { expectedNameAt, expectName, reachThrough } from "./client-ways.js";
+export { expectedNameAt, expectName, reachThrough } from "./client-url-overrides.js";
 
 export interface ClientOptions {
   readonly timeoutMs?: number;
@@ -68,7 +68,7 @@ type Rest<R extends Route> =
   object extends Arguments<R> ? [options?: Arguments<R> & CallOptions] : [options: Arguments<R> & CallOptions];
 
 /** How a call is retried, and how its response is interpreted. */
-interface Reading<T> {
+interface CallHandling<T> {
   /** Set if the request must not run twice, so that it is never retried. */
   readonly isWrite?: boolean;
   /** Whether a response with an error status is a valid result nevertheless. */
@@ -191,13 +191,13 @@ export class PatinaClient {
   async *events(path: string, options: RequestOptions = {}): AsyncGenerator<Record<string, unknown>, void, void> {
     const { url } = this;
     const { timeoutMs = this.#timeoutMs, signal } = options;
-    const left = new LinkedController(signal, timeoutMs === 0 ? undefined : deadlineSignal(timeoutMs));
+    const controller = new LinkedController(signal, timeoutMs === 0 ? undefined : deadlineSignal(timeoutMs));
     let response: Response;
     try {
-      response = await this.#agents.fetch(url, this.#askOf(path, options), left.signal);
+      response = await this.#agents.fetch(url, this.#requestOf(path, options), controller.signal);
       if (!response.ok) throw errorIn(response, await response.text());
     } catch (thrown) {
-      left.release();
+      controller.release();
       throw appErrorOf(thrown, url, path);
     }
     try {
@@ -206,11 +206,11 @@ export class PatinaClient {
     } catch (thrown) {
       throw signal?.aborted === true || thrown instanceof AppError ? thrown : brokenOff(url, thrown);
     } finally {
-      left.abort(); // Closes the connection if the caller has stopped reading.
+      controller.abort(); // Closes the connection if the caller has stopped reading.
     }
   }
 
-  async #call(route: Route, options: Addressed & RequestOptions = {}, mayLack = false): Promise<unknown> {
+  async #call(route: Route, options: UrlParameters & RequestOptions = {}, mayLack = false): Promise<unknown> {
     const { method, isRepeatable, answers = {}, knownBy } = route;
     const path = urlOf(route, options);
     const isAnswer = ({ status, text }: Answered): boolean => status in answers && hasField(text, knownBy);
@@ -226,23 +226,23 @@ export class PatinaClient {
     }
   }
 
-  async #send<T>(path: string, options: RequestOptions, { isWrite = false, ...reading }: Reading<T>): Promise<T> {
+  async #send<T>(path: string, options: RequestOptions, { isWrite = false, ...handling }: CallHandling<T>): Promise<T> {
     const { timeoutMs: wantedMs = this.#timeoutMs, signal } = options;
     const timeoutMs = wantedMs === 0 ? Infinity : wantedMs;
     const caller = { agents: this.#agents, timeoutMs, deadlineMs: timeoutMs + DEADLINE_MARGIN_MS, signal };
     // A write never fails over, because the worker of the agent that receives it becomes the owner of new rows.
     const goesOn = (error: PatinaError): boolean => !isWrite && (error.status === 0 || isRefusal(error));
-    return call(caller, { ...this.#askOf(path, options), ...(isWrite && { isWrite }), goesOn, ...reading });
+    return call(caller, { ...this.#requestOf(path, options), ...(isWrite && { isWrite }), goesOn, ...handling });
   }
 
   /** Throws like `call`. */
-  async #fetch<T>(path: string, options: RequestOptions, reading: Reading<T>): Promise<T> {
-    return this.#send(path, options, reading).catch((thrown: unknown) => {
+  async #fetch<T>(path: string, options: RequestOptions, handling: CallHandling<T>): Promise<T> {
+    return this.#send(path, options, handling).catch((thrown: unknown) => {
       throw appErrorOf(thrown, this.url, path);
     });
   }
 
-  #askOf(path: string, { method = "GET", body, lines }: RequestOptions): Ask {
+  #requestOf(path: string, { method = "GET", body, lines }: RequestOptions): Ask {
     const ask = { path, method };
     const bytes = lines ?? (body === undefined ? undefined : new TextEncoder().encode(stringifyExactly(body)));
     if (bytes === undefined) return ask;

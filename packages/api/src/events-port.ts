@@ -12,12 +12,12 @@ export interface Actor extends Pick<Lease, "from" | "operation"> {
 }
 
 /** What was done and to what, such as the action `delete` with a table as its subject. */
-export interface Deed {
+export interface RecordedAction {
   readonly action: string;
   readonly subject: string;
 }
 
-export interface DeedEnd {
+export interface ActionOutcome {
   readonly outcome: "done" | "failed" | "interrupted";
   readonly detail?: string | undefined;
 }
@@ -32,17 +32,22 @@ export interface EventsPort {
    * Records the start of an event, runs `work`, and records the outcome. The work runs even if the event cannot be
    * written.
    */
-  during<T>(actor: Actor, deed: Deed, work: () => Promise<T> | T, detailOf?: (result: T) => string): Promise<T>;
+  during<T>(
+    actor: Actor,
+    action: RecordedAction,
+    work: () => Promise<T> | T,
+    detailOf?: (result: T) => string,
+  ): Promise<T>;
   /**
    * Records the start of an event if it is new, and its end if `end` is given. Returns the event's id, and throws if
    * the write fails.
    */
-  report(actor: Actor, deed: Deed, end: DeedEnd | undefined): Promise<string>;
+  report(actor: Actor, action: RecordedAction, end: ActionOutcome | undefined): Promise<string>;
   /** Records a finished action, for routes that know only afterwards what they have done. Never throws. */
-  done(actor: Actor, deed: Deed, detail?: string): Promise<void>;
+  done(actor: Actor, action: RecordedAction, detail?: string): Promise<void>;
   /**
    * Records an action on a number of rows. A caller's similar requests within a minute are added up in one event, even
    * if they name no operation. Never throws.
    */
-  count(actor: Actor, deed: Deed, rows: number): Promise<void>;
+  count(actor: Actor, action: RecordedAction, rows: number): Promise<void>;
 }

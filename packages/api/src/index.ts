@@ -4,19 +4,19 @@
  * interfaces called _ports_, which the daemon implements. They must not open the database, or make any decision about
  * replication.
  */
-export { ACCESS_MODES, type ApiRequest, type Asked, Guard, rightMissing } from "./access/guard.js";
-export { hashOf, idInToken, newTokenText, type Used } from "./access/identify.js";
-export type { Held, Lease } from "./access/lease.js";
+export { ACCESS_MODES, type ApiRequest, type RequestedAccess, Guard, rightMissing } from "./access/guard.js";
+export { hashOf, idInToken, newTokenText, type UsedCredential } from "./access/identify.js";
+export type { RequestHandle, Lease } from "./access/lease.js";
 export { assertOwnApp, leaseOf } from "./access/middleware.js";
 export {
   countsAsUse,
-  type Ending,
-  endingsText,
-  endingText,
-  isEnding,
-  type Span,
+  type ExpiringCredential,
+  expiryWarningsText,
+  expiryWarningText,
+  isNearExpiry,
+  type ValidityPeriod,
   WARN_BEFORE_MS,
-} from "./access/endings.js";
+} from "./access/expiry-warnings.js";
 export {
   checkToken,
   type Extension,
@@ -32,7 +32,7 @@ export { type Caller, type Level, LEVELS, mayCall, scopeText } from "./rights.js
 export type {
   AccessPort,
   JoinTokensPort,
-  Kept,
+  KeptTokens,
   ListedJoinToken,
   Revocation,
   TokensPort,
@@ -50,11 +50,11 @@ export { toValues } from "./bodies/object-line.js";
 export { linesOf } from "./bodies/ndjson-lines.js";
 export { type Identity, useIdentity } from "./client-identity.js";
 export { type LoadResult, type RejectedLine, PatinaClient, type Sign } from "./client.js";
-export type { Actor, Deed, DeedEnd, EventsPort } from "./events-port.js";
+export type { Actor, RecordedAction, ActionOutcome, EventsPort } from "./events-port.js";
 export { deadlineSignal } from "./deadline.js";
 export type {
   AgentPort,
-  Asker,
+  Requester,
   BucketDocument,
   CheckpointsPort,
   CheckpointStorePort,

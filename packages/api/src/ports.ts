@@ -4,7 +4,7 @@
  * the database directly, and can be tested without a running agent.
  */
 import type {
-  DoubtfulRow,
+  ContestedRow,
   ErrorCode,
   FencedWrite,
   NodeId,
@@ -20,7 +20,7 @@ import type { Lease } from "./access/lease.js";
 import type { Actor, EventsPort } from "./events-port.js";
 
 /** The caller on whose behalf SQL runs. It decides the limits that apply, and the name in the event log. */
-export type Asker = Omit<Lease, "caller"> & Actor;
+export type Requester = Omit<Lease, "caller"> & Actor;
 
 export interface QueryRows {
   readonly columns: readonly string[];
@@ -38,12 +38,12 @@ export interface AgentPort {
   readonly fleet: FleetPort;
   readonly events: EventsPort;
   /** Commits one transaction. If `asker` is given, a large deletion is recorded in the event log under its name. */
-  write(write: Write, asker?: Asker): Promise<WriteOutcome>;
+  write(write: Write, asker?: Requester): Promise<WriteOutcome>;
   /**
    * Reads one row by its primary key, or returns undefined if there is none. Throws `table-unknown` or `bad-request`.
    */
   object(table: string, key: Readonly<Record<string, SqlValue>>): ObjectState | undefined;
-  query(sql: string, params: Params, deadlineMs: number | undefined, asker: Asker): Promise<QueryRows>;
+  query(sql: string, params: Params, deadlineMs: number | undefined, asker: Requester): Promise<QueryRows>;
   self(): Member;
   members(): readonly Member[];
   /**
@@ -242,7 +242,7 @@ export interface OwnersPort {
    * Lists the rows that two workers claim (`doubtful`), and this agent's writes that lost to another owner (`fenced`),
    * oldest first.
    */
-  conflicts(): { readonly doubtful: readonly DoubtfulRow[]; readonly fenced: readonly FencedWrite[] };
+  conflicts(): { readonly doubtful: readonly ContestedRow[]; readonly fenced: readonly FencedWrite[] };
 }
 
 interface PlannedSchema {

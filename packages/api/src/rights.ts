@@ -54,8 +54,8 @@ export function hasRight({ level, isMember, isGuest }: Caller, { right, isForGue
   if (right === "public") return true;
   if (isGuest === true) return isForGuests === true;
   if (right === "member") return isMember;
-  const had = isMember ? "read" : level;
-  return had !== undefined && LEVELS.indexOf(had) >= LEVELS.indexOf(right);
+  const effectiveLevel = isMember ? "read" : level;
+  return effectiveLevel !== undefined && LEVELS.indexOf(effectiveLevel) >= LEVELS.indexOf(right);
 }
 
 function staysInApps({ apps }: Caller, { app, checksApps }: Need): boolean {

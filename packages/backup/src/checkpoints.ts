@@ -28,15 +28,15 @@ export interface CheckpointParts {
   readonly drill: (id: string) => Promise<Proof>;
   /** Returns the members' announcements of their newest checkpoints. */
   readonly notes: () => readonly CheckpointNote[];
-  readonly status: { look(): { readonly behindSeconds: number } };
+  readonly status: { measure(): { readonly behindSeconds: number } };
   readonly onFailed: (work: "take" | "drill", error: unknown) => void;
 }
 
 /** These errors reject a request, but do not mean that anything is wrong with the backup. */
-const REFUSALS = new Set<ErrorCode>(["bad-request", "checkpoint-unknown", "not-ready", "too-many"]);
+const REQUEST_ERRORS = new Set<ErrorCode>(["bad-request", "checkpoint-unknown", "not-ready", "too-many"]);
 
-export function isRefusal(thrown: unknown): boolean {
-  return REFUSALS.has(asAppError(thrown).code);
+export function isRequestError(thrown: unknown): boolean {
+  return REQUEST_ERRORS.has(asAppError(thrown).code);
 }
 
 export class Checkpoints implements CheckpointsPort {
@@ -78,7 +78,7 @@ export class Checkpoints implements CheckpointsPort {
 
   /** How long the oldest change has been waiting for a checkpoint. */
   waitingMs(): number {
-    return Math.ceil(this.#configured().status.look().behindSeconds * 1000);
+    return Math.ceil(this.#configured().status.measure().behindSeconds * 1000);
   }
 
   /** Counts, for each table, the rows that have changed since this checkpoint. */
@@ -96,7 +96,7 @@ export class Checkpoints implements CheckpointsPort {
     try {
       return await outcome;
     } catch (thrown) {
-      if (!isRefusal(thrown)) this.#configured().onFailed(work, thrown);
+      if (!isRequestError(thrown)) this.#configured().onFailed(work, thrown);
       throw thrown;
     }
   }

@@ -5,16 +5,16 @@
  */
 import { hlcToMs } from "@patina/base";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import type { SqliteStore } from "@patina/database";
+import type { ReplicatedDatabase } from "@patina/database";
 import { isAhead } from "./restoring/admission.js";
 
 export function futureStampsFault(
-  store: Pick<SqliteStore, "cluster" | "highWater">,
+  database: Pick<ReplicatedDatabase, "cluster" | "highWater">,
   nowMs: number,
 ): string | undefined {
-  if (!isAhead(store.highWater(), nowMs)) return undefined;
-  const { name } = store.cluster;
+  if (!isAhead(database.highWater(), nowMs)) return undefined;
+  const { name } = database.cluster;
   const where = name === GLOBAL_CLUSTER ? "--global" : `--region ${name}`;
-  const until = new Date(hlcToMs(store.highWater())).toISOString();
+  const until = new Date(hlcToMs(database.highWater())).toISOString();
   return `this agent has timestamps from the future, so other agents hold back its writes until ${until}. Once all clocks are right, run \`patina region restore ${where} --from latest --replace\`. See ops/guide/operate/checkpoints.md#timestamps-in-the-future`;
 }

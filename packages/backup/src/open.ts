@@ -7,13 +7,13 @@ import type { AppError } from "@patina/base";
 import type { ObjectStore } from "@patina/checkpoint";
 import { type DataDir, noteWait, type Wait } from "@patina/data-dir";
 import type { Credentials } from "@patina/security";
-import type { SqliteStore } from "@patina/database";
+import type { ReplicatedDatabase } from "@patina/database";
 import { systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import { claimantOf } from "./claimant.js";
 import type { RunningAgent } from "./running-agent.js";
 import type { RecoveryConfig } from "./config.js";
-import type { Start } from "./restoring/prepare-data-dir.js";
+import type { StartOptions } from "./restoring/prepare-data-dir.js";
 import type { Restored } from "./restoring/restore-event.js";
 import { prepareOrWait } from "./restoring/wait-for-restorable.js";
 import { CheckpointService, type StoreAtStart } from "./service.js";
@@ -24,7 +24,7 @@ import type { StoreLocation } from "./store/store-setting.js";
  * How long a starting agent that has data waits for the store to report a restore. After that it serves, and
  * `GenerationWatch` keeps asking.
  */
-const LOOK_WITHIN_MS = 3000;
+const STORE_TIMEOUT_MS = 3000;
 
 /**
  * Returns the generation in which the agent starts, and what happened on the way. It may wait indefinitely for the
@@ -34,7 +34,7 @@ export async function restoreIfNecessary(
   config: RecoveryConfig & { readonly gossip: { readonly seeds: readonly string[] } },
   credentials: Credentials | undefined,
   log: Logger,
-  asked: Pick<Start, "databasePath" | "generationAtSeeds">,
+  asked: Pick<StartOptions, "databasePath" | "generationAtSeeds">,
 ): Promise<StoreAtStart & { generation: number; restored: Restored | undefined }> {
   let restored: Restored | undefined;
   let damageAtStart: string | undefined;
@@ -57,7 +57,7 @@ export async function restoreIfNecessary(
     ...asked,
     bootstrap: config.checkpoint?.bootstrap ?? true,
     wallMs: () => systemNow().wallMs,
-    lookWithinMs: LOOK_WITHIN_MS,
+    lookWithinMs: STORE_TIMEOUT_MS,
     onWaiting: note,
     onProgress: () => note(),
     onRestored: (from) => (restored = from),
@@ -83,7 +83,7 @@ export function startCheckpoints(
     readonly location?: StoreLocation | undefined;
     /** Supplies the current certificates. It is undefined if the agent runs without TLS. */
     readonly watch: { readonly credentials: Credentials; follow(onRenewed: () => void): void } | undefined;
-    readonly store: SqliteStore;
+    readonly database: ReplicatedDatabase;
     readonly driver: RunningAgent;
     readonly dataDir: DataDir;
     readonly version: string;
@@ -109,6 +109,6 @@ export function startCheckpoints(
     databasePath,
     nodeId,
   });
-  watch?.follow(() => service.ownership.look());
+  watch?.follow(() => service.ownership.check());
   return service;
 }

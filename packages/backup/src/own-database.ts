@@ -5,9 +5,9 @@
  */
 import { join } from "node:path";
 import { AppError } from "@patina/base";
-import { authoritiesOf, DATABASE_FILE, type ObjectStore, standingOf } from "@patina/checkpoint";
+import { authoritiesOf, DATABASE_FILE, type ObjectStore, checkOwnership } from "@patina/checkpoint";
 import { type Credentials, fingerprintsOf } from "@patina/security";
-import { type FleetMark, fleetMarkIn, markFleet } from "@patina/database";
+import { type FleetRecord, readFleetRecord, writeFleetRecord } from "@patina/database";
 import type { Logger } from "@patina/telemetry";
 import type { RecoveryConfig } from "./config.js";
 import { answerWithin } from "./restoring/store-wait.js";
@@ -23,7 +23,7 @@ export async function refuseForeignDatabase(
   path = join(nodeDir, DATABASE_FILE),
 ): Promise<void> {
   if (credentials === undefined) return;
-  const [mark, own] = [fleetMarkIn(path), markOf(credentials)];
+  const [mark, own] = [readFleetRecord(path), fleetIdentityOf(credentials)];
   if (mark === undefined || mark.authorities.some((it) => own.authorities.includes(it))) return;
   // A host that was down during a CA rotation also has unknown CAs in its database. If the store cannot settle the
   // question, accept the database provided that its node id matches the certificate.
@@ -48,27 +48,27 @@ export async function refuseForeignDatabase(
 async function isKnownTo(
   objects: ObjectStore,
   cluster: string,
-  mark: FleetMark,
-  own: FleetMark,
+  mark: FleetRecord,
+  own: FleetRecord,
 ): Promise<boolean | undefined> {
   const { known } = await authoritiesOf(objects, cluster);
   if (!own.authorities.some((it) => known.has(it))) return undefined;
   const nodes = mark.node === own.node ? [mark.node] : [];
-  return (await standingOf(objects, cluster, { authorities: mark.authorities, nodes })) === "own";
+  return (await checkOwnership(objects, cluster, { authorities: mark.authorities, nodes })) === "own";
 }
 
 /**
  * Records the node and its CAs in an open database, now and after each certificate renewal. If that fails, the next
  * start tries again.
  */
-export function keepFleetMark(
+export function keepFleetIdentityRecorded(
   path: string,
   watch: { readonly credentials: Credentials; follow(onRenewed: (credentials: Credentials) => void): void },
   log: Logger,
 ): void {
   const mark = (credentials: Credentials): void => {
     try {
-      markFleet(path, markOf(credentials));
+      writeFleetRecord(path, fleetIdentityOf(credentials));
     } catch (thrown) {
       log.warn({ err: thrown }, "cannot record the fleet's CAs in the database");
     }
@@ -77,6 +77,6 @@ export function keepFleetMark(
   watch.follow(mark);
 }
 
-function markOf({ self, ca }: Credentials): FleetMark {
+function fleetIdentityOf({ self, ca }: Credentials): FleetRecord {
   return { node: self.node, authorities: fingerprintsOf(ca) };
 }

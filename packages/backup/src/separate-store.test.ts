@@ -2,19 +2,19 @@
 import { manifestKey, MemoryObjectStore } from "@patina/checkpoint";
 import type { CheckpointNote } from "@patina/database";
 import { beforeEach, expect, test } from "vitest";
-import { SeparateStore } from "./separate-store.js";
+import { SeparateStoreWatch } from "./separate-store.js";
 
 const MINUTE_MS = 60_000;
 
 let objects: MemoryObjectStore;
 let notes: CheckpointNote[];
 let nowMs: number;
-let watch: SeparateStore;
+let watch: SeparateStoreWatch;
 
 beforeEach(() => {
   [objects, notes, nowMs] = [new MemoryObjectStore(), [], Date.UTC(2026, 0, 1)];
   const cluster = { name: "iad", generation: 1 };
-  watch = new SeparateStore({ objects, cluster, notes: () => notes, others: () => 2, nowMs: () => nowMs });
+  watch = new SeparateStoreWatch({ objects, cluster, notes: () => notes, others: () => 2, nowMs: () => nowMs });
 });
 
 /** A minute passes, a member takes a checkpoint, and the agent looks. Returns the checkpoint's id. */
@@ -23,7 +23,7 @@ async function takeInto(store: "this store" | "another store"): Promise<string> 
   const id = `g000001-${new Date(nowMs).toISOString().replaceAll(/[-:]/g, "")}-d0-0123456789abcdef`;
   notes = [{ level: "d0", manifest: id, atMs: nowMs }];
   if (store === "this store") await objects.putIfAbsent(manifestKey("iad", id), new Uint8Array(1));
-  await watch.look();
+  await watch.check();
   return id;
 }
 

@@ -16,18 +16,18 @@ export interface SeparateStoreOptions {
   readonly nowMs: () => number;
 }
 
-const LOOK_EVERY_MS = 30_000;
+const CHECK_EVERY_MS = 30_000;
 /** With more members than this, each one checks proportionally less often, because store requests cost money. */
-const LOOKING_AT_ONCE = 15;
+const CHECKS_PER_INTERVAL_MAX = 15;
 /**
  * The problem clears only after this long without a missing checkpoint. One successful check proves nothing, because
  * the newest checkpoint is sometimes this agent's own.
  */
 const MISSED_FOR_MS = 10 * 60_000;
 
-export class SeparateStore {
+export class SeparateStoreWatch {
   readonly #options: SeparateStoreOptions;
-  #lookedMs = -Infinity;
+  #checkedAtMs = -Infinity;
   #missing: { readonly checkpoint: string; readonly atMs: number } | undefined;
 
   constructor(options: SeparateStoreOptions) {
@@ -35,11 +35,11 @@ export class SeparateStore {
   }
 
   /** Checks that the newest announced checkpoint exists, unless that was checked recently. Store errors are thrown. */
-  async look(): Promise<void> {
+  async check(): Promise<void> {
     const { objects, cluster, notes, others, nowMs } = this.#options;
     const now = nowMs();
-    if (now - this.#lookedMs < LOOK_EVERY_MS * Math.max(1, others() / LOOKING_AT_ONCE)) return;
-    this.#lookedMs = now;
+    if (now - this.#checkedAtMs < CHECK_EVERY_MS * Math.max(1, others() / CHECKS_PER_INTERVAL_MAX)) return;
+    this.#checkedAtMs = now;
     const own = notes().filter((note) => partsOfId(note.manifest)?.generation === cluster.generation);
     const newest = own
       .filter(({ level }) => level !== "verified")

@@ -16,8 +16,8 @@ import {
   type RetentionName,
   readManifest,
 } from "@patina/checkpoint";
-import type { CheckpointNote, SqliteStore } from "@patina/database";
-import { everySecondsAlone, OneShotProcess, type Stop, systemNow } from "@patina/system";
+import type { CheckpointNote, ReplicatedDatabase } from "@patina/database";
+import { everySecondsWithoutOverlap, OneShotProcess, type Stop, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import type { RunningAgent } from "./running-agent.js";
 import { DeltaThread } from "./taking/delta-thread.js";
@@ -31,12 +31,12 @@ import { CheckpointMaintenance } from "./schedule/maintenance.js";
 import { Upkeep, type UpkeepOptions } from "./schedule/upkeep.js";
 import { DrillRunner } from "./drill/drill-runner.js";
 import { GenerationWatch } from "./restoring/generation-watch.js";
-import { SeparateStore } from "./separate-store.js";
+import { SeparateStoreWatch } from "./separate-store.js";
 import { revokedNodesIn, ShutOutWatch } from "./shut-out-watch.js";
 import { CheckpointStatus } from "./status.js";
 import { StoreClock } from "./store-clock.js";
 import { StoreOwnership } from "./store-ownership.js";
-import { Taking } from "./taking/taking.js";
+import { CheckpointWriter } from "./taking/taking.js";
 
 /** What the agent found out about the object store during startup. */
 export interface StoreAtStart {
@@ -58,7 +58,7 @@ export interface CheckpointServiceOptions extends StoreAtStart {
   readonly retention: RetentionName | undefined;
   /** When to check for due checkpoints, in cron's syntax; undefined to take checkpoints only on request. */
   readonly schedule: string | undefined;
-  readonly store: SqliteStore;
+  readonly database: ReplicatedDatabase;
   readonly driver: RunningAgent;
   readonly databasePath: string;
   readonly nodeDir: string;
@@ -74,7 +74,7 @@ export interface CheckpointServiceOptions extends StoreAtStart {
  */
 const COMPARE_EVERY_SECONDS = 5;
 
-const FAILED = {
+const FAILURE_MESSAGES = {
   take: "cannot take a new full checkpoint in place of a damaged one",
   drill: "cannot verify the newest checkpoint by a test restore",
   prune: "cannot prune checkpoints",
@@ -85,7 +85,7 @@ export class CheckpointService {
   readonly checkpoints: Checkpoints;
   readonly generations: GenerationWatch;
   readonly status: CheckpointStatus;
-  readonly separateStore: SeparateStore;
+  readonly separateStore: SeparateStoreWatch;
   readonly ownership: StoreOwnership;
   readonly shutOut: ShutOutWatch;
   readonly clock: StoreClock;
@@ -102,8 +102,8 @@ export class CheckpointService {
   readonly #scheduler: CheckpointScheduler | undefined;
 
   constructor(options: CheckpointServiceOptions) {
-    const { schedule, store, driver, nodeId, log, location, nodeDir, databasePath: livePath } = options;
-    const cluster = store.cluster.name;
+    const { schedule, database, driver, nodeId, log, location, nodeDir, databasePath: livePath } = options;
+    const cluster = database.cluster.name;
     const onFailed = (err: unknown): void =>
       log.debug({ err }, "cannot read or write the fleet's records in the checkpoint store");
     this.ownership = new StoreOwnership({ ...options, cluster, onFailed });
@@ -113,23 +113,23 @@ export class CheckpointService {
     const clock = (this.clock = new StoreClock(objects, () => systemNow().wallMs));
     const taking = this.#openTaking({ ...options, objects }, clock);
     const onTaken = async (manifest: Manifest): Promise<void> => {
-      await note(driver, store, manifest);
+      await announce(driver, database, manifest);
       log.info({ checkpoint: manifest.id, bytes: manifest.content.bytes }, "checkpoint taken");
     };
     const others = (): string[] => aliveIn(driver.members());
     this.shutOut = new ShutOutWatch({ ...options, objects, onFailed, isAlone: () => others().length === 0 });
     this.status = new CheckpointStatus({
-      store,
+      database,
       clock,
       digestIn: async (id) => (await readManifest(objects, cluster, id)).digest,
       onUnread: (err) => log.warn({ err }, "cannot read the newest checkpoint: its age is unknown"),
     });
     this.#drills = new DrillRunner({ cluster, nodeDir, nodeId, livePath }, location);
     const drill = async (id: string): Promise<Proof> => this.upkeep.drill(id);
-    const notes = (): readonly CheckpointNote[] => store.checkpoints.list();
-    this.separateStore = new SeparateStore({
+    const notes = (): readonly CheckpointNote[] => database.checkpoints.list();
+    this.separateStore = new SeparateStoreWatch({
       objects,
-      cluster: store.cluster,
+      cluster: database.cluster,
       notes,
       others: () => others().length,
       nowMs: () => clock.estimateMs(),
@@ -141,7 +141,7 @@ export class CheckpointService {
     };
     const parts = { objects, cluster, takeBase, deltas, drill, notes, status: this.status };
     this.checkpoints = new Checkpoints({ ...parts, onFailed: this.#requestReporter(log) });
-    const work = { objects, cluster: store.cluster, self: nodeId, others, notes, onFailed: this.#reporter(log) };
+    const work = { objects, cluster: database.cluster, self: nodeId, others, notes, onFailed: this.#reporter(log) };
     this.upkeep = this.#openUpkeep({ ...work, takeBase }, options);
     [this.lostWrites, this.#stopComparing] = this.#watchLostWrites({ ...options, objects }, others);
     const maintenance = new CheckpointMaintenance({
@@ -154,13 +154,13 @@ export class CheckpointService {
     this.generations = new GenerationWatch({
       ...options,
       objects,
-      cluster: store.cluster,
+      cluster: database.cluster,
       others: () => others().length,
-      standing: async () => this.ownership.ask(),
+      checkOwnership: async () => this.ownership.ask(),
       onSuperseded: options.onFatal,
       onFailed: (err) => log.warn({ err }, "cannot check the object store for a newer generation"),
     });
-    this.#due = new DueCheckpoints({ objects, store, taking, self: nodeId, others, clock, onTaken });
+    this.#due = new DueCheckpoints({ objects, database, taking, self: nodeId, others, clock, onTaken });
     const maintain = async (): Promise<void> => maintenance.doWhatIsDue(clock);
     this.#scheduler = schedule === undefined ? undefined : this.#start(schedule, options, maintain);
   }
@@ -186,7 +186,7 @@ export class CheckpointService {
       onFailed: (err) => options.log.warn({ err }, "cannot compare this agent's data with the newest checkpoints"),
     });
     void watch.doWhatIsDue();
-    return [watch, everySecondsAlone(COMPARE_EVERY_SECONDS, async () => watch.doWhatIsDue())];
+    return [watch, everySecondsWithoutOverlap(COMPARE_EVERY_SECONDS, async () => watch.doWhatIsDue())];
   }
 
   #requestReporter(log: Logger): (work: "take" | "drill", err: unknown) => void {
@@ -196,10 +196,10 @@ export class CheckpointService {
     };
   }
 
-  #reporter(log: Logger): (work: keyof typeof FAILED, err: unknown) => void {
+  #reporter(log: Logger): (work: keyof typeof FAILURE_MESSAGES, err: unknown) => void {
     return (work, err) => {
       this.status.onFailed(work, err);
-      log.error({ err }, FAILED[work]);
+      log.error({ err }, FAILURE_MESSAGES[work]);
     };
   }
 
@@ -207,12 +207,12 @@ export class CheckpointService {
     work: Pick<UpkeepOptions, "objects" | "cluster" | "self" | "others" | "notes" | "onFailed" | "takeBase">,
     options: CheckpointServiceOptions,
   ): Upkeep {
-    const { openAfresh, damageAtStart, store, log } = options;
+    const { openAfresh, damageAtStart, database, log } = options;
     return new Upkeep({
       ...work,
       openAfresh,
       damageAtStart,
-      revoked: () => revokedNodesIn(store),
+      revoked: () => revokedNodesIn(database),
       isEntitled: () => this.#isEntitled,
       drill: async (id) => this.#drill(id, options),
       onRecords: (kept) =>
@@ -220,9 +220,9 @@ export class CheckpointService {
     });
   }
 
-  #openTaking(options: CheckpointServiceOptions, clock: StoreClock): Taking {
+  #openTaking(options: CheckpointServiceOptions, clock: StoreClock): CheckpointWriter {
     const { driver, log, location, databasePath } = options;
-    return new Taking({
+    return new CheckpointWriter({
       ...options,
       authority: () => options.claimant().issuer,
       deltas: this.#deltas,
@@ -231,10 +231,10 @@ export class CheckpointService {
         await this.ownership.permit("afresh");
         return this.status.watchBase(this.#bases.run({ ...request, ...location, databasePath }) as Promise<string>);
       },
-      beforeTaking: async () => this.lostWrites.untilLooked(),
+      beforeTaking: async () => this.lostWrites.ensureChecked(),
       heartbeatMs: DEFAULT_SCHEDULE.heartbeatMs,
       onVanished: (checkpoint) => {
-        this.lostWrites.lookAnew();
+        this.lostWrites.reset();
         log.error(
           { checkpoint },
           "a checkpoint is missing from the object store or damaged, so a new full one is taken. Look for others that are lost: ops/runbooks/lost-bucket.md",
@@ -243,11 +243,11 @@ export class CheckpointService {
     });
   }
 
-  async #drill(id: string, { driver, store, log }: CheckpointServiceOptions): Promise<Proof> {
+  async #drill(id: string, { driver, database, log }: CheckpointServiceOptions): Promise<Proof> {
     await this.ownership.permit();
     const proof = await this.#drills.run(id);
     this.status.onDrilled(proof);
-    await noteVerified(driver, store, proof);
+    await announceVerified(driver, database, proof);
     log.info(
       { checkpoint: proof.checkpoint, tookMs: proof.tookMs, bytes: proof.bytes },
       "checkpoint verified by a test restore",
@@ -257,14 +257,14 @@ export class CheckpointService {
 
   #start(
     schedule: string,
-    { driver, store, log }: CheckpointServiceOptions,
+    { driver, database, log }: CheckpointServiceOptions,
     maintain: () => Promise<void>,
   ): CheckpointScheduler {
     return new CheckpointScheduler(schedule, {
-      isReady: () => driver.agent.hasSynced && store.isComplete && !store.refusesWrites,
+      isReady: () => driver.agent.hasSynced && database.isComplete && !database.refusesWrites,
       onTick: () => {
-        this.status.look();
-        this.separateStore.look().catch((err: unknown) => log.debug({ err }, "cannot look for the newest checkpoint"));
+        this.status.measure();
+        this.separateStore.check().catch((err: unknown) => log.debug({ err }, "cannot look for the newest checkpoint"));
       },
       takeDelta: async () => this.#due.takeDelta(),
       longWork: [async () => this.#due.takeBase(), maintain, async () => this.upkeep.doWhatIsDue(this.clock)],
@@ -293,31 +293,35 @@ export function aliveIn(members: ReturnType<RunningAgent["members"]>): string[] 
 }
 
 /** Announces a new checkpoint to all members, through a replicated table. */
-async function note(driver: RunningAgent, store: SqliteStore, manifest: Manifest): Promise<void> {
+async function announce(driver: RunningAgent, database: ReplicatedDatabase, manifest: Manifest): Promise<void> {
   const { id, level, takenAtMs: atMs } = manifest;
-  await write(driver, store, { level, manifest: id, atMs });
+  await write(driver, database, { level, manifest: id, atMs });
 }
 
 /**
  * Announces that a base has passed a test restore, unless a newer base already has. `atMs` is the object store's time.
  */
-async function noteVerified(driver: RunningAgent, store: SqliteStore, { base, atMs }: Proof): Promise<void> {
-  const before = store.checkpoints.list().find(({ level }) => level === "verified")?.manifest ?? "";
-  const isNews = base >= before || isFutureDated(partsOfId(before)?.takenAtMs ?? 0, atMs);
-  if (isNews) await write(driver, store, { level: "verified", manifest: base, atMs });
+async function announceVerified(
+  driver: RunningAgent,
+  database: ReplicatedDatabase,
+  { base, atMs }: Proof,
+): Promise<void> {
+  const before = database.checkpoints.list().find(({ level }) => level === "verified")?.manifest ?? "";
+  const isNewest = base >= before || isFutureDated(partsOfId(before)?.takenAtMs ?? 0, atMs);
+  if (isNewest) await write(driver, database, { level: "verified", manifest: base, atMs });
 }
 
-async function write(driver: RunningAgent, store: SqliteStore, noted: CheckpointNote): Promise<void> {
-  const row = store.checkpoints.note(noted);
+async function write(driver: RunningAgent, database: ReplicatedDatabase, noted: CheckpointNote): Promise<void> {
+  const row = database.checkpoints.note(noted);
   const outcome = await driver.write({ kind: "rows", rows: [row] });
   if (!outcome.ok) throw outcome.error;
 }
 
 /** Caches the result for the most recent id, which is safe because a manifest never changes. */
-function rememberLast(look: (id: string) => Promise<string>): (id: string) => Promise<string> {
+function rememberLast(lookUp: (id: string) => Promise<string>): (id: string) => Promise<string> {
   let last: { readonly id: string; readonly found: string } | undefined;
   return async (id) => {
-    if (last?.id !== id) last = { id, found: await look(id) };
+    if (last?.id !== id) last = { id, found: await lookUp(id) };
     return last.found;
   };
 }

@@ -5,13 +5,13 @@
  */
 import { AppError } from "@patina/base";
 import { authoritiesOf, type Claimant, hasNotice, type ObjectStore, postNotices, readSpare } from "@patina/checkpoint";
-import { HOST_REVOCATIONS, type SqliteStore, TOKENS } from "@patina/database";
-import { everySecondsAlone, type Stop } from "@patina/system";
+import { HOST_REVOCATIONS, type ReplicatedDatabase, TOKENS } from "@patina/database";
+import { everySecondsWithoutOverlap, type Stop } from "@patina/system";
 import { revokedHostsIn, revokedSince } from "./restoring/admission.js";
 
 export interface ShutOutWatchOptions {
   readonly objects: ObjectStore;
-  readonly store: Pick<SqliteStore, "cluster" | "read" | "tableDigests">;
+  readonly database: Pick<ReplicatedDatabase, "cluster" | "read" | "tableDigests">;
   readonly nodeId: string;
   readonly claimant: () => Claimant;
   /** Whether no other member is responding. */
@@ -19,20 +19,20 @@ export interface ShutOutWatchOptions {
   readonly onFailed: (error: unknown) => void;
 }
 
-const LOOK_EVERY_SECONDS = 5;
+const TICK_SECONDS = 5;
 /**
  * A host that is shut out loses its peers, so a lone agent asks the store every 30 seconds, and others only every hour.
  */
-const ASK_EVERY_LOOKS = { alone: 6, amongMembers: 720 } as const;
+const ASK_EVERY_TICKS = { alone: 6, amongMembers: 720 } as const;
 
-export function revokedNodesIn(store: Pick<SqliteStore, "cluster" | "read">): string[] {
-  return [...revokedSince(revokedHostsIn(store.read(HOST_REVOCATIONS), store.cluster.name)).keys()];
+export function revokedNodesIn(database: Pick<ReplicatedDatabase, "cluster" | "read">): string[] {
+  return [...revokedSince(revokedHostsIn(database.read(HOST_REVOCATIONS), database.cluster.name)).keys()];
 }
 
 export class ShutOutWatch {
   readonly #options: ShutOutWatchOptions;
   readonly close: Stop;
-  #looks = 0;
+  #ticks = 0;
   #fault: string | undefined;
   /**
    * The digest of the tokens table, which holds the revocations, when notices were last written, and the number of
@@ -42,9 +42,9 @@ export class ShutOutWatch {
 
   constructor(options: ShutOutWatchOptions) {
     this.#options = options;
-    const look = async (): Promise<void> => this.#look().catch(options.onFailed);
-    this.close = everySecondsAlone(LOOK_EVERY_SECONDS, look);
-    void look();
+    const tick = async (): Promise<void> => this.#tick().catch(options.onFailed);
+    this.close = everySecondsWithoutOverlap(TICK_SECONDS, tick);
+    void tick();
   }
 
   /** The message for `patina status` if this host is shut out, and otherwise undefined. */
@@ -61,29 +61,29 @@ export class ShutOutWatch {
     return new AppError("agent-unreachable", this.#fault, { hint: "See ops/guide/operate/revoke.md." });
   }
 
-  async #look(): Promise<void> {
-    const isDue = this.#looks++ % ASK_EVERY_LOOKS[this.#options.isAlone() ? "alone" : "amongMembers"] === 0;
+  async #tick(): Promise<void> {
+    const isDue = this.#ticks++ % ASK_EVERY_TICKS[this.#options.isAlone() ? "alone" : "amongMembers"] === 0;
     if (isDue || this.#fault !== undefined) this.#fault = await this.#ask();
     if (this.#fault === undefined) await this.#post();
   }
 
   async #ask(): Promise<string | undefined> {
-    const { objects, store, nodeId, claimant } = this.#options;
+    const { objects, database, nodeId, claimant } = this.#options;
     const { issuer = "" } = claimant();
-    const spare = await readSpare(objects, store.cluster.name);
-    if (await hasNotice(objects, store.cluster.name, nodeId, spare))
+    const spare = await readSpare(objects, database.cluster.name);
+    if (await hasNotice(objects, database.cluster.name, nodeId, spare))
       return "this host is shut out: it was revoked, so members and restores refuse its writes. Stop its agent";
-    const endedMs = (await authoritiesOf(objects, store.cluster.name, spare)).ended.get(issuer);
+    const endedMs = (await authoritiesOf(objects, database.cluster.name, spare)).ended.get(issuer);
     if (endedMs === undefined) return undefined;
     return `this host is shut out: its CA was replaced at ${new Date(endedMs).toISOString()}, so members and restores refuse its writes. Give it new files with \`patina fleet renew\`, or enrol it as a new host`;
   }
 
   async #post(): Promise<void> {
-    const { objects, store, nodeId } = this.#options;
-    const digest = store.tableDigests()[TOKENS.table];
+    const { objects, database, nodeId } = this.#options;
+    const digest = database.tableDigests()[TOKENS.table];
     if (digest === this.#posted.digest) return;
-    const { name } = store.cluster;
-    const nodes = revokedNodesIn(store);
+    const { name } = database.cluster;
+    const nodes = revokedNodesIn(database);
     // A revoked host must not write notices, and this host may have been revoked since it last asked.
     if (nodes.length > this.#posted.count && !(await hasNotice(objects, name, nodeId)))
       await postNotices(objects, name, nodes);

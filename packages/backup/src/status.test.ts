@@ -26,7 +26,7 @@ class Cluster {
   constructor(stored: string | AppError) {
     this.take(START);
     this.standing = new CheckpointStatus({
-      store: { checkpoints: { list: () => this.notes }, digest: () => this.digest },
+      database: { checkpoints: { list: () => this.notes }, digest: () => this.digest },
       clock: this.clock,
       digestIn: async () => {
         if (stored instanceof AppError) throw stored;
@@ -42,9 +42,9 @@ class Cluster {
 
   /** Waits for the request that the first look makes. */
   async behind(): Promise<number> {
-    this.standing.look();
+    this.standing.measure();
     await new Promise((resolve) => setImmediate(resolve));
-    return this.standing.look().behindSeconds;
+    return this.standing.measure().behindSeconds;
   }
 }
 
@@ -75,7 +75,7 @@ test("a checkpoint dated in the future does not count as the newest", async () =
   const cluster = new Cluster("b");
   cluster.notes.push({ level: "base", manifest: idAt(START + 9e9), atMs: START + 9e9 });
   await cluster.behind();
-  expect(cluster.standing.look().ageSeconds).toBe(60);
+  expect(cluster.standing.measure().ageSeconds).toBe(60);
 });
 
 test("checkpoints count again at once after the store's clock was set forward", async () => {
@@ -86,7 +86,7 @@ test("checkpoints count again at once after the store's clock was set forward", 
   cluster.take(cluster.nowMs + cluster.storeAheadMs);
   await cluster.behind();
   await cluster.clock.nowMs();
-  expect(cluster.standing.look().ageSeconds).toBe(0);
+  expect(cluster.standing.measure().ageSeconds).toBe(0);
 });
 
 test("a checkpoint that stays in the future costs one request for the store's time", async () => {

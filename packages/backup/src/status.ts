@@ -6,13 +6,15 @@
  */
 import { asAppError } from "@patina/base";
 import { isFutureDated, partsOfId, type Proof } from "@patina/checkpoint";
-import type { CheckpointStanding } from "@patina/telemetry";
-import type { CheckpointNote, SqliteStore } from "@patina/database";
+import type { CheckpointStats } from "@patina/telemetry";
+import type { CheckpointNote, ReplicatedDatabase } from "@patina/database";
 import type { StoreClock } from "./store-clock.js";
 
 export interface CheckpointStatusOptions {
-  readonly store: Pick<SqliteStore, "digest"> & { readonly checkpoints: Pick<SqliteStore["checkpoints"], "list"> };
-  readonly clock: Pick<StoreClock, "estimateMs" | "doubt">;
+  readonly database: Pick<ReplicatedDatabase, "digest"> & {
+    readonly checkpoints: Pick<ReplicatedDatabase["checkpoints"], "list">;
+  };
+  readonly clock: Pick<StoreClock, "estimateMs" | "invalidate">;
   /** Reads the digest of the checkpoint that was the newest when this process started. */
   readonly digestIn: (checkpoint: string) => Promise<string>;
   /** Called if that digest cannot be read, in which case the backlog from before the start is unknown. */
@@ -36,8 +38,8 @@ const BASE_FAILS_FOR_MS_MAX = 15 * 60_000;
 const REASON_CHARS_MAX = 400;
 
 export class CheckpointStatus {
-  readonly #store: CheckpointStatusOptions["store"];
-  readonly #clock: Pick<StoreClock, "estimateMs" | "doubt">;
+  readonly #database: CheckpointStatusOptions["database"];
+  readonly #clock: Pick<StoreClock, "estimateMs" | "invalidate">;
   readonly #digestIn: (checkpoint: string) => Promise<string>;
   readonly #onUnread: (error: unknown) => void;
   /** The id and digest of the newest checkpoint, and the time since which the data has differed from it. */
@@ -56,8 +58,8 @@ export class CheckpointStatus {
    */
   #failedBase: { readonly after: string | undefined; readonly atMs: number; readonly reason: string } | undefined;
 
-  constructor({ store, clock, digestIn, onUnread }: CheckpointStatusOptions) {
-    this.#store = store;
+  constructor({ database, clock, digestIn, onUnread }: CheckpointStatusOptions) {
+    this.#database = database;
     this.#clock = clock;
     this.#digestIn = digestIn;
     this.#onUnread = onUnread;
@@ -85,7 +87,7 @@ export class CheckpointStatus {
   }
 
   get #newestBase(): string | undefined {
-    return this.#store.checkpoints.list().find(({ level }) => level === "base")?.manifest;
+    return this.#database.checkpoints.list().find(({ level }) => level === "base")?.manifest;
   }
 
   /**
@@ -100,7 +102,7 @@ export class CheckpointStatus {
       this.#clock.estimateMs() - base.atMs > BASE_FAILS_FOR_MS_MAX
     )
       return `this agent failed to write a full checkpoint, and no other agent has written one since: ${base.reason}`;
-    if (this.#failedAfter !== this.#covered.manifest || this.look().behindSeconds <= BEHIND_SECONDS_MAX)
+    if (this.#failedAfter !== this.#covered.manifest || this.measure().behindSeconds <= BEHIND_SECONDS_MAX)
       return undefined;
     return `the backup is more than a minute behind, because checkpoints are failing: ${this.#failure}`;
   }
@@ -110,7 +112,7 @@ export class CheckpointStatus {
    * member takes a checkpoint.
    */
   get refusal(): string | undefined {
-    if (this.#failedAfter !== this.#covered.manifest || this.look().behindSeconds <= REFUSED_SECONDS_MAX)
+    if (this.#failedAfter !== this.#covered.manifest || this.measure().behindSeconds <= REFUSED_SECONDS_MAX)
       return undefined;
     return `the last checkpoint failed: ${this.#failure}`;
   }
@@ -123,7 +125,7 @@ export class CheckpointStatus {
    * Updates and returns the ages and the backlog. Call it regularly, because the backlog is only as precise as the
    * interval.
    */
-  look(): CheckpointStanding {
+  measure(): CheckpointStats {
     const nowMs = this.#clock.estimateMs();
     const notes = this.#notesUpTo(nowMs);
     const newest = notes
@@ -132,7 +134,7 @@ export class CheckpointStatus {
       .at(-1);
     const verified = notes.find(({ level }) => level === "verified");
     const verifiedAtMs = verified === undefined ? undefined : partsOfId(verified.manifest)?.takenAtMs;
-    this.#follow(newest, nowMs);
+    this.#trackBacklog(newest, nowMs);
     const { changedAtMs } = this.#covered;
     return {
       ageSeconds: secondsSince(nowMs, newest?.atMs),
@@ -149,9 +151,9 @@ export class CheckpointStatus {
    * checkpoint would be ignored meanwhile.
    */
   #notesUpTo(nowMs: number): CheckpointNote[] {
-    const notes = this.#store.checkpoints.list();
+    const notes = this.#database.checkpoints.list();
     const ahead = notes.map(({ manifest }) => manifest).filter((manifest) => isDatedAhead(manifest, nowMs));
-    if (ahead.some((manifest) => !this.#datedAhead.includes(manifest))) this.#clock.doubt();
+    if (ahead.some((manifest) => !this.#datedAhead.includes(manifest))) this.#clock.invalidate();
     this.#datedAhead = ahead;
     return notes.filter(({ manifest }) => !ahead.includes(manifest));
   }
@@ -160,9 +162,9 @@ export class CheckpointStatus {
    * Tracks when the data first differed from the newest checkpoint. A newly announced checkpoint is assumed to match
    * the current data.
    */
-  #follow(newest: CheckpointNote | undefined, nowMs: number): void {
+  #trackBacklog(newest: CheckpointNote | undefined, nowMs: number): void {
     const { manifest = "", atMs = nowMs } = newest ?? {};
-    const digest = this.#store.digest();
+    const digest = this.#database.digest();
     if (manifest !== this.#covered.manifest) {
       if (this.#covered.manifest === "" && manifest !== "") this.#compare(manifest, atMs).catch(this.#onUnread);
       this.#covered = { manifest, digest, changedAtMs: undefined };
@@ -176,7 +178,7 @@ export class CheckpointStatus {
    */
   async #compare(manifest: string, takenAtMs: number): Promise<void> {
     const digest = await this.#digestIn(manifest);
-    if (this.#covered.manifest !== manifest || digest === this.#store.digest()) return;
+    if (this.#covered.manifest !== manifest || digest === this.#database.digest()) return;
     this.#covered = { manifest, digest, changedAtMs: takenAtMs };
   }
 }

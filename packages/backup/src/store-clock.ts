@@ -16,9 +16,9 @@ const STEP_MS_MAX = 15_000;
 export class StoreClock {
   readonly #objects: Pick<ObjectStore, "now">;
   readonly #wallMs: () => number;
-  #seen: { readonly atMs: number; readonly aheadMs: number } | undefined;
+  #measured: { readonly atMs: number; readonly aheadMs: number } | undefined;
   #readAtMs = 0;
-  #isDoubted = false;
+  #isInvalidated = false;
 
   constructor(objects: Pick<ObjectStore, "now">, wallMs: () => number) {
     this.#objects = objects;
@@ -29,22 +29,27 @@ export class StoreClock {
   async nowMs(): Promise<number> {
     const wallMs = this.#wallMs();
     const mayHaveJumped = wallMs < this.#readAtMs || wallMs - this.#readAtMs > STEP_MS_MAX;
-    if (this.#seen === undefined || this.#isDoubted || mayHaveJumped || wallMs - this.#seen.atMs > KNOWN_FOR_MS) {
+    if (
+      this.#measured === undefined ||
+      this.#isInvalidated ||
+      mayHaveJumped ||
+      wallMs - this.#measured.atMs > KNOWN_FOR_MS
+    ) {
       const storeMs = await this.#objects.now();
-      this.#seen = { atMs: this.#wallMs(), aheadMs: storeMs - this.#wallMs() };
-      this.#isDoubted = false;
+      this.#measured = { atMs: this.#wallMs(), aheadMs: storeMs - this.#wallMs() };
+      this.#isInvalidated = false;
     }
     this.#readAtMs = wallMs;
     return this.estimateMs();
   }
 
   /** Makes the next `nowMs` ask the store. Call it if the store's own clock may have jumped. */
-  doubt(): void {
-    this.#isDoubted = true;
+  invalidate(): void {
+    this.#isInvalidated = true;
   }
 
   /** Returns the estimated time without any request. Until the store has responded once, this is the local time. */
   estimateMs(): number {
-    return this.#wallMs() + (this.#seen?.aheadMs ?? 0);
+    return this.#wallMs() + (this.#measured?.aheadMs ?? 0);
   }
 }

@@ -3,7 +3,7 @@
  * store identifies its fleet by the cluster's CAs, and `permit` checks them before each write. When the agent starts to
  * trust a new CA, this class also records that CA in the store.
  */
-import { type Claimant, claimStore, foreignStore, type ObjectStore, type Standing } from "@patina/checkpoint";
+import { type Claimant, claimStore, foreignStore, type ObjectStore, type OwnershipVerdict } from "@patina/checkpoint";
 import { everySeconds, type Stop } from "@patina/system";
 
 export interface StoreOwnershipOptions {
@@ -15,25 +15,25 @@ export interface StoreOwnershipOptions {
 }
 
 /** A check sends no request as long as the store is known to be this fleet's, and the CAs stay the same. */
-const LOOK_EVERY_SECONDS = 5;
+const CHECK_EVERY_SECONDS = 5;
 
 export class StoreOwnership {
   readonly #options: StoreOwnershipOptions;
-  readonly #stopLooking: Stop;
-  #known: { readonly standing: Standing; readonly authorities: string } | undefined;
-  #asking: Promise<Standing> | undefined;
+  readonly #stopChecking: Stop;
+  #known: { readonly verdict: OwnershipVerdict; readonly authorities: string } | undefined;
+  #asking: Promise<OwnershipVerdict> | undefined;
 
   constructor(options: StoreOwnershipOptions) {
     this.#options = options;
-    this.#stopLooking = everySeconds(LOOK_EVERY_SECONDS, () => this.look());
-    this.look();
+    this.#stopChecking = everySeconds(CHECK_EVERY_SECONDS, () => this.check());
+    this.check();
   }
 
   /**
    * Checks the ownership in the background. Call it when the CAs change, because the store must record every step of a
    * rotation.
    */
-  look(): void {
+  check(): void {
     this.permit().catch(this.#options.onFailed);
   }
 
@@ -43,31 +43,31 @@ export class StoreOwnership {
    */
   async permit(how?: "afresh"): Promise<void> {
     const { objects, cluster, claimant } = this.#options;
-    const isKnown = this.#known?.standing === "own" && this.#known.authorities === claimant().authorities.join();
+    const isKnown = this.#known?.verdict === "own" && this.#known.authorities === claimant().authorities.join();
     if ((!isKnown || how === "afresh") && (await this.ask()) !== "own") throw foreignStore(objects, cluster);
   }
 
-  async ask(): Promise<Standing> {
+  async ask(): Promise<OwnershipVerdict> {
     this.#asking ??= this.#claim().finally(() => (this.#asking = undefined));
     return this.#asking;
   }
 
-  async #claim(): Promise<Standing> {
+  async #claim(): Promise<OwnershipVerdict> {
     const { objects, cluster } = this.#options;
     const claimant = this.#options.claimant();
-    const standing = await claimStore(objects, cluster, claimant);
-    this.#known = { standing, authorities: claimant.authorities.join() };
-    return standing;
+    const verdict = await claimStore(objects, cluster, claimant);
+    this.#known = { verdict, authorities: claimant.authorities.join() };
+    return verdict;
   }
 
   /** The message for `patina status` if the store is not this fleet's, and otherwise undefined. */
   get fault(): string | undefined {
-    if (this.#known === undefined || this.#known.standing === "own") return undefined;
+    if (this.#known === undefined || this.#known.verdict === "own") return undefined;
     const { message, hint = "" } = foreignStore(this.#options.objects, this.#options.cluster);
     return `this agent takes no checkpoints: ${message}. ${hint}`;
   }
 
   close(): void {
-    this.#stopLooking();
+    this.#stopChecking();
   }
 }

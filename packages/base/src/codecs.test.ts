@@ -6,7 +6,7 @@ import { ByteReader, ByteWriter, MalformedError } from "./bytes.js";
 import { type Change, changeBytes, HLC_MAX, readChange, VERSION_MAX, writeChange } from "./change.js";
 import {
   heldVersions,
-  holdAlso,
+  withVersions,
   type Holding,
   holdingsHash,
   holds,
@@ -35,7 +35,7 @@ const value: fc.Arbitrary<SqlValue> = fc.oneof(
 const ranges = fc
   .array(fc.tuple(fc.integer({ min: 1, max: 200 }), fc.nat(9)), { maxLength: 8 })
   .map((spans) => Ranges.from(spans.map(([low, more]): Range => [low, low + more])));
-const holding = ranges.map((versions) => holdAlso(NO_HOLDING, versions));
+const holding = ranges.map((versions) => withVersions(NO_HOLDING, versions));
 const holdings = fc
   .uniqueArray(fc.nat(1000), { maxLength: 6 })
   .chain((ids) => fc.tuple(...ids.map((id) => fc.tuple(fc.constant(originOf(id)), holding))))
@@ -197,7 +197,7 @@ describe("version vectors", () => {
         let held: Holding = NO_HOLDING;
         let model = Ranges.empty;
         for (const step of steps) {
-          held = holdAlso(held, step);
+          held = withVersions(held, step);
           model = model.union(step);
         }
         expect(heldVersions(held).toString()).toBe(model.toString());

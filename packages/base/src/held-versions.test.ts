@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { HeldTable } from "./held-versions.js";
-import { holdAlso, type Holding, holdingsHash, NO_HOLDING } from "./holding.js";
+import { withVersions, type Holding, holdingsHash, NO_HOLDING } from "./holding.js";
 import { Ranges } from "./ranges.js";
 
 const originOf = (n: number): string => String(n >> 1).repeat(32) + String(n & 1).repeat(16);
@@ -12,10 +12,10 @@ test("hashes, counts, copies and the list of changes follow any changes, rollbac
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const [table, model] = [new HeldTable(), new Map<string, Holding>()];
-      let last = { mark: table.mark, copy: table.all(), entries: [...model] };
+      let last = { mark: table.revision, copy: table.all(), entries: [...model] };
       for (const { origin, version, isAsked } of steps) {
         if (version === 0) model.delete(origin);
-        else model.set(origin, holdAlso(model.get(origin) ?? NO_HOLDING, Ranges.of(version, version)));
+        else model.set(origin, withVersions(model.get(origin) ?? NO_HOLDING, Ranges.of(version, version)));
         table.set(origin, model.get(origin) ?? NO_HOLDING);
         if (!isAsked) continue;
         const changed = table.changedSince(last.mark);
@@ -28,7 +28,7 @@ test("hashes, counts, copies and the list of changes follow any changes, rollbac
         expect(table.originsOf(origin.slice(0, 32)).sort()).toEqual(
           [...model.keys()].filter((it) => it[0] === origin[0]).sort(),
         );
-        last = { mark: table.mark, copy: table.all(), entries: [...model] };
+        last = { mark: table.revision, copy: table.all(), entries: [...model] };
       }
     }),
   );

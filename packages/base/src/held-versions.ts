@@ -21,9 +21,9 @@ export interface HeldVersions {
   /** The total number of versions in all gaps. */
   readonly missingCount: number;
   /** A counter that increases whenever a holding changes. Callers save it to find out later what has changed. */
-  readonly mark: number;
+  readonly revision: number;
   /** The origins that have changed since the given revision, most recent first. */
-  changedSince(mark: number): OriginId[];
+  changedSince(revision: number): OriginId[];
   /** The `holdingsHash` of all origins except those in `without`. */
   hash(without?: Iterable<OriginId>): string;
   /** Returns an immutable copy of all holdings. The copy is cached until the next change. */
@@ -34,7 +34,7 @@ export interface HeldVersions {
 interface Entry {
   readonly origin: OriginId;
   /** The table's revision when this origin last changed. */
-  mark: number;
+  revision: number;
   older: Entry | undefined;
   newer: Entry | undefined;
   /** The two halves of this origin's contribution to the hash, as of the last `#rehash`. */
@@ -47,9 +47,9 @@ export class HeldTable implements HeldVersions {
   readonly #entries = new Map<OriginId, Entry>();
   readonly #byNode = new Map<NodeId, readonly OriginId[]>();
   #newest: Entry | undefined;
-  #mark = 0;
+  #revision = 0;
   #missingCount = 0;
-  #hashed = { mark: 0, high: 0, low: 0 };
+  #hashed = { revision: 0, high: 0, low: 0 };
   #copy: Holdings | undefined;
 
   get size(): number {
@@ -60,8 +60,8 @@ export class HeldTable implements HeldVersions {
     return this.#missingCount;
   }
 
-  get mark(): number {
-    return this.#mark;
+  get revision(): number {
+    return this.#revision;
   }
 
   get(origin: OriginId): Holding | undefined {
@@ -82,9 +82,9 @@ export class HeldTable implements HeldVersions {
     this.#moveToFront(origin);
   }
 
-  changedSince(mark: number): OriginId[] {
+  changedSince(revision: number): OriginId[] {
     const origins: OriginId[] = [];
-    for (let entry = this.#newest; entry !== undefined && entry.mark > mark; entry = entry.older)
+    for (let entry = this.#newest; entry !== undefined && entry.revision > revision; entry = entry.older)
       origins.push(entry.origin);
     return origins;
   }
@@ -106,7 +106,7 @@ export class HeldTable implements HeldVersions {
   /** Updates the hash, which is a sum, by replacing the contributions of the origins that have changed. */
   #rehash(): { high: number; low: number } {
     let { high, low } = this.#hashed;
-    for (let entry = this.#newest; entry !== undefined && entry.mark > this.#hashed.mark; entry = entry.older) {
+    for (let entry = this.#newest; entry !== undefined && entry.revision > this.#hashed.revision; entry = entry.older) {
       const holding = this.#holdings.get(entry.origin);
       const [newHigh, newLow] = holding === undefined ? [0, 0] : holdingHash(entry.origin, holding);
       high = (high - entry.high + newHigh) >>> 0;
@@ -114,18 +114,18 @@ export class HeldTable implements HeldVersions {
       entry.high = newHigh;
       entry.low = newLow;
     }
-    this.#hashed = { mark: this.#mark, high, low };
+    this.#hashed = { revision: this.#revision, high, low };
     return this.#hashed;
   }
 
   #moveToFront(origin: OriginId): void {
     let entry = this.#entries.get(origin);
     if (entry === undefined) {
-      entry = { origin, mark: 0, older: undefined, newer: undefined, high: 0, low: 0 };
+      entry = { origin, revision: 0, older: undefined, newer: undefined, high: 0, low: 0 };
       this.#entries.set(origin, entry);
       this.#byNode.set(originNode(origin), (this.#byNode.get(originNode(origin)) ?? []).concat(origin));
     }
-    entry.mark = ++this.#mark;
+    entry.revision = ++this.#revision;
     if (entry === this.#newest) return;
     if (entry.older !== undefined) entry.older.newer = entry.newer;
     if (entry.newer !== undefined) entry.newer.older = entry.older;

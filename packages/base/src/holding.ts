@@ -72,7 +72,7 @@ export function coversHeads(heads: Heads, wanted: Heads): boolean {
 }
 
 /** What a replica remembers about deletions after it has purged their tombstones. */
-export interface Forgetting {
+export interface PurgeRecord {
   /** For each origin, the latest version whose tombstones were purged. */
   readonly heads: Heads;
   /** The latest timestamp of any purged tombstone. */
@@ -85,7 +85,7 @@ export interface Forgetting {
 }
 
 /** Adds `versions` to a holding. */
-export function holdAlso(holding: Holding, versions: Ranges): Holding {
+export function withVersions(holding: Holding, versions: Ranges): Holding {
   const last = versions.spans.at(-1);
   if (last === undefined) return holding;
   const head = Math.max(holding.head, last[1]);
@@ -195,5 +195,7 @@ export function readHoldings(reader: ByteReader, originsMax: number, spansMax: n
 
 /** Parses the holdings in a checkpoint manifest, which lists each origin's versions as text such as `1-40,42`. */
 export function parseHoldings(written: Readonly<Record<string, string>>): Map<OriginId, Holding> {
-  return new Map(Object.entries(written).map(([origin, held]) => [origin, holdAlso(NO_HOLDING, Ranges.parse(held))]));
+  return new Map(
+    Object.entries(written).map(([origin, held]) => [origin, withVersions(NO_HOLDING, Ranges.parse(held))]),
+  );
 }

@@ -10,7 +10,7 @@ import { hash32 } from "./hash.js";
 
 /** The maximum number of parts. Their checksums take 32 kB as JSON. */
 export const INDEX_PARTS_MAX = 2048;
-const CHUNK = 64;
+const PARTS_PER_CHUNK = 64;
 /** Checksums wrap around at 48 bits, so that they stay exact in a JavaScript number. */
 const MODULUS = 2 ** 48;
 /**
@@ -64,8 +64,8 @@ export class PartSums {
     const seed = Math.imul(row.generation * 2 + (row.class === "serving" ? 1 : 0), SPREAD);
     const hash = hash32(app, seed) * 2 ** 16 + (hash32(app, ~seed) >>> 16);
     const part = partOf(app);
-    const chunk = (this.#chunks[Math.floor(part / CHUNK)] ??= zeros(CHUNK));
-    chunk[part % CHUNK] = wrapped((chunk[part % CHUNK] ?? 0) + sign * hash);
+    const chunk = (this.#chunks[Math.floor(part / PARTS_PER_CHUNK)] ??= zeros(PARTS_PER_CHUNK));
+    chunk[part % PARTS_PER_CHUNK] = wrapped((chunk[part % PARTS_PER_CHUNK] ?? 0) + sign * hash);
   }
 
   /** Combines the checksums of the smallest parts into those of `count` larger parts. */
@@ -73,7 +73,7 @@ export class PartSums {
     const sums = zeros(count);
     this.#chunks.forEach((chunk, number) => {
       chunk?.forEach((sum, at) => {
-        const part = (number * CHUNK + at) % count;
+        const part = (number * PARTS_PER_CHUNK + at) % count;
         sums[part] = wrapped((sums[part] ?? 0) + sum);
       });
     });

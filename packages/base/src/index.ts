@@ -19,11 +19,11 @@ export {
   heldVersions,
   type HoldingLookup,
   versionsBeyond,
-  holdAlso,
+  withVersions,
   headsOf,
   greatestHeads,
   coversHeads,
-  type Forgetting,
+  type PurgeRecord,
   holdingsWithin,
   type Heads,
   type Holding,
@@ -54,20 +54,20 @@ export {
   sameCluster,
 } from "./ids.js";
 export type { Now } from "./now.js";
-export type { Cut, DoubtfulRow, FencedWrite, Handoff, Ownership, OwnershipConflict } from "./ownership.js";
-export { type TextPosition, placeOf } from "./place.js";
+export type { HandoverStamp, ContestedRow, FencedWrite, Handoff, Ownership, OwnershipConflict } from "./ownership.js";
+export { type TextPosition, textPositionOf } from "./text-position.js";
 export { printable, printableJson, printableLines, quoted, shortened } from "./printable.js";
 export { APP_CHARS_MAX, appNameProblem, usableApi } from "./published-names.js";
 export { type Range, Ranges } from "./ranges.js";
 export { Rng } from "./rng.js";
-export { Shares } from "./shares.js";
+export { FairShares } from "./shares.js";
 export { compareStamps, type Stamp } from "./stamp.js";
 export { sizeOfValue, readValue, type SqlValue, valueToJson, writeValue } from "./value.js";
 export type {
   ApplyOutcome,
   ChangedRow,
   EmptyVersions,
-  Lookups,
+  LookupBudget,
   RowCondition,
   RowWrite,
   Statement,
@@ -75,6 +75,6 @@ export type {
   WriteOutcome,
 } from "./write.js";
 export { durationMs } from "./duration.js";
-export { type ReadTime, readTime, TIME_FORMS } from "./read-time.js";
-export { type ClockFault, type TimeWitness, TrustedClock, witnessedMsOf } from "./trusted-clock.js";
+export { type ParsedTime, readTime, TIME_FORMS } from "./read-time.js";
+export { type ClockFault, type ClockReport, TrustedClock, safeWallMsOf } from "./trusted-clock.js";
 export { coordinatorAmong, coordinatorOf, isUpFor, type MemberState } from "./liveness.js";

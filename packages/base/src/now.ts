@@ -11,5 +11,5 @@ export interface Now {
    * An earlier Unix time that has certainly passed. It is set only while `wallMs` is unconfirmed and may be too far
    * ahead. Read it through `safeWallMsOf`.
    */
-  readonly witnessedMs?: number;
+  readonly safeWallMs?: number;
 }

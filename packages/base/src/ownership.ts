@@ -14,7 +14,7 @@ import type { SqlValue } from "./value.js";
  * The timestamp of the row state that a hand-over replaced. That state belongs to the previous epoch, and the new owner
  * has not seen any later write from that epoch.
  */
-export type Cut = Omit<Stamp, "epoch">;
+export type HandoverStamp = Omit<Stamp, "epoch">;
 
 /** A request to change a row's owner. */
 export interface Handoff {
@@ -44,7 +44,7 @@ export interface FencedWrite {
 }
 
 /** Two workers claim a row in the same epoch, for example after a network partition. The greater timestamp wins. */
-export interface DoubtfulRow {
+export interface ContestedRow {
   readonly kind: "doubtful";
   readonly table: string;
   readonly key: readonly SqlValue[];
@@ -54,7 +54,7 @@ export interface DoubtfulRow {
   readonly other: string | undefined;
 }
 
-export type OwnershipConflict = FencedWrite | DoubtfulRow;
+export type OwnershipConflict = FencedWrite | ContestedRow;
 
 /** The current owner of an existing or deleted row, and the epoch in which that worker became the owner. */
 export interface Ownership {

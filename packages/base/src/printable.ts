@@ -4,17 +4,19 @@
  * The file also shortens long texts for error messages.
  */
 
-const OBEYED = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu;
-const NAMED: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
+const UNSAFE_CHARACTERS = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu;
+const NAMED_ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 
 /** Escapes all unsafe characters, including line breaks, so that the text stays on one line. */
 export function printable(text: string): string {
-  return text.replace(OBEYED, escaped);
+  return text.replace(UNSAFE_CHARACTERS, escaped);
 }
 
 /** Like `printable`, but keeps line breaks and tabs. */
 export function printableLines(text: string): string {
-  return text.replaceAll("\r\n", "\n").replace(OBEYED, (it) => (it === "\n" || it === "\t" ? it : escaped(it)));
+  return text
+    .replaceAll("\r\n", "\n")
+    .replace(UNSAFE_CHARACTERS, (it) => (it === "\n" || it === "\t" ? it : escaped(it)));
 }
 
 /**
@@ -22,7 +24,7 @@ export function printableLines(text: string): string {
  * result is JSON with the same meaning.
  */
 export function printableJson(json: string): string {
-  return json.replace(OBEYED, (it) => (it === "\n" ? it : `\\u${hex(it, 4)}`));
+  return json.replace(UNSAFE_CHARACTERS, (it) => (it === "\n" ? it : `\\u${hex(it, 4)}`));
 }
 
 /** Quotes a user's value for use in a message, and truncates it if it is long. */
@@ -39,7 +41,7 @@ export function shortened(message: string): string {
 }
 
 function escaped(character: string): string {
-  return NAMED[character] ?? (character < "\u0100" ? `\\x${hex(character, 2)}` : `\\u${hex(character, 4)}`);
+  return NAMED_ESCAPES[character] ?? (character < "\u0100" ? `\\x${hex(character, 2)}` : `\\u${hex(character, 4)}`);
 }
 
 function hex(character: string, digits: number): string {

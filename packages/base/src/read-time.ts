@@ -14,7 +14,7 @@ export interface TimeContext {
   readonly zoneMsAt?: (atMs: number) => number;
 }
 
-export interface ReadTime {
+export interface ParsedTime {
   readonly atMs: number;
   /**
    * How long ago, if the text was a relative time. The caller can pass this on to a host with a more reliable clock.
@@ -41,7 +41,7 @@ const COMPACT = /^(\d{4})(\d\d)(\d\d)t(\d\d)(\d\d)(\d\d)/;
  * Returns undefined if the text is not a time. Throws `bad-request` if the date does not exist, or if neither the text
  * nor the context gives a time zone.
  */
-export function readTime(typed: string, context: TimeContext): ReadTime | undefined {
+export function readTime(typed: string, context: TimeContext): ParsedTime | undefined {
   const text = typed.trim().toLowerCase();
   const ageMs = ageIn(text);
   if (ageMs !== undefined) return ageMs <= AGE_MS_MAX ? { atMs: Math.floor(context.nowMs - ageMs), ageMs } : undefined;
@@ -78,12 +78,12 @@ function calendarTime(typed: string, text: string, { nowMs, zoneMsAt }: TimeCont
   }
   // With daylight saving, the zone's offset depends on the result, so it is looked up twice. For the hour that repeats
   // when the clocks go back, either occurrence may be chosen.
-  const on = (midnightMs: number): number => midnightMs + ms - zoneAt(midnightMs + ms - zoneAt(midnightMs + ms));
-  if (dateMs !== undefined) return on(dateMs);
+  const timeOnDay = (midnightMs: number): number => midnightMs + ms - zoneAt(midnightMs + ms - zoneAt(midnightMs + ms));
+  if (dateMs !== undefined) return timeOnDay(dateMs);
   const todayMs = Math.floor((nowMs + zoneAt(nowMs)) / DAY_MS) * DAY_MS;
   // A time without a day means its most recent occurrence.
-  const isYesterday = word === undefined ? on(todayMs) > nowMs : word === "yesterday";
-  return on(isYesterday ? todayMs - DAY_MS : todayMs);
+  const isYesterday = word === undefined ? timeOnDay(todayMs) > nowMs : word === "yesterday";
+  return timeOnDay(isYesterday ? todayMs - DAY_MS : todayMs);
 }
 
 /**

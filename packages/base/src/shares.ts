@@ -13,7 +13,7 @@ interface Held {
   readonly holders: Map<string, number>;
 }
 
-export class Shares<Item> {
+export class FairShares<Item> {
   readonly #held = new Map<Item, Held>();
   /** The items that are charged to each client, oldest first. */
   readonly #paid = new Map<string, Set<Item>>();
@@ -26,8 +26,8 @@ export class Shares<Item> {
     return this.#held.has(item);
   }
 
-  itemsOf(share: string): ReadonlySet<Item> {
-    return this.#paid.get(share) ?? new Set();
+  itemsOf(client: string): ReadonlySet<Item> {
+    return this.#paid.get(client) ?? new Set();
   }
 
   /** The client that the item is charged to. */
@@ -35,23 +35,23 @@ export class Shares<Item> {
     return this.#held.get(item)?.payer;
   }
 
-  hold(item: Item, share: string): void {
+  hold(item: Item, client: string): void {
     const held = this.#held.get(item);
-    if (held !== undefined) return void held.holders.set(share, (held.holders.get(share) ?? 0) + 1);
-    this.#held.set(item, { payer: share, holders: new Map([[share, 1]]) });
-    this.#charge(item, share);
+    if (held !== undefined) return void held.holders.set(client, (held.holders.get(client) ?? 0) + 1);
+    this.#held.set(item, { payer: client, holders: new Map([[client, 1]]) });
+    this.#charge(item, client);
   }
 
   /** Undoes one `hold`. */
-  release(item: Item, share: string): void {
+  release(item: Item, client: string): void {
     const held = this.#held.get(item);
-    const times = held?.holders.get(share);
+    const times = held?.holders.get(client);
     if (held === undefined || times === undefined) return;
-    if (times > 1) return void held.holders.set(share, times - 1);
-    held.holders.delete(share);
+    if (times > 1) return void held.holders.set(client, times - 1);
+    held.holders.delete(client);
     const [next] = held.holders.keys();
     if (next === undefined) this.delete(item);
-    else if (held.payer === share) this.#pass(item, held, next);
+    else if (held.payer === client) this.#changePayer(item, held, next);
   }
 
   /** Removes the item for all its holders. */
@@ -69,32 +69,32 @@ export class Shares<Item> {
    * If a client with fewer items also holds the chosen item, the item is charged to that client instead, and the search
    * starts again. A light user therefore never loses an item merely because a heavy user shares it.
    */
-  loserFor(share: string): Item | undefined {
+  itemToEvictFor(client: string): Item | undefined {
     for (;;) {
-      let most = this.itemsOf(share);
+      let most = this.itemsOf(client);
       for (const items of this.#paid.values()) if (items.size > most.size) most = items;
       const [oldest] = most;
       const held = oldest === undefined ? undefined : this.#held.get(oldest);
-      if (oldest === undefined || held === undefined || most.size <= this.itemsOf(share).size + 1) return undefined;
-      const modest = [...held.holders.keys()].find((holder) => this.itemsOf(holder).size + 1 < most.size);
-      if (modest === undefined) return oldest;
-      this.#pass(oldest, held, modest);
+      if (oldest === undefined || held === undefined || most.size <= this.itemsOf(client).size + 1) return undefined;
+      const smallerHolder = [...held.holders.keys()].find((holder) => this.itemsOf(holder).size + 1 < most.size);
+      if (smallerHolder === undefined) return oldest;
+      this.#changePayer(oldest, held, smallerHolder);
     }
   }
 
-  #pass(item: Item, held: Held, to: string): void {
+  #changePayer(item: Item, held: Held, to: string): void {
     this.#discharge(item, held.payer);
     held.payer = to;
     this.#charge(item, to);
   }
 
-  #charge(item: Item, share: string): void {
-    this.#paid.set(share, (this.#paid.get(share) ?? new Set<Item>()).add(item));
+  #charge(item: Item, client: string): void {
+    this.#paid.set(client, (this.#paid.get(client) ?? new Set<Item>()).add(item));
   }
 
-  #discharge(item: Item, share: string): void {
-    const items = this.#paid.get(share);
+  #discharge(item: Item, client: string): void {
+    const items = this.#paid.get(client);
     items?.delete(item);
-    if (items?.size === 0) this.#paid.delete(share);
+    if (items?.size === 0) this.#paid.delete(client);
   }
 }

@@ -10,7 +10,7 @@
 import type { Now } from "./now.js";
 
 /** A member's response when it is asked for the time. */
-export interface TimeWitness {
+export interface ClockReport {
   /** The wall clock of the member's host. */
   readonly clockOffsetMs: number;
   /** The corrected time that the member uses. Undefined unless that time has been confirmed. */
@@ -67,12 +67,12 @@ export class TrustedClock {
       this.#knownOffsetMs ?? Infinity,
       this.#disputedOffsetMs ?? Infinity,
     );
-    const witnessedMs = Math.floor(monotonicMs + ceilingMs);
-    return now.wallMs - witnessedMs <= this.#toleranceMs ? now : { ...now, witnessedMs };
+    const safeWallMs = Math.floor(monotonicMs + ceilingMs);
+    return now.wallMs - safeWallMs <= this.#toleranceMs ? now : { ...now, safeWallMs };
   }
 
   /** This agent's response to a member that asks for the time. */
-  testimony(host: Now): TimeWitness {
+  report(host: Now): ClockReport {
     return {
       clockOffsetMs: offsetOf(host),
       trustedOffsetMs: this.#isConfirmed ? offsetOf(this.read(host)) : undefined,
@@ -105,19 +105,19 @@ export class TrustedClock {
   }
 
   /** Decides which time to use after a round of requests. Each report must come from a different member. */
-  hear(witnesses: readonly TimeWitness[], host: Now): void {
-    if (witnesses.length === 0) return;
-    const [own, theirs] = [offsetOf(host), witnesses.map(({ clockOffsetMs }) => clockOffsetMs)];
+  onReports(reports: readonly ClockReport[], host: Now): void {
+    if (reports.length === 0) return;
+    const [own, theirs] = [offsetOf(host), reports.map(({ clockOffsetMs }) => clockOffsetMs)];
     const winner = [own, this.#offsetMs, ...theirs].find((it) => this.#hasMajority(it, [own, ...theirs]));
     if (winner !== undefined) return this.#trust(winner);
     // The system clocks have no majority, so look for one among the agents' corrected times. A single agreeing member
     // is not enough, because two clocks can be wrong in the same way.
     const steady = this.#beforeJumpMs ?? this.#offsetMs;
-    const believed = witnesses.map(({ trustedOffsetMs, clockOffsetMs }) => trustedOffsetMs ?? clockOffsetMs);
+    const believed = reports.map(({ trustedOffsetMs, clockOffsetMs }) => trustedOffsetMs ?? clockOffsetMs);
     if (this.#hasMajority(steady, [steady, ...believed])) return this.#trust(steady);
     // There is no majority of either kind. Keep a time that was confirmed earlier, or else adopt the earliest time that
     // a peer has confirmed. Without either, cap timestamps at the earliest clock.
-    const trusted = witnesses.flatMap(({ trustedOffsetMs }) => trustedOffsetMs ?? []);
+    const trusted = reports.flatMap(({ trustedOffsetMs }) => trustedOffsetMs ?? []);
     if (this.#isConfirmed) this.#disputedOffsetMs = trusted.find((it) => !this.#agree(it, steady));
     else if (trusted.length > 0) this.#trust(Math.min(...trusted));
     else this.#disputedOffsetMs = Math.min(...theirs);
@@ -151,8 +151,8 @@ export class TrustedClock {
 /**
  * A Unix time that is not in the future even if the clock is wrong. Use it for timestamps and to delete data by age.
  */
-export function witnessedMsOf({ witnessedMs, wallMs }: Now): number {
-  return witnessedMs ?? wallMs;
+export function safeWallMsOf({ safeWallMs, wallMs }: Now): number {
+  return safeWallMs ?? wallMs;
 }
 
 function offsetOf({ wallMs, monotonicMs }: Now): number {

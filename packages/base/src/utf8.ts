@@ -18,14 +18,14 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 /** The greatest number of bytes per UTF-16 unit. */
 export const UTF8_UNIT_BYTES_MAX = 3;
 /** Up to this length, copying ASCII text in a loop is faster than calling the encoder. */
-const SHORT = 36;
+const SHORT_TEXT_LENGTH = 36;
 
 /**
  * Writes `text` at `offset`, and returns the number of bytes written. There must be room for `UTF8_UNIT_BYTES_MAX`
  * bytes per UTF-16 unit.
  */
 export function utf8Write(text: string, into: Uint8Array, offset: number): number {
-  if (text.length <= SHORT && writeAscii(text, into, offset)) return text.length;
+  if (text.length <= SHORT_TEXT_LENGTH && writeAscii(text, into, offset)) return text.length;
   return encoder.encodeInto(text, into.subarray(offset)).written;
 }
 

@@ -120,6 +120,6 @@ export interface ApplyOutcome {
  * How many more rows the database may look up while it builds a response to a peer. The database decrements `left`, so
  * one budget can be shared by the reads for several origins.
  */
-export interface Lookups {
+export interface LookupBudget {
   left: number;
 }

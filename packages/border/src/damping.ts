@@ -22,11 +22,11 @@ export class Damping {
   holdDownMs(app: string, nowMs: number): number {
     const { flapsFree, flapHalfLifeMs, flappersMax, holdDownMs, holdDownMaxMs } = this.#config;
     const before = this.#flaps.get(app);
-    const forgiven = before === undefined ? 0 : before.count * 0.5 ** ((nowMs - before.atMs) / flapHalfLifeMs);
+    const decayedCount = before === undefined ? 0 : before.count * 0.5 ** ((nowMs - before.atMs) / flapHalfLifeMs);
     this.#flaps.delete(app); // Keeps the map ordered by the last flap.
-    this.#flaps.set(app, { count: forgiven + 1, atMs: nowMs });
+    this.#flaps.set(app, { count: decayedCount + 1, atMs: nowMs });
     if (this.#flaps.size > flappersMax) this.#forgetOldest();
-    return Math.min(holdDownMaxMs, holdDownMs * 2 ** Math.max(0, forgiven - flapsFree));
+    return Math.min(holdDownMaxMs, holdDownMs * 2 ** Math.max(0, decayedCount - flapsFree));
   }
 
   #forgetOldest(): void {

@@ -12,22 +12,22 @@ test.each([
   ["the router does not know the region", undefined, ALONE],
 ])("an empty agent waits for the agents that a router names, until %s, and never again", (_, region, known) => {
   const others = new OtherAgents(true);
-  others.look(OTHERS, ALONE, 0);
-  expect(others.isDoubted).toBe(true);
-  others.look(region, known, 1);
-  others.look(OTHERS, ALONE, 2);
-  expect(others.isDoubted).toBe(false);
+  others.update(OTHERS, ALONE, 0);
+  expect(others.mustJoin).toBe(true);
+  others.update(region, known, 1);
+  others.update(OTHERS, ALONE, 2);
+  expect(others.mustJoin).toBe(false);
 });
 
 test("a missing publisher is a rival only while its heartbeats go on, and never stops an agent with data", () => {
   const others = new OtherAgents(false);
-  others.look(OTHERS, ALONE, 0);
-  others.look({ ...OTHERS, ageMs: 21_000 }, ALONE, 20_000);
+  others.update(OTHERS, ALONE, 0);
+  others.update({ ...OTHERS, ageMs: 21_000 }, ALONE, 20_000);
   expect(others.rival).toBeUndefined();
-  others.look(OTHERS, ALONE, 30_000);
-  others.look({ apis: ["self"], ageMs: 0 }, ALONE, 35_000);
-  expect([others.rival, others.isDoubted]).toEqual(["other", false]);
-  others.look({ apis: ["self"], ageMs: 0 }, ALONE, 100_000);
+  others.update(OTHERS, ALONE, 30_000);
+  others.update({ apis: ["self"], ageMs: 0 }, ALONE, 35_000);
+  expect([others.rival, others.mustJoin]).toEqual(["other", false]);
+  others.update({ apis: ["self"], ageMs: 0 }, ALONE, 100_000);
   expect(others.rival).toBeUndefined();
 });
 
@@ -36,9 +36,9 @@ test.each([
   ["other", "self"],
 ])("a rival that the router names counts at once, if %s has sent the last heartbeat", (last, rival) => {
   const others = new OtherAgents(false);
-  others.look({ apis: [last], ageMs: 0, rival }, ALONE, 0);
+  others.update({ apis: [last], ageMs: 0, rival }, ALONE, 0);
   expect(others.rival).toBe("other");
-  others.look({ apis: [last], ageMs: 0, rival }, { ...ALONE, apis: new Set(OTHERS.apis) }, 1);
+  others.update({ apis: [last], ageMs: 0, rival }, { ...ALONE, apis: new Set(OTHERS.apis) }, 1);
   expect(others.rival).toBeUndefined();
 });
 
@@ -46,19 +46,19 @@ const IN_TURN = { apis: ["self"], ageMs: 0, rival: "other" };
 
 test("turns make no rival of a member that has gone within the last minute, however rarely this agent asks", () => {
   const others = new OtherAgents(false);
-  others.look({ apis: ["other"], ageMs: 0 }, { ...ALONE, apis: new Set(OTHERS.apis) }, 0);
+  others.update({ apis: ["other"], ageMs: 0 }, { ...ALONE, apis: new Set(OTHERS.apis) }, 0);
   others.noteMet("other", 600_000);
   others.noteMet("third", 601_000);
-  others.look(IN_TURN, ALONE, 659_999);
+  others.update(IN_TURN, ALONE, 659_999);
   expect(others.rival).toBeUndefined();
-  others.look(IN_TURN, ALONE, 660_000);
+  others.update(IN_TURN, ALONE, 660_000);
   expect(others.rival).toBe("other");
 });
 
 test("a member that has just gone is a rival all the same, if this agent sees its heartbeats go on", () => {
   const others = new OtherAgents(false);
   others.noteMet("other", 0);
-  for (const atMs of [1000, 11_000]) others.look({ ...OTHERS, rival: "self" }, ALONE, atMs);
+  for (const atMs of [1000, 11_000]) others.update({ ...OTHERS, rival: "self" }, ALONE, atMs);
   expect(others.rival).toBe("other");
 });
 
@@ -73,7 +73,7 @@ test.each([
 ])("whether a region is undivided if %s", (_, region, wanted) => {
   const others = new OtherAgents(false);
   expect(others.isUndivided(0)).toBe(false);
-  others.look(OWN, ALONE, 0);
-  others.look(region, ALONE, 1);
+  others.update(OWN, ALONE, 0);
+  others.update(region, ALONE, 1);
   expect([others.isUndivided(10_000), others.isUndivided(10_001)]).toEqual([wanted, false]);
 });

@@ -36,19 +36,19 @@ const SOLE_PUBLISHER_MS_MIN = 60_000;
 /**
  * How long a router's confirmation of a sole publisher is valid. An agent that is about to delete rows keeps asking.
  */
-const WITNESSED_MS = 10_000;
+const CONFIRMATION_VALID_MS = 10_000;
 
 export class OtherAgents {
   /** The agents in the last heartbeat that are not live members here. */
-  strangers: readonly string[] = [];
+  unknownAgents: readonly string[] = [];
   /** This agent started empty, and the region seems to exist without it. */
-  isDoubted = false;
+  mustJoin = false;
   /** This agent started empty, and has not yet ruled out that the region exists without it. */
   #isUnproven: boolean;
   #rival: { readonly api: string; readonly sinceMs: number; beatMs: number } | undefined;
   /** When each agent last joined or left, by its URL. Entries older than a minute are dropped. */
   readonly #metMs = new Map<string, number>();
-  #lookedMs = 0;
+  #updatedMs = 0;
   #undividedAtMs = -Infinity;
 
   constructor(beganEmpty: boolean) {
@@ -66,16 +66,16 @@ export class OtherAgents {
   }
 
   /** `region` is undefined if the router knows no heartbeat of this generation. */
-  look(region: RegionAtRouter | undefined, { apis, hasPast }: KnownHere, nowMs: number): void {
-    this.strangers = region?.apis.filter((api) => !apis.has(api)) ?? [];
+  update(region: RegionAtRouter | undefined, { apis, hasPast }: KnownHere, nowMs: number): void {
+    this.unknownAgents = region?.apis.filter((api) => !apis.has(api)) ?? [];
     const ageMs = region?.ageMs ?? Infinity;
-    this.#isUnproven &&= !hasPast && this.strangers.length > 0 && ageMs < LOST_AFTER_MS;
-    this.isDoubted = this.#isUnproven;
+    this.#isUnproven &&= !hasPast && this.unknownAgents.length > 0 && ageMs < LOST_AFTER_MS;
+    this.mustJoin = this.#isUnproven;
     if (this.#rival !== undefined && apis.has(this.#rival.api)) this.#rival = undefined;
     const api = region?.apis[0];
     const isSole = api !== undefined && apis.has(api) && (region?.solePublisherMs ?? Infinity) >= SOLE_PUBLISHER_MS_MIN;
     this.#undividedAtMs = isSole ? nowMs : -Infinity;
-    this.#lookedMs = nowMs;
+    this.#updatedMs = nowMs;
     // A publisher that restarts and then stops or crashes also causes alternating heartbeats, so they prove nothing
     // about an agent that was just here.
     const isApart = (it = ""): boolean => !apis.has(it) && !this.#isMetLately(it, nowMs);
@@ -88,7 +88,7 @@ export class OtherAgents {
 
   /** Whether a router has lately confirmed that only this side of the region publishes. */
   isUndivided(nowMs: number): boolean {
-    return nowMs - this.#undividedAtMs < WITNESSED_MS;
+    return nowMs - this.#undividedAtMs < CONFIRMATION_VALID_MS;
   }
 
   /**
@@ -98,7 +98,7 @@ export class OtherAgents {
   get rival(): string | undefined {
     if (this.#rival === undefined) return undefined;
     const { api, sinceMs, beatMs } = this.#rival;
-    return beatMs > sinceMs + MARGIN_MS && this.#lookedMs - beatMs < REMEMBERED_MS ? api : undefined;
+    return beatMs > sinceMs + MARGIN_MS && this.#updatedMs - beatMs < REMEMBERED_MS ? api : undefined;
   }
 
   #isMetLately(api: string, nowMs: number): boolean {

@@ -97,7 +97,7 @@ export class Summary {
   #effects: SummaryEffect[] = [];
   #isPublishing = false;
   #armedMs = Infinity;
-  #heldTold = 0;
+  #heldReported = 0;
   /** When an app last returned while others were held. */
   #returnedMs = -Infinity;
   #transitions = 0;
@@ -133,7 +133,7 @@ export class Summary {
         this.#brake.reset();
         this.#withdrawDue(now);
         this.#brake.reset();
-        this.#tellHeld();
+        this.#reportHeld();
         break;
       default:
         return unreachable(input);
@@ -227,9 +227,9 @@ export class Summary {
     this.#suppressed++;
     this.#holdDown.delete(row);
     this.#due.delete(row);
-    if (this.#heldTold > 0) this.#returnedMs = now.monotonicMs;
+    if (this.#heldReported > 0) this.#returnedMs = now.monotonicMs;
     // With one removal less, the rest may no longer be a mass removal.
-    if (this.#due.size + this.#heldTold > 0) this.#settle(now);
+    if (this.#due.size + this.#heldReported > 0) this.#settle(now);
   }
 
   #onWake(now: Now): void {
@@ -293,7 +293,7 @@ export class Summary {
     const returningUntilMs = this.#returnedMs + this.#config.holdDownMs;
     const isReturning = now.monotonicMs < returningUntilMs;
     if (!isReturning && this.#brake.allows(gone, this.#rows.size, now.monotonicMs)) this.#withdrawDue(now);
-    this.#tellHeld();
+    this.#reportHeld();
     if (this.#due.size > 0) this.#arm(isReturning ? returningUntilMs : this.#brake.reliefMs, now);
   }
 
@@ -313,9 +313,9 @@ export class Summary {
     for (const waiting of this.#overflow.take(room)) this.#add(waiting.app, waiting.class, waiting.highWater);
   }
 
-  #tellHeld(): void {
-    if (this.#due.size === this.#heldTold) return;
-    this.#heldTold = this.#due.size;
+  #reportHeld(): void {
+    if (this.#due.size === this.#heldReported) return;
+    this.#heldReported = this.#due.size;
     this.#effects.push({ kind: "held", apps: this.#due.size, of: this.#rows.size });
   }
 

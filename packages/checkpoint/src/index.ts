@@ -19,21 +19,21 @@
  */
 export { isShared } from "./file/access.js";
 export { FileObjectStore } from "./file/file-object-store.js";
-export { shareDirectory, type Sharing } from "./file/share-directory.js";
+export { shareDirectory, type ShareReport } from "./file/share-directory.js";
 export { markDamaged } from "./gc/damage-marks.js";
 export { prune, type PruneReport } from "./gc/prune.js";
 export { isFutureDated, newestAt } from "./manifest/future-dated.js";
 export { listCheckpoints, readChain, readManifest, timeOf } from "./manifest/catalog.js";
 export { type Branches, type Chain, ChainSearch, type Damaged } from "./manifest/chain-search.js";
 export { damagedCheckpoint, damageIn, type Finding } from "./manifest/damage.js";
-export { isDamage, isOutage, isUnreadable, isWrongStore, mayPass } from "./store-failure.js";
+export { isDamage, isOutage, isUnreadable, isWrongStore, isWorthWaitingFor } from "./store-failure.js";
 export type { Examination, Probe } from "./doctor/examination.js";
 export { examineStore } from "./doctor/examine-store.js";
 export { findSettings } from "./doctor/find-settings.js";
-export { listedOnce } from "./manifest/listed-once.js";
+export { withManifestCache } from "./manifest/manifest-cache.js";
 export {
   type GenerationRecord,
-  keptGeneration,
+  recordedOrSpareGeneration,
   latestGeneration,
   openGeneration,
   recordedGeneration,
@@ -47,7 +47,7 @@ export {
   LEVELS,
   manifestIdOf,
   manifestKey,
-  OPENING,
+  INITIAL_CHECKPOINT_GENERATION,
   partsOfId,
   probeKey,
   type Work,
@@ -97,12 +97,12 @@ export {
   rewrapStoreKey,
 } from "./sealing/store-key.js";
 export {
-  type Arrival,
-  arrivalAt,
+  type IncomingMove,
+  readIncomingMove,
   markMoved,
-  markOf,
+  readMoveMarker,
   movedError,
-  recordArrival,
+  recordIncomingMove,
   unfinishedMove,
 } from "./moving/move-records.js";
 export { type Copied, StoreCopy } from "./moving/store-copy.js";
@@ -113,12 +113,19 @@ export { markUnrestorable, verifyCheckpoint, type VerifyReport } from "./restori
 export { ignoredProxy } from "./s3/ignored-proxy.js";
 export { DEFAULT_S3_LIMITS } from "./s3/s3-limits.js";
 export { UPLOAD_MS_MAX } from "./gc/gc-timing.js";
-export { type CatalogEntry, ifReadable, includes, tipsOf } from "./manifest/branches.js";
+export { type CatalogEntry, tryReadManifest, includes, tipsOf } from "./manifest/branches.js";
 export { readNewestManifests } from "./manifest/newest-checkpoints.js";
 export { keepRecords, type KeptRecords } from "./manifest/keep-records.js";
 export { readSpare } from "./manifest/spare.js";
 export { noteWaiting, readWaiting, WAITING_PERIOD_MS } from "./manifest/waiting.js";
 export { hasNotice, postNotices } from "./manifest/revocation-notices.js";
-export { authoritiesOf, type Claimant, claimStore, foreignStore, type Standing, standingOf } from "./manifest/owner.js";
+export {
+  authoritiesOf,
+  type Claimant,
+  claimStore,
+  foreignStore,
+  type OwnershipVerdict,
+  checkOwnership,
+} from "./manifest/owner.js";
 export { guardWrites } from "./guarded-object-store.js";
 export { type LostWrites, noteLostWrites, readLostWrites } from "./manifest/lost-writes.js";

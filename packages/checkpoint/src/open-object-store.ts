@@ -7,7 +7,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { AppError, messageOf } from "@patina/base";
 import { FileObjectStore } from "./file/file-object-store.js";
 import { namedMemoryObjectStore } from "./memory/memory-object-store.js";
-import { FencedObjectStore } from "./moving/fenced-object-store.js";
+import { MoveCheckingObjectStore } from "./moving/move-checking-object-store.js";
 import type { ObjectStore } from "./object-store.js";
 import type { CreateOnlyCheck } from "./s3/create-only-check.js";
 import type { S3Limits } from "./s3/s3-limits.js";
@@ -57,7 +57,7 @@ export interface OpenCheckpointStore extends Omit<OpenObjectStore, "toleratesRac
   /** The keys themselves, as an alternative to `keyFile`. */
   readonly ring?: KeyRing | undefined;
   /** Whether to reject a store that the fleet has left, or has not finished moving to. The default is true. */
-  readonly isFenced?: boolean;
+  readonly checksForMove?: boolean;
   /** If true, the store opens even if the key file is unreadable. Each request then fails until the file is fixed. */
   readonly readsKeyLater?: boolean;
   /**
@@ -84,10 +84,10 @@ export interface CheckpointStore extends ObjectStore {
  * a key and none is given, or if the store is marked as moved.
  */
 export async function openCheckpointStore(url: string, options: OpenCheckpointStore): Promise<CheckpointStore> {
-  const { wallMs, s3Limits = {}, entropy, isFenced = true, isForAgent = false } = options;
+  const { wallMs, s3Limits = {}, entropy, checksForMove = true, isForAgent = false } = options;
   const toleratesRace = (key: string): boolean => isForAgent && !isFirstKeyRecord(key);
   const bare = openObjectStore(url, { ...(wallMs && { wallMs }), s3Limits, entropy, toleratesRace });
-  const store = await withSeal(isFenced ? new FencedObjectStore(bare) : bare, options);
+  const store = await withSeal(checksForMove ? new MoveCheckingObjectStore(bare) : bare, options);
   return Object.assign(store, { createOnly: bare instanceof S3ObjectStore ? bare.createOnly : undefined });
 }
 
@@ -106,7 +106,7 @@ async function withSeal(
  * Opens a store without signing or encryption, to access the records of its key. A moved store is rejected here too.
  */
 export function openKeyRecords(url: string): ObjectStore {
-  return new FencedObjectStore(openObjectStore(url));
+  return new MoveCheckingObjectStore(openObjectStore(url));
 }
 
 /** Returns the path in a `file:` URL, and throws if the URL is not valid for a directory. */

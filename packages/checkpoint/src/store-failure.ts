@@ -14,7 +14,7 @@ const STORE_FAILURES = ["outage", "refusal", "absence", "damage"] as const;
 export type StoreFailure = (typeof STORE_FAILURES)[number];
 
 /** The errors of Patina's own checks. The server responded, but the store does not match this fleet or this key. */
-const OF_GUARDS = {
+const WRONG_STORE_CODES = {
   "object-store-moved": "refusal",
   "store-foreign": "refusal",
   "store-differs": "refusal",
@@ -46,7 +46,7 @@ const BY_CODE: Readonly<Record<StoreCode, StoreFailure> & Partial<Record<ErrorCo
   "object-store-full": "refusal",
   "object-store-not-create-only": "refusal",
   "object-store-unsupported": "refusal",
-  ...OF_GUARDS,
+  ...WRONG_STORE_CODES,
   "checkpoint-unknown": "absence",
   "object-store-archived": "absence",
   "checkpoint-damaged": "damage",
@@ -79,14 +79,14 @@ export function isUnreadable(thrown: unknown): thrown is AppError {
 
 /** Whether Patina itself rejected the store, because it does not match the fleet or the key. */
 export function isWrongStore(thrown: unknown): boolean {
-  return thrown instanceof AppError && thrown.code in OF_GUARDS;
+  return thrown instanceof AppError && thrown.code in WRONG_STORE_CODES;
 }
 
 /**
  * Whether the failure can be fixed without changing the agent's files, so that a starting agent should wait rather than
  * exit. For example, someone can repair the server or its permissions, revert a move, or retrieve an archived object.
  */
-export function mayPass(thrown: unknown): boolean {
+export function isWorthWaitingFor(thrown: unknown): boolean {
   if (!(thrown instanceof AppError)) return false;
   if (thrown.code === "object-store-moved" || thrown.code === "object-store-archived") return true;
   return isOutage(thrown) || (failureOf(thrown) === "refusal" && !isWrongStore(thrown));

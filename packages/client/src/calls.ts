@@ -11,7 +11,7 @@ import {
   isDenial,
   isRefusal,
   isWebPage,
-  moreTelling,
+  moreInformative,
   noAgent,
   unanswered,
   webPageAt,
@@ -76,19 +76,19 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
     const outcome = await askOne(caller, url, request, leftMs);
     if ("value" in outcome) {
       for (const denier of denying) agents.demote(denier);
-      if (request.isNoWorse !== undefined) lookBack(caller, url, request, outcome.value);
+      if (request.isNoWorse !== undefined) probePreferredAgents(caller, url, request, outcome.value);
       return outcome.value;
     }
     const { error, mayHaveRun } = outcome;
     const isAborted = signal?.aborted === true;
     const isDenied = request.goesOn === undefined && isDenial(error);
-    const isLast = request.isWrite === true && mayHaveRun;
-    if (!isAborted && (error.retryable || error.status >= 500 || (isDenied && isLast))) agents.demote(url);
+    const mayHaveWritten = request.isWrite === true && mayHaveRun;
+    if (!isAborted && (error.retryable || error.status >= 500 || (isDenied && mayHaveWritten))) agents.demote(url);
     else if (isDenied) denying.push(url);
-    if (isLast) throw writeError(error);
+    if (mayHaveWritten) throw writeError(error);
     signal?.throwIfAborted();
     if (!(request.goesOn?.(error) ?? (error.retryable || isDenied))) throw error;
-    failed = moreTelling(failed, error);
+    failed = moreInformative(failed, error);
   }
   throw failed ?? noAgent();
 }
@@ -104,7 +104,7 @@ export async function callAt<T>(caller: Caller, url: string, request: Call<T>, w
  * Repeats a lookup in the background at the agents that are preferred to the one that responded, to find out whether
  * they have recovered.
  */
-function lookBack<T>(caller: Caller, answered: string, request: Call<T>, present: T): void {
+function probePreferredAgents<T>(caller: Caller, answered: string, request: Call<T>, present: T): void {
   const { preference } = caller.agents;
   preference.noteAnswer(answered);
   // Drop the call's signal, because the application may abort it as soon as it has its result.
@@ -122,10 +122,10 @@ async function askOne<T>(
   leftMs = Infinity,
 ): Promise<{ readonly value: T } | Failure> {
   const withinMs = Math.min(timeoutMs, leftMs, TIMER_MAX_MS);
-  const late = new LinkedController(signal);
-  const timer = setTimeout(() => late.abort(new Error(`timeout after ${withinMs} ms`)), withinMs);
+  const attempt = new LinkedController(signal);
+  const timer = setTimeout(() => attempt.abort(new Error(`timeout after ${withinMs} ms`)), withinMs);
   try {
-    const response = await agents.fetch(url, request, late.signal);
+    const response = await agents.fetch(url, request, attempt.signal);
     const answer = { status: response.status, headers: response.headers, text: await response.text() };
     if (answer.status >= 300 && request.isAnswer?.(answer) !== true) {
       const error = errorIn(answer, answer.text);
@@ -141,6 +141,6 @@ async function askOne<T>(
     return thrown instanceof PatinaError ? { error: thrown, mayHaveRun: false } : unanswered(url, thrown);
   } finally {
     clearTimeout(timer);
-    late.release();
+    attempt.release();
   }
 }

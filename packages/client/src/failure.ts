@@ -49,7 +49,7 @@ export function isDenial({ code, status, retryable }: PatinaError): boolean {
  * Chooses which of two addresses' errors to throw. An agent's own error is more informative than a proxy's, which is
  * more informative than no response.
  */
-export function moreTelling(earlier: PatinaError | undefined, later: PatinaError): PatinaError {
+export function moreInformative(earlier: PatinaError | undefined, later: PatinaError): PatinaError {
   const rankOf = ({ status, code, retryable }: PatinaError): number => {
     if (status === 0) return 0;
     if (code === "http") return 1;

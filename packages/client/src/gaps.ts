@@ -43,11 +43,11 @@ export function gapsOf({ complete, endpoints, missing = [], regions = [] }: List
  * list is incomplete while a region is lost.
  */
 export function isNoWorse(tried: Listing, present: Listing): boolean {
-  return gapsOf(tried).every((gap) => lacks(present, gap));
+  return gapsOf(tried).every((gap) => hasGap(present, gap));
 }
 
 /** Whether the list has this gap. A list with unnamed missing regions may lack any region that it does not include. */
-function lacks(list: Listing, gap: string): boolean {
+function hasGap(list: Listing, gap: string): boolean {
   const gaps = gapsOf(list);
   const isUnlisted = gap !== NO_LIST && list.regions?.every(({ region }) => region !== gap) === true;
   return gaps.includes(gap) || (gaps.includes(UNNAMED) && isUnlisted);
@@ -73,7 +73,7 @@ export function compare(tried: Listing, present: Listing, hasNear: boolean): "be
   // date.
   const [near, first] = [present.endpoints[0], tried.endpoints[0]];
   const isNearCurrent = present.regions?.some((it) => it.region === near?.region && isCurrent(it)) === true;
-  const isNearWell = near?.health === "passing" && isNearCurrent && hasRegion(near.region);
-  const movesTraffic = !hasNear && isNearWell && first?.region !== near.region;
+  const isNearUsable = near?.health === "passing" && isNearCurrent && hasRegion(near.region);
+  const movesTraffic = !hasNear && isNearUsable && first?.region !== near.region;
   return (hasFewerGaps || isYounger) && !movesTraffic ? "better" : "same";
 }

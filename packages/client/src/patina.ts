@@ -88,7 +88,7 @@ type AnyTables = Record<string, Record<string, unknown>>;
 
 const TIMEOUT_MS = 10_000;
 /** The internals of each client, kept outside the object so that they are not part of its interface. */
-const MADE = new WeakMap<object, { readonly reader: Reader; readonly options: CallOptions }>();
+const INTERNALS = new WeakMap<object, { readonly reader: Reader; readonly options: CallOptions }>();
 
 /**
  * Creates a client. `urls` are either agents of one region, which also give access to its rows, or routers. List the
@@ -122,8 +122,8 @@ export function connect<Tables extends Schema>(
       hint,
     });
   }
-  const way = ca === undefined ? (fetch ?? globalThis.fetch) : fetchTrusting(ca);
-  return clientOf(new Agents(typeof urls === "string" ? [urls] : urls, token, way), options);
+  const fetcher = ca === undefined ? (fetch ?? globalThis.fetch) : fetchTrusting(ca);
+  return clientOf(new Agents(typeof urls === "string" ? [urls] : urls, token, fetcher), options);
 }
 
 /**
@@ -133,13 +133,13 @@ export function connect<Tables extends Schema>(
 export function withOptions<Tables extends Schema>(patina: Client<Tables>, options: CallOptions): Client<Tables>;
 export function withOptions<Tables extends Schema>(patina: Patina<Tables>, options: CallOptions): Patina<Tables>;
 export function withOptions<Tables extends Schema>(patina: Patina<Tables>, options: CallOptions): Patina<Tables> {
-  const made = MADE.get(patina);
-  return made === undefined ? patina : clientOf(made.reader.agents, { ...made.options, ...options });
+  const internals = INTERNALS.get(patina);
+  return internals === undefined ? patina : clientOf(internals.reader.agents, { ...internals.options, ...options });
 }
 
 /** Gives functions such as `transact` access to a client's agents and options. Returns undefined for a test double. */
 export function readerOf(patina: object): Reader | undefined {
-  return MADE.get(patina)?.reader;
+  return INTERNALS.get(patina)?.reader;
 }
 
 function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): Client<Tables> {
@@ -149,13 +149,13 @@ function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): 
     throw new PatinaError("bad-request", `timeoutMs cannot be ${timeoutMs}`, { status: 400, hint });
   }
   const reader: Reader = { agents, timeoutMs, deadlineMs, acceptBehind, signal, onRetry };
-  const until = async <T>(own: AbortSignal | undefined, work: (reader: Reader) => Promise<T>): Promise<T> => {
+  const withSignal = async <T>(own: AbortSignal | undefined, work: (reader: Reader) => Promise<T>): Promise<T> => {
     const over = new LinkedController(signal, own);
     return work({ ...reader, signal: over.signal }).finally(() => over.release());
   };
   const patina: Client<Tables> = {
-    resolve: async (app, wanted = {}) => until(wanted.signal, async (caller) => resolve(caller, app, wanted)),
-    endpoints: async (app, wanted = {}) => until(wanted.signal, async (caller) => endpoints(caller, app, wanted)),
+    resolve: async (app, wanted = {}) => withSignal(wanted.signal, async (caller) => resolve(caller, app, wanted)),
+    endpoints: async (app, wanted = {}) => withSignal(wanted.signal, async (caller) => endpoints(caller, app, wanted)),
     watch: (app, wanted = {}) => endable(reader, (follower) => watch(follower, app, wanted), wanted.signal),
     query: async (sql, ...values) => query(reader, statementOf(sql, values)),
     live: (sql, ...values) =>
@@ -165,7 +165,7 @@ function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): 
     },
     table: (name) => tableOf(reader, `/v1/tables/${encodeURIComponent(name)}/rows`),
   };
-  MADE.set(patina, { reader, options });
+  INTERNALS.set(patina, { reader, options });
   return patina;
 }
 

@@ -95,12 +95,12 @@ export class Picker {
    */
   #withoutFailed(slices: readonly Slice[], sinceMs: number): readonly Slice[] {
     if (this.#failures.size === 0) return slices;
-    const isWell = ({ machine }: Slice): boolean => (this.#failures.get(addressOf(machine)) ?? -Infinity) <= sinceMs;
+    const isWorking = ({ machine }: Slice): boolean => (this.#failures.get(addressOf(machine)) ?? -Infinity) <= sinceMs;
     return [...new Set(slices.map(({ machine }) => machine.region))].flatMap((region) => {
       const all = slices.filter(({ machine }) => machine.region === region);
-      const well = all.filter(isWell);
-      const scale = sumOf(all) / sumOf(well);
-      return well.length === 0 ? all : well.map(({ machine, part }) => ({ machine, part: part * scale }));
+      const working = all.filter(isWorking);
+      const scale = sumOf(all) / sumOf(working);
+      return working.length === 0 ? all : working.map(({ machine, part }) => ({ machine, part: part * scale }));
     });
   }
 }

@@ -24,7 +24,7 @@ interface QueryEvent {
 }
 
 /** A live query reconnects after these errors. The next request then either continues it, or fails permanently. */
-const PASSING = ["not-ready", "internal", "subscription-unknown"];
+const TRANSIENT_CODES = ["not-ready", "internal", "subscription-unknown"];
 
 export async function query<Row>(reader: Reader, statement: Statement): Promise<Row[]> {
   const headers = headersOf(reader);
@@ -67,24 +67,30 @@ export async function* live<Row>(reader: Reader, statement: Statement): AsyncGen
     if (id !== opened.id) rows.lastChange = 0; // Change numbers are valid only within one query.
     Object.assign(opened, { id, isMarked: answered.has("patina-marks") });
   };
-  const isMended = ({ code }: PatinaError): boolean => {
+  const canRetrySameAgent = ({ code }: PatinaError): boolean => {
     const isForgotten = code === "subscription-unknown" && opened.id !== undefined;
     if (isForgotten) opened.id = undefined;
     return isForgotten;
   };
-  for await (const events of follow(reader, { next, onOpen, isMended, read: (all) => all as LiveEvent[] })) {
+  for await (const events of follow(reader, {
+    next,
+    onOpen,
+    isMended: canRetrySameAgent,
+    read: (all) => all as LiveEvent[],
+  })) {
     // Yield at the last `mark` event, where no transaction is half applied. Agents of earlier releases send no marks.
     const last = opened.isMarked === true ? events.findLastIndex((event) => "mark" in event) : events.length - 1;
     for (const [at, event] of events.entries()) {
       rows.take(event);
       if (at === last && rows.takeNews()) yield rows.objects<Row>();
-      if ("error" in event) throwIfLasting(event);
+      if ("error" in event) throwIfPermanent(event);
     }
   }
 }
 
-function throwIfLasting({ code = "sql-error", error, hint }: Extract<LiveEvent, { error: string }>): void {
-  if (!PASSING.includes(code) && !error.startsWith("lagged")) throw new PatinaError(code, error, { status: 400, hint });
+function throwIfPermanent({ code = "sql-error", error, hint }: Extract<LiveEvent, { error: string }>): void {
+  if (!TRANSIENT_CODES.includes(code) && !error.startsWith("lagged"))
+    throw new PatinaError(code, error, { status: 400, hint });
 }
 
 export async function getRow<Row>(

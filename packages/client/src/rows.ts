@@ -25,7 +25,7 @@ export class LiveRows {
   readonly #rows = new Map<number, { readonly cells: Cells; readonly rank: number }>();
   #isWhole = false;
   /** The rows that the consumer last received, as JSON. Undefined before the first result. */
-  #told: string | undefined;
+  #lastYielded: string | undefined;
   /** The number of the last change, or 0 until the initial rows are complete. */
   lastChange = 0;
 
@@ -56,9 +56,9 @@ export class LiveRows {
   takeNews(): boolean {
     if (!this.#isWhole) return false;
     const text = JSON.stringify(this.#sorted());
-    const isNews = text !== this.#told;
-    this.#told = text;
-    return isNews;
+    const hasChanged = text !== this.#lastYielded;
+    this.#lastYielded = text;
+    return hasChanged;
   }
 
   objects<T>(): T[] {

@@ -11,7 +11,7 @@ import { TRIAL_EVERY_MS } from "./preference.js";
 /** The pause between two searches doubles up to this, since a list may be incomplete at every agent for days. */
 export const SEARCH_EVERY_MAX_MS = 8000;
 
-export interface Questions {
+export interface AgentProbes {
   /** The first state of a new watch at that agent; undefined if it has no list. */
   readonly watched: (caller: Caller, url: string) => Promise<Listing | undefined>;
   /** That agent's answer at `/endpoints`, which names its gaps and its age. */
@@ -21,15 +21,15 @@ export interface Questions {
 }
 
 export class Scout {
-  readonly #questions: Questions;
+  readonly #probes: AgentProbes;
   /** The watch's latest state. Until the first one arrives, any list is good enough, and normal failover finds one. */
   #present: Listing = {};
   #hasGaps = false;
   #pauseMs = TRIAL_EVERY_MS;
   #dueMs = 0;
 
-  constructor(questions: Questions) {
-    this.#questions = questions;
+  constructor(probes: AgentProbes) {
+    this.#probes = probes;
   }
 
   /** Takes the watch's latest state. A new gap brings the next search forward. */
@@ -60,9 +60,9 @@ export class Scout {
   async #tryFailed(caller: Caller, url: string): Promise<string | undefined> {
     const passed: string[] = [];
     await caller.agents.preference.tryBetter(url, async (earlier) => {
-      const isWell = await this.#isAsGood(caller, earlier);
-      if (isWell) passed.push(earlier);
-      return isWell;
+      const isAsGood = await this.#isAsGood(caller, earlier);
+      if (isAsGood) passed.push(earlier);
+      return isAsGood;
     });
     return caller.agents.preference.named.find((it) => passed.includes(it));
   }
@@ -74,13 +74,13 @@ export class Scout {
   }
 
   async #isAsGood(caller: Caller, url: string): Promise<boolean> {
-    const tried = await this.#questions.watched(caller, url).catch(() => undefined);
+    const tried = await this.#probes.watched(caller, url).catch(() => undefined);
     return tried !== undefined && isNoWorse(tried, this.#present);
   }
 
   /** Asks all agents at once, and returns the first one in the user's order that qualifies. */
   async #compareAll(caller: Caller, url: string): Promise<string | undefined> {
-    const { listed, watched, hasNear } = this.#questions;
+    const { listed, watched, hasNear } = this.#probes;
     const { preference } = caller.agents;
     const answers = new Map(preference.named.map((it) => [it, listed(caller, it).catch(() => undefined)]));
     const own = await answers.get(url);

@@ -10,7 +10,7 @@ import {
   isDenial,
   isSetUpWrongly,
   isWebPage,
-  moreTelling,
+  moreInformative,
   noAgent,
   unanswered,
   webPageAt,
@@ -49,7 +49,7 @@ export const RETRY_MAX_MS = 5000;
 const SILENT_MAX_MS = 35_000;
 const OPEN_MAX_MS = 60_000;
 /** How often an open stream lets its scout check whether a search is due. */
-const LOOK_EVERY_MS = TRIAL_EVERY_MS / 4;
+const CHECK_EVERY_MS = TRIAL_EVERY_MS / 4;
 
 /**
  * Yields events in the batches in which they arrive. Throws if the SQL statement is at fault, or once every agent has
@@ -80,7 +80,7 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
     try {
       // Each failure doubles the time, so that a live query with a slow first run still opens.
       const withinMs = Math.min(OPEN_MAX_MS, timeoutMs * 2 ** failures);
-      if (stream.scout) void keepLooking(staying, url, stream.scout, moveTo);
+      if (stream.scout) void searchForBetterAgent(staying, url, stream.scout, moveTo);
       for await (const lines of open(staying, url, stream, withinMs)) {
         const events = lines.map((line): unknown => JSON.parse(line));
         const read = stream.read(events, url);
@@ -88,9 +88,9 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
         for (const known of [refusals, tried]) known.clear();
         if (stream.scout && read.length > 0) agents.preference.noteAnswer(url);
         yield read; // The consumer throws if the events include a permanent error.
-        const told = errorLineOf(events.at(-1));
-        if (told === undefined) continue;
-        error = told;
+        const reported = errorLineOf(events.at(-1));
+        if (reported === undefined) continue;
+        error = reported;
         break;
       }
     } catch (thrown) {
@@ -107,7 +107,7 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
       leaving.abort();
     }
     if (!isRefused) refusals.delete(url);
-    else if (refusals.set(url, error).size === agents.urls.length) throw [...refusals.values()].reduce(moreTelling);
+    else if (refusals.set(url, error).size === agents.urls.length) throw [...refusals.values()].reduce(moreInformative);
     if (onRetry !== undefined) onRetry(error);
     else if (failures === agents.urls.length) warn(error);
     agents.demote(url);
@@ -123,11 +123,16 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
 }
 
 /** Runs until the caller's signal aborts. */
-async function keepLooking(caller: Caller, url: string, scout: Scout, moveTo: (url: string) => void): Promise<void> {
+async function searchForBetterAgent(
+  caller: Caller,
+  url: string,
+  scout: Scout,
+  moveTo: (url: string) => void,
+): Promise<void> {
   const isOver = (): boolean => caller.signal?.aborted === true;
   while (!isOver()) {
     // The timer must not keep the process alive if the user abandons the generator. Browsers have no `unref`.
-    await new Promise((resolve) => (setTimeout(resolve, LOOK_EVERY_MS) as { unref?: () => void }).unref?.());
+    await new Promise((resolve) => (setTimeout(resolve, CHECK_EVERY_MS) as { unref?: () => void }).unref?.());
     const better = isOver() ? undefined : await scout.look(caller, url).catch(() => undefined);
     if (better !== undefined && !isOver()) moveTo(better);
   }

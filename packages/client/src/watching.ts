@@ -50,7 +50,7 @@ class Watch implements Stream<Placement> {
    */
   #aged: { readonly transit: Transit; readonly waiting: unknown[] } | undefined;
   /** The last list that was yielded, its agent, and the time up to which its most current region had every change. */
-  #given: { readonly state: Placement; readonly url: string; readonly newestMs: number } | undefined;
+  #lastYielded: { readonly state: Placement; readonly url: string; readonly newestMs: number } | undefined;
   /** The first older list that has been held back since then. */
   #withheld: { readonly url: string; readonly text: string; readonly sinceMs: number } | undefined;
 
@@ -88,15 +88,16 @@ class Watch implements Stream<Placement> {
 
   #take(events: readonly unknown[], url: string, ageMs: number | undefined): Placement[] {
     const states = this.#apply(events, url);
-    const [state, given, nowMs] = [this.#state, this.#given, performance.now()];
+    const [state, lastYielded, nowMs] = [this.#state, this.#lastYielded, performance.now()];
     if (state?.endpoints === undefined) return states;
     const newestMs = nowMs - youngestMs(state, nowMs - this.#statedMs);
     // A keep-alive also confirms the list, but not if the list came from the previous agent.
     if (this.#statedBy !== url) return [];
-    const isOlder = given !== undefined && given.url !== url && newestMs < given.newestMs - YOUNGER_BY_MS;
+    const isOlder =
+      lastYielded !== undefined && lastYielded.url !== url && newestMs < lastYielded.newestMs - YOUNGER_BY_MS;
     if (isOlder && this.#withholds(state, url, nowMs)) return [];
-    if (states.length === 0 && state !== given?.state) states.push(state);
-    [this.#given, this.#withheld] = [{ state, url, newestMs }, undefined];
+    if (states.length === 0 && state !== lastYielded?.state) states.push(state);
+    [this.#lastYielded, this.#withheld] = [{ state, url, newestMs }, undefined];
     this.#age?.set(ageMs ?? estimatedAgeMs(state, nowMs - this.#statedMs));
     return states;
   }

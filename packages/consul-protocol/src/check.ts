@@ -6,7 +6,7 @@
 import { durationMs } from "@patina/base";
 import { parseAddress } from "@patina/endpoints";
 import { z } from "zod";
-import { CHECK_FIELDS, type Dialect, plainKeys, SEPARATE_CHECK_FIELDS, unfollowedFields } from "./fields.js";
+import { CHECK_FIELDS, type Dialect, plainKeys, SEPARATE_CHECK_FIELDS, ignoredFieldWarnings } from "./fields.js";
 import { ConsulError } from "./http.js";
 
 export const CHECK_STATUSES = ["passing", "warning", "critical"] as const;
@@ -126,7 +126,7 @@ export function readCheck(
   usualId: string,
   dialect: Dialect,
 ): { check: Check; unfollowed: string[] } {
-  const unfollowed = unfollowedFields(document, CHECK_FIELDS, dialect);
+  const unfollowed = ignoredFieldWarnings(document, CHECK_FIELDS, dialect);
   const fields = checkFields(document, unfollowed);
   const id = fields.checkid ?? (dialect === "request" ? undefined : fields.id) ?? usualId;
   return { check: checkFrom(fields, id, dialect), unfollowed };
@@ -134,7 +134,7 @@ export function readCheck(
 
 /** Parses a check that is defined outside any service. Throws an error with status 400 if it is invalid. */
 export function readSeparateCheck(document: unknown, dialect: Dialect): SeparateCheck & { unfollowed: string[] } {
-  const unfollowed = unfollowedFields(document, SEPARATE_CHECK_FIELDS, dialect);
+  const unfollowed = ignoredFieldWarnings(document, SEPARATE_CHECK_FIELDS, dialect);
   const fields = checkFields(document, unfollowed);
   const check = checkFrom(fields, fields.id ?? fields.checkid ?? fields.name, dialect);
   if (!identifier.safeParse(check.id).success) throw new ConsulError(400, "Missing check name");

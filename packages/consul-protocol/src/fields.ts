@@ -34,7 +34,7 @@ const FOLLOWED: Handling = { kind: "followed" };
 const OF_HTTP: Handling = { kind: "of-kind", check: "http" };
 const NO_MESH: Handling = { kind: "reported", why: "Patina has no service mesh" };
 const NO_TOKEN: Handling = { kind: "reported", why: "the registrar writes with its own credential" };
-const ONE_SPACE: Handling = { kind: "reported", why: "a region has a single namespace", usual: /^"default"$/ };
+const SINGLE_NAMESPACE: Handling = { kind: "reported", why: "a region has a single namespace", usual: /^"default"$/ };
 const NO_PROGRAMS: Handling = { kind: "refused", why: "Patina runs no programs as checks" };
 const NO_SUCH_CHECK: Handling = { kind: "refused", why: "Patina has no such check" };
 
@@ -59,8 +59,8 @@ export const SERVICE_FIELDS: Fields = {
   ai: NO_MESH,
   connect: { ...NO_MESH, usual: /^\{"native":false\}$/i },
   token: NO_TOKEN,
-  namespace: ONE_SPACE,
-  partition: ONE_SPACE,
+  namespace: SINGLE_NAMESPACE,
+  partition: SINGLE_NAMESPACE,
 };
 
 export const CHECK_FIELDS: Fields = {
@@ -105,8 +105,8 @@ export const CHECK_FIELDS: Fields = {
   aliasnode: NO_SUCH_CHECK,
   aliasservice: NO_SUCH_CHECK,
   token: NO_TOKEN,
-  namespace: ONE_SPACE,
-  partition: ONE_SPACE,
+  namespace: SINGLE_NAMESPACE,
+  partition: SINGLE_NAMESPACE,
 };
 
 /** A check that is defined outside a service has its own id, and may name a service. */
@@ -115,20 +115,20 @@ export const SEPARATE_CHECK_FIELDS: Fields = { ...CHECK_FIELDS, id: FOLLOWED, se
 /** Go clients send unset fields as null, "", "0s" or {}. */
 const UNSET = ["null", '""', '"0s"', "{}"];
 /** Values that turn a field off, so that ignoring the field changes nothing and needs no warning. */
-const IDLE = [...UNSET, "false", "0", "[]"];
+const NO_EFFECT_VALUES = [...UNSET, "false", "0", "[]"];
 
 /**
  * Returns a warning for each ignored field, without its value, which may be secret. Throws status 400 for a rejected
  * field.
  */
-export function unfollowedFields(document: unknown, fields: Fields, dialect: Dialect): string[] {
+export function ignoredFieldWarnings(document: unknown, fields: Fields, dialect: Dialect): string[] {
   if (!isRecord(document)) return [];
   const set = Object.keys(document).filter((name) => !UNSET.includes(JSON.stringify(document[name])));
   const lastOf = new Map(set.map((name) => [plainKey(name), name]));
   return set.flatMap((name) => {
     const [text, last = name] = [JSON.stringify(document[name]) ?? "null", lastOf.get(plainKey(name))];
     if (last !== name) return [`${quoted(name)} is ignored: ${quoted(last)} is the same field, and the last counts`];
-    if (IDLE.includes(text)) return [];
+    if (NO_EFFECT_VALUES.includes(text)) return [];
     const handling = Object.hasOwn(fields, plainKey(name)) ? fields[plainKey(name)] : undefined;
     if (handling === undefined) return [`${quoted(name)} is ignored: there is no such field`];
     if (handling.kind === "refused")

@@ -8,10 +8,10 @@ import { appNameProblem } from "@patina/base";
 import { isReservedTag, parseAddress } from "@patina/endpoints";
 import { z } from "zod";
 import { type Check, identifier, parsed, readCheck } from "./check.js";
-import { type Dialect, type Fields, plainKeys, SERVICE_FIELDS, unfollowedFields } from "./fields.js";
+import { type Dialect, type Fields, plainKeys, SERVICE_FIELDS, ignoredFieldWarnings } from "./fields.js";
 import { ConsulError } from "./http.js";
 import { tagged } from "./shapes.js";
-import { weighed } from "./weights.js";
+import { resolveWeight } from "./weights.js";
 
 export interface Service {
   readonly id: string;
@@ -67,7 +67,7 @@ const schema = z.object({
 export function readService(document: unknown, dialect: Dialect): { service: Service; unfollowed: string[] } {
   const fields = parsed(schema, document, "service");
   const { name, id = name, address, port, meta, check = [], checks = [] } = fields;
-  const { tags, warningWeight, unfollowed: ofWeights } = weighed(fields.tags, fields.weight, fields.weights);
+  const { tags, warningWeight, unfollowed: ofWeights } = resolveWeight(fields.tags, fields.weight, fields.weights);
   if (name === "") throw new ConsulError(400, "Missing service name");
   const problem = appNameProblem(name);
   if (problem !== undefined) throw new ConsulError(400, `Invalid service name: ${problem}`);
@@ -81,7 +81,7 @@ export function readService(document: unknown, dialect: Dialect): { service: Ser
     readCheck(it, `service:${id}${defined.length === 1 ? "" : `:${at + 1}`}`, dialect),
   );
   const all = read.map((it) => it.check);
-  const twice = all.filter((it, at) => all.findLastIndex((other) => other.id === it.id) !== at);
+  const superseded = all.filter((it, at) => all.findLastIndex((other) => other.id === it.id) !== at);
   return {
     service: {
       id,
@@ -92,13 +92,13 @@ export function readService(document: unknown, dialect: Dialect): { service: Ser
       ...(warningWeight === undefined ? {} : { warningWeight }),
       ...asRegistered(fields),
       meta,
-      checks: all.filter((it) => !twice.includes(it)),
+      checks: all.filter((it) => !superseded.includes(it)),
     },
     unfollowed: [
-      ...unfollowedFields(document, handlingOf(fields), dialect),
+      ...ignoredFieldWarnings(document, handlingOf(fields), dialect),
       ...ofWeights,
       ...read.flatMap((it) => it.unfollowed.map((text) => `check ${it.check.id}: ${text}`)),
-      ...twice.map((it) => `check ${it.id} is ignored: a later one has the same id`),
+      ...superseded.map((it) => `check ${it.id} is ignored: a later one has the same id`),
     ],
   };
 }

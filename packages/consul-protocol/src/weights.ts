@@ -8,7 +8,7 @@ import { isRecord, plainKeys } from "./fields.js";
 
 export const WEIGHT_ADVICE = `write a number from ${WEIGHTS.min} to ${WEIGHTS.max}. To take all traffic from a machine, stop it`;
 
-export interface Weighed {
+export interface ResolvedWeight {
   /** The service's tags, including at most one tag for the weight. */
   readonly tags: string[];
   /** Consul's `Weights.Warning`, or undefined if it has the default value. */
@@ -32,7 +32,7 @@ export function weightTags(weight: number | undefined): string[] {
  * Uses the first valid one of these: Patina's field `weight` (`own`), Consul's `Weights.Passing`, and the last weight
  * tag.
  */
-export function weighed(tags: readonly string[], own: unknown, weights: unknown): Weighed {
+export function resolveWeight(tags: readonly string[], own: unknown, weights: unknown): ResolvedWeight {
   const { passing, warning, unfollowed } = consulWeights(weights);
   const tag = tags.findLast((it) => it.startsWith(WEIGHT_TAG))?.slice(WEIGHT_TAG.length);
   const given = Object.entries({ '"weight"': own, '"weights.passing"': passing, [`the tag ${WEIGHT_TAG}`]: tag });

@@ -8,7 +8,7 @@ export { API, type Api, ROUTES_BY_TOPIC } from "./all-routes.js";
 export { openApiDocument } from "./openapi.js";
 export { type Level, LEVELS, type RouteRight } from "./rights.js";
 export {
-  type Addressed,
+  type UrlParameters,
   type Answer,
   type Arguments,
   type Body,
@@ -27,4 +27,4 @@ export { REWRITE_ROWS_MAX } from "./routes/recovery.js";
 export { PUBLISHED_ROWS_MAX, sentStamp } from "./routes/tiers.js";
 export { TIMELINE_PAGE } from "./routes/timeline.js";
 export { DRAIN_WAIT_MS_MAX, MOVED_TABLE } from "./routes/workers.js";
-export { EMPTIED_APPS_MAX, HEALTH_FILTERS, HEALTH_PAGE_MAX, HURT_APPS_MAX } from "./routes/health.js";
+export { EMPTIED_APPS_MAX, HEALTH_FILTERS, HEALTH_PAGE_MAX, UNHEALTHY_APPS_MAX } from "./routes/health.js";

@@ -19,7 +19,7 @@ export interface Parameter {
   readonly schema: Readonly<Record<string, unknown>>;
 }
 
-export interface Described {
+export interface RouteDescription {
   readonly summary: string;
   /** The permission that the caller needs. */
   readonly right: RouteRight;
@@ -69,14 +69,14 @@ export interface Described {
  * `at` is the method and the path. Every route but a GET must state whether a client may retry it after a lost response
  * (`isRepeatable`).
  */
-export type Declaration = Described &
+export type Declaration = RouteDescription &
   (
     | { readonly at: `GET /${string}`; readonly isRepeatable?: true }
     | { readonly at: `${Exclude<Method, "GET">} /${string}`; readonly isRepeatable: boolean }
   );
 
 /** The fields that `declare` derives for each route. */
-export interface Located {
+export interface RouteIdentity {
   /** The route's key in the `API` table, which is also its OpenAPI `operationId`. */
   readonly name: string;
   readonly method: Method;
@@ -85,16 +85,16 @@ export interface Located {
   readonly isRepeatable: boolean;
 }
 
-export type Route = Described & Located & { readonly at: string };
+export type Route = RouteDescription & RouteIdentity & { readonly at: string };
 
 export function declare<const T extends Readonly<Record<string, Declaration>>>(
   declarations: T,
-): { readonly [Name in keyof T]: T[Name] & Located } {
+): { readonly [Name in keyof T]: T[Name] & RouteIdentity } {
   const located = Object.entries(declarations).map(([name, declaration]) => {
     const [method, path] = declaration.at.split(" ");
     return [name, { isRepeatable: true, ...declaration, name, method, path }];
   });
-  return Object.fromEntries(located) as { [Name in keyof T]: T[Name] & Located };
+  return Object.fromEntries(located) as { [Name in keyof T]: T[Name] & RouteIdentity };
 }
 
 export type PathOf<R extends Route> = R["at"] extends `${Method} ${infer Path}` ? Path : string;
@@ -125,13 +125,13 @@ export type Arguments<R extends Route> = ([NamesIn<PathOf<R>>] extends [never]
     : { readonly query?: never }) &
   (R extends { readonly body: Schema<infer T> } ? { readonly body: Given<z.input<T>> } : { readonly body?: never });
 
-export interface Addressed {
+export interface UrlParameters {
   readonly path?: Readonly<Record<string, string | number>> | undefined;
   readonly query?: Readonly<Record<string, QueryValue>> | undefined;
 }
 
 /** The path and query of a request. Parameters that are undefined are left out. Throws `bad-request`. */
-export function urlOf(route: Pick<Route, "path">, { path = {}, query = {} }: Addressed = {}): string {
+export function urlOf(route: Pick<Route, "path">, { path = {}, query = {} }: UrlParameters = {}): string {
   const filled = route.path.replaceAll(/:(\w+)/g, (_, name: string) => segmentOf(name, String(path[name] ?? "")));
   const given = Object.entries(query).flatMap(([name, value]): [string, string][] =>
     value === undefined ? [] : [[name, String(value)]],

@@ -9,13 +9,13 @@ import { AppError, asAppError, must, Rng, type Write, type WriteOutcome } from "
 import type { DataDir } from "@patina/data-dir";
 import type { Member } from "@patina/membership";
 import type { Security } from "@patina/security";
-import type { BucketRow, QuarantineCursor, Repaired, SqliteStore } from "@patina/database";
+import type { BucketRow, QuarantineCursor, Repaired, ReplicatedDatabase } from "@patina/database";
 import { everySeconds, newSeed, type Stop, systemNow, Slices } from "@patina/system";
 import { type AgentDriverOptions, seedsOf, startMembership } from "./driver-options.js";
 import { diskRefusal } from "./disk/disk-watch.js";
 import { supersededError } from "./replaced-errors.js";
 import { GroupCommit } from "./io/group-commit.js";
-import { Inlet, untilFull } from "./io/inlet.js";
+import { InputQueue, untilFull } from "./io/input-queue.js";
 import { LogFlusher } from "./io/log-flusher.js";
 import { BlackBox } from "./membership/black-box.js";
 import type { MembershipStatus } from "./membership/protocol.js";
@@ -30,19 +30,19 @@ export type AgentListener = (event: AgentEvent) => void;
 export type StepObserver = (input: Input, effects: readonly Effect[]) => void;
 
 export class AgentDriver {
-  readonly store: SqliteStore;
+  readonly database: ReplicatedDatabase;
   readonly #dataDir: DataDir;
   readonly #agent: Agent;
   readonly #listeners = new Set<AgentListener>();
   readonly #observers = new Set<StepObserver>();
   readonly #timers = new Set<NodeJS.Timeout>();
-  readonly #chores: Stop[] = [];
+  readonly #periodicTasks: Stop[] = [];
   readonly #writes = new GroupCommit(
     (writes) => this.#handle({ kind: "write", writes }),
-    (step) => this.#inlet.give(step),
+    (step) => this.#inputQueue.enqueue(step),
   );
   readonly #blackBox: BlackBox;
-  readonly #inlet = new Inlet();
+  readonly #inputQueue = new InputQueue();
   #membership: MembershipThread | undefined;
   #streams: Streams | undefined;
   #flusher: LogFlusher | undefined;
@@ -55,27 +55,27 @@ export class AgentDriver {
   /** True if the database had never caught up with any member when this process started. */
   readonly beganEmpty: boolean;
 
-  private constructor({ dataDir, store, gossip, config, blackBox = new BlackBox() }: AgentDriverOptions) {
-    this.store = store;
+  private constructor({ dataDir, database, gossip, config, blackBox = new BlackBox() }: AgentDriverOptions) {
+    this.database = database;
     this.#dataDir = dataDir;
     this.#blackBox = blackBox;
     const remembered = dataDir.rememberedPeers();
     // A former member or a seed that has restored a checkpoint may be all that is left of its cluster, so it need not
     // wait to join. Any other host that has only a checkpoint must wait for a member, because its seeds may be wrong.
-    const wasMember = store.held.originsOf(dataDir.identity.nodeId).length > 0;
-    const isStranger = remembered.length === 0 && !wasMember && !gossip.seeds.includes(gossip.advertise);
-    const isNew = store.held.size === 0 || (store.deletions.isFromCheckpoint && isStranger);
+    const wasMember = database.held.originsOf(dataDir.identity.nodeId).length > 0;
+    const hasNoKnownCluster = remembered.length === 0 && !wasMember && !gossip.seeds.includes(gossip.advertise);
+    const isNew = database.held.size === 0 || (database.deletions.isFromCheckpoint && hasNoKnownCluster);
     const isNewcomer = isNew || dataDir.isJoining;
     this.beganEmpty = isNewcomer;
     dataDir.noteJoining(isNewcomer);
     if (isNewcomer) this.#noteWhenJoined();
     this.#agent = new Agent({
       isNewcomer,
-      cluster: store.cluster,
+      cluster: database.cluster,
       self: { ...dataDir.identity, address: gossip.advertise },
       seeds: seedsOf(gossip),
       remembered,
-      store,
+      database,
       config,
       rng: new Rng(newSeed()),
     });
@@ -94,9 +94,9 @@ export class AgentDriver {
       await driver.#streams.stop();
       throw thrown;
     }
-    driver.#flusher = new LogFlusher(`${options.dataDir.databasePath}-wal`, options.store);
+    driver.#flusher = new LogFlusher(`${options.dataDir.databasePath}-wal`, options.database);
     driver.#step({ kind: "start" });
-    driver.#beginChores();
+    driver.#startPeriodicTasks();
     return driver;
   }
 
@@ -149,8 +149,8 @@ export class AgentDriver {
    * While this is set, the agent waits to join like a new member. A tier sets it when it learns from outside, such as
    * from a router, that the cluster has members which this agent has not met.
    */
-  doubt(isDoubted: boolean): void {
-    this.#step({ kind: "doubted", isDoubted });
+  setMustJoin(mustJoin: boolean): void {
+    this.#step({ kind: "doubted", isDoubted: mustJoin });
   }
 
   members(): readonly Member[] {
@@ -193,7 +193,7 @@ export class AgentDriver {
    */
   async write(write: Write): Promise<WriteOutcome> {
     if (this.#isStopped) throw stoppingError();
-    const refusal = this.doubled ?? diskRefusal(this.#dataDir.path, this.store.disk);
+    const refusal = this.doubled ?? diskRefusal(this.#dataDir.path, this.database.disk);
     if (refusal !== undefined) throw refusal;
     return this.#writes.add(write);
   }
@@ -204,7 +204,7 @@ export class AgentDriver {
    */
   async writeAlone(compute: (full: AbortSignal) => Promise<Write>): Promise<WriteOutcome> {
     await this.earlierWrites();
-    const { outcome } = await this.#inlet.alone(async (full) => {
+    const { outcome } = await this.#inputQueue.runExclusively(async (full) => {
       const write = await compute(full);
       if (this.#isStopped) throw stoppingError();
       const ticketed = this.#writes.newTicket();
@@ -222,7 +222,7 @@ export class AgentDriver {
 
   /** Makes inputs wait while another connection writes, unless too many of them pile up. */
   async holdWrites(during: () => Promise<unknown>): Promise<void> {
-    await this.#inlet.alone(async (full) => untilFull(during(), full));
+    await this.#inputQueue.runExclusively(async (full) => untilFull(during(), full));
   }
 
   /**
@@ -234,24 +234,24 @@ export class AgentDriver {
     let at: QuarantineCursor | undefined;
     const slices = new Slices();
     do {
-      const { outcome, next } = this.#orThrow(() => this.store.retryQuarantined(at));
+      const { outcome, next } = this.#reportingFailure(() => this.database.retryQuarantined(at));
       applied += outcome.applied;
       at = next;
       if (outcome.rows.length > 0) this.#emit({ kind: "changed", source: "remote", rows: outcome.rows });
       for (const conflict of outcome.conflicts) this.#emit(conflict);
       await slices.next();
     } while (at !== undefined && !this.#isStopped);
-    return { applied, remaining: this.#isStopped ? 0 : this.store.quarantinedCount() };
+    return { applied, remaining: this.#isStopped ? 0 : this.database.quarantinedCount() };
   }
 
   /** Deletes a quarantined change, or returns false if it does not exist. Throws `store-busy` or `store-failed`. */
   discardQuarantined(change: QuarantineCursor): boolean {
-    return this.#orThrow(() => this.store.discardQuarantined(change));
+    return this.#reportingFailure(() => this.database.discardQuarantined(change));
   }
 
   /** Repairs a bucket with a peer's copy of its rows, and reports the changed rows. */
   repair(table: string, mine: readonly BucketRow[], theirs: readonly BucketRow[]): Repaired {
-    const repaired = this.#orThrow(() => this.store.repairs.repair(table, mine, theirs));
+    const repaired = this.#reportingFailure(() => this.database.repairs.repair(table, mine, theirs));
     if (repaired.rows.length > 0) this.#emit({ kind: "changed", source: "remote", rows: repaired.rows });
     return repaired;
   }
@@ -259,19 +259,19 @@ export class AgentDriver {
   /** Commits the accepted writes, leaves the cluster, and closes everything except the database. */
   async stop(): Promise<void> {
     if (this.#isStopped) return;
-    this.#inlet.drain();
+    this.#inputQueue.drain();
     this.#writes.close(stoppingError());
     const remembered = this.#rememberPeers();
     this.#isStopped = true;
     for (const timer of this.#timers) clearTimeout(timer);
-    for (const stop of this.#chores) stop();
+    for (const stop of this.#periodicTasks) stop();
     await this.#membership?.leave();
     await this.#streams?.stop();
     await this.#flusher?.close();
     await remembered;
   }
 
-  async #openStreams({ gossip, security, tellTime, store }: AgentDriverOptions): Promise<Streams> {
+  async #openStreams({ gossip, security, tellTime, database }: AgentDriverOptions): Promise<Streams> {
     const events: StreamEvents = {
       onOpened: (stream, direction, node) => {
         this.#step({ kind: "stream-opened", stream, direction, ...(node === undefined ? {} : { node }) });
@@ -281,14 +281,14 @@ export class AgentDriver {
       onClosed: (stream, reason, isRefused) => this.#step({ kind: "stream-closed", stream, reason, isRefused }),
       onRefused: (from, reason) => this.#step({ kind: "refused", transport: "stream", from, reason, times: 1 }),
       tellTime,
-      cluster: store.cluster,
+      cluster: database.cluster,
     };
     return Streams.open(gossip.address, events, security?.credentials);
   }
 
   #step(input: Input): void {
     if (this.#isStopped) return;
-    this.#inlet.give(() => this.#handle(input), input.kind === "stream-frame" ? input.bytes.length : 0);
+    this.#inputQueue.enqueue(() => this.#handle(input), input.kind === "stream-frame" ? input.bytes.length : 0);
   }
 
   #handle(input: Input, now = systemNow()): void {
@@ -315,7 +315,7 @@ export class AgentDriver {
       case "wake":
         return this.#schedule(effect.timer, effect.afterMs);
       case "outcome":
-        return this.#writes.settle(effect.ticket, this.#explained(effect.outcome));
+        return this.#writes.settle(effect.ticket, this.#withDiskFullError(effect.outcome));
       case "event":
         return this.#emit(effect.event);
     }
@@ -325,8 +325,8 @@ export class AgentDriver {
    * Replaces the error of a commit on a full disk with one that lets the client retry at another agent. That is safe
    * because such a commit is certainly rolled back. After other disk errors, the write may have been applied.
    */
-  #explained(outcome: WriteOutcome): WriteOutcome {
-    const { disk } = this.store;
+  #withDiskFullError(outcome: WriteOutcome): WriteOutcome {
+    const { disk } = this.database;
     if (outcome.ok || outcome.error !== disk.failure || disk.trouble !== "full") return outcome;
     return { ok: false, error: diskRefusal(this.#dataDir.path, disk) ?? outcome.error };
   }
@@ -351,13 +351,13 @@ export class AgentDriver {
     const input = { kind: "wake", timer } as const;
     // Measuring lag writes nothing, so it can skip the queue while other work has exclusive access to the database.
     // Otherwise the agent would not notice that its replica is becoming stale during that time.
-    if (timer.kind === "marks" && this.#inlet.isHeld && !this.#agent.defersWrites) return this.#handle(input);
+    if (timer.kind === "marks" && this.#inputQueue.isHeld && !this.#agent.defersWrites) return this.#handle(input);
     if (timer.kind !== "sync") return this.#step(input);
     // If the round would sync the disk, a background thread does that first, so that the main thread does not block.
-    this.#inlet.give(() => {
+    this.#inputQueue.enqueue(() => {
       const now = systemNow();
       if (this.#isStopped || !this.#agent.syncsAt(now)) this.#handle(input, now);
-      else void this.#flusher?.flushBefore(() => this.#handle(input), this.#inlet);
+      else void this.#flusher?.flushBefore(() => this.#handle(input), this.#inputQueue);
     });
   }
 
@@ -384,9 +384,9 @@ export class AgentDriver {
    * Runs database work that has no caller to throw to. A failure is emitted like that of a write, and returns
    * undefined.
    */
-  #orFail<T>(work: () => T): T | undefined {
+  #runInBackground<T>(work: () => T): T | undefined {
     try {
-      return this.#orThrow(work);
+      return this.#reportingFailure(work);
     } catch (thrown) {
       // If the database was busy, the work is retried soon. Any other failure has already been emitted.
       if (!(thrown instanceof AppError)) throw thrown;
@@ -395,7 +395,7 @@ export class AgentDriver {
   }
 
   /** Runs database work. If that fails for any reason but a busy database, emits `store-failed` before throwing. */
-  #orThrow<T>(work: () => T): T {
+  #reportingFailure<T>(work: () => T): T {
     try {
       return work();
     } catch (thrown) {
@@ -409,7 +409,7 @@ export class AgentDriver {
     return this.#dataDir.rememberPeers(this.#agent.remember(systemNow()));
   }
 
-  #beginChores(): void {
+  #startPeriodicTasks(): void {
     const remember = (): void => void this.#rememberPeers();
     // A new member is saved within a second, because an agent that restarts during a network partition must know which
     // members it cannot reach.
@@ -418,9 +418,9 @@ export class AgentDriver {
       if (this.members().length > saved) remember();
       saved = this.members().length;
     };
-    const maintain = (): boolean => !this.store.refusesWrites && this.store.maintain(SWEEP_ENTRIES);
-    const sweep = (): boolean => this.#inlet.isHeld || this.#orFail(maintain) !== false;
-    this.#chores.push(
+    const maintain = (): boolean => !this.database.refusesWrites && this.database.maintain(SWEEP_ENTRIES);
+    const sweep = (): boolean => this.#inputQueue.isHeld || this.#runInBackground(maintain) !== false;
+    this.#periodicTasks.push(
       everySeconds(1, () => this.#wakeForRound()),
       everySeconds(REMEMBER_PEERS_EVERY_SECONDS, remember),
       everySeconds(1, rememberNew),

@@ -15,16 +15,16 @@ import {
   type AgentStore,
   aliveIn,
   Checkpoints,
-  confirmByStore,
+  checkForOldDisk,
   eventOfRestore,
   type GenerationWatch,
-  keepFleetMark,
+  keepFleetIdentityRecorded,
   type Restored,
   startCheckpoints,
 } from "@patina/backup";
 import type { Security } from "@patina/security";
-import { SqliteStore } from "@patina/database";
-import { type Closing, newDbId, systemNow } from "@patina/system";
+import { ReplicatedDatabase } from "@patina/database";
+import { type CleanupStack, newDbId, systemNow } from "@patina/system";
 import { AgentMetrics, createLogger, logEvent, type Logger } from "@patina/telemetry";
 import { Listeners } from "./listeners/listeners.js";
 import { Access } from "./access/access.js";
@@ -73,7 +73,7 @@ export interface DaemonParts {
   readonly config: DaemonConfig;
   readonly log: Logger;
   readonly dataDir: DataDir;
-  readonly store: SqliteStore;
+  readonly database: ReplicatedDatabase;
   readonly schemaFiles: SchemaFiles;
   readonly driver: AgentDriver;
   readonly readers: ReaderPool;
@@ -99,10 +99,10 @@ export interface DaemonParts {
   readonly notifies: boolean;
   readonly time: Timekeeper;
   readonly findings: ReportedFindings;
-  readonly closing: Closing;
+  readonly closing: CleanupStack;
 }
 
-export async function assemble(options: DaemonOptions, closing: Closing): Promise<DaemonParts> {
+export async function assemble(options: DaemonOptions, closing: CleanupStack): Promise<DaemonParts> {
   const { config, tier, version, onFatal } = options;
   const log = createLogger(config.log.level, `${tier.role}/${config.cluster.name}`);
   const security = await openTransport(config, tier.role);
@@ -111,42 +111,52 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   const { agentStore, objects, generation, atStart, dataDir, standIn } = opened;
   const blackBox = new BlackBox();
   const schemaFiles = new SchemaFiles(config.schema?.paths, tier.schemaSql);
-  const store = openStore({ config, schemaFiles, dataDir, blackBox, generation });
-  closing.add(() => store.close());
+  const database = openDatabase({ config, schemaFiles, dataDir, blackBox, generation });
+  closing.add(() => database.close());
   // Before the first write, compare the database with the checkpoints, in case the disk was reset to an older state.
-  if (objects !== undefined) await confirmByStore(store, objects, atStart.whyUnread);
-  prepareForWrites(store, standIn);
+  if (objects !== undefined) await checkForOldDisk(database, objects, atStart.whyUnread);
+  prepareForWrites(database, standIn);
   const readers = openReaders({ config, dataDir, closing });
   const liveQueries = openLiveQueries({ config, dataDir, closing, log });
 
   const apiUrl = config.api.advertise ?? `http://${config.api.address}`;
-  const driver = await startRuntime({ config, dataDir, store, apiUrl, blackBox, security, time });
+  const driver = await startDriver({ config, dataDir, database, apiUrl, blackBox, security, time });
   closing.add(() => driver.stop());
   const maintenance = openMaintenance({ dataDir, driver, closing });
   const watch = security === undefined ? undefined : watchSecurity({ config, role: tier.role, driver, security, log });
   closing.add(() => watch?.close());
-  if (watch !== undefined) keepFleetMark(dataDir.databasePath, watch, log);
+  if (watch !== undefined) keepFleetIdentityRecorded(dataDir.databasePath, watch, log);
   time.run({ driver, dataDir, objects, credentials: () => watch?.credentials, onFatal });
-  const metrics = openMetrics({ store, driver, dataDir, role: tier.role, version, watch });
-  const schemas = new SchemaWatch(store, log, schemaFiles);
+  const metrics = openMetrics({ database, driver, dataDir, role: tier.role, version, watch });
+  const schemas = new SchemaWatch(database, log, schemaFiles);
   actOnEvents({ driver, log, liveQueries, schemas, dataDir, onFatal });
   const location = agentStore?.location;
-  const service = startCheckpoints({ ...options, ...atStart, objects, location, watch, store, driver, dataDir, log });
+  const service = startCheckpoints({
+    ...options,
+    ...atStart,
+    objects,
+    location,
+    watch,
+    database,
+    driver,
+    dataDir,
+    log,
+  });
   closing.add(() => service?.close());
-  if (service !== undefined) metrics.watchCheckpoints(() => service.status.look());
+  if (service !== undefined) metrics.watchCheckpoints(() => service.status.measure());
   const access = await Access.open({ config, node: dataDir.identity.nodeId, driver, security: watch, metrics, log });
   closing.add(() => access.close());
   agentStore?.start(dataDir.identity.nodeId, () => aliveIn(driver.members()));
   const findings = watchFindings(config, driver, service, log, agentStore);
   const listeners = new Listeners({ config, guard: access.guard, security: watch, metrics, log, closing });
   watchParts({ findings, access, listeners, security: watch, time, metrics }, schemas);
-  watchDisk({ dataDir, store, findings, closing }, onFatal);
+  watchDisk({ dataDir, database, findings, closing }, onFatal);
   closing.add(() => findings.close());
   return {
     config,
     log,
     dataDir,
-    store,
+    database,
     schemaFiles,
     driver,
     readers,
@@ -194,7 +204,11 @@ function openEvents(
   return events;
 }
 
-async function openTime(config: DaemonConfig, security: Security | undefined, closing: Closing): Promise<Timekeeper> {
+async function openTime(
+  config: DaemonConfig,
+  security: Security | undefined,
+  closing: CleanupStack,
+): Promise<Timekeeper> {
   const remembered = DataDir.peersIn(config.node_dir).flatMap(({ state, address }) =>
     isUpFor("work", state) ? address : [],
   );
@@ -209,7 +223,7 @@ function openMaintenance({
   closing,
 }: Pick<DaemonParts, "dataDir" | "driver" | "closing">): Maintenance {
   // `doubtful` means that the disk has returned an error, and may have lost pages of the write-ahead log.
-  const isPaused = (): boolean => driver.store.disk.trouble === "doubtful";
+  const isPaused = (): boolean => driver.database.disk.trouble === "doubtful";
   const maintenance = new Maintenance(dataDir.databasePath, {
     holdWrites: (during) => driver.holdWrites(during),
     isPaused,
@@ -219,13 +233,13 @@ function openMaintenance({
 }
 
 function watchDisk(
-  { dataDir, store, findings, closing }: Pick<DaemonParts, "dataDir" | "store" | "findings" | "closing">,
+  { dataDir, database, findings, closing }: Pick<DaemonParts, "dataDir" | "database" | "findings" | "closing">,
   onFatal: DaemonOptions["onFatal"],
 ): void {
-  const disk = new DiskWatch({ dataDir, store, onFatal });
+  const disk = new DiskWatch({ dataDir, database, onFatal });
   closing.add(() => disk.close());
   findings.watch("unwritable-disk", () => disk.fault);
-  findings.lookAt("unwritable-disk");
+  findings.checkOne("unwritable-disk");
 }
 
 /** Registers the findings, shown by `patina status`, that these components can report. */
@@ -300,7 +314,7 @@ function actOnEvents(parts: {
   const { driver, log, liveQueries, schemas, dataDir, onFatal } = parts;
   driver.onEvent((event) => {
     // Disk errors are not fatal. The finding `unwritable-disk` reports them once, instead of a log line for each.
-    if (event.kind === "store-failed" && driver.store.disk.isOfDisk(event.error)) return;
+    if (event.kind === "store-failed" && driver.database.disk.isOfDisk(event.error)) return;
     logEvent(log, event);
     if (event.kind === "changed") {
       liveQueries.onChanged(event.rows);
@@ -313,22 +327,22 @@ function actOnEvents(parts: {
 
 function openMetrics(parts: {
   readonly dataDir: DataDir;
-  readonly store: SqliteStore;
+  readonly database: ReplicatedDatabase;
   readonly driver: AgentDriver;
   readonly role: Tier["role"];
   readonly version: string;
   readonly watch: ReturnType<typeof watchSecurity> | undefined;
 }): AgentMetrics {
-  const { store, driver, dataDir, role, version, watch } = parts;
+  const { database, driver, dataDir, role, version, watch } = parts;
   const startedMs = systemNow().monotonicMs;
   const metrics = new AgentMetrics({
     upMs: () => systemNow().monotonicMs - startedMs,
-    cluster: store.cluster,
+    cluster: database.cluster,
     role,
     version,
     agent: driver.agent,
     membership: () => driver.membership,
-    store,
+    database,
     ...(watch === undefined ? {} : { security: watch }),
   });
   driver.observe((input, effects) => metrics.observe(input, effects));
@@ -336,16 +350,16 @@ function openMetrics(parts: {
   return metrics;
 }
 
-function openStore(parts: {
+function openDatabase(parts: {
   readonly config: DaemonConfig;
   readonly schemaFiles: SchemaFiles;
   readonly dataDir: DataDir;
   readonly blackBox: BlackBox;
   /** The generation to use if the database has to be created. */
   readonly generation: number;
-}): SqliteStore {
+}): ReplicatedDatabase {
   const { config, schemaFiles, dataDir, blackBox, generation } = parts;
-  return new SqliteStore({
+  return new ReplicatedDatabase({
     path: dataDir.databasePath,
     cluster: { name: config.cluster.name, generation },
     node: dataDir.identity.nodeId,
@@ -358,21 +372,21 @@ function openStore(parts: {
   });
 }
 
-async function startRuntime(parts: {
+async function startDriver(parts: {
   readonly config: DaemonConfig;
   readonly dataDir: DataDir;
-  readonly store: SqliteStore;
+  readonly database: ReplicatedDatabase;
   readonly apiUrl: string;
   readonly blackBox: BlackBox;
   readonly security: Security | undefined;
   readonly time: Timekeeper;
 }): Promise<AgentDriver> {
-  const { config, dataDir, store, apiUrl, blackBox, security, time } = parts;
-  time.guard(store, dataDir.isJoining || store.held.size === 0, security?.credentials.validFromMs ?? 0);
+  const { config, dataDir, database, apiUrl, blackBox, security, time } = parts;
+  time.limitTimestamps(database, dataDir.isJoining || database.held.size === 0, security?.credentials.validFromMs ?? 0);
   const { address, advertise = address, seeds } = config.gossip;
   return AgentDriver.start({
     dataDir,
-    store,
+    database,
     gossip: { address, advertise, seeds },
     api: apiUrl,
     config: defaultAgentConfig,

@@ -7,7 +7,7 @@
 import {
   type AgentPort,
   agentRoutes,
-  type Asker,
+  type Requester,
   type DirectRoute,
   type ExtraHandlers,
   httpProtocol,
@@ -18,8 +18,8 @@ import type { FindingName } from "@patina/health";
 import { type LiveQueriesHost, type ReaderPool } from "@patina/queries";
 import { type AgentStore, rewriteAt, SalvageFiles } from "@patina/backup";
 import type { Credentials } from "@patina/security";
-import { type SqliteStore } from "@patina/database";
-import { Closing, systemNow } from "@patina/system";
+import { type ReplicatedDatabase } from "@patina/database";
+import { CleanupStack, systemNow } from "@patina/system";
 import { type AgentMetrics, type Logger } from "@patina/telemetry";
 import type { Hono } from "hono";
 import { largeDeletions } from "./events/large-deletions.js";
@@ -35,14 +35,14 @@ import { withoutDroppedIndexes } from "./schema/dropped-indexes.js";
 import { notifySystemd } from "./readiness/notify-systemd.js";
 import { whyUnready } from "./findings/lag.js";
 import { readinessOf } from "./readiness/readiness.js";
-import { waysOf } from "./findings/ways.js";
+import { connectivityOf } from "./findings/connectivity.js";
 import type { FindingText } from "./findings/reported-findings.js";
-import { digestReport, ownersPort } from "./store-ports.js";
+import { digestReport, ownersPort } from "./database-ports.js";
 
 export class Daemon {
   readonly config: DaemonConfig;
   readonly log: Logger;
-  readonly store: SqliteStore;
+  readonly database: ReplicatedDatabase;
   readonly metrics: AgentMetrics;
   readonly apiUrl: string;
   readonly access: Access;
@@ -58,7 +58,7 @@ export class Daemon {
   readonly #driver: AgentDriver;
   readonly #dataDir: DataDir;
   readonly #parts: DaemonParts;
-  readonly #closing: Closing;
+  readonly #closing: CleanupStack;
   #assertTierAllows: (write: Write) => void = () => undefined;
   #tierReasons: () => readonly string[] = () => [];
 
@@ -67,7 +67,7 @@ export class Daemon {
     this.#closing = parts.closing;
     this.config = parts.config;
     this.log = parts.log;
-    this.store = parts.store;
+    this.database = parts.database;
     this.metrics = parts.metrics;
     this.apiUrl = parts.apiUrl;
     this.access = parts.access;
@@ -84,7 +84,7 @@ export class Daemon {
 
   /** Opens everything except HTTP, which starts with `serve`. Closes what it opened when a step throws. */
   static async start(options: DaemonOptions): Promise<Daemon> {
-    const closing = new Closing();
+    const closing = new CleanupStack();
     try {
       return new Daemon(await assemble(options, closing));
     } catch (thrown) {
@@ -131,7 +131,7 @@ export class Daemon {
   /**
    * Lets a tier steer how this agent joins its cluster, when the tier learns of members from outside, as from a router.
    */
-  get joining(): Pick<AgentDriver, "beganEmpty" | "call" | "doubt"> {
+  get joining(): Pick<AgentDriver, "beganEmpty" | "call" | "setMustJoin"> {
     return this.#driver;
   }
 
@@ -157,8 +157,8 @@ export class Daemon {
   }
 
   /** Evaluates a registered finding immediately, instead of within a second. */
-  lookAtFinding(fault: FindingName): void {
-    this.#parts.findings.lookAt(fault);
+  checkFindingNow(fault: FindingName): void {
+    this.#parts.findings.checkOne(fault);
   }
 
   /**
@@ -243,7 +243,7 @@ export class Daemon {
       checkpoints,
       generations,
       integrity,
-      owners: ownersPort(this.store),
+      owners: ownersPort(this.database),
     };
     const { guard } = access;
     const { onAnswered } = this.metrics;
@@ -271,7 +271,7 @@ export class Daemon {
       await this.listen({ name: "api.local", address: at, anonymous: local.right, protocol }).catch((err: unknown) => {
         // A Unix socket is a file, which a failed disk cannot create. The agent runs without the socket, and restarts
         // once the disk works again.
-        if (this.store.disk.trouble !== "doubtful") throw err;
+        if (this.database.disk.trouble !== "doubtful") throw err;
         this.log.warn({ err }, "cannot open api.local while the disk is not writable");
       });
     }
@@ -298,8 +298,10 @@ export class Daemon {
     this.#assertTierAllows(write);
   }
 
-  #recordDeletions(outcome: WriteOutcome, asker: Asker): WriteOutcome | Promise<WriteOutcome> {
-    const large = outcome.ok ? largeDeletions(outcome.rows, (table, app) => this.store.apps.hasRows(table, app)) : [];
+  #recordDeletions(outcome: WriteOutcome, asker: Requester): WriteOutcome | Promise<WriteOutcome> {
+    const large = outcome.ok
+      ? largeDeletions(outcome.rows, (table, app) => this.database.apps.hasRows(table, app))
+      : [];
     if (large.length === 0) return outcome;
     const recorded = large.map(async ({ subject, rows }) =>
       this.events.count(asker, { action: "delete", subject }, rows),
@@ -310,26 +312,26 @@ export class Daemon {
   /** Reports findings about saved rows, which the agent set aside before a restore replaced its data. */
   #watchSalvage(): SalvageFiles {
     const { findings } = this.#parts;
-    const files = new SalvageFiles(this.#dataDir.path, this.store.cluster.name, () => findings.look());
+    const files = new SalvageFiles(this.#dataDir.path, this.database.cluster.name, () => findings.checkAll());
     findings.watch("salvaged-rows", () => files.fault);
     findings.watch("rolled-back-rows", () => files.reminder);
     // Update the findings now, so that even the first response of `/readyz` mentions the saved rows.
-    if ((files.fault ?? files.reminder) !== undefined) findings.look();
+    if ((files.fault ?? files.reminder) !== undefined) findings.checkAll();
     return files;
   }
 
   #agentPort(): AgentPort {
-    const { store, metrics } = this;
+    const { database, metrics } = this;
     const driver = this.#driver;
     const { readers, userWrites, derivedTables, findings } = this.#parts;
     const start = { boot: this.#dataDir.identity.boot, hasSeeds: this.config.gossip.seeds.length > 0 };
-    const lag = { reasons: () => whyUnready(waysOf(driver), start) };
+    const lag = { reasons: () => whyUnready(connectivityOf(driver), start) };
     return {
-      cluster: store.cluster,
+      cluster: database.cluster,
       nodeId: this.nodeId,
       fleet: this.#parts.fleet,
       get origin() {
-        return store.origin;
+        return database.origin;
       },
       events: this.events,
       write: (write, asker) => {
@@ -338,27 +340,27 @@ export class Daemon {
         const written = write.kind === "statements" ? userWrites.write(write.statements, asker) : driver.write(write);
         return asker === undefined ? written : written.then((outcome) => this.#recordDeletions(outcome, asker));
       },
-      object: (table, key) => store.readObject(table, key),
+      object: (table, key) => database.readObject(table, key),
       query: (sql, params, deadlineMs, asker) => readers.query(sql, params, deadlineMs, asker),
       self: () => driver.membership.self,
       members: () => driver.members(),
       digest: (bucketsOf) => {
-        const report = digestReport(store);
-        return bucketsOf === undefined ? report : { ...report, buckets: store.bucketDigests(bucketsOf) };
+        const report = digestReport(database);
+        return bucketsOf === undefined ? report : { ...report, buckets: database.bucketDigests(bucketsOf) };
       },
-      schema: () => store.schemas.current(),
+      schema: () => database.schemas.current(),
       schemaFiles: () => this.#parts.schemaFiles.now(),
       planSchema: (sql, ignored) => readers.plan({ sql: withoutDroppedIndexes(sql), ignored, author: this.nodeId }),
-      planDrop: (names) => store.schemas.drop(names),
+      planDrop: (names) => database.schemas.drop(names),
       enlisted: () => {
-        const workers = store.workers.all();
-        return store.members.roster().map((nodeId) => ({ nodeId, worker: workers.get(nodeId) ?? null }));
+        const workers = database.workers.all();
+        return database.members.roster().map((nodeId) => ({ nodeId, worker: workers.get(nodeId) ?? null }));
       },
-      eviction: (node) => store.members.eviction(node),
+      eviction: (node) => database.members.eviction(node),
       readiness: () => {
         const others = [...lag.reasons(), ...this.#tierReasons()];
         const { shutOut, security, version } = this.#parts;
-        return { ...readinessOf(driver, store, others, findings, shutOut(), security?.ended), version };
+        return { ...readinessOf(driver, database, others, findings, shutOut(), security?.expiredAt), version };
       },
       metrics: () => metrics.text(),
     };

@@ -6,7 +6,7 @@
 import { type AgentConfig, memberOf } from "@patina/replication";
 import type { DataDir } from "@patina/data-dir";
 import type { SealerOptions, Security } from "@patina/security";
-import type { SqliteStore } from "@patina/database";
+import type { ReplicatedDatabase } from "@patina/database";
 import { newCounter, newSeed } from "@patina/system";
 import type { BlackBox } from "./membership/black-box.js";
 import { type MembershipListener, MembershipThread } from "./membership/thread.js";
@@ -14,7 +14,7 @@ import { defaultWatchdogConfig, type WatchdogConfig } from "./membership/watchdo
 
 export interface AgentDriverOptions {
   readonly dataDir: DataDir;
-  readonly store: SqliteStore;
+  readonly database: ReplicatedDatabase;
   readonly gossip: { readonly address: string; readonly advertise: string; readonly seeds: readonly string[] };
   /** The URL of this node's HTTP API, as other members see it. */
   readonly api: string;
@@ -45,10 +45,10 @@ export async function startMembership(
   blackBox: BlackBox,
   listener: MembershipListener,
 ): Promise<MembershipThread> {
-  const { dataDir, store, gossip, api, config, watchdog = defaultWatchdogConfig } = options;
+  const { dataDir, database, gossip, api, config, watchdog = defaultWatchdogConfig } = options;
   return MembershipThread.start(
     {
-      cluster: store.cluster,
+      cluster: database.cluster,
       self: { ...dataDir.identity, address: gossip.advertise, meta: { api } },
       seeds: seedsOf(gossip),
       remembered: dataDir.rememberedPeers().map(memberOf),
@@ -65,11 +65,11 @@ export async function startMembership(
 }
 
 /** The settings for encrypting datagrams. Undefined if the cluster uses plaintext. */
-function sealOf({ dataDir, store, config, security }: AgentDriverOptions): SealerOptions | undefined {
+function sealOf({ dataDir, database, config, security }: AgentDriverOptions): SealerOptions | undefined {
   if (security === undefined) return undefined;
   const { nodeId: node, boot } = dataDir.identity;
   return {
-    cluster: store.cluster,
+    cluster: database.cluster,
     node,
     boot,
     keyring: security.keyring,

@@ -11,7 +11,7 @@ import {
   limitHeapGrowth,
   lowerHelperThreadPriority,
   readSqlFiles,
-  waitForFarAddresses,
+  raiseConnectAttemptTimeout,
   withPriority,
 } from "@patina/system";
 
@@ -35,7 +35,7 @@ const STOP_WITHIN_MS = 10_000;
  * The bits that are added to the umask. The database, its copies and its checkpoints contain all rows, so other users
  * get no access to the agent's files. The group's permissions are unchanged.
  */
-const OTHERS = 0o007;
+const UMASK_OTHERS = 0o007;
 
 const CONFIG_CODES = new Set([
   "config-invalid",
@@ -52,9 +52,9 @@ export async function runProgram({ argv, start }: ProgramInput): Promise<void> {
     // The delay lets the clients of rejected writes receive their responses.
     setTimeout(() => exitWith(error), LAST_ANSWERS_MS);
   };
-  waitForFarAddresses();
+  raiseConnectAttemptTimeout();
   lowerHelperThreadPriority();
-  process.umask(process.umask(OTHERS) | OTHERS);
+  process.umask(process.umask(UMASK_OTHERS) | UMASK_OTHERS);
   let running: Stoppable | undefined;
   let isStopping = false;
   const stop = (): void => {

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { beforeEach, expect, test } from "vitest";
 import { DataDir } from "./data-dir.js";
-import { StandIn } from "./stand-in.js";
+import { FallbackCopy } from "./fallback-copy.js";
 
 let root: string;
 let dir: string;
@@ -43,10 +43,10 @@ test("a database is copied only while its directory takes no writes, and the nex
   new DataDir(dir, 1000).close();
   writeFileSync(join(dir, "state.db"), "rows");
   const [missing, unblock] = [join(root, "missing"), block("probe")];
-  await expect(StandIn.ifNecessary(dir, [missing])).rejects.toMatchObject({ code: "store-failed" });
-  const path = (await StandIn.ifNecessary(dir, [missing, root]))?.databasePath ?? "";
+  await expect(FallbackCopy.ifNecessary(dir, [missing])).rejects.toMatchObject({ code: "store-failed" });
+  const path = (await FallbackCopy.ifNecessary(dir, [missing, root]))?.databasePath ?? "";
   expect([readFileSync(path, "utf8"), dirname(dirname(path))]).toEqual(["rows", root]);
   unblock();
-  expect(await StandIn.ifNecessary(dir, [missing, root])).toBeUndefined();
+  expect(await FallbackCopy.ifNecessary(dir, [missing, root])).toBeUndefined();
   expect(readdirSync(root)).toEqual(["node"]);
 });

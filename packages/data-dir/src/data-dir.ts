@@ -16,7 +16,7 @@
  */
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { isRemembered, type Remembered } from "@patina/replication";
+import { isRemembered, type RememberedMember } from "@patina/replication";
 import { AppError, isNodeId, messageOf, type NodeId } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { BackgroundFile, makeDirectoryDurably, newNodeId, removeDurably, writeDurably } from "@patina/system";
@@ -119,12 +119,12 @@ export class DataDir {
     this.#unsaved.delete(IDENTITY_FILE);
   }
 
-  rememberedPeers(): Remembered[] {
+  rememberedPeers(): RememberedMember[] {
     return DataDir.peersIn(this.path);
   }
 
   /** The members known when the process last ran. A damaged file counts as empty, since seeds are configured, too. */
-  static peersIn(path: string): Remembered[] {
+  static peersIn(path: string): RememberedMember[] {
     const peers = parsed(readText(join(path, PEERS_FILE)));
     return Array.isArray(peers) ? peers.filter(isRemembered) : [];
   }
@@ -132,7 +132,7 @@ export class DataDir {
   /**
    * Saves the members in the background. Resolves when the write has succeeded or failed, which only a shutdown awaits.
    */
-  async rememberPeers(members: readonly Remembered[]): Promise<void> {
+  async rememberPeers(members: readonly RememberedMember[]): Promise<void> {
     const text = JSON.stringify(members);
     if (text !== this.#peersText) this.#peersFile.write(text);
     this.#peersText = text;

@@ -5,5 +5,5 @@
  */
 export { DataDir } from "./data-dir.js";
 export { looksWritable, whyUnwritable } from "./disk-probe.js";
-export { StandIn } from "./stand-in.js";
+export { FallbackCopy } from "./fallback-copy.js";
 export { noteWait, readWait, type Wait } from "./waiting-note.js";

@@ -6,7 +6,7 @@
  */
 import { AppError, type ApplyOutcome, type ChangedRow } from "@patina/base";
 import type { PreparedStatement } from "@patina/sqlite";
-import { Engine, type StoreContext } from "./engine.js";
+import { Engine, type DatabaseContext } from "./engine.js";
 import type { QuarantineCursor } from "./log/quarantine.js";
 import type { Adoption } from "./migration/adoption.js";
 import { readDrops, schemaHistory } from "./tables/schema-history.js";
@@ -16,12 +16,12 @@ import { quoteName } from "./sql/tokens.js";
 const RETRY_CHANGES = 4;
 
 export class ActiveSchema {
-  readonly #context: StoreContext;
+  readonly #context: DatabaseContext;
   readonly #adoption: Adoption;
   readonly #statements = new Map<string, PreparedStatement>();
   readonly #columns = new Map<string, readonly string[]>();
 
-  constructor(context: StoreContext, adoption: Adoption) {
+  constructor(context: DatabaseContext, adoption: Adoption) {
     this.#context = context;
     this.#adoption = adoption;
   }

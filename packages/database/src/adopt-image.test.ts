@@ -6,7 +6,7 @@ import { describeImage, mergeImages, queryImage } from "./edit-image.js";
 import { takeDelta } from "./files/delta.js";
 import { scrubImage, takeImage } from "./files/image.js";
 import { rowsTable } from "./tables/layout.js";
-import { openStore, Scratch } from "./testing/scratch-database.js";
+import { openTestDatabase, Scratch } from "./testing/scratch-database.js";
 
 const scratch = new Scratch("adopt-image");
 afterAll(() => scratch.remove());
@@ -14,11 +14,11 @@ afterAll(() => scratch.remove());
 /** An image of three rows, changed around the engine. Returns its path, and a function that adopts it. */
 async function imageAfter(sql: string): Promise<[string, (isScrubbed: boolean) => void]> {
   const [path, image] = [scratch.newPath(), scratch.newPath()];
-  const store = openStore(path, 1, "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v TEXT);");
+  const database = openTestDatabase(path, 1, "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v TEXT);");
   const rows = ["a", "b", "c"].map((id) => ({ table: "t", values: { id, v: "right" } }));
-  store.commit([{ kind: "rows", rows }], 1_790_000_000_000);
+  database.commit([{ kind: "rows", rows }], 1_790_000_000_000);
   const { cluster, digest } = await takeImage(path, image);
-  store.close();
+  database.close();
   new Database(image).exec(sql.replace("ROWS", rowsTable("t"))).close();
   return [image, (isScrubbed) => adoptImage(image, { cluster, digest, generation: 1, isScrubbed })];
 }
@@ -41,10 +41,10 @@ const WIDE = `${NARROW} CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY, body T
 /** A base, and a delta with a row of a table that schema files have added in between. */
 async function widenedAfterBase() {
   const [path, image, delta] = [scratch.newPath(), scratch.newPath(), scratch.newPath()];
-  const before = openStore(path, 1, NARROW);
+  const before = openTestDatabase(path, 1, NARROW);
   const [{ cluster, digest }, since] = [await takeImage(path, image), before.holdings()];
   before.close();
-  const after = openStore(path, 1, WIDE);
+  const after = openTestDatabase(path, 1, WIDE);
   after.commit([{ kind: "rows", rows: [{ table: "notes", values: { id: "a", body: "007" } }] }], 1_790_000_000_000);
   const part = { path: delta, digest: after.digest() };
   takeDelta(path, since, delta);

@@ -16,7 +16,7 @@ import { Digest } from "./log/digest.js";
 import { readMeta, rowsTable, writeMeta } from "./tables/layout.js";
 import { SYSTEM_TABLES } from "./tables/system-tables.js";
 import { FROM_CHECKPOINT } from "./deletions.js";
-import { SqliteStore } from "./replicated-database.js";
+import { ReplicatedDatabase } from "./replicated-database.js";
 
 export interface AdoptImage {
   readonly cluster: string;
@@ -37,8 +37,8 @@ export interface AdoptImage {
 }
 
 /** Placeholder ids for opening an image. The database gets its real ids when an agent opens it. */
-export const NOBODY = "0".repeat(32);
-export const NO_DB = "0".repeat(16);
+export const PLACEHOLDER_NODE_ID = "0".repeat(32);
+export const PLACEHOLDER_DB_ID = "0".repeat(16);
 const ERASED_AT_ONCE = 5000;
 
 /**
@@ -72,12 +72,12 @@ function schemaIn(imagePath: string): string {
   return schemaSql;
 }
 
-function openWith(imagePath: string, { cluster: name, generation }: AdoptImage, schemaSql: string): SqliteStore {
-  return new SqliteStore({
+function openWith(imagePath: string, { cluster: name, generation }: AdoptImage, schemaSql: string): ReplicatedDatabase {
+  return new ReplicatedDatabase({
     path: imagePath,
     cluster: { name, generation },
-    node: NOBODY,
-    newDbId: () => NO_DB,
+    node: PLACEHOLDER_NODE_ID,
+    newDbId: () => PLACEHOLDER_DB_ID,
     schemaSql,
   });
 }
@@ -96,24 +96,24 @@ function extendSchema(imagePath: string, adopt: AdoptImage): void {
 }
 
 function applyDeltas(imagePath: string, adopt: AdoptImage, deltas: AdoptImage["deltas"] & {}): void {
-  const store = openWith(imagePath, adopt, schemaIn(imagePath));
+  const database = openWith(imagePath, adopt, schemaIn(imagePath));
   try {
     for (const [index, { path, digest }] of deltas.entries()) {
       try {
-        for (const { changes, empties } of readDelta(path)) store.apply(changes, empties);
+        for (const { changes, empties } of readDelta(path)) database.apply(changes, empties);
       } catch (thrown) {
         throw thrown instanceof AppError && thrown.code === "checkpoint-damaged"
           ? damaged(thrown.message, index + 1)
           : thrown;
       }
-      while (store.schemas.isErasing) store.maintain(ERASED_AT_ONCE); // The delta's digest was taken after dropped data was erased.
-      const found = store.digest();
+      while (database.schemas.isErasing) database.maintain(ERASED_AT_ONCE); // The delta's digest was taken after dropped data was erased.
+      const found = database.digest();
       if (found !== digest)
         throw damaged(`its rows do not follow from the checkpoint before: digest ${found}, not ${digest}`, index + 1);
     }
-    store.makeDurable();
+    database.makeDurable();
   } finally {
-    store.close();
+    database.close();
   }
 }
 

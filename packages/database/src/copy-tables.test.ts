@@ -3,8 +3,8 @@ import { afterAll, afterEach, expect, test } from "vitest";
 import { Ranges, type RowWrite } from "@patina/base";
 import { copyTables, schemaAt, selectIn } from "./copy-tables.js";
 import { createImage, openImage } from "./edit-image.js";
-import type { SqliteStore } from "./replicated-database.js";
-import { openStore, Scratch, scrubbed } from "./testing/scratch-database.js";
+import type { ReplicatedDatabase } from "./replicated-database.js";
+import { openTestDatabase, Scratch, scrubbed } from "./testing/scratch-database.js";
 
 const INDEX = "CREATE TABLE placements (app TEXT NOT NULL PRIMARY KEY);\n";
 const DOMAINS = "CREATE TABLE domains (name TEXT NOT NULL PRIMARY KEY, v, old TEXT);\n";
@@ -13,39 +13,39 @@ const LEASES = "-- @owner worker\nCREATE TABLE leases (id TEXT NOT NULL PRIMARY 
 const ALL = INDEX + DOMAINS + PAIRS + LEASES;
 
 const scratch = new Scratch("copy-tables");
-const paths = new Map<SqliteStore, string>();
+const paths = new Map<ReplicatedDatabase, string>();
 let wallMs = 1_790_000_000_000;
 afterEach(() => {
-  for (const store of paths.keys()) store.close();
+  for (const database of paths.keys()) database.close();
   const findings = [...paths.values()].map(scrubbed).join("");
   paths.clear();
   if (findings !== "") throw new Error(findings);
 });
 afterAll(() => scratch.remove());
 
-function member(schemaSql = INDEX): SqliteStore {
+function member(schemaSql = INDEX): ReplicatedDatabase {
   const path = scratch.newPath();
-  const store = openStore(path, paths.size + 1, schemaSql, { worker: `w${paths.size + 1}` });
-  paths.set(store, path);
-  return store;
+  const database = openTestDatabase(path, paths.size + 1, schemaSql, { worker: `w${paths.size + 1}` });
+  paths.set(database, path);
+  return database;
 }
 
-function write(store: SqliteStore, ...rows: RowWrite[]): void {
-  for (const outcome of store.commit([{ kind: "rows", rows }], ++wallMs)) if (!outcome.ok) throw outcome.error;
+function write(database: ReplicatedDatabase, ...rows: RowWrite[]): void {
+  for (const outcome of database.commit([{ kind: "rows", rows }], ++wallMs)) if (!outcome.ok) throw outcome.error;
 }
 
-function apply(store: SqliteStore, sql: string, ignored: string[] = []): void {
-  write(store, ...[store.schemas.plan(sql, ignored).write ?? []].flat());
+function apply(database: ReplicatedDatabase, sql: string, ignored: string[] = []): void {
+  write(database, ...[database.schemas.plan(sql, ignored).write ?? []].flat());
 }
 
-function send(from: SqliteStore, to: SqliteStore): void {
+function send(from: ReplicatedDatabase, to: ReplicatedDatabase): void {
   for (const [origin, { head }] of from.holdings()) {
     const { changes, empty } = from.extract(origin, Ranges.of(1, head), Infinity);
     to.apply(changes, [{ origin, versions: empty }]);
   }
 }
 
-async function copyOf(...sources: SqliteStore[]): Promise<SqliteStore> {
+async function copyOf(...sources: ReplicatedDatabase[]): Promise<ReplicatedDatabase> {
   const path = scratch.newPath();
   for (const [at, source] of sources.entries()) {
     const select = selectIn(paths.get(source) ?? "");

@@ -8,13 +8,13 @@
  */
 import { AppError, type Hlc, originId, type SqlValue } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { NO_DB } from "./adopt-image.js";
+import { PLACEHOLDER_DB_ID } from "./adopt-image.js";
 import { openImage } from "./edit-image.js";
 import { encodeBody, encodeKey, encodeState, type RowChange } from "./rows/row-codec.js";
 import { UnknownColumns } from "./rows/unknown-columns.js";
 import { isReserved } from "./sql/reserved.js";
 import { quoteName } from "./sql/tokens.js";
-import type { SqliteStore } from "./replicated-database.js";
+import type { ReplicatedDatabase } from "./replicated-database.js";
 import { tablesOf } from "./tables/hidden.js";
 import { CLOCK_COLUMNS, createEngineTables, type Table } from "./tables/layout.js";
 import { parseSchema } from "./tables/schema.js";
@@ -60,18 +60,18 @@ export async function schemaAt(select: Select): Promise<string> {
 
 /** Throws what `select` throws, and `schema-invalid` for rows that the latest schema does not allow. */
 export async function copyTables(path: string, copy: TableCopy): Promise<void> {
-  const store = openImage(path);
+  const database = openImage(path);
   const layout = new Database(":memory:");
   try {
-    const origin = originId(copy.node, NO_DB);
+    const origin = originId(copy.node, PLACEHOLDER_DB_ID);
     let version = 0;
     for await (const page of pagesOf(copy, layout))
-      for (const rows of inChanges(page)) applyRows(store, { origin, version: ++version }, rows);
-    while (store.schemas.isErasing) store.maintain(ERASED_AT_ONCE);
-    store.makeDurable();
+      for (const rows of splitIntoChanges(page)) applyRows(database, { origin, version: ++version }, rows);
+    while (database.schemas.isErasing) database.maintain(ERASED_AT_ONCE);
+    database.makeDurable();
   } finally {
     layout.close();
-    store.close();
+    database.close();
   }
 }
 
@@ -149,7 +149,7 @@ function encodedRowOf([table, key, epoch, hlc, state]: readonly SqlValue[]): Row
   return { table: String(table), key: key as Uint8Array, ...stamp, state: (state as Uint8Array | null) ?? undefined };
 }
 
-function inChanges(page: readonly RowChange[]): RowChange[][] {
+function splitIntoChanges(page: readonly RowChange[]): RowChange[][] {
   const changes: RowChange[][] = [];
   let bytes = Infinity;
   for (const row of page) {
@@ -163,9 +163,13 @@ function inChanges(page: readonly RowChange[]): RowChange[][] {
   return changes;
 }
 
-function applyRows(store: SqliteStore, id: { origin: string; version: number }, rows: readonly RowChange[]): void {
+function applyRows(
+  database: ReplicatedDatabase,
+  id: { origin: string; version: number },
+  rows: readonly RowChange[],
+): void {
   const hlc = rows.reduce((latest, row) => (row.hlc > latest ? row.hlc : latest), 0n);
-  const [refused] = store.apply([{ ...id, hlc, body: encodeBody(rows, hlc) }]).quarantined;
+  const [refused] = database.apply([{ ...id, hlc, body: encodeBody(rows, hlc) }]).quarantined;
   if (refused === undefined) return;
   throw new AppError("schema-invalid", `the latest schema refuses rows of ${rows[0]?.table ?? ""}: ${refused.reason}`, {
     hint: "Nothing was changed. Correct those rows, or apply a schema that allows them.",

@@ -4,9 +4,9 @@
  */
 import type { ClusterId, DbId, NodeId } from "@patina/base";
 import type { RowWatch } from "./apply/remote-applier.js";
-import type { StoreLimits } from "./sqlite/limits.js";
+import type { DatabaseLimits } from "./sqlite/limits.js";
 
-export interface StoreOptions {
+export interface DatabaseOptions {
   readonly path: string;
   readonly cluster: ClusterId;
   readonly node: NodeId;
@@ -27,7 +27,7 @@ export interface StoreOptions {
    * open, while an existing database keeps its current schema.
    */
   readonly schemaSql: string | (() => string);
-  readonly limits?: StoreLimits;
+  readonly limits?: DatabaseLimits;
   /**
    * The length of the write-ahead log, in pages, at which a commit also writes the log back to the database. Use 0 if a
    * background thread does that instead.

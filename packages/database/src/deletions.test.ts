@@ -7,8 +7,8 @@ import { adoptImage } from "./adopt-image.js";
 import { takeDelta } from "./files/delta.js";
 import { salvage } from "./files/salvage.js";
 import { takeImage } from "./files/image.js";
-import type { SqliteStore } from "./replicated-database.js";
-import { openStore, Scratch } from "./testing/scratch-database.js";
+import type { ReplicatedDatabase } from "./replicated-database.js";
+import { openTestDatabase, Scratch } from "./testing/scratch-database.js";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);";
 let scratch: Scratch;
@@ -17,13 +17,13 @@ afterEach(() => scratch.remove());
 
 test("a copy from a checkpoint stays marked through restarts until it has caught up with every member", async () => {
   const [path, image] = [scratch.newPath(), scratch.newPath()];
-  const store = openStore(path, 1, SCHEMA);
-  expect(store.deletions.isFromCheckpoint).toBe(false);
+  const database = openTestDatabase(path, 1, SCHEMA);
+  expect(database.deletions.isFromCheckpoint).toBe(false);
   const { digest } = await takeImage(path, image);
-  store.close();
+  database.close();
   adoptImage(image, { cluster: "iad", digest, generation: 1 });
   const isStill = [1, 2].map((turn) => {
-    const copy = openStore(image, 2, SCHEMA);
+    const copy = openTestDatabase(image, 2, SCHEMA);
     const { isFromCheckpoint } = copy.deletions;
     if (turn === 2) copy.deletions.noteCaughtUp();
     expect(copy.deletions.isFromCheckpoint).toBe(turn === 1);
@@ -31,57 +31,57 @@ test("a copy from a checkpoint stays marked through restarts until it has caught
     return isFromCheckpoint;
   });
   expect(isStill).toEqual([true, true]);
-  const after = openStore(image, 2, SCHEMA);
+  const after = openTestDatabase(image, 2, SCHEMA);
   expect(after.deletions.isFromCheckpoint).toBe(false);
   after.close();
 });
 
 test("a peer's forgotten deletions are recorded, and no delta starts from a state that may hold the deleted rows", () => {
   const path = scratch.newPath();
-  const store = openStore(path, 1, SCHEMA);
+  const database = openTestDatabase(path, 1, SCHEMA);
   const other = originId("2".repeat(32), "3".repeat(16));
-  store.merges.finish(new Map(), { heads: new Map([[other, 7]]), horizon: 20n, settled: new Map([[other, 7]]) });
-  store.merges.finish(new Map(), { heads: new Map([[other, 5]]), horizon: 10n, settled: new Map([[other, 5]]) });
-  expect([store.deletions.forgotten(), store.deletions.horizon]).toEqual([new Map([[other, 7]]), 20n]);
-  store.close();
-  const again = openStore(path, 1, SCHEMA);
+  database.merges.finish(new Map(), { heads: new Map([[other, 7]]), horizon: 20n, settled: new Map([[other, 7]]) });
+  database.merges.finish(new Map(), { heads: new Map([[other, 5]]), horizon: 10n, settled: new Map([[other, 5]]) });
+  expect([database.deletions.forgotten(), database.deletions.horizon]).toEqual([new Map([[other, 7]]), 20n]);
+  database.close();
+  const again = openTestDatabase(path, 1, SCHEMA);
   expect(again.deletions.forgotten()).toEqual(new Map([[other, 7]]));
   again.close();
   expect(takeDelta(path, new Map(), scratch.newPath()).kind).toBe("collected");
 });
 
-function write(store: SqliteStore, id: string, wallMs: number, deleted = false): Change {
-  const [outcome] = store.commit([{ kind: "rows", rows: [{ table: "t", values: { id }, deleted }] }], wallMs);
+function write(database: ReplicatedDatabase, id: string, wallMs: number, deleted = false): Change {
+  const [outcome] = database.commit([{ kind: "rows", rows: [{ table: "t", values: { id }, deleted }] }], wallMs);
   return must(outcome?.ok === true ? outcome.change : undefined, "a change");
 }
 
 /** A store that has the row `kept`, and has forgotten the deletion of `k` at 3,000 ms. */
-function forgetful(): { store: SqliteStore; path: string } {
+function forgetful(): { database: ReplicatedDatabase; path: string } {
   const path = scratch.newPath();
-  const store = openStore(path, 1, SCHEMA);
-  for (const id of ["kept", "k"]) write(store, id, 1000);
-  const { hlc } = write(store, "k", 3000, true);
-  store.deletions.noteStable(headsOf(store.holdings()), hlc + 1n, hlc + 1n);
-  while (store.maintain(100));
-  return { store, path };
+  const database = openTestDatabase(path, 1, SCHEMA);
+  for (const id of ["kept", "k"]) write(database, id, 1000);
+  const { hlc } = write(database, "k", 3000, true);
+  database.deletions.noteStable(headsOf(database.holdings()), hlc + 1n, hlc + 1n);
+  while (database.maintain(100));
+  return { database, path };
 }
 
 test("no delta has a write that is older than a forgotten deletion, since the state before may still have the tombstone", () => {
-  const { store, path } = forgetful();
-  const [since, cutOff] = [store.holdings(), openStore(scratch.newPath(), 2, SCHEMA)];
-  write(store, "new", 4000);
+  const { database, path } = forgetful();
+  const [since, cutOff] = [database.holdings(), openTestDatabase(scratch.newPath(), 2, SCHEMA)];
+  write(database, "new", 4000);
   expect(takeDelta(path, since, scratch.newPath()).kind).toBe("delta");
-  store.apply([write(cutOff, "k", 2000)]);
+  database.apply([write(cutOff, "k", 2000)]);
   expect(takeDelta(path, since, scratch.newPath()).kind).toBe("collected");
-  for (const each of [store, cutOff]) each.close();
+  for (const each of [database, cutOff]) each.close();
 });
 
 test("in a database of an earlier release that has forgotten deletions, all held versions are settled", () => {
-  const { store, path } = forgetful();
-  store.close();
+  const { database, path } = forgetful();
+  database.close();
   new Database(path).exec("DELETE FROM _patina_meta WHERE key = 'settled'").close();
   for (const id of ["upgraded", "restarted"]) {
-    const again = openStore(path, 1, SCHEMA);
+    const again = openTestDatabase(path, 1, SCHEMA);
     expect([...again.deletions.settled().values()]).toEqual([3]);
     write(again, id, 5000);
     again.close();
@@ -89,23 +89,23 @@ test("in a database of an earlier release that has forgotten deletions, all held
 });
 
 test("a copy notices a row that was removed around the engine, before a peer takes that for a deletion", () => {
-  const { store, path } = forgetful();
-  expect(store.merges.hasAllRows()).toBe(true);
+  const { database, path } = forgetful();
+  expect(database.merges.hasAllRows()).toBe(true);
   new Database(path).exec("DELETE FROM _patina_rows_t").close();
-  expect(store.merges.hasAllRows()).toBe(false);
-  store.close();
+  expect(database.merges.hasAllRows()).toBe(false);
+  database.close();
 });
 
 test("a rollback salvages a deletion whose tombstone is gone, but not a row that this copy never had", () => {
   const [path, restored, file] = [scratch.newPath(), scratch.newPath(), scratch.newPath()];
-  const [store, earlier] = [openStore(path, 1, SCHEMA), openStore(restored, 2, SCHEMA)];
-  earlier.apply(["kept", "forgotten", "remembered"].map((id) => write(store, id, 1000)));
+  const [database, earlier] = [openTestDatabase(path, 1, SCHEMA), openTestDatabase(restored, 2, SCHEMA)];
+  earlier.apply(["kept", "forgotten", "remembered"].map((id) => write(database, id, 1000)));
   write(earlier, "elsewhere", 1000);
-  const { hlc } = write(store, "forgotten", 3000, true);
-  store.deletions.noteStable(headsOf(store.holdings()), hlc + 1n, hlc + 1n);
-  while (store.maintain(100));
-  write(store, "remembered", 4000, true);
-  for (const each of [store, earlier]) each.close();
+  const { hlc } = write(database, "forgotten", 3000, true);
+  database.deletions.noteStable(headsOf(database.holdings()), hlc + 1n, hlc + 1n);
+  while (database.maintain(100));
+  write(database, "remembered", 4000, true);
+  for (const each of [database, earlier]) each.close();
   salvage(path, earlier.holdings(), file, { restored });
   const lines = readFileSync(file, "utf8").trim().split("\n");
   expect(lines.map((line): unknown => JSON.parse(line))).toMatchObject([

@@ -12,7 +12,7 @@ import type { Heads, Hlc, OriginId } from "@patina/base";
 import type { PreparedStatement } from "@patina/sqlite";
 import { dropMeta, readMeta } from "./tables/layout.js";
 import { rowId } from "./rows/row-codec.js";
-import type { StoreContext } from "./engine.js";
+import type { DatabaseContext } from "./engine.js";
 import { TombstoneCollector } from "./log/tombstone-collector.js";
 
 /** A key in `_patina_meta` that exists from a restore until the replica has caught up with all members. */
@@ -24,13 +24,13 @@ export class Deletions {
    * While this is set, tombstones are purged only when there are too many, and not because of their age. The backup
    * service sets it while lost writes may still be recovered, since those could bring a deleted row back.
    */
-  keepsOld = false;
-  readonly #context: StoreContext;
+  keepsOldTombstones = false;
+  readonly #context: DatabaseContext;
   readonly #read: PreparedStatement;
   #isFromCheckpoint: boolean;
   #forgotten: { readonly revision: number; readonly heads: Heads } | undefined;
 
-  constructor(context: StoreContext) {
+  constructor(context: DatabaseContext) {
     const { plain, limits } = context;
     this.#context = context;
     this.collector = new TombstoneCollector(plain, limits.deletionsKeptMax);
@@ -46,7 +46,7 @@ export class Deletions {
    */
   noteStable(heads: Heads, before: Hlc, beforeIfMany: Hlc, settled = heads): void {
     const { origins, quarantine } = this.#context;
-    const cutoff = quarantine.capAtOldest(this.keepsOld ? 0n : before);
+    const cutoff = quarantine.capAtOldest(this.keepsOldTombstones ? 0n : before);
     const cutoffIfMany = quarantine.capAtOldest(beforeIfMany);
     const unheld = new Set(this.#context.engine.log.unheld().map(({ table, key }) => rowId(table, key)));
     this.collector.begin(origins.byIndex(heads), cutoff, cutoffIfMany, { heads: settled, unheld });

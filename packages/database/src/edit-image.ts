@@ -7,7 +7,7 @@
  * cannot.
  */
 import {
-  type Forgetting,
+  type PurgeRecord,
   heldVersions,
   type Hlc,
   hlcFromMs,
@@ -20,18 +20,18 @@ import {
 } from "@patina/base";
 import type { OrderKind } from "@patina/endpoints";
 import { Database } from "@patina/sqlite";
-import { NO_DB, NOBODY } from "./adopt-image.js";
+import { PLACEHOLDER_DB_ID, PLACEHOLDER_NODE_ID } from "./adopt-image.js";
 import { type ImageFacts, readFacts } from "./files/image.js";
 import { beatenDeletions, lowerStamps } from "./files/lower-stamps.js";
 import { refusalOfTrial } from "./migration/trial.js";
 import { decodeKey } from "./rows/row-codec.js";
-import { SqliteStore } from "./replicated-database.js";
-import { defaultStoreLimits } from "./sqlite/limits.js";
+import { ReplicatedDatabase } from "./replicated-database.js";
+import { defaultDatabaseLimits } from "./sqlite/limits.js";
 import { CHECKPOINTS_TABLE } from "./tables/checkpoint-notes.js";
 import { rowsTable } from "./tables/layout.js";
 import { MEMBERS_TABLE } from "./tables/members.js";
 import { ORDER_RECORDS } from "./records/cluster-records.js";
-import type { Fate } from "./records/kind.js";
+import type { RestorePolicy } from "./records/kind.js";
 import { recordKindOf } from "./records/registry.js";
 import { ORDERS } from "./tables/orders.js";
 import { parseSchema } from "./tables/schema.js";
@@ -50,24 +50,30 @@ export interface Editor {
 }
 
 /** Opens an image for writing. `files` is treated like an agent's schema files, and defaults to the image's schema. */
-export function openImage(path: string, node = NOBODY, files?: string): SqliteStore {
-  const { cluster: name, generation, schema } = reading(path, readFacts);
+export function openImage(path: string, node = PLACEHOLDER_NODE_ID, files?: string): ReplicatedDatabase {
+  const { cluster: name, generation, schema } = withConnection(path, readFacts);
   const schemaSql = files ?? schema.sql;
-  return new SqliteStore({ path, cluster: { name, generation }, node, newDbId: () => NO_DB, schemaSql });
+  return new ReplicatedDatabase({
+    path,
+    cluster: { name, generation },
+    node,
+    newDbId: () => PLACEHOLDER_DB_ID,
+    schemaSql,
+  });
 }
 
-function withStore<T>(path: string, work: (store: SqliteStore) => T, node = NOBODY): T {
-  const store = openImage(path, node);
+function withDatabase<T>(path: string, work: (database: ReplicatedDatabase) => T, node = PLACEHOLDER_NODE_ID): T {
+  const database = openImage(path, node);
   try {
-    const result = work(store);
-    store.makeDurable();
+    const result = work(database);
+    database.makeDurable();
     return result;
   } finally {
-    store.close();
+    database.close();
   }
 }
 
-function reading<T>(path: string, work: (db: Database) => T): T {
+function withConnection<T>(path: string, work: (db: Database) => T): T {
   const db = new Database(path, { fileMustExist: true });
   try {
     return work(db);
@@ -78,11 +84,17 @@ function reading<T>(path: string, work: (db: Database) => T): T {
 
 /** Creates an empty database for the cluster `name`. */
 export function createImage(path: string, name: string, schemaSql: string): void {
-  new SqliteStore({ path, cluster: { name, generation: 1 }, node: NOBODY, newDbId: () => NO_DB, schemaSql }).close();
+  new ReplicatedDatabase({
+    path,
+    cluster: { name, generation: 1 },
+    node: PLACEHOLDER_NODE_ID,
+    newDbId: () => PLACEHOLDER_DB_ID,
+    schemaSql,
+  }).close();
 }
 
 export function hasAppliedSchema(path: string): boolean {
-  return reading(path, schemaHistory).length > 0;
+  return withConnection(path, schemaHistory).length > 0;
 }
 
 /**
@@ -90,41 +102,45 @@ export function hasAppliedSchema(path: string): boolean {
  * violate it, or undefined if they do not.
  */
 export function trySchema(path: string, sql: string): string | undefined {
-  return reading(path, (db) => refusalOfTrial(db, parseSchema(sql))?.message);
+  return withConnection(path, (db) => refusalOfTrial(db, parseSchema(sql))?.message);
 }
 
 /** Describes the image for a manifest. This reads all tables in order to count their rows. */
 export function describeImage(path: string): ImageFacts {
-  return reading(path, (db) => readFacts(db, "with rows counted"));
+  return withConnection(path, (db) => readFacts(db, "with rows counted"));
 }
 
 /** Runs an internal query, and returns the rows as arrays. Never pass it a user's SQL. */
 export function queryImage(path: string, sql: string): SqlValue[][] {
-  return reading(path, (db) => db.prepare(sql).raw().all() as SqlValue[][]);
+  return withConnection(path, (db) => db.prepare(sql).raw().all() as SqlValue[][]);
 }
 
 /** Merges the other database into `path`, with the same result as replication between two agents. */
 export function mergeImages(path: string, otherPath: string): void {
-  withStore(path, (target) => withStore(otherPath, (source) => pullInto(target, source)));
+  withDatabase(path, (target) => withDatabase(otherPath, (source) => pullInto(target, source)));
   // The other database's schema files may have added tables or columns, whose rows would otherwise stay hidden.
-  const { schema } = reading(otherPath, readFacts);
-  openImage(path, NOBODY, schema.sql).close();
+  const { schema } = withConnection(otherPath, readFacts);
+  openImage(path, PLACEHOLDER_NODE_ID, schema.sql).close();
 }
 
-function pullInto(target: SqliteStore, source: SqliteStore): void {
+function pullInto(target: ReplicatedDatabase, source: ReplicatedDatabase): void {
   const held = new Map(target.holdings());
   const { deletions: known } = source;
   const forgetting = { heads: known.forgotten(), horizon: known.horizon, settled: known.settled() };
-  const isMissed = [...forgetting.heads].some(
+  const hasMissedPurgedDeletions = [...forgetting.heads].some(
     ([origin, version]) => !holdsUpTo(held.get(origin) ?? NO_HOLDING, version),
   );
-  if (isMissed) removeForgotten(target, source, forgetting);
+  if (hasMissedPurgedDeletions) applyPurgedDeletions(target, source, forgetting);
   pullVersions(target, source, () => true);
-  if (isMissed) target.merges.finish(new Map(), forgetting);
+  if (hasMissedPurgedDeletions) target.merges.finish(new Map(), forgetting);
   while (target.schemas.isErasing) target.maintain(ROWS_AT_ONCE);
 }
 
-function pullVersions(target: SqliteStore, source: SqliteStore, isWanted: (origin: string) => boolean): void {
+function pullVersions(
+  target: ReplicatedDatabase,
+  source: ReplicatedDatabase,
+  isWanted: (origin: string) => boolean,
+): void {
   const held = new Map(target.holdings());
   for (const [origin, holding] of source.holdings()) {
     if (!isWanted(origin)) continue;
@@ -144,31 +160,37 @@ function pullVersions(target: SqliteStore, source: SqliteStore, isWanted: (origi
 export function mergeOrigins(path: string, otherPath: string, admits: (origin: string, hlc: Hlc) => boolean): void {
   const rows = queryImage(otherPath, "SELECT origin, CAST(hlc AS TEXT) FROM _patina_origins") as [string, string][];
   const admitted = new Set(rows.flatMap(([origin, hlc]) => (admits(origin, BigInt(hlc)) ? origin : [])));
-  const pull = (target: SqliteStore, source: SqliteStore): void => {
+  const pull = (target: ReplicatedDatabase, source: ReplicatedDatabase): void => {
     for (const [origin, version] of source.deletions.forgotten())
       if (!holdsUpTo(target.holdings().get(origin) ?? NO_HOLDING, version)) admitted.delete(origin);
     pullVersions(target, source, (origin) => admitted.has(origin));
     while (target.schemas.isErasing) target.maintain(ROWS_AT_ONCE);
   };
-  withStore(path, (target) => withStore(otherPath, (source) => pull(target, source)));
+  withDatabase(path, (target) => withDatabase(otherPath, (source) => pull(target, source)));
 }
 
 /** Returns the deletions that `soundPath` has, but that lost to rows with future timestamps in `path`. */
 export function deletionsBeatenIn(path: string, soundPath: string, nowMs: number): RowWrite[] {
-  return reading(path, (db) => reading(soundPath, (sound) => beatenDeletions(db, sound, hlcFromMs(nowMs))));
+  return withConnection(path, (db) =>
+    withConnection(soundPath, (sound) => beatenDeletions(db, sound, hlcFromMs(nowMs))),
+  );
 }
 
 /** Lowers all timestamps that are later than the editor's time to that time, and then writes `rows`. */
 export function restampImage(path: string, rows: readonly RowWrite[], { node, wallMs }: Editor): void {
-  reading(path, (db) => lowerStamps(db, hlcFromMs(wallMs)));
-  withStore(path, (store) => commit(store, wallMs, rows), node);
+  withConnection(path, (db) => lowerStamps(db, hlcFromMs(wallMs)));
+  withDatabase(path, (database) => commit(database, wallMs, rows), node);
 }
 
 /**
  * Removes the rows that the source has deleted but no longer has tombstones for. A row must have been deleted if the
  * source holds the version that wrote it, but lacks the row.
  */
-function removeForgotten(target: SqliteStore, source: SqliteStore, { settled, horizon }: Forgetting): void {
+function applyPurgedDeletions(
+  target: ReplicatedDatabase,
+  source: ReplicatedDatabase,
+  { settled, horizon }: PurgeRecord,
+): void {
   let after: Uint8Array | undefined;
   do {
     const { changes, next } = source.snapshot(after, PART_BYTES);
@@ -185,7 +207,7 @@ function removeForgotten(target: SqliteStore, source: SqliteStore, { settled, ho
 }
 
 /** The cluster's current state, which a restore carries over into the next generation. */
-export interface Succession extends Editor {
+export interface CarriedOverState extends Editor {
   /** The nodes that remain members. The next generation does not wait for any other node. */
   readonly members: ReadonlySet<string>;
   /** The rows of all valid tokens; undefined to keep those of the image. */
@@ -202,14 +224,16 @@ export interface Succession extends Editor {
  * Replaces the records that must not go back in time with the data. For example, a token that was revoked after the
  * checkpoint must stay revoked. Returns the origin of these writes.
  */
-export function prepareSuccession(path: string, succession: Succession): string {
-  const { members, tokens, orders, events = [], isCopy, node: editor, wallMs } = succession;
-  const edit = (store: SqliteStore): string => {
-    const had = new Map(store.read(`SELECT id, hash FROM ${TOKENS.rows}`).map(([id, hash]) => [String(id), hash]));
-    const valid = tokens === undefined ? had : new Set(tokens.map((token) => String(token["id"])));
-    const added = (tokens ?? []).filter((token) => had.get(String(token["id"])) !== token["hash"]);
-    const dropped = isCopy ? [] : store.members.voters().filter((node) => !members.has(node));
-    const stays: Record<Fate, (key: string) => boolean> = {
+export function prepareNextGeneration(path: string, state: CarriedOverState): string {
+  const { members, tokens, orders, events = [], isCopy, node: editor, wallMs } = state;
+  const edit = (database: ReplicatedDatabase): string => {
+    const existing = new Map(
+      database.read(`SELECT id, hash FROM ${TOKENS.rows}`).map(([id, hash]) => [String(id), hash]),
+    );
+    const valid = tokens === undefined ? existing : new Set(tokens.map((token) => String(token["id"])));
+    const added = (tokens ?? []).filter((token) => existing.get(String(token["id"])) !== token["hash"]);
+    const dropped = isCopy ? [] : database.members.voters().filter((node) => !members.has(node));
+    const stays: Record<RestorePolicy, (key: string) => boolean> = {
       "as-checkpointed": () => true,
       "in-same-store": () => !isCopy,
       "if-running": (node) => members.has(node),
@@ -217,53 +241,58 @@ export function prepareSuccession(path: string, succession: Succession): string 
       present: (id) => valid.has(id),
       "in-any-copy": (id) => valid.has(id),
     };
-    const ended = (table: string, column: string, unknown: Fate): RowWrite[] =>
-      deletions(store, table, column, (key) => !stays[recordKindOf(table, key)?.restore ?? unknown](key));
-    commit(store, wallMs, [
-      ...ended(MEMBERS_TABLE.name, "node", "deleted"),
-      ...ended(CHECKPOINTS_TABLE.name, "level", "in-same-store"),
-      ...ended(TOKENS.table, "id", "present"),
+    const obsoleteRecords = (table: string, column: string, unknown: RestorePolicy): RowWrite[] =>
+      deletions(database, table, column, (key) => !stays[recordKindOf(table, key)?.restore ?? unknown](key));
+    commit(database, wallMs, [
+      ...obsoleteRecords(MEMBERS_TABLE.name, "node", "deleted"),
+      ...obsoleteRecords(CHECKPOINTS_TABLE.name, "level", "in-same-store"),
+      ...obsoleteRecords(TOKENS.table, "id", "present"),
       ...added.map((values) => ({ table: TOKENS.table, values })),
-      ...(orders === undefined ? [] : liftings(store, wallMs)),
+      ...(orders === undefined ? [] : cancellationsOfOrders(database, wallMs)),
       ...(orders ?? []).map((values) => ({ table: ORDERS.table, values })),
     ]);
-    commit(store, wallMs, [...dropped.map((node) => store.members.dropping(node)), ...rowsOfRemoved(store), ...events]);
-    return store.origin;
+    commit(database, wallMs, [
+      ...dropped.map((node) => database.members.dropping(node)),
+      ...deletionsForRemovedWorkers(database),
+      ...events,
+    ]);
+    return database.origin;
   };
-  return withStore(path, edit, editor);
+  return withDatabase(path, edit, editor);
 }
 
 /** Returns the ids of the revoked tokens for which the database still has a tombstone. */
 export function revokedIn(path: string): ReadonlySet<string> {
   const keys = queryImage(path, `SELECT key FROM _patina_tombstones WHERE tbl = '${TOKENS.table}'`);
-  return new Set(keys.map(([key]) => String(decodeKey(key as Uint8Array, defaultStoreLimits.rowBytesMax)[0])));
+  return new Set(keys.map(([key]) => String(decodeKey(key as Uint8Array, defaultDatabaseLimits.rowBytesMax)[0])));
 }
 
 /** Copies the rows with these ids from the other database's token table, unless `path` already has them. */
 export function copyTokens(path: string, otherPath: string, ids: ReadonlySet<string>, { node, wallMs }: Editor): void {
-  const had = new Set(queryImage(path, `SELECT id FROM ${TOKENS.rows}`).map(String));
+  const existing = new Set(queryImage(path, `SELECT id FROM ${TOKENS.rows}`).map(String));
   const sql = `SELECT id, name, scope, hash, expires FROM ${TOKENS.rows}`;
-  const rows = reading(otherPath, (db) => db.prepare(sql).safeIntegers(true).all() as RowWrite["values"][])
-    .filter(({ id }) => ids.has(String(id)) && !had.has(String(id)))
+  const rows = withConnection(otherPath, (db) => db.prepare(sql).safeIntegers(true).all() as RowWrite["values"][])
+    .filter(({ id }) => ids.has(String(id)) && !existing.has(String(id)))
     .map((values) => ({ table: TOKENS.table, values }));
-  if (rows.length > 0) withStore(path, (store) => commit(store, wallMs, rows), node);
+  if (rows.length > 0) withDatabase(path, (database) => commit(database, wallMs, rows), node);
 }
 
 export function revokeIn(path: string, tokens: ReadonlySet<string>, { node, wallMs }: Editor): void {
   const isRevoked = (id: string): boolean => tokens.has(id);
-  const edit = (store: SqliteStore): void => commit(store, wallMs, deletions(store, TOKENS.table, "id", isRevoked));
-  if (tokens.size > 0) withStore(path, edit, node);
+  const edit = (database: ReplicatedDatabase): void =>
+    commit(database, wallMs, deletions(database, TOKENS.table, "id", isRevoked));
+  if (tokens.size > 0) withDatabase(path, edit, node);
 }
 
 /**
  * Returns deletions for the rows of removed workers. Their machines would otherwise count as healthy again as soon as a
  * new host took the worker's name.
  */
-function rowsOfRemoved(store: SqliteStore): RowWrite[] {
-  return [...store.orders.all()].flatMap(([worker, { removal }]) =>
+function deletionsForRemovedWorkers(database: ReplicatedDatabase): RowWrite[] {
+  return [...database.orders.all()].flatMap(([worker, { removal }]) =>
     removal === undefined
       ? []
-      : store.workerRows
+      : database.workerRows
           .of(worker)
           .filter(({ hlc }) => hlcToMs(hlc) <= removal.atMs)
           .map(deletionOf),
@@ -271,25 +300,30 @@ function rowsOfRemoved(store: SqliteStore): RowWrite[] {
 }
 
 /** Returns the writes that cancel all administrative state in the image, such as drains and removals. */
-function liftings({ orders }: SqliteStore, wallMs: number): RowWrite[] {
+function cancellationsOfOrders({ orders }: ReplicatedDatabase, wallMs: number): RowWrite[] {
   return [...orders.all()].flatMap(([worker, given]) =>
     (Object.keys(given) as OrderKind[]).map((kind) => orders.lifting(worker, kind, wallMs)),
   );
 }
 
-function keysIn(store: SqliteStore, table: string, key: string): string[] {
-  return store.read(`SELECT ${key} FROM ${rowsTable(table)}`).map(([value]) => String(value));
+function keysIn(database: ReplicatedDatabase, table: string, key: string): string[] {
+  return database.read(`SELECT ${key} FROM ${rowsTable(table)}`).map(([value]) => String(value));
 }
 
-function deletions(store: SqliteStore, table: string, key: string, isGone: (value: string) => boolean): RowWrite[] {
-  return keysIn(store, table, key).flatMap((value) =>
+function deletions(
+  database: ReplicatedDatabase,
+  table: string,
+  key: string,
+  isGone: (value: string) => boolean,
+): RowWrite[] {
+  return keysIn(database, table, key).flatMap((value) =>
     isGone(value) ? [{ table, values: { [key]: value }, deleted: true }] : [],
   );
 }
 
-function commit(store: SqliteStore, wallMs: number, rows: readonly RowWrite[]): void {
+function commit(database: ReplicatedDatabase, wallMs: number, rows: readonly RowWrite[]): void {
   for (let at = 0; at < rows.length; at += ROWS_AT_ONCE) {
-    const [outcome] = store.commit([{ kind: "rows", rows: rows.slice(at, at + ROWS_AT_ONCE) }], wallMs);
+    const [outcome] = database.commit([{ kind: "rows", rows: rows.slice(at, at + ROWS_AT_ONCE) }], wallMs);
     if (outcome?.ok === false) throw outcome.error;
   }
 }
@@ -306,5 +340,5 @@ export function keepDroppedRows(path: string, formerPath: string): void {
     queryImage(path, `SELECT 1 FROM ${ORDERS.rows} WHERE ${ORDER_RECORDS.drop.key.sql} LIMIT 1`).length === 0
   )
     return;
-  reading(formerPath, (former) => withStore(path, (store) => store.droppedRows.keepFrom(former)));
+  withConnection(formerPath, (former) => withDatabase(path, (database) => database.droppedRows.keepFrom(former)));
 }

@@ -19,7 +19,7 @@ import { tablesOf } from "./tables/hidden.js";
 import { HandoffWrites } from "./write/handoff-writes.js";
 import type { Table } from "./tables/layout.js";
 import type { MoveNotes } from "./tables/moves.js";
-import type { StoreLimits } from "./sqlite/limits.js";
+import type { DatabaseLimits } from "./sqlite/limits.js";
 import { LocalWriter } from "./write/local-writer.js";
 import { LogReader } from "./log/log-reader.js";
 import { ObjectWrites } from "./write/object-writes.js";
@@ -38,7 +38,7 @@ import { WriteCounter } from "./write/write-counter.js";
 import { SnapshotReader } from "./log/snapshot.js";
 import { StatementCache } from "./write/statement-cache.js";
 import { type SyncState, Transactions } from "./sqlite/transactions.js";
-import { forgetTemporary } from "./sqlite/forget-temporary.js";
+import { dropTemporaryObjects } from "./sqlite/temporary-objects.js";
 import type { WriteGuard } from "./sqlite/write-guard.js";
 
 /** The parts of a database that survive a schema change. */
@@ -58,13 +58,13 @@ export interface EngineParts {
   self: OriginId;
   readonly owners: Owners;
   readonly moves: MoveNotes;
-  readonly limits: StoreLimits;
+  readonly limits: DatabaseLimits;
   readonly onRow: RowWatch;
   readonly needsStamp: NeedsStamp;
 }
 
 /** The state that all parts of a database share. They must not cache `engine`, because a schema change replaces it. */
-export interface StoreContext extends EngineParts {
+export interface DatabaseContext extends EngineParts {
   readonly guard: WriteGuard;
   engine: Engine;
 }
@@ -88,8 +88,8 @@ export class Engine {
   constructor(schema: Schema, drops: Drops, parts: EngineParts) {
     const { sql, plain: db, unknownData, origins, quarantine, digest, clock, sync, self, owners, limits } = parts;
     this.schema = schema;
-    forgetTemporary(sql);
-    forgetTemporary(db);
+    dropTemporaryObjects(sql);
+    dropTemporaryObjects(db);
     const tables = tablesOf(db, schema);
     const named = byName(tables);
     const visible = schema.tables.flatMap(({ name }) => named.get(name) ?? []);

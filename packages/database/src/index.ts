@@ -32,25 +32,25 @@ export {
   hasAppliedSchema,
   mergeOrigins,
   mergeImages,
-  prepareSuccession,
+  prepareNextGeneration,
   queryImage,
   restampImage,
   revokedIn,
   keepDroppedRows,
   revokeIn,
-  type Succession,
+  type CarriedOverState,
   trySchema,
 } from "./edit-image.js";
 export { copyTables, schemaAt, type Select, selectIn } from "./copy-tables.js";
 export type { CheckpointNote, CheckpointNotes } from "./tables/checkpoint-notes.js";
 export { DEFAULT_DELTA_LIMITS, type Delta, type DeltaLimits, readDelta, takeDelta } from "./files/delta.js";
-export { becomeImage, type ImageFacts, leastImageBytes, scrubImage, takeImage } from "./files/image.js";
+export { convertToImage, type ImageFacts, leastImageBytes, scrubImage, takeImage } from "./files/image.js";
 export { countBeyond, salvage, type SalvagedRow } from "./files/salvage.js";
 export { generationIn } from "./files/identity.js";
-export { type FleetMark, fleetMarkIn, markFleet } from "./files/fleet-mark.js";
+export { type FleetRecord, readFleetRecord, writeFleetRecord } from "./files/fleet-record.js";
 export { Digest } from "./log/digest.js";
 export type { Extract } from "./log/extract.js";
-export { defaultStoreLimits, type StoreLimits } from "./sqlite/limits.js";
+export { defaultDatabaseLimits, type DatabaseLimits } from "./sqlite/limits.js";
 export { type Members, MEMBERS_TABLE_NAME } from "./tables/members.js";
 export type { StoredObject } from "./write/object.js";
 export type { QuarantineCursor, QuarantinedChange } from "./log/quarantine.js";
@@ -63,7 +63,7 @@ export { SCHEMAS_TABLE_NAME, type SchemaVersion } from "./tables/schema-history.
 export { isSameValue } from "./tables/affinity.js";
 export { rowsTable } from "./tables/layout.js";
 export { ownerName } from "./rows/rows.js";
-export type { Rescue } from "./workers/dropped-rows.js";
+export type { RowRewrite } from "./workers/dropped-rows.js";
 export { deletionOf, type WorkerRow } from "./workers/worker-rows.js";
 export { WORKERS_TABLE_NAME } from "./tables/workers.js";
 export { ORDERS } from "./tables/orders.js";
@@ -95,8 +95,8 @@ export { ORDER_RECORDS, TIME_MS_MAX } from "./records/cluster-records.js";
 export { recordKindOf } from "./records/registry.js";
 export { compareFiles, differenceText } from "./tables/schema-files.js";
 export type { SchemaPlan } from "./tables/schema-plan.js";
-export { SqliteStore } from "./replicated-database.js";
-export type { StoreOptions } from "./database-options.js";
+export { ReplicatedDatabase } from "./replicated-database.js";
+export type { DatabaseOptions } from "./database-options.js";
 export { isFatal, sqlError } from "./sqlite/sqlite-error.js";
 export { planChange, type PlannedSchema, type SchemaChange } from "./migration/trial.js";
 export { schemaLimits } from "./tables/schema-limits.js";
@@ -104,4 +104,4 @@ export { assignmentsOf } from "./sql/assignments.js";
 export { numberParameters } from "./sql/parameters.js";
 export { type ColumnKind, kindOf } from "./tables/column-kind.js";
 export { columnValue, type TypedColumn } from "./tables/column-value.js";
-export { type Rehearsed, Rehearsals } from "./write/rehearsals.js";
+export { type TrialResult, TrialRunner } from "./write/trial-runner.js";

@@ -7,11 +7,11 @@ import { gunzipSync } from "node:zlib";
 import { heldVersions, NO_HOLDING } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, onTestFinished, test } from "vitest";
-import type { SqliteStore } from "./replicated-database.js";
+import type { ReplicatedDatabase } from "./replicated-database.js";
 import { readEvents } from "./tables/events.js";
 import { readMeta } from "./tables/layout.js";
 import { ORDERS } from "./tables/orders.js";
-import { openStore, Scratch, scrubbed } from "./testing/scratch-database.js";
+import { openTestDatabase, Scratch, scrubbed } from "./testing/scratch-database.js";
 
 interface ReleasedHost {
   readonly node: string;
@@ -30,36 +30,36 @@ const released = JSON.parse(readFileSync(new URL("./testing/83e042a2.json", impo
 const scratch = new Scratch("released-files");
 afterAll(() => scratch.remove());
 
-function open(name: Name, path = scratch.newPath()): SqliteStore {
+function open(name: Name, path = scratch.newPath()): ReplicatedDatabase {
   const { file, node } = released[name];
   writeFileSync(path, gunzipSync(Buffer.from(file, "base64")));
   const db = new Database(path);
   const schemaSql = readMeta(db, "schema") ?? "";
   db.close();
-  const store = openStore(path, 1, schemaSql, { node, worker: WORKERS[name] });
-  onTestFinished(() => store.close());
-  return store;
+  const database = openTestDatabase(path, 1, schemaSql, { node, worker: WORKERS[name] });
+  onTestFinished(() => database.close());
+  return database;
 }
 
 test.each(["stayed", "removed"] as const)("the file of the host that %s has its rows, digest and pages", (name) => {
   const path = scratch.newPath();
-  const store = open(name, path);
-  expect(store.digest()).toBe(released[name].digest);
-  expect(store.read("SELECT id FROM machines ORDER BY id").flat()).toEqual(released[name].machines);
-  expect([store.read("PRAGMA page_size"), scrubbed(path)]).toEqual([[[2048n]], ""]);
+  const database = open(name, path);
+  expect(database.digest()).toBe(released[name].digest);
+  expect(database.read("SELECT id FROM machines ORDER BY id").flat()).toEqual(released[name].machines);
+  expect([database.read("PRAGMA page_size"), scrubbed(path)]).toEqual([[[2048n]], ""]);
 });
 
 test("orders stay, and each host has the tenure of its name", () => {
-  const store = open("stayed");
-  const rows = store.read(`SELECT worker, kind, active, detail FROM ${ORDERS.rows} ORDER BY worker, kind`);
+  const database = open("stayed");
+  const rows = database.read(`SELECT worker, kind, active, detail FROM ${ORDERS.rows} ORDER BY worker, kind`);
   expect(rows.map(String)).toEqual(released.orders.map(String));
   for (const name of ["stayed", "removed"] as const)
-    expect(Object.keys(store.orders.of(WORKERS[name]))).toContain(`tenure/${released[name].node}`);
+    expect(Object.keys(database.orders.of(WORKERS[name]))).toContain(`tenure/${released[name].node}`);
 });
 
 test("events keep their order and their outcomes", () => {
-  const store = open("stayed");
-  const events = readEvents((sql, params) => store.read(sql, params), { sinceMs: 0, action: undefined, limit: 100 });
+  const database = open("stayed");
+  const events = readEvents((sql, params) => database.read(sql, params), { sinceMs: 0, action: undefined, limit: 100 });
   expect(events.map(({ action, end }) => `${action} ${end?.outcome}`)).toEqual(
     ["delete", "remove", "auto-remove", "extend", "issue", "restore"].map((action) => `${action} done`),
   );
@@ -73,8 +73,8 @@ test("the removed host takes its dropped rows back", () => {
     removed.apply(changes, empty.isEmpty ? [] : [{ origin, versions: empty }]);
   }
   expect(removed.digest()).toBe(released.stayed.digest);
-  const { rescues } = removed.droppedRows.nextRescues(100);
-  expect(rescues.map(({ write }) => write.values)).toMatchObject([
+  const { rewrites } = removed.droppedRows.nextRewrites(100);
+  expect(rewrites.map(({ write }) => write.values)).toMatchObject([
     { id: "dropped-1", worker: "iad-3", state: "started" },
     { id: "dropped-2", worker: "iad-3", state: "started" },
   ]);

@@ -9,7 +9,7 @@ import type { Database } from "@patina/sqlite";
 import type { Bucket, BucketRow } from "./check/bucket.js";
 import type { ChangeLog } from "./log/change-log.js";
 import type { Digest } from "./log/digest.js";
-import type { StoreContext } from "./engine.js";
+import type { DatabaseContext } from "./engine.js";
 import { tableUnknown } from "./write/object.js";
 import type { Origins } from "./log/origins.js";
 import { decodeKey, decodeState, encodeState, rowHash, rowId } from "./rows/row-codec.js";
@@ -29,10 +29,10 @@ export interface Repaired {
 }
 
 export class Repairs {
-  readonly #context: StoreContext;
+  readonly #context: DatabaseContext;
   readonly #onRepaired: (rows: Repaired["rows"]) => void;
 
-  constructor(context: StoreContext, onRepaired: (rows: Repaired["rows"]) => void) {
+  constructor(context: DatabaseContext, onRepaired: (rows: Repaired["rows"]) => void) {
     this.#onRepaired = onRepaired;
     this.#context = context;
   }
@@ -82,15 +82,15 @@ function repairRow(
   const { origins, digest } = parts;
   const { table } = rows;
   const key = decodeKey(keyBytes, keyBytes.length);
-  const here = rows.read(key, keyBytes);
-  const stamp = here?.clock && { ...here.clock, origin: origins.originOf(here.clock.origin) };
-  if (here !== undefined && isSound(rows, keyBytes, here, stamp)) return undefined;
+  const local = rows.read(key, keyBytes);
+  const stamp = local?.clock && { ...local.clock, origin: origins.originOf(local.clock.origin) };
+  if (local !== undefined && isSound(rows, keyBytes, local, stamp)) return undefined;
   const theirs = offered?.stamp;
   // The peer's row must not be older than the local one, nor of a version that is not held yet.
   const isNewer = theirs !== undefined && (stamp === undefined || compareStamps(theirs, stamp) >= 0);
   const isHeld = theirs !== undefined && holds(origins.holding(theirs.origin), theirs.version);
-  const isDeleted = here === undefined && rows.tombstone(keyBytes) !== undefined;
-  const appBefore = rows.appOf(key, here?.values);
+  const isDeleted = local === undefined && rows.tombstone(keyBytes) !== undefined;
+  const appBefore = rows.appOf(key, local?.values);
   if (offered !== undefined && theirs !== undefined && isNewer && isHeld && !isDeleted) {
     const clock = { ...theirs, origin: must(origins.knownIndex(theirs.origin), "an origin that is held") };
     const hash = rowHash(table.name, keyBytes, theirs, offered.state);
@@ -99,17 +99,17 @@ function repairRow(
       keyBytes,
       decodeState(table, offered.state, offered.state.length),
       { ...clock, hash },
-      here,
+      local,
     );
     // The change log's sweep may have removed the row's key while the row was missing, so the key is logged again.
     parts.log.appendMore(parts.db, clock.origin, theirs.version, [{ table: table.name, key: keyBytes }]);
     // The digest still includes the hash of a row that vanished or lost its timestamp, so it needs no change then.
     // Otherwise the new hash replaces the old one.
-    digest.add(table.name, keyBytes, here?.clock === undefined ? 0n : hash - here.clock.hash);
+    digest.add(table.name, keyBytes, local?.clock === undefined ? 0n : hash - local.clock.hash);
     return { table: table.name, key, kind: "upsert", appBefore, app: rows.appOf(key, values) };
   }
-  if (here === undefined) return undefined; // The row has not arrived here yet: anti-entropy will fetch it.
-  if (here.clock !== undefined) return "unresolved";
+  if (local === undefined) return undefined; // The row has not arrived here yet: anti-entropy will fetch it.
+  if (local.clock !== undefined) return "unresolved";
   rows.delete(key);
   rows.clearUnknown(keyBytes);
   return { table: table.name, key, kind: "delete", appBefore, app: undefined };

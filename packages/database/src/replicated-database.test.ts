@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { AppError, type Change, heldVersions, Ranges, type SqlValue } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterEach, describe, expect, test } from "vitest";
-import { defaultStoreLimits, type StoreLimits } from "./sqlite/limits.js";
+import { defaultDatabaseLimits, type DatabaseLimits } from "./sqlite/limits.js";
 import { scrub } from "./check/scrub.js";
-import { SqliteStore } from "./replicated-database.js";
+import { ReplicatedDatabase } from "./replicated-database.js";
 
 const SCHEMA = `
 -- @app app
@@ -24,19 +24,19 @@ CREATE VIEW app_placement AS SELECT app, max(state = 'started') AS serving FROM 
 
 const WALL = 1_790_000_000_000;
 const dirs: string[] = [];
-const open: SqliteStore[] = [];
+const open: ReplicatedDatabase[] = [];
 
 interface Opening {
   readonly dir?: string;
   readonly schemaSql?: string;
   readonly cluster?: string;
-  readonly limits?: StoreLimits;
+  readonly limits?: DatabaseLimits;
 }
 
-function node(id: number, { dir, schemaSql = SCHEMA, cluster = "iad", limits }: Opening = {}): SqliteStore {
+function node(id: number, { dir, schemaSql = SCHEMA, cluster = "iad", limits }: Opening = {}): ReplicatedDatabase {
   const home = dir ?? mkdtempSync(join(tmpdir(), "patina-store-"));
   dirs.push(home);
-  const store = new SqliteStore({
+  const database = new ReplicatedDatabase({
     path: join(home, "state.db"),
     cluster: { name: cluster, generation: 1 },
     node: id.toString(16).padStart(32, "0"),
@@ -44,17 +44,17 @@ function node(id: number, { dir, schemaSql = SCHEMA, cluster = "iad", limits }: 
     schemaSql,
     ...(limits === undefined ? {} : { limits }),
   });
-  open.push(store);
-  return store;
+  open.push(database);
+  return database;
 }
 
 afterEach(() => {
-  for (const store of open.splice(0)) store.close();
+  for (const database of open.splice(0)) database.close();
   for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true });
 });
 
-function exec(store: SqliteStore, sql: string, ...params: SqlValue[]): Change | undefined {
-  const [outcome] = store.commit([{ kind: "statements", statements: [{ sql, params }] }], WALL);
+function exec(database: ReplicatedDatabase, sql: string, ...params: SqlValue[]): Change | undefined {
+  const [outcome] = database.commit([{ kind: "statements", statements: [{ sql, params }] }], WALL);
   if (outcome?.ok !== true) throw outcome?.error ?? new Error("no outcome");
   return outcome.change;
 }
@@ -68,10 +68,10 @@ function codeOf(work: () => unknown): string {
   return "nothing thrown";
 }
 
-const all = (store: SqliteStore): SqlValue[][] => store.read("SELECT * FROM machines ORDER BY id");
+const all = (database: ReplicatedDatabase): SqlValue[][] => database.read("SELECT * FROM machines ORDER BY id");
 
 /** Sends everything that `from` holds, read back from its rows. */
-function pull(from: SqliteStore, to: SqliteStore): void {
+function pull(from: ReplicatedDatabase, to: ReplicatedDatabase): void {
   for (const [origin, holding] of from.holdings()) {
     const { changes, empty } = from.extract(origin, heldVersions(holding), 1 << 30);
     to.apply(changes, [{ origin, versions: empty }]);
@@ -80,30 +80,30 @@ function pull(from: SqliteStore, to: SqliteStore): void {
 
 describe("what users see", () => {
   test("SELECT * shows exactly the columns of the schema", () => {
-    const store = node(1);
-    exec(store, "INSERT INTO machines (id, app) VALUES ('m1', 'web')");
-    expect(all(store)).toEqual([["m1", "web", "created", 1n, null]]);
+    const database = node(1);
+    exec(database, "INSERT INTO machines (id, app) VALUES ('m1', 'web')");
+    expect(all(database)).toEqual([["m1", "web", "created", 1n, null]]);
   });
 
   test("INSERT without a column list, REPLACE, upsert, UPDATE with an alias and DELETE all work", () => {
-    const store = node(1);
-    exec(store, "INSERT INTO machines VALUES ('m1', 'web', 'started', 2, 'x'), ('m2', 'web', 'started', 2, NULL)");
-    exec(store, "REPLACE INTO machines VALUES ('m1', 'api', 'stopped', 4, NULL)");
+    const database = node(1);
+    exec(database, "INSERT INTO machines VALUES ('m1', 'web', 'started', 2, 'x'), ('m2', 'web', 'started', 2, NULL)");
+    exec(database, "REPLACE INTO machines VALUES ('m1', 'api', 'stopped', 4, NULL)");
     exec(
-      store,
+      database,
       "INSERT INTO machines (id, cpus) VALUES ('m2', 8) ON CONFLICT (id) DO UPDATE SET cpus = excluded.cpus + machines.cpus",
     );
-    exec(store, "UPDATE machines AS m SET note = m.app || '!' WHERE m.id = 'm1'");
+    exec(database, "UPDATE machines AS m SET note = m.app || '!' WHERE m.id = 'm1'");
     exec(
-      store,
+      database,
       "WITH gone AS (SELECT id FROM machines WHERE cpus = 10) UPDATE machines SET state = 'gone' WHERE id IN gone",
     );
-    expect(all(store)).toEqual([
+    expect(all(database)).toEqual([
       ["m1", "api", "stopped", 4n, "api!"],
       ["m2", "web", "gone", 10n, null],
     ]);
-    exec(store, "DELETE FROM main.machines WHERE id = 'm1'");
-    expect(all(store).length).toBe(1);
+    exec(database, "DELETE FROM main.machines WHERE id = 'm1'");
+    expect(all(database).length).toBe(1);
   });
 
   test.each([
@@ -122,53 +122,55 @@ describe("what users see", () => {
     ["INSERT INTO machines (id) VALUES ('a'); DELETE FROM machines", "sql-error"],
     ["INSERT INTO machines (id) VALUES ('a", "sql-error"],
   ])("%s is refused as %s and changes nothing", (sql, code) => {
-    const store = node(1);
-    expect(codeOf(() => exec(store, sql))).toBe(code);
-    expect(all(store)).toEqual([]);
-    expect(store.holdings().size).toBe(0);
+    const database = node(1);
+    expect(codeOf(() => exec(database, sql))).toBe(code);
+    expect(all(database)).toEqual([]);
+    expect(database.holdings().size).toBe(0);
   });
 });
 
 describe("versions", () => {
   test("a write that changes nothing creates no version, even a REPLACE with the same values", () => {
-    const store = node(1);
-    exec(store, "INSERT INTO machines (id, app) VALUES ('m1', 'web')");
-    const digest = store.digest();
-    expect(exec(store, "UPDATE machines SET app = 'web'")).toBeUndefined();
-    expect(exec(store, "REPLACE INTO machines (id, app) VALUES ('m1', 'web')")).toBeUndefined();
-    expect(exec(store, "DELETE FROM machines WHERE id = 'nobody'")).toBeUndefined();
-    expect(store.holdings().get(store.origin)?.head).toBe(1);
-    expect(store.digest()).toBe(digest);
+    const database = node(1);
+    exec(database, "INSERT INTO machines (id, app) VALUES ('m1', 'web')");
+    const digest = database.digest();
+    expect(exec(database, "UPDATE machines SET app = 'web'")).toBeUndefined();
+    expect(exec(database, "REPLACE INTO machines (id, app) VALUES ('m1', 'web')")).toBeUndefined();
+    expect(exec(database, "DELETE FROM machines WHERE id = 'nobody'")).toBeUndefined();
+    expect(database.holdings().get(database.origin)?.head).toBe(1);
+    expect(database.digest()).toBe(digest);
   });
 
   test("a failed write is undone alone, and the other writes of its group get versions without a gap", () => {
-    const store = node(1);
+    const database = node(1);
     const insert = (id: string | null) =>
       ({ kind: "statements", statements: [{ sql: "INSERT INTO machines (id) VALUES (?)", params: [id] }] }) as const;
-    const outcomes = store.commit([insert("a"), insert(null), insert("b")], WALL);
+    const outcomes = database.commit([insert("a"), insert(null), insert("b")], WALL);
     expect(outcomes.map((outcome) => (outcome.ok ? outcome.change?.version : outcome.error.code))).toEqual([
       1,
       "sql-error",
       2,
     ]);
-    expect(all(store).map(([id]) => id)).toEqual(["a", "b"]);
+    expect(all(database).map(([id]) => id)).toEqual(["a", "b"]);
   });
 
   test("a transaction or row that is too large has its own error code", () => {
-    const store = node(1, { limits: { ...defaultStoreLimits, transactionRowsMax: 2, rowBytesMax: 100 } });
-    expect(codeOf(() => exec(store, "INSERT INTO machines (id) VALUES (1), (2), (3)"))).toBe("transaction-too-large");
-    expect(codeOf(() => exec(store, "INSERT INTO machines (id, note) VALUES (1, ?)", "x".repeat(200)))).toBe(
+    const database = node(1, { limits: { ...defaultDatabaseLimits, transactionRowsMax: 2, rowBytesMax: 100 } });
+    expect(codeOf(() => exec(database, "INSERT INTO machines (id) VALUES (1), (2), (3)"))).toBe(
+      "transaction-too-large",
+    );
+    expect(codeOf(() => exec(database, "INSERT INTO machines (id, note) VALUES (1, ?)", "x".repeat(200)))).toBe(
       "row-too-large",
     );
-    expect(all(store)).toEqual([]);
+    expect(all(database)).toEqual([]);
   });
 
   test("only the rows that change count for a list, and the work ends at the first row beyond a limit", () => {
-    const limits = { ...defaultStoreLimits, touchesMax: 5, transactionRowsMax: 2, transactionBytesMax: 1000 };
-    const store = node(1, { limits });
+    const limits = { ...defaultDatabaseLimits, touchesMax: 5, transactionRowsMax: 2, transactionBytesMax: 1000 };
+    const database = node(1, { limits });
     const put = (...all: Record<string, SqlValue>[]): string | undefined => {
       const rows = all.map((values) => ({ table: "machines", values }));
-      const [outcome] = store.commit([{ kind: "rows", rows }], WALL);
+      const [outcome] = database.commit([{ kind: "rows", rows }], WALL);
       return outcome?.ok === false ? outcome.error.code : undefined;
     };
     // Whoever reaches this row reports another error.
@@ -181,17 +183,17 @@ describe("versions", () => {
 
   test("the clock never goes back, neither with the wall clock nor after a restart", () => {
     const dir = mkdtempSync(join(tmpdir(), "patina-store-"));
-    const store = node(1, { dir });
-    const first = exec(store, "INSERT INTO machines (id) VALUES ('a')")?.hlc ?? 0n;
-    store.close();
-    open.splice(open.indexOf(store), 1);
+    const database = node(1, { dir });
+    const first = exec(database, "INSERT INTO machines (id) VALUES ('a')")?.hlc ?? 0n;
+    database.close();
+    open.splice(open.indexOf(database), 1);
     const again = node(1, { dir });
     const [outcome] = again.commit(
       [{ kind: "statements", statements: [{ sql: "INSERT INTO machines (id) VALUES ('b')", params: [] }] }],
       WALL - 3_600_000,
     );
     expect(outcome?.ok === true && outcome.change !== undefined && outcome.change.hlc > first).toBe(true);
-    expect(again.origin).toBe(store.origin);
+    expect(again.origin).toBe(database.origin);
   });
 });
 
@@ -272,9 +274,9 @@ describe("replication", () => {
 
   test("a write with the same stamp and other values wins on every node, and so does a later write without a stamp", () => {
     const [a, b] = [node(2), node(1)];
-    const put = (store: SqliteStore, app: string, hlc: bigint) => {
+    const put = (database: ReplicatedDatabase, app: string, hlc: bigint) => {
       const row = { table: "machines", values: { id: "m", app }, stamp: { epoch: 1, hlc } };
-      const [outcome] = store.commit([{ kind: "rows", rows: [row] }], WALL);
+      const [outcome] = database.commit([{ kind: "rows", rows: [row] }], WALL);
       return outcome?.ok === true ? (outcome.change as Change) : undefined;
     };
     const ahead = BigInt(WALL + 3_600_000) << 16n;
@@ -291,29 +293,29 @@ describe("replication", () => {
   });
 
   test("rows with their own stamps are ordered by these, not by arrival", () => {
-    const store = node(1);
+    const database = node(1);
     const put = (app: string, hlc: bigint, deleted = false) =>
-      store.commit(
+      database.commit(
         [{ kind: "rows", rows: [{ table: "machines", values: { id: "m", app }, deleted, stamp: { epoch: 1, hlc } }] }],
         WALL,
       );
     put("new", 50n);
     put("old", 40n);
-    expect(all(store)[0]?.[1]).toBe("new");
+    expect(all(database)[0]?.[1]).toBe("new");
     put("", 60n, true);
     put("late", 55n);
-    expect(all(store)).toEqual([]);
+    expect(all(database)).toEqual([]);
   });
 });
 
 test("an app's high-water mark counts only its own rows, deleted ones included", () => {
-  const store = node(1);
-  expect(store.apps.highWater("machines", "web")).toBe(0n);
-  const first = exec(store, "INSERT INTO machines (id, app) VALUES ('m1', 'web')") as Change;
-  exec(store, "INSERT INTO machines (id, app) VALUES ('m2', 'api')");
-  expect(store.apps.highWater("machines", "web")).toBe(first.hlc);
-  const gone = exec(store, "DELETE FROM machines WHERE app = 'web'") as Change;
-  expect(store.apps.highWater("machines", "web")).toBe(gone.hlc);
+  const database = node(1);
+  expect(database.apps.highWater("machines", "web")).toBe(0n);
+  const first = exec(database, "INSERT INTO machines (id, app) VALUES ('m1', 'web')") as Change;
+  exec(database, "INSERT INTO machines (id, app) VALUES ('m2', 'api')");
+  expect(database.apps.highWater("machines", "web")).toBe(first.hlc);
+  const gone = exec(database, "DELETE FROM machines WHERE app = 'web'") as Change;
+  expect(database.apps.highWater("machines", "web")).toBe(gone.hlc);
 });
 
 test("sweeping dead keys from the log in slices does not change what is read back", () => {
@@ -342,11 +344,11 @@ test("sweeping dead keys from the log in slices does not change what is read bac
 describe("the file", () => {
   test("adding a column changes no row and no digest, and creates no version", () => {
     const dir = mkdtempSync(join(tmpdir(), "patina-store-"));
-    const store = node(1, { dir });
-    exec(store, "INSERT INTO machines (id) VALUES ('m1')");
-    const [digest, holdings] = [store.digest(), store.holdings()];
-    store.close();
-    open.splice(open.indexOf(store), 1);
+    const database = node(1, { dir });
+    exec(database, "INSERT INTO machines (id) VALUES ('m1')");
+    const [digest, holdings] = [database.digest(), database.holdings()];
+    database.close();
+    open.splice(open.indexOf(database), 1);
     const wider = node(1, { dir, schemaSql: SCHEMA.replace("note TEXT", "note TEXT, zone TEXT DEFAULT 'z'") });
     expect(wider.digest()).toBe(digest);
     expect(wider.holdings()).toEqual(holdings);
@@ -361,9 +363,9 @@ describe("the file", () => {
   });
 
   test("a scrub finds a row written around the engine", () => {
-    const store = node(1);
-    exec(store, "INSERT INTO machines (id) VALUES ('m1')");
-    const raw = rawOf(store);
+    const database = node(1);
+    exec(database, "INSERT INTO machines (id) VALUES ('m1')");
+    const raw = rawOf(database);
     expect(scrub(raw)).toEqual([]);
     raw.prepare("UPDATE _patina_rows_machines SET app = 'forged'").run();
     expect(scrub(raw).map(({ table }) => table)).toEqual(["machines"]);
@@ -371,7 +373,7 @@ describe("the file", () => {
   });
 });
 
-function rawOf(store: SqliteStore): Database {
-  const [row] = store.read("SELECT file FROM pragma_database_list WHERE name = 'main'");
+function rawOf(database: ReplicatedDatabase): Database {
+  const [row] = database.read("SELECT file FROM pragma_database_list WHERE name = 'main'");
   return new Database(String(row?.[0]));
 }

@@ -23,7 +23,7 @@ import {
   HlcClock,
   holds,
   type Holdings,
-  type Lookups,
+  type LookupBudget,
   type OriginId,
   originId,
   originNode,
@@ -42,13 +42,13 @@ import { CheckpointNotes } from "./tables/checkpoint-notes.js";
 import { Merges } from "./merge/merges.js";
 import { Deletions } from "./deletions.js";
 import { Digest } from "./log/digest.js";
-import { Engine, type StoreContext } from "./engine.js";
+import { Engine, type DatabaseContext } from "./engine.js";
 import type { Extract } from "./log/extract.js";
 import { UnknownColumns } from "./rows/unknown-columns.js";
 import { adoptDbId, checkCluster, nameDatabase } from "./files/identity.js";
 import { OWN_TABLES } from "./files/image.js";
 import { countSync, createEngineTables, readMeta } from "./tables/layout.js";
-import { defaultStoreLimits } from "./sqlite/limits.js";
+import { defaultDatabaseLimits } from "./sqlite/limits.js";
 import { Members, MEMBERS_TABLE } from "./tables/members.js";
 import { MoveNotes, MOVES_TABLE } from "./tables/moves.js";
 import { ORDERS, WorkerOrders } from "./tables/orders.js";
@@ -70,17 +70,17 @@ import { assertUsable } from "./tables/schema-plan.js";
 import { readDrops, SCHEMAS_TABLE } from "./tables/schema-history.js";
 import { Schemas } from "./migration/schemas.js";
 import type { SnapshotPiece } from "./log/snapshot.js";
-import type { StoreOptions } from "./database-options.js";
+import type { DatabaseOptions } from "./database-options.js";
 import { totalChanges } from "./sqlite/transactions.js";
 import { WriteGuard } from "./sqlite/write-guard.js";
 import { DroppedRows } from "./workers/dropped-rows.js";
 import { WorkerRows } from "./workers/worker-rows.js";
 
-export class SqliteStore {
+export class ReplicatedDatabase {
   readonly cluster: ClusterId;
   readonly #sql: Database;
   readonly #plain: Database;
-  readonly #context: StoreContext;
+  readonly #context: DatabaseContext;
   readonly #newDbId: () => DbId;
   readonly #guard: WriteGuard;
   readonly #recent: RecentChanges;
@@ -106,14 +106,14 @@ export class SqliteStore {
   readonly #active: ActiveSchema;
   /** Counts the calls of `maintain`, so that its tasks can take turns. */
   #turn = 0;
-  #flushedMark: number | undefined;
+  #writeCountAtSync: number | undefined;
 
   /**
    * Opens or creates the file. Throws `data-dir-foreign` for another cluster's file, `schema-invalid` for a new file
    * with an invalid schema, and `store-failed` if SQLite cannot open it.
    */
-  constructor(options: StoreOptions) {
-    const limits = options.limits ?? defaultStoreLimits;
+  constructor(options: DatabaseOptions) {
+    const limits = options.limits ?? defaultDatabaseLimits;
     const { schemaSql } = options;
     const readFiles = (): Schema => parseSchema(typeof schemaSql === "string" ? schemaSql : schemaSql());
     // Validate the schema before creating the file. A leftover empty file would keep the next start from restoring.
@@ -148,7 +148,7 @@ export class SqliteStore {
       const digest = new Digest(sql);
       const { worker = options.node, onRow = () => undefined } = options;
       this.owners = new Owners(plain, { node: options.node, worker }, origins, limits.conflictsKeptMax);
-      const needsStamp: StoreContext["needsStamp"] = (...row) => this.workerRows.isOfNamesake(...row);
+      const needsStamp: DatabaseContext["needsStamp"] = (...row) => this.workerRows.isFromOtherHost(...row);
       const data = { unknownData, origins, fence, quarantine, digest, needsStamp };
       const parts = { sql, plain, ...data, clock, sync, owners: this.owners, moves: this.moves, limits, onRow, self };
       const context = { ...parts, guard: this.#guard, engine: new Engine(schema, readDrops(sql), parts) };
@@ -273,7 +273,7 @@ export class SqliteStore {
     const { sync, plain } = this.#context;
     if (sync.isDurable) return;
     this.#guard.write(() => {
-      if (this.#flushedMark === this.writeMark) sync.isDurable = true;
+      if (this.#writeCountAtSync === this.writeMark) sync.isDurable = true;
       else this.#engine.transactions.run("FULL", () => countSync(plain));
     });
   }
@@ -287,8 +287,8 @@ export class SqliteStore {
    * Records that another thread has synced the write-ahead log. `writeCount` is the value of `writeMark` when that sync
    * began. If nothing has been written since, `makeDurable` can skip its own sync.
    */
-  noteFlushed(mark: number): void {
-    this.#flushedMark = mark;
+  noteFlushed(writeCount: number): void {
+    this.#writeCountAtSync = writeCount;
   }
 
   get isDurable(): boolean {
@@ -307,7 +307,7 @@ export class SqliteStore {
    * Rebuilds those of the `wanted` versions that the database holds, oldest first. It stops at about `bytesMax` bytes,
    * or when the budget of row `lookups` is used up. Throws `store-failed` if the rows cannot be read.
    */
-  extract(origin: OriginId, wanted: Ranges, bytesMax: number, lookups?: Lookups): Extract {
+  extract(origin: OriginId, wanted: Ranges, bytesMax: number, lookups?: LookupBudget): Extract {
     const recent = (version: number): Change | undefined => this.#recent.get(origin, version);
     const { extractor, transactions } = this.#engine;
     return this.#guard.read(() =>

@@ -1,13 +1,13 @@
 /** When a host that stays away is removed, and whose a row is if hosts share a name. */
 import { expect, test } from "vitest";
 import type { AbsenceRecord } from "./worker-orders.js";
-import { ABSENCE_MS, AbsenceCount, type MissedHost } from "./absences.js";
+import { ABSENCE_MS, AbsenceTracker, type AbsentHost } from "./absences.js";
 import { hostOfRow, hostsOf } from "./worker-hosts.js";
 
 const LIMIT_MS = 600_000;
 const DROP_MS = LIMIT_MS + ABSENCE_MS.rowsKept;
 
-function next(nowMs: number, more: Partial<MissedHost> = {}, count = new AbsenceCount(1)): AbsenceRecord | undefined {
+function next(nowMs: number, more: Partial<AbsentHost> = {}, count = new AbsenceTracker(1)): AbsenceRecord | undefined {
   return count.due(
     [{ id: "a", sinceMs: 0, isDeparted: true, record: undefined, ...more }],
     LIMIT_MS,
@@ -23,12 +23,12 @@ test("a host is removed at the limit, and its rows are dropped three days later,
   const dropped = next(DROP_MS, { record });
   expect(dropped?.droppedIn).toBe(1);
   expect(next(2 * DROP_MS, { record: dropped })).toBeUndefined();
-  expect(next(60_000, { record: dropped }, new AbsenceCount(2))?.droppedIn).toBe(2);
+  expect(next(60_000, { record: dropped }, new AbsenceTracker(2))?.droppedIn).toBe(2);
 });
 
 test("a side of a partition removes a host, and keeps its rows", () => {
   const due = (record?: AbsenceRecord): unknown =>
-    new AbsenceCount(1).due(
+    new AbsenceTracker(1).due(
       [{ id: "a", sinceMs: 0, isDeparted: true, record }],
       LIMIT_MS,
       DROP_MS,
@@ -44,7 +44,7 @@ test("half of a region waits a day longer", () => {
 });
 
 test("witnessed time adds up over restarts, and the time between them does not count", () => {
-  const [count, host] = [new AbsenceCount(1), { sinceMs: 1e9, record: { awayMs: LIMIT_MS - 100_000 } }];
+  const [count, host] = [new AbsenceTracker(1), { sinceMs: 1e9, record: { awayMs: LIMIT_MS - 100_000 } }];
   expect([0, 99_000, 100_000].map((ms) => next(1e9 + ms, host, count)?.isRemoved)).toEqual([
     undefined,
     undefined,
@@ -57,7 +57,7 @@ test("an agent that has only just missed a host acts on no record", () => {
 });
 
 test("the time counts anew after an operator has lifted the record", () => {
-  const count = new AbsenceCount(1);
+  const count = new AbsenceTracker(1);
   next(LIMIT_MS, { record: { awayMs: LIMIT_MS, isRemoved: true } }, count);
   expect([1, 1.9, 2].map((times) => next(times * LIMIT_MS, {}, count)?.isRemoved)).toEqual([
     undefined,

@@ -9,7 +9,7 @@
  */
 import { type AbsenceRecord, type Orders, removedNodes } from "./worker-orders.js";
 
-export interface MissedHost {
+export interface AbsentHost {
   /** Any identifier that stays the same from one call to the next. */
   readonly id: string;
   /** When this agent lost contact with the host, by its monotonic clock. */
@@ -47,11 +47,11 @@ export function areAutoRemoved(orders: Orders, nodes: readonly string[]): boolea
 }
 
 /** Whether an operator or the region has removed each of these nodes. */
-export function areGivenUp(orders: Orders, nodes: readonly string[]): boolean {
+export function areAllRemoved(orders: Orders, nodes: readonly string[]): boolean {
   return nodes.every((node) => removedNodes(orders).includes(node) || areAutoRemoved(orders, [node]));
 }
 
-export class AbsenceCount {
+export class AbsenceTracker {
   readonly #generation: number;
   /**
    * For each host, `recordedMs` is the total in the record that this agent saw last. `beganMs` is when the absence
@@ -69,7 +69,7 @@ export class AbsenceCount {
    * Rows are dropped only if `isUndivided` confirms that there is no network partition. Otherwise the two sides would
    * drop each other's rows, and all machines would briefly be missing when the sides reconnect.
    */
-  due<T extends MissedHost>(
+  due<T extends AbsentHost>(
     missed: readonly T[],
     limitMs: number,
     nowMs: number,
@@ -83,16 +83,16 @@ export class AbsenceCount {
       const last = before.get(id)?.sinceMs === sinceMs ? before.get(id) : undefined;
       const recordedMs = record?.awayMs ?? 0;
       // If the record has been cleared since the last call, the count starts again.
-      const wasLifted = record === undefined && (last?.recordedMs ?? 0) > 0;
-      const beganMs = wasLifted ? nowMs : Math.min(last?.beganMs ?? sinceMs, nowMs - recordedMs);
+      const wasCleared = record === undefined && (last?.recordedMs ?? 0) > 0;
+      const beganMs = wasCleared ? nowMs : Math.min(last?.beganMs ?? sinceMs, nowMs - recordedMs);
       this.#counts.set(id, { sinceMs, recordedMs, beganMs });
-      const next = this.#next(host, Math.floor(nowMs - beganMs), limitMs, isUndivided);
+      const next = this.#nextRecord(host, Math.floor(nowMs - beganMs), limitMs, isUndivided);
       return next === undefined || nowMs - sinceMs < ABSENCE_MS.missedMin ? [] : [[host, next]];
     });
   }
 
-  #next(
-    { record, isDeparted }: MissedHost,
+  #nextRecord(
+    { record, isDeparted }: AbsentHost,
     awayMs: number,
     limitMs: number,
     mayDrop: () => boolean,

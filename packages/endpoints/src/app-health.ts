@@ -4,7 +4,7 @@
  * is unreachable.
  */
 import type { ListedMachine } from "./judge.js";
-import { type Cause, isFailing, isLastResort } from "./out.js";
+import { type Cause, isFailing, canFailOpen } from "./out.js";
 
 export const HEALTHS = ["passing", "failing", "silent"] as const;
 /** Machines that are stopped, drained or in maintenance are not counted. */
@@ -20,7 +20,7 @@ export function healthOf(machines: readonly ListedMachine[], before = NO_MACHINE
   for (const { isStarted, check, reason } of machines) {
     if (!isStarted && !isFailing(check)) continue;
     if (reason === undefined) health[isStarted ? "passing" : "failing"]++;
-    else if (isLastResort(reason) || reason === "unconfirmed") health.silent++;
+    else if (canFailOpen(reason) || reason === "unconfirmed") health.silent++;
   }
   return health;
 }

@@ -1,19 +1,19 @@
 /** Which agent ends the lease of a cluster's registrar, and when. */
 import { expect, test } from "vitest";
-import { ClusterLeases, clusterOfSource, isSilent, OUTLAST_MINUTES, silentPrefixes } from "./cluster-leases.js";
+import { ClusterLeases, clusterOfSource, isSilent, POD_GRACE_MINUTES, silentPrefixes } from "./cluster-leases.js";
 import { LEASE_TICKS, type RegistrarState } from "./registrar-leases.js";
 
 const WELL = { failing: {}, problems: [] };
 const atA: RegistrarState = { source: "k8s:east", isLapsed: false, boot: "a", report: JSON.stringify(WELL) };
-const [NOW_MS, OUTLAST_MS] = [1_800_000_000_000, OUTLAST_MINUTES * 60_000];
+const [NOW_MS, OUTLAST_MS] = [1_800_000_000_000, POD_GRACE_MINUTES * 60_000];
 const markedAt = (silentSinceMs: number): RegistrarState => ({
   ...atA,
   report: JSON.stringify({ ...WELL, silentSinceMs }),
 });
 const [atB, lapsed, marked] = [{ ...atA, boot: "b" }, { ...atA, isLapsed: true }, markedAt(NOW_MS)];
 
-function dueAfter(ticks: number, leases: ClusterLeases, state: RegistrarState, isUp = true, isInCharge = true) {
-  const holders = { isUp: () => isUp, isInCharge: () => isInCharge };
+function dueAfter(ticks: number, leases: ClusterLeases, state: RegistrarState, isUp = true, isCoordinator = true) {
+  const holders = { isUp: () => isUp, isCoordinator: () => isCoordinator };
   for (let n = 0; n < ticks; n++) leases.tick([state], holders);
   return leases.due([state], holders, NOW_MS);
 }

@@ -18,9 +18,9 @@ export const NO_WORKER = "";
  * How long pods keep their last known state after their lease is flagged. This covers the replacement of a dead node's
  * pods, and most upgrades of a control plane.
  */
-export const OUTLAST_MINUTES = 15;
+export const POD_GRACE_MINUTES = 15;
 
-const START = "k8s:";
+const SOURCE_PREFIX = "k8s:";
 const NAME = /^[a-z0-9][a-z0-9.-]{0,62}$/;
 const NAMESPACE = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
@@ -30,13 +30,13 @@ const NAMESPACE = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
  */
 export function sourceOfCluster(cluster: string, namespace?: string): string | undefined {
   if (!NAME.test(cluster)) return undefined;
-  if (namespace === undefined) return START + cluster;
-  return NAMESPACE.test(namespace) ? `${START}${cluster}:${namespace}` : undefined;
+  if (namespace === undefined) return SOURCE_PREFIX + cluster;
+  return NAMESPACE.test(namespace) ? `${SOURCE_PREFIX}${cluster}:${namespace}` : undefined;
 }
 
 /** Returns the Kubernetes cluster that a source names, or undefined for a worker's source such as `docker`. */
 export function clusterOfSource(source: string): string | undefined {
-  const [cluster = "", namespace] = source.slice(START.length).split(":");
+  const [cluster = "", namespace] = source.slice(SOURCE_PREFIX.length).split(":");
   return sourceOfCluster(cluster, namespace) === source ? cluster : undefined;
 }
 
@@ -56,10 +56,10 @@ export function silentPrefixes(
   ids: readonly string[],
 ): string[] {
   const found = silent.flatMap((prefix) => {
-    const unkept = ids.filter((id) => id.startsWith(prefix) && !running.some((kept) => id.startsWith(kept)));
-    if (!running.some((kept) => kept.startsWith(prefix))) return unkept.length > 0 ? prefix : [];
+    const uncovered = ids.filter((id) => id.startsWith(prefix) && !running.some((kept) => id.startsWith(kept)));
+    if (!running.some((kept) => kept.startsWith(prefix))) return uncovered.length > 0 ? prefix : [];
     // Some namespaces of this cluster have a running registrar, so list the other namespaces individually.
-    return unkept.map((id) => id.slice(0, id.indexOf("/", prefix.length) + 1) || id);
+    return uncovered.map((id) => id.slice(0, id.indexOf("/", prefix.length) + 1) || id);
   });
   return [...new Set(found)];
 }
@@ -74,7 +74,7 @@ export interface Holders {
   /** Whether this worker's agent is reachable. */
   readonly isUp: (worker: string) => boolean;
   /** Whether this agent is the coordinator, which expires the leases held by unreachable agents. */
-  readonly isInCharge: () => boolean;
+  readonly isCoordinator: () => boolean;
 }
 
 export class ClusterLeases {
@@ -93,9 +93,11 @@ export class ClusterLeases {
    */
   renew(source: string, report: RegistrarReport, stored: readonly RegistrarState[]): RegistrarState[] {
     this.#quiet.delete(source);
-    const is = { source, isLapsed: false, boot: this.#self, report: JSON.stringify(report) };
-    const was = stored.find((it) => it.source === source);
-    return was?.isLapsed === false && was.boot === is.boot && was.report === is.report ? [] : [is];
+    const renewed = { source, isLapsed: false, boot: this.#self, report: JSON.stringify(report) };
+    const previous = stored.find((it) => it.source === source);
+    return previous?.isLapsed === false && previous.boot === renewed.boot && previous.report === renewed.report
+      ? []
+      : [renewed];
   }
 
   /** Counts the time without renewals. Call it every second. */
@@ -110,18 +112,18 @@ export class ClusterLeases {
   }
 
   /** Returns the new states of the leases that this agent has to flag or to expire. */
-  due(stored: readonly RegistrarState[], { isInCharge }: Holders, wallMs: number): RegistrarState[] {
+  due(stored: readonly RegistrarState[], { isCoordinator }: Holders, wallMs: number): RegistrarState[] {
     return stored.flatMap((state) => {
       const quiet = this.#quiet.get(state.source);
-      const isOver = !state.isLapsed && quiet?.holder === state.boot && quiet.ticks > LEASE_TICKS;
-      if (!isOver || !(state.boot === this.#self || isInCharge())) return [];
+      const isOverdue = !state.isLapsed && quiet?.holder === state.boot && quiet.ticks > LEASE_TICKS;
+      if (!isOverdue || !(state.boot === this.#self || isCoordinator())) return [];
       const report = reportIn(state.report);
       if (report.silentSinceMs === undefined)
         return [{ ...state, report: JSON.stringify({ ...report, silentSinceMs: wallMs }) }];
       // The flag's timestamp survives restarts and moves of the lease. The ticks limit the wait in case a clock that
       // was ahead wrote that timestamp.
       const silentSeconds = Math.max((wallMs - report.silentSinceMs) / 1000, quiet.ticks - LEASE_TICKS);
-      return silentSeconds > OUTLAST_MINUTES * 60 ? [{ ...state, isLapsed: true }] : [];
+      return silentSeconds > POD_GRACE_MINUTES * 60 ? [{ ...state, isLapsed: true }] : [];
     });
   }
 }

@@ -33,7 +33,7 @@ export interface Peer {
 }
 
 /** The state of the agent that evaluates its peers. */
-export interface Reader {
+export interface Observer {
   readonly worker: string;
   /** The agent's replica as a whole is current. */
   readonly isCurrent: boolean;
@@ -61,17 +61,17 @@ export class Confirmation {
   readonly #troubles = new Map<string, Trouble>();
 
   /** Returns the unconfirmed workers, each with the cause. Call it every second, and whenever a member's state changes. */
-  look(peers: readonly Peer[], reader: Reader, nowMs: number): Map<string, Unconfirmed> {
+  evaluate(peers: readonly Peer[], observer: Observer, nowMs: number): Map<string, Unconfirmed> {
     const known = new Set(peers.map(({ node }) => node));
     for (const node of this.#troubles.keys()) if (!known.has(node)) this.#troubles.delete(node);
     const unconfirmed = new Map<string, Unconfirmed>();
-    const confirmed = new Set([reader.worker]);
+    const confirmed = new Set([observer.worker]);
     // An agent whose own link drops finds most peers late seconds before it suspects enough of them to be in a minority.
     const expected = peers.filter(({ state, isLate }) => isLate || isUpFor("presence", state));
-    const isCutOff = reader.isCutOff || expected.filter(({ isLate }) => isLate).length * 2 > expected.length;
-    const judging = { ...reader, isCutOff };
+    const isCutOff = observer.isCutOff || expected.filter(({ isLate }) => isLate).length * 2 > expected.length;
+    const self = { ...observer, isCutOff };
     for (const peer of peers) {
-      const cause = this.#judge(peer, judging, nowMs);
+      const cause = this.#causeOf(peer, self, nowMs);
       if (peer.state === "dead") continue;
       if (cause !== undefined) unconfirmed.set(peer.worker, cause);
       else if (peer.state !== "left") confirmed.add(peer.worker);
@@ -81,7 +81,7 @@ export class Confirmation {
     return isTooMany ? new Map<string, Unconfirmed>() : unconfirmed;
   }
 
-  #judge(peer: Peer, reader: Reader, nowMs: number): Unconfirmed | undefined {
+  #causeOf(peer: Peer, observer: Observer, nowMs: number): Unconfirmed | undefined {
     const { node, state, boot, isLate } = peer;
     // An agent that has said goodbye is restarting in order, which is neither a return nor a flap.
     if (state === "left") return void this.#troubles.delete(node);
@@ -89,29 +89,29 @@ export class Confirmation {
     const before = this.#troubles.get(node);
     // A new process has not flapped or lagged, even if its predecessor has. It still has to catch up after a death.
     const trouble: Trouble = before?.boot === boot ? before : { boot, deadAtMs: before?.deadAtMs };
-    noteLag(trouble, peer, reader, nowMs);
-    noteContact(trouble, peer, reader, nowMs);
+    noteLag(trouble, peer, observer, nowMs);
+    noteContact(trouble, peer, observer, nowMs);
     const { lateSinceMs, deadAtMs, backAtMs, isOut, isFlapping, isLagging } = trouble;
     if (isOut === true || (lateSinceMs ?? deadAtMs ?? backAtMs) !== undefined) this.#troubles.set(node, trouble);
     else this.#troubles.delete(node);
     if (isFlapping === true) return "flapping";
     if (deadAtMs !== undefined) return "returning";
-    return isLagging === true && reader.isCurrent ? "late" : undefined;
+    return isLagging === true && observer.isCurrent ? "late" : undefined;
   }
 }
 
-function noteLag(trouble: Trouble, { node, state, isLate }: Peer, reader: Reader, nowMs: number): void {
+function noteLag(trouble: Trouble, { node, state, isLate }: Peer, observer: Observer, nowMs: number): void {
   trouble.lateSinceMs = isLate ? (trouble.lateSinceMs ?? nowMs) : undefined;
   const isSeen = nowMs - (trouble.lateSinceMs ?? Infinity) >= CONFIRMATION.seenLateMs;
   const allowedMs = trouble.isLagging === true ? CONFIRMATION.caughtUpMs : CONFIRMATION.behindMs;
-  trouble.isLagging = isSeen && !reader.hasCaughtUpWith(node, nowMs - allowedMs);
+  trouble.isLagging = isSeen && !observer.hasCaughtUpWith(node, nowMs - allowedMs);
   if (state === "dead") trouble.deadAtMs = nowMs;
-  else if (trouble.deadAtMs !== undefined && reader.hasCaughtUpWith(node, trouble.deadAtMs))
+  else if (trouble.deadAtMs !== undefined && observer.hasCaughtUpWith(node, trouble.deadAtMs))
     trouble.deadAtMs = undefined;
 }
 
-function noteContact(trouble: Trouble, { state, isLate }: Peer, reader: Reader, nowMs: number): void {
-  if (reader.isCutOff) {
+function noteContact(trouble: Trouble, { state, isLate }: Peer, observer: Observer, nowMs: number): void {
+  if (observer.isCutOff) {
     Object.assign(trouble, { isOut: false, backAtMs: undefined, isFlapping: false });
   } else if (state === "dead" || (state === "suspect" && isLate)) {
     trouble.isFlapping ||= trouble.isOut !== true && trouble.backAtMs !== undefined;

@@ -24,11 +24,11 @@ export function readConsulName(labels: readonly string[]): ConsulName | undefine
   const lower = labels.map((label) => label.toLowerCase());
   const end = lower.at(-1) === "dc" && lower.at(-3) === "service" ? lower.length - 1 : lower.length;
   // The kind is the label `service` or `query`. If it is not the last label, a region follows it.
-  const isLast = ["service", "query"].includes(lower[end - 1] ?? "");
-  const kindAt = isLast ? end - 1 : end - 2;
-  if (kindAt < 1 || labels.includes("") || (!isLast && lower[kindAt] !== "service")) return undefined;
+  const endsWithKind = ["service", "query"].includes(lower[end - 1] ?? "");
+  const kindAt = endsWithKind ? end - 1 : end - 2;
+  if (kindAt < 1 || labels.includes("") || (!endsWithKind && lower[kindAt] !== "service")) return undefined;
   const scopeOfKind = lower[kindAt] === "query" ? "shared" : "own";
-  const scope = isLast ? scopeOfKind : { region: lower[end - 1] ?? "" };
+  const scope = endsWithKind ? scopeOfKind : { region: lower[end - 1] ?? "" };
   const [first = "", second = ""] = labels;
   if (kindAt === 2 && first.startsWith("_") && second.startsWith("_")) {
     const tag = second.toLowerCase();

@@ -72,7 +72,7 @@ export type Endpoint = ValuesOf<NamesWith<{ isRequired: true }>> & Partial<Value
 /**
  * A machine's identity, location and health: the fields that have no `read` function and do not depend on the client.
  */
-export type Whereabouts = Omit<Endpoint, NamesWith<{ read: unknown }> | "share">;
+export type EndpointBase = Omit<Endpoint, NamesWith<{ read: unknown }> | "share">;
 
 const FIELDS: readonly (readonly [string, Field])[] = Object.entries(ENDPOINT_FIELDS);
 
@@ -80,10 +80,10 @@ const FIELDS: readonly (readonly [string, Field])[] = Object.entries(ENDPOINT_FI
 export const ENDPOINT_COLUMNS: readonly string[] = [...new Set(FIELDS.flatMap(([, { columns = [] }]) => columns))];
 
 /** Builds an endpoint from `base` and the row. Any other properties of `base` are left out. */
-export function endpointOf(whereabouts: Whereabouts, row: MachineRow): Endpoint {
+export function endpointOf(base: EndpointBase, row: MachineRow): Endpoint {
   const endpoint: Record<string, unknown> = {};
   for (const [name, { read }] of FIELDS) {
-    const value = read === undefined ? whereabouts[name as keyof Whereabouts] : read(row);
+    const value = read === undefined ? base[name as keyof EndpointBase] : read(row);
     if (value !== undefined) endpoint[name] = value;
   }
   return endpoint as Endpoint;

@@ -36,10 +36,10 @@ export interface AgentSeen {
   /** The region has not recorded its worker's name yet. */
   readonly isUnnamed?: boolean;
   /** The node ids of the hosts that got the same worker name earlier. */
-  readonly elders?: readonly string[];
+  readonly olderNodes?: readonly string[];
 }
 
-interface Meaning {
+interface StateEffects {
   /** Whether the host's machines get traffic. With `last-resort`, they do only if the app has no healthy machine. */
   readonly traffic: "yes" | "last-resort" | "no";
   /** The host's agent may write its worker's rows. */
@@ -82,7 +82,7 @@ export const HOST_STATES = {
   gone:          { traffic: "no",          writes: true,  votes: "no",             holdsName: false, isMissed: true },
   /** An operator has removed the host. */
   removed:       { traffic: "no",          writes: true,  votes: "no",             holdsName: false, isMissed: false },
-} as const satisfies Record<string, Meaning>;
+} as const satisfies Record<string, StateEffects>;
 
 export type HostState = keyof typeof HOST_STATES;
 
@@ -108,12 +108,12 @@ const GRACE_MS = {
 } as const;
 
 /** A suspected agent still counts as reachable, because most suspicions are refuted. */
-export function isHeard({ state }: AgentSeen): boolean {
+export function isAgentReachable({ state }: AgentSeen): boolean {
   return isUpFor("presence", state);
 }
 
 /** The agent's membership state or, failing that, what is recorded or remembered about how it went away. */
-export function lastWordOf({ state, departure, wasDead }: AgentSeen): AgentSeen["state"] {
+export function lastKnownStateOf({ state, departure, wasDead }: AgentSeen): AgentSeen["state"] {
   return state ?? departure?.how ?? (wasDead === true ? "dead" : undefined);
 }
 
@@ -122,9 +122,9 @@ export function lastWordOf({ state, departure, wasDead }: AgentSeen): AgentSeen[
  */
 export function presenceOf(agent: AgentSeen, { awayForMs, wasEvicted }: AbsenceMemory): Exclude<Presence, "doubted"> {
   const { isEnlisted, departure, awaitedForMs = Infinity } = agent;
-  const last = lastWordOf(agent);
+  const last = lastKnownStateOf(agent);
   const unlessBehind = <T>(state: T) => (wasEvicted && agent.isBehind === true ? "catching-up" : state);
-  if (isHeard(agent)) return unlessBehind("up" as const);
+  if (isAgentReachable(agent)) return unlessBehind("up" as const);
   // An evicted agent is not expected back, so it gets no grace period unless a restore evicted it.
   if (!isEnlisted)
     return last === undefined && awaitedForMs < GRACE_MS.unheard ? unlessBehind("awaited" as const) : "gone";
@@ -138,7 +138,9 @@ export function presenceOf(agent: AgentSeen, { awayForMs, wasEvicted }: AbsenceM
 export function stateOf(agent: AgentSeen, presences: ReadonlyMap<string, Presence>): HostState {
   const presence = presences.get(agent.node) ?? "gone";
   if (agent.isRemoved === true) return "removed";
-  return presence === "up" && (agent.isUnnamed === true || holderAmong(agent.elders, presences)) ? "waiting" : presence;
+  return presence === "up" && (agent.isUnnamed === true || holderAmong(agent.olderNodes, presences))
+    ? "waiting"
+    : presence;
 }
 
 /** Returns the first of these nodes whose state lets it hold its worker name. */

@@ -3,7 +3,7 @@
  * moves between regions, weights, and the regions' shares of the traffic. HTTP, DNS, xDS and the Consul API all use it,
  * so that they agree. It must not read a clock or the database: callers pass in the facts and the time.
  */
-export { AbsenceCount, absenceOf, areAutoRemoved, areGivenUp, type MissedHost } from "./absences.js";
+export { AbsenceTracker, absenceOf, areAutoRemoved, areAllRemoved, type AbsentHost } from "./absences.js";
 export { type Address, formatAddress, isIpv4, isIpv6, parseAddress } from "./address.js";
 export { type AppHealth, CAUSE_TEXTS, healthOf, HEALTHS, isAllFailing, NO_MACHINES } from "./app-health.js";
 export {
@@ -12,13 +12,13 @@ export {
   type Holders,
   isSilent,
   NO_WORKER,
-  OUTLAST_MINUTES,
+  POD_GRACE_MINUTES,
   rowPrefix,
   silentPrefixes,
   sourceOfCluster,
 } from "./cluster-leases.js";
 export { Confirmation, type Peer } from "./confirmation.js";
-export { cutMachines } from "./cut.js";
+export { truncateMachines } from "./truncate.js";
 export { type Endpoint, ENDPOINT_COLUMNS, ENDPOINT_FIELDS, endpointOf, type Field, type FieldKinds } from "./fields.js";
 export {
   AppTrouble,
@@ -78,7 +78,7 @@ export {
   latestFirst,
   type MoveNote,
   type Moves,
-  type Noted,
+  type RegionNote,
   originOf,
   placesOf,
   withTrustedCopies,
@@ -88,7 +88,7 @@ export {
   type Exclusion,
   type Cause,
   failedCheck,
-  isLastResort,
+  canFailOpen,
   type Out,
   REASON_TEXTS,
   type Unconfirmed,
@@ -109,7 +109,7 @@ export {
   SCHEDULER_LEASES_MAX,
   WORKER_SOURCES,
 } from "./scheduler-leases.js";
-export { type AgentSeen, HOST_STATES, type HostState, isHeard } from "./host-states.js";
+export { type AgentSeen, HOST_STATES, type HostState, isAgentReachable } from "./host-states.js";
 export { type Roll, ROLL_CALL, RollCall, Rolls } from "./roll-call.js";
 export { type Absence, type NodeAbsence, WorkerHealth, type WorkersDown } from "./worker-health.js";
 export {
@@ -134,5 +134,5 @@ export {
 } from "./worker-orders.js";
 export { CONSUL_DOMAIN, type ConsulName, readConsulName } from "./consul-names.js";
 export { SHARE_TEXTS, type RegionShare, type SteeredRegion, sharesOf } from "./shares.js";
-export { type Down, type Outage, OutagePace, outageWrites, type Sight } from "./outages.js";
+export { type Down, type Outage, OutageRateLimit, outageWrites, type OutageObservation } from "./outages.js";
 export { mergeTimelines, type Timeline, TIMELINE_KINDS, type TimelineEntry } from "./timeline.js";

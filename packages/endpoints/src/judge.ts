@@ -5,14 +5,14 @@
  * `callerList`.
  */
 import { type Address, isIpv4, isIpv6, parseAddress } from "./address.js";
-import type { Whereabouts } from "./fields.js";
+import type { EndpointBase } from "./fields.js";
 import { type MachineRow, weightOf } from "./labels.js";
 import { type Moves, placesOf } from "./move-notes.js";
 import {
   type Cause,
   failedCheck,
   isFailing,
-  isLastResort,
+  canFailOpen,
   type Out,
   type Reason,
   REASON_TEXTS,
@@ -69,7 +69,7 @@ const CONFIRMED_SHARE_MIN = 1 / 4;
 /** The column that names the worker in tables that do not say which one does. */
 export const WORKER_COLUMN = "worker";
 
-export interface ListedMachine extends Whereabouts {
+export interface ListedMachine extends EndpointBase {
   readonly row: MachineRow;
   /** The row has the values that `EndpointRules.only` requires. */
   readonly isStarted: boolean;
@@ -114,13 +114,13 @@ export function listMachines(
 
 /** Why the row's worker, registrar or region makes it unhealthy, whatever the row's own state is. */
 export function reasonFor(region: RegionMachines, row: MachineRow): Reason | undefined {
-  return standingOf({ region: region.region, row, hosts: region.hosts }, region.out, defaultEndpointRules).reason;
+  return assessRow({ region: region.region, row, hosts: region.hosts }, region.out, defaultEndpointRules).reason;
 }
 
 /** Explains in words why a row is unhealthy. Returns undefined for a healthy row. */
 export function whyOut(region: RegionMachines, row: MachineRow, rules: EndpointRules): string | undefined {
-  const { id, reason } = standingOf({ ...region, row, hosts: region.hosts }, region.out, rules);
-  const unmet = unmetIn(row, rules);
+  const { id, reason } = assessRow({ ...region, row, hosts: region.hosts }, region.out, rules);
+  const unmet = firstUnmetColumn(row, rules);
   if (unmet !== undefined) return failedCheck(id, region.out, row) ?? `its ${unmet} is ${String(valueOf(row, unmet))}`;
   if (reason !== undefined) return REASON_TEXTS[reason];
   return addressOf(row, rules) === undefined ? `its ${rules.addressColumn} is empty or invalid` : undefined;
@@ -135,8 +135,8 @@ export function troubleOf(
   row: MachineRow,
   rules: EndpointRules,
 ): Cause | "passing" | undefined {
-  const { id, reason } = standingOf({ region: region.region, row, hosts: region.hosts }, region.out, rules);
-  if (unmetIn(row, rules) !== undefined)
+  const { id, reason } = assessRow({ region: region.region, row, hosts: region.hosts }, region.out, rules);
+  if (firstUnmetColumn(row, rules) !== undefined)
     return isFailing(failedCheck(id, region.out, row)) ? (reason ?? "failed-check") : undefined;
   return reason ?? (namesAddress(row, rules) && addressOf(row, rules) === undefined ? "invalid-address" : "passing");
 }
@@ -175,18 +175,18 @@ function namesAddress(row: MachineRow, { addressColumn }: EndpointRules): boolea
  * Ranks a row for truncation, where lower is more useful: 0 is healthy, 1 is usable when failing open, 2 is started but
  * excluded, and 3 is not started. A row without an address gets 4 if it is started, and otherwise 5.
  */
-export function usefulnessOf(
+export function truncationRankOf(
   { hosts, out }: Omit<RegionMachines, "region">,
   row: MachineRow,
   rules: EndpointRules,
 ): number {
-  const isStarted = unmetIn(row, rules) === undefined;
+  const isStarted = firstUnmetColumn(row, rules) === undefined;
   // Parsing the address of every row for each change would take most of the time.
   const address = valueOf(row, rules.addressColumn);
   if (typeof address !== "string" || address === "") return isStarted ? 4 : 5;
   if (!isStarted) return 3;
-  const { reason } = standingOf({ region: "", row, hosts }, out, rules);
-  return reason === undefined ? 0 : 2 - Number(isLastResort(reason));
+  const { reason } = assessRow({ region: "", row, hosts }, out, rules);
+  return reason === undefined ? 0 : 2 - Number(canFailOpen(reason));
 }
 
 interface PlacedMachine {
@@ -196,7 +196,7 @@ interface PlacedMachine {
 }
 
 interface Judged {
-  readonly endpoint: Whereabouts;
+  readonly endpoint: EndpointBase;
   readonly row: MachineRow;
   readonly isStarted: boolean;
   readonly reason: Reason | undefined;
@@ -206,7 +206,7 @@ interface Judged {
 /** The healthy machines or, if there are none, those to which Patina fails open. */
 function toUse(started: readonly Judged[]): readonly Judged[] {
   const passing = started.filter(({ reason }) => reason === undefined);
-  const lastResort = () => started.filter(({ reason }) => isLastResort(reason) || reason === "region-lost");
+  const lastResort = () => started.filter(({ reason }) => canFailOpen(reason) || reason === "region-lost");
   return passing.length > 0 ? passing : lastResort();
 }
 
@@ -231,7 +231,7 @@ function judgeAll(
 function withLostRegions(all: Judged[], lost: readonly RegionMachines[]): Judged[] {
   const ages = new Map(lost.map(({ region, ageMs = 0 }) => [region, ageMs]));
   const silenceOf = ({ endpoint }: Judged): number => ages.get(endpoint.region) ?? -Infinity;
-  const usable = all.filter(({ isStarted, reason }) => isStarted && (reason === undefined || isLastResort(reason)));
+  const usable = all.filter(({ isStarted, reason }) => isStarted && (reason === undefined || canFailOpen(reason)));
   const leastMs = usable.reduce((least, it) => Math.min(least, silenceOf(it)), Infinity);
   return all.map((it) =>
     it.isStarted && it.reason === undefined && silenceOf(it) > leastMs + LOST_TOGETHER_MS
@@ -294,8 +294,8 @@ function judge(place: PlacedMachine, out: Out | undefined, rules: EndpointRules)
   const address = addressOf(row, rules);
   if (address === undefined) return undefined;
   const { host, port } = address;
-  const { id, worker, reason } = standingOf(place, out, rules);
-  const endpoint: Whereabouts = {
+  const { id, worker, reason } = assessRow(place, out, rules);
+  const endpoint: EndpointBase = {
     id,
     region,
     host,
@@ -303,12 +303,12 @@ function judge(place: PlacedMachine, out: Out | undefined, rules: EndpointRules)
     ...(worker === undefined ? {} : { worker }),
     health: reason === undefined ? "passing" : "critical",
   };
-  const isStarted = unmetIn(row, rules) === undefined;
+  const isStarted = firstUnmetColumn(row, rules) === undefined;
   return { endpoint, row, isStarted, reason, check: isStarted ? undefined : failedCheck(id, out, row) };
 }
 
 /** Finds a row's id and worker, and any reason that its region reports for not using the machine. */
-function standingOf({ row, hosts }: PlacedMachine, out: Out | undefined, rules: EndpointRules) {
+function assessRow({ row, hosts }: PlacedMachine, out: Out | undefined, rules: EndpointRules) {
   const columns = hosts === undefined ? [WORKER_COLUMN] : Object.keys(hosts);
   const column = columns.find((name) => typeof row[name] === "string" && row[name] !== "");
   const worker = column === undefined ? undefined : String(row[column]);
@@ -329,7 +329,7 @@ export function machineIdOf(row: MachineRow, { addressColumn }: EndpointRules): 
 }
 
 /** The first column without the value that the rules ask for. */
-function unmetIn(row: MachineRow, { only }: EndpointRules): string | undefined {
+function firstUnmetColumn(row: MachineRow, { only }: EndpointRules): string | undefined {
   return Object.keys(only).find((column) => {
     const value = valueOf(row, column);
     return value !== undefined && value !== only[column];

@@ -52,7 +52,7 @@ export interface LocatedMachine {
   readonly hosts: DownWorkers | undefined;
 }
 
-export interface Noted {
+export interface RegionNote {
   /** The region that has the note. */
   readonly region: string;
   readonly note: MoveNote;
@@ -64,13 +64,13 @@ export function placesOf(regions: readonly RegionMachines[]): readonly LocatedMa
   const places = regions.flatMap(({ region, instances, hosts }) =>
     instances.flatMap((row) => {
       const id = String(row["id"]);
-      return counts(region, id, notes.get(id), regions) ? [{ region, row, hosts }] : [];
+      return isCurrentRow(region, id, notes.get(id), regions) ? [{ region, row, hosts }] : [];
     }),
   );
   const copies = [...notes].flatMap(([id, all]) =>
     all.flatMap((noted) => {
       const { row, region } = noted.note;
-      return row !== undefined && standsIn(noted, id, all, regions) ? [{ region, row, hosts: undefined }] : [];
+      return row !== undefined && isCopyNeeded(noted, id, all, regions) ? [{ region, row, hosts: undefined }] : [];
     }),
   );
   return copies.length === 0 ? places : [...places, ...copies];
@@ -90,8 +90,8 @@ export function withTrustedCopies<T extends Pick<RegionMachines, "moves">>(part:
 }
 
 /** Groups all regions' notes by machine id, with the latest note first. */
-function notesById(regions: readonly RegionMachines[]): ReadonlyMap<string, readonly Noted[]> {
-  const notes = new Map<string, Noted[]>();
+function notesById(regions: readonly RegionMachines[]): ReadonlyMap<string, readonly RegionNote[]> {
+  const notes = new Map<string, RegionNote[]>();
   for (const { region, moves = {} } of regions)
     for (const [id, note] of Object.entries(moves))
       notes.set(id, [...(notes.get(id) ?? []), { region, note }].sort(latestFirst));
@@ -99,10 +99,10 @@ function notesById(regions: readonly RegionMachines[]): ReadonlyMap<string, read
 }
 
 /** Whether this region's row is the one to list, given all notes about the machine's id. */
-function counts(
+function isCurrentRow(
   region: string,
   id: string,
-  notes: readonly Noted[] | undefined,
+  notes: readonly RegionNote[] | undefined,
   regions: readonly RegionMachines[],
 ): boolean {
   if (notes === undefined) return true;
@@ -111,7 +111,7 @@ function counts(
   if (latest === undefined || homeOf(latest) === region) return true;
   // A region that has not learnt of a cancellation lets the app create the row again. An open move whose own row has
   // been deleted must therefore not hide the machine's arrival in another region.
-  const isDeleted = (it: Noted): boolean =>
+  const isDeleted = (it: RegionNote): boolean =>
     isOpenHere(it) &&
     !hasRow(
       regions.find((part) => part.region === it.region),
@@ -123,7 +123,7 @@ function counts(
 }
 
 /** Whether the machine has arrived in the note's region, and the move has not been closed yet. */
-export function isOpenHere({ note }: Noted): boolean {
+export function isOpenHere({ note }: RegionNote): boolean {
   return note.state === "here" && note.open === true;
 }
 
@@ -132,7 +132,12 @@ function hasRow(part: RegionMachines | undefined, id: string): boolean {
 }
 
 /** Whether to list the copy in a note, because it is all that the reader knows of the machine in its new region. */
-function standsIn(noted: Noted, id: string, notes: readonly Noted[], regions: readonly RegionMachines[]): boolean {
+function isCopyNeeded(
+  noted: RegionNote,
+  id: string,
+  notes: readonly RegionNote[],
+  regions: readonly RegionMachines[],
+): boolean {
   const { note } = noted;
   if (note.state !== "gone" || notes.find((it) => isSameLife(note, it.note)) !== noted) return false;
   const home = regions.find(({ region }) => region === note.region);
@@ -146,13 +151,13 @@ export function isSameLife(a: MoveNote, b: MoveNote): boolean {
 }
 
 /** The region in which the machine's life began. A note of an earlier release reveals it only for a first move. */
-export function originOf({ region, note }: Noted): string | undefined {
+export function originOf({ region, note }: RegionNote): string | undefined {
   if (note.life !== undefined || note.number > 1) return note.origin;
   return note.state === "here" ? note.region : region;
 }
 
 /** The region whose row counts, if this is the latest note. */
-export function homeOf({ region, note }: Noted): string {
+export function homeOf({ region, note }: RegionNote): string {
   return note.state === "gone" ? note.region : region;
 }
 
@@ -163,6 +168,6 @@ const RANKS: Readonly<Record<MoveNote["state"], number>> = { leaving: 0, gone: 1
  * Sorts notes with the latest first. Two moves can get the same number if the agent that recorded the first move died
  * before replicating it. The regions' names then break the tie, so that all readers agree.
  */
-export function latestFirst(a: Noted, b: Noted): number {
+export function latestFirst(a: RegionNote, b: RegionNote): number {
   return b.note.number - a.note.number || RANKS[b.note.state] - RANKS[a.note.state] || (a.region < b.region ? -1 : 1);
 }

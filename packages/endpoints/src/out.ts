@@ -99,7 +99,7 @@ function isLeaseOf(worker: string | undefined, prefix: string): boolean {
  * Whether a machine with this reason may be used when the app has no healthy machine. A machine whose worker or
  * registrar is unreachable may still be running, so it is better than an empty list.
  */
-export function isLastResort(reason: Reason | undefined): boolean {
+export function canFailOpen(reason: Reason | undefined): boolean {
   return reason === "worker-down" || reason === "registrar-down";
 }
 

@@ -1,12 +1,12 @@
 /** What a cluster records of outages, and how few writes that takes. */
 import { expect, test } from "vitest";
-import { type Outage, OUTAGE_LIMITS, OutagePace, outageWrites } from "./outages.js";
+import { type Outage, OUTAGE_LIMITS, OutageRateLimit, outageWrites } from "./outages.js";
 
 /** A recorder that looks every two seconds. */
 class Cluster {
   readonly records = new Map<string, Outage>();
   readonly #down = new Map<string, number>();
-  readonly #pace = new OutagePace();
+  readonly #pace = new OutageRateLimit();
   nowMs = 1_000_000;
   transactions = 0;
   #keys = 0;

@@ -31,7 +31,7 @@ export interface Down {
  * What is down and up right now. A name may be neither, because an agent that has just started has not heard from
  * everybody.
  */
-export interface Sight {
+export interface OutageObservation {
   readonly down: readonly Down[];
   readonly isUp: (name: string) => boolean;
 }
@@ -58,7 +58,7 @@ export interface OutageWrites {
 
 export function outageWrites(
   records: readonly Outage[],
-  { down, isUp }: Sight,
+  { down, isUp }: OutageObservation,
   nowMs: number,
   newKey: () => string,
 ): OutageWrites {
@@ -84,7 +84,7 @@ export function outageWrites(
 }
 
 /** Returns the updated record if any of its names is up again. */
-function returned(record: Outage, isUp: Sight["isUp"], nowMs: number): Outage | undefined {
+function returned(record: Outage, isUp: OutageObservation["isUp"], nowMs: number): Outage | undefined {
   const away = record.away.filter((name) => !isUp(name));
   return away.length === record.away.length ? undefined : { ...record, away, lastMs: Math.max(nowMs, record.lastMs) };
 }
@@ -123,15 +123,15 @@ function begin(group: readonly Down[], key: string): Outage {
 }
 
 /** Rate-limits the transactions that write outage records, while allowing a burst. */
-export class OutagePace {
+export class OutageRateLimit {
   /** When a full burst will be allowed again. */
-  #restedMs = -Infinity;
+  #refilledAtMs = -Infinity;
 
   allows(nowMs: number): boolean {
-    return this.#restedMs - nowMs <= (OUTAGE_LIMITS.writesAtOnce - 1) * OUTAGE_LIMITS.writeEveryMs;
+    return this.#refilledAtMs - nowMs <= (OUTAGE_LIMITS.writesAtOnce - 1) * OUTAGE_LIMITS.writeEveryMs;
   }
 
   spend(nowMs: number): void {
-    this.#restedMs = Math.max(this.#restedMs, nowMs) + OUTAGE_LIMITS.writeEveryMs;
+    this.#refilledAtMs = Math.max(this.#refilledAtMs, nowMs) + OUTAGE_LIMITS.writeEveryMs;
   }
 }

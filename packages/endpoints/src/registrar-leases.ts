@@ -44,7 +44,7 @@ const SCHEDULERS = "*";
 /**
  * The source for each bit of the mask in which agents report unwritten expiries. Agents of 0.4.0 ignore the last bit.
  */
-const TOLD = [...WORKER_SOURCES, SCHEDULERS];
+const SOURCES_BY_BIT = [...WORKER_SOURCES, SCHEDULERS];
 
 /** Whether a source is among the lapses that `UnwrittenLapses` has returned for its worker. */
 export function isAmongLapses(source: string, unwritten: readonly string[]): boolean {
@@ -105,7 +105,7 @@ export class RegistrarLeases {
 
   /** Returns the lease states that differ from `stored` and should be written now. */
   due(stored: readonly RegistrarState[]): RegistrarState[] {
-    return this.#news(stored).filter(({ isLapsed }) => !isLapsed || this.mayWriteLapses);
+    return this.#changedStates(stored).filter(({ isLapsed }) => !isLapsed || this.mayWriteLapses);
   }
 
   /**
@@ -113,11 +113,11 @@ export class RegistrarLeases {
    * to reconnect to its restarted agent.
    */
   unwritten(stored: readonly RegistrarState[]): { readonly leases: number; readonly isPartial: boolean } {
-    const lapsed = this.#news(stored).flatMap(({ source, isLapsed }) => (isLapsed ? source : []));
-    if (this.#tellsOfSchedulers(stored, lapsed)) lapsed.push(SCHEDULERS);
+    const lapsed = this.#changedStates(stored).flatMap(({ source, isLapsed }) => (isLapsed ? source : []));
+    if (this.#shouldReportSchedulers(stored, lapsed)) lapsed.push(SCHEDULERS);
     const isAwaited = ({ source, isLapsed }: RegistrarState): boolean => !isLapsed && !this.#leases.has(source);
     return {
-      leases: TOLD.reduce((bits, source, at) => (lapsed.includes(source) ? bits | (1 << at) : bits), 0),
+      leases: SOURCES_BY_BIT.reduce((bits, source, at) => (lapsed.includes(source) ? bits | (1 << at) : bits), 0),
       isPartial: this.#tick <= LEASE_TICKS && stored.some(isAwaited),
     };
   }
@@ -127,7 +127,7 @@ export class RegistrarLeases {
    * traffic from a running one. The disk must also have failed recently. Otherwise, a scheduler that dies on most hosts
    * at once would make `UnwrittenLapses` ignore the registrars' expiries too.
    */
-  #tellsOfSchedulers(stored: readonly RegistrarState[], lapsed: readonly string[]): boolean {
+  #shouldReportSchedulers(stored: readonly RegistrarState[], lapsed: readonly string[]): boolean {
     if (this.#tick - this.#refusedTick > 2 * LEASE_TICKS) return false;
     const running = stored.filter(({ source, isLapsed }) => !isLapsed && isSchedulerLease(source));
     return running.length > 0 && running.every(({ source }) => lapsed.includes(source));
@@ -137,11 +137,15 @@ export class RegistrarLeases {
     return [...new Set([...stored.map(({ source }) => source), ...this.#leases.keys(), ...this.#inherited])];
   }
 
-  #news(stored: readonly RegistrarState[]): RegistrarState[] {
+  #changedStates(stored: readonly RegistrarState[]): RegistrarState[] {
     const known = new Map(stored.map((state) => [state.source, state]));
     return this.#sources(stored).flatMap((source) => {
-      const [was, is] = [known.get(source), this.#stateOf(source, known.get(source))];
-      return was?.isLapsed === is.isLapsed && was.boot === is.boot && was.report === is.report ? [] : [is];
+      const [previous, current] = [known.get(source), this.#stateOf(source, known.get(source))];
+      return previous?.isLapsed === current.isLapsed &&
+        previous.boot === current.boot &&
+        previous.report === current.report
+        ? []
+        : [current];
     });
   }
 
@@ -177,6 +181,6 @@ export class UnwrittenLapses {
       isCommon ? tick + LEASE_TICKS : (this.#countsFrom.get(node) ?? tick + GATHER_TICKS);
     this.#countsFrom = new Map(nodes.map((node) => [node, countsFrom(node)]));
     const counted = [...reports].filter(([node]) => countsFrom(node) <= tick);
-    return new Map(counted.map(([node, bits]) => [node, TOLD.filter((_, at) => (bits & (1 << at)) !== 0)]));
+    return new Map(counted.map(([node, bits]) => [node, SOURCES_BY_BIT.filter((_, at) => (bits & (1 << at)) !== 0)]));
   }
 }

@@ -7,7 +7,7 @@
  * only until the total reaches half the number of machines that the client would normally have.
  */
 import type { Contact, ListedMachine } from "./judge.js";
-import { isFailing, isLastResort, type Out } from "./out.js";
+import { isFailing, canFailOpen, type Out } from "./out.js";
 
 /** A region as one caller sees it. */
 export interface SteeredRegion {
@@ -80,12 +80,12 @@ interface Tally extends SteeredRegion {
 /** `regions` are in the order of their rank, and so is the result. `spills` is `endpoints.spill`. */
 export function sharesOf(regions: readonly SteeredRegion[], spills: boolean): RegionShare[] {
   const tallies = regions.map(tallyOf);
-  const seated = seat(tallies, spills);
-  const total = [...seated.values()].reduce((sum, { seats }) => sum + seats, 0);
+  const assigned = assignSlots(tallies, spills);
+  const total = [...assigned.values()].reduce((sum, { seats }) => sum + seats, 0);
   return tallies.map((tally) => {
     const { region, counted } = tally;
     const passing = tally.passing - tally.demoted;
-    const { seats, reason } = seated.get(tally) ?? { seats: 0, reason: whyUnseated(tally) };
+    const { seats, reason } = assigned.get(tally) ?? { seats: 0, reason: whyNoSlots(tally) };
     return { region, passing, counted, seats, share: seats === 0 ? 0 : seats / total, reason };
   });
 }
@@ -97,7 +97,7 @@ function tallyOf(region: SteeredRegion): Tally {
     (reason === undefined ||
       reason === "region-lost" ||
       reason === "unconfirmed" ||
-      (isLastResort(reason) && !departed.has(worker)));
+      (canFailOpen(reason) && !departed.has(worker)));
   // A demoted machine's slot stays with its region, so that uncertainty about one worker sends no traffic elsewhere.
   const hasUsed = region.machines.some(({ isUsed }) => isUsed);
   const used = region.machines.filter(({ isUsed, reason }) => isUsed || (hasUsed && reason === "unconfirmed"));
@@ -117,7 +117,7 @@ function addressesIn(machines: readonly ListedMachine[]): number {
   return [...portsByHost.values()].reduce((sum, { size }) => sum + size, 0);
 }
 
-function seat(tallies: readonly Tally[], spills: boolean): Map<Tally, Pick<RegionShare, "seats" | "reason">> {
+function assignSlots(tallies: readonly Tally[], spills: boolean): Map<Tally, Pick<RegionShare, "seats" | "reason">> {
   const [first, ...further] = tallies.filter(({ passing, contact }) => passing > 0 && contact === undefined);
   if (first === undefined) {
     const last = tallies.find(({ used }) => used > 0);
@@ -134,7 +134,7 @@ function seat(tallies: readonly Tally[], spills: boolean): Map<Tally, Pick<Regio
   const lostSize = largest(lost.some(({ isUncounted }) => isUncounted) ? tallies : lost);
   const size = Math.max(lostSize, largest(usual.filter(({ isMinority }) => spills || isMinority === true)));
   const reason = size === lostSize ? "for-lost" : "spill";
-  const seated = new Map<Tally, Pick<RegionShare, "seats" | "reason">>([
+  const assigned = new Map<Tally, Pick<RegionShare, "seats" | "reason">>([
     [first, { seats: first.passing, reason: "nearest" }],
   ]);
   let total = first.passing;
@@ -145,13 +145,13 @@ function seat(tallies: readonly Tally[], spills: boolean): Map<Tally, Pick<Regio
     // A region that is degraded itself takes less, so equally degraded regions send each other no traffic.
     const seats = Math.min(tally.passing, Math.floor((size * tally.passing) / tally.counted / 2) - total);
     if (seats <= 0) continue;
-    seated.set(tally, { seats, reason });
+    assigned.set(tally, { seats, reason });
     total += seats;
   }
-  return seated;
+  return assigned;
 }
 
-function whyUnseated({ contact, passing, isUnheard }: Tally): ShareReason {
+function whyNoSlots({ contact, passing, isUnheard }: Tally): ShareReason {
   if (contact !== undefined) return contact;
   if (passing === 0) return "none-passes";
   return isUnheard ? "unheard" : "not-needed";

@@ -23,7 +23,7 @@ export interface TimelineEntry {
 }
 
 /** A cluster whose entries are missing or incomplete, and why. */
-interface Lack {
+interface ClusterGap {
   readonly cluster: string;
   readonly reason: string;
 }
@@ -32,8 +32,8 @@ export interface Timeline {
   readonly entries: readonly TimelineEntry[];
   /** For each kind, a lower bound on the number of earlier entries that were left out. */
   readonly more: Readonly<Partial<Record<TimelineKind, number>>>;
-  readonly missing: readonly Lack[];
-  readonly gaps: readonly Lack[];
+  readonly missing: readonly ClusterGap[];
+  readonly gaps: readonly ClusterGap[];
 }
 
 /** The newest `limit` entries of each kind, the newest first. */

@@ -10,7 +10,7 @@ beforeEach(() => (health = new WorkerHealth()));
 const seen = (...states: AgentSeen["state"][]): AgentSeen[] =>
   states.map((state, i) => ({ node: "abcdef"[i] ?? "", worker: "ABCDEF"[i], state, isEnlisted: true }));
 const downAt = (nowMs: number, agents: AgentSeen[]): string[] =>
-  [...health.look(agents, nowMs)].map(([worker, { state }]) => `${worker} ${state}`);
+  [...health.evaluate(agents, nowMs)].map(([worker, { state }]) => `${worker} ${state}`);
 
 describe("a worker", () => {
   test("is down while its agent is dead, and up again at once", () => {
@@ -34,7 +34,7 @@ describe("a worker", () => {
     ];
     expect(downAt(0, dropped(19_999))).toEqual([]);
     for (const agents of [dropped(20_000), dropped(undefined), dropped(0, "dead")])
-      expect(health.look(agents, 0).get("B")).toMatchObject({ exclusion: "evicted" });
+      expect(health.evaluate(agents, 0).get("B")).toMatchObject({ exclusion: "evicted" });
   });
 
   test("is down if nobody has heard of its agent for a while", () => {
@@ -89,7 +89,7 @@ test("a death is noticed after most of the region has left in order", () => {
 test("an agent that may be cut off still knows the departures and evictions that its region has recorded", () => {
   const more: Partial<AgentSeen>[] = [{}, {}, {}, { departure: { how: "left", agoMs: 60_000 } }, { isEnlisted: false }];
   const agents = seen("alive", "dead", "dead", undefined, undefined).map((agent, i) => ({ ...agent, ...more[i] }));
-  expect([...health.look(agents, 0)].map(([worker, { exclusion }]) => `${worker} ${exclusion}`)).toEqual([
+  expect([...health.evaluate(agents, 0)].map(([worker, { exclusion }]) => `${worker} ${exclusion}`)).toEqual([
     "D left",
     "E evicted",
   ]);
@@ -103,7 +103,7 @@ test("a worker that was dead before this agent's restart stays down until it is 
 
 test("a former name is down, until another agent takes it", () => {
   const former: AgentSeen = { node: "a/B", worker: "B", state: undefined, isEnlisted: false, isFormerName: true };
-  expect(health.look([...seen("alive"), former], 0).get("B")?.exclusion).toBe("renamed");
+  expect(health.evaluate([...seen("alive"), former], 0).get("B")?.exclusion).toBe("renamed");
   expect(downAt(0, [...seen("alive", "alive"), former])).toEqual([]);
-  expect(health.look([...seen("alive", "dead"), former], 0).get("B")).toMatchObject({ exclusion: undefined });
+  expect(health.evaluate([...seen("alive", "dead"), former], 0).get("B")).toMatchObject({ exclusion: undefined });
 });

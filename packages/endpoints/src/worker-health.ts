@@ -12,8 +12,8 @@ import {
   holderAmong,
   HOST_STATES,
   type HostState,
-  isHeard,
-  lastWordOf,
+  isAgentReachable,
+  lastKnownStateOf,
   type Presence,
   presenceOf,
   stateOf,
@@ -52,7 +52,7 @@ const LONG_GONE_MS = 3_600_000;
 const SURE_AFTER_MS = 60_000;
 
 /** What this agent knows about another, from the last evaluation that included it. */
-interface Known {
+interface TrackedNode {
   unheardSinceMs: number | undefined;
   wasEvicted: boolean;
   state: HostState;
@@ -60,11 +60,11 @@ interface Known {
 }
 
 export class WorkerHealth {
-  readonly #known = new Map<string, Known>();
+  readonly #known = new Map<string, TrackedNode>();
   readonly #presences = new Map<string, Presence>();
   readonly #surelySilent: Set<string>;
   #minoritySinceMs: number | undefined;
-  #isWitnessed = false;
+  #hasRollCall = false;
   #isWaiting = false;
 
   /** `surelySilent` is the list that this agent saved during its last run. */
@@ -86,8 +86,8 @@ export class WorkerHealth {
   }
 
   /** This agent is in a minority, and a router is telling it which other agents are still running. */
-  get isWitnessed(): boolean {
-    return this.#isWitnessed;
+  get hasRollCall(): boolean {
+    return this.#hasRollCall;
   }
 
   /**
@@ -116,18 +116,22 @@ export class WorkerHealth {
    * Updates the hosts' states, and returns the workers that are down. `agents` must include this agent and all others
    * on the roster. If it includes any further agent, it must include all agents with that worker name.
    */
-  look(agents: readonly AgentSeen[], nowMs: number, askRouters: () => Roll | undefined = () => undefined): WorkersDown {
+  evaluate(
+    agents: readonly AgentSeen[],
+    nowMs: number,
+    askRouters: () => Roll | undefined = () => undefined,
+  ): WorkersDown {
     const seen = agents.map((agent) => ({ agent, presence: this.#notePresence(agent, nowMs) }));
-    const { isMinority, roll, isAsking } = census(seen, askRouters);
+    const { isMinority, roll, isAsking } = checkMajority(seen, askRouters);
     this.#minoritySinceMs = isMinority ? (this.#minoritySinceMs ?? nowMs) : undefined;
-    this.#isWitnessed = isMinority && roll !== undefined;
+    this.#hasRollCall = isMinority && roll !== undefined;
     this.#isWaiting = isAsking;
     for (const it of seen) {
       const { node, departure } = it.agent;
       const isUnrecorded = it.presence === "silent" && departure === undefined;
-      if (isUnrecorded && this.#isSure(node, roll, nowMs)) this.#surelySilent.add(node);
+      if (isUnrecorded && this.#isDefinitelyDown(node, roll, nowMs)) this.#surelySilent.add(node);
       else this.#surelySilent.delete(node);
-      const isUnsure = isUnrecorded ? !this.#surelySilent.has(node) : isRolled(it, roll);
+      const isUnsure = isUnrecorded ? !this.#surelySilent.has(node) : isOnlyOnRoll(it, roll);
       if (isUnsure && isMinority && !this.#staysSilent(node, roll, nowMs)) it.presence = "doubted";
       this.#isWaiting ||= isUnsure || ["awaited", "restarting", "catching-up"].includes(it.presence);
       this.#presences.set(node, it.presence);
@@ -153,7 +157,7 @@ export class WorkerHealth {
    * not get traffic again just because this agent becomes isolated. Only the host itself ends this state, by contacting
    * this agent or a router.
    */
-  #isSure(node: string, roll: Roll | undefined, nowMs: number): boolean {
+  #isDefinitelyDown(node: string, roll: Roll | undefined, nowMs: number): boolean {
     if (roll?.nodes.includes(node) === true) return false;
     if (this.#surelySilent.has(node)) return true;
     if (this.#minoritySinceMs === undefined)
@@ -176,7 +180,7 @@ export class WorkerHealth {
   #notePresence(seen: AgentSeen, nowMs: number): Presence {
     const agent = this.#surelySilent.has(seen.node) ? { ...seen, wasDead: true } : seen;
     const known = this.#knownOf(agent.node);
-    known.unheardSinceMs = isHeard(agent) ? undefined : (known.unheardSinceMs ?? nowMs);
+    known.unheardSinceMs = isAgentReachable(agent) ? undefined : (known.unheardSinceMs ?? nowMs);
     const presence = presenceOf(agent, {
       awayForMs: nowMs - (known.unheardSinceMs ?? nowMs),
       wasEvicted: known.wasEvicted,
@@ -186,7 +190,7 @@ export class WorkerHealth {
     return presence;
   }
 
-  #knownOf(node: string): Known {
+  #knownOf(node: string): TrackedNode {
     const known = this.#known.get(node) ?? {
       unheardSinceMs: undefined,
       wasEvicted: false,
@@ -208,7 +212,7 @@ interface Seen {
  * majority records each departure. The routers are therefore asked as soon as most hosts are unreachable, whether or
  * not their departures are recorded, and a host on their roll counts again.
  */
-function census(seen: readonly Seen[], askRouters: () => Roll | undefined) {
+function checkMajority(seen: readonly Seen[], askRouters: () => Roll | undefined) {
   const voters = seen.filter(({ agent, presence }) => votes(agent, presence));
   const departed = seen.filter(({ agent, presence }) => presence === "silent" && !votes(agent, presence));
   // Suspects count as absent here, because an isolated agent suspects all its peers before it declares the first one
@@ -216,18 +220,18 @@ function census(seen: readonly Seen[], askRouters: () => Roll | undefined) {
   const heard = voters.filter(({ agent }) => isUpFor("work", agent.state)).length;
   const isAsking = heard * 2 < voters.length + departed.length;
   const roll = isAsking ? askRouters() : undefined;
-  const isMinority = heard * 2 < voters.length + departed.filter((it) => isRolled(it, roll)).length;
+  const isMinority = heard * 2 < voters.length + departed.filter((it) => isOnlyOnRoll(it, roll)).length;
   return { isAsking, roll, isMinority };
 }
 
 /** Whether the host is unreachable from this agent, but has contacted a router. */
-function isRolled({ agent, presence }: Seen, roll: Roll | undefined): boolean {
+function isOnlyOnRoll({ agent, presence }: Seen, roll: Roll | undefined): boolean {
   return presence === "silent" && roll?.nodes.includes(agent.node) === true;
 }
 
 function absenceOf(agent: AgentSeen, presence: Presence): Absence {
   if (presence === "catching-up") return { state: "dead", exclusion: "evicted", isRecorded: true };
-  const state = lastWordOf(agent) === "left" ? "left" : "dead";
+  const state = lastKnownStateOf(agent) === "left" ? "left" : "dead";
   if (presence === "gone")
     return { state, exclusion: agent.isFormerName === true ? "renamed" : "evicted", isRecorded: true };
   if (presence === "stopped") return { state, exclusion: "left", isRecorded: true };

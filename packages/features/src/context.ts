@@ -25,7 +25,7 @@ export interface RegionalContext extends AgentContext {
   /** The worker's region. Undefined on a router. */
   readonly ownRegion?: string;
   /** Returns the apps that have no healthy machine. Only the region's coordinator has this list. */
-  readonly knownHurt?: () => Answer<Api["listHurtApps"]> | undefined;
+  readonly knownUnhealthyApps?: () => Answer<Api["listHurtApps"]> | undefined;
   /** On a worker, returns the routers' URLs in order of preference. */
   readonly routers?: () => readonly string[];
   /** On a worker, the information needed to respond for the whole fleet if there are no routers. */

@@ -22,7 +22,7 @@ export function assertDashboardEnabled(isEnabled: boolean): void {
 
 /** A worker knows the whole fleet only if its region is the only one. Otherwise this throws, and names a router. */
 export function assertStandalone({ daemon, standalone, routers = () => [] }: RegionalContext): void {
-  if (standalone?.isStandalone() !== true) throw notStandalone(daemon.store.cluster.name, routers());
+  if (standalone?.isStandalone() !== true) throw notStandalone(daemon.database.cluster.name, routers());
 }
 
 function notStandalone(region: string, [router]: readonly string[]): AppError {

@@ -4,9 +4,9 @@
  * refreshed in the background. If the resolver fails, a name keeps its last addresses.
  */
 import { lookup } from "node:dns/promises";
-import { Shares } from "@patina/base";
+import { FairShares } from "@patina/base";
 import { type Job, LookupTurns } from "./lookup-turns.js";
-import type { ForOthers } from "./own-name.js";
+import type { AddressRewriter } from "./own-name.js";
 
 /** Tells the scheduler in `lookup-turns.ts` which app a lookup is for, and how to prioritise it. */
 export interface LookupTurn {
@@ -30,7 +30,7 @@ const NONE: readonly string[] = [];
 /** All features of a process share the system's resolver. */
 const SYSTEM_TURNS = new LookupTurns();
 
-interface Known extends Job {
+interface CachedHost extends Job {
   readonly name: string;
   addresses: readonly string[];
   wasSlow: boolean;
@@ -50,7 +50,7 @@ export interface HostNamesOptions {
   readonly nowMs: () => number;
   readonly lookup?: Lookup | undefined;
   /** Adjusts the resolved addresses so that other hosts can use them. */
-  readonly forOthers?: ForOthers | undefined;
+  readonly forOthers?: AddressRewriter | undefined;
 }
 
 /** Resolves a name on behalf of another thread's `HostNames`, scheduled together with this thread's own lookups. */
@@ -63,8 +63,8 @@ export const lookUpInTurn: Lookup = async (name, { app, wasSlow, isUrgent }) =>
 export class HostNames {
   readonly #options: HostNamesOptions;
   readonly #lookup: Lookup;
-  readonly #known = new Map<string, Known>();
-  readonly #shares = new Shares<Known>();
+  readonly #known = new Map<string, CachedHost>();
+  readonly #shares = new FairShares<CachedHost>();
   readonly #turns: LookupTurns;
   #edition = 0;
 
@@ -112,17 +112,17 @@ export class HostNames {
 
   #forgetOne(app: string): void {
     const [[own], [oldest]] = [this.#shares.itemsOf(app), this.#known.values()];
-    const loser = this.#shares.loserFor(app) ?? own ?? oldest;
+    const loser = this.#shares.itemToEvictFor(app) ?? own ?? oldest;
     if (loser === undefined) return;
     this.#known.delete(loser.name);
     this.#shares.delete(loser);
     this.#turns.delete(loser);
   }
 
-  #add(name: string, app: string): Known {
+  #add(name: string, app: string): CachedHost {
     if (this.#known.size >= NAMES_MAX) this.#forgetOne(app);
-    const run = async (payer: string): Promise<void> => this.#look(known, payer);
-    const known: Known = { name, addresses: NONE, dueMs: -Infinity, first: undefined, wasSlow: false, run };
+    const run = async (payer: string): Promise<void> => this.#resolve(known, payer);
+    const known: CachedHost = { name, addresses: NONE, dueMs: -Infinity, first: undefined, wasSlow: false, run };
     let release = (): void => undefined;
     const over = new Promise<void>((resolve) => (release = resolve));
     const end = (): void => {
@@ -137,7 +137,7 @@ export class HostNames {
     return known;
   }
 
-  async #look(known: Known, app: string): Promise<void> {
+  async #resolve(known: CachedHost, app: string): Promise<void> {
     const { encode = (ip) => ip, forOthers, onChanged, nowMs, keepMs } = this.#options;
     const beganMs = nowMs();
     known.dueMs = Infinity;

@@ -41,7 +41,7 @@ export class LookupTurns {
     const queue = this.#queues.get(app) ?? { urgent: new Set(), others: new Set(), isRunning: false, wasSlow: false };
     this.#queues.set(app, queue);
     (isUrgent ? queue.urgent : queue.others).add(job);
-    this.#offer(app, queue);
+    this.#tryStart(app, queue);
   }
 
   /** Cancels a job that has not started. */
@@ -55,7 +55,7 @@ export class LookupTurns {
     this.#waiting.delete(job);
   }
 
-  #offer(app: string, queue: Queue): void {
+  #tryStart(app: string, queue: Queue): void {
     const job = nextOf(queue);
     if (job === undefined || queue.isRunning || this.#running >= LOOKUPS_MAX) return;
     const isSlow = job.wasSlow || queue.wasSlow;
@@ -76,7 +76,7 @@ export class LookupTurns {
     if (nextOf(queue) !== undefined) this.#queues.set(app, queue);
     for (const [next, itsQueue] of this.#queues) {
       if (this.#running >= LOOKUPS_MAX) return;
-      this.#offer(next, itsQueue);
+      this.#tryStart(next, itsQueue);
     }
   }
 }

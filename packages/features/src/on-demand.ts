@@ -28,7 +28,7 @@ export interface CatalogParts extends CatalogSource {
 const NAMED_MAX = 5;
 /** The first requests wait this long for the catalog, and then get the error for missing machines. */
 const LOADING_MS_MAX = 3000;
-const LOOK_EVERY_MS = 20;
+const POLL_EVERY_MS = 20;
 /** Gaps are reported only after this long, which gives a starting region time to catch up. */
 const PARTIAL_SECONDS = 10;
 
@@ -56,9 +56,9 @@ export function catalogOnDemand(daemon: Daemon, parts: CatalogParts): () => Foll
 function firstLoading(daemon: Daemon, catalog: Catalog): () => Promise<void> {
   const isLoading = (): boolean => catalog.regions("loading").length > 0 || catalog.regions("known").length === 0;
   const loaded = lazy(async () => {
-    for (let ms = 0; ms < LOADING_MS_MAX && isLoading(); ms += LOOK_EVERY_MS) await delay(LOOK_EVERY_MS);
+    for (let ms = 0; ms < LOADING_MS_MAX && isLoading(); ms += POLL_EVERY_MS) await delay(POLL_EVERY_MS);
   });
-  return async () => (daemon.hasSynced || daemon.store.refusesWrites ? loaded() : undefined);
+  return async () => (daemon.hasSynced || daemon.database.refusesWrites ? loaded() : undefined);
 }
 
 /** The error of a route whose feature is not configured. */

@@ -9,15 +9,15 @@ import type { Daemon } from "@patina/daemon";
 import { addressIn, isLoopback, OwnAddresses } from "@patina/system";
 
 /** Takes the addresses that the resolver has given for a name, and returns those to hand out. */
-export type ForOthers = (name: string, addresses: readonly string[]) => Promise<readonly string[]>;
+export type AddressRewriter = (name: string, addresses: readonly string[]) => Promise<readonly string[]>;
 
 /**
  * Only the host's own name resolves to this. Other loopback addresses may be intended, as for a service beside its
  * client.
  */
-const DEBIANS_OWN = "127.0.1.1";
+const DEBIAN_HOSTNAME_ADDRESS = "127.0.1.1";
 
-export function addressesForOthers(daemon: Pick<Daemon, "config" | "members">): ForOthers {
+export function addressesForOthers(daemon: Pick<Daemon, "config" | "members">): AddressRewriter {
   const { address, advertise = address } = daemon.config.gossip;
   const [listening = "", advertised = ""] = [address, advertise].map((it) => addressIn(it)?.host.toLowerCase());
   // Change nothing if the fleet runs on loopback, since it has no other hosts. The same goes for an agent that listens
@@ -26,7 +26,7 @@ export function addressesForOthers(daemon: Pick<Daemon, "config" | "members">): 
   const names = [advertised.replace(/\.$/, ""), hostname().toLowerCase()];
   const own = new OwnAddresses(() => daemon.members().map((member) => member.address));
   return async (name, found) => {
-    if (isLoopback(name) || !(names.includes(name) || found.includes(DEBIANS_OWN))) return found;
+    if (isLoopback(name) || !(names.includes(name) || found.includes(DEBIAN_HOSTNAME_ADDRESS))) return found;
     const real = found.filter((ip) => !isLoopback(ip));
     return real.length > 0 ? real : (await own.find()).slice(0, 1);
   };

@@ -4,7 +4,7 @@ import {
   changeBytes,
   type Holding,
   heldVersions,
-  holdAlso,
+  withVersions,
   NO_HOLDING,
   type Now,
   type OriginId,
@@ -17,14 +17,14 @@ import { describe, expect, test } from "vitest";
 import { AntiEntropy } from "./anti-entropy.js";
 import { Broadcast, packChanges } from "./broadcast.js";
 import { testGossipConfig as config } from "./config.js";
-import { canHelp, needFrom } from "./need.js";
+import { hasVersionsBeyond, needFrom } from "./need.js";
 
 const ranges = fc
   .array(fc.tuple(fc.integer({ min: 1, max: 40 }), fc.nat(6)), { maxLength: 5 })
   .map((spans) => Ranges.from(spans.map(([low, more]): Range => [low, low + more])));
 const holdings = fc.dictionary(fc.constantFrom("a", "b", "c"), ranges).map((held) => {
   return new Map(
-    Object.entries(held).map(([origin, versions]): [string, Holding] => [origin, holdAlso(NO_HOLDING, versions)]),
+    Object.entries(held).map(([origin, versions]): [string, Holding] => [origin, withVersions(NO_HOLDING, versions)]),
   );
 });
 const of = (map: ReadonlyMap<string, Holding>, origin: string): Ranges => heldVersions(map.get(origin) ?? NO_HOLDING);
@@ -61,14 +61,14 @@ describe("missing versions", () => {
       fc.property(holdings, holdings, (left, right) => {
         for (let round = 0; round < 200; round++) {
           const [toLeft, toRight] = [needFrom(left, right, 7, none), needFrom(right, left, 7, none)];
-          expect(canHelp(right, left)).toBe(toLeft.length > 0);
+          expect(hasVersionsBeyond(right, left)).toBe(toLeft.length > 0);
           if (toLeft.length + toRight.length === 0) break;
           for (const [side, got] of [
             [left, toLeft],
             [right, toRight],
           ] as const) {
             for (const { origin, versions } of got)
-              side.set(origin, holdAlso(side.get(origin) ?? NO_HOLDING, versions));
+              side.set(origin, withVersions(side.get(origin) ?? NO_HOLDING, versions));
           }
         }
         for (const origin of ["a", "b", "c"]) expect(of(left, origin).toString()).toBe(of(right, origin).toString());
@@ -80,7 +80,7 @@ describe("missing versions", () => {
   test("handles a version vector up to the greatest version as cheaply as any other", () => {
     const theirs = new Map([["a", { head: Number.MAX_SAFE_INTEGER - 1, gaps: Ranges.empty }]]);
     expect(needFrom(new Map(), theirs, 5, none)).toEqual([{ origin: "a", versions: Ranges.of(1, 5) }]);
-    expect(canHelp(theirs, new Map())).toBe(true);
+    expect(hasVersionsBeyond(theirs, new Map())).toBe(true);
   });
 });
 

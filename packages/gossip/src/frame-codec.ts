@@ -24,7 +24,7 @@ import {
   writeRanges,
 } from "@patina/base";
 import type { GossipConfig } from "./config.js";
-import type { Frame, OriginLink, OriginRanges, Report, SnapshotPiece, Start, UnknownFrame } from "./frame.js";
+import type { Frame, OriginLink, OriginRanges, Report, SnapshotPiece, ProcessStart, UnknownFrame } from "./frame.js";
 import { readMarkFrame, writeMarkFrame } from "./mark-codec.js";
 
 /** The frames that every member must understand. A frame's type byte is its index in this list. */
@@ -269,11 +269,11 @@ function readLink(reader: ByteReader): OriginLink {
   return { origin, version, chain: reader.u64() };
 }
 
-function writeStart(writer: ByteWriter, { boot, address }: Start): ByteWriter {
+function writeStart(writer: ByteWriter, { boot, address }: ProcessStart): ByteWriter {
   return writer.varint(boot).text(address);
 }
 
-function readStart(reader: ByteReader): Start {
+function readStart(reader: ByteReader): ProcessStart {
   return { boot: reader.varint(), address: reader.text(ADDRESS_BYTES_MAX) };
 }
 

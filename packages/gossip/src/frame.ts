@@ -70,7 +70,7 @@ export interface Report {
 }
 
 /** Identifies one start of a node's process. The start with the greater boot number takes precedence. */
-export interface Start {
+export interface ProcessStart {
   readonly boot: number;
   /** The address at which the process can be reached. */
   readonly address: string;
@@ -91,7 +91,7 @@ export interface SnapshotPiece {
 }
 
 /** Says that the sender holds an origin's versions up to `head`, which was the latest version at most `ageMs` ago. */
-export interface Mark {
+export interface FreshnessMark {
   readonly origin: OriginId;
   readonly head: number;
   readonly ageMs: number;
@@ -121,9 +121,9 @@ export type Frame =
   | { readonly kind: "repairing"; readonly dependencies: Heads }
   | { readonly kind: "relay"; readonly interval: Interval; readonly changes: readonly Change[] }
   | { readonly kind: "heads"; readonly heads: Heads }
-  | ({ readonly kind: "start" } & Start)
+  | ({ readonly kind: "start" } & ProcessStart)
   /** `isThere` is true if the later process is connected to the sender, and false if the sender believes it is gone. */
-  | ({ readonly kind: "outlived"; readonly isThere: boolean } & Start)
+  | ({ readonly kind: "outlived"; readonly isThere: boolean } & ProcessStart)
   /** `copy` is unused. It remains part of the encoding, and agents of 0.4.0 still set it. */
   | { readonly kind: "forgotten"; readonly heads: Heads; readonly copy: OriginId | undefined }
   /** `applied` is unused and empty, but remains part of the encoding. */
@@ -144,11 +144,11 @@ export type Frame =
       readonly isStale: boolean;
       readonly isStuck: boolean;
       readonly lapses: LapseReport;
-      readonly marks: readonly Mark[];
+      readonly marks: readonly FreshnessMark[];
       readonly heads: Heads;
     }
   /** Follows a `mark` in a large cluster, to pass on other members' reports of expired leases. */
-  | { readonly kind: "lapses"; readonly stamp: number; readonly lapses: readonly ToldLapse[] };
+  | { readonly kind: "lapses"; readonly stamp: number; readonly lapses: readonly ForwardedLapse[] };
 
 /** The leases that have expired at the sender, but whose expiry it could not write, for example on a full disk. */
 export interface LapseReport {
@@ -159,7 +159,7 @@ export interface LapseReport {
 }
 
 /** The `leases` bits that another member reported `ageMs` ago. */
-export interface ToldLapse {
+export interface ForwardedLapse {
   readonly node: NodeId;
   readonly leases: number;
   readonly ageMs: number;

@@ -13,7 +13,7 @@ export interface Interval {
   readonly high: number;
 }
 
-const SPACE = 2 ** 32;
+const HASH_SPACE = 2 ** 32;
 /** The number of groups changes only when the cluster's size is outside the ideal range by these factors. */
 const SLACK_LOW = 0.7;
 const SLACK_HIGH = 1.4;
@@ -30,11 +30,11 @@ function placeOf(node: NodeId): number {
 }
 
 export function groupOf(node: NodeId, groups: number): number {
-  return Math.floor((placeOf(node) / SPACE) * groups);
+  return Math.floor((placeOf(node) / HASH_SPACE) * groups);
 }
 
 export function intervalOf(group: number, groups: number): Interval {
-  return { low: (group * SPACE) / groups, high: ((group + 1) * SPACE) / groups };
+  return { low: (group * HASH_SPACE) / groups, high: ((group + 1) * HASH_SPACE) / groups };
 }
 
 export function isWithin(node: NodeId, { low, high }: Interval): boolean {

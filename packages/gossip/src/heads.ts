@@ -28,7 +28,7 @@ export interface Pull {
 export class HeadGossip {
   readonly #config: GossipConfig;
   /** How many more times each origin's head is announced. */
-  readonly #toTell = new Map<OriginId, number>();
+  readonly #announcementsLeft = new Map<OriginId, number>();
   readonly #missing = new Map<OriginId, MissingVersions>();
   /** Whether the announcement timer is set. It fires once more after the last head, so an empty map does not tell. */
   #isScheduled = false;
@@ -48,17 +48,20 @@ export class HeadGossip {
     const isFirst = !this.#isScheduled;
     this.#isScheduled = true;
     const wasRequested = (this.#missing.get(origin)?.tries ?? 0) > 0;
-    this.#toTell.set(origin, isOwn || wasRequested ? this.#config.headsRepeat : (this.#toTell.get(origin) ?? 1));
+    this.#announcementsLeft.set(
+      origin,
+      isOwn || wasRequested ? this.#config.headsRepeat : (this.#announcementsLeft.get(origin) ?? 1),
+    );
     return isFirst;
   }
 
   /** Returns the heads to announce now. Unless the result is empty, the caller must set the timer again. */
   takeDue(headOf: (origin: OriginId) => number): Heads {
     const heads = new Map<OriginId, number>();
-    for (const [origin, times] of this.#toTell) {
+    for (const [origin, times] of this.#announcementsLeft) {
       heads.set(origin, headOf(origin));
-      if (times <= 1) this.#toTell.delete(origin);
-      else this.#toTell.set(origin, times - 1);
+      if (times <= 1) this.#announcementsLeft.delete(origin);
+      else this.#announcementsLeft.set(origin, times - 1);
     }
     this.#isScheduled = heads.size > 0;
     return heads;

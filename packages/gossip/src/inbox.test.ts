@@ -1,7 +1,7 @@
 /**
  * The inbox releases each origin's changes in order and exactly once, whatever order they arrive in, and is bounded.
  */
-import { type Change, changeBytes, type Holding, holdAlso, NO_HOLDING, type OriginId, Ranges } from "@patina/base";
+import { type Change, changeBytes, type Holding, withVersions, NO_HOLDING, type OriginId, Ranges } from "@patina/base";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { defaultGossipConfig, type GossipConfig, testGossipConfig } from "./config.js";
@@ -178,7 +178,7 @@ describe("order", () => {
                 ? [it.change.origin, Ranges.of(it.change.version, it.change.version)]
                 : [it.empty.origin, it.empty.versions];
             for (const [low, high] of got.spans) for (let v = low; v <= high; v++) applied[origin]?.push(v);
-            holdings.set(origin, holdAlso(holdings.get(origin) ?? NO_HOLDING, got));
+            holdings.set(origin, withVersions(holdings.get(origin) ?? NO_HOLDING, got));
           }
           return more;
         };

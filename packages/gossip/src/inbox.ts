@@ -35,7 +35,7 @@ export interface Ready {
 export type SliceScope = "all" | "fresh";
 
 /** An origin's buffer, with the range of versions (`next` to `last`) that may be applied next. */
-interface Line {
+interface OriginQueue {
   readonly origin: OriginId;
   readonly parked: ReorderBuffer;
   readonly next: number;
@@ -89,8 +89,8 @@ export class Inbox {
     const kept = all.takeSpans(Math.max(0, room));
     if (kept.spanCount < all.spanCount) this.#dropped++;
     const next = nextVersion(holdings.get(origin) ?? NO_HOLDING);
-    const inLine = versions.spans.find(([low, high]) => low <= next && next <= high);
-    const taken = inLine === undefined ? kept : kept.union(Ranges.of(next, inLine[1]));
+    const spanWithNext = versions.spans.find(([low, high]) => low <= next && next <= high);
+    const taken = spanWithNext === undefined ? kept : kept.union(Ranges.of(next, spanWithNext[1]));
     this.#update(parked, origin, () => parked.setEmpties(taken));
   }
 
@@ -117,20 +117,24 @@ export class Inbox {
     const early: Change[] = [];
     let bytes = 0;
     let more = false;
-    let waiting = this.#inTurn(served).map(([origin, parked]) => ({ origin, parked, ...lineOf(holdings.get(origin)) }));
+    let waiting = this.#inTurn(served).map(([origin, parked]) => ({
+      origin,
+      parked,
+      ...nextRangeOf(holdings.get(origin)),
+    }));
     while (waiting.length > 0) {
       const again: typeof waiting = [];
-      for (const line of waiting) {
+      for (const queue of waiting) {
         // This runs even when the slice is full, so that `early` lists every origin that is waiting for the clock.
-        const turn = this.#serve(line, { roomBytes: bytesMax - bytes, isFirst: bytes === 0 }, latest);
+        const turn = this.#serve(queue, { roomBytes: bytesMax - bytes, isFirst: bytes === 0 }, latest);
         for (const arrival of turn.arrivals) arrivals.push(arrival);
         bytes += turn.bytes;
         if (turn.early !== undefined) early.push(turn.early);
         if (!turn.more) continue;
         // Either the slice is full, or a gap has been filled and the versions after it are already held. In both cases,
         // the next slice continues from the updated holdings.
-        if (turn.arrivals.length === 0 || turn.next > line.last) more = true;
-        else again.push({ ...line, next: turn.next });
+        if (turn.arrivals.length === 0 || turn.next > queue.last) more = true;
+        else again.push({ ...queue, next: turn.next });
       }
       waiting = again;
     }
@@ -165,7 +169,7 @@ export class Inbox {
     return waiting.sort(([, a], [, b]) => rank(a) - rank(b));
   }
 
-  #serve({ origin, parked, next, last }: Line, room: SliceRoom, latest: Hlc): Turn {
+  #serve({ origin, parked, next, last }: OriginQueue, room: SliceRoom, latest: Hlc): Turn {
     return this.#update(parked, origin, () => {
       parked.forgetBelow(next);
       const turn = parked.take(next, last, { ...room, turnBytes: this.#config.turnBytes }, latest);
@@ -211,7 +215,7 @@ export class Inbox {
 }
 
 /** The versions that can be applied next: from the first missing one to the end of that gap. */
-function lineOf(holding: Holding = NO_HOLDING): { next: number; last: number } {
+function nextRangeOf(holding: Holding = NO_HOLDING): { next: number; last: number } {
   return { next: nextVersion(holding), last: holding.gaps.spans[0]?.[1] ?? Infinity };
 }
 

@@ -12,12 +12,12 @@ export type {
   Frame,
   OriginLink,
   LapseReport,
-  ToldLapse,
-  Mark,
+  ForwardedLapse,
+  FreshnessMark,
   OriginRanges,
   Report,
   SnapshotPiece,
-  Start,
+  ProcessStart,
   UnknownFrame,
 } from "./frame.js";
 export {
@@ -29,12 +29,12 @@ export {
   NO_CURSOR,
   NOT_COMPARABLE,
 } from "./frame-codec.js";
-export { Gathering } from "./gathering.js";
+export { BusyDetector } from "./busy-detector.js";
 export { RecentOrigins } from "./recent-origins.js";
 export { groupCount, groupOf, type Interval, intervalOf } from "./groups.js";
 export { HeadGossip } from "./heads.js";
 export { Inbox, type SliceScope } from "./inbox.js";
-export { canHelp, needFrom } from "./need.js";
+export { hasVersionsBeyond, needFrom } from "./need.js";
 export { describeProtocol, haveCommonVersion, PROTOCOL, type ProtocolRange } from "./protocol-range.js";
 export { SeenCache } from "./seen-cache.js";
 export { Stability } from "./stability.js";

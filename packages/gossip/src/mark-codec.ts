@@ -12,7 +12,7 @@ import {
   readHeads,
   writeHeads,
 } from "@patina/base";
-import type { Frame, Mark, ToldLapse } from "./frame.js";
+import type { Frame, FreshnessMark, ForwardedLapse } from "./frame.js";
 
 type MarkFrame = Extract<Frame, { kind: "mark-want" | "mark" | "lapses" }>;
 
@@ -65,11 +65,11 @@ export function readMarkFrame(kind: MarkFrame["kind"], reader: ByteReader): Mark
   return { kind, stamp, isStale: (flags & STALE) !== 0, isStuck: (flags & STUCK) !== 0, lapses, marks, heads };
 }
 
-function readLapse(reader: ByteReader): ToldLapse {
+function readLapse(reader: ByteReader): ForwardedLapse {
   return { node: reader.hex(NODE_ID_LENGTH), leases: reader.u8(), ageMs: reader.varint() };
 }
 
-function readMark(reader: ByteReader): Mark {
+function readMark(reader: ByteReader): FreshnessMark {
   const mark = { origin: reader.hex(ORIGIN_ID_LENGTH), head: reader.varint(), ageMs: reader.varint() };
   return reader.u8() === 1 ? { ...mark, isLate: true } : mark;
 }

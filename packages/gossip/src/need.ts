@@ -39,7 +39,7 @@ export function needFrom(
 }
 
 /** Whether `mine` holds any version that `theirs` lacks. */
-export function canHelp(mine: Iterable<readonly [OriginId, Holding]>, theirs: HoldingLookup): boolean {
+export function hasVersionsBeyond(mine: Iterable<readonly [OriginId, Holding]>, theirs: HoldingLookup): boolean {
   for (const [origin, holding] of mine) if (!versionsBeyond(holding, theirs.get(origin)).isEmpty) return true;
   return false;
 }

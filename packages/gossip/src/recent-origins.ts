@@ -11,20 +11,20 @@ export class RecentOrigins {
   readonly #held: HeldVersions;
   readonly #config: GossipConfig;
   /** The values of `held.revision` at the start of the previous period and of the current one. */
-  #marks: readonly [last: number, present: number];
+  #periodRevisions: readonly [last: number, present: number];
   #periodBeganMs: number | undefined;
 
   constructor(held: HeldVersions, config: GossipConfig) {
     this.#held = held;
     this.#config = config;
-    this.#marks = [held.mark, held.mark];
+    this.#periodRevisions = [held.revision, held.revision];
   }
 
   /** Starts a new period if the current one is over. Must be called regularly. */
   age({ monotonicMs }: Now): void {
     if (monotonicMs - (this.#periodBeganMs ??= monotonicMs) < this.#config.recentPeriodMs) return;
     this.#periodBeganMs = monotonicMs;
-    this.#marks = [this.#marks[1], this.#held.mark];
+    this.#periodRevisions = [this.#periodRevisions[1], this.#held.revision];
   }
 
   /**
@@ -32,12 +32,12 @@ export class RecentOrigins {
    * would hardly be larger.
    */
   describe(earlier?: {
-    readonly mark: number;
+    readonly revision: number;
     readonly holdings: Holdings;
   }): { readonly holdings: Holdings; readonly restHash: string } | undefined {
     const { wholeOriginsMax, spansMax } = this.#config;
     if (this.#held.size <= wholeOriginsMax) return undefined;
-    const origins = this.#held.changedSince(Math.min(this.#marks[0], earlier?.mark ?? Infinity));
+    const origins = this.#held.changedSince(Math.min(this.#periodRevisions[0], earlier?.revision ?? Infinity));
     if (origins.length >= this.#held.size) return undefined;
     const source = earlier?.holdings ?? this.#held;
     const holdings = new Map(origins.map((origin) => [origin, source.get(origin) ?? NO_HOLDING]));

@@ -45,9 +45,9 @@ export class ReorderBuffer {
   #empties = Ranges.empty;
   #bytes = 0;
 
-  constructor(origin: OriginId, cameAfter: number) {
+  constructor(origin: OriginId, createdInSlice: number) {
     this.#origin = origin;
-    this.createdInSlice = cameAfter;
+    this.createdInSlice = createdInSlice;
   }
 
   get bytes(): number {
@@ -147,11 +147,11 @@ export class ReorderBuffer {
       else version = (arrival.empty.versions.spans.at(-1)?.[1] ?? version) + 1;
     }
     this.forgetBelow(version);
-    const more = version > last ? !this.isEmpty : isFull && this.#follows(version);
+    const more = version > last ? !this.isEmpty : isFull && this.#isBuffered(version);
     return { arrivals, bytes, early, next: version, more };
   }
 
-  #follows(version: number): boolean {
+  #isBuffered(version: number): boolean {
     return this.#changes.has(version) || this.#spanAt(version) !== undefined;
   }
 

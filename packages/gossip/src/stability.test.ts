@@ -85,7 +85,7 @@ test("reports that refer to this member's holdings never make more stable than t
   const mine = new HeldTable();
   const stability = new Stability(0);
   const round = (listed: number, meanwhile: () => void = () => undefined) => {
-    stability.noteAlike("peer", new Map([[a, upTo(listed)]]), mine);
+    stability.noteHeldExcept("peer", new Map([[a, upTo(listed)]]), mine);
     meanwhile();
     stability.noteHeld("self", mine.all());
     return stability.advance(["peer", "self"], { monotonicMs: 0 });

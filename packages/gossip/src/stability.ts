@@ -56,26 +56,26 @@ export class Stability {
    * Records that a replica, identified by its origin id, holds these versions on disk. Only its first report in a round
    * counts.
    */
-  noteHeld(copy: OriginId, holdings: Holdings): void {
-    this.#round.note(copy, holdings);
+  noteHeld(replica: OriginId, holdings: Holdings): void {
+    this.#round.note(replica, holdings);
   }
 
   /** Like `noteHeld`, for a replica that holds the same versions as this member, except for the `listed` origins. */
-  noteAlike(copy: OriginId, listed: Holdings, mine: HeldVersions): void {
-    this.#round.noteAlike(copy, listed, mine);
+  noteHeldExcept(replica: OriginId, listed: Holdings, mine: HeldVersions): void {
+    this.#round.noteHeldExcept(replica, listed, mine);
   }
 
   /** Whether all the given replicas have reported in this round. */
-  isRoundOver(copies: readonly OriginId[]): boolean {
-    return this.#round.isOf(copies);
+  isRoundOver(replicas: readonly OriginId[]): boolean {
+    return this.#round.hasReportsFrom(replicas);
   }
 
   /**
    * Ends the round if all the given replicas have reported, including those of members that are down. Returns the newly
    * stable version of each origin, or undefined if nothing has become stable.
    */
-  advance(copies: readonly OriginId[], { monotonicMs }: Pick<Now, "monotonicMs">): Heads | undefined {
-    if (!this.#round.isOf(copies)) return undefined;
+  advance(replicas: readonly OriginId[], { monotonicMs }: Pick<Now, "monotonicMs">): Heads | undefined {
+    if (!this.#round.hasReportsFrom(replicas)) return undefined;
     const { heldByAll, heldByAny } = this.#round.end();
     this.#round = new Round();
     const before = this.#candidate;
@@ -98,9 +98,9 @@ class Round {
   /** Set once a report has referred to this member's holdings. */
   #mine: HeldVersions | undefined;
 
-  note(copy: OriginId, holdings: Holdings): void {
-    if (this.#reported.has(copy)) return;
-    this.#reported.add(copy);
+  note(replica: OriginId, holdings: Holdings): void {
+    if (this.#reported.has(replica)) return;
+    this.#reported.add(replica);
     this.#add(holdings);
   }
 
@@ -109,9 +109,9 @@ class Round {
    * so this member's holdings at the first such report are a lower bound for the unlisted origins, and those at the end
    * of the round are an upper bound. Using these bounds can only delay stability, so it is safe.
    */
-  noteAlike(copy: OriginId, listed: Holdings, mine: HeldVersions): void {
-    if (this.#reported.has(copy)) return;
-    this.#reported.add(copy);
+  noteHeldExcept(replica: OriginId, listed: Holdings, mine: HeldVersions): void {
+    if (this.#reported.has(replica)) return;
+    this.#reported.add(replica);
     if (this.#mine === undefined) this.#add(mine.all());
     this.#mine = mine;
     for (const [origin, holding] of listed) {
@@ -140,9 +140,11 @@ class Round {
     }
   }
 
-  isOf(copies: readonly OriginId[]): boolean {
+  hasReportsFrom(replicas: readonly OriginId[]): boolean {
     return (
-      copies.length > 0 && this.#reported.size >= copies.length && copies.every((copy) => this.#reported.has(copy))
+      replicas.length > 0 &&
+      this.#reported.size >= replicas.length &&
+      replicas.every((replica) => this.#reported.has(replica))
     );
   }
 }

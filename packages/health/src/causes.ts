@@ -11,23 +11,27 @@ import { type FindingName, kindOf, SEVERITIES } from "./kinds.js";
 import { someOf } from "./words.js";
 
 /** Up to this many unreachable agents are listed separately, because each may have its own cause and remedy. */
-const SILENT_APART_MAX = 3;
+const SEPARATE_UNREACHABLE_MAX = 3;
 const NAMED_MAX = 5;
 
-const OF_BACKUP = ["refused-checkpoint", "waiting-changes", "old-checkpoint"] as const;
+const BACKUP_SYMPTOMS = ["refused-checkpoint", "waiting-changes", "old-checkpoint"] as const;
 /** Pairs of a cause and the findings that it produces in the same cluster. The root causes come first. */
 type Effects = readonly (readonly [FindingName, readonly FindingName[]])[];
 const STORE_EFFECTS: Effects = [
-  ["unreadable-store", ["failing-checkpoints", ...OF_BACKUP]],
-  ["foreign-store", OF_BACKUP],
-  ["failing-checkpoints", OF_BACKUP],
-  ["refused-checkpoint", OF_BACKUP],
+  ["unreadable-store", ["failing-checkpoints", ...BACKUP_SYMPTOMS]],
+  ["foreign-store", BACKUP_SYMPTOMS],
+  ["failing-checkpoints", BACKUP_SYMPTOMS],
+  ["refused-checkpoint", BACKUP_SYMPTOMS],
   ["waiting-changes", ["old-checkpoint"]],
 ];
 const EFFECTS: Effects = [...STORE_EFFECTS, ["conflicting-schema", ["schema-file"]]];
-const OF_LOSS: readonly string[] = ["silent-agent", "silent-region", "uncounted-apps"] satisfies FindingName[];
+const EFFECTS_IN_LOST_CLUSTER: readonly string[] = [
+  "silent-agent",
+  "silent-region",
+  "uncounted-apps",
+] satisfies FindingName[];
 /** Agents of other clusters report these findings about a lost region, with the region's name in the text. */
-const OF_LOST_REGION: readonly string[] = ["lost-region", "partial-catalog"] satisfies FindingName[];
+const REPORTS_OF_LOST_REGION: readonly string[] = ["lost-region", "partial-catalog"] satisfies FindingName[];
 
 /** Returns the top-level findings, each with the findings that it causes in `effects`. */
 export function byCause(findings: readonly Finding[], clusters: readonly string[]): Finding[] {
@@ -44,16 +48,16 @@ export function byCause(findings: readonly Finding[], clusters: readonly string[
       (cause) => cause !== undefined && rankOf(cause) <= rankOf(it),
     );
   };
-  const below = new Map<Finding | undefined, Finding[]>();
-  for (const it of findings) append(below, causeOf(it), it);
-  const treeOf = (it: Finding): Finding => ({ ...it, effects: (below.get(it) ?? []).map(treeOf) });
-  return joinRepeats((below.get(undefined) ?? []).map(treeOf));
+  const effectsByCause = new Map<Finding | undefined, Finding[]>();
+  for (const it of findings) append(effectsByCause, causeOf(it), it);
+  const treeOf = (it: Finding): Finding => ({ ...it, effects: (effectsByCause.get(it) ?? []).map(treeOf) });
+  return joinRepeats((effectsByCause.get(undefined) ?? []).map(treeOf));
 }
 
 /** Whether the finding says that the backup is behind, or cannot be used. */
 export function isOfBackup(name: string): boolean {
   const others: readonly FindingName[] = ["separate-store", "unrestorable-backup", "waiting-agents"];
-  return [...STORE_EFFECTS.map(([cause]) => cause), ...OF_BACKUP, ...others].some((it) => it === name);
+  return [...STORE_EFFECTS.map(([cause]) => cause), ...BACKUP_SYMPTOMS, ...others].some((it) => it === name);
 }
 
 /** The sort key of a finding's severity. A lower rank is more severe. */
@@ -63,9 +67,9 @@ export function rankOf({ severity }: Pick<Finding, "severity">): number {
 
 /** Finds the loss of a whole cluster that explains the finding, if there is one. */
 function lossBehind(it: Finding, losses: readonly Finding[], running: ReadonlySet<string>): Finding | undefined {
-  if (OF_LOSS.includes(it.name)) return losses.find(({ cluster }) => cluster === it.cluster);
+  if (EFFECTS_IN_LOST_CLUSTER.includes(it.name)) return losses.find(({ cluster }) => cluster === it.cluster);
   if (it.name === "unreachable-routers") return losses.find(({ cluster }) => cluster === GLOBAL);
-  if (!OF_LOST_REGION.includes(it.name)) return undefined;
+  if (!REPORTS_OF_LOST_REGION.includes(it.name)) return undefined;
   // If the text also names a running region, the loss explains only part of it, so the finding stays separate.
   const words = it.detail.split(/[\s,:;]+/);
   return words.some((word) => running.has(word)) ? undefined : losses.find(({ cluster }) => words.includes(cluster));
@@ -83,7 +87,7 @@ function joinRepeats(findings: readonly Finding[]): Finding[] {
   }
   return [...alike.values()].flatMap((same) => {
     const [first] = same;
-    const apartMax = first?.name === "silent-agent" ? SILENT_APART_MAX : 1;
+    const apartMax = first?.name === "silent-agent" ? SEPARATE_UNREACHABLE_MAX : 1;
     return first === undefined || same.length <= apartMax ? same : joined(first, same);
   });
 }

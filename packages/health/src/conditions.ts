@@ -5,7 +5,7 @@
  * groups and sorts them.
  */
 import { type AgentFacts, type ClusterFacts, GLOBAL, type Restore } from "./facts.js";
-import { type Finding, findingOf, type Particulars, titleOf } from "./finding.js";
+import { type Finding, findingOf, type FindingDetails, titleOf } from "./finding.js";
 import { type FindingName, IF_GONE } from "./kinds.js";
 import { count, duration } from "./words.js";
 
@@ -14,7 +14,7 @@ const WAITING_MS_MAX = 60_000;
 /** How old the newest checkpoint may be. This matches the alert PatinaCheckpointOld. */
 const CHECKPOINT_OLD_MS = 600_000;
 
-type Found = readonly [name: FindingName, particulars: Particulars];
+type Found = readonly [name: FindingName, particulars: FindingDetails];
 
 export function conditionsOf(facts: ClusterFacts): Finding[] {
   const { cluster, agents } = facts;
@@ -25,13 +25,13 @@ export function conditionsOf(facts: ClusterFacts): Finding[] {
     ...ofStore(facts),
     ...ofObserver(facts),
   ];
-  const reported = agents.flatMap(({ name: agent, agents: some = 1, reported: own = [] }) =>
+  const reported = agents.flatMap(({ name: agent, agents: agentCount = 1, reported: own = [] }) =>
     own.map(({ name, severity, text }) => {
-      const who = some === 1 ? agent : `${agent} and ${count(some - 1, "other")}`;
+      const who = agentCount === 1 ? agent : `${agent} and ${count(agentCount - 1, "other")}`;
       return findingOf(name, cluster, {
         agent,
         severity,
-        count: some,
+        count: agentCount,
         detail: text,
         text: `${cluster} ${who}: ${text}`,
         // A region's drain is reported by a single worker, but the title should name the region.
@@ -85,7 +85,7 @@ function ofContact({ cluster, agents, isAllAsked, failure, unheardMs }: ClusterF
 function ofState(cluster: string, facts: AgentFacts): Found[] {
   const { name: agent, agents = 1, state, forMs, reasons, through, successor, removal } = facts;
   const who = `${cluster} ${agent}`;
-  const about = (name: FindingName, text: string, more: Partial<Particulars> = {}): Found[] => [
+  const about = (name: FindingName, text: string, more: Partial<FindingDetails> = {}): Found[] => [
     [name, { agent, count: agents, text: `${who} ${text}`, ...more }],
   ];
   const absent = {
@@ -115,8 +115,8 @@ function ofState(cluster: string, facts: AgentFacts): Found[] {
     case "silent": {
       const way = through === undefined ? "" : ` at ${through}: either the agent or the network path is down`;
       if (successor === undefined) return about("silent-agent", `does not answer${way}${since}`, absent);
-      const namesake = `Its name is also used by ${successor}, which is running. If the unreachable host is permanently gone, run \`${removal}\``;
-      return about("silent-agent", `does not answer${way}. ${namesake}`, { ...absent, detail: namesake });
+      const duplicateNote = `Its name is also used by ${successor}, which is running. If the unreachable host is permanently gone, run \`${removal}\``;
+      return about("silent-agent", `does not answer${way}. ${duplicateNote}`, { ...absent, detail: duplicateNote });
     }
   }
 }

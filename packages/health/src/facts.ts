@@ -81,7 +81,7 @@ export interface EmptiedApps {
 }
 
 /** The unhealthy apps of the whole fleet. */
-export interface HurtApps {
+export interface UnhealthyApps {
   /** Routers of 0.4.0 do not send this field. */
   readonly emptied?: EmptiedApps;
   /** The apps that have no healthy machine in any region. */
@@ -145,5 +145,5 @@ export interface ClusterFacts {
 export interface FleetFacts {
   readonly clusters: readonly ClusterFacts[];
   /** The fleet's unhealthy apps, according to a router or to a worker of a standalone fleet. */
-  readonly hurt?: HurtApps | undefined;
+  readonly hurt?: UnhealthyApps | undefined;
 }

@@ -32,14 +32,14 @@ export interface Finding {
 }
 
 /** The details of one case, which override the defaults of the finding's kind. */
-export type Particulars = Pick<Finding, "text"> &
+export type FindingDetails = Pick<Finding, "text"> &
   Partial<Pick<Finding, "severity" | "count" | "title" | "detail" | "impact" | "remedy" | "runbook" | "apps">> & {
     readonly agent?: string;
   };
 
 export const APPS = "apps";
 
-export function findingOf(name: string, cluster: string, { agent, ...own }: Particulars): Finding {
+export function findingOf(name: string, cluster: string, { agent, ...own }: FindingDetails): Finding {
   const [severity, title] = kindOf(name);
   const isOne = agent !== undefined && (own.count ?? 1) === 1;
   const clusterLabel = cluster === GLOBAL ? "The global tier" : cluster;
@@ -69,7 +69,7 @@ export function runbookIn(text: string): { readonly runbook?: string } {
   return runbook === undefined ? {} : { runbook };
 }
 
-function withOwnRunbook({ text, detail = "" }: Particulars): Partial<Finding> {
+function withOwnRunbook({ text, detail = "" }: FindingDetails): Partial<Finding> {
   return { ...runbookIn(text), text: text.replace(OWN_RUNBOOK, ""), detail: detail.replace(OWN_RUNBOOK, "") };
 }
 
@@ -77,7 +77,7 @@ function withOwnRunbook({ text, detail = "" }: Particulars): Partial<Finding> {
  * The usual impact of these findings concerns a worker's machines. A router has none, so it gets `ROUTER_IMPACT`
  * instead.
  */
-const OF_ONE_ROUTER = new Set([
+const SINGLE_ROUTER_KINDS = new Set([
   "silent-agent",
   "unheard-member",
   "expired-certificate",
@@ -99,7 +99,7 @@ export function adviceOf(
   const [, , general, runbook, impact] = kindOf(name);
   const remedy = remedyIn(cluster, agent === undefined && general.includes(" NAME ") ? MEMBERS : general);
   return {
-    impact: cluster === GLOBAL && OF_ONE_ROUTER.has(name) ? ROUTER_IMPACT : impact,
+    impact: cluster === GLOBAL && SINGLE_ROUTER_KINDS.has(name) ? ROUTER_IMPACT : impact,
     remedy: remedy.replace(" NAME ", () => ` ${shellWord(agent ?? "")} `),
     runbook: `ops/${runbook}`,
   };

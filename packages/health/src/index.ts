@@ -23,7 +23,7 @@ export {
   type EmptiedApps,
   type FleetFacts,
   GLOBAL,
-  type HurtApps,
+  type UnhealthyApps,
 } from "./facts.js";
 export {
   adviceOf,

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { appStateOf, tallyOf } from "./app-states.js";
-import type { AgentFacts, ClusterFacts, HurtApps } from "./facts.js";
+import type { AgentFacts, ClusterFacts, UnhealthyApps } from "./facts.js";
 import { withEffects } from "./finding.js";
 import { judgeFleet } from "./judge.js";
 import { type FindingName, KINDS, SEVERITIES, severityOf } from "./kinds.js";
@@ -195,7 +195,7 @@ test.each([
 
 test("the judge claims no more about apps than is known", () => {
   const lost = tallyOf("syd", { "region-lost": ["mail"] });
-  const titleOf = (agent: AgentFacts, hurt: HurtApps) =>
+  const titleOf = (agent: AgentFacts, hurt: UnhealthyApps) =>
     judgeFleet({ clusters: [asked("syd", [agent])], hurt })[0]?.title;
   expect([
     titleOf(silent("a"), { down: lost, degraded: NONE, uncounted: [] }),

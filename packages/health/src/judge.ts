@@ -7,7 +7,7 @@ import { type Cause, CAUSE_TEXTS } from "@patina/endpoints";
 import { byCause, rankOf } from "./causes.js";
 import { conditionsOf } from "./conditions.js";
 import { explainCommand, ofEmptied } from "./emptied.js";
-import { type Apps, type ClusterFacts, type FleetFacts, GLOBAL, type HurtApps } from "./facts.js";
+import { type Apps, type ClusterFacts, type FleetFacts, GLOBAL, type UnhealthyApps } from "./facts.js";
 import { agreeing, APPS, type Finding, findingOf } from "./finding.js";
 import { type FindingName, kindOf, KINDS } from "./kinds.js";
 import { ofRouterPlacement } from "./router-placement.js";
@@ -42,7 +42,7 @@ export function judgeFleet({ clusters, hurt }: FleetFacts): Finding[] {
   });
   const names = clusters.map(({ cluster }) => cluster);
   const causes = byCause([...clusters.flatMap(conditionsOf), ...uncounted, ...ofRouterPlacement(clusters)], names);
-  causes.sort((a, b) => rankOf(a) - rankOf(b) || placeOf(a) - placeOf(b));
+  causes.sort((a, b) => rankOf(a) - rankOf(b) || sortOrderOf(a) - sortOrderOf(b));
   // A platform that scales apps to zero always has apps that have just lost their last endpoint. They must not push a
   // problem off the first screen.
   const problems = causes.filter(({ severity }) => severity === "problem");
@@ -53,11 +53,11 @@ export function judgeFleet({ clusters, hurt }: FleetFacts): Finding[] {
  * The order among findings of equal severity. A lost region comes first, because it explains more than any single
  * agent's finding.
  */
-function placeOf({ name, cluster, subject }: Finding): number {
+function sortOrderOf({ name, cluster, subject }: Finding): number {
   return name === "lost-region" && subject === cluster ? -1 : (ORDER.get(name) ?? ORDER.size);
 }
 
-function ofFleet({ down, degraded, uncounted }: HurtApps, clusters: readonly ClusterFacts[]): Finding[] {
+function ofFleet({ down, degraded, uncounted }: UnhealthyApps, clusters: readonly ClusterFacts[]): Finding[] {
   const isWhole = uncounted.length === 0;
   // A region that answers the observer and not the routers may still serve its apps.
   const isOnlyCutOff = ({ region, cause }: Apps["causes"][number]): boolean =>

@@ -9,7 +9,7 @@ import {
   type ClusterFacts,
   type FleetFacts,
   GLOBAL,
-  type HurtApps,
+  type UnhealthyApps,
   type Reported,
 } from "./facts.js";
 import { isSupported, oldRelease } from "./releases.js";
@@ -84,10 +84,12 @@ export function factsOfReport(
   cluster: string,
   { by, workers, unwell, notices, checkpoints, routerHosts }: Report,
 ): ClusterFacts {
-  const ailing = Object.entries(STATES).flatMap(([tile, state]): AgentFacts[] => {
+  const unhealthy = Object.entries(STATES).flatMap(([reportedState, state]): AgentFacts[] => {
     const named =
-      unwell?.filter((it) => it.state === tile).map(({ worker, ...rest }) => ({ ...rest, name: worker, state })) ?? [];
-    const agents = (workers[tile] ?? 0) - named.length;
+      unwell
+        ?.filter((it) => it.state === reportedState)
+        .map(({ worker, ...rest }) => ({ ...rest, name: worker, state })) ?? [];
+    const agents = (workers[reportedState] ?? 0) - named.length;
     return agents <= 0 ? named : [...named, { name: count(agents, "agent"), state, agents }];
   });
   // Skip `unready-agent`, because `unwell` already has those agents and their reasons.
@@ -110,7 +112,7 @@ export function factsOfReport(
     );
   // Every supported release sends `unwell`.
   if (unwell === undefined) reporting.push({ name: by, state: "running", reported: [oldRelease()] });
-  return { cluster, agents: [...ailing, ...reporting], backup: checkpoints ?? undefined, routerHosts };
+  return { cluster, agents: [...unhealthy, ...reporting], backup: checkpoints ?? undefined, routerHosts };
 }
 
 /**
@@ -124,7 +126,7 @@ export function factsOfRegion({ region, grade, heardAgeMs, failure, waiting, rep
 export function factsOfFleet(fleet: {
   readonly regions: readonly Overview[];
   readonly routers: Report;
-  readonly hurt?: HurtApps | undefined;
+  readonly hurt?: UnhealthyApps | undefined;
 }): FleetFacts {
   return { clusters: [...fleet.regions.map(factsOfRegion), factsOfReport(GLOBAL, fleet.routers)], hurt: fleet.hurt };
 }

@@ -11,13 +11,13 @@ export interface NumberStyle extends Pick<ReadFlags, "decimal"> {
   readonly delimiter: string;
 }
 
-const WRITTEN = {
+const NUMBER_PATTERNS = {
   point: /^([+-]?(?:\d*|[1-9]\d{0,2}(?:[,'’\s]\d{2,3})*[,'’\s]\d{3}))(?:\.(\d*))?(e[+-]?\d+)?$/i,
   comma: /^([+-]?(?:\d*|[1-9]\d{0,2}(?:[.'’\s]\d{3})+))(?:,(\d*))?(e[+-]?\d+)?$/i,
 };
 /** Matches a number such as 1,234, which is above a thousand in some countries, and just above one in others. */
 const AMBIGUOUS = /^[+-]?[1-9]\d{0,2}[.,]\d{3}$/;
-const SAY_WHICH = "Say how the file writes numbers: --decimal point for 1,234.5, or --decimal comma for 1.234,5.";
+const DECIMAL_HINT = "Say how the file writes numbers: --decimal point for 1,234.5, or --decimal comma for 1.234,5.";
 
 /**
  * Rewrites a number with a decimal point and without thousands separators. Text that is not a number is passed through
@@ -31,14 +31,14 @@ export function csvNumber({ name, kind }: TypedColumn, field: string, { decimal,
   const [byPoint, byComma] = [readAs("point", text), readAs("comma", text)];
   if (byPoint === undefined && byComma === undefined) return text;
   if (decimal === undefined && AMBIGUOUS.test(text) && (delimiter === ";" || kind === "integer")) {
-    throw refuse("which may have decimals or thousands", SAY_WHICH);
+    throw refuse("which may have decimals or thousands", DECIMAL_HINT);
   }
   let number: string | undefined;
   if (decimal !== undefined) number = decimal === "point" ? byPoint : byComma;
   else if (byPoint === text) number = text;
   else if (delimiter === ";") number = byComma;
   if (number === undefined)
-    throw refuse(`not a number${decimal === undefined ? "" : ` with a decimal ${decimal}`}`, SAY_WHICH);
+    throw refuse(`not a number${decimal === undefined ? "" : ` with a decimal ${decimal}`}`, DECIMAL_HINT);
   if (kind === "integer" && isShortened(number)) {
     throw refuse(
       "whose last digits may have been cut off",
@@ -48,8 +48,8 @@ export function csvNumber({ name, kind }: TypedColumn, field: string, { decimal,
   return number;
 }
 
-function readAs(decimal: keyof typeof WRITTEN, text: string): string | undefined {
-  const [, whole, fraction, exponent = ""] = WRITTEN[decimal].exec(text) ?? [];
+function readAs(decimal: keyof typeof NUMBER_PATTERNS, text: string): string | undefined {
+  const [, whole, fraction, exponent = ""] = NUMBER_PATTERNS[decimal].exec(text) ?? [];
   return whole?.replace(/[^\d+-]/g, "").concat(fraction === undefined ? "" : `.${fraction}`, exponent);
 }
 

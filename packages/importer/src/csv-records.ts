@@ -117,7 +117,7 @@ export class CsvReader {
       at = this.#afterPadding(field.end);
       const next = this.#bytes[at];
       if (next === delimiter) continue;
-      if (this.#isCutAt(at)) return "incomplete";
+      if (this.#needsMoreBytesAt(at)) return "incomplete";
       if (next === undefined || next === LINE_FEED || next === CARRIAGE_RETURN) return { fields, end: at };
       return { problem: "text follows a closing quote: a quote inside a quoted field must be doubled", offset };
     }
@@ -163,7 +163,7 @@ export class CsvReader {
   }
 
   /** Whether the buffer ends here, so that the next chunk could still complete a CRLF or a doubled quote. */
-  #isCutAt(end: number): boolean {
+  #needsMoreBytesAt(end: number): boolean {
     const isAtEnd = end >= this.#bytes.length - (this.#bytes[end] === CARRIAGE_RETURN ? 1 : 0);
     return isAtEnd && !this.#isLast;
   }
@@ -173,7 +173,7 @@ export class CsvReader {
     const rest = this.#bytes.subarray(this.#at);
     const ends = [rest.indexOf(LINE_FEED), rest.indexOf(CARRIAGE_RETURN)].filter((end) => end !== -1);
     const end = this.#at + Math.min(rest.length, ...ends);
-    if (!this.#isCutAt(end)) return end;
+    if (!this.#needsMoreBytesAt(end)) return end;
     if (rest.length <= LINE_BYTES_MAX) return undefined;
     const line = this.#line + 1;
     throw new AppError("row-too-large", `line ${line}: it has more than ${LINE_BYTES_MAX} bytes`, {

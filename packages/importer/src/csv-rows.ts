@@ -41,7 +41,7 @@ export async function* csvRows(
   if (titleLines.length > 0) options.onNote(`line ${header.line} names the columns; the text above it is left out`);
   let mayQuoteAll = header.fields.every(({ isQuoted }) => isQuoted) && options.null?.includes("") !== true;
   for await (const records of rows) {
-    const unclear = mayQuoteAll ? records.find((record) => hidesNull(record, layout)) : undefined;
+    const unclear = mayQuoteAll ? records.find((record) => hasAmbiguousEmptyField(record, layout)) : undefined;
     if (unclear !== undefined) {
       options.onNote(`line ${unclear.line}: "" is read as empty text; if it stands for no value, add --null ''`);
       mayQuoteAll = false;
@@ -53,7 +53,7 @@ export async function* csvRows(
 }
 
 /** Whether a record has a `""` that may mean NULL. An exporter that quotes every field writes both in the same way. */
-function hidesNull({ fields }: CsvRecord, { targets }: Layout): boolean {
+function hasAmbiguousEmptyField({ fields }: CsvRecord, { targets }: Layout): boolean {
   const takesBoth = ({ kind, isNullable }: ImportColumn): boolean => kind === "text" && isNullable;
   return (
     fields.every(({ isQuoted }) => isQuoted) &&

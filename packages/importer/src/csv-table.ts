@@ -3,7 +3,7 @@
  * Excel's `sep=` line. Each separator is therefore tried on each of the first records, and the combination with the
  * most expected column names wins.
  */
-import { AppError, placeOf } from "@patina/base";
+import { AppError, textPositionOf } from "@patina/base";
 import type { TextStream } from "@patina/system";
 import {
   type CsvDialect,
@@ -76,8 +76,8 @@ export function assertReadable(record: CsvRecord, { fields: names }: CsvRecord):
 
 /** Adds a position to an error: the file's line and column for the byte at `offset` in the record. */
 export function atOffset({ line: last, bytes }: CsvRecord, offset: number, thrown: unknown): AppError {
-  const upTo = (end: number): ReturnType<typeof placeOf> =>
-    placeOf(Buffer.from(bytes.subarray(0, end)).toString(), end);
+  const upTo = (end: number): ReturnType<typeof textPositionOf> =>
+    textPositionOf(Buffer.from(bytes.subarray(0, end)).toString(), end);
   const { line, column } = upTo(offset);
   return atPlace({ line: last - upTo(bytes.length).line + line, column }, thrown);
 }

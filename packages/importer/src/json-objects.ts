@@ -27,18 +27,18 @@ export async function* jsonObjects(
   chunks: AsyncIterable<Uint8Array>,
   isRowList: IsRowList,
 ): AsyncGenerator<readonly JsonObject[], void, void> {
-  const cutter = new Cutter(isRowList);
+  const splitter = new ObjectSplitter(isRowList);
   for await (const chunk of chunks) {
     try {
-      cutter.read(chunk);
+      splitter.read(chunk);
     } finally {
-      yield cutter.objects.splice(0);
+      yield splitter.objects.splice(0);
     }
   }
-  cutter.end();
+  splitter.end();
 }
 
-class Cutter {
+class ObjectSplitter {
   readonly objects: JsonObject[] = [];
   readonly #isRowList: IsRowList;
   /** The input from the start of the current object. It is decoded as Latin-1, so that each character is one byte. */
@@ -75,7 +75,7 @@ class Cutter {
       if (this.#state !== "outside") this.#inString(character);
       else if (character === "\n") [this.#line, this.#column] = [this.#line + 1, 0];
       else if (this.#depth > 0) this.#inObject(character, at);
-      else this.#between(character, at);
+      else this.#betweenObjects(character, at);
     }
   }
 
@@ -120,7 +120,7 @@ class Cutter {
     }
   }
 
-  #between(character: string, at: number): void {
+  #betweenObjects(character: string, at: number): void {
     if (" \t\r,\u001a".includes(character)) return;
     if (character === (this.#isInList ? "]" : "[")) {
       this.#isInList = !this.#isInList;

@@ -5,7 +5,7 @@
  */
 import { isUtf8 } from "node:buffer";
 import { linesOf, parseExactly, stringifyExactly } from "@patina/api";
-import { AppError, type TextPosition, placeOf } from "@patina/base";
+import { AppError, type TextPosition, textPositionOf } from "@patina/base";
 import { JSON_HINT, jsonMistake, type TextStream } from "@patina/system";
 import { type ColumnNames, type ImportColumn, namedTwice } from "./column-names.js";
 import { LINE_BYTES_MAX, RECORD_BYTES_MAX } from "./csv-records.js";
@@ -77,7 +77,7 @@ class ObjectRows {
   rowOf(bytes: Uint8Array, place: TextPosition): Uint8Array {
     const object = parseObject(bytes, place);
     if (object === undefined) return new Uint8Array(0);
-    const values = this.#ofTool(object) ?? this.#ofFields(object);
+    const values = this.#valuesFromToolOutput(object) ?? this.#valuesFromFields(object);
     for (const [column, path] of this.#names.mapped) {
       values.set(column, valueAt(object, path));
       if (values.get(column) !== undefined) this.#unseen.delete(path);
@@ -93,7 +93,7 @@ class ObjectRows {
     for (const path of this.#unseen) this.#options.onNote(`no object has the field ${path} that --map names`);
   }
 
-  #ofFields(object: Fields): Map<ImportColumn, unknown> {
+  #valuesFromFields(object: Fields): Map<ImportColumn, unknown> {
     const values = new Map<ImportColumn, unknown>();
     for (const [name, value] of Object.entries(object)) {
       const column = this.#names.find(name);
@@ -110,13 +110,13 @@ class ObjectRows {
   }
 
   /** Extracts the column values from an object that kubectl, Docker or Podman printed. Undefined for other objects. */
-  #ofTool(object: Fields): Map<ImportColumn, unknown> | undefined {
+  #valuesFromToolOutput(object: Fields): Map<ImportColumn, unknown> | undefined {
     const known = toolObject(object, this.#names.table.name);
     // If the table has a column for each of the object's fields, the object is imported without flattening.
-    const isWhole = (): boolean =>
+    const matchesTable = (): boolean =>
       Object.keys(object).every((name) => this.#names.find(name) !== undefined) &&
       this.#names.table.key.every((name) => name in object);
-    if (known === undefined || isWhole()) return undefined;
+    if (known === undefined || matchesTable()) return undefined;
     const values = new Map<ImportColumn, unknown>();
     for (const [name, value] of known.fields) {
       const column = this.#names.find(name);
@@ -142,11 +142,12 @@ function parseObject(bytes: Uint8Array, start: TextPosition): Fields | undefined
     const place = { line: start.line + line - 1, column: line === 1 ? start.column + column - 1 : column };
     return atPlace(place, new AppError("bad-request", what, { hint }));
   };
-  if (!isUtf8(bytes)) throw refuse(placeOf(text, text.indexOf("\uFFFD")), "the text is not UTF-8", ENCODING_HINT);
+  if (!isUtf8(bytes))
+    throw refuse(textPositionOf(text, text.indexOf("\uFFFD")), "the text is not UTF-8", ENCODING_HINT);
   if (text.trim() === "" || text === "\u001a") return undefined;
   if (!text.trimStart().startsWith("{")) {
     throw refuse(
-      placeOf(text, text.search(/\S/)),
+      textPositionOf(text, text.search(/\S/)),
       "it is not a JSON object",
       "Write one object per line, or name another --format.",
     );

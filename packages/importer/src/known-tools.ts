@@ -78,8 +78,8 @@ function ofContainer({ Names: names, Labels: labels, State: state }: Fields, isM
   return { name, app: service ?? name, state: isMachine ? stateOf(state) : state };
 }
 
-function stateOf(word: unknown): unknown {
-  return (typeof word === "string" && STATES.get(word.toLowerCase())) || word;
+function stateOf(toolState: unknown): unknown {
+  return (typeof toolState === "string" && STATES.get(toolState.toLowerCase())) || toolState;
 }
 
 function isFields(value: unknown): value is Fields {

@@ -9,7 +9,7 @@ import type { NodeId, Now } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
 import type { Outbox } from "./outbox.js";
 
-interface Record {
+interface FitnessRecord {
   isLagging: boolean;
   /** The times at which the member returned after being declared dead, within the last `flapWindowMs`. */
   returnsMs: number[];
@@ -20,7 +20,7 @@ export class FlapDetector {
   readonly #config: MembershipConfig;
   readonly #outbox: Outbox;
   /** Has entries only for members that have lagged or returned. */
-  readonly #records = new Map<NodeId, Record>();
+  readonly #records = new Map<NodeId, FitnessRecord>();
 
   constructor(config: MembershipConfig, outbox: Outbox) {
     this.#config = config;
@@ -54,13 +54,13 @@ export class FlapDetector {
     this.#records.delete(node);
   }
 
-  #record(node: NodeId): Record {
+  #record(node: NodeId): FitnessRecord {
     let record = this.#records.get(node);
     if (record === undefined) this.#records.set(node, (record = { isLagging: false, returnsMs: [], isFit: true }));
     return record;
   }
 
-  #update(node: NodeId, record: Record, now: Now): void {
+  #update(node: NodeId, record: FitnessRecord, now: Now): void {
     const { flapWindowMs, flapsMax } = this.#config;
     // Keep only enough entries to detect flapping, so that a node that keeps flapping cannot grow the list.
     record.returnsMs = record.returnsMs.filter((ms) => now.monotonicMs - ms < flapWindowMs).slice(-flapsMax - 1);

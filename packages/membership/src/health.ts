@@ -14,9 +14,9 @@ import { assert } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
 
 /** The moving average of the delay covers roughly this many timers. */
-const TIMERS = 16;
+const TIMERS_AVERAGED = 16;
 /** Caps one timer's delay, in multiples of `overloadStepMs`, so that a single stall does not count as an overload. */
-const STEPS_MAX = TIMERS - 1;
+const STEPS_MAX = TIMERS_AVERAGED - 1;
 
 export class LocalHealth {
   readonly #config: MembershipConfig;
@@ -46,7 +46,7 @@ export class LocalHealth {
     const { overloadStepMs, overloadFromMembers } = this.#config;
     const boundedMs = Math.max(0, Math.min(lateMs, STEPS_MAX * overloadStepMs));
     const countedMs = clusterSize < overloadFromMembers ? 0 : boundedMs;
-    this.#averageLateMs += (countedMs - this.#averageLateMs) / TIMERS;
+    this.#averageLateMs += (countedMs - this.#averageLateMs) / TIMERS_AVERAGED;
   }
 
   get isIsolated(): boolean {

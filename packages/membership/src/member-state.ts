@@ -58,8 +58,8 @@ export class MemberStateMachine {
     const offer = this.#roster.offer({ kind: "rumour", member: sender }, true, now);
     if (offer.kind === "applied") this.#onApplied(sender, offer.previous, undefined, now);
     if (offer.kind !== "stale") return;
-    const standing = this.#roster.get(sender.nodeId)?.member;
-    if (standing !== undefined && (standing.state !== "alive" || standing.boot > sender.boot)) {
+    const recorded = this.#roster.get(sender.nodeId)?.member;
+    if (recorded !== undefined && (recorded.state !== "alive" || recorded.boot > sender.boot)) {
       this.#outbox.accuse(sender.nodeId, this.accuserOf(sender.nodeId), now);
     }
   }

@@ -91,6 +91,6 @@ function isV6(host: string): boolean {
   if (dotted !== undefined && !V4.test(dotted)) return false;
   const halves = host.replace(/[^:]*\.[^:]*$/, "0:0").split("::"); // The dotted part stands for two groups.
   const groups = halves.flatMap((half) => (half === "" ? [] : half.split(":")));
-  const isWhole = halves.length === 1 ? groups.length === 8 : halves.length === 2 && groups.length < 8;
-  return isWhole && groups.every((group) => /^[0-9a-f]{1,4}$/i.test(group));
+  const hasValidGroupCount = halves.length === 1 ? groups.length === 8 : halves.length === 2 && groups.length < 8;
+  return hasValidGroupCount && groups.every((group) => /^[0-9a-f]{1,4}$/i.test(group));
 }

@@ -19,7 +19,7 @@ import type { Rumour } from "./message.js";
 import { Rtt } from "./rtt.js";
 
 /** A node's gossiped record, together with this node's local observations of it. */
-export interface Known {
+export interface RosterEntry {
   member: Member;
   /** When the node died or left, by our clock. Meaningless while it is present. */
   goneSinceMs: number;
@@ -35,13 +35,13 @@ export interface Known {
 /** Actions that are limited to one per interval and peer. */
 export type LimitedAction = "accuse" | "exchange" | "roster";
 
-export type Offer =
+export type OfferResult =
   | { readonly kind: "applied"; readonly previous: Member | undefined }
   | { readonly kind: "known" | "stale" | "unverified" | "implausible" | "expired" | "full" };
 
 export class Roster {
   readonly #config: MembershipConfig;
-  readonly #known = new Map<NodeId, Known>();
+  readonly #known = new Map<NodeId, RosterEntry>();
   #self: Member;
   #hash: number;
   #forgotten: NodeId[] = [];
@@ -70,7 +70,7 @@ export class Roster {
     return this.present().length + 1;
   }
 
-  get(node: NodeId): Known | undefined {
+  get(node: NodeId): RosterEntry | undefined {
     return this.#known.get(node);
   }
 
@@ -98,7 +98,7 @@ export class Roster {
    * Stores a record if it wins against the current one and passes the rules at the top of this file. `firstHand` means
    * that it comes from the node itself or from this node's own observation.
    */
-  offer({ member, ageMs = 0 }: Rumour, firstHand: boolean, now: Now): Offer {
+  offer({ member, ageMs = 0 }: Rumour, firstHand: boolean, now: Now): OfferResult {
     assert(member.nodeId !== this.#self.nodeId, "our own record is never offered");
     const known = this.#known.get(member.nodeId);
     if (!this.isPlausible(member, now)) return { kind: "implausible" };
@@ -153,7 +153,7 @@ export class Roster {
   }
 
   /** Converts an entry to the message that is gossiped to other members. */
-  rumourOf(known: Known, now: Now, accuser?: NodeId): Rumour {
+  rumourOf(known: RosterEntry, now: Now, accuser?: NodeId): Rumour {
     const { member } = known;
     if (isGone(member)) return { kind: "rumour", member, ageMs: now.monotonicMs - known.goneSinceMs };
     return accuser === undefined ? { kind: "rumour", member } : { kind: "rumour", member, accuser };
@@ -179,7 +179,7 @@ export class Roster {
     return boot > wallMs + this.#config.bootAheadMs;
   }
 
-  #add(member: Member, ageMs: number, now: Now): Offer {
+  #add(member: Member, ageMs: number, now: Now): OfferResult {
     if (isGone(member) && ageMs >= this.#config.tombstoneMs) return { kind: "expired" };
     if (this.#known.size >= this.#config.membersMax && !this.#makeRoom()) return { kind: "full" };
     this.#known.set(member.nodeId, {
@@ -200,7 +200,7 @@ export class Roster {
     return oldest !== undefined;
   }
 
-  #drop(known: Known): void {
+  #drop(known: RosterEntry): void {
     this.#known.delete(known.member.nodeId);
     this.#forgotten.push(known.member.nodeId);
     this.#swapHash(known.member, undefined);

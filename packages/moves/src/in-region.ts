@@ -22,7 +22,7 @@ export const MOVE_COPY_FOR_MS = 600_000;
  */
 export const MOVE_INDEXED_AFTER_MS = 3000;
 
-export interface KeptNote {
+export interface StoredNote {
   readonly note: MoveNote;
   /** Empty if the note was written by an earlier release that did not know the app. */
   readonly app: string;
@@ -35,15 +35,15 @@ export function isUnfinished({ state, open }: MoveNote): boolean {
 }
 
 /** An expired note has no effect, even if it has not been deleted yet. */
-export function isExpired({ note, atMs }: KeptNote, nowMs: number): boolean {
+export function isExpired({ note, atMs }: StoredNote, nowMs: number): boolean {
   return !isUnfinished(note) && nowMs - atMs >= MOVE_NOTES_FOR_MS;
 }
 
 /** The note as responses include it now, without the fields that have expired. */
-export function toldNote(kept: KeptNote, nowMs: number): MoveNote | undefined {
-  if (isExpired(kept, nowMs)) return undefined;
-  const { row, origin, ...note } = kept.note;
-  const ageMs = nowMs - kept.atMs;
+export function visibleNote(stored: StoredNote, nowMs: number): MoveNote | undefined {
+  if (isExpired(stored, nowMs)) return undefined;
+  const { row, origin, ...note } = stored.note;
+  const ageMs = nowMs - stored.atMs;
   const late = ageMs >= MOVE_INDEXED_AFTER_MS ? ({ late: true } as const) : {};
   // `origin` is omitted after this time, so that the machine's first region can reuse the id for a new machine.
   const isYoung = origin !== undefined && nowMs - (note.life ?? 0) < MOVE_NOTES_FOR_MS;
@@ -55,7 +55,7 @@ export function toldNote(kept: KeptNote, nowMs: number): MoveNote | undefined {
 }
 
 /** When the result of `visibleNote` or `isRecentMove` may next change with time alone. */
-export function toldUntilMs({ note, atMs }: KeptNote, nowMs: number): number {
+export function noteUnchangedUntilMs({ note, atMs }: StoredNote, nowMs: number): number {
   const ends = [MOVE_INDEXED_AFTER_MS, MOVE_COPY_FOR_MS, MOVE_NOTES_FOR_MS].map((ms) => atMs + ms);
   return Math.min(...[...ends, (note.life ?? 0) + MOVE_NOTES_FOR_MS].filter((ms) => ms > nowMs));
 }
@@ -64,13 +64,13 @@ export function toldUntilMs({ note, atMs }: KeptNote, nowMs: number): number {
  * Whether the region must report the app even without a machine, to supply a copy of the row or to override another
  * region's copy.
  */
-export function isNews({ note, atMs }: KeptNote, nowMs: number): boolean {
+export function isRecentMove({ note, atMs }: StoredNote, nowMs: number): boolean {
   return note.open === true || nowMs - atMs < MOVE_COPY_FOR_MS;
 }
 
 /** Whether the app may not create a row with this id, because it would be mistaken for the machine that has left. */
-export function keepsOut(kept: KeptNote, app: string, nowMs: number): boolean {
-  return kept.note.state !== "here" && !isExpired(kept, nowMs) && (kept.app === "" || kept.app === app);
+export function blocksNewRow(stored: StoredNote, app: string, nowMs: number): boolean {
+  return stored.note.state !== "here" && !isExpired(stored, nowMs) && (stored.app === "" || stored.app === app);
 }
 
 /** One region's row and move note for a machine id. */

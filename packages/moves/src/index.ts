@@ -6,16 +6,16 @@
 export {
   isAsRead,
   isExpired,
-  isNews,
+  isRecentMove,
   isUnfinished,
-  keepsOut,
-  type KeptNote,
+  blocksNewRow,
+  type StoredNote,
   type MachineAt,
   MOVE_COPY_FOR_MS,
   MOVE_INDEXED_AFTER_MS,
   MOVE_NOTES_FOR_MS,
-  toldNote,
-  toldUntilMs,
+  visibleNote,
+  noteUnchangedUntilMs,
 } from "./in-region.js";
 export { type MovePlan, planMove } from "./plan.js";
 export { planSettling, type Settling } from "./settle.js";

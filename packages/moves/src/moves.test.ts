@@ -1,7 +1,13 @@
 /** Single rules of moves, and the notes of release b5eda3d. `ops/sim/src/explore/moves/` plays whole histories. */
 import { type MachineRow, type MoveNote, placesOf, type RegionMachines, withTrustedCopies } from "@patina/endpoints";
 import { describe, expect, test } from "vitest";
-import { type MachineAt, MOVE_COPY_FOR_MS, MOVE_INDEXED_AFTER_MS, MOVE_NOTES_FOR_MS, toldNote } from "./in-region.js";
+import {
+  type MachineAt,
+  MOVE_COPY_FOR_MS,
+  MOVE_INDEXED_AFTER_MS,
+  MOVE_NOTES_FOR_MS,
+  visibleNote,
+} from "./in-region.js";
 import { planMove } from "./plan.js";
 import { planSettling } from "./settle.js";
 
@@ -80,7 +86,7 @@ describe("notes of release b5eda3d", () => {
 
 test("a copy stands in for a region that the index does not list yet, or for a reader without an index", () => {
   const after = (ms: number): RegionMachines =>
-    answerOf({ ...gone, note: gone.note && toldNote({ note: gone.note, app: "web", atMs: 0 }, ms) });
+    answerOf({ ...gone, note: gone.note && visibleNote({ note: gone.note, app: "web", atMs: 0 }, ms) });
   const counts = (ms: number): number[] =>
     [after(ms), withTrustedCopies(after(ms))].map((answer) => placesOf([answer]).length);
   expect([0, MOVE_INDEXED_AFTER_MS, MOVE_COPY_FOR_MS].map(counts)).toEqual([
@@ -100,6 +106,6 @@ test("a row without a note is deleted only if it is older than the move", () => 
 test("a machine that keeps moving lets go of its first region after a week", () => {
   const note = { number: 3, state: "here", region: "fra", life: 0, origin: "iad" } as const;
   const listedAt = (ms: number): string[] =>
-    listed(at("iad", "web"), at("syd", "web", toldNote({ note, app: "web", atMs: ms }, ms)));
+    listed(at("iad", "web"), at("syd", "web", visibleNote({ note, app: "web", atMs: ms }, ms)));
   expect([listedAt(MOVE_NOTES_FOR_MS - 1), listedAt(MOVE_NOTES_FOR_MS)]).toEqual([["syd"], ["iad", "syd"]]);
 });

@@ -10,9 +10,9 @@ import {
   appOfNote,
   firstNote,
   hasNotedRow,
-  hasToldRow,
+  hasUnexpiredNotedRow,
   isNoted,
-  isOver,
+  hasExpired,
   isSameApp,
   type MoveStep,
   type NotedAt,
@@ -21,7 +21,7 @@ import {
   Survey,
 } from "./survey.js";
 
-export interface MoveWish {
+export interface MoveRequest {
   /** The destination, which must be among the regions that were read. */
   readonly to: string;
   /** Selects the machine if several apps use the same id. */
@@ -38,14 +38,14 @@ export type MovePlan =
   /** The machine is already moving to a different region than the requested one. */
   | { readonly kind: "underway"; readonly from: string; readonly to: string };
 
-export function planMove(places: readonly MachineAt[], wish: MoveWish): MovePlan {
-  const survey = new Survey(places, wish.isWhole);
-  const to = survey.at(wish.to);
+export function planMove(places: readonly MachineAt[], request: MoveRequest): MovePlan {
+  const survey = new Survey(places, request.isWhole);
+  const to = survey.at(request.to);
   if (to === undefined) return { kind: "absent" };
-  const [machine, ...more] = survey.machines().filter((it) => isSameApp(it.app, wish.app));
+  const [machine, ...more] = survey.machines().filter((it) => isSameApp(it.app, request.app));
   if (machine !== undefined && more.length > 0)
     return { kind: "ambiguous", regions: [machine, ...more].map(({ region }) => region) };
-  const app = wish.app ?? machine?.app;
+  const app = request.app ?? machine?.app;
   const heads = survey.heads().filter((head) => isSameApp(appOfNote(head), app));
   const leaving = heads.find((head) => head === machine && head.note.state === "leaving" && hasNotedRow(head));
   if (leaving !== undefined && leaving.region !== to.region) return arrive(survey, leaving, to);
@@ -74,7 +74,7 @@ function leave(survey: Survey, from: MachineAt, to: MachineAt): MovePlan {
   const taken = to.row === undefined ? [from, to].find((it) => survey.isReserved(it, from.app)) : to;
   if (taken !== undefined) return { kind: "occupied", region: taken.region };
   const note =
-    isNoted(from) && hasToldRow(from) && from.note.life !== undefined
+    isNoted(from) && hasUnexpiredNotedRow(from) && from.note.life !== undefined
       ? noteOf(from, survey.nextNumber, "leaving", to.region)
       : firstNote(from, survey.nextNumber, "leaving", to.region);
   return step({ ...stepAt(from, from.app, true), kind: "leave", note });
@@ -93,7 +93,7 @@ function arrive(survey: Survey, from: NotedAt, to: MachineAt): MovePlan {
  * machine.
  */
 function release(survey: Survey, to: MachineAt, app: string | undefined): MovePlan {
-  const isKeptOut = isNoted(to) && to.note.state === "gone" && !isOver(to) && isSameApp(appOfNote(to), app);
+  const isKeptOut = isNoted(to) && to.note.state === "gone" && !hasExpired(to) && isSameApp(appOfNote(to), app);
   if (!isKeptOut || !survey.isWhole) return { kind: "absent" };
   const note = firstNote(to, survey.nextNumber, "here", to.region);
   return step({ ...stepAt(to, appOfNote(to)), kind: "stay", note });

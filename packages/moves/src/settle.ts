@@ -12,10 +12,10 @@ import {
   appOfNote,
   firstNote,
   hasNotedRow,
-  hasToldRow,
+  hasUnexpiredNotedRow,
   isNoted,
   isOneLife,
-  isOver,
+  hasExpired,
   isRowOf,
   isSameApp,
   type MoveStep,
@@ -23,7 +23,7 @@ import {
   noteOf,
   stepAt,
   Survey,
-  told,
+  visibleNoteAt,
 } from "./survey.js";
 
 interface Stepping {
@@ -45,7 +45,7 @@ export type Settling =
 /** Returns the next step, or else what keeps a move open. Returns undefined if all moves of this id are finished. */
 export function planSettling(places: readonly MachineAt[], isWhole: boolean): Settling | undefined {
   const survey = new Survey(places, isWhole);
-  const moved = survey.machines().filter(hasToldRow);
+  const moved = survey.machines().filter(hasUnexpiredNotedRow);
   // One row can have moved to two regions, if a restore brought it back after the first move.
   const twins = moved.filter((one) => moved.some((other) => other !== one && other.app === one.app));
   const regions = twins.map(({ region }) => region);
@@ -53,7 +53,7 @@ export function planSettling(places: readonly MachineAt[], isWhole: boolean): Se
 }
 
 export function settleLives(survey: Survey, heads: readonly NotedAt[]): Settling | undefined {
-  const settlers = { leaving: cancel, gone: rescue, here: tidy };
+  const settlers = { leaving: cancel, gone: recoverArrival, here: finishMove };
   // Handle arrivals that a region has lost first, because any new note in that region would hide the loss.
   const ordered = heads.toSorted((a, b) => Number(survey.isLost(b)) - Number(survey.isLost(a)));
   const all = ordered.flatMap((head) => settlers[head.note.state](survey, head) ?? []);
@@ -80,16 +80,16 @@ export function stay(survey: Survey, head: NotedAt, place: MachineAt, from: stri
  * Repeats an arrival that the new region has lost, through a restore or with the disk of the only agent that had it.
  * The old region's note has a copy of the row.
  */
-function rescue(survey: Survey, head: NotedAt): Settling | undefined {
+function recoverArrival(survey: Survey, head: NotedAt): Settling | undefined {
   const { number, region, row } = head.note;
   const [home, app] = [survey.at(region), appOfNote(head)];
   if (home === undefined || !survey.isLost(head)) return undefined;
-  if (isOver(head) && !(isNoted(home) && isOneLife(home, head) && isUnfinished(home.note))) return undefined;
+  if (hasExpired(head) && !(isNoted(home) && isOneLife(home, head) && isUnfinished(home.note))) return undefined;
   const note = { ...noteOf(head, number, "here", head.region), open: true } as const;
   // The region had no row when the machine arrived, so one from before then has returned with the restore.
   const isStale = isSameApp(home.app, app) && (home.writtenMs ?? Infinity) < (head.notedMs ?? 0);
   if (home.row === undefined || isStale || isRowOf(home, head)) {
-    const isCopied = row !== undefined && !isOver(head);
+    const isCopied = row !== undefined && !hasExpired(head);
     return step({
       ...stepAt(home, app),
       ...(isCopied ? { kind: "arrive", row, note: { ...note, copied: home.nowMs ?? 0 } } : { kind: "stay", note }),
@@ -104,14 +104,14 @@ function rescue(survey: Survey, head: NotedAt): Settling | undefined {
  * Finishes a move whose machine has arrived. Other regions delete their old rows and note where it went, and then the
  * move is closed.
  */
-function tidy(survey: Survey, head: NotedAt): Settling | undefined {
+function finishMove(survey: Survey, head: NotedAt): Settling | undefined {
   const others = survey.places.filter((place) => place !== head);
   const old = others.find((place) => isRowOf(place, head));
-  const isSure = head.note.life !== undefined && head.note.open !== true;
+  const isFinished = head.note.life !== undefined && head.note.open !== true;
   // Two moves are open, and the later one's row was deleted. Endpoint lists already show the other row, so keep it.
   if (old !== undefined && isNoted(old) && isOpenHere(old) && isOpenHere(head) && !hasNotedRow(head))
     return stay(survey, head, old, head.region);
-  if (old !== undefined && !hasNotedRow(head) && !isSure)
+  if (old !== undefined && !hasNotedRow(head) && !isFinished)
     return {
       kind: "orphaned",
       region: old.region,
@@ -128,9 +128,9 @@ function tidy(survey: Survey, head: NotedAt): Settling | undefined {
   );
   if (rival !== undefined) return stay(survey, head, head, head.note.region);
   if (old !== undefined) return depart(head, old, "depart");
-  const unaware = others.find((place) => isUnaware(survey, place, head));
+  const unaware = others.find((place) => lacksGoneNote(survey, place, head));
   if (unaware !== undefined) return depart(head, unaware, "stay");
-  const hidden = others.find((place) => isMistaken(place, head));
+  const hidden = others.find((place) => isMistakenForOldRow(place, head));
   if (hidden !== undefined && hasNotedRow(head)) return { kind: "ambiguous", regions: [hidden.region, head.region] };
   if (hidden !== undefined) {
     const note = firstNote(hidden, survey.nextNumber, "here", hidden.region);
@@ -163,24 +163,24 @@ function depart(head: NotedAt, place: MachineAt, kind: "depart" | "stay"): Settl
  * Whether a region without the machine's row lacks the note that keeps an old worker, or a delayed move, from creating
  * one.
  */
-function isUnaware(survey: Survey, place: MachineAt, head: NotedAt): boolean {
+function lacksGoneNote(survey: Survey, place: MachineAt, head: NotedAt): boolean {
   if (isNoted(place) && isOneLife(place, head) && isUnfinished(place.note)) return true;
   if (place.row !== undefined && isSameApp(place.app, appOfNote(head))) return false;
-  if (isOver(head) || hasNotedRow(place) || survey.isReserved(place, appOfNote(head))) return false;
+  if (hasExpired(head) || hasNotedRow(place) || survey.isReserved(place, appOfNote(head))) return false;
   if (place.region === head.note.region) return (place.note?.number ?? 0) < head.note.number;
-  return place.region === toldOrigin(head) && (!isNoted(place) || isOver(place));
+  return place.region === visibleOrigin(head) && (!isNoted(place) || hasExpired(place));
 }
 
 /**
  * Whether a new machine in the first region is hidden from endpoint lists, because it is taken for the moved machine's
  * old row.
  */
-function isMistaken(place: MachineAt, head: NotedAt): boolean {
-  const isAtOrigin = place.region === toldOrigin(head) && isSameApp(place.app, appOfNote(head));
-  return isAtOrigin && place.row !== undefined && !hasToldRow(place);
+function isMistakenForOldRow(place: MachineAt, head: NotedAt): boolean {
+  const isAtOrigin = place.region === visibleOrigin(head) && isSameApp(place.app, appOfNote(head));
+  return isAtOrigin && place.row !== undefined && !hasUnexpiredNotedRow(place);
 }
 
-function toldOrigin(head: NotedAt): string | undefined {
-  const note = told(head);
+function visibleOrigin(head: NotedAt): string | undefined {
+  const note = visibleNoteAt(head);
   return note && originOf({ region: head.region, note });
 }

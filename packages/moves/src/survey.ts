@@ -10,10 +10,18 @@ import {
   latestFirst,
   type MachineRow,
   type MoveNote,
-  type Noted,
+  type RegionNote,
   originOf,
 } from "@patina/endpoints";
-import { isExpired, isNews, isUnfinished, type KeptNote, type MachineAt, type RowRead, toldNote } from "./in-region.js";
+import {
+  isExpired,
+  isRecentMove,
+  isUnfinished,
+  type StoredNote,
+  type MachineAt,
+  type RowRead,
+  visibleNote,
+} from "./in-region.js";
 
 /** One transaction in `region`. It is rejected if that region's row or note has changed since it was read. */
 export type MoveStep = {
@@ -27,7 +35,7 @@ export type MoveStep = {
   | { /** Deletes the row. */ readonly kind: "depart" }
 );
 
-export type NotedAt = MachineAt & Noted;
+export type NotedAt = MachineAt & RegionNote;
 
 export class Survey {
   readonly places: readonly MachineAt[];
@@ -64,7 +72,7 @@ export class Survey {
   }
 
   /** Whether the region to which a machine has gone has no note of its arrival. */
-  isLost({ note }: Noted): boolean {
+  isLost({ note }: RegionNote): boolean {
     const home = this.at(note.region);
     return note.state === "gone" && home !== undefined && (home.note?.number ?? 0) < note.number;
   }
@@ -74,12 +82,12 @@ export class Survey {
    * if no endpoint list and no open move depends on it.
    */
   isReserved(place: MachineAt, app: string | undefined): boolean {
-    const isOthers = (noted: NotedAt): boolean => !isSameApp(appOfNote(noted), app) && !isOver(noted);
+    const isOthers = (noted: NotedAt): boolean => !isSameApp(appOfNote(noted), app) && !hasExpired(noted);
     const lost = this.heads().filter((head) => isOthers(head) && this.isLost(head));
     if (lost.some((head) => head === place || head.note.region === place.region)) return true;
     if (!isNoted(place) || !isOthers(place)) return false;
-    if (isUnfinished(place.note) || isNews(keptAt(place), place.nowMs ?? Infinity)) return true;
-    return this.notes.some((it) => told(it)?.origin === place.region);
+    if (isUnfinished(place.note) || isRecentMove(storedNoteAt(place), place.nowMs ?? Infinity)) return true;
+    return this.notes.some((it) => visibleNoteAt(it)?.origin === place.region);
   }
 }
 
@@ -95,17 +103,17 @@ export function appOfNote({ noteApp, app }: MachineAt): string | undefined {
   return noteApp === undefined || noteApp === "" ? app : noteApp;
 }
 
-function keptAt({ note, noteApp = "", notedMs = 0 }: NotedAt): KeptNote {
+function storedNoteAt({ note, noteApp = "", notedMs = 0 }: NotedAt): StoredNote {
   return { note, app: noteApp, atMs: notedMs };
 }
 
-export function isOver(noted: NotedAt): boolean {
-  return isExpired(keptAt(noted), noted.nowMs ?? 0);
+export function hasExpired(noted: NotedAt): boolean {
+  return isExpired(storedNoteAt(noted), noted.nowMs ?? 0);
 }
 
 /** The note as the region's responses include it now. */
-export function told(noted: NotedAt): MoveNote | undefined {
-  return toldNote(keptAt(noted), noted.nowMs ?? 0);
+export function visibleNoteAt(noted: NotedAt): MoveNote | undefined {
+  return visibleNote(storedNoteAt(noted), noted.nowMs ?? 0);
 }
 
 /**
@@ -122,12 +130,12 @@ export function isOneLife(a: NotedAt, b: NotedAt): boolean {
 /** Whether the region's note is about the row that it has now. */
 export function hasNotedRow(place: MachineAt): boolean {
   if (place.row === undefined || !isNoted(place) || !isSameApp(appOfNote(place), place.app)) return false;
-  return place.note.state !== "gone" || !isOver(place);
+  return place.note.state !== "gone" || !hasExpired(place);
 }
 
 /** Like `hasNotedRow`, but false once the note has expired. The row's next move then begins a new life. */
-export function hasToldRow(place: MachineAt): boolean {
-  return isNoted(place) && hasNotedRow(place) && !isOver(place);
+export function hasUnexpiredNotedRow(place: MachineAt): boolean {
+  return isNoted(place) && hasNotedRow(place) && !hasExpired(place);
 }
 
 /**
@@ -136,14 +144,14 @@ export function hasToldRow(place: MachineAt): boolean {
  */
 export function isRowOf(place: MachineAt, noted: NotedAt): boolean {
   if (isNoted(place) && hasNotedRow(place) && isOneLife(place, noted)) return true;
-  if (hasToldRow(place)) return false;
+  if (hasUnexpiredNotedRow(place)) return false;
   const isOlder = (place.writtenMs ?? 0) <= (noted.note.life ?? noted.notedMs ?? Infinity);
   const isAtOrigin = originOf(noted) === place.region && isSameApp(place.app, appOfNote(noted));
   return place.row !== undefined && isAtOrigin && isOlder;
 }
 
 /** A further note of the same life. */
-export function noteOf(noted: Noted, number: number, state: MoveNote["state"], region: string): MoveNote {
+export function noteOf(noted: RegionNote, number: number, state: MoveNote["state"], region: string): MoveNote {
   const { life, origin } = noted.note;
   return { number, state, region, ...(life !== undefined && { life }), ...(origin !== undefined && { origin }) };
 }

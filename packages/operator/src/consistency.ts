@@ -6,7 +6,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
 import type { Fleet, FleetAgent } from "./fleet-file.js";
-import { lastingFindings } from "./repeated-check.js";
+import { persistentFindings } from "./repeated-check.js";
 
 const LIST_WITHIN_MS = 60_000;
 
@@ -47,7 +47,7 @@ export interface IndexCheck {
 
 /** Compares a router's map with each region's own list of apps. Regions that do not answer are left out. */
 export async function checkIndex(fleet: Fleet, router: PatinaClient): Promise<IndexCheck> {
-  const detail = new Set<string>();
+  const inRegions = new Set<string>();
   const answered = new Set<string>();
   for (const [region, agents] of Object.entries(fleet.regions)) {
     for (const { api } of agents) {
@@ -59,7 +59,7 @@ export async function checkIndex(fleet: Fleet, router: PatinaClient): Promise<In
         .catch(() => undefined);
       if (document === undefined) continue;
       answered.add(region);
-      for (const { app, class: cls } of document.apps) detail.add(`${app}@${region}:${cls}`);
+      for (const { app, class: cls } of document.apps) inRegions.add(`${app}@${region}:${cls}`);
       break;
     }
   }
@@ -76,8 +76,8 @@ export async function checkIndex(fleet: Fleet, router: PatinaClient): Promise<In
   return {
     apps,
     answered: [...answered],
-    ghosts: [...index].filter((entry) => !detail.has(entry)),
-    missing: [...detail].filter((entry) => !index.has(entry)),
+    ghosts: [...index].filter((entry) => !inRegions.has(entry)),
+    missing: [...inRegions].filter((entry) => !index.has(entry)),
   };
 }
 
@@ -85,9 +85,9 @@ export async function checkIndex(fleet: Fleet, router: PatinaClient): Promise<In
  * Returns the index errors that persist for `withinMs`. Shorter mismatches are normal, because changes take time to
  * arrive and regions delay removals on purpose.
  */
-export async function lastingIndexErrors(fleet: Fleet, router: PatinaClient, withinMs: number): Promise<IndexCheck> {
-  const look = (): Promise<IndexCheck> => checkIndex(fleet, router);
-  return lastingFindings({ look, intersect: commonErrors, isCertain: isIndexCorrect }, withinMs);
+export async function persistentIndexErrors(fleet: Fleet, router: PatinaClient, withinMs: number): Promise<IndexCheck> {
+  const check = (): Promise<IndexCheck> => checkIndex(fleet, router);
+  return persistentFindings({ check, intersect: commonErrors, isCertain: isIndexCorrect }, withinMs);
 }
 
 export function isIndexCorrect({ ghosts, missing }: IndexCheck): boolean {
@@ -111,9 +111,9 @@ export function regionOfEntry(entry: string): string {
 const POLL_MS = 250;
 
 /** Polls the condition. False if it was not met in time. */
-export async function waitUntil(holds: () => Promise<boolean>, withinMs: number): Promise<boolean> {
+export async function waitUntil(condition: () => Promise<boolean>, withinMs: number): Promise<boolean> {
   for (let waitedMs = 0; waitedMs <= withinMs; waitedMs += POLL_MS) {
-    if (await holds()) return true;
+    if (await condition()) return true;
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
   return false;

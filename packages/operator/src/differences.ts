@@ -8,7 +8,7 @@ import { PatinaClient } from "@patina/api/client";
 import { must } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import type { FleetAgent } from "./fleet-file.js";
-import { lastingFindings } from "./repeated-check.js";
+import { persistentFindings } from "./repeated-check.js";
 
 type Report = Answer<typeof API.getDigest>;
 
@@ -31,24 +31,24 @@ const TIMEOUT_MS = 3000;
  * Returns no buckets if the copies are equal. A difference between agents that hold the same versions is reported at once, any
  * other one only after it has lasted `withinMs`. Throws `agent-unreachable` if an agent does not answer.
  */
-export async function lastingDifferences(agents: readonly FleetAgent[], withinMs: number): Promise<Differences> {
+export async function persistentDifferences(agents: readonly FleetAgent[], withinMs: number): Promise<Differences> {
   const isCertain = ({ buckets, sameHoldings }: Differences): boolean => sameHoldings || buckets.length === 0;
-  return lastingFindings({ look: () => differencesOf(agents), intersect: commonDifferences, isCertain }, withinMs);
+  return persistentFindings({ check: () => differencesOf(agents), intersect: commonDifferences, isCertain }, withinMs);
 }
 
 /**
  * Returns the agents that differ from the majority in some bucket, and so probably have the damaged replicas. Buckets
  * without a majority are ignored.
  */
-export function agentsUnlikeMost({ buckets }: Differences): string[] {
-  const odd = new Set<string>();
+export function agentsDifferingFromMajority({ buckets }: Differences): string[] {
+  const outliers = new Set<string>();
   for (const { sums } of buckets) {
     const all = Object.entries(sums);
     const countOf = (sum: string | null): number => all.filter(([, other]) => other === sum).length;
-    const usual = all.find(([, sum]) => countOf(sum) > all.length / 2);
-    for (const [agent, sum] of all) if (usual !== undefined && sum !== usual[1]) odd.add(agent);
+    const majority = all.find(([, sum]) => countOf(sum) > all.length / 2);
+    for (const [agent, sum] of all) if (majority !== undefined && sum !== majority[1]) outliers.add(agent);
   }
-  return [...odd].toSorted();
+  return [...outliers].toSorted();
 }
 
 function commonDifferences(before: Differences, now: Differences): Differences {

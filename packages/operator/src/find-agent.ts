@@ -8,7 +8,7 @@ import { isUntrusted, PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
 import {
   agentsOf,
-  entranceOf,
+  entryAgentOf,
   type Fleet,
   type FleetAgent,
   GLOBAL_CLUSTER,
@@ -21,14 +21,14 @@ const PROBE_TIMEOUT_MS = 2000;
 /** The maximum number of agents that the returned client tries for one request. */
 const AGENTS_MAX = 3;
 
-let entrance: ReturnType<typeof entranceOf>;
+let entryAgent: ReturnType<typeof entryAgentOf>;
 
 /**
  * Remembers whether the fleet is reached through a tunnel or a local socket. Errors can then say that other agents are
  * out of reach, instead of claiming that they are down.
  */
-export function noteEntrance(fleet: Fleet): void {
-  entrance = entranceOf(fleet);
+export function rememberEntryAgent(fleet: Fleet): void {
+  entryAgent = entryAgentOf(fleet);
 }
 
 /**
@@ -48,7 +48,8 @@ export async function findAgent(agents: readonly FleetAgent[], what: string): Pr
       tried.push(`${name}: ${messageOf(thrown)}`);
     }
   }
-  if (entrance !== undefined && !agents.some(({ through }) => through !== undefined)) throw outOfReach(entrance, what);
+  if (entryAgent !== undefined && !agents.some(({ through }) => through !== undefined))
+    throw outOfReach(entryAgent, what);
   throw new AppError("region-unreachable", `no agent of ${what} answers\n  ${tried.join("\n  ")}`, { hint });
 }
 

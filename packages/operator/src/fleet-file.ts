@@ -81,9 +81,9 @@ export function agentsOf(fleet: Fleet, region: string): FleetAgent[] {
   const agents = Object.hasOwn(fleet.regions, region) ? fleet.regions[region] : undefined;
   if (agents !== undefined) return must(agents, "agents");
   // If only a worker is reachable, the region may exist, because only the routers know the other regions.
-  const entrance = entranceOf(fleet);
-  if (entrance !== undefined && entrance.cluster !== GLOBAL_CLUSTER && fleet.global.length > 0)
-    throw outOfReach(entrance, `region ${region}`);
+  const entryAgent = entryAgentOf(fleet);
+  if (entryAgent !== undefined && entryAgent.cluster !== GLOBAL_CLUSTER && fleet.global.length > 0)
+    throw outOfReach(entryAgent, `region ${region}`);
   const known = Object.keys(fleet.regions).join(", ");
   throw new AppError("region-unknown", `there is no region ${region}`, {
     hint:
@@ -110,10 +110,10 @@ export function noRouters(): AppError {
   });
 }
 
-type Entrance = FleetAgent & { readonly cluster: string };
+type EntryAgent = FleetAgent & { readonly cluster: string };
 
 /** Returns the entry agents, with routers first. The list is empty if this host reaches the fleet directly. */
-export function entrancesOf({ regions, global }: Fleet): Entrance[] {
+export function entryAgentsOf({ regions, global }: Fleet): EntryAgent[] {
   const clusters = [[GLOBAL_CLUSTER, global] as const, ...Object.entries(regions)];
   return clusters.flatMap(([cluster, own]) =>
     own.flatMap((it) => (it.through === undefined ? [] : { ...it, cluster })),
@@ -121,8 +121,8 @@ export function entrancesOf({ regions, global }: Fleet): Entrance[] {
 }
 
 /** Returns the entry agent that knows most about the fleet, which is a router if there is one. */
-export function entranceOf(fleet: Fleet): Entrance | undefined {
-  return entrancesOf(fleet)[0];
+export function entryAgentOf(fleet: Fleet): EntryAgent | undefined {
+  return entryAgentsOf(fleet)[0];
 }
 
 export function isLocalSocket(url: string | undefined): boolean {
@@ -133,7 +133,7 @@ export function isLocalSocket(url: string | undefined): boolean {
  * Returns the error for a cluster that cannot be reached through the entry agent, but may still be running. `more` is
  * appended to the hint for a tunnel.
  */
-export function outOfReach({ name, cluster, through }: Entrance, what: string, more = ""): AppError {
+export function outOfReach({ name, cluster, through }: EntryAgent, what: string, more = ""): AppError {
   if (isLocalSocket(through)) {
     return new AppError("region-unreachable", `${what} cannot be asked through this host's local socket`, {
       hint: `Run the command on a host of ${what}, or name an agent with --addr and use a credential.`,

@@ -3,7 +3,7 @@
  * credentials, compares replicas, and moves machines between workers. It works through the agents' HTTP API, and must
  * not depend on the files on an agent's host.
  */
-export { type Answering, answeringFor, findFleetAgent, knowingAll } from "./answering.js";
+export { type QueryTargets, bestQueryTargets, findFleetAgent, wholeFleetTargets } from "./query-targets.js";
 export { authoritiesOfCaller, callerName, certificateFor, learnApi, useCaller, useOnlySockets } from "./caller.js";
 export {
   type AgentDigest,
@@ -12,19 +12,19 @@ export {
   type IndexCheck,
   isEqual,
   isIndexCorrect,
-  lastingIndexErrors,
+  persistentIndexErrors,
   regionOfEntry,
   waitUntil,
   waitUntilConsistent,
 } from "./consistency.js";
-export { agentsUnlikeMost, type Differences, lastingDifferences } from "./differences.js";
-export { findAgent, findRegionAgent, findRouter, isDenied, isUnreachable, noteEntrance } from "./find-agent.js";
+export { agentsDifferingFromMajority, type Differences, persistentDifferences } from "./differences.js";
+export { findAgent, findRegionAgent, findRouter, isDenied, isUnreachable, rememberEntryAgent } from "./find-agent.js";
 export {
   agentsOf,
   agentsOfCluster,
   DEFAULT_DIR,
-  entranceOf,
-  entrancesOf,
+  entryAgentOf,
+  entryAgentsOf,
   type Fleet,
   type FleetAgent,
   GLOBAL_CLUSTER,
@@ -36,7 +36,7 @@ export {
   routersOf,
 } from "./fleet-file.js";
 export { mapLimited } from "./map-limited.js";
-export { moveMachine, moveMachines, REGISTERED } from "./move-machine.js";
-export { lastingOpenMoves, type MovesFound, settleMoves } from "./open-moves.js";
-export { lastingFindings } from "./repeated-check.js";
+export { moveMachine, moveMachines, REGISTRAR_ROW_ID } from "./move-machine.js";
+export { persistentOpenMoves, type MovesFound, settleMoves } from "./open-moves.js";
+export { persistentFindings } from "./repeated-check.js";
 export { isSameStore } from "./store-url.js";

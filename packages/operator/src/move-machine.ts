@@ -20,18 +20,18 @@ import {
   atOwner,
   atWorker,
   effectOf,
-  type Found,
-  isRefusal,
+  type MoveState,
+  isDefiniteRejection,
   type MachineKey,
   openRegion,
-  perform,
-  placeOf,
-  post,
-  read,
+  performStep,
+  toMachineAt,
+  sendStep,
+  readMoveState,
   type Region,
   STEPS_MAX,
 } from "./move-regions.js";
-import { named, settleMoves } from "./open-moves.js";
+import { moveCommandFor, settleMoves } from "./open-moves.js";
 
 export interface MoveMachine extends MachineKey {
   readonly fleet: Fleet;
@@ -74,7 +74,7 @@ const MOVED_AT_ONCE_MAX = 16;
  * Matches the id of a row that `patina register` manages, and captures the worker's name. A registrar recognises its
  * rows by that name, in both the id and the row.
  */
-export const REGISTERED = /^([^/]+)\/(?:docker|file|consul)\//;
+export const REGISTRAR_ROW_ID = /^([^/]+)\/(?:docker|file|consul)\//;
 
 /** Throws `row-absent`, `region-unreachable`, `bad-request` for a registered row, and `version-mismatch` if another move or machine is in the way. */
 export async function moveMachine(move: MoveMachine): Promise<MovedMachine> {
@@ -97,7 +97,7 @@ export async function moveMachines(
     const error = outage ?? (await moveAmong(regions, { ...move, id }).then(() => undefined, asAppError));
     if (error === undefined) return onMoved(id);
     failures.set(id, error);
-    if (isDenied(error) || !isRefusal(error)) outage = error;
+    if (isDenied(error) || !isDefiniteRejection(error)) outage = error;
   };
   await mapLimited(ids, moveOne, MOVED_AT_ONCE_MAX);
   return failures;
@@ -108,7 +108,7 @@ async function moveAmong(answering: readonly Region[], move: MoveMachine): Promi
   const regions = await Promise.all(
     answering.map(async (it) => (it.name === target.name ? target : atOwner(it, move))),
   );
-  const first = await Promise.all(regions.map(async (region) => read(region, move)));
+  const first = await Promise.all(regions.map(async (region) => readMoveState(region, move)));
   refuseRegistered(first, move);
   refuseFixedColumns(first, move);
   const progress: Progress = { isOpen: false };
@@ -124,20 +124,20 @@ async function moveAmong(answering: readonly Region[], move: MoveMachine): Promi
 /** Performs steps until the machine is in the destination region, and returns each region's final state. */
 async function takeSteps(
   move: MoveMachine,
-  { regions, target, first }: { regions: readonly Region[]; target: Region; first: readonly Found[] },
+  { regions, target, first }: { regions: readonly Region[]; target: Region; first: readonly MoveState[] },
   progress: Progress,
-): Promise<readonly Found[]> {
-  const isWhole = regions.length === Object.keys(move.fleet.regions).length;
+): Promise<readonly MoveState[]> {
+  const hasAllRegions = regions.length === Object.keys(move.fleet.regions).length;
   for (let steps = 0; steps < STEPS_MAX; steps++) {
-    const found = steps === 0 ? first : await Promise.all(regions.map(async (region) => read(region, move)));
+    const found = steps === 0 ? first : await Promise.all(regions.map(async (region) => readMoveState(region, move)));
     progress.isOpen = found.some(({ note }) => note !== null && isUnfinished(note));
-    const plan = planMove(found.map(placeOf), { to: target.name, app: move.app, isWhole });
+    const plan = planMove(found.map(toMachineAt), { to: target.name, app: move.app, isWhole: hasAllRegions });
     if (plan.kind === "done") return found;
-    if (plan.kind !== "step") throw refusalOf(plan, move, isWhole, found);
+    if (plan.kind !== "step") throw refusalOf(plan, move, hasAllRegions, found);
     const step = plan.step.kind === "arrive" ? { ...plan.step, row: { ...plan.step.row, ...move.set } } : plan.step;
     if (step.kind === "leave") await assertMayWrite(target);
     progress.sent = step;
-    const effect = (await perform(step, move, regions, found)) ? effectOf(step) : undefined;
+    const effect = (await performStep(step, move, regions, found)) ? effectOf(step) : undefined;
     [progress.isOpen, progress.sent] = [true, undefined];
     if (effect !== undefined) move.say(effect);
   }
@@ -152,9 +152,9 @@ async function takeSteps(
  */
 async function assertMayWrite(target: Region): Promise<void> {
   try {
-    await post(target, { kind: "take", id: "" });
+    await sendStep(target, { kind: "take", id: "" });
   } catch (thrown) {
-    if (!(thrown instanceof AppError) || isDenied(thrown) || !isRefusal(thrown)) throw thrown;
+    if (!(thrown instanceof AppError) || isDenied(thrown) || !isDefiniteRejection(thrown)) throw thrown;
   }
 }
 
@@ -163,25 +163,25 @@ async function assertMayWrite(target: Region): Promise<void> {
  */
 async function afterFailure(error: AppError, move: MoveMachine, { isOpen, sent }: Progress): Promise<AppError> {
   const { code, message, hint, details, cause } = error;
-  const mayBeTaken = sent !== undefined && !isRefusal(error);
+  const mayBeApplied = sent !== undefined && !isDefiniteRejection(error);
   // An error without `asked_region` was raised here rather than by an agent, and already has a suitable hint.
-  if (details["asked_region"] === undefined || !(isOpen || mayBeTaken)) return error;
-  const adding = (text: string): AppError =>
+  if (details["asked_region"] === undefined || !(isOpen || mayBeApplied)) return error;
+  const withHint = (text: string): AppError =>
     new AppError(code, message, { cause, details, hint: `${hint ?? ""} ${text}`.trim() });
-  if (sent?.kind === "arrive" && sent.note.copied === undefined && !mayBeTaken) {
+  if (sent?.kind === "arrive" && sent.note.copied === undefined && !mayBeApplied) {
     const { open, unread } = await settleMoves({ fleet: move.fleet, mayWrite: true, only: [move] });
     if (open.length + unread.length === 0)
-      return adding(`The move is cancelled: ${move.id} stays in ${sent.note.region}.`);
+      return withHint(`The move is cancelled: ${move.id} stays in ${sent.note.region}.`);
   }
   const state = `The move of ${move.id} ${isOpen ? "is" : "may be"} open`;
-  return adding(`${state}: repeat the command to continue it, or end it with \`${named(move)} --settle\`.`);
+  return withHint(`${state}: repeat the command to continue it, or end it with \`${moveCommandFor(move)} --settle\`.`);
 }
 
 /**
  * Detects that this move has cancelled an earlier one, in which the machine was leaving the region that is now its
  * destination. An earlier attempt to cancel may itself have been interrupted.
  */
-function cancelledBy(first: readonly Found[], { name }: Region): MovedMachine["cancelled"] {
+function cancelledBy(first: readonly MoveState[], { name }: Region): MovedMachine["cancelled"] {
   const { row = null, note = null, worker = null } = first.find(({ region }) => region === name) ?? {};
   if (row === null || note === null) return undefined;
   const other = first.find(({ region }) => region === note.region)?.note;
@@ -209,7 +209,7 @@ async function warningsOf({ name, client, drained }: Region, worker: string): Pr
 }
 
 /** Rejects `--set` for the id, app and worker columns, which identify the machine and its owner. */
-function refuseFixedColumns(found: readonly Found[], { set }: MoveMachine): void {
+function refuseFixedColumns(found: readonly MoveState[], { set }: MoveMachine): void {
   for (const { app_column: app = APP_COLUMN, worker_column: worker = WORKER_COLUMN } of found) {
     const fixed = ["id", app, worker].map((name) => name.toLowerCase());
     const column = Object.keys(set).find((name) => fixed.includes(name.toLowerCase()));
@@ -236,20 +236,21 @@ async function openRegions({ fleet, say }: Pick<MoveMachine, "fleet" | "say">): 
 }
 
 function targetOf(regions: readonly Region[], { to, region, fleet }: MoveMachine): Region {
-  const having = regions.filter(
+  const candidates = regions.filter(
     (it) => (region ?? it.name) === it.name && it.workers.some(({ worker }) => worker === to),
   );
-  if (having.length > 1) {
-    const names = having.map(({ name }) => name).join(" and ");
+  if (candidates.length > 1) {
+    const names = candidates.map(({ name }) => name).join(" and ");
     throw new AppError("bad-request", `${names} have a worker ${to}`, { hint: "Add --region." });
   }
-  const up = having[0] && atWorker(having[0], to);
+  const up = candidates[0] && atWorker(candidates[0], to);
   if (up !== undefined) return up;
-  if (having.length > 0) throw new AppError("agent-unreachable", `worker ${to} is down, so it cannot take a machine`);
-  const silent = Object.keys(fleet.regions).filter((name) => !regions.some((it) => it.name === name));
-  if (silent.length > 0) {
+  if (candidates.length > 0)
+    throw new AppError("agent-unreachable", `worker ${to} is down, so it cannot take a machine`);
+  const unreachable = Object.keys(fleet.regions).filter((name) => !regions.some((it) => it.name === name));
+  if (unreachable.length > 0) {
     throw new AppError("region-unreachable", `no region that answers has a worker ${to}`, {
-      hint: `It may be in ${silent.join(" or ")}: see \`patina status\`.`,
+      hint: `It may be in ${unreachable.join(" or ")}: see \`patina status\`.`,
     });
   }
   const known = regions.flatMap(({ workers }) => workers.map(({ worker }) => worker));
@@ -265,8 +266,8 @@ function targetOf(regions: readonly Region[], { to, region, fleet }: MoveMachine
  * Rejects moving a row that a registrar manages, because no registrar would ever update or delete it afterwards. The
  * row may still follow its own worker into another region.
  */
-function refuseRegistered(found: readonly Found[], { id, to }: MoveMachine): void {
-  const registrar = REGISTERED.exec(id)?.[1];
+function refuseRegistered(found: readonly MoveState[], { id, to }: MoveMachine): void {
+  const registrar = REGISTRAR_ROW_ID.exec(id)?.[1];
   const withRow = found.filter(({ row }) => row !== null);
   if (id.startsWith("k8s/") && withRow.some(({ worker }) => (worker ?? NO_WORKER) === NO_WORKER)) {
     throw new AppError(
@@ -288,7 +289,7 @@ function refuseRegistered(found: readonly Found[], { id, to }: MoveMachine): voi
  * Once the row is in the destination region, gives it the requested worker and column values if it lacks them. Returns
  * the final row.
  */
-async function finish(found: readonly Found[], target: Region, move: MoveMachine): Promise<MovedMachine["row"]> {
+async function finish(found: readonly MoveState[], target: Region, move: MoveMachine): Promise<MovedMachine["row"]> {
   const { id, table, to, set } = move;
   const here = must(
     found.find((it) => it.region === target.name),
@@ -296,15 +297,15 @@ async function finish(found: readonly Found[], target: Region, move: MoveMachine
   );
   const isAsWanted =
     here.worker === to && Object.entries(set).every(([column, value]) => String(here.row?.[column]) === value);
-  if (!isAsWanted) await post(target, { kind: "take", id, table, set });
-  return (await read(target, move)).row ?? {};
+  if (!isAsWanted) await sendStep(target, { kind: "take", id, table, set });
+  return (await readMoveState(target, move)).row ?? {};
 }
 
 function refusalOf(
   plan: Exclude<MovePlan, { kind: "step" | "done" }>,
   { id }: MoveMachine,
-  isWhole: boolean,
-  found: readonly Found[],
+  hasAllRegions: boolean,
+  found: readonly MoveState[],
 ): AppError {
   switch (plan.kind) {
     case "absent": {
@@ -312,7 +313,7 @@ function refusalOf(
       const ended = hasEnded
         ? { hint: "The machine was deleted after its last move. The destination worker can create it again." }
         : {};
-      const details = isWhole ? ended : { hint: "Try again when all regions answer." };
+      const details = hasAllRegions ? ended : { hint: "Try again when all regions answer." };
       return new AppError("row-absent", `no region that answered has a machine ${id}`, details);
     }
     case "underway":

@@ -28,7 +28,7 @@ export interface Region {
 }
 
 /** A machine's row and move note in one region. */
-export type Found = Answer<typeof API.getMove>;
+export type MoveState = Answer<typeof API.getMove>;
 
 type Step = Arguments<typeof API.stepMove>["body"];
 
@@ -40,7 +40,7 @@ const PAUSE_MS = 100;
 /** The app column to assume if an agent does not report one. */
 export const APP_COLUMN = "app";
 /** The SQLite table that holds the move notes. */
-export const NOTES = "_patina_rows__patina_moves";
+export const MOVE_NOTES_TABLE = "_patina_rows__patina_moves";
 
 /**
  * Connects to a reachable agent of the region, and loads its workers. Agents whose URLs are in `failed` are tried last.
@@ -50,8 +50,8 @@ export async function openRegion(fleet: Fleet, name: string, failed: ReadonlySet
   const agents = agentsOf(fleet, name).toSorted((a, b) => rank(a.api) - rank(b.api));
   // This client does not fail over, because a move must read and write at the same agent.
   const client = new PatinaClient((await findAgent(agents, `region ${name}`)).url);
-  const { workers, drained } = await ask({ name, client }, async () => client.call(API.listWorkers));
-  const { members } = await ask({ name, client }, async () => client.call(API.listMembers));
+  const { workers, drained } = await callRegion({ name, client }, async () => client.call(API.listWorkers));
+  const { members } = await callRegion({ name, client }, async () => client.call(API.listMembers));
   // A worker still counts as up for a while after its agent has gone. Its URL is dropped, because the address may
   // belong to another region by now.
   const gone = new Set(members.flatMap(({ nodeId, state }) => (!isUpFor("presence", state) ? nodeId : [])));
@@ -62,7 +62,7 @@ export async function openRegion(fleet: Fleet, name: string, failed: ReadonlySet
  * Runs a request, and adds the region and agent to the details of any error. If access is denied, the message also
  * names the region, because each region has its own credentials.
  */
-export async function ask<T>(
+export async function callRegion<T>(
   { name, client }: Pick<Region, "name" | "client">,
   work: (client: PatinaClient) => Promise<T>,
 ): Promise<T> {
@@ -79,7 +79,7 @@ export async function ask<T>(
 }
 
 /** Whether the agent certainly did not carry out the request, and would reject it again. */
-export function isRefusal({ code }: AppError): boolean {
+export function isDefiniteRejection({ code }: AppError): boolean {
   return ERRORS[code].http < 500 && code !== "sql-deadline" && code !== "too-many";
 }
 
@@ -99,14 +99,14 @@ export function atWorker(region: Region, worker: unknown): Region | undefined {
  * agent, whose conditional writes let only one succeed.
  */
 export async function atOwner(region: Region, key: MachineKey): Promise<Region> {
-  return atWorker(region, (await read(region, key)).worker) ?? region;
+  return atWorker(region, (await readMoveState(region, key)).worker) ?? region;
 }
 
-export async function read(region: Region, key: MachineKey): Promise<Found> {
-  return ask(region, async (client) => readAt(client, key));
+export async function readMoveState(region: Region, key: MachineKey): Promise<MoveState> {
+  return callRegion(region, async (client) => readAt(client, key));
 }
 
-async function readAt(client: PatinaClient, { id, table }: MachineKey): Promise<Found> {
+async function readAt(client: PatinaClient, { id, table }: MachineKey): Promise<MoveState> {
   const found = await client.call(API.getMove, { path: { id }, query: { table } });
   if (found.now !== undefined) return found;
   throw new AppError("bad-request", `${client.url} runs version 0.1.0, which cannot move machines safely`, {
@@ -114,7 +114,7 @@ async function readAt(client: PatinaClient, { id, table }: MachineKey): Promise<
   });
 }
 
-export function placeOf(found: Found): MachineAt {
+export function toMachineAt(found: MoveState): MachineAt {
   const { region, row, note, written_at: writtenMs, note_app: noteApp, noted_at: notedMs, now } = found;
   const app = found.app ?? (typeof row?.[APP_COLUMN] === "string" ? row[APP_COLUMN] : undefined);
   return { region, row: row ?? undefined, note: note ?? undefined, app, writtenMs, noteApp, notedMs, nowMs: now };
@@ -124,11 +124,11 @@ export function placeOf(found: Found): MachineAt {
  * Performs one step. Returns false, with nothing changed, if the state has changed since it was read. The caller must
  * then read and plan again.
  */
-export async function perform(
+export async function performStep(
   step: MoveStep,
   { table, id }: MachineKey,
   regions: readonly Region[],
-  all: readonly Found[],
+  all: readonly MoveState[],
 ): Promise<boolean> {
   const at = regions.findIndex(({ name }) => name === step.region);
   const [place, { seen }] = [must(regions[at], "the region of a step"), must(all[at], "its answer")];
@@ -136,7 +136,7 @@ export async function perform(
   const common = { id, table, seen, note, app, read: row && { app: row.app, written_at: row.writtenMs } };
   const body: Step = kind === "arrive" ? { ...common, kind, row: step.row } : { ...common, kind };
   try {
-    await post(place, body);
+    await sendStep(place, body);
     return true;
   } catch (thrown) {
     if (asAppError(thrown).code !== "version-mismatch") throw thrown;
@@ -145,8 +145,8 @@ export async function perform(
   }
 }
 
-export async function post(region: Region, body: Step): Promise<void> {
-  await ask(region, async (client) => client.call(API.stepMove, { body }));
+export async function sendStep(region: Region, body: Step): Promise<void> {
+  await callRegion(region, async (client) => client.call(API.stepMove, { body }));
 }
 
 /** Describes a step's effect on the machine, for progress messages. */

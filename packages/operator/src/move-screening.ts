@@ -7,23 +7,31 @@ import type { PatinaClient } from "@patina/api/client";
 import { hlcToMs } from "@patina/base";
 import type { MoveNote } from "@patina/endpoints";
 import { type MachineAt, planSettling } from "@patina/moves";
-import { ask, type Found, type MachineKey, NOTES, placeOf, read, type Region } from "./move-regions.js";
+import {
+  callRegion,
+  type MoveState,
+  type MachineKey,
+  MOVE_NOTES_TABLE,
+  toMachineAt,
+  readMoveState,
+  type Region,
+} from "./move-regions.js";
 
 export interface NoteRead extends MachineKey {
-  readonly noted: Pick<Found, "note" | "note_app" | "noted_at">;
+  readonly noted: Pick<MoveState, "note" | "note_app" | "noted_at">;
 }
 
 const IDS_PER_QUERY = 1000;
 
 export async function hasTable(region: Region, table: string): Promise<boolean> {
   const sql = "SELECT 1 FROM sqlite_schema WHERE name = ?";
-  return (await ask(region, async (client) => client.query([sql, [table]]))).rows.length > 0;
+  return (await callRegion(region, async (client) => client.query([sql, [table]]))).rows.length > 0;
 }
 
 /** Reads a region's move notes, except those for tables that have been dropped. */
 export async function notesIn(region: Region): Promise<NoteRead[]> {
-  const sql = `SELECT tbl, id, app, at, note FROM ${NOTES} WHERE tbl IN (SELECT name FROM sqlite_schema)`;
-  const { rows } = await ask(region, async (client) => client.query(sql));
+  const sql = `SELECT tbl, id, app, at, note FROM ${MOVE_NOTES_TABLE} WHERE tbl IN (SELECT name FROM sqlite_schema)`;
+  const { rows } = await callRegion(region, async (client) => client.query(sql));
   return rows.map(([table, id, app, at, note]) => ({
     table: String(table),
     id: String(id),
@@ -35,27 +43,29 @@ export async function notesIn(region: Region): Promise<NoteRead[]> {
  * Returns the ids whose moves may be unfinished. `notes` is keyed by region, and `hasAllRegions` says whether every
  * region of the fleet was read.
  */
-export async function unendedIn(
+export async function unfinishedIn(
   regions: readonly Region[],
   notes: ReadonlyMap<string, readonly NoteRead[]>,
   { table, ids }: { readonly table: string; readonly ids: readonly string[] },
-  isWhole: boolean,
+  hasAllRegions: boolean,
 ): Promise<string[]> {
-  const places = await Promise.all(regions.map(async (it) => placesIn(it, table, ids, notes.get(it.name) ?? [])));
-  const placesOf = (i: number): MachineAt[] => places.flatMap((all) => all[i] ?? []);
-  return ids.filter((_, i) => planSettling(placesOf(i), isWhole) !== undefined);
+  const statesByRegion = await Promise.all(
+    regions.map(async (it) => statesIn(it, table, ids, notes.get(it.name) ?? [])),
+  );
+  const statesOf = (i: number): MachineAt[] => statesByRegion.flatMap((all) => all[i] ?? []);
+  return ids.filter((_, i) => planSettling(statesOf(i), hasAllRegions) !== undefined);
 }
 
 /** Returns each machine's state in this region, in the order of `ids`, as `readMoveState` would report it. */
-async function placesIn(
+async function statesIn(
   region: Region,
   table: string,
   ids: readonly string[],
   notes: readonly NoteRead[],
 ): Promise<MachineAt[]> {
   // The response for any one id gives the region's clock and the table's app column.
-  const { region: name, now, app_column: column } = await read(region, { table, id: ids[0] ?? "" });
-  const rows = await ask(region, async (client) => rowsIn(client, table, ids));
+  const { region: name, now, app_column: column } = await readMoveState(region, { table, id: ids[0] ?? "" });
+  const rows = await callRegion(region, async (client) => rowsIn(client, table, ids));
   const noted = new Map(notes.filter((it) => it.table === table).map((it) => [it.id, it.noted]));
   return ids.map((id) => {
     const { row = null, writtenMs = 0 } = rows.get(id) ?? {};
@@ -63,7 +73,7 @@ async function placesIn(
     const written = row !== null && { written_at: writtenMs };
     const named = row !== null && column !== undefined && { app: isName(app) ? String(app) : "" };
     const found = { region: name, row, worker: null, note: null, seen: null, ...(now !== undefined && { now }) };
-    return placeOf({ ...found, ...written, ...named, ...noted.get(id) });
+    return toMachineAt({ ...found, ...written, ...named, ...noted.get(id) });
   });
 }
 
@@ -71,7 +81,7 @@ function isName(value: unknown): value is string | number | bigint {
   return typeof value === "string" || typeof value === "number" || typeof value === "bigint";
 }
 
-type RowsRead = Map<string, { readonly row: Found["row"]; readonly writtenMs: number }>;
+type RowsRead = Map<string, { readonly row: MoveState["row"]; readonly writtenMs: number }>;
 
 async function rowsIn(client: PatinaClient, table: string, ids: readonly string[]): Promise<RowsRead> {
   const found: RowsRead = new Map();
@@ -82,7 +92,7 @@ async function rowsIn(client: PatinaClient, table: string, ids: readonly string[
     const sql = `SELECT CAST(id AS TEXT), CAST(_patina_hlc AS TEXT), * FROM ${stored} WHERE ${where}`;
     const { columns, rows } = await client.query([sql, page]);
     for (const values of rows) {
-      const row = Object.fromEntries(columns.map((column, i) => [column, values[i]]).slice(2)) as Found["row"];
+      const row = Object.fromEntries(columns.map((column, i) => [column, values[i]]).slice(2)) as MoveState["row"];
       found.set(String(values[0]), { row, writtenMs: hlcToMs(BigInt(String(values[1]))) });
     }
   }

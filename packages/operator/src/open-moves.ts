@@ -11,21 +11,21 @@ import { systemNow } from "@patina/system";
 import { isDenied } from "./find-agent.js";
 import type { Fleet } from "./fleet-file.js";
 import { mapLimited } from "./map-limited.js";
-import { Reach } from "./move-reach.js";
+import { RegionConnections } from "./region-connections.js";
 import {
   atOwner,
   atWorker,
   effectOf,
-  type Found,
-  isRefusal,
+  type MoveState,
+  isDefiniteRejection,
   type MachineKey,
-  perform,
-  placeOf,
-  read,
+  performStep,
+  toMachineAt,
+  readMoveState,
   type Region,
   STEPS_MAX,
 } from "./move-regions.js";
-import { hasTable, type NoteRead, notesIn, unendedIn } from "./move-screening.js";
+import { hasTable, type NoteRead, notesIn, unfinishedIn } from "./move-screening.js";
 
 export interface OpenMove extends MachineKey {
   readonly problem: string;
@@ -55,14 +55,14 @@ export interface SettleMoves {
 }
 
 interface Run extends SettleMoves {
-  readonly reach: Reach;
+  readonly connections: RegionConnections;
   /** The error message for each region that could not be read. */
   readonly unread: Map<string, string>;
 }
 
-type Doubt = Pick<OpenMove, "problem" | "remedy">;
+type MoveProblem = Pick<OpenMove, "problem" | "remedy">;
 
-const LOOK_EVERY_MS = 500;
+const POLL_EVERY_MS = 500;
 const SETTLE = "Run `patina move --settle`.";
 
 /**
@@ -70,19 +70,21 @@ const SETTLE = "Run `patina move --settle`.";
  * of throwing, because a restore must work without them. Throws `table-unknown` if no region has the requested table.
  */
 export async function settleMoves(settle: SettleMoves): Promise<MovesFound> {
-  const run: Run = { ...settle, reach: new Reach(settle.fleet), unread: new Map() };
+  const run: Run = { ...settle, connections: new RegionConnections(settle.fleet), unread: new Map() };
   const notes = await readNotes(run);
-  const keys = settle.only ?? (await unended(run, notes));
+  const keys = settle.only ?? (await unfinishedMoves(run, notes));
   const names = [...notes.keys()];
   const [settled, open]: [SettledMove[], OpenMove[]] = [[], []];
   await mapLimited(keys, async ({ table, id }) => {
     const steps: MoveStep[] = [];
     try {
-      const doubt = await run.reach.inRegions(names, async (regions) => settleOne({ table, id }, regions, run, steps));
-      if (doubt !== undefined) open.push({ table, id, ...doubt });
+      const moveProblem = await run.connections.inRegions(names, async (regions) =>
+        settleOne({ table, id }, regions, run, steps),
+      );
+      if (moveProblem !== undefined) open.push({ table, id, ...moveProblem });
       else if (steps.length > 0) settled.push({ table, id, effects: steps.flatMap((step) => effectOf(step) ?? []) });
     } catch (thrown) {
-      if (!noteUnread(run, thrown)) open.push({ table, id, ...doubtOfError(thrown) });
+      if (!recordUnreadRegion(run, thrown)) open.push({ table, id, ...problemOfError(thrown) });
     }
   });
   const byId = (a: MachineKey, b: MachineKey): number => (a.id < b.id ? -1 : 1);
@@ -91,10 +93,10 @@ export async function settleMoves(settle: SettleMoves): Promise<MovesFound> {
 }
 
 /** Returns the move notes of each region that responds. */
-async function readNotes({ fleet, only, table, reach, unread }: Run): Promise<Map<string, readonly NoteRead[]>> {
+async function readNotes({ fleet, only, table, connections, unread }: Run): Promise<Map<string, readonly NoteRead[]>> {
   const reading = Object.keys(fleet.regions).map(async (name) => {
     try {
-      return await reach.inRegions([name], async (regions) => {
+      return await connections.inRegions([name], async (regions) => {
         const region = must(regions[0], "a region");
         const isKnown = table === undefined || (await hasTable(region, table));
         return [{ name, isKnown, notes: only === undefined ? await notesIn(region) : [] }];
@@ -117,21 +119,21 @@ async function readNotes({ fleet, only, table, reach, unread }: Run): Promise<Ma
  * Returns the machines whose moves may be open, which then have to be checked individually. A region that stops
  * responding is removed from `notes`.
  */
-async function unended(run: Run, notes: Map<string, readonly NoteRead[]>): Promise<MachineKey[]> {
+async function unfinishedMoves(run: Run, notes: Map<string, readonly NoteRead[]>): Promise<MachineKey[]> {
   const keys: MachineKey[] = [];
   const all = [...notes.values()].flat();
   for (const table of new Set(all.map((it) => it.table))) {
     const ids = [...new Set(all.filter((it) => it.table === table).map(({ id }) => id))];
-    const isWhole = notes.size === Object.keys(run.fleet.regions).length;
+    const hasAllRegions = notes.size === Object.keys(run.fleet.regions).length;
     try {
-      const left = await run.reach.inRegions([...notes.keys()], async (regions) =>
-        unendedIn(regions, notes, { table, ids }, isWhole),
+      const left = await run.connections.inRegions([...notes.keys()], async (regions) =>
+        unfinishedIn(regions, notes, { table, ids }, hasAllRegions),
       );
       keys.push(...left.map((id) => ({ table, id })));
     } catch (thrown) {
-      if (noteUnread(run, thrown)) {
+      if (recordUnreadRegion(run, thrown)) {
         for (const name of run.unread.keys()) notes.delete(name);
-        return unended(run, notes);
+        return unfinishedMoves(run, notes);
       }
       for (const id of ids) keys.push({ table, id });
     }
@@ -143,20 +145,20 @@ async function unended(run: Run, notes: Map<string, readonly NoteRead[]>): Promi
  * If the error means that a region failed, records the region as unread and returns true. A request that the region
  * rejected does not count.
  */
-function noteUnread({ unread }: Run, thrown: unknown): boolean {
+function recordUnreadRegion({ unread }: Run, thrown: unknown): boolean {
   if (!(thrown instanceof AppError)) throw thrown;
   const { asked_region: region } = thrown.details;
-  if (typeof region !== "string" || isRefusal(thrown)) return false;
+  if (typeof region !== "string" || isDefiniteRejection(thrown)) return false;
   unread.set(region, thrown.message);
   return true;
 }
 
 /** Returns the moves that stay open for `withinMs`, so that a move in progress is not reported. Changes nothing. */
-export async function lastingOpenMoves(fleet: Fleet, withinMs: number): Promise<MovesFound> {
+export async function persistentOpenMoves(fleet: Fleet, withinMs: number): Promise<MovesFound> {
   const untilMs = systemNow().monotonicMs + withinMs;
   let found = await settleMoves({ fleet, mayWrite: false });
   while (found.open.length > 0 && systemNow().monotonicMs < untilMs) {
-    await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_EVERY_MS));
     const again = await settleMoves({ fleet, mayWrite: false, only: found.open });
     // A region that was unread earlier stays listed, because this pass rechecked only the moves already known to be
     // open.
@@ -172,18 +174,18 @@ export async function lastingOpenMoves(fleet: Fleet, withinMs: number): Promise<
 async function settleOne(
   key: MachineKey,
   given: readonly Region[],
-  { fleet, mayWrite, abandons, reach }: Run,
+  { fleet, mayWrite, abandons, connections }: Run,
   taken: MoveStep[],
-): Promise<Doubt | undefined> {
-  const isWhole = given.length === Object.keys(fleet.regions).length;
+): Promise<MoveProblem | undefined> {
+  const hasAllRegions = given.length === Object.keys(fleet.regions).length;
   let regions = given;
   for (let round = 0; round < STEPS_MAX; round++) {
-    const found = await Promise.all(regions.map(async (region) => read(region, key)));
-    const plan = planSettling(found.map(placeOf), isWhole);
-    if (plan?.kind !== "step") return plan && doubtOf(plan, key);
-    const owner = await ownerFor(plan.step, key, regions, found, reach);
-    if (owner === undefined && abandons !== true) return lostDoubt(plan.step, key);
-    if (!mayWrite) return { problem: problemOf(plan.step), remedy: SETTLE };
+    const found = await Promise.all(regions.map(async (region) => readMoveState(region, key)));
+    const plan = planSettling(found.map(toMachineAt), hasAllRegions);
+    if (plan?.kind !== "step") return plan && problemOfPlan(plan, key);
+    const owner = await ownerFor(plan.step, key, regions, found, connections);
+    if (owner === undefined && abandons !== true) return lostRowProblem(plan.step, key);
+    if (!mayWrite) return { problem: describeMissingStep(plan.step), remedy: SETTLE };
     const at = regions.findIndex(({ name }) => name === plan.step.region);
     if (owner !== undefined && owner.client.url !== regions[at]?.client.url) {
       // Read again at the owner, because a step must be based on the state at the agent that performs it.
@@ -191,7 +193,7 @@ async function settleOne(
       continue;
     }
     const step: MoveStep = owner === undefined ? { ...plan.step, kind: "stay" } : plan.step;
-    if (await perform(step, key, regions, found)) taken.push(step);
+    if (await performStep(step, key, regions, found)) taken.push(step);
   }
   return { problem: "it keeps changing", remedy: `Another client may be moving it. ${SETTLE}` };
 }
@@ -204,8 +206,8 @@ async function ownerFor(
   step: MoveStep,
   key: MachineKey,
   regions: readonly Region[],
-  found: readonly Found[],
-  { failed }: Reach,
+  found: readonly MoveState[],
+  { failed }: RegionConnections,
 ): Promise<Region | undefined> {
   const at = regions.findIndex(({ name }) => name === step.region);
   const region = must(regions[at], "the region of a step");
@@ -217,24 +219,24 @@ async function ownerFor(
   return typeof worker === "string" && worker !== "" ? atWorker(region, worker) : region;
 }
 
-function problemOf({ kind, region, note }: MoveStep): string {
+function describeMissingStep({ kind, region, note }: MoveStep): string {
   if (kind === "arrive") return `${region} has lost its row, which came from ${note.region}`;
   if (kind === "depart") return `${region} still has its old row, though it has moved to ${note.region}`;
   return `${region} has not noted the end of its move`;
 }
 
-export function named({ id, table }: MachineKey): string {
+export function moveCommandFor({ id, table }: MachineKey): string {
   return `patina move ${id}${table === "machines" ? "" : ` --table ${table}`}`;
 }
 
-function lostDoubt(step: MoveStep, key: MachineKey): Doubt {
+function lostRowProblem(step: MoveStep, key: MachineKey): MoveProblem {
   return {
-    problem: `${problemOf(step)}, and its worker is down`,
-    remedy: `If it runs, name its worker: \`${named(key)} --to WORKER\`. If not: \`${named(key)} --settle --abandon\`.`,
+    problem: `${describeMissingStep(step)}, and its worker is down`,
+    remedy: `If it runs, name its worker: \`${moveCommandFor(key)} --to WORKER\`. If not: \`${moveCommandFor(key)} --settle --abandon\`.`,
   };
 }
 
-function doubtOf(plan: Exclude<Settling, { kind: "step" }>, key: MachineKey): Doubt {
+function problemOfPlan(plan: Exclude<Settling, { kind: "step" }>, key: MachineKey): MoveProblem {
   switch (plan.kind) {
     case "ambiguous":
       return {
@@ -249,14 +251,14 @@ function doubtOf(plan: Exclude<Settling, { kind: "step" }>, key: MachineKey): Do
     case "orphaned":
       return {
         problem: `it was deleted in ${plan.home} during its move, and ${plan.region} still has its old row`,
-        remedy: `If it runs, name its worker: \`${named(key)} --to WORKER\`. If not, delete that row. ${SETTLE}`,
+        remedy: `If it runs, name its worker: \`${moveCommandFor(key)} --to WORKER\`. If not, delete that row. ${SETTLE}`,
       };
     case "unread":
       return { problem: "its move waits for a region that does not answer", remedy: `Start that region. ${SETTLE}` };
   }
 }
 
-function doubtOfError(thrown: unknown): Doubt {
+function problemOfError(thrown: unknown): MoveProblem {
   if (!(thrown instanceof AppError)) throw thrown;
   return { problem: thrown.message, remedy: isDenied(thrown) ? `${thrown.hint ?? ""} ${SETTLE}` : SETTLE };
 }

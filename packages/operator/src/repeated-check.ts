@@ -9,7 +9,7 @@ import { systemNow } from "@patina/system";
 const PAUSE_MS = 250;
 
 export interface RepeatedCheck<T> {
-  readonly look: () => Promise<T>;
+  readonly check: () => Promise<T>;
   /** Returns the findings that both checks have in common. */
   readonly intersect: (before: T, now: T) => T;
   /** Whether checking can stop, because no findings remain or the remaining ones are certainly real. */
@@ -20,15 +20,15 @@ export interface RepeatedCheck<T> {
  * Checks at least once, and repeats until the result is certain or `withinMs` has passed. An error in the first check
  * is thrown, and later errors are ignored.
  */
-export async function lastingFindings<T>(
-  { look, intersect, isCertain }: RepeatedCheck<T>,
+export async function persistentFindings<T>(
+  { check, intersect, isCertain }: RepeatedCheck<T>,
   withinMs: number,
 ): Promise<T> {
   const untilMs = systemNow().monotonicMs + withinMs;
-  let found: T = await look();
+  let found: T = await check();
   while (!isCertain(found) && systemNow().monotonicMs < untilMs) {
     await sleep(PAUSE_MS);
-    const again = await look().then(
+    const again = await check().then(
       (now) => ({ now }),
       () => undefined,
     );

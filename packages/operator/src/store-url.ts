@@ -12,10 +12,10 @@ const REQUEST_PARAMETERS = ["create_only", "checksums", "path_style"];
 
 /** Compares only the URLs, without contacting the store. Returns false if either is undefined. */
 export function isSameStore(one: string | undefined, other: string | undefined): boolean {
-  return one !== undefined && other !== undefined && placeIn(one) === placeIn(other);
+  return one !== undefined && other !== undefined && normalisedUrl(one) === normalisedUrl(other);
 }
 
-function placeIn(text: string): string {
+function normalisedUrl(text: string): string {
   if (!/^s3:/i.test(text) || !URL.canParse(text)) return text;
   const url = new URL(text);
   for (const name of REQUEST_PARAMETERS) url.searchParams.delete(name);

@@ -90,10 +90,10 @@ test("an empty list needs the word of every selected region that has the app, bu
 
 test("without routers, a stopped app has an empty list only if the worker has their last word", () => {
   const missing = [{ region: "(all others)", reason: "silent" }];
-  const listAt = (hasLastWord: boolean, ...more: PlacedRegion[]) => {
+  const listAt = (expectsNoOtherRegion: boolean, ...more: PlacedRegion[]) => {
     const regions = [region("iad", [{ state: "stopped" }]), ...more];
     const placement = { app: "db", result: "found", complete: false, missing, regions } as const;
-    return callerList({ placement, hasPartialMap: true, hasLastWord }, {}, { rules });
+    return callerList({ placement, hasPartialMap: true, expectsNoOtherRegion: expectsNoOtherRegion }, {}, { rules });
   };
   expect(listAt(true)).toMatchObject({ endpoints: [], complete: false, isTold: false });
   expect(listAt(false).result).toBe("unknown");

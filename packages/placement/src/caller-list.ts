@@ -8,7 +8,7 @@ import {
   type Endpoint,
   type EndpointRules,
   hasUnconfirmed,
-  isLastResort,
+  canFailOpen,
   type RegionShare,
   sharesOf,
   type SteeredRegion,
@@ -42,7 +42,7 @@ export interface TooOld {
 }
 
 /** An app as an agent knows it. */
-export interface Known {
+export interface KnownApp {
   readonly placement: Omit<Placement, "endpoints">;
   /** The agent's map of apps to regions is incomplete, so the app may run in further regions. */
   readonly hasPartialMap?: boolean;
@@ -50,7 +50,7 @@ export interface Known {
    * Although its map is incomplete, the worker still has a router's last response about the app, or the fleet has no
    * routers. It therefore knows of no further region to wait for.
    */
-  readonly hasLastWord?: boolean | undefined;
+  readonly expectsNoOtherRegion?: boolean | undefined;
 }
 
 /** What the answering agent knows besides the app. */
@@ -91,7 +91,7 @@ const SHARE_DIGITS = 6;
 /** Stepping by the golden ratio spreads any number of picks evenly over the capacity slots. */
 const GOLDEN_STEP = (Math.sqrt(5) - 1) / 2;
 
-export function callerList(known: Known, question: Question, at: Viewpoint): CallerList {
+export function callerList(known: KnownApp, question: Question, at: Viewpoint): CallerList {
   const { app, result, complete, missing } = known.placement;
   const { tags = [], nearest } = question;
   const named = namedIn(question);
@@ -109,18 +109,18 @@ export function callerList(known: Known, question: Question, at: Viewpoint): Cal
   const endpoints = nearest === undefined ? byRank(regions, isPlain, question) : nearestUsed(regions, nearest);
   const gap = gapIn(known, named, at);
   // Even while no router is reachable, proxies must stop using an app's last machine when it stops or is drained.
-  const mayBeEmpty = gap === undefined || (gap === "unnamed" && known.hasLastWord === true);
-  const lacks = lacksOf(known.placement, judged, endpoints, question, at);
+  const mayBeEmpty = gap === undefined || (gap === "unnamed" && known.expectsNoOtherRegion === true);
+  const omissions = omissionsOf(known.placement, judged, endpoints, question, at);
   // If the app is serving but no machine has the tag, the list is empty rather than unknown. Callers must stop using a
   // former primary, whatever an unreachable region may have.
   const serves = [...judged].some(([region, all]) => (named?.includes(region) ?? true) && all.some(isListable));
   const isUnknown =
-    result === "unknown" || (!mayBeEmpty && !serves) || (lacks.length > 0 && !endpoints.some(isPassing));
+    result === "unknown" || (!mayBeEmpty && !serves) || (omissions.length > 0 && !endpoints.some(isPassing));
   return {
     app,
     result: isUnknown ? "unknown" : result,
-    complete: complete && !isUnknown && lacks.length === 0,
-    missing: [...missing, ...lacks.filter((it) => !missing.some(({ region }) => region === it.region))],
+    complete: complete && !isUnknown && omissions.length === 0,
+    missing: [...missing, ...omissions.filter((it) => !missing.some(({ region }) => region === it.region))],
     endpoints: isUnknown ? undefined : endpoints,
     regions,
     isPlain,
@@ -129,7 +129,7 @@ export function callerList(known: Known, question: Question, at: Viewpoint): Cal
 }
 
 /** Adds the endpoint list to a placement, for a caller that selects only by location and region. */
-export function withEndpoints(known: Known, question: Pick<Question, "near" | "regions">, at: Viewpoint): Placement {
+export function withEndpoints(known: KnownApp, question: Pick<Question, "near" | "regions">, at: Viewpoint): Placement {
   const { endpoints } = callerList(known, question, at);
   return endpoints === undefined ? known.placement : { ...known.placement, endpoints };
 }
@@ -162,13 +162,13 @@ function namedIn({ regions }: Question): readonly string[] | undefined {
 type Steered = Omit<SteeredRegion, "machines"> & { readonly machines: readonly Candidate[] };
 
 /** Every region by rank and distance, with the machines that the caller selects. */
-function inOrder(placement: Known["placement"], judged: Candidates, question: Question, at: Viewpoint): Steered[] {
+function inOrder(placement: KnownApp["placement"], judged: Candidates, question: Question, at: Viewpoint): Steered[] {
   const { near = at.ownRegion } = question;
   const locationOf = (region: string): Location | undefined => at.places?.get(region);
   const ranked = nearestFirst(placement.regions, near, locationOf);
   const distances = ranked.map(({ region }) => distanceTo(region, near, locationOf));
   const machinesOf = (region: string) => selectIn(region, judged.get(region) ?? [], question);
-  const told = ranked.map((placed, place) => {
+  const reported = ranked.map((placed, place) => {
     const { region, out, grade, source, class: cls, nearerThan: byRouter = [] } = placed;
     const own = distances[place] ?? 0;
     // As when sorting, the router's round-trip times break ties between equal distances.
@@ -178,8 +178,8 @@ function inOrder(placement: Known["placement"], judged: Candidates, question: Qu
     const farther = ranked.slice(0, place).filter(isFarther);
     const isUncounted = source === "index" && cls === "serving";
     const nearerThan = farther.map((it) => it.region);
-    const standing = { contact: contactIn(placed), isMinority: placed.minority === true };
-    return { region, ...standing, out, isUnheard, isUncounted, nearerThan, machines: machinesOf(region) };
+    const reachability = { contact: contactIn(placed), isMinority: placed.minority === true };
+    return { region, ...reachability, out, isUnheard, isUncounted, nearerThan, machines: machinesOf(region) };
   });
   // A machine that has moved may be in a region that is known only from its move note.
   const noted = [...judged.keys()]
@@ -187,7 +187,7 @@ function inOrder(placement: Known["placement"], judged: Candidates, question: Qu
     .map((region) => ({ region, isUnheard: true, isUncounted: false, nearerThan: [], machines: machinesOf(region) }));
   // Of two lost regions, the one with the more recent contact comes first, even if it is farther away.
   const isBehind = ({ region }: Steered): number => Number(judged.get(region)?.some(isOfLostRegion) ?? false);
-  return [...told, ...noted].sort((a, b) => isBehind(a) - isBehind(b));
+  return [...reported, ...noted].sort((a, b) => isBehind(a) - isBehind(b));
 }
 
 /**
@@ -214,7 +214,7 @@ function withShares(all: readonly Steered[], question: Question, { spills = fals
     return {
       used: machines.filter(({ isUsed }) => isUsed).map(({ endpoint }) => endpoint),
       lost: unused.filter(isOfLostRegion).map(({ endpoint }) => endpoint),
-      silent: unused.filter(({ reason }) => isLastResort(reason)).map(({ endpoint }) => endpoint),
+      silent: unused.filter(({ reason }) => canFailOpen(reason)).map(({ endpoint }) => endpoint),
       demoted: unused.filter(({ reason }) => reason === "unconfirmed").map(({ endpoint }) => endpoint),
       ...share,
     };
@@ -247,10 +247,10 @@ function nearestUsed(regions: readonly ListedRegion[], nearest: NonNullable<Ques
  */
 function nearestOf(regions: readonly ListedRegion[], { seed, count }: NonNullable<Question["nearest"]>): Endpoint[] {
   const used = regions.flatMap((it) => it.used.slice(0, count));
-  const seated = regions.filter(({ seats }) => seats > 0);
-  if (seated.length < 2) return used.slice(0, count);
+  const withSlots = regions.filter(({ seats }) => seats > 0);
+  if (withSlots.length < 2) return used.slice(0, count);
   // All slots of one region share an iterator, so each pick takes that region's next machine.
-  const seats = seated.flatMap((it) => Array<ArrayIterator<Endpoint>>(it.seats).fill(it.used.values()));
+  const seats = withSlots.flatMap((it) => Array<ArrayIterator<Endpoint>>(it.seats).fill(it.used.values()));
   const start = (hash32(seed) >>> 0) / 2 ** 32;
   const drawn = seats.flatMap((_, turn) => {
     const result = seats[Math.floor(((start + turn * GOLDEN_STEP) % 1) * seats.length)]?.next();
@@ -264,16 +264,17 @@ function nearestOf(regions: readonly ListedRegion[], { seed, count }: NonNullabl
  * such a region, and `unnamed` if it only cannot rule one out.
  */
 function gapIn(
-  { placement, hasPartialMap }: Known,
+  { placement, hasPartialMap }: KnownApp,
   named: readonly string[] | undefined,
   at: Viewpoint,
 ): "named" | "unnamed" | undefined {
   const sourceOf = (name: string) => placement.regions.find(({ region }) => region === name)?.source;
-  const hasTold = (name: string): boolean => sourceOf(name) === "region" || sourceOf(name) === "kept";
-  if (named?.every(hasTold) === true) return undefined;
+  const hasReported = (name: string): boolean => sourceOf(name) === "region" || sourceOf(name) === "kept";
+  if (named?.every(hasReported) === true) return undefined;
   // A region for which the index is merely unreliable makes the list incomplete, but not unknown. Otherwise, proxies in
   // the whole fleet would keep using drained machines.
-  const mayHaveApp = (name: string): boolean => sourceOf(name) === "index" || (name === at.ownRegion && !hasTold(name));
+  const mayHaveApp = (name: string): boolean =>
+    sourceOf(name) === "index" || (name === at.ownRegion && !hasReported(name));
   const missing = placement.missing.map(({ region }) => region);
   const remembered = hasPartialMap === true ? placement.regions.map(({ region }) => region) : [];
   if ([...missing, ...remembered].some((name) => (named?.includes(name) ?? true) && mayHaveApp(name))) return "named";
@@ -285,8 +286,8 @@ function gapIn(
  * What the list is missing because of the caller's selection. If anything is, the result is `unknown` unless the list
  * has a healthy machine.
  */
-function lacksOf(
-  { regions }: Known["placement"],
+function omissionsOf(
+  { regions }: KnownApp["placement"],
   judged: Candidates,
   endpoints: readonly Endpoint[],
   question: Question,

@@ -21,7 +21,7 @@ export interface Candidate extends ListedMachine {
 
 export type Candidates = ReadonlyMap<string, readonly Candidate[]>;
 
-export interface Judging {
+export interface EvaluationOptions {
   readonly rules: EndpointRules;
   /**
    * Evaluates only these regions, which then fail open even if another region has healthy machines. Defaults to all
@@ -35,19 +35,19 @@ export interface Judging {
 }
 
 /** Only apps with at least `machinesMin` machines are cached, each for at most `waysMax` different sets of options. */
-const KEPT = { machinesMin: 200, waysMax: 8 };
-const kept = new WeakMap<readonly PlacedRegion[], Map<string, Candidates>>();
+const CACHE_LIMITS = { machinesMin: 200, waysMax: 8 };
+const cache = new WeakMap<readonly PlacedRegion[], Map<string, Candidates>>();
 
-export function candidatesOf(regions: readonly PlacedRegion[], judging: Judging): Candidates {
-  if (regions.reduce((sum, { instances }) => sum + instances.length, 0) < KEPT.machinesMin)
-    return judge(regions, judging);
-  const [key, ways] = [JSON.stringify(judging), kept.get(regions) ?? new Map<string, Candidates>()];
-  const candidates = ways.get(key) ?? judge(regions, judging);
-  if (ways.size < KEPT.waysMax) kept.set(regions, ways.set(key, candidates));
+export function candidatesOf(regions: readonly PlacedRegion[], options: EvaluationOptions): Candidates {
+  if (regions.reduce((sum, { instances }) => sum + instances.length, 0) < CACHE_LIMITS.machinesMin)
+    return evaluate(regions, options);
+  const [key, byOptions] = [JSON.stringify(options), cache.get(regions) ?? new Map<string, Candidates>()];
+  const candidates = byOptions.get(key) ?? evaluate(regions, options);
+  if (byOptions.size < CACHE_LIMITS.waysMax) cache.set(regions, byOptions.set(key, candidates));
   return candidates;
 }
 
-function judge(regions: readonly PlacedRegion[], { rules, among, tags = [], seed }: Judging): Candidates {
+function evaluate(regions: readonly PlacedRegion[], { rules, among, tags = [], seed }: EvaluationOptions): Candidates {
   const machines = listMachines(regions, rules, among, (row) => hasTags(row, tags));
   const turns = machines.map((machine) => ({
     machine,

@@ -11,7 +11,7 @@ export {
   lastHeartbeat,
   placementWrites,
   type PublishedRow,
-  type RegionBeat,
+  type RegionHeartbeat,
 } from "./admission/index-writes.js";
 export { Fib, type PlacementClass, type Route } from "./fib.js";
 export { gradeOf, gradesOf, type RegionState } from "./grade.js";
@@ -34,7 +34,7 @@ export {
   type RibRows,
   type StoredPlacement,
   type StoredRegion,
-  type TakingJournal,
+  type ApplyJournal,
 } from "./rib/rib.js";
 export { suspectsIn } from "./rib/row-state.js";
 export { Quarantine, type QuarantinedRow } from "./rib/quarantine.js";
@@ -55,7 +55,7 @@ export { appNamed, AppNames, joinSpellings, relatedNames, type Spellings } from 
 export {
   type CallerList,
   callerList,
-  type Known,
+  type KnownApp,
   machineShares,
   mergeAnswers,
   type Question,

@@ -8,7 +8,7 @@
 import type { Now } from "@patina/base";
 import {
   type Contact,
-  cutMachines,
+  truncateMachines,
   type Endpoint,
   type EndpointRules,
   placesOf,
@@ -24,7 +24,7 @@ import type { Ask, Missing, Plan } from "./plan.js";
 export type InstanceRow = Readonly<Record<string, unknown>>;
 
 /** What a region says about an app's machines, apart from its rows. */
-type Circumstances = Pick<RegionMachines, "hosts" | "moves" | "out"> & {
+type RegionDetails = Pick<RegionMachines, "hosts" | "moves" | "out"> & {
   /** The number of machines that a size limit has left out. */
   readonly leftOut?: number;
   /** The rows lack some columns or long values, but have everything that endpoints need. */
@@ -34,7 +34,7 @@ type Circumstances = Pick<RegionMachines, "hosts" | "moves" | "out"> & {
 };
 
 export type RegionAnswer =
-  | (Circumstances & {
+  | (RegionDetails & {
       readonly region: string;
       readonly outcome: "here";
       readonly generation: number;
@@ -60,12 +60,12 @@ export type RegionAnswer =
  * What a region reported before it became unreachable. Its machines are probably still running, because often only the
  * link to it is broken.
  */
-export interface LastAnswer extends Circumstances {
+export interface LastAnswer extends RegionDetails {
   readonly machines: readonly InstanceRow[];
   readonly ageMs: number;
 }
 
-export interface PlacedRegion extends Circumstances {
+export interface PlacedRegion extends RegionDetails {
   readonly region: string;
   /** The class from the index; undefined if only the region itself reported the app. */
   readonly class?: PlacementClass | undefined;
@@ -129,7 +129,7 @@ export function isWhole({ leftOut, shortened }: PlacedRegion): boolean {
 
 /** Truncates the region to `max` machines, and keeps the healthy ones first. */
 export function withAtMost(placed: PlacedRegion, max: number, rules: EndpointRules): PlacedRegion {
-  const instances = cutMachines(placed, max, rules);
+  const instances = truncateMachines(placed, max, rules);
   const leftOut = (placed.leftOut ?? 0) + placed.instances.length - instances.length;
   return instances === placed.instances ? placed : { ...placed, instances, leftOut };
 }
@@ -140,27 +140,27 @@ export function withAtMost(placed: PlacedRegion, max: number, rules: EndpointRul
  * empty and complete while the app may have moved to that region.
  */
 export function needsFallback({ asks, endpointRules }: Plan, answers: readonly RegionAnswer[]): boolean {
-  const told = answers.flatMap((answer): RegionMachines[] => {
+  const reported = answers.flatMap((answer): RegionMachines[] => {
     if (answer.outcome === "not-here") return [];
-    const said = answer.outcome === "unreachable" ? answer.last : answer;
+    const state = answer.outcome === "unreachable" ? answer.last : answer;
     const { region } = answer;
-    return said && asks.some((it) => it.region === region) ? [{ ...said, region, instances: said.machines }] : [];
+    return state && asks.some((it) => it.region === region) ? [{ ...state, region, instances: state.machines }] : [];
   });
   const passes = (region: RegionMachines | undefined, row: InstanceRow): boolean =>
     region !== undefined && whyOut(region, row, endpointRules) === undefined;
   // The first row usually settles the question. All rows have to be examined only if machines are moving.
-  if (told.every(({ moves }) => moves === undefined))
-    return !told.some((region) => region.instances.some((row) => passes(region, row)));
-  const byName = new Map(told.map((it) => [it.region, it]));
-  return !placesOf(told).some(({ region, row }) => passes(byName.get(region), row));
+  if (reported.every(({ moves }) => moves === undefined))
+    return !reported.some((region) => region.instances.some((row) => passes(region, row)));
+  const byName = new Map(reported.map((it) => [it.region, it]));
+  return !placesOf(reported).some(({ region, row }) => passes(byName.get(region), row));
 }
 
 /** Merges the answers in any order. Answers of regions that were not asked are ignored. */
 export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: Now): Placement {
   const answered = firstByRegion(answers);
   const elapsedMs = Math.max(0, now.monotonicMs - plan.plannedMs);
-  const hasDoubts = plan.fallback.length + plan.doubts.length > 0 && needsFallback(plan, answers);
-  const fallback = hasDoubts
+  const usesFallback = plan.fallback.length + plan.unverified.length > 0 && needsFallback(plan, answers);
+  const fallback = usesFallback
     ? plan.fallback
     : plan.fallback.filter((it) => answered.get(it.region)?.outcome === "here");
   const parts = [
@@ -170,7 +170,11 @@ export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: 
   ];
   const placed = parts.flatMap((part) => part.placed ?? []);
   const regions = [...placed.filter(isFromRegion), ...placed.filter((each) => !isFromRegion(each))];
-  const missing = [...parts.flatMap((part) => part.missing ?? []), ...plan.missing, ...(hasDoubts ? plan.doubts : [])];
+  const missing = [
+    ...parts.flatMap((part) => part.missing ?? []),
+    ...plan.missing,
+    ...(usesFallback ? plan.unverified : []),
+  ];
   const waited = plan.wait === undefined ? {} : { hasWaited: answers.some(hasWaitedFor) };
   const complete = plan.complete && missing.length === 0 && waited.hasWaited !== false && regions.every(isWhole);
   const empty = complete ? "absent" : "unknown";
@@ -214,9 +218,9 @@ function partOf(plan: Plan, ask: Ask, answer: RegionAnswer | undefined, elapsedM
   const { region, machines, ageMs, isBehind = false } = answer;
   if (isBehind && plan.requireLive) return partFromIndex(plan, ask, answer.lack ?? BEHIND, elapsedMs);
   if (ageMs > plan.maxAgeMs) return { missing: { region, reason: `its answer is ${Math.round(ageMs)} ms old` } };
-  const told = { region, class: ask.class, ageMs, ...saidBy(ageMs, isBehind), instances: machines };
+  const reported = { region, class: ask.class, ageMs, ...freshnessOf(ageMs, isBehind), instances: machines };
   const placed = withAtMost(
-    { ...told, ...circumstancesOf(answer), ...contactOf(ask, plan) },
+    { ...reported, ...detailsOf(answer), ...contactOf(ask, plan) },
     plan.instancesMax,
     plan.endpointRules,
   );
@@ -227,7 +231,7 @@ function partOf(plan: Plan, ask: Ask, answer: RegionAnswer | undefined, elapsedM
   return { placed: { ...placed, note: `the first ${instances.length} of ${instances.length + leftOut} instances` } };
 }
 
-function circumstancesOf({ hosts, moves, out, leftOut = 0, shortened, lateWorkers }: Circumstances): Circumstances {
+function detailsOf({ hosts, moves, out, leftOut = 0, shortened, lateWorkers }: RegionDetails): RegionDetails {
   const cuts = { ...(leftOut > 0 && { leftOut }), ...(shortened && { shortened }) };
   return {
     ...(hosts && { hosts }),
@@ -250,7 +254,7 @@ function contactOf(
   };
 }
 
-function saidBy(ageMs: number, isBehind: boolean): Pick<PlacedRegion, "grade" | "source" | "note"> {
+function freshnessOf(ageMs: number, isBehind: boolean): Pick<PlacedRegion, "grade" | "source" | "note"> {
   if (isBehind) return { grade: "stale", source: "region", note: BEHIND };
   return ageMs === 0 ? { grade: "live", source: "region" } : { grade: "fresh", source: "kept" };
 }
@@ -274,7 +278,7 @@ function partFromLast(
     ageMs,
     source: "kept",
     instances: machines,
-    ...circumstancesOf(last),
+    ...detailsOf(last),
     ...contactOf(ask, plan),
     note: reason,
   };

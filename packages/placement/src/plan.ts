@@ -50,7 +50,7 @@ export interface RouterView {
   /** True for a live region in which fewer than half of the agents are left. */
   readonly isMinority?: (region: string) => boolean;
   /** True for a region whose entries in the index may be outdated, whatever its heartbeats say. */
-  readonly isDoubted?: (region: string) => boolean;
+  readonly isIndexUnreliable?: (region: string) => boolean;
   /**
    * Regions that respond to this router, although its stale index lacks their heartbeats. Any app may have started
    * there.
@@ -92,7 +92,7 @@ export interface Plan {
   /**
    * Further regions that may have the app, but cannot be asked. They count as missing whenever the fallback is needed.
    */
-  readonly doubts: readonly Missing[];
+  readonly unverified: readonly Missing[];
   /** Regions of the index that are not asked, with the reason. */
   readonly unasked: readonly { readonly ask: Ask; readonly note: string }[];
   /** Regions that are already known to be missing. */
@@ -125,15 +125,15 @@ export function planResolve(
   const indexed = routes
     .filter(({ region }) => isWanted(region))
     .map((route) => askOf(view, route.region, route, now, config));
-  const doubtful = doubtfulRegions(view, routes, options, now, config).filter(({ region }) => isWanted(region));
+  const unreliable = unreliableRegions(view, routes, options, now, config).filter(({ region }) => isWanted(region));
   // The awaited write may be in any region, so all of them are asked like indexed ones.
   const isWaiting = options.wait !== undefined;
   const isUrgent = ({ region }: Ask): boolean => isWaiting || view.unheard?.includes(region) === true;
   const probesOf = (some: readonly Ask[], max: number) => divide(order(view, app, some, options.near), max);
-  const urgent = probesOf(doubtful.filter(isUrgent), isWaiting ? config.candidatesMax : config.probesMax);
+  const urgent = probesOf(unreliable.filter(isUrgent), isWaiting ? config.candidatesMax : config.probesMax);
   const { asks, unasked } = divide(order(view, app, [...indexed, ...urgent.asks], options.near), config.candidatesMax);
   const probes = probesOf(
-    doubtful.filter((ask) => !isUrgent(ask)),
+    unreliable.filter((ask) => !isUrgent(ask)),
     config.probesMax,
   );
   const gaps = gapsOf(view, routes, wanted);
@@ -143,7 +143,7 @@ export function planResolve(
     asks: asks.length > 0 ? asks : probes.asks,
     fallback: asks.length > 0 ? probes.asks : [],
     unasked: unasked.filter(({ ask }) => ask.reason === "index"),
-    doubts: [...unprobed(probes.unasked), ...(wanted === undefined ? gaps : [])],
+    unverified: [...unprobed(probes.unasked), ...(wanted === undefined ? gaps : [])],
     missing: [...unprobed([...unasked, ...urgent.unasked]), ...(wanted === undefined ? [] : gaps)],
     complete: view.complete && view.regions.size > 0, // Without any known region the map is empty, not complete.
     requireLive: options.requireLive ?? false,
@@ -165,7 +165,7 @@ function unprobed(unasked: Plan["unasked"]): Missing[] {
  * index entries may be outdated, or that have published more apps than the map holds. While the map is incomplete, all
  * regions qualify.
  */
-function doubtfulRegions(
+function unreliableRegions(
   view: RouterView,
   routes: readonly Route[],
   { wait }: ResolveOptions,
@@ -177,8 +177,9 @@ function doubtfulRegions(
     .filter((region) => !routed.has(region))
     .map((region) => askOf(view, region, undefined, now, config))
     .filter(({ region, grade }) => {
-      const isDoubted = grade !== "fresh" || isPartial(view, region) || view.isDoubted?.(region) === true;
-      return !view.complete || isDoubted || wait !== undefined;
+      const isIndexUnreliable =
+        grade !== "fresh" || isPartial(view, region) || view.isIndexUnreliable?.(region) === true;
+      return !view.complete || isIndexUnreliable || wait !== undefined;
     });
 }
 

@@ -101,8 +101,13 @@ describe("a plan", () => {
     const made = plan({ regions: { a: "stale", b: "stale", c: "stale", d: "stale", e: "fresh" } });
     expect(made.asks).toHaveLength(defaultRouterConfig.probesMax);
     expect(made.asks.every(({ reason }) => reason === "probe")).toBe(true);
-    expect(made.doubts).toHaveLength(1);
-    expect(regionsOf([...made.asks, ...made.doubts]).sort((a, b) => (a < b ? -1 : 1))).toEqual(["a", "b", "c", "d"]);
+    expect(made.unverified).toHaveLength(1);
+    expect(regionsOf([...made.asks, ...made.unverified]).sort((a, b) => (a < b ? -1 : 1))).toEqual([
+      "a",
+      "b",
+      "c",
+      "d",
+    ]);
   });
 
   test("also asks fresh regions without a route until the first synchronization is done", () => {

@@ -8,19 +8,19 @@
  *   check/    checks of whether an agent could start on this host
  */
 export { type Finding } from "./finding.js";
-export { AGENT_PORTS, apiOf, CLUSTER_NAME, FleetDir, type FleetPlan, type Machine } from "./hosts/fleet-dir.js";
+export { AGENT_PORTS, apiOf, CLUSTER_NAME, FleetDir, type FleetPlan, type FleetHost } from "./hosts/fleet-dir.js";
 export { groupIdOf } from "./hosts/agent-user.js";
 export { enrol } from "./hosts/enrol.js";
 export { onlyInShell, readEnvironmentFile } from "./hosts/environment-file.js";
-export { withMachine } from "./hosts/fleet-growth.js";
-export { closeEnvironmentFiles } from "./hosts/host-access.js";
+export { withHost } from "./hosts/fleet-growth.js";
+export { restrictEnvironmentFiles } from "./hosts/host-access.js";
 export { installRegisterFlags, installVariables, variablesSchema } from "./hosts/host-settings.js";
-export { type Installed, installMachine } from "./hosts/install.js";
-export { type MachineFile, machineFileOf, readMachineFile } from "./hosts/machine-file.js";
-export { beginRound, machinesBehind, machinesIn, nextRound, type Round, ROUNDS } from "./hosts/rotation.js";
+export { type Installed, installJoinBundle } from "./hosts/install.js";
+export { type JoinBundle, joinBundleFor, readJoinBundle } from "./hosts/join-bundle.js";
+export { beginRound, hostsBehind, hostsInRound, nextRound, type Round, ROUNDS } from "./hosts/rotation.js";
 export { createJoinToken, prepareSigner } from "./hosts/signers.js";
 export { watchStart } from "./hosts/start-watch.js";
-export { createUser, hasSystemd, separateRouter, startService, unitsOf, USUAL } from "./hosts/systemd.js";
+export { createUser, hasSystemd, separateRouter, startService, unitsOf, DEFAULT_DIRECTORIES } from "./hosts/systemd.js";
 export { home, PROGRAMS } from "./programs.js";
 export {
   type AuthorityDir,

@@ -14,7 +14,7 @@ const LOG_EVERY_MS = 60_000;
 const ABSENT =
   /^(ENOENT|ENOTFOUND|EAI_AGAIN|EAGAIN|EADDRNOTAVAIL|ENETUNREACH|EHOST(UNREACH|DOWN)|ETIMEDOUT|ECONN(REFUSED|RESET)|EPIPE)$/;
 /** The API client's own timeouts have no error code, so they are recognised by their message. */
-const SILENT = /^(timeout after|no connection within) /;
+const TIMED_OUT = /^(timeout after|no connection within) /;
 
 /**
  * Retries `ask` while the agent is down or not ready, and throws any other error. Returns undefined once `stop` is
@@ -44,7 +44,7 @@ export async function waitForAgent<T>(ask: () => Promise<T>, say: Say, stop: Abo
 function isTemporary(thrown: unknown): boolean {
   const { code, cause } = asAppError(thrown);
   if (code !== "agent-unreachable") return [429, 503].includes(ERRORS[code].http);
-  return errorsIn(cause).some(({ code: errno = "", message }) => ABSENT.test(errno) || SILENT.test(message));
+  return errorsIn(cause).some(({ code: errno = "", message }) => ABSENT.test(errno) || TIMED_OUT.test(message));
 }
 
 /** Flattens an error and its causes. Connecting to a host with several addresses gives one error for each. */

@@ -19,14 +19,14 @@ const ANSWER_WITHIN_MS = 4000;
  */
 const [FAILING_MAX, PROBLEMS_MAX, TEXT_CHARS_MAX] = [100, 20, 300];
 
-export interface Statement {
+export interface LeaseReport {
   /** The reason why each failing row is stopped, by row id. */
   readonly failing: Readonly<Record<string, string>>;
   readonly problems: readonly string[];
 }
 
 /** Builds a report within the limits. It is sorted, so the same facts always give the same report. */
-export function statementOf(failing: ReadonlyMap<string, string>, problems: Iterable<string>): Statement {
+export function leaseReportOf(failing: ReadonlyMap<string, string>, problems: Iterable<string>): LeaseReport {
   const ids = [...failing.keys()].sort().slice(0, FAILING_MAX);
   const all = [...new Set([...problems].map(shortLine))].sort();
   const more = `${all.length - PROBLEMS_MAX + 1} more problems are in the log of patina register`;
@@ -44,7 +44,7 @@ export function shortLine(text: string): string {
 export class Lease {
   readonly #client: PatinaClient;
   readonly #path: { readonly source: string };
-  #statement: Statement | undefined;
+  #report: LeaseReport | undefined;
   #hasAsked = false;
   #woken = new AbortController();
 
@@ -57,20 +57,20 @@ export class Lease {
    * Like `renewWith`, but the first call waits until the agent has the lease, and throws if the agent is unavailable.
    * Rows that never had a lease would stay healthy forever if the registrar died.
    */
-  async take(statement: Statement): Promise<void> {
+  async take(report: LeaseReport): Promise<void> {
     if (!this.#hasAsked) {
-      await this.#send(statement).catch((thrown: unknown) => {
+      await this.#send(report).catch((thrown: unknown) => {
         if (!isRefusal(thrown)) throw thrown; // If the agent rejects the lease, the next renewal reports that.
       });
     }
     this.#hasAsked = true;
-    this.vouch(statement);
+    this.renewWith(report);
   }
 
   /** Sets the report for the following renewals. Pass undefined to suspend them while the rows may be out of date. */
-  vouch(statement: Statement | undefined): void {
-    if (isDeepStrictEqual(statement, this.#statement)) return;
-    this.#statement = statement;
+  renewWith(report: LeaseReport | undefined): void {
+    if (isDeepStrictEqual(report, this.#report)) return;
+    this.#report = report;
     this.#woken.abort();
   }
 
@@ -83,12 +83,12 @@ export class Lease {
     while (!stop.aborted) {
       const { signal } = (this.#woken = new AbortController());
       const pause = delay(RENEW_EVERY_MS, undefined, { signal }).catch(() => undefined); // A new report ends the pause.
-      if (this.#statement !== undefined) onRenewal(await this.#send(this.#statement).then(() => undefined, messageOf));
+      if (this.#report !== undefined) onRenewal(await this.#send(this.#report).then(() => undefined, messageOf));
       await pause;
     }
   }
 
-  async #send(body: Statement): Promise<void> {
+  async #send(body: LeaseReport): Promise<void> {
     await this.#client.call(API.renewRegistrar, { path: this.#path, body, timeoutMs: ANSWER_WITHIN_MS });
   }
 

@@ -17,7 +17,7 @@ export function nameOf(serviceId: string): string {
 }
 
 /** A service as its source reports it. */
-export interface Found extends Service {
+export interface DiscoveredService extends Service {
   /** The state according to the source, which defaults to `started`. A failing check turns `started` into `stopped`. */
   readonly state?: "created" | "started" | "stopped";
   /** The output of a failing check that the source runs itself, such as Docker's `HEALTHCHECK`. */
@@ -34,7 +34,7 @@ export interface Found extends Service {
 }
 
 export interface Listing {
-  readonly services: readonly Found[];
+  readonly services: readonly DiscoveredService[];
   readonly problems: readonly string[];
   /**
    * The checks that are defined outside any service. Like `maintenance`, they also apply to the services of other

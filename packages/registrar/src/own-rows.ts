@@ -19,7 +19,7 @@ const OPTIONAL = ["tags", "meta"];
 /**
  * The values of `tags` that contain no tag from a user. Dropping them in a table without that column needs no warning.
  */
-const UNASKED_TAGS = ["", JSON.stringify([FAILING_TAG])];
+const AUTOMATIC_TAGS = ["", JSON.stringify([FAILING_TAG])];
 /** Changes are written in batches of this size. A rejected batch is retried row by row. */
 const ROWS_PER_TRANSACTION = 100;
 const DELETE = "DELETE FROM machines WHERE id = ? AND worker = ?";
@@ -100,7 +100,7 @@ export class OwnRows {
     const problems = await this.#inBatches([...ending, ...moving], ROWS_PER_TRANSACTION, say);
     await onNoneStale?.();
     problems.push(...(await this.#inBatches(others, ROWS_PER_TRANSACTION, say)));
-    if (!columns.includes("tags") && [...wanted.values()].some(({ tags }) => !UNASKED_TAGS.includes(tags)))
+    if (!columns.includes("tags") && [...wanted.values()].some(({ tags }) => !AUTOMATIC_TAGS.includes(tags)))
       problems.push("tags are left out, because machines has no such column: see ops/guide/use/register.md");
     return [...problems, ...(await this.#takenByWorkers())];
   }

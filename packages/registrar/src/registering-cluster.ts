@@ -5,19 +5,19 @@
  */
 import { AppError } from "@patina/base";
 import { clusterOfSource, NO_WORKER, rowPrefix } from "@patina/endpoints";
-import { Health } from "./checks/health.js";
+import { HealthChecks } from "./checks/health.js";
 import { TtlReports } from "./checks/ttl-reports.js";
-import type { ApiPlace } from "./kubernetes/api-server.js";
+import type { ApiServerOptions } from "./kubernetes/api-server.js";
 import { Cluster } from "./kubernetes/cluster.js";
 import { OriginError, refuseForeignRows } from "./kubernetes/origin.js";
 import { Lease } from "./lease.js";
 import { OwnRows } from "./own-rows.js";
 import { leaveSource, type Worker } from "./registering.js";
 import { Registrar } from "./registrar.js";
-import type { WorkerPlace } from "./worker-address.js";
+import type { WorkerLocation } from "./worker-address.js";
 
 /** A placeholder for the worker's address, which is never needed, because each pod has its own. */
-const NOWHERE: WorkerPlace = { host: "", resolved: [], inner: [] };
+const NOWHERE: WorkerLocation = { host: "", resolved: [], inner: [] };
 
 export interface ClusterParts extends Omit<Worker, "self" | "isHostFixed"> {
   /** The name of the rows' source, from `sourceOfCluster`. It includes the namespace if only one is watched. */
@@ -25,7 +25,11 @@ export interface ClusterParts extends Omit<Worker, "self" | "isHostFixed"> {
 }
 
 /** Runs until `stop`. Throws `name-taken` if another Kubernetes cluster has rows under this name. */
-export async function keepClusterRegistered(parts: ClusterParts, place: ApiPlace, stop: AbortSignal): Promise<void> {
+export async function keepClusterRegistered(
+  parts: ClusterParts,
+  place: ApiServerOptions,
+  stop: AbortSignal,
+): Promise<void> {
   const { client, source, stateDir, say } = parts;
   const cluster = new Cluster(place, say);
   // `Registrar` requires the health check components, but Kubernetes runs the checks, so they stay idle and write no
@@ -38,7 +42,7 @@ export async function keepClusterRegistered(parts: ClusterParts, place: ApiPlace
       refuseForeignRows(client, clusterOfSource(source) ?? "", cluster.origin, columns),
     ),
     lease: new Lease(client, source),
-    health: new Health({ worker: NOWHERE, earlier: new Map(), reports }),
+    health: new HealthChecks({ worker: NOWHERE, earlier: new Map(), reports }),
     earlier: new Map(),
     worker: NOWHERE,
     isOnlyPassing: false,

@@ -7,7 +7,7 @@ import type { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import type { Self } from "@patina/consul-protocol";
 import { waitForAgent } from "./agent-wait.js";
-import { Health } from "./checks/health.js";
+import { HealthChecks } from "./checks/health.js";
 import { TtlReports } from "./checks/ttl-reports.js";
 import { consulListener, ownAgent } from "./consul/catalog-relay.js";
 import { ConsulAgent } from "./consul/consul-agent.js";
@@ -76,7 +76,7 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
     new Map([...rows].map(([id, { state }]) => [id, String(state)]));
   const earlier = new Map([...stored].map(([name, rows]) => [name, statesIn(rows)]));
   const keptMaintenance = sources.has("consul") ? undefined : new Registrations(place).listing().maintenance;
-  const health = new Health({ worker: address, earlier, keptMaintenance, reports: new TtlReports(place, say) });
+  const health = new HealthChecks({ worker: address, earlier, keptMaintenance, reports: new TtlReports(place, say) });
   const registrars = [...sources].map(([name, source]) => {
     const parts = { rows: new OwnRows(client, node, name), lease: new Lease(client, name), health };
     const options = { name, source, earlier: stored.get(name) ?? new Map(), worker: address, isOnlyPassing, say };

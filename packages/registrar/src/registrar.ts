@@ -9,13 +9,13 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
 import { FAILING_TAG, formatAddress } from "@patina/endpoints";
-import { countsFor, type Health, type Watched } from "./checks/health.js";
-import { type Lease, shortLine, statementOf } from "./lease.js";
-import { type Found, type Listing, type Source, type SourceName, WHOLE_WORKER } from "./listing.js";
+import { appliesTo, type HealthChecks, type WatchedCheck } from "./checks/health.js";
+import { type Lease, shortLine, leaseReportOf } from "./lease.js";
+import { type DiscoveredService, type Listing, type Source, type SourceName, WHOLE_WORKER } from "./listing.js";
 import type { OwnRows, Row, StoredRows } from "./own-rows.js";
 import { serviceOfRow } from "./unlisted-row.js";
-import { failsBy, type Reason, reasonText, steadyReason, type Verdict, verdictOn } from "./verdict.js";
-import type { WorkerPlace } from "./worker-address.js";
+import { countsAsFailing, type Reason, reasonText, steadyReason, type Verdict, verdictOn } from "./verdict.js";
+import type { WorkerLocation } from "./worker-address.js";
 import type { Say } from "./say.js";
 
 export interface RegistrarOptions {
@@ -24,9 +24,9 @@ export interface RegistrarOptions {
   readonly rows: OwnRows;
   /** The source's rows as they were when the registrar started. */
   readonly earlier: StoredRows;
-  readonly health: Health;
+  readonly health: HealthChecks;
   readonly lease: Lease;
-  readonly worker: WorkerPlace;
+  readonly worker: WorkerLocation;
   readonly isOnlyPassing: boolean;
   /** Whether an error should make the registrar exit. All other errors are retried. */
   readonly isFatal?: (thrown: unknown) => boolean;
@@ -110,7 +110,7 @@ export class Registrar {
         problems = new Set(await this.#pass(stop));
         this.#isStalled = false;
       } catch (thrown) {
-        lease.vouch(undefined);
+        lease.renewWith(undefined);
         if (isFatal?.(thrown) === true) throw thrown;
         const problem = `the rows stay as they are, and their lease is not being renewed: ${messageOf(thrown)}`;
         [problems, pauseMs] = [new Set([problem]), RETRY_AFTER_MS];
@@ -140,13 +140,13 @@ export class Registrar {
     );
     const failing = this.#failing(judged);
     const problems = (): string[] => [...listing.problems, ...warnings, ...health.sharedIds(name), ...this.#unwritten];
-    this.#unwritten = await rows.write(wanted, say, async () => lease.take(statementOf(failing, problems())));
-    lease.vouch(statementOf(failing, problems()));
+    this.#unwritten = await rows.write(wanted, say, async () => lease.take(leaseReportOf(failing, problems())));
+    lease.renewWith(leaseReportOf(failing, problems()));
     return problems();
   }
 
   /** Returns the reason why each failing row is stopped, by row id, and logs each new cause. */
-  #failing(judged: readonly (Verdict & { readonly service: Found })[]): Map<string, string> {
+  #failing(judged: readonly (Verdict & { readonly service: DiscoveredService })[]): Map<string, string> {
     const { rows, say } = this.#options;
     const before = this.#reasons;
     this.#reasons = new Map();
@@ -168,14 +168,14 @@ export class Registrar {
     return { ...listing, services: [...listing.services, ...kept] };
   }
 
-  #judge(service: Found, all: readonly Watched[]): Verdict {
+  #judge(service: DiscoveredService, all: readonly WatchedCheck[]): Verdict {
     const { name, health, earlier, isOnlyPassing } = this.#options;
     const checks = all
-      .filter((it) => countsFor(it, name, service.id))
-      .map(({ isOld, running }) => ({
+      .filter((it) => appliesTo(it, name, service.id))
+      .map(({ existedAtStart, running }) => ({
         ...running.result,
         name: running.check.name || running.check.id,
-        isAwaited: isOld && !running.hasResult,
+        isAwaited: existedAtStart && !running.hasResult,
       }));
     checks.push(...(service.results ?? []).map((result) => ({ ...result, isAwaited: false })));
     const maintenance = health.maintenanceOf(service.id) ?? health.maintenanceOf(WHOLE_WORKER);
@@ -183,10 +183,10 @@ export class Registrar {
     return verdictOn({ service, maintenance, checks, earlier: state as string | undefined, isOnlyPassing });
   }
 
-  #rowOf(service: Found, verdict: Verdict): Row {
+  #rowOf(service: DiscoveredService, verdict: Verdict): Row {
     const { app, host, port, meta, isUnreachable = false } = service;
     const own = service.tags.filter((tag) => tag !== FAILING_TAG);
-    const tags = failsBy(verdict, service) ? [...own, FAILING_TAG] : own;
+    const tags = countsAsFailing(verdict, service) ? [...own, FAILING_TAG] : own;
     const json = (value: object): string => (Object.keys(value).length === 0 ? "" : JSON.stringify(value));
     const address = isUnreachable ? "" : formatAddress(host || this.#options.worker.host, port);
     return { app, state: verdict.state, address, tags: json(tags), meta: json(meta) };

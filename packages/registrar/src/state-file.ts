@@ -19,7 +19,7 @@ export class StateFile<T> {
   readonly path: string;
   #written: string | undefined;
 
-  constructor({ dir, worker }: StatePlace, kind: (typeof KINDS)[number]) {
+  constructor({ dir, worker }: StateLocation, kind: (typeof KINDS)[number]) {
     this.path = join(dir, `${kind}-${encodeURIComponent(worker)}.json`);
   }
 
@@ -43,11 +43,11 @@ export class StateFile<T> {
   }
 }
 
-export interface StatePlace {
+export interface StateLocation {
   readonly dir: string;
   readonly worker: string;
 }
 
-export function forgetState(place: StatePlace, kinds: readonly (typeof KINDS)[number][] = KINDS): void {
+export function forgetState(place: StateLocation, kinds: readonly (typeof KINDS)[number][] = KINDS): void {
   for (const kind of kinds) removeDurably(new StateFile(place, kind).path);
 }

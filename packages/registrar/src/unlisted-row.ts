@@ -5,14 +5,14 @@
  */
 import { readService } from "@patina/consul-protocol";
 import { hasFailingTag } from "@patina/endpoints";
-import type { Found } from "./listing.js";
+import type { DiscoveredService } from "./listing.js";
 
 /** Returns undefined if the row is invalid, so that the registrar cannot have written it. */
 export function serviceOfRow(
   id: string,
   row: Readonly<Record<string, unknown>>,
   workerHost: string,
-): Found | undefined {
+): DiscoveredService | undefined {
   const json = (cell: unknown): unknown => (typeof cell === "string" && cell !== "" ? JSON.parse(cell) : undefined);
   try {
     const { app: name, address, tags, meta, state } = row;

@@ -1,8 +1,8 @@
 /** The state of a row, and what the agent is told about it. */
 import { expect, test } from "vitest";
-import { statementOf } from "./lease.js";
+import { leaseReportOf } from "./lease.js";
 import { serviceOfRow } from "./unlisted-row.js";
-import { type Evidence, failsBy, type SeenCheck, type Verdict, verdictOn } from "./verdict.js";
+import { type Evidence, countsAsFailing, type SeenCheck, type Verdict, verdictOn } from "./verdict.js";
 
 const check = (status: SeenCheck["status"], isAwaited = false): SeenCheck => ({
   name: "c",
@@ -45,13 +45,13 @@ test.each<[Partial<Evidence>, boolean]>([
   [{ service: { state: "stopped" }, checks: [check("critical")] }, false],
   [{ service: { state: "created" } }, false],
 ])("with %j, it is %s that a machine fails", (some, isFailing) => {
-  expect(failsBy(judge(some), some.service ?? {})).toBe(isFailing);
+  expect(countsAsFailing(judge(some), some.service ?? {})).toBe(isFailing);
 });
 
 test("a statement stays within the agent's limits, in any order of its facts", () => {
   const texts = Array.from({ length: 150 }, (_, at) => `${at}\n${"😀".repeat(200)}`);
   const of = (some: readonly string[]) =>
-    statementOf(new Map(some.map((text) => [`w/${parseInt(text, 10)}`, text])), some);
+    leaseReportOf(new Map(some.map((text) => [`w/${parseInt(text, 10)}`, text])), some);
   const { failing, problems } = of(texts);
   expect([Object.keys(failing).length, problems.length]).toEqual([100, 20]);
   expect(problems.at(-1)).toMatch(/^131 more problems/);

@@ -5,7 +5,7 @@
  */
 import { isFailing } from "@patina/endpoints";
 import type { Result } from "./checks/tally.js";
-import type { Found } from "./listing.js";
+import type { DiscoveredService } from "./listing.js";
 
 export interface SeenCheck extends Result {
   readonly name: string;
@@ -14,7 +14,7 @@ export interface SeenCheck extends Result {
 }
 
 export interface Evidence {
-  readonly service: Pick<Found, "state" | "failure">;
+  readonly service: Pick<DiscoveredService, "state" | "failure">;
   readonly maintenance: string | undefined;
   readonly checks: readonly SeenCheck[];
   /** The state of the service's row when the registrar started, if it had a row. */
@@ -60,7 +60,10 @@ export function verdictOn({ service, maintenance, checks, earlier, isOnlyPassing
  * Whether the service should be serving but is stopped, which gives its row the failing tag. That includes a stopped
  * service that awaits its first check, so that restarting the registrar changes no row.
  */
-export function failsBy({ state, reason }: Verdict, service: Pick<Found, "state" | "isFailing">): boolean {
+export function countsAsFailing(
+  { state, reason }: Verdict,
+  service: Pick<DiscoveredService, "state" | "isFailing">,
+): boolean {
   if (reason !== undefined) return isFailing(reason.cause);
   if (state !== "stopped") return false;
   const isStartedAtSource = (service.state ?? "started") === "started";

@@ -10,15 +10,15 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
 import { parseAddress } from "@patina/endpoints";
-import { addressesOfName, everySecondsAlone, isLoopback, OwnAddresses, sourceTowards } from "@patina/system";
+import { addressesOfName, everySecondsWithoutOverlap, isLoopback, OwnAddresses, sourceTowards } from "@patina/system";
 
-const LOOK_EVERY_SECONDS = 5;
+const REFRESH_EVERY_SECONDS = 5;
 /** At startup, and after the address changes, checks wait up to this long for the DNS lookup. */
 const FIRST_LOOKUP_WITHIN_MS = 2000;
 /** The most IP addresses of one name that a check tries. */
 const ADDRESSES_MAX = 4;
 
-export interface WorkerPlace {
+export interface WorkerLocation {
   /** The name or IP address that is written to the worker's rows. */
   readonly host: string;
   /** The IP addresses to which `host` last resolved. Empty if it has never resolved. */
@@ -30,7 +30,7 @@ export interface WorkerPlace {
   readonly inner: readonly string[];
 }
 
-export class WorkerAddress implements WorkerPlace {
+export class WorkerAddress implements WorkerLocation {
   host: string;
   resolved: readonly string[] = [];
   inner: readonly string[] = [];
@@ -55,13 +55,13 @@ export class WorkerAddress implements WorkerPlace {
 
   /** Resolves after the first refresh, and keeps refreshing in the background until `stop`. */
   async follow(stop: AbortSignal): Promise<void> {
-    await this.#look();
+    await this.#refresh();
     if (stop.aborted) return;
-    const end = everySecondsAlone(LOOK_EVERY_SECONDS, async () => this.#look());
+    const end = everySecondsWithoutOverlap(REFRESH_EVERY_SECONDS, async () => this.#refresh());
     stop.addEventListener("abort", end);
   }
 
-  async #look(): Promise<void> {
+  async #refresh(): Promise<void> {
     const host = await this.#askAgent();
     const isChanged = host !== this.host;
     const found = await Promise.race([this.#lookUp(host), delay(FIRST_LOOKUP_WITHIN_MS, [], { ref: false })]);

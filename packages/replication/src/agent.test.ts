@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { Agent } from "./agent.js";
 import { defaultAgentConfig, testAgentConfig as config } from "./config.js";
 import { expectEqual } from "./testing/expect-equal.js";
-import { cluster, idOf, ModelStore } from "./testing/model-store.js";
+import { cluster, idOf, ModelDatabase } from "./testing/model-store.js";
 import { Net } from "./testing/net.js";
 
 let net: Net;
@@ -19,8 +19,8 @@ describe("a cluster", () => {
     net.frames.length = 0;
     for (let i = 0; i < 20; i++) net.put((i % 3) + 1, i, `k${i % 7}`, `v${i}`);
     net.run(100);
-    expectEqual(...hosts.map(({ store }) => store));
-    expect(hosts[0]?.store.rows.size).toBe(7);
+    expectEqual(...hosts.map(({ database }) => database));
+    expect(hosts[0]?.database.rows.size).toBe(7);
     for (let i = 0; i < 20; i++) expect(hosts[i % 3]?.outcomes.get(i)?.map(({ ok }) => ok)).toEqual([true]);
     expect(hosts.flatMap(({ events }) => events).filter(({ kind }) => kind === "divergence")).toEqual([]);
   });
@@ -33,8 +33,8 @@ describe("a cluster", () => {
     net.run(200);
     net.loses = () => false;
     net.run(60_000);
-    expectEqual(...hosts.map(({ store }) => store));
-    expect(hosts[0]?.store.rows.size).toBe(120);
+    expectEqual(...hosts.map(({ database }) => database));
+    expect(hosts[0]?.database.rows.size).toBe(120);
     net.frames.length = 0;
     net.run(10_000);
     expect(new Set(net.frames.map(({ frame }) => frame.kind))).toEqual(new Set(["sum", "mark-want", "mark"]));
@@ -50,23 +50,23 @@ describe("a cluster", () => {
       net.run(50);
     }
     net.run(120_000);
-    expectEqual(...hosts.map(({ store }) => store));
+    expectEqual(...hosts.map(({ database }) => database));
   });
 
   test("catches up with a long history of overwritten versions without reading it twice", () => {
     net.config = { ...config, gossip: { ...config.gossip, snapshotFromVersions: 1000 } };
-    const old = new ModelStore(1);
+    const old = new ModelDatabase(1);
     old.forget(old.origin, Ranges.of(1, 40));
     const [a, b] = [net.add(1, old), net.add(2)];
     net.put(1, 1, "k", "v");
     net.run(30_000);
-    expectEqual(a.store, b.store);
-    expect(b.store.applied.map(({ version }) => version)).toEqual([41]);
+    expectEqual(a.database, b.database);
+    expect(b.database.applied.map(({ version }) => version)).toEqual([41]);
   });
 
   test("keeps requests and answers within their limits, however much is missing", () => {
     net.config = { ...config, gossip: { ...config.gossip, snapshotFromVersions: 1000 } };
-    const old = new ModelStore(1);
+    const old = new ModelDatabase(1);
     old.forget(old.origin, Ranges.of(1, 500));
     net.add(1, old);
     net.add(2);
@@ -100,8 +100,8 @@ describe("a cluster", () => {
       net.put(1, i, `k${i}`, "x".repeat(100));
       net.run(10);
     }
-    for (let s = 0; s < 600 && b.store.digest() !== a.store.digest(); s++) net.run(1000);
-    expect(b.store.digest()).toBe(a.store.digest());
+    for (let s = 0; s < 600 && b.database.digest() !== a.database.digest(); s++) net.run(1000);
+    expect(b.database.digest()).toBe(a.database.digest());
     const came = net.frames.flatMap(({ frame }) => (frame.kind === "changes" ? frame.changes : []));
     expect(came.map(({ version }) => version).sort((x, y) => x - y)).toEqual(
       Array.from({ length: 400 }, (_, i) => i + 1),
@@ -129,35 +129,37 @@ describe("a cluster", () => {
     net.run(60); // The queue leaves in steps of one window.
     expect(net.frames.map(({ from, frame }) => `${from} ${frame.kind}`)).toContain("10.0.0.1:1 sum");
     net.run(30_000);
-    expectEqual(a.store, b.store);
+    expectEqual(a.database, b.database);
   });
 
   test("an agent with an old copy of its disk writes under a new id, and recovers its lost versions", () => {
-    const [disk, newDbId] = [new ModelStore(1).disk(), (): string => "1".repeat(16)];
-    const [a, b] = [net.add(1, new ModelStore(1, { disk, newDbId })), net.add(2)];
-    const { origin } = a.store;
-    b.store.forget(origin, Ranges.of(1, 30)); // Node 1's disk was restored from an old copy.
+    const [disk, newDbId] = [new ModelDatabase(1).disk(), (): string => "1".repeat(16)];
+    const [a, b] = [net.add(1, new ModelDatabase(1, { disk, newDbId })), net.add(2)];
+    const { origin } = a.database;
+    b.database.forget(origin, Ranges.of(1, 30)); // Node 1's disk was restored from an old copy.
     net.run(20_000);
     net.put(1, 1, "k", "v");
     net.run(10_000);
     expect(a.events).toContainEqual({ kind: "renewed", reason: "old-copy", origin: idOf(1) + "1".repeat(16) });
-    expect([a.store.holdings().get(origin)?.head, a.store.holdings().get(a.store.origin)?.head]).toEqual([30, 1]);
-    expectEqual(a.store, b.store);
+    expect([a.database.holdings().get(origin)?.head, a.database.holdings().get(a.database.origin)?.head]).toEqual([
+      30, 1,
+    ]);
+    expectEqual(a.database, b.database);
     expect(net.frames.length).toBeLessThan(500);
   });
 });
 
 test("sends scattered overwritten versions in frames that the decoder accepts", () => {
-  const store = new ModelStore(1);
+  const database = new ModelDatabase(1);
   const { spansMax } = config.gossip;
   const versions = 6 * spansMax;
   for (let version = 1; version <= versions; version++) {
-    if (version % 2 === 0) store.forget(store.origin, Ranges.of(version, version));
-    else store.commit([{ kind: "rows", rows: [{ table: "t", values: { id: `k${version}`, value: "once" } }] }], 1);
+    if (version % 2 === 0) database.forget(database.origin, Ranges.of(version, version));
+    else database.commit([{ kind: "rows", rows: [{ table: "t", values: { id: `k${version}`, value: "once" } }] }], 1);
   }
-  const [a, b] = [net.add(1, store), net.add(2)];
+  const [a, b] = [net.add(1, database), net.add(2)];
   net.run(10_000);
-  expectEqual(a.store, b.store);
+  expectEqual(a.database, b.database);
   const empties = net.frames.flatMap(({ frame }) => (frame.kind === "empty" ? frame.empties : []));
   expect(empties.reduce((sum, it) => sum + it.versions.spanCount, 0)).toBeGreaterThan(spansMax);
   expect([...a.events, ...b.events].filter(({ kind }) => kind === "refused")).toEqual([]);
@@ -176,12 +178,12 @@ test("a member that starts in a busy cluster catches up, though it never holds t
   };
   const late = net.add(3);
   net.run(50);
-  expect([late.agent.hasSynced, late.store.holdings().size]).toEqual([false, 0]);
+  expect([late.agent.hasSynced, late.database.holdings().size]).toEqual([false, 0]);
   net.run(10_000);
   expect(late.agent.hasSynced).toBe(true);
   net.loses = () => false;
   net.run(5000);
-  expectEqual(a.store, late.store);
+  expectEqual(a.database, late.database);
 });
 
 test("a member that knows a live peer but has no stream to it never reports itself as synced", () => {
@@ -189,7 +191,7 @@ test("a member that knows a live peer but has no stream to it never reports itse
     cluster,
     self: { nodeId: idOf(1), boot: 1, address: "10.0.0.1:1" },
     seeds: ["10.0.0.2:1"],
-    store: new ModelStore(1),
+    database: new ModelDatabase(1),
     config,
     rng: new Rng(1),
   });
@@ -212,7 +214,7 @@ describe("when the store fails", () => {
     const a = net.add(1);
     net.add(2);
     net.run(5000);
-    a.store.failure = failure;
+    a.database.failure = failure;
     net.frames.length = 0;
     net.put(1, 7, "k", "v");
     net.run(1);
@@ -224,15 +226,15 @@ describe("when the store fails", () => {
   test("does not mark remote changes as held, and fetches them again later", () => {
     const [a, b] = [net.add(1), net.add(2)];
     net.run(5000);
-    b.store.failure = failure;
+    b.database.failure = failure;
     net.put(1, 1, "k", "v");
     net.run(100);
     expect(b.events).toContainEqual({ kind: "store-failed", error: failure });
-    expect([b.store.holdings().size, b.agent.parkedBytes]).toEqual([0, 0]);
-    b.store.failure = undefined;
+    expect([b.database.holdings().size, b.agent.parkedBytes]).toEqual([0, 0]);
+    b.database.failure = undefined;
     net.run(30_000);
-    expectEqual(a.store, b.store);
-    expect(b.store.rows.size).toBe(1);
+    expectEqual(a.database, b.database);
+    expect(b.database.rows.size).toBe(1);
   });
 
   test("reports a failed write to its own ticket only", () => {
@@ -243,21 +245,21 @@ describe("when the store fails", () => {
     net.give("10.0.0.1:1", { kind: "write", writes });
     net.run(1);
     expect([0, 1, 2].map((ticket) => a.outcomes.get(ticket)?.map(({ ok }) => ok))).toEqual([[true], [false], [true]]);
-    expect(a.store.holdings().get(a.store.origin)?.head).toBe(2);
+    expect(a.database.holdings().get(a.database.origin)?.head).toBe(2);
   });
 });
 
 test("keeps finding stable versions while one member writes all the time", () => {
   const net = new Net();
   const hosts = [1, 2, 3].map((n) =>
-    net.add(n, new ModelStore(n, { isEnlisting: true, newDbId: () => "0".repeat(16) })),
+    net.add(n, new ModelDatabase(n, { isEnlisting: true, newDbId: () => "0".repeat(16) })),
   );
   // The others fall behind and merge again and again, which pauses forgetting but must not end it.
   for (let i = 0; i < 6000; i++) {
     net.put(1, i, `k${i % 50}`, `v${i}`);
     net.run(5);
   }
-  expect(Math.min(...hosts.map(({ store }) => store.stable.length))).toBeGreaterThan(2);
+  expect(Math.min(...hosts.map(({ database }) => database.stable.length))).toBeGreaterThan(2);
 });
 
 test("an agent compares with fit members, and also with unfit ones while it lacks lost data", () => {
@@ -274,7 +276,7 @@ test("an agent compares with fit members, and also with unfit ones while it lack
     return new Set(asked.map(({ to }) => to));
   };
   expect(comparedWith()).toEqual(new Set(["10.0.0.2:1"]));
-  a.store.join([], new Map([[unfit.store.origin, 100]])); // Nobody has these versions.
+  a.database.join([], new Map([[unfit.database.origin, 100]])); // Nobody has these versions.
   expect(comparedWith()).toEqual(new Set(["10.0.0.2:1", "10.0.0.3:1"]));
 });
 
@@ -282,17 +284,17 @@ test("reports members with the same versions but different digests as divergence
   const [a, b] = [net.add(1), net.add(2)];
   net.put(1, 1, "k", "v");
   net.run(10_000);
-  b.store.damage("k", "flipped");
+  b.database.damage("k", "flipped");
   net.run(10_000);
   expect([...a.events, ...b.events].some(({ kind }) => kind === "divergence")).toBe(true);
 });
 
 test("does not report divergence for a member with a change in quarantine", () => {
   const [a, b] = [net.add(1), net.add(2)];
-  b.store.isQuarantining = true;
+  b.database.isQuarantining = true;
   net.put(1, 1, "k", "v");
   net.run(10_000);
-  b.store.damage("k", "not applied");
+  b.database.damage("k", "not applied");
   net.run(10_000);
   expect([...a.events, ...b.events].filter(({ kind }) => kind === "divergence")).toEqual([]);
   expect(b.agent.hasSynced).toBe(true);
@@ -300,7 +302,7 @@ test("does not report divergence for a member with a change in quarantine", () =
 
 test("an agent on an overloaded host starts its rounds less often, until the load has passed", () => {
   const self = { nodeId: idOf(1), boot: 1, address: "10.0.0.1:1" };
-  const agent = new Agent({ cluster, self, seeds: [], store: new ModelStore(1), config, rng: new Rng(1) });
+  const agent = new Agent({ cluster, self, seeds: [], database: new ModelDatabase(1), config, rng: new Rng(1) });
   const now = { monotonicMs: 0, wallMs: 0 };
   agent.handle({ kind: "start" }, now);
   for (const factor of [8, 1]) {

@@ -19,23 +19,23 @@ import {
   type Rng,
   unreachable,
 } from "@patina/base";
-import { decodeFrame, type Frame, type Start } from "@patina/gossip";
+import { decodeFrame, type Frame, type ProcessStart } from "@patina/gossip";
 import type { Member, MemberState } from "@patina/membership";
 import { SeedDialer } from "./streams/seed-dialer.js";
 import type { AgentConfig } from "./config.js";
 import { Delivery } from "./streams/delivery.js";
 import { PeerStreams, type Self } from "./streams/peer-streams.js";
-import { NameConflicts } from "./streams/name-conflict.js";
-import { Namesakes } from "./streams/namesakes.js";
-import { SelfConflict } from "./streams/self-conflict.js";
-import { Marks } from "./freshness/marks.js";
+import { DuplicatePeerDetector } from "./streams/duplicate-peer.js";
+import { DuplicateSelfDetector } from "./streams/duplicate-self.js";
+import { SupersededState } from "./streams/superseded-state.js";
+import { FreshnessMonitor } from "./freshness/freshness-monitor.js";
 import type { Freshness } from "./freshness/verdict.js";
 import { Joining } from "./joining.js";
 import { isUp, PeerSelection } from "./peer-selection.js";
-import type { StorePort } from "./ports.js";
+import type { DatabasePort } from "./ports.js";
 import type { AgentTimer, Effect, Input, MemberInput, StreamFault, StreamId } from "./protocol.js";
 import { Reachability } from "./streams/reachability.js";
-import type { Remembered } from "./remembered.js";
+import type { RememberedMember } from "./remembered.js";
 import { Replica } from "./replica/replica.js";
 import type { ReplicaEffect } from "./replica/replica-effect.js";
 import { RotatingSync } from "./streams/rotating-sync.js";
@@ -46,7 +46,7 @@ type ReadFrame = ReturnType<typeof decodeFrame>;
  * The timers that look for lost changes. An overloaded host slows them down, because a missing change is then far more
  * likely to be late than lost.
  */
-const PRECAUTIONS = new Set<AgentTimer["kind"]>(["sync", "heads", "pull"]);
+const REPAIR_TIMERS = new Set<AgentTimer["kind"]>(["sync", "heads", "pull"]);
 
 export interface AgentOptions {
   readonly cluster: ClusterId;
@@ -59,8 +59,8 @@ export interface AgentOptions {
   /** The database started empty, and has not caught up with another member yet. */
   readonly isNewcomer?: boolean;
   /** The members known when this node last ran. */
-  readonly remembered?: readonly Remembered[];
-  readonly store: StorePort;
+  readonly remembered?: readonly RememberedMember[];
+  readonly database: DatabasePort;
   readonly config: AgentConfig;
   readonly rng: Rng;
 }
@@ -73,34 +73,34 @@ export class Agent {
   readonly #delivery: Delivery;
   readonly #rotatingSync: RotatingSync;
   readonly #seedDialer: SeedDialer;
-  readonly #nameConflicts: NameConflicts;
-  readonly #selfConflict: SelfConflict;
-  readonly #namesakes: Namesakes;
+  readonly #duplicatePeers: DuplicatePeerDetector;
+  readonly #supersededState: SupersededState;
+  readonly #duplicateSelf: DuplicateSelfDetector;
   readonly #reachability: Reachability;
   readonly #replica: Replica;
-  readonly #marks: Marks;
+  readonly #freshnessMonitor: FreshnessMonitor;
   #isStreamUpdateDue = false;
   #hasSynced: boolean;
   /** The factor by which an overloaded host lengthens the intervals of its periodic work. */
   #slowdown = 1;
   readonly #joining: Joining;
 
-  constructor({ cluster, self, seeds, isNewcomer = false, remembered = [], store, config, rng }: AgentOptions) {
+  constructor({ cluster, self, seeds, isNewcomer = false, remembered = [], database, config, rng }: AgentOptions) {
     const node = self.nodeId;
     this.#node = node;
     this.#config = config;
     this.#streams = new PeerStreams(self, cluster, config);
     this.#seedDialer = new SeedDialer([...seeds, ...remembered.map(({ address }) => address)], this.#streams, config);
-    this.#nameConflicts = new NameConflicts(this.#streams);
-    this.#selfConflict = new SelfConflict(self, config);
-    this.#namesakes = new Namesakes(self, this.#streams, this.#selfConflict, config);
+    this.#duplicatePeers = new DuplicatePeerDetector(this.#streams);
+    this.#supersededState = new SupersededState(self, config);
+    this.#duplicateSelf = new DuplicateSelfDetector(self, this.#streams, this.#supersededState, config);
     this.#reachability = new Reachability(this.#streams);
     this.#delivery = new Delivery(node, this.#streams, config, rng.fork());
-    this.#peers = new PeerSelection(node, store, this.#streams, this.#delivery, config);
+    this.#peers = new PeerSelection(node, database, this.#streams, this.#delivery, config);
     for (const member of remembered) this.#peers.noteFormer(member);
-    this.#marks = new Marks({
+    this.#freshnessMonitor = new FreshnessMonitor({
       node,
-      store,
+      database,
       config,
       streams: this.#streams,
       delivery: this.#delivery,
@@ -108,8 +108,8 @@ export class Agent {
     });
     this.#rotatingSync = new RotatingSync(node, this.#streams, config, () => this.#replica.hasManyTombstones);
     const downAtLastStopMs = new Map(remembered.map(({ nodeId, goneForMs = 0 }) => [nodeId, goneForMs]));
-    this.#joining = new Joining(store, isNewcomer, seeds);
-    this.#replica = new Replica(store, config, rng, {
+    this.#joining = new Joining(database, isNewcomer, seeds);
+    this.#replica = new Replica(database, config, rng, {
       downAtLastStopMs,
       seeds,
       joining: this.#joining,
@@ -123,7 +123,7 @@ export class Agent {
   }
 
   /** What the next start of this node needs to know about the other members. */
-  remember(now: Now): Remembered[] {
+  remember(now: Now): RememberedMember[] {
     return [...this.#peers.former(), ...this.members()].map((member) => ({
       ...member,
       goneForMs: this.#replica.goneForMs(member.nodeId, now),
@@ -146,16 +146,16 @@ export class Agent {
 
   /** The latest measurement of how far the replica is behind the other members. */
   get freshness(): Freshness {
-    return this.#marks.freshness;
+    return this.#freshnessMonitor.freshness;
   }
 
   /** Expired leases that this member or others could not write to their databases. */
-  get lapses(): Pick<Marks["lapses"], "asked" | "heard" | "own"> {
-    return this.#marks.lapses;
+  get lapses(): Pick<FreshnessMonitor["lapses"], "asked" | "heard" | "own"> {
+    return this.#freshnessMonitor.lapses;
   }
 
   hasCaughtUpWith(node: NodeId, untilMs?: number): boolean {
-    return this.#marks.hasCaughtUpWith(node, untilMs);
+    return this.#freshnessMonitor.hasCaughtUpWith(node, untilMs);
   }
 
   /** Whether this agent started with an empty database, and is still waiting to catch up with its cluster. */
@@ -164,8 +164,8 @@ export class Agent {
   }
 
   /** The later process that runs with this node's id and has superseded this one, if any. */
-  get supersededBy(): Start | undefined {
-    return this.#selfConflict.supersededBy;
+  get supersededBy(): ProcessStart | undefined {
+    return this.#supersededState.supersededBy;
   }
 
   /** Whether the agent is accepting writes although no peer has confirmed that its database is not an old copy. */
@@ -206,7 +206,11 @@ export class Agent {
   handle(input: Input, now: Now): Effect[] {
     switch (input.kind) {
       case "start":
-        return [...this.#marks.start(now), ...this.#replicate(this.#replica.start(now)), ...this.#awaitPeers()];
+        return [
+          ...this.#freshnessMonitor.start(now),
+          ...this.#toAgentEffects(this.#replica.start(now)),
+          ...this.#awaitPeers(),
+        ];
       case "member":
       case "forgotten":
       case "fitness":
@@ -214,7 +218,7 @@ export class Agent {
       case "own-seed":
         return this.#onMember(input);
       case "doubted":
-        this.#joining.isDoubted = input.isDoubted;
+        this.#joining.clusterMayExist = input.isDoubted;
         return [];
       case "stream-opened":
         return this.#streams.onOpened(input.stream, input.direction, input.node);
@@ -223,14 +227,14 @@ export class Agent {
       case "stream-flushed": {
         const { effects, caughtUp } = this.#streams.onFlushed(input.stream, input.bytes);
         if (caughtUp === undefined) return effects;
-        return [...effects, ...this.#replicate(this.#replica.compareWith(caughtUp, now))];
+        return [...effects, ...this.#toAgentEffects(this.#replica.compareWith(caughtUp, now))];
       }
       case "stream-closed":
         return this.#onClosed(input.stream, input.isRefused);
       case "refused":
         return [refused(input.from, { reason: `${input.transport}: ${input.reason}, ${input.times}×` })];
       case "write":
-        return this.#replicate(this.#replica.write(input.writes, now));
+        return this.#toAgentEffects(this.#replica.write(input.writes, now));
       case "wake":
         return [...this.#onWake(input.timer, now), ...this.#releaseWrites(now)];
       default:
@@ -244,7 +248,8 @@ export class Agent {
         const { member, previous } = input;
         // A switch between alive and suspect affects no stream. It happens often in a large cluster, so skip the
         // update.
-        const isSame = this.#delivery.isRelayed && isUp(member) && isAt(this.#peers.up().get(member.nodeId), member);
+        const isSame =
+          this.#delivery.isRelayed && isUp(member) && isSameProcess(this.#peers.up().get(member.nodeId), member);
         this.#peers.onMember(member);
         const closed = isUp(member) ? [] : this.#streams.disconnect(member.nodeId);
         const isHealed = previous === "dead" && isUp(member);
@@ -262,7 +267,7 @@ export class Agent {
         this.#peers.onFitness(input.node, input.isFit);
         return [...this.#updateStreamsSoon(), { kind: "event", event: input }];
       case "slowdown":
-        this.#slowdown = this.#marks.slowdown = input.factor;
+        this.#slowdown = this.#freshnessMonitor.slowdown = input.factor;
         return [];
       case "own-seed":
         this.#joining.noteOwnSeed(input.seed);
@@ -278,11 +283,11 @@ export class Agent {
         this.#joining.noteWaited();
         if (this.isJoining) return this.#awaitPeers();
         // Assume that this agent is alone only if no member is up. A live member without a stream may have newer data.
-        if (this.#streams.reachable().length === 0 && !this.#peers.isAnyUp && !this.#selfConflict.isContested)
+        if (this.#streams.reachable().length === 0 && !this.#peers.isAnyUp && !this.#supersededState.isContested)
           this.#hasSynced = true;
         return this.#awaitPeers();
       case "marks":
-        return [...this.#streams.onRound(), ...this.#marks.onRound(now)];
+        return [...this.#streams.onRound(), ...this.#freshnessMonitor.onRound(now)];
       case "greeting":
         return this.#streams.onGreetingDue(timer.stream);
       case "update-streams":
@@ -292,13 +297,13 @@ export class Agent {
       case "sync":
         return [
           ...this.#rotate(now),
-          ...this.#namesakes.onRound(now),
+          ...this.#duplicateSelf.onRound(now),
           ...this.#seedDialer.next(this.members(), !this.#peers.isAnyUp && this.#streams.reachable().length === 0, now),
           ...this.#evictGone(now),
-          ...this.#replicate(this.#replica.onWake(timer, this.#peers.syncPeers(), now)),
+          ...this.#toAgentEffects(this.#replica.onWake(timer, this.#peers.syncPeers(), now)),
         ];
       default:
-        return this.#replicate(this.#replica.onWake(timer, [], now));
+        return this.#toAgentEffects(this.#replica.onWake(timer, [], now));
     }
   }
 
@@ -330,7 +335,9 @@ export class Agent {
   /** Commits the writes that were deferred after a restart, once peers confirm that the database is not an old copy. */
   #releaseWrites(now: Now): Effect[] {
     if (!this.#replica.isDeferringWrites) return [];
-    return this.#replicate(this.#replica.releaseWrites(this.#peers.confirmingMembers(this.#replica.witnesses()), now));
+    return this.#toAgentEffects(
+      this.#replica.releaseWrites(this.#peers.confirmingMembers(this.#replica.nodesThatMustConfirm()), now),
+    );
   }
 
   #awaitPeers(): Effect[] {
@@ -347,14 +354,16 @@ export class Agent {
     const heardOf = this.#peers.lastHeardOfLive(now);
     for (const node of this.#reachability.unreached(up)) heardOf.delete(node);
     const isGone = (node: NodeId): boolean => !up.includes(node) || this.#reachability.isUnreachedByAll(node);
-    const isFirst = coordinatorAmong(this.#node, this.#streams.reachable()) === this.#node;
+    const hasLowestId = coordinatorAmong(this.#node, this.#streams.reachable()) === this.#node;
     const isMissed = (node: NodeId): boolean => this.#peers.isMissed(node);
     const stateOf = (node: NodeId): MemberState | undefined => this.#peers.member(node)?.state;
-    const returned = this.#marks.returns.nodes;
+    const returned = this.#freshnessMonitor.returns.nodes;
     const isStale = this.freshness.staleSinceMs !== undefined;
     return [
-      ...(isFirst ? this.#reachability.ask(up) : []),
-      ...this.#replicate(this.#replica.keepMembers({ heardOf, isGone, isMissed, stateOf, returned, isStale }, now)),
+      ...(hasLowestId ? this.#reachability.ask(up) : []),
+      ...this.#toAgentEffects(
+        this.#replica.updateMemberTable({ heardOf, isGone, isMissed, stateOf, returned, isStale }, now),
+      ),
     ];
   }
 
@@ -371,13 +380,13 @@ export class Agent {
       const { effects, node, refused: why } = this.#streams.onHello(stream, frame);
       if (why !== undefined) return [...effects, refused(stream, why)];
       if (node === undefined) return effects;
-      return [...effects, ...this.#replicate(this.#replica.greet(node, now))];
+      return [...effects, ...this.#toAgentEffects(this.#replica.greet(node, now))];
     }
     if (this.#streams.isRefused(stream)) return [];
-    if (this.#streams.isNamesake(stream)) {
-      if (frame.kind === "start") return this.#namesakes.onStart(stream, frame, now);
+    if (this.#streams.hasOwnNodeId(stream)) {
+      if (frame.kind === "start") return this.#duplicateSelf.onStart(stream, frame, now);
       if (frame.kind !== "outlived") return [];
-      this.#namesakes.onOutlived(frame, now);
+      this.#duplicateSelf.onOutlived(frame, now);
       return this.#onOutlived(stream, frame, now);
     }
     const from = this.#streams.nodeOf(stream);
@@ -392,7 +401,7 @@ export class Agent {
     const member = this.#peers.member(from);
     switch (frame.kind) {
       case "start":
-        return this.#nameConflicts.onStart(stream, from, frame, member);
+        return this.#duplicatePeers.onStart(stream, from, frame, member);
       case "outlived":
         return this.#onOutlived(stream, frame, now);
       case "reach-want":
@@ -401,20 +410,24 @@ export class Agent {
         this.#reachability.onAnswer(from, frame);
         return [];
       default: {
-        const heard = this.#nameConflicts.isSignOfLife(stream, member) ? this.#peers.heard(from, now) : [];
-        if (frame.kind === "mark-want") return [...heard, ...this.#marks.answer(from, frame, now)];
+        const heard = this.#duplicatePeers.isSignOfLife(stream, member) ? this.#peers.heard(from, now) : [];
+        if (frame.kind === "mark-want") return [...heard, ...this.#freshnessMonitor.answer(from, frame, now)];
         if (frame.kind === "mark" || frame.kind === "lapses")
-          return [...heard, ...this.#marks.onAnswer(from, frame, now)];
+          return [...heard, ...this.#freshnessMonitor.onAnswer(from, frame, now)];
         if (frame.kind === "holdings" || frame.kind === "recent") this.#joining.onHoldings(frame.holdings);
-        if (frame.kind === "piece") this.#marks.noteCopied(now);
-        return [...heard, ...this.#replicate(this.#replica.onFrame(from, frame, now)), ...this.#releaseWrites(now)];
+        if (frame.kind === "piece") this.#freshnessMonitor.noteSnapshotPiece(now);
+        return [
+          ...heard,
+          ...this.#toAgentEffects(this.#replica.onFrame(from, frame, now)),
+          ...this.#releaseWrites(now),
+        ];
       }
     }
   }
 
   /** Handles a peer's report that a later process has this node's id. */
   #onOutlived(stream: StreamId, { isThere, ...later }: Extract<Frame, { kind: "outlived" }>, now: Now): Effect[] {
-    const events = this.#selfConflict.onOutlived(later, isThere, now);
+    const events = this.#supersededState.onOutlived(later, isThere, now);
     return [
       ...this.#streams.onRefused(stream, "outlived"),
       ...events.map((event): Effect => ({ kind: "event", event })),
@@ -424,7 +437,7 @@ export class Agent {
   #onClosed(stream: StreamId, isRefused?: boolean): Effect[] {
     const { effects, node } = this.#streams.onClosed(stream, isRefused);
     if (node === undefined) return effects;
-    this.#nameConflicts.onClosed(stream, node);
+    this.#duplicatePeers.onClosed(stream, node);
     if (this.#streams.isReachable(node)) return effects;
     this.#peers.onUnreachable(node);
     this.#reachability.forgetPeer(node);
@@ -433,7 +446,7 @@ export class Agent {
   }
 
   /** Converts the replica's effects, which address members, into the agent's effects, which address streams. */
-  #replicate(effects: readonly ReplicaEffect[]): Effect[] {
+  #toAgentEffects(effects: readonly ReplicaEffect[]): Effect[] {
     const begun = new Set<string>();
     return effects.flatMap((effect): Effect[] => {
       switch (effect.kind) {
@@ -447,12 +460,12 @@ export class Agent {
           return this.#delivery.announceHeads(effect.heads);
         case "wake":
           return [
-            PRECAUTIONS.has(effect.timer.kind) ? { ...effect, afterMs: effect.afterMs * this.#slowdown } : effect,
+            REPAIR_TIMERS.has(effect.timer.kind) ? { ...effect, afterMs: effect.afterMs * this.#slowdown } : effect,
           ];
         default:
           if (effect.kind === "event" && effect.event.kind === "synced") {
             this.#joining.onSynced(() => [...this.#peers.up().keys()]);
-            if (this.isJoining && !this.#joining.isDoubted) return [];
+            if (this.isJoining && !this.#joining.clusterMayExist) return [];
             this.#hasSynced = true;
           }
           return [effect];
@@ -461,7 +474,7 @@ export class Agent {
   }
 }
 
-function isAt(before: Member | undefined, { boot, address }: Member): boolean {
+function isSameProcess(before: Member | undefined, { boot, address }: Member): boolean {
   return before?.boot === boot && before.address === address;
 }
 

@@ -6,8 +6,8 @@
  */
 export { Agent } from "./agent.js";
 export { type AgentConfig, defaultAgentConfig, testAgentConfig } from "./config.js";
-export type { StorePort } from "./ports.js";
-export { isRemembered, memberOf, type Remembered } from "./remembered.js";
-export type { AgentEvent, AgentTimer, Effect, Input, MemberInput, RefusedInput, Ticketed } from "./protocol.js";
+export type { DatabasePort } from "./ports.js";
+export { isRemembered, memberOf, type RememberedMember } from "./remembered.js";
+export type { AgentEvent, AgentTimer, Effect, Input, MemberInput, RefusedInput, TicketedWrite } from "./protocol.js";
 export { type NodeEffect, type NodeInput, SingleThread } from "./single-thread.js";
 export { FRESH, type Freshness } from "./freshness/verdict.js";

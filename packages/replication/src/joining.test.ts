@@ -2,13 +2,13 @@
 import { Ranges } from "@patina/base";
 import { expect, test } from "vitest";
 import { Joining } from "./joining.js";
-import { idOf, ModelStore, originOf } from "./testing/model-store.js";
+import { idOf, ModelDatabase, originOf } from "./testing/model-store.js";
 
 test("a newcomer that has caught up only with another newcomer goes on waiting", () => {
-  const store = new ModelStore(1);
-  const joining = new Joining(store, true, ["seed:1"]);
+  const database = new ModelDatabase(1);
+  const joining = new Joining(database, true, ["seed:1"]);
   const waitsKnowing = (enlisted: number[]): boolean => {
-    store.members = { ...store.members, roster: () => enlisted.map(idOf) };
+    database.members = { ...database.members, roster: () => enlisted.map(idOf) };
     joining.onSynced(() => [2, 3, 4].map(idOf));
     return joining.isWaiting;
   };
@@ -18,7 +18,7 @@ test("a newcomer that has caught up only with another newcomer goes on waiting",
 });
 
 test("an agent without seeds founds a cluster, unless a peer holds an earlier database of its node", () => {
-  const joining = new Joining(new ModelStore(1), true, []);
+  const joining = new Joining(new ModelDatabase(1), true, []);
   const waitsAfter = (origin: string): boolean => {
     joining.onHoldings(new Map([[origin, { head: 1, gaps: Ranges.empty }]]));
     return joining.isWaiting;

@@ -4,31 +4,31 @@
  * An agent whose only seed is itself creates a new cluster, and normally does not wait.
  */
 import { type Holdings, type NodeId, originNode } from "@patina/base";
-import type { StorePort } from "./ports.js";
+import type { DatabasePort } from "./ports.js";
 
-export type Waiting = Pick<Joining, "isWaiting">;
-export const JOINED: Waiting = { isWaiting: false };
+export type JoinState = Pick<Joining, "isWaiting">;
+export const JOINED: JoinState = { isWaiting: false };
 
 export class Joining {
-  readonly #store: StorePort;
+  readonly #database: DatabasePort;
   #isNew: boolean;
   /** The seeds that may be other members. An agent creates a cluster alone only if there are none. */
   #seeds: readonly string[];
   /**
    * The routers know agents of this region that this database has no record of, so the region seems to exist already.
    */
-  isDoubted = false;
+  clusterMayExist = false;
   #hasLostDisk = false;
   #hasWaited = false;
 
-  constructor(store: StorePort, isNew: boolean, seeds: readonly string[]) {
-    this.#store = store;
+  constructor(database: DatabasePort, isNew: boolean, seeds: readonly string[]) {
+    this.#database = database;
     this.#isNew = isNew;
     this.#seeds = seeds;
   }
 
   get isWaiting(): boolean {
-    return this.isDoubted || (this.#isNew && (this.#seeds.length > 0 || this.#hasLostDisk));
+    return this.clusterMayExist || (this.#isNew && (this.#seeds.length > 0 || this.#hasLostDisk));
   }
 
   noteOwnSeed(own: string): void {
@@ -46,7 +46,7 @@ export class Joining {
    */
   onHoldings(theirs: Holdings): void {
     if (!this.#isNew) return;
-    const [node, mine] = [originNode(this.#store.origin), this.#store.held];
+    const [node, mine] = [originNode(this.#database.origin), this.#database.held];
     this.#hasLostDisk ||= [...theirs.keys()].some(
       (origin) => originNode(origin) === node && mine.get(origin) === undefined,
     );
@@ -60,7 +60,7 @@ export class Joining {
    */
   onSynced(up: () => readonly NodeId[]): void {
     if (!this.#isNew) return;
-    const [enlisted, live] = [new Set(this.#store.members.roster()), up()];
+    const [enlisted, live] = [new Set(this.#database.members.roster()), up()];
     const known = live.filter((node) => enlisted.has(node)).length;
     if (known === live.length || (this.#hasWaited && known > live.length / 2)) this.#isNew = false;
   }

@@ -6,7 +6,7 @@
 import { isUpFor, type NodeId, type Now } from "@patina/base";
 import type { Member } from "@patina/membership";
 import type { AgentConfig } from "./config.js";
-import type { StorePort } from "./ports.js";
+import type { DatabasePort } from "./ports.js";
 import type { Effect } from "./protocol.js";
 import type { Delivery } from "./streams/delivery.js";
 import type { PeerStreams } from "./streams/peer-streams.js";
@@ -27,15 +27,15 @@ export class PeerSelection {
   #up: ReadonlyMap<NodeId, Member> | undefined;
   /** Members that are alive, but lagging or flapping. */
   readonly #unfit = new Set<NodeId>();
-  readonly #store: Pick<StorePort, "isComplete">;
+  readonly #database: Pick<DatabasePort, "isComplete">;
   /** When membership was last told that a member is alive because one of its frames arrived. */
   readonly #heardMs = new Map<NodeId, number>();
   /** Members that have sent no frame since their last stream closed. */
   readonly #lost = new Set<NodeId>();
 
-  constructor(node: NodeId, store: StorePort, streams: PeerStreams, delivery: Delivery, config: AgentConfig) {
+  constructor(node: NodeId, database: DatabasePort, streams: PeerStreams, delivery: Delivery, config: AgentConfig) {
     this.#node = node;
-    this.#store = store;
+    this.#database = database;
     this.#streams = streams;
     this.#delivery = delivery;
     this.#config = config;
@@ -127,7 +127,7 @@ export class PeerSelection {
    */
   syncPeers(): readonly NodeId[] {
     const reachable = this.#streams.reachable();
-    const fit = this.#store.isComplete ? reachable.filter((node) => !this.#unfit.has(node)) : [];
+    const fit = this.#database.isComplete ? reachable.filter((node) => !this.#unfit.has(node)) : [];
     return fit.length > 0 ? fit : reachable;
   }
 

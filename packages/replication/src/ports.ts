@@ -9,14 +9,14 @@ import type {
   ApplyOutcome,
   Change,
   ChangedRow,
-  Forgetting,
+  PurgeRecord,
   ClusterId,
   EmptyVersions,
   Heads,
   HeldVersions,
   Hlc,
   Holdings,
-  Lookups,
+  LookupBudget,
   NodeId,
   OriginId,
   Ranges,
@@ -96,7 +96,7 @@ export interface MergesPort {
     rowsMax: number,
   ): { readonly rows: readonly ChangedRow[]; readonly isDone: boolean };
   /** Records the versions as held and adopts the peer's record of purged tombstones, in one transaction. */
-  finish(held: ReadonlyMap<OriginId, Ranges>, forgetting: Forgetting | undefined): void;
+  finish(held: ReadonlyMap<OriginId, Ranges>, forgetting: PurgeRecord | undefined): void;
   /**
    * Stops waiting for the lost versions of these origins. Returns whether any rows remain whose versions are not held.
    */
@@ -129,7 +129,7 @@ export interface LineagePort {
 }
 
 /** All methods are synchronous, so that a step runs to completion. Their results are committed when they return. */
-export interface StorePort {
+export interface DatabasePort {
   /** The id under which this database issues versions. */
   readonly origin: OriginId;
   /**
@@ -176,7 +176,7 @@ export interface StorePort {
     origin: OriginId,
     wanted: Ranges,
     bytesMax: number,
-    lookups?: Lookups,
+    lookups?: LookupBudget,
   ): { readonly changes: readonly Change[]; readonly empty: Ranges };
   /**
    * Reads one piece of a snapshot, starting at the cursor `after`, or at the beginning if that is invalid. Rows are

@@ -64,7 +64,7 @@ export type Input =
     }
   | { readonly kind: "wake"; readonly timer: AgentTimer }
   /** Writes that arrived together share one transaction. Each is answered by an `outcome` with its ticket. */
-  | { readonly kind: "write"; readonly writes: readonly Ticketed[] };
+  | { readonly kind: "write"; readonly writes: readonly TicketedWrite[] };
 
 export type MemberInput =
   /** A name lookup has shown that this seed is the node itself. */
@@ -103,7 +103,7 @@ export type StreamFault =
   | "outlived-start";
 
 /** A write, with the number by which the driver matches it to its `outcome` effect. */
-export interface Ticketed {
+export interface TicketedWrite {
   readonly ticket: number;
   readonly write: Write;
 }

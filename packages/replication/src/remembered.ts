@@ -4,18 +4,18 @@
  */
 import { isMember, type Member } from "@patina/membership";
 
-export interface Remembered extends Member {
+export interface RememberedMember extends Member {
   /** How long the member had been down, as far as this node had observed. Absent if it was up. */
   readonly goneForMs?: number | undefined;
 }
 
 /** Validates a record that was read from disk. */
-export function isRemembered(value: unknown): value is Remembered {
+export function isRemembered(value: unknown): value is RememberedMember {
   if (!isMember(value)) return false;
   const { goneForMs = 0 } = value as { readonly goneForMs?: unknown };
   return typeof goneForMs === "number" && goneForMs >= 0;
 }
 
-export function memberOf({ nodeId, boot, incarnation, state, address, meta }: Remembered): Member {
+export function memberOf({ nodeId, boot, incarnation, state, address, meta }: RememberedMember): Member {
   return { nodeId, boot, incarnation, state, address, meta };
 }

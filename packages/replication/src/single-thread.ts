@@ -4,7 +4,7 @@
  * membership has its own thread, and exchanges the same messages with the agent.
  */
 import type { NodeId, Now } from "@patina/base";
-import type { Start } from "@patina/gossip";
+import type { ProcessStart } from "@patina/gossip";
 import {
   type Member,
   Membership,
@@ -14,11 +14,11 @@ import {
 } from "@patina/membership";
 import { Agent } from "./agent.js";
 import type { AgentConfig } from "./config.js";
-import type { StorePort } from "./ports.js";
+import type { DatabasePort } from "./ports.js";
 import type { AgentTimer, Effect, Input, MemberInput } from "./protocol.js";
 
 export interface SingleThreadOptions extends Omit<MembershipOptions, "config"> {
-  readonly store: StorePort;
+  readonly database: DatabasePort;
   readonly config: AgentConfig;
 }
 
@@ -42,9 +42,9 @@ export class SingleThread {
   readonly #agent: Agent;
 
   constructor(options: SingleThreadOptions) {
-    const { cluster, self, seeds, remembered = [], store, config, rng } = options;
+    const { cluster, self, seeds, remembered = [], database, config, rng } = options;
     this.#membership = new Membership({ cluster, self, seeds, remembered, config: config.membership, rng: rng.fork() });
-    this.#agent = new Agent({ cluster, self, seeds, remembered, store, config, rng: rng.fork() });
+    this.#agent = new Agent({ cluster, self, seeds, remembered, database, config, rng: rng.fork() });
   }
 
   members(): readonly Member[] {
@@ -75,7 +75,7 @@ export class SingleThread {
     return this.#agent.freshness;
   }
 
-  get supersededBy(): Start | undefined {
+  get supersededBy(): ProcessStart | undefined {
     return this.#agent.supersededBy;
   }
 

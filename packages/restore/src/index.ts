@@ -16,7 +16,7 @@ export { type KeyOwner, refuseUnusedStore, storesOf } from "./procedures/rotatio
 export type { RestoreCluster, RestoredCluster } from "./procedures/request.js";
 export { readmitRegion, restoreCluster } from "./procedures/restore-cluster.js";
 export { answersRouters } from "./procedures/routers.js";
-export { storeStandingOf } from "./procedures/store-standing.js";
+export { readStoreStatus } from "./procedures/store-status.js";
 export type { Difference, Outcome, ShownRow } from "./rewrite/plan.js";
 export { ABSENT_OWNERS, type RewriteOptions } from "./rewrite/rewrite.js";
 export { RowFilter, type SalvageFilters } from "./salvage/filter.js";

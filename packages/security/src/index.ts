@@ -29,7 +29,7 @@ export {
   authorityClusterOf,
   clientNameOf,
   clientUri,
-  hasSignerMark,
+  hasSignerUri,
   hostNamesOf,
   isSignersAuthority,
   type MemberName,
@@ -41,7 +41,12 @@ export {
 export { parseCertificate } from "./certificates/parse-certificate.js";
 export { PACKET_BYTES_MAX, SEAL_BYTES } from "./datagrams/packet.js";
 export { Sealer, type SealerOptions } from "./datagrams/sealer.js";
-export { type Application, nodeOfKey, readApplication, signApplication } from "./enrolment/application.js";
+export {
+  type EnrolmentRequest,
+  nodeOfKey,
+  readEnrolmentRequest,
+  signEnrolmentRequest,
+} from "./enrolment/enrolment-request.js";
 export { canonicalHost, isInNetwork, isNetwork, MACHINE_NAME } from "./enrolment/host-names.js";
 export { idInJoinToken, type JoinToken, readJoinToken, refuseExpired, signJoinToken } from "./enrolment/join-token.js";
 export {
@@ -63,11 +68,11 @@ export {
 export { formatKeyring, parseKeyring } from "./keyring/keyring-text.js";
 export { type Authorities, type ReadAuthorities, readAuthorities } from "./requests/authorities.js";
 export { certificateId, CREDENTIAL_ID, hostId, hostOf, tokenId } from "./requests/credential-ids.js";
-export { extensionOf, type Grant, grantedBy, keepingOf, signGrant } from "./requests/grant.js";
+export { extensionOf, type Grant, grantedBy, takeoverOf, signGrant } from "./requests/grant.js";
 export {
   type AuthoritiesOf,
-  type Certified,
-  certifiedBy,
+  type CertificateOwner,
+  verifyCertificate,
   isIdentity,
   type Addressee,
   portOfUrl,

@@ -40,9 +40,9 @@ export class BackgroundFile {
 
 /** Replaces a file atomically and durably, without blocking. Calls for the same path must not overlap. */
 export async function writeInBackground(path: string, text: string): Promise<undefined> {
-  const aside = `${path}.new`;
-  await sync(aside, text);
-  await rename(aside, path);
+  const temporaryPath = `${path}.new`;
+  await sync(temporaryPath, text);
+  await rename(temporaryPath, path);
   await sync(dirname(path));
 }
 

@@ -29,8 +29,8 @@ export interface Owner {
  * EPERM, without changing the file, if the process is not allowed to give it to `owner`.
  */
 export function writeDurably(path: string, text: string, mode?: number, owner?: Owner): void {
-  const aside = `${path}.new`;
-  const file = openSync(aside, "w", mode);
+  const temporaryPath = `${path}.new`;
+  const file = openSync(temporaryPath, "w", mode);
   try {
     if (owner !== undefined) fchownSync(file, owner.uid, owner.gid);
     // A temporary file that a killed process left behind would otherwise keep its old mode.
@@ -40,7 +40,7 @@ export function writeDurably(path: string, text: string, mode?: number, owner?: 
   } finally {
     closeSync(file);
   }
-  moveDurably(aside, path);
+  moveDurably(temporaryPath, path);
 }
 
 /** Renames a file or directory whose content is already on disk, and syncs the directory that receives it. */

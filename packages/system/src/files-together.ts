@@ -25,7 +25,7 @@ export interface NamedFile {
 }
 
 /** The agent's user must be able to enter the swap directories, whatever the umask. The files have their own modes. */
-const PASSABLE = 0o755;
+const DIRECTORY_MODE = 0o755;
 /** The relative path from `old` back to the directory that has the files. */
 const UP = "../../";
 /** The error codes which mean that the file system does not support links, or that this user may not create them. */
@@ -79,11 +79,11 @@ class Swap {
 
   #settleOne(name: string): void {
     const [path, current, old] = [join(this.#dir, name), this.#path("current", name), this.#path("old", name)];
-    const ownLink = linkTextOf(old);
-    if (ownLink === undefined) return existsSync(current) ? moveDurably(current, path) : removeDurably(path);
+    const operatorLink = linkTextOf(old);
+    if (operatorLink === undefined) return existsSync(current) ? moveDurably(current, path) : removeDurably(path);
     // The operator had linked this file to another location. Write the new content there, and restore that link.
     if (linkTextOf(this.#path("current")) === "new") writeInPlaceOf(current, old, readFileSync(current, "utf8"), false);
-    this.#link(isAbsolute(ownLink) ? ownLink : ownLink.slice(UP.length), path);
+    this.#link(isAbsolute(operatorLink) ? operatorLink : operatorLink.slice(UP.length), path);
   }
 
   /**
@@ -93,12 +93,12 @@ class Swap {
     try {
       for (const made of [this.#path(), this.#path("old"), this.#path("new")]) {
         mkdirSync(made);
-        chmodSync(made, PASSABLE);
+        chmodSync(made, DIRECTORY_MODE);
       }
       for (const { name } of files) {
         const [path, old] = [join(this.#dir, name), this.#path("old", name)];
-        const ownLink = linkTextOf(path);
-        if (ownLink !== undefined) symlinkSync(isAbsolute(ownLink) ? ownLink : UP + ownLink, old);
+        const operatorLink = linkTextOf(path);
+        if (operatorLink !== undefined) symlinkSync(isAbsolute(operatorLink) ? operatorLink : UP + operatorLink, old);
         else if (existsSync(path)) linkSync(path, old);
       }
       symlinkSync("old", this.#path("current"));
@@ -112,10 +112,10 @@ class Swap {
 
   /** Atomically replaces `path` with a symbolic link to `text`. */
   #link(text: string, path: string): void {
-    const aside = this.#path("link");
-    removeDurably(aside);
-    symlinkSync(text, aside);
-    moveDurably(aside, path);
+    const temporaryLink = this.#path("link");
+    removeDurably(temporaryLink);
+    symlinkSync(text, temporaryLink);
+    moveDurably(temporaryLink, path);
   }
 
   #throughCurrent(name: string): string {

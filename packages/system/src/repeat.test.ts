@@ -1,7 +1,7 @@
 /** Regular work shares one timer. */
 import { setImmediate } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
-import { everySeconds, everySecondsAlone, Repeater } from "./repeat.js";
+import { everySeconds, everySecondsWithoutOverlap, Repeater } from "./repeat.js";
 
 function byHand(): { repeater: Repeater; clocks: Set<() => void>; pass: (seconds: number) => void } {
   const clocks = new Set<() => void>();
@@ -29,7 +29,7 @@ test("slow work does not overlap itself", async () => {
   const { repeater, pass } = byHand();
   const ends: (() => void)[] = [];
   const work = async (): Promise<void> => new Promise((resolve) => ends.push(resolve));
-  everySecondsAlone(1, work, (seconds, run) => repeater.everySeconds(seconds, run));
+  everySecondsWithoutOverlap(1, work, (seconds, run) => repeater.everySeconds(seconds, run));
   pass(3);
   ends[0]?.();
   await setImmediate();

@@ -64,7 +64,7 @@ export function everySeconds(seconds: number, work: () => void): Stop {
  * Like `everySeconds`, for asynchronous work. A run is skipped while the previous one is unfinished. `work` must not
  * reject.
  */
-export function everySecondsAlone(seconds: number, work: () => Promise<void>, repeat = everySeconds): Stop {
+export function everySecondsWithoutOverlap(seconds: number, work: () => Promise<void>, repeat = everySeconds): Stop {
   let isRunning = false;
   return repeat(seconds, () => {
     if (isRunning) return;

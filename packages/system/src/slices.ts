@@ -14,21 +14,21 @@ export const SLICE_MS = 1;
 /** If a turn of the event loop is shorter than this, almost no input was waiting. */
 const QUIET_TURN_MS = 0.25;
 /** Caps the pause. Otherwise, work that was frozen in the middle of a step would wait for as long again. */
-const GIVE_WAY_MS_MAX = 1000;
+const YIELD_MS_MAX = 1000;
 
 /**
  * Calls `resume` once the thread has handled all pending input, after at least one turn of the event loop. If the
  * thread stays busy, it resumes after `workedMs`, so long-running work gets half of the time and cannot starve.
  */
-export function giveWay(workedMs: number, goOn: () => void, nowMs = monotonicMs): void {
-  const latestMs = nowMs() + Math.min(workedMs, GIVE_WAY_MS_MAX);
-  const look = (lookedMs: number): void => {
+export function yieldUntilIdle(workedMs: number, resume: () => void, nowMs = monotonicMs): void {
+  const latestMs = nowMs() + Math.min(workedMs, YIELD_MS_MAX);
+  const check = (lastCheckMs: number): void => {
     const atMs = nowMs();
-    if (atMs - lookedMs < QUIET_TURN_MS || atMs >= latestMs) goOn();
-    else setImmediate(look, atMs);
+    if (atMs - lastCheckMs < QUIET_TURN_MS || atMs >= latestMs) resume();
+    else setImmediate(check, atMs);
   };
   // The first check never counts as idle, because the work may have run after this turn's sockets were read.
-  setImmediate(look, -Infinity);
+  setImmediate(check, -Infinity);
 }
 
 /** Makes a loop yield between its steps: `for (const slices = new Slices(); …; await slices.next())`. */
@@ -44,13 +44,13 @@ export class Slices {
   /** Yields for at most as long as the step since the previous call took. */
   async next(): Promise<void> {
     const workedMs = this.#nowMs() - this.#beganMs;
-    await new Promise<void>((resolve) => giveWay(workedMs, resolve, this.#nowMs));
+    await new Promise<void>((resolve) => yieldUntilIdle(workedMs, resolve, this.#nowMs));
     this.#beganMs = this.#nowMs();
   }
 }
 
 /** Limits background work that never finishes, and would otherwise use all idle CPU time. */
-export interface Ration {
+export interface WorkBudget {
   /** The total working time of one call. The caller continues the work later. */
   readonly workMs: number;
   /** The pause between two slices. */
@@ -58,8 +58,8 @@ export interface Ration {
 }
 
 /** Calls `step` until it returns false or the budget is used up. The pauses do not keep the process alive. */
-export async function inSlices(step: () => boolean, ration: Ration, nowMs = monotonicMs): Promise<void> {
-  for (let leftMs = ration.workMs; ; await delay(ration.pauseMs, undefined, { ref: false })) {
+export async function inSlices(step: () => boolean, budget: WorkBudget, nowMs = monotonicMs): Promise<void> {
+  for (let leftMs = budget.workMs; ; await delay(budget.pauseMs, undefined, { ref: false })) {
     const beganMs = nowMs();
     do if (!step()) return;
     while (nowMs() - beganMs < SLICE_MS);

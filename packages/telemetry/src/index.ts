@@ -4,6 +4,6 @@
  * a metric that has been released.
  */
 export { createLogger, logEvent, type Logger } from "./log.js";
-export { AgentMetrics, type CheckpointStanding, type SecurityStatus } from "./metrics.js";
+export { AgentMetrics, type CheckpointStats, type SecurityStatus } from "./metrics.js";
 export { RouterMetrics, watchMachines, watchView } from "./router-metrics.js";
 export { logLimits } from "./log-output.js";

@@ -58,7 +58,7 @@ export function logEvent(log: Logger, event: AgentEvent): void {
     }
     case "fenced":
     case "doubtful":
-      return logContest(log, event);
+      return logOwnerConflict(log, event);
     case "forked":
       return log.error({ origin: event.origin, version: event.version }, MESSAGES.forked);
     case "divergence":
@@ -106,7 +106,7 @@ export function logEvent(log: Logger, event: AgentEvent): void {
 }
 
 /** Logs a row that two owners wrote. */
-function logContest(log: Logger, event: Extract<AgentEvent, { kind: "fenced" | "doubtful" }>): void {
+function logOwnerConflict(log: Logger, event: Extract<AgentEvent, { kind: "fenced" | "doubtful" }>): void {
   const { kind: _kind, key, ...rest } = event;
   const row = { ...rest, key: key.map(valueToJson) };
   if (event.kind === "doubtful") log.warn(row, "two workers claimed the same row at the same time");

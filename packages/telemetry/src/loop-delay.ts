@@ -5,8 +5,8 @@
 import { createHistogram, performance } from "node:perf_hooks";
 import { everySeconds } from "@patina/system";
 
-const LOOK_EVERY_MS = 50;
-const LOOKS_PER_SECOND = 1000 / LOOK_EVERY_MS;
+const SAMPLE_EVERY_MS = 50;
+const SAMPLES_PER_SECOND = 1000 / SAMPLE_EVERY_MS;
 /**
  * A second with a lower utilisation counts as idle, because no timer can have been delayed by more than one sampling
  * interval.
@@ -15,9 +15,9 @@ const IDLE_BELOW = 0.05;
 
 export class LoopDelay {
   readonly #micros = createHistogram();
-  #looking: NodeJS.Timeout | undefined;
-  #looked = performance.eventLoopUtilization();
-  #used = performance.eventLoopUtilization();
+  #sampler: NodeJS.Timeout | undefined;
+  #atLastSample = performance.eventLoopUtilization();
+  #atLastSecond = performance.eventLoopUtilization();
 
   constructor() {
     everySeconds(1, () => this.#onSecond());
@@ -31,28 +31,28 @@ export class LoopDelay {
   }
 
   #onSecond(): void {
-    const [before, used] = [this.#used, performance.eventLoopUtilization()];
+    const [before, used] = [this.#atLastSecond, performance.eventLoopUtilization()];
     const { utilization, active } = performance.eventLoopUtilization(used, before);
-    this.#used = used;
-    if (this.#looking === undefined) {
+    this.#atLastSecond = used;
+    if (this.#sampler === undefined) {
       // All the work of an unsampled second counts as one delay, which is the worst that it can have caused.
       this.#record(utilization < IDLE_BELOW ? 0 : active);
-      for (let look = 1; look < LOOKS_PER_SECOND; look++) this.#record(0);
+      for (let sample = 1; sample < SAMPLES_PER_SECOND; sample++) this.#record(0);
     }
     if (utilization < IDLE_BELOW) {
-      clearInterval(this.#looking);
-      this.#looking = undefined;
-    } else if (this.#looking === undefined) {
-      this.#looked = used;
-      this.#looking = setInterval(() => this.#look(), LOOK_EVERY_MS).unref();
+      clearInterval(this.#sampler);
+      this.#sampler = undefined;
+    } else if (this.#sampler === undefined) {
+      this.#atLastSample = used;
+      this.#sampler = setInterval(() => this.#sample(), SAMPLE_EVERY_MS).unref();
     }
   }
 
-  #look(): void {
-    const before = this.#looked;
-    this.#looked = performance.eventLoopUtilization();
-    const { idle, active } = performance.eventLoopUtilization(this.#looked, before);
-    this.#record(idle + active - LOOK_EVERY_MS);
+  #sample(): void {
+    const before = this.#atLastSample;
+    this.#atLastSample = performance.eventLoopUtilization();
+    const { idle, active } = performance.eventLoopUtilization(this.#atLastSample, before);
+    this.#record(idle + active - SAMPLE_EVERY_MS);
   }
 
   #record(lateMs: number): void {

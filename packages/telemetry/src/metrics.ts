@@ -26,7 +26,7 @@ export interface MetricsSources {
     | "stableRounds"
   >;
   readonly membership: () => { readonly localHealth: number; readonly sentBytes: number };
-  readonly store: {
+  readonly database: {
     quarantinedCount(): number;
     readonly isComplete: boolean;
     readonly owners: { doubtfulCount(): number };
@@ -48,7 +48,7 @@ export interface SecurityStatus {
 }
 
 /** The state of the cluster's checkpoints. An age is infinite if there is no such checkpoint. */
-export interface CheckpointStanding {
+export interface CheckpointStats {
   readonly ageSeconds: number;
   /** How long changes have waited for a checkpoint; 0 without such changes. */
   readonly behindSeconds: number;
@@ -170,15 +170,15 @@ export class AgentMetrics {
   }
 
   /** Adds the checkpoint metrics. Call it if an object store is configured. */
-  watchCheckpoints(look: () => CheckpointStanding): void {
+  watchCheckpoints(readStats: () => CheckpointStats): void {
     const registers = [this.registry];
-    const read = (name: string, help: string, value: (standing: CheckpointStanding) => number | undefined): void => {
+    const read = (name: string, help: string, value: (stats: CheckpointStats) => number | undefined): void => {
       new Gauge({
         name,
         help,
         registers,
         collect() {
-          const now = value(look());
+          const now = value(readStats());
           if (now !== undefined) this.set(now);
         },
       });
@@ -202,7 +202,7 @@ export class AgentMetrics {
     );
     const counted: Record<string, number> = {};
     this.#beforeText.push(() => {
-      for (const [work, times] of Object.entries(look().failures)) {
+      for (const [work, times] of Object.entries(readStats().failures)) {
         failures.inc({ work }, times - (counted[work] ?? 0));
         counted[work] = times;
       }
@@ -263,7 +263,7 @@ export class AgentMetrics {
     if (event.kind === "changed") this.#rows.add(event.source, event.rows.length);
   }
 
-  #addGauges({ upMs, agent, membership, store }: MetricsSources): void {
+  #addGauges({ upMs, agent, membership, database }: MetricsSources): void {
     const registers = [this.registry];
     const states = ["alive", "suspect", "dead", "left"];
     new Gauge({
@@ -313,16 +313,16 @@ export class AgentMetrics {
       "How often since the start all members have reported which versions they hold.",
       () => agent.stableRounds,
     );
-    read("patina_quarantined_changes", "Changes that could not be applied.", () => store.quarantinedCount());
+    read("patina_quarantined_changes", "Changes that could not be applied.", () => database.quarantinedCount());
     read(
       "patina_whole",
       "1 while this agent has every change that its rows depend on. At 0 it takes no checkpoints.",
-      () => (store.isComplete ? 1 : 0),
+      () => (database.isComplete ? 1 : 0),
     );
-    read("patina_doubtful_rows", "Rows that two workers claim now.", () => store.owners.doubtfulCount());
-    read("patina_origins", "Databases whose changes this agent knows.", () => store.held.size);
+    read("patina_doubtful_rows", "Rows that two workers claim now.", () => database.owners.doubtfulCount());
+    read("patina_origins", "Databases whose changes this agent knows.", () => database.held.size);
     read("patina_uptime_seconds", "Seconds since this agent's start.", () => Math.floor(upMs() / 1000));
-    read("patina_gap_versions", "Versions known to be missing.", () => store.held.missingCount);
+    read("patina_gap_versions", "Versions known to be missing.", () => database.held.missingCount);
   }
 
   #addSecurityGauges(security: { status(): SecurityStatus }): void {

@@ -58,7 +58,7 @@ describe("metrics", () => {
     ["o1", { gaps: Ranges.of(2, 4) }],
     ["o2", { gaps: Ranges.of(9, 9) }],
   ]);
-  const store = {
+  const database = {
     quarantinedCount: () => 5,
     isComplete: true,
     owners: { doubtfulCount: () => 4 },
@@ -75,7 +75,7 @@ describe("metrics", () => {
       version: "1",
       agent,
       membership,
-      store,
+      database,
     });
   });
 
@@ -102,7 +102,7 @@ describe("metrics", () => {
       version: "1",
       agent,
       membership,
-      store,
+      database,
       security,
     });
     expect(await value('patina_certificate_expires_timestamp_seconds{of="member"}')).toBe(5);

@@ -10,7 +10,7 @@ import { type DirectAnswer, type DirectRoute, serve } from "@patina/api";
 import { API } from "@patina/contract";
 import { type CallerList, callerList, type TooOld, type Viewpoint } from "@patina/placement";
 import { monotonicMs } from "@patina/system";
-import type { Seen, View } from "@patina/view";
+import type { AppSnapshot, View } from "@patina/view";
 import type { Hono } from "hono";
 import { LRUCache } from "lru-cache";
 import { type ListQuery, listQuery } from "./list-question.js";
@@ -27,7 +27,7 @@ export interface EndpointsParts extends Omit<Viewpoint, "places"> {
 
 /** A cached response for one URL. */
 interface Prepared {
-  readonly seen: Seen;
+  readonly snapshot: AppSnapshot;
   readonly app: string;
   readonly result: CallerList["result"];
   readonly query: ListQuery;
@@ -60,8 +60,8 @@ export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute
   serve(app, API.getEndpoints, async (c) => {
     const { pathname, search, searchParams } = new URL(c.req.url);
     const query = listQuery(searchParams);
-    const seen = await seenFor(parts, c.req.param("app"), query);
-    const prepared = prepare(seen, query, parts);
+    const snapshot = await snapshotFor(parts, c.req.param("app"), query);
+    const prepared = prepare(snapshot, query, parts);
     // Only existing apps are cached, because lookups of unknown names could otherwise displace them.
     if (prepared.result === "found") byUrl.set(pathname + search, prepared);
     const { status, json, headers = [] } = answerOf(prepared, monotonicMs(), c.req.header("if-none-match"));
@@ -78,7 +78,7 @@ export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute
     const prepared = byUrl.get(url);
     if (prepared === undefined) return undefined;
     const nowMs = monotonicMs();
-    if (!prepared.seen.isCurrent(nowMs) || leavesOutTooMuch(prepared, nowMs)) return void byUrl.delete(url);
+    if (!prepared.snapshot.isCurrent(nowMs) || leavesOutTooMuch(prepared, nowMs)) return void byUrl.delete(url);
     const answer = answerOf(prepared, nowMs, ifNoneMatch(request));
     // The list now exceeds `max_age`. Let the normal route rebuild it, because some regions may still be recent enough.
     if (answer.status === PLACEMENT_STATUS.unknown) return undefined;
@@ -92,22 +92,23 @@ export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute
  * found here, or if it selects tags while no local machine is healthy, because the other regions then decide whether to
  * fail open.
  */
-async function seenFor(
+async function snapshotFor(
   { view, ownRegion, rules }: EndpointsParts,
   app: string,
   { regions, tags }: ListQuery,
-): Promise<Seen> {
+): Promise<AppSnapshot> {
   const own = regions?.every((region) => region === ownRegion) === true ? await settled(view, app, "own") : undefined;
-  const passes = (seen: Seen): boolean => callerList(seen, {}, { rules }).regions.some(({ passing }) => passing > 0);
+  const passes = (snapshot: AppSnapshot): boolean =>
+    callerList(snapshot, {}, { rules }).regions.some(({ passing }) => passing > 0);
   return own?.placement.result === "found" && (tags.length === 0 || passes(own))
     ? own
     : settled(view, app, "endpoints");
 }
 
-function prepare(seen: Seen, query: ListQuery, { view, rules, ownRegion, seed }: EndpointsParts): Prepared {
-  const tooOld = seen.tooOld(monotonicMs(), query.maxAgeMs, query.regions);
+function prepare(snapshot: AppSnapshot, query: ListQuery, { view, rules, ownRegion, seed }: EndpointsParts): Prepared {
+  const tooOld = snapshot.tooOld(monotonicMs(), query.maxAgeMs, query.regions);
   const nearest = query.nearest === undefined ? undefined : { count: query.nearest, seed };
-  const list = callerList(seen, { ...query, nearest, tooOld }, { rules, ownRegion, places: view.regions });
+  const list = callerList(snapshot, { ...query, nearest, tooOld }, { rules, ownRegion, places: view.regions });
   const { app, result, complete, endpoints, missing } = list;
   const body = JSON.stringify({ app, result, complete, endpoints, ...(missing.length > 0 && { missing }) });
   // `join` creates a flat string, whereas a concatenation would keep its source strings in memory.
@@ -117,7 +118,7 @@ function prepare(seen: Seen, query: ListQuery, { view, rules, ownRegion, seed }:
     .update(JSON.stringify([complete, endpoints]))
     .digest("base64url");
   const texts = { head, headBytes: Buffer.byteLength(head), etag: `W/"${hash}"` };
-  return { seen, app, result, query, tooOld, ...ageingOf(list, query, tooOld), ...texts };
+  return { snapshot, app, result, query, tooOld, ...ageingOf(list, query, tooOld), ...texts };
 }
 
 /**
@@ -138,16 +139,16 @@ function ageingOf(
 }
 
 /** Whether what `max_age` excluded has changed. A briefly slow link recovers without any change to the app. */
-function leavesOutTooMuch({ seen, query, tooOld }: Prepared, nowMs: number): boolean {
-  return tooOld.length > 0 && !isDeepStrictEqual(tooOld, seen.tooOld(nowMs, query.maxAgeMs, query.regions));
+function leavesOutTooMuch({ snapshot, query, tooOld }: Prepared, nowMs: number): boolean {
+  return tooOld.length > 0 && !isDeepStrictEqual(tooOld, snapshot.tooOld(nowMs, query.maxAgeMs, query.regions));
 }
 
 function answerOf(
-  { seen, app, result, query, regions, withoutLate, head, headBytes, etag }: Prepared,
+  { snapshot, app, result, query, regions, withoutLate, head, headBytes, etag }: Prepared,
   nowMs: number,
   known: string | undefined,
 ): DirectAnswer {
-  const ageMs = seen.ageMs(nowMs, regions, withoutLate);
+  const ageMs = snapshot.ageMs(nowMs, regions, withoutLate);
   const age = String(ageMs);
   if (ageMs > query.maxAgeMs && result !== "unknown") {
     const missing = [{ region: "(some)", reason: `the list is ${age} ms old, which is more than max_age` }];

@@ -20,9 +20,9 @@ const PARAMETERS = ["near", "regions", "max_age", "tag", "nearest"];
  * wrong machines.
  */
 export function listQuery(parameters: URLSearchParams, known: readonly string[] = PARAMETERS): ListQuery {
-  const stranger = [...parameters.keys()].find((name) => !known.includes(name));
-  if (stranger !== undefined)
-    throw new AppError("bad-request", `the parameter ${stranger} is not known`, {
+  const unknownName = [...parameters.keys()].find((name) => !known.includes(name));
+  if (unknownName !== undefined)
+    throw new AppError("bad-request", `the parameter ${unknownName} is not known`, {
       hint: `Use ${known.join(", ")}.`,
     });
   const nearest = parameters.get("nearest") ?? undefined;

@@ -2,8 +2,8 @@
  * Looks up an app in the agent's cache, and resolves once its regions have sent their initial state or the wait has
  * timed out. It wraps the callback of `View.settled` in a promise, for HTTP handlers.
  */
-import type { Need, Seen, View } from "@patina/view";
+import type { Need, AppSnapshot, View } from "@patina/view";
 
-export async function settled(view: View, app: string, need?: Need): Promise<Seen> {
+export async function settled(view: View, app: string, need?: Need): Promise<AppSnapshot> {
   return new Promise((resolve) => view.settled(app, resolve, need));
 }

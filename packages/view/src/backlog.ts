@@ -19,9 +19,9 @@ const SLICE_MS = 5;
  * intermediate states. A change passes through up to three backlogs, and on an overloaded host each of them pauses for
  * the maximum.
  */
-const REST_FACTOR = 4;
-const REST_MIN_MS = 10;
-const REST_MAX_MS = 200;
+const PAUSE_FACTOR = 4;
+const PAUSE_MIN_MS = 10;
+const PAUSE_MAX_MS = 200;
 
 export class Backlog {
   readonly #options: BacklogOptions;
@@ -30,7 +30,7 @@ export class Backlog {
   #cancel: Cancel | undefined;
   #leftInRound = 0;
   #workedMs = 0;
-  #restsUntilMs = -Infinity;
+  #pausedUntilMs = -Infinity;
 
   constructor(options: BacklogOptions) {
     this.#options = options;
@@ -50,7 +50,7 @@ export class Backlog {
     if (this.#sinceMs.has(app)) return;
     const nowMs = this.#options.clock.monotonicMs();
     this.#sinceMs.set(app, nowMs);
-    if (this.#cancel === undefined) this.#runAfter(Math.max(0, this.#restsUntilMs - nowMs));
+    if (this.#cancel === undefined) this.#runAfter(Math.max(0, this.#pausedUntilMs - nowMs));
   }
 
   /** Takes the app out. False if it was not waiting. */
@@ -87,10 +87,10 @@ export class Backlog {
     const nowMs = clock.monotonicMs();
     this.#workedMs += nowMs - beganMs;
     if (this.#sinceMs.size === 0) this.#leftInRound = 0;
-    const isResting = rests && this.#leftInRound <= 0;
-    const restMs = isResting ? Math.min(REST_MAX_MS, Math.max(REST_MIN_MS, this.#workedMs * REST_FACTOR)) : 0;
-    this.#restsUntilMs = nowMs + restMs;
+    const shouldPause = rests && this.#leftInRound <= 0;
+    const pauseMs = shouldPause ? Math.min(PAUSE_MAX_MS, Math.max(PAUSE_MIN_MS, this.#workedMs * PAUSE_FACTOR)) : 0;
+    this.#pausedUntilMs = nowMs + pauseMs;
     this.#cancel = undefined;
-    if (this.#sinceMs.size > 0) this.#runAfter(restMs);
+    if (this.#sinceMs.size > 0) this.#runAfter(pauseMs);
   }
 }

@@ -123,7 +123,7 @@ export interface ViewConfig {
   readonly idleMs: number;
   readonly unknownIdleMs: number;
   /** How long the first lookup of an app waits for its regions. A worker waits twice as long for its router. */
-  readonly firstWordMs: number;
+  readonly firstReplyMs: number;
   /** The most requests that may wait for a region at once. Further requests are rejected with `too-many`. */
   readonly waitingMax: number;
   /** The most machines of one app in one region. Started machines are kept first. */
@@ -146,7 +146,7 @@ export const defaultViewConfig: ViewConfig = {
   unknownNamesMax: 5000,
   idleMs: 900_000,
   unknownIdleMs: 60_000,
-  firstWordMs: 1500,
+  firstReplyMs: 1500,
   waitingMax: 4096,
   appMachinesMax: 10_000,
   borrowAfterMs: 7000,

@@ -4,7 +4,7 @@
  * invalidates the snapshot, and the next request builds a new one.
  */
 import { callerList } from "@patina/placement";
-import { type Composed, type Keeper, type Need, Seen, type ViewSource } from "./seen.js";
+import { type Composed, type SnapshotOwner, type Need, AppSnapshot, type ViewSource } from "./app-snapshot.js";
 import { machineCount } from "./wire/parts.js";
 
 /**
@@ -20,7 +20,7 @@ const RENEWED_MACHINES_MIN = 32;
  */
 const POLLED = { machinesMin: 1000, msEach: 0.025, msMax: 500 };
 
-export class Entry implements Keeper {
+export class Entry implements SnapshotOwner {
   readonly app: string;
   readonly need: Need;
   /** When a client last requested the app. */
@@ -30,14 +30,14 @@ export class Entry implements Keeper {
   /** Some region is known to have the app. */
   isKnown = false;
   /** The current snapshot, or undefined if the app has changed since it was built. */
-  seen: Seen | undefined;
+  seen: AppSnapshot | undefined;
   /** The invalidated snapshot, kept in case the change turns out not to affect it. */
-  #outdated: Seen | undefined;
-  #polled: { readonly seen: Seen; readonly untilMs: number } | undefined;
+  #outdated: AppSnapshot | undefined;
+  #polled: { readonly seen: AppSnapshot; readonly untilMs: number } | undefined;
   #regions: ViewSource["regions"] | undefined;
   /** A snapshot has been ready before. From then on, an app with endpoints does not wait for an additional region. */
   #hasSettled = false;
-  #dependents: Keeper["dependents"] | undefined;
+  #dependents: SnapshotOwner["dependents"] | undefined;
   readonly #refresh: (entry: Entry) => void;
 
   /** `refresh` has to call `compose`. */
@@ -48,27 +48,27 @@ export class Entry implements Keeper {
     this.#refresh = refresh;
   }
 
-  isPresent(seen: Seen, nowMs: number): boolean {
+  isPresent(seen: AppSnapshot, nowMs: number): boolean {
     this.askedMs = nowMs;
-    if (this.resting(nowMs) === seen) return true;
+    if (this.pinned(nowMs) === seen) return true;
     return seen.recheck(nowMs);
   }
 
-  tryToRenew(seen: Seen): void {
+  tryToRenew(seen: AppSnapshot): void {
     if (this.#outdated === seen) this.#refresh(this);
   }
 
-  get dependents(): Keeper["dependents"] {
+  get dependents(): SnapshotOwner["dependents"] {
     return (this.#dependents ??= new Set());
   }
 
   /** The snapshot that polling clients still get, whatever has changed since. */
-  resting(nowMs: number): Seen | undefined {
+  pinned(nowMs: number): AppSnapshot | undefined {
     if (this.#polled !== undefined && nowMs >= this.#polled.untilMs) this.#polled = undefined;
     return this.#polled?.seen;
   }
 
-  notePolled(seen: Seen, nowMs: number): void {
+  notePolled(seen: AppSnapshot, nowMs: number): void {
     const machines = machineCount(seen.placement);
     if (machines < POLLED.machinesMin || seen.isPending || this.need === "rows" || seen !== this.seen) return;
     this.#polled = {
@@ -77,7 +77,7 @@ export class Entry implements Keeper {
     };
   }
 
-  compose(source: ViewSource, nowMs: number): Seen {
+  compose(source: ViewSource, nowMs: number): AppSnapshot {
     const composed = source.compose(this.app, this.need);
     // Cached responses also depend on the regions' locations, so the old snapshot is reusable only if those are the
     // same.
@@ -89,11 +89,13 @@ export class Entry implements Keeper {
     this.#outdated = undefined;
     this.#hasSettled ||= !present.isPending;
     this.seen =
-      outdated?.renew(present, source.columns) === true ? outdated : new Seen(present, this, source.rules, nowMs);
+      outdated?.renew(present, source.columns) === true
+        ? outdated
+        : new AppSnapshot(present, this, source.rules, nowMs);
     return this.seen;
   }
 
-  outdate(nowMs: number): void {
+  invalidate(nowMs: number): void {
     const { seen } = this;
     if (seen === undefined) return;
     if (seen === this.#polled?.seen) seen.beginAgeing(nowMs);

@@ -3,7 +3,7 @@ import { must, Rng } from "@patina/base";
 import { sized } from "@patina/base/testing";
 import type { InstanceRow } from "@patina/placement";
 import { expect, test } from "vitest";
-import type { Need } from "./seen.js";
+import type { Need } from "./app-snapshot.js";
 import { machinesOf, SmallFleet } from "./testing/small-fleet.js";
 import type { View } from "./view.js";
 

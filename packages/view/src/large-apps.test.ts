@@ -5,7 +5,7 @@ import type { InstanceRow } from "@patina/placement";
 import { beforeEach, describe, expect, test } from "vitest";
 import { Catalog } from "./catalog/catalog.js";
 import type { Router } from "./router/router.js";
-import type { Seen } from "./seen.js";
+import type { AppSnapshot } from "./app-snapshot.js";
 import { idsOf, machinesOf, type RegionAgent, SmallFleet } from "./testing/small-fleet.js";
 import type { View } from "./view.js";
 
@@ -172,7 +172,7 @@ describe("far away", () => {
 test("callers that poll a large, changing app share one state for a moment, which has its true age", async () => {
   let rows = machinesOf(10_000);
   fleet.put("fra", "large", rows);
-  const states = new Set<Seen>();
+  const states = new Set<AppSnapshot>();
   for (let n = 1; n <= 100; n++) {
     fleet.put("fra", "large", (rows = changed(rows, 0, { address: `10.9.9.${n}:80` })));
     await fleet.clock.run(10);

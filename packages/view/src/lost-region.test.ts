@@ -3,7 +3,7 @@ import { must } from "@patina/base";
 import { beforeEach, expect, test } from "vitest";
 import type { Router } from "./router/router.js";
 import { listed, type RegionAgent, SmallFleet } from "./testing/small-fleet.js";
-import type { Seen } from "./seen.js";
+import type { AppSnapshot } from "./app-snapshot.js";
 import type { View } from "./view.js";
 
 const LONGITUDES = { fra: 0, iad: 40, syd: 140 };
@@ -38,7 +38,7 @@ beforeEach(async () => {
   await fleet.clock.run(1000);
 });
 
-const listOf = ({ placement }: Pick<Seen, "placement">) =>
+const listOf = ({ placement }: Pick<AppSnapshot, "placement">) =>
   listed({ placement }).endpoints?.map((it) => `${it.id} ${it.health}`);
 
 async function after(seconds: number, app = "web"): Promise<string[] | undefined> {

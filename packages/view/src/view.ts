@@ -9,7 +9,7 @@ import { appNamed, type Location } from "@patina/placement";
 import type { Cancel, Clock } from "./clock.js";
 import type { ViewConfig } from "./config.js";
 import { Entry } from "./entry.js";
-import type { Need, Seen, ViewSource } from "./seen.js";
+import type { Need, AppSnapshot, ViewSource } from "./app-snapshot.js";
 import { columnsOf, hasColumns } from "./wire/parts.js";
 
 export interface ViewOptions {
@@ -46,7 +46,7 @@ export class View {
 
   constructor(options: ViewOptions) {
     this.#options = options;
-    options.source.onChanged((app) => (app === undefined ? this.#outdateUnknown() : this.#onChanged(app)));
+    options.source.onChanged((app) => (app === undefined ? this.#invalidateUnknown() : this.#onChanged(app)));
   }
 
   /** The number of subscribed apps, including unknown names. */
@@ -80,7 +80,7 @@ export class View {
   }
 
   /** The app as it is known now. Throws `bad-request` for a name that no app can have, and `too-many`. */
-  peek(app: string, need: Need = "rows"): Seen {
+  peek(app: string, need: Need = "rows"): AppSnapshot {
     const entry = this.#entryOf(app, need);
     const nowMs = this.#options.clock.monotonicMs();
     if (!this.#isInBackground) entry.askedMs = nowMs;
@@ -91,11 +91,11 @@ export class View {
   }
 
   /** Like `peek`, for clients that poll. The snapshot of a large app that changes constantly may be slightly older. */
-  poll(app: string, need: Need): Seen {
+  poll(app: string, need: Need): AppSnapshot {
     if (this.#isInBackground) return this.peek(app, need);
     const [entry, nowMs] = [this.#entryOf(app, need), this.#options.clock.monotonicMs()];
-    const resting = entry.resting(nowMs);
-    if (resting !== undefined) return resting;
+    const pinned = entry.pinned(nowMs);
+    if (pinned !== undefined) return pinned;
     const seen = this.peek(app, need);
     entry.notePolled(seen, nowMs);
     return seen;
@@ -134,26 +134,26 @@ export class View {
    * Calls `done` with the first snapshot that is not waiting for a region, immediately if there is one. Throws like
    * `peek`.
    */
-  settled(app: string, done: (seen: Seen) => void, need: Need = "rows"): void {
+  settled(app: string, done: (seen: AppSnapshot) => void, need: Need = "rows"): void {
     const first = this.poll(app, need);
     if (!first.isPending) return done(first);
     const leave = this.admitWaiting();
     const { clock } = this.#options;
     const waitsFor = need === "own" ? "endpoints" : need;
     let cancel: Cancel | undefined;
-    const lookAfter = (ms: number): void => {
+    const checkAfter = (ms: number): void => {
       cancel?.();
-      cancel = clock.after(ms, look);
+      cancel = clock.after(ms, check);
     };
-    const look = (): void => {
+    const check = (): void => {
       const seen = this.peek(app, waitsFor);
-      if (seen.isPending) return lookAfter(Math.max(1, seen.expiresAtMs - clock.monotonicMs()));
+      if (seen.isPending) return checkAfter(Math.max(1, seen.expiresAtMs - clock.monotonicMs()));
       leave();
       stop();
       done(seen);
     };
-    const stop = this.watch(app, () => lookAfter(0), waitsFor);
-    lookAfter(Math.max(1, first.expiresAtMs - clock.monotonicMs()));
+    const stop = this.watch(app, () => checkAfter(0), waitsFor);
+    checkAfter(Math.max(1, first.expiresAtMs - clock.monotonicMs()));
   }
 
   /** Counts a waiting request until the returned function is called. Throws `too-many`. */
@@ -221,7 +221,7 @@ export class View {
     this.#size++;
   }
 
-  #compose(entry: Entry): Seen {
+  #compose(entry: Entry): AppSnapshot {
     const { clock, source } = this.#options;
     const seen = entry.compose(source, clock.monotonicMs());
     this.#classify(entry, seen.placement.regions.length > 0 || source.isKnown(entry.app));
@@ -240,21 +240,21 @@ export class View {
     for (const need of NEEDS) {
       const entry = this.#entries[need].get(app);
       if (entry?.isKnown === false && this.#options.source.isKnown(app)) this.#classify(entry, true);
-      entry?.outdate(this.#options.clock.monotonicMs());
+      entry?.invalidate(this.#options.clock.monotonicMs());
     }
   }
 
-  #outdateUnknown(): void {
+  #invalidateUnknown(): void {
     const nowMs = this.#options.clock.monotonicMs();
     for (const entry of this.#all())
       if (!entry.isKnown || entry.seen?.hasPartialMap === true || entry.seen?.placement.regions.length === 0)
-        entry.outdate(nowMs);
+        entry.invalidate(nowMs);
   }
 
   #sweep(): void {
     const { clock, config, source } = this.#options;
     const nowMs = clock.monotonicMs();
-    for (const entry of this.#expiring) if (nowMs >= (entry.seen?.expiresAtMs ?? Infinity)) entry.outdate(nowMs);
+    for (const entry of this.#expiring) if (nowMs >= (entry.seen?.expiresAtMs ?? Infinity)) entry.invalidate(nowMs);
     if (source.machines > config.machinesMax) this.#dropOldest(this.#all());
     for (const entry of ++this.#sweeps % IDLE_EVERY_SWEEPS === 0 ? this.#all() : []) {
       const isIdle = nowMs - entry.askedMs > (entry.isKnown ? config.idleMs : config.unknownIdleMs);

@@ -8,7 +8,7 @@ import { text } from "node:stream/consumers";
 import type { AgentEvent } from "@patina/replication";
 import { API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { newDbId, newNodeId } from "@patina/system";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Routers } from "../routers/routers.js";
@@ -16,7 +16,7 @@ import { BorderDriver } from "./border-driver.js";
 import { SCHEMA_FILES } from "../tier.js";
 
 let dir: string;
-let store: SqliteStore;
+let database: ReplicatedDatabase;
 let global: Server;
 let api: string;
 /** The refused and the accepted requests of the border, and its log lines. */
@@ -29,8 +29,11 @@ beforeEach(async () => {
   dir = mkdtempSync(join(tmpdir(), "patina-driver-"));
   const schemaSql = SCHEMA_FILES.map((file) => readFileSync(file, "utf8")).join("\n");
   const cluster = { name: "iad", generation: 1 };
-  store = new SqliteStore({ path: join(dir, "state.db"), cluster, node: newNodeId(), newDbId, schemaSql });
-  store.commit([{ kind: "rows", rows: [{ table: "machines", values: { id: "m", app: "app", state: "started" } }] }], 1);
+  database = new ReplicatedDatabase({ path: join(dir, "state.db"), cluster, node: newNodeId(), newDbId, schemaSql });
+  database.commit(
+    [{ kind: "rows", rows: [{ table: "machines", values: { id: "m", app: "app", state: "started" } }] }],
+    1,
+  );
   [refused, bodies, logged, isReplaced] = [[], [], [], true];
   global = createServer((request, response) => {
     const { method, url = "" } = request;
@@ -50,7 +53,7 @@ beforeEach(async () => {
 afterEach(() => {
   global.closeAllConnections();
   global.close();
-  store.close();
+  database.close();
   rmSync(dir, { recursive: true });
 });
 
@@ -59,7 +62,7 @@ const processOf = (onEvent: Daemon["onEvent"]): Daemon => {
   return {
     nodeId: "a",
     apiUrl: "http://a",
-    store,
+    database,
     hasSynced: true,
     freshness: FRESH,
     members: () => [],
@@ -82,7 +85,7 @@ test("held removals are sent once an operator confirms them", { timeout: 30_000 
       values: { id: `m${i}`, app: `app-${i}` },
       deleted,
     }));
-    const [outcome] = store.commit([{ kind: "rows", rows }], 2);
+    const [outcome] = database.commit([{ kind: "rows", rows }], 2);
     if (outcome?.ok === true) tell({ kind: "changed", source: "local", rows: outcome.rows });
   };
   driver.start();

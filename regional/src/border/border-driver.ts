@@ -13,11 +13,11 @@ import { SCHEMAS_TABLE_NAME } from "@patina/database";
 import { Border, type BorderCounts, type BorderEffect, type BorderInput, defaultBorderConfig } from "@patina/border";
 import { systemNow } from "@patina/system";
 import type { Routers } from "../routers/routers.js";
-import type { PlacementClass } from "../machines/detail.js";
+import type { PlacementClass } from "../machines/app-reader.js";
 import { GlobalClient } from "./global-client.js";
 import { RevokedHosts } from "./revoked-hosts.js";
-import { Replaced } from "./replacement-backoff.js";
-import { StoreView } from "./store-view.js";
+import { ReplacementBackoff } from "./replacement-backoff.js";
+import { DatabaseView } from "./database-view.js";
 import { BORDER, PLACEMENT_VIEW } from "../tier.js";
 
 export interface BorderDriverOptions {
@@ -34,14 +34,14 @@ export interface BorderDriverOptions {
 export class BorderDriver {
   readonly #daemon: Daemon;
   readonly #border: Border;
-  readonly #view: StoreView;
+  readonly #view: DatabaseView;
   readonly #globals: GlobalClient;
   readonly #routers: Routers;
   readonly #beforeRequest: () => Promise<void>;
-  readonly #replaced = new Replaced();
+  readonly #replacementBackoff = new ReplacementBackoff();
   readonly #timers = new Set<NodeJS.Timeout>();
   #isStopped = false;
-  #doubts = 0;
+  #reportedRowCount = 0;
 
   constructor({
     daemon,
@@ -51,7 +51,7 @@ export class BorderDriver {
     beforeRequest = async () => Promise.resolve(),
   }: BorderDriverOptions) {
     this.#beforeRequest = beforeRequest;
-    const { name: region, generation } = daemon.store.cluster;
+    const { name: region, generation } = daemon.database.cluster;
     this.#daemon = daemon;
     // Each region tries the routers in its own order, which spreads the load. All agents of a region use the same
     // order.
@@ -69,7 +69,7 @@ export class BorderDriver {
     });
     const summary = { ...defaultBorderConfig.summary, holdDownMs };
     const config = { ...defaultBorderConfig, summary };
-    this.#view = new StoreView(daemon);
+    this.#view = new DatabaseView(daemon);
     this.#border = new Border({ view: this.#view, generation, globals: apis().length, config });
     this.#routers = routers;
     routers.onChanged(() => this.#step({ kind: "globals", count: apis().length }));
@@ -81,7 +81,7 @@ export class BorderDriver {
    */
   get counts(): BorderCounts & Record<"doubts" | "examined", number> & Pick<Border, "isPublishing" | "keepsSummary"> {
     const { isPublishing, keepsSummary, counts } = this.#border;
-    return { ...counts, doubts: this.#doubts, examined: this.#view.examined, isPublishing, keepsSummary };
+    return { ...counts, doubts: this.#reportedRowCount, examined: this.#view.examined, isPublishing, keepsSummary };
   }
 
   /**
@@ -106,8 +106,8 @@ export class BorderDriver {
   /**
    * Handles a router's report of wrong index rows. Returns true if this agent is the publisher, and will repair them.
    */
-  onDoubts(rows: readonly { readonly app: string | null; readonly reason: string }[]): boolean {
-    this.#doubts += rows.length;
+  onWrongRows(rows: readonly { readonly app: string | null; readonly reason: string }[]): boolean {
+    this.#reportedRowCount += rows.length;
     const [first] = rows;
     if (first === undefined || !this.#border.isPublishing) return false;
     this.#daemon.log.warn({ rows: rows.length, first }, "a router found invalid rows of this region");
@@ -137,7 +137,7 @@ export class BorderDriver {
   start(addressColumn = defaultEndpointRules.addressColumn): void {
     this.#daemon.watchFinding("unpublishable-apps", () => unpublishableText(this.#border.unpublishable));
     // A region without routers may be used as a plain replicated database, whose schema needs no apps.
-    const hasRouters = (): boolean => this.#routers.inOrder(this.#daemon.store.cluster.name).length > 0;
+    const hasRouters = (): boolean => this.#routers.inOrder(this.#daemon.database.cluster.name).length > 0;
     this.#daemon.watchFinding("schema-without-apps", () => (hasRouters() ? this.#view.schemaFault : undefined));
     this.#daemon.watchFinding("unpublished-tables", () =>
       hasRouters() || this.#routers.isStandalone ? this.#view.unpublishedTables(addressColumn) : undefined,
@@ -149,7 +149,7 @@ export class BorderDriver {
       if (apps.length > 0) this.#step({ kind: "touched", apps });
     });
     this.#step({ kind: "start" });
-    this.#lookOn();
+    this.#examineChangedApps();
   }
 
   stop(): void {
@@ -163,8 +163,8 @@ export class BorderDriver {
   }
 
   /** Re-examines as many changed apps as fit into one short time slice. */
-  #lookOn(): void {
-    const until = systemNow().monotonicMs + BORDER.lookMs;
+  #examineChangedApps(): void {
+    const until = systemNow().monotonicMs + BORDER.sliceMs;
     while (this.#border.touchedCount > 0 && systemNow().monotonicMs < until) this.#step({ kind: "look" });
   }
 
@@ -172,14 +172,14 @@ export class BorderDriver {
     const { log } = this.#daemon;
     switch (effect.kind) {
       case "send":
-        return this.#answered(
+        return this.#sendRequest(
           () => this.#globals.publish(effect.to, effect.rows),
           () => ({ kind: "sent" }),
           { kind: "send-failed" },
           "summary rows could not be published yet",
         );
       case "heartbeat":
-        return this.#answered(
+        return this.#sendRequest(
           () => this.#globals.heartbeat(effect.to, effect.beat),
           () => undefined,
           { kind: "heartbeat-failed", to: effect.to },
@@ -187,15 +187,15 @@ export class BorderDriver {
         );
       case "read-sums":
       case "read-index":
-        return this.#answered(
+        return this.#sendRequest(
           () => this.#audit(effect),
           (input) => input,
           { kind: "index-failed" },
           "the index could not be audited",
         );
       case "read-standing":
-        return this.#answered(
-          () => this.#globals.readStanding(effect.to),
+        return this.#sendRequest(
+          () => this.#globals.readLastHeartbeat(effect.to),
           (standing) => ({ kind: "standing", standing }),
           { kind: "standing-failed", to: effect.to },
           "cannot read this region's entries from the global tier",
@@ -203,7 +203,7 @@ export class BorderDriver {
       case "wake":
         return this.#after(effect.afterMs, () => {
           this.#step({ kind: "wake", timer: effect.timer });
-          if (effect.timer.kind === "look") this.#lookOn();
+          if (effect.timer.kind === "look") this.#examineChangedApps();
         });
       case "role":
         log.info(effect, effect.publishing ? "this agent publishes for its region" : "another agent publishes");
@@ -216,7 +216,7 @@ export class BorderDriver {
         else
           log.error(
             effect,
-            `too many apps would be withdrawn at once, so the index keeps them. If they are really gone, run \`patina apps withdraw --region ${this.#daemon.store.cluster.name}\``,
+            `too many apps would be withdrawn at once, so the index keeps them. If they are really gone, run \`patina apps withdraw --region ${this.#daemon.database.cluster.name}\``,
           );
         return;
       case "repair":
@@ -242,28 +242,28 @@ export class BorderDriver {
    * Sends a request to a router, and feeds the result back into the state machine. While this agent is backing off
    * because a restore has replaced its generation, the request fails without being sent.
    */
-  #answered<T>(
+  #sendRequest<T>(
     request: () => Promise<T>,
     onAnswer: (answer: T) => BorderInput | undefined,
     onFailure: BorderInput,
-    complaint: string,
+    failureMessage: string,
   ): void {
     const failed = (thrown: unknown): BorderInput => {
-      if (!this.#isStopped) this.#complain(thrown, complaint);
+      if (!this.#isStopped) this.#logFailure(thrown, failureMessage);
       this.#routers.noteFailure();
       return onFailure;
     };
-    const isHeld = this.#replaced.isHeld(systemNow().monotonicMs);
-    const result = isHeld ? Promise.resolve(onFailure) : this.#beforeRequest().then(request).then(onAnswer, failed);
+    const isPaused = this.#replacementBackoff.isPaused(systemNow().monotonicMs);
+    const result = isPaused ? Promise.resolve(onFailure) : this.#beforeRequest().then(request).then(onAnswer, failed);
     void result.then((input) => {
       if (input !== undefined) this.#step(input);
     });
   }
 
-  #complain(thrown: unknown, complaint: string): void {
+  #logFailure(thrown: unknown, failureMessage: string): void {
     const { log } = this.#daemon;
-    const verdict = this.#replaced.onFailed(thrown, systemNow().monotonicMs);
-    if (verdict === "other") log.warn({ err: thrown }, complaint);
+    const verdict = this.#replacementBackoff.onFailed(thrown, systemNow().monotonicMs);
+    if (verdict === "other") log.warn({ err: thrown }, failureMessage);
     if (verdict === "replaced")
       log.error(
         { err: thrown },

@@ -4,11 +4,11 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must, type RowWrite } from "@patina/base";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { Border, type BorderEffect, type BorderInput, defaultBorderConfig, type RegionView } from "@patina/border";
 import { newDbId, newNodeId } from "@patina/system";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { StoreView } from "./store-view.js";
+import { DatabaseView } from "./database-view.js";
 import { SCHEMA_FILES } from "../tier.js";
 
 const schemaSql = SCHEMA_FILES.map((file) => readFileSync(file, "utf8"));
@@ -18,7 +18,7 @@ const UPDATES = 100_000;
 const BATCH = 1000;
 
 let dir: string;
-let store: SqliteStore;
+let database: ReplicatedDatabase;
 let border: Border;
 let nowMs: number;
 let timers: { readonly atMs: number; readonly input: BorderInput }[];
@@ -29,7 +29,7 @@ let isAnswered: boolean;
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), "patina-border-"));
   const cluster = { name: "iad", generation: 1 };
-  store = new SqliteStore({
+  database = new ReplicatedDatabase({
     path: join(dir, "state.db"),
     cluster,
     node: newNodeId(),
@@ -40,13 +40,20 @@ beforeEach(() => {
 });
 
 afterEach(() => {
-  store.close();
+  database.close();
   rmSync(dir, { recursive: true, force: true });
 });
 
 function start(wrap: (view: RegionView) => RegionView = (view) => view): void {
   const view = wrap(
-    new StoreView({ nodeId: "a", apiUrl: "http://a", store, hasSynced: true, freshness: FRESH, members: () => [] }),
+    new DatabaseView({
+      nodeId: "a",
+      apiUrl: "http://a",
+      database,
+      hasSynced: true,
+      freshness: FRESH,
+      members: () => [],
+    }),
   );
   border = new Border({ view, generation: 1, globals: 1, config: defaultBorderConfig });
   step({ kind: "start" });
@@ -78,7 +85,7 @@ function runFor(forMs: number): void {
 }
 
 function write(rows: readonly RowWrite[]): void {
-  const [outcome] = store.commit([{ kind: "rows", rows }], WALL_MS + nowMs);
+  const [outcome] = database.commit([{ kind: "rows", rows }], WALL_MS + nowMs);
   if (outcome?.ok !== true) throw outcome?.error ?? new Error("no outcome");
   step({ kind: "touched", apps: outcome.rows.flatMap(({ app }) => app ?? []) });
 }
@@ -103,7 +110,7 @@ test(
       write(Array.from({ length: BATCH }, (_, i) => machine(i, batch)));
       runFor(100);
     }
-    expect(store.read("SELECT count(*) FROM machines WHERE updated_ms = ?", [BigInt(UPDATES / BATCH)])).toEqual([
+    expect(database.read("SELECT count(*) FROM machines WHERE updated_ms = ?", [BigInt(UPDATES / BATCH)])).toEqual([
       [1000n],
     ]);
     expect(border.touchedCount).toBe(0);
@@ -236,8 +243,8 @@ describe("a region with its own definition of an app", () => {
 
   test("continues when the definition fails on a row: that app stays unchanged, also after a restart, and others change", () => {
     const other = join(dir, "json.db");
-    store.close();
-    store = new SqliteStore({
+    database.close();
+    database = new ReplicatedDatabase({
       path: other,
       cluster: { name: "iad", generation: 1 },
       node: newNodeId(),
@@ -276,7 +283,7 @@ describe("a region with its own definition of an app", () => {
     step({ kind: "index", rows: [] });
     told = [];
     const sql = schemaSql.join("\n").replace("other.state = 'started'", "other.state = 'stopped'");
-    write([must(store.schemas.plan(sql).write, "a change")]);
+    write([must(database.schemas.plan(sql).write, "a change")]);
     runFor(2000);
     const rows = told.flatMap((effect) => (effect.kind === "send" ? effect.rows : []));
     expect(Object.fromEntries(rows.map((row) => [row.app, row.class]))).toEqual({

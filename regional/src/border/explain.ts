@@ -20,15 +20,15 @@ import {
   whyOut,
 } from "@patina/endpoints";
 import type { BorderDriver } from "./border-driver.js";
-import type { Detail } from "../machines/detail.js";
+import type { AppReader } from "../machines/app-reader.js";
 import { machinesOf } from "../machines/machines.js";
-import type { Vouching } from "../machines/vouching.js";
+import type { MachineAvailability } from "../machines/machine-availability.js";
 
 export interface ExplainParts {
   readonly daemon: Daemon;
   readonly border: BorderDriver;
-  readonly detail: Detail;
-  readonly vouching: Vouching;
+  readonly appReader: AppReader;
+  readonly availability: MachineAvailability;
   readonly endpointRules: EndpointRules;
 }
 
@@ -40,24 +40,24 @@ const NAMED_MAX = 100;
 const ADDRESS_CHARS_MAX = 260;
 
 export function explainApp(
-  { daemon, border, detail, vouching, endpointRules }: ExplainParts,
+  { daemon, border, appReader, availability, endpointRules }: ExplainParts,
   app: string,
 ): GivenAnswer<Api["explainInRegion"]> {
-  const { store, nodeId, hasSynced } = daemon;
-  const { name: region, generation } = store.cluster;
+  const { database, nodeId, hasSynced } = daemon;
+  const { name: region, generation } = database.cluster;
   const { isPublishing, doubts } = border.counts;
   const problem = border.problemOf(app);
-  const { machines, leftOut, ...about } = machinesOf(store, vouching, app, { limit: EXAMINED_MAX });
-  const told = { ...about, region, instances: machines };
-  const demoted = demotedRows(told, endpointRules);
-  const listed = new Map(listMachines([told], endpointRules).map((it) => [it.row, it]));
-  const out = machines.flatMap((row) => {
+  const { machines, leftOut, ...about } = machinesOf(database, availability, app, { limit: EXAMINED_MAX });
+  const regionalState = { ...about, region, instances: machines };
+  const demoted = demotedRows(regionalState, endpointRules);
+  const listed = new Map(listMachines([regionalState], endpointRules).map((it) => [it.row, it]));
+  const unhealthy = machines.flatMap((row) => {
     if (row["state"] === "destroyed") return [];
-    const why = demoted.has(row) ? REASON_TEXTS.unconfirmed : whyOut(told, row, endpointRules);
+    const why = demoted.has(row) ? REASON_TEXTS.unconfirmed : whyOut(regionalState, row, endpointRules);
     return why === undefined ? [] : [{ row, why }];
   });
-  const named = out.slice(0, NAMED_MAX).map(({ row, why }) => {
-    const cause = demoted.has(row) ? "unconfirmed" : troubleOf(told, row, endpointRules);
+  const named = unhealthy.slice(0, NAMED_MAX).map(({ row, why }) => {
+    const cause = demoted.has(row) ? "unconfirmed" : troubleOf(regionalState, row, endpointRules);
     const [worker, address] = [listed.get(row)?.worker, row[endpointRules.addressColumn]];
     return {
       id: machineIdOf(row, endpointRules),
@@ -67,21 +67,21 @@ export function explainApp(
       address: typeof address === "string" ? address.slice(0, ADDRESS_CHARS_MAX) : undefined,
     };
   });
-  const [appColumn, ...otherColumns] = new Set(store.apps.tables().map((table) => store.apps.column(table)));
+  const [appColumn, ...otherColumns] = new Set(database.apps.tables().map((table) => database.apps.column(table)));
   let gaps = 0;
-  for (const holding of store.holdings().values()) gaps += holding.gaps.size;
+  for (const holding of database.holdings().values()) gaps += holding.gaps.size;
   return {
     region,
     generation,
     node: nodeId,
-    class: detail.classOf(app) ?? null,
+    class: appReader.classOf(app) ?? null,
     machines: machines.length + leftOut,
-    not_passing: out.length,
+    not_passing: unhealthy.length,
     not_passing_machines: named,
-    leases: leasesOf([...listed.values()], vouching),
+    leases: leasesOf([...listed.values()], availability),
     app_column: otherColumns.length === 0 ? appColumn : undefined,
     started_state: startedStateOf(endpointRules) ?? null,
-    high_water: String(detail.highWater(app)),
+    high_water: String(appReader.highWater(app)),
     advertised: border.advertised(app) ?? null,
     ...(problem === undefined ? {} : { problem }),
     publishes: isPublishing,
@@ -89,9 +89,9 @@ export function explainApp(
     synced: hasSynced,
     peers: daemon.reachable().length,
     gaps,
-    quarantined: store.quarantinedCount(),
-    quarantine_reasons: store.apps.quarantined(app),
-    hlc: String(store.highWater()),
+    quarantined: database.quarantinedCount(),
+    quarantine_reasons: database.apps.quarantined(app),
+    hlc: String(database.highWater()),
   };
 }
 
@@ -101,10 +101,10 @@ export function explainApp(
  */
 function leasesOf(
   machines: readonly ListedMachine[],
-  vouching: Vouching,
+  availability: MachineAvailability,
 ): GivenAnswer<Api["explainInRegion"]>["leases"] {
   return [...new Set(machines.map(({ worker }) => worker ?? NO_WORKER))].flatMap((worker) =>
-    vouching.registrarsOf(worker).map(({ source }) => {
+    availability.registrarsOf(worker).map(({ source }) => {
       const onWorker = isSchedulerLease(source) ? "scheduler" : "registrar";
       return { prefix: rowPrefix(worker, source), holder: worker === NO_WORKER ? "kubernetes" : onWorker } as const;
     }),

@@ -7,7 +7,7 @@ import { PatinaClient, type Sign } from "@patina/api";
 import { type IndexParts, must } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import type { Heartbeat, IndexedRow, IndexSums, PublishedHeartbeat, SummaryRow } from "@patina/border";
-import type { PlacementClass } from "../machines/detail.js";
+import type { PlacementClass } from "../machines/app-reader.js";
 import type { RevokedHosts } from "./revoked-hosts.js";
 import { BORDER } from "../tier.js";
 
@@ -68,7 +68,7 @@ export class GlobalClient {
    * Reads the age and the sender of the region's last heartbeat. Undefined if the router has none from this generation
    * or a newer one.
    */
-  async readStanding(to: number): Promise<PublishedHeartbeat | undefined> {
+  async readLastHeartbeat(to: number): Promise<PublishedHeartbeat | undefined> {
     const { region, generation } = this.#options;
     const { regions } = await this.#client(to).call(API.listRegions);
     const known = regions.find((each) => each.region === region);

@@ -17,21 +17,21 @@ export const ASK_AGAIN_MS = 60_000;
  * - `known`: the same, but a concurrent request has already begun the pause.
  * - `other`: any other error.
  */
-export type Verdict = "replaced" | "known" | "other";
+export type FailureKind = "replaced" | "known" | "other";
 
-export class Replaced {
-  #heldUntilMs = Number.NEGATIVE_INFINITY;
+export class ReplacementBackoff {
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
 
   /** True while nothing should be sent. */
-  isHeld(nowMs: number): boolean {
-    return nowMs < this.#heldUntilMs;
+  isPaused(nowMs: number): boolean {
+    return nowMs < this.#pausedUntilMs;
   }
 
   /** Records why a request failed. After `replaced`, nothing is sent for a while. */
-  onFailed(thrown: unknown, nowMs: number): Verdict {
+  onFailed(thrown: unknown, nowMs: number): FailureKind {
     if (!(thrown instanceof AppError) || thrown.code !== "region-replaced") return "other";
-    if (this.isHeld(nowMs)) return "known";
-    this.#heldUntilMs = nowMs + ASK_AGAIN_MS;
+    if (this.isPaused(nowMs)) return "known";
+    this.#pausedUntilMs = nowMs + ASK_AGAIN_MS;
     return "replaced";
   }
 }

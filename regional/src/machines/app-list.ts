@@ -6,43 +6,48 @@
 import { appNameProblem, asAppError, type SqlValue } from "@patina/base";
 import type { Api, GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { type AppPlacement, type Detail, type PlacementClass, placementOf } from "./detail.js";
+import { type AppPlacement, type AppReader, type PlacementClass, placementOf } from "./app-reader.js";
 
 /**
  * Up to this many apps are read on the main thread. That takes a few milliseconds, which is less than waiting for a
  * reader process.
  */
-const AT_ONCE_MAX = 2000;
+const MAIN_THREAD_APPS_MAX = 2000;
 const DEADLINE_MS = 60_000;
 
-export async function appList(daemon: Daemon, detail: Detail): Promise<GivenAnswer<Api["listRegionApps"]> | Response> {
-  const { name: region, generation } = daemon.store.cluster;
-  const pieces = detail.hasMoreAppsThan(AT_ONCE_MAX) ? await readElsewhere(daemon, detail.allAppsQuery) : undefined;
-  if (pieces === undefined) return { region, generation, apps: detail.apps() };
+export async function appList(
+  daemon: Daemon,
+  appReader: AppReader,
+): Promise<GivenAnswer<Api["listRegionApps"]> | Response> {
+  const { name: region, generation } = daemon.database.cluster;
+  const pieces = appReader.hasMoreAppsThan(MAIN_THREAD_APPS_MAX)
+    ? await readInReaderProcess(daemon, appReader.allAppsQuery)
+    : undefined;
+  if (pieces === undefined) return { region, generation, apps: appReader.apps() };
   const start = `{"region":${JSON.stringify(region)},"generation":${generation},"apps":[`;
   const body = Buffer.concat([Buffer.from(start), ...pieces, Buffer.from("]}")]);
   return new Response(body, { headers: { "content-type": "application/json" } });
 }
 
 /** Returns only the number of apps. `patina status` would otherwise fetch megabytes for one number. */
-export async function appCount(daemon: Daemon, detail: Detail): Promise<GivenAnswer<Api["listRegionApps"]>> {
-  const { name: region, generation } = daemon.store.cluster;
+export async function appCount(daemon: Daemon, appReader: AppReader): Promise<GivenAnswer<Api["listRegionApps"]>> {
+  const { name: region, generation } = daemon.database.cluster;
   let count: number | undefined;
   try {
-    if (detail.hasMoreAppsThan(AT_ONCE_MAX))
-      for await (const rows of batchesOf(daemon, `SELECT count(*) FROM (${detail.allAppsQuery})`))
+    if (appReader.hasMoreAppsThan(MAIN_THREAD_APPS_MAX))
+      for await (const rows of batchesOf(daemon, `SELECT count(*) FROM (${appReader.allAppsQuery})`))
         count ??= Number(rows[0]?.[0]);
   } catch (thrown) {
     if (asAppError(thrown).code !== "sql-error") throw thrown;
   }
-  return { region, generation, apps: [], count: count ?? detail.apps().length };
+  return { region, generation, apps: [], count: count ?? appReader.apps().length };
 }
 
 /**
  * Reads the apps in a reader process, as pieces of the contents of a JSON array. Returns undefined if the SQL view
  * fails on a row; the caller then uses `AppReader.apps`, which falls back to each app's last known class.
  */
-async function readElsewhere(daemon: Daemon, sql: string): Promise<Buffer[] | undefined> {
+async function readInReaderProcess(daemon: Daemon, sql: string): Promise<Buffer[] | undefined> {
   const pieces: Buffer[] = [];
   try {
     for await (const rows of batchesOf(daemon, sql)) {
@@ -57,26 +62,26 @@ async function readElsewhere(daemon: Daemon, sql: string): Promise<Buffer[] | un
 }
 
 /** The apps that the region would publish to routers, each with its class. */
-export async function appClasses(daemon: Daemon, detail: Detail): Promise<Map<string, PlacementClass>> {
+export async function appClasses(daemon: Daemon, appReader: AppReader): Promise<Map<string, PlacementClass>> {
   const classes = new Map<string, PlacementClass>();
   const add = (apps: readonly AppPlacement[]): void => {
     for (const it of apps) if (appNameProblem(it.app) === undefined) classes.set(it.app, it.class);
   };
   try {
-    if (!detail.hasMoreAppsThan(AT_ONCE_MAX)) add(detail.apps());
-    else for await (const rows of batchesOf(daemon, detail.allAppsQuery)) add(rows.map(placementOf));
+    if (!appReader.hasMoreAppsThan(MAIN_THREAD_APPS_MAX)) add(appReader.apps());
+    else for await (const rows of batchesOf(daemon, appReader.allAppsQuery)) add(rows.map(placementOf));
   } catch (thrown) {
     if (asAppError(thrown).code !== "sql-error") throw thrown;
-    add(detail.apps());
+    add(appReader.apps());
   }
   return classes;
 }
 
 /** Lists every app that appears in a row, even if the view `app_placement` omits it. */
-export async function appNames(daemon: Daemon, detail: Detail): Promise<string[]> {
-  if (!detail.hasMoreAppsThan(AT_ONCE_MAX)) return detail.named();
+export async function appNames(daemon: Daemon, appReader: AppReader): Promise<string[]> {
+  if (!appReader.hasMoreAppsThan(MAIN_THREAD_APPS_MAX)) return appReader.allNames();
   const names: string[] = [];
-  for (const sql of detail.nameQueries()) {
+  for (const sql of appReader.nameQueries()) {
     for await (const rows of batchesOf(daemon, sql)) for (const [app] of rows) names.push(String(app));
   }
   return names;

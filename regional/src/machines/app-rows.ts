@@ -7,7 +7,7 @@
  * are left out, and only counted.
  */
 import { type SqlValue, valueToJson } from "@patina/base";
-import { quoteName, type SqliteStore } from "@patina/database";
+import { quoteName, type ReplicatedDatabase } from "@patina/database";
 import { appCondition, bytesOf, type Group, groupsOf, type Instance, isStarted, STATE } from "./instances.js";
 
 /** The limits for one app. Rows beyond them are counted, but left out. */
@@ -27,14 +27,14 @@ const SHORT_BYTES = { usual: 300, needed: 16 << 10 };
 const WITH_DESTROYED_MAX = 1000;
 const DESTROYED = "destroyed";
 
-type Store = Pick<SqliteStore, "apps" | "columns" | "read" | "rows">;
+type RowSource = Pick<ReplicatedDatabase, "apps" | "columns" | "read" | "rows">;
 
-interface Kept {
+interface CachedRow {
   readonly row: Instance;
   readonly bytes: number;
 }
 
-export interface Listed {
+export interface ListedRows {
   /** The app's machines, with the started ones first. */
   readonly machines: readonly Instance[];
   /** How many machines did not fit. */
@@ -50,25 +50,25 @@ export class AppRows {
    * The budget that was too small for the full rows. Undefined if they fitted, or if they exceeded the limits for one
    * app, where a larger budget would not help.
    */
-  readonly lackedRoom: number | undefined;
+  readonly exceededBudget: number | undefined;
   bytes = 0;
-  readonly #store: Store;
+  readonly #database: RowSource;
   readonly #app: string;
   readonly #groups: readonly Group[];
-  readonly #kept = new Map<string, Kept>();
+  readonly #kept = new Map<string, CachedRow>();
   #destroyed = 0;
-  #listed: Listed | undefined;
+  #listed: ListedRows | undefined;
 
   /** Reads the app's rows. `budget` is how many bytes they may use beyond the free allowance. */
-  constructor(store: Store, app: string, room: number) {
-    this.#store = store;
+  constructor(database: RowSource, app: string, budget: number) {
+    this.#database = database;
     this.#app = app;
-    this.#groups = groupsOf(store);
-    if (this.#readAll(room)) return;
-    this.lackedRoom = room < APP_BYTES_MAX && this.#kept.size < ROWS_MAX ? room : undefined;
+    this.#groups = groupsOf(database);
+    if (this.#readAll(budget)) return;
+    this.exceededBudget = budget < APP_BYTES_MAX && this.#kept.size < ROWS_MAX ? budget : undefined;
     this.#kept.clear();
     [this.isShortened, this.bytes, this.#destroyed] = [true, 0, 0];
-    this.isPartial = !this.#readAll(room);
+    this.isPartial = !this.#readAll(budget);
   }
 
   get size(): number {
@@ -81,7 +81,7 @@ export class AppRows {
   }
 
   /** The rows as a list. The same objects are returned until a row changes. */
-  get listed(): Listed {
+  get listed(): ListedRows {
     if (this.#listed !== undefined) return this.#listed;
     const [started, others]: [Instance[], Instance[]] = [[], []];
     let spare = WITH_DESTROYED_MAX - (this.#kept.size - this.#destroyed);
@@ -89,7 +89,7 @@ export class AppRows {
       if (isStarted(row)) started.push(row);
       else if (row[STATE] !== DESTROYED || spare-- > 0) others.push(row);
     }
-    const leftOut = this.isPartial ? this.#countLiving() - (this.#kept.size - this.#destroyed) : 0;
+    const leftOut = this.isPartial ? this.#countNotDestroyed() - (this.#kept.size - this.#destroyed) : 0;
     return (this.#listed = { machines: started.concat(others), leftOut });
   }
 
@@ -97,33 +97,33 @@ export class AppRows {
    * Reads one changed row again. Returns false if the full rows no longer fit, in which case the caller must read the
    * whole app again.
    */
-  update(table: string, key: readonly SqlValue[], room: number): boolean {
+  update(table: string, key: readonly SqlValue[], budget: number): boolean {
     const group = this.#groups.find((it) => it.table === table);
     if (group === undefined) return true;
     this.#listed = undefined;
     const byKey = group.key.map((name) => ` AND ${quoteName(name)} = ?`).join("");
-    const [values] = this.#store.read(`${this.#select(group)}${byKey}`, [this.#app, ...key]);
+    const [values] = this.#database.read(`${this.#select(group)}${byKey}`, [this.#app, ...key]);
     const id = idOf(table, key);
     if (values === undefined) this.#set(id, undefined);
-    if (values === undefined || this.#add(group, values, room)) return true;
+    if (values === undefined || this.#add(group, values, budget)) return true;
     this.isPartial = this.isShortened;
     return this.isShortened;
   }
 
   /** Reads all rows of the app. Returns false if it had to stop at a limit. */
-  #readAll(room: number): boolean {
+  #readAll(budget: number): boolean {
     for (const group of this.#groups) {
       const sql = `${this.#select(group)} AND ${group.where}`;
       const mayBeDestroyed = group.columns.includes(STATE) && !group.isStarted;
-      const isFull = (): boolean => mayBeDestroyed && this.#destroyed >= WITH_DESTROYED_MAX;
-      for (const values of this.#store.rows(sql, [this.#app])) {
-        if (!this.#add(group, values, room)) return false;
-        if (isFull()) break;
+      const hasEnoughDestroyed = (): boolean => mayBeDestroyed && this.#destroyed >= WITH_DESTROYED_MAX;
+      for (const values of this.#database.rows(sql, [this.#app])) {
+        if (!this.#add(group, values, budget)) return false;
+        if (hasEnoughDestroyed()) break;
       }
-      if (!isFull()) continue;
+      if (!hasEnoughDestroyed()) continue;
       // No more destroyed machines are wanted, so let SQLite skip them while reading the rest of the group.
-      for (const values of this.#store.rows(`${sql} AND ${STATE} IS NOT '${DESTROYED}'`, [this.#app]))
-        if (!this.#add(group, values, room)) return false;
+      for (const values of this.#database.rows(`${sql} AND ${STATE} IS NOT '${DESTROYED}'`, [this.#app]))
+        if (!this.#add(group, values, budget)) return false;
     }
     return true;
   }
@@ -138,23 +138,23 @@ export class AppRows {
       return `iif(octet_length(${quoteName(name)}) > ${SHORT_BYTES[isNeeded ? "needed" : "usual"]}, NULL, ${quoteName(name)})`;
     };
     const keys = group.key.map(quoteName).join();
-    return `SELECT ${this.isShortened ? group.columns.map(short).join() : "*"}, ${keys} ${appCondition(this.#store, group.table)}`;
+    return `SELECT ${this.isShortened ? group.columns.map(short).join() : "*"}, ${keys} ${appCondition(this.#database, group.table)}`;
   }
 
   /** Adds or replaces a row. Returns false if it does not fit, in which case its previous version is removed too. */
-  #add({ table, columns }: Group, values: readonly SqlValue[], room: number): boolean {
+  #add({ table, columns }: Group, values: readonly SqlValue[], budget: number): boolean {
     const id = idOf(table, values.slice(columns.length));
     const row: Record<string, unknown> = {};
     for (const [at, name] of columns.entries()) row[name] = valueToJson(values[at] ?? null);
     const isSpare = row[STATE] === DESTROYED && this.#destroyed >= WITH_DESTROYED_MAX;
     this.#set(id, isSpare ? undefined : { row, bytes: bytesOf(values) });
-    if (this.#kept.size <= ROWS_MAX && this.bytes <= APP_BYTES_MAX && this.excess <= room) return true;
+    if (this.#kept.size <= ROWS_MAX && this.bytes <= APP_BYTES_MAX && this.excess <= budget) return true;
     this.#set(id, undefined);
     return false;
   }
 
   /** Sets or deletes a row, and updates the totals. A changed row keeps its position in the map. */
-  #set(id: string, kept: Kept | undefined): void {
+  #set(id: string, kept: CachedRow | undefined): void {
     const before = this.#kept.get(id);
     this.bytes += (kept?.bytes ?? 0) - (before?.bytes ?? 0);
     this.#destroyed += Number(kept?.row[STATE] === DESTROYED) - Number(before?.row[STATE] === DESTROYED);
@@ -162,11 +162,11 @@ export class AppRows {
     else this.#kept.set(id, kept);
   }
 
-  #countLiving(): number {
+  #countNotDestroyed(): number {
     return this.#groups.reduce((count, { table, columns, where }) => {
       const living = columns.includes(STATE) ? ` AND ${STATE} IS NOT '${DESTROYED}'` : "";
-      const sql = `SELECT count(*) ${appCondition(this.#store, table)} AND ${where}${living}`;
-      return count + Number(this.#store.read(sql, [this.#app])[0]?.[0] ?? 0);
+      const sql = `SELECT count(*) ${appCondition(this.#database, table)} AND ${where}${living}`;
+      return count + Number(this.#database.read(sql, [this.#app])[0]?.[0] ?? 0);
     }, 0);
   }
 }

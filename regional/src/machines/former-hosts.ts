@@ -3,7 +3,7 @@
  * by a new host with the same name, the old host's rows still say `iad-2`, but those machines are probably gone. Such
  * "waiting" machines get no traffic until the new host writes or adopts their rows.
  */
-import { areAutoRemoved, areGivenUp, holderAt, previousHolder } from "@patina/endpoints";
+import { areAutoRemoved, areAllRemoved, holderAt, previousHolder } from "@patina/endpoints";
 import type { WorkerRow } from "@patina/database";
 import type { HostAgent } from "./host-agent.js";
 import type { Workers } from "./workers.js";
@@ -23,7 +23,7 @@ export interface WaitingMachine {
  */
 const READ_AGAIN_MS = 30_000;
 
-type Inputs = Pick<HostAgent, "store" | "onEvent" | "hasSynced" | "now">;
+type Inputs = Pick<HostAgent, "database" | "onEvent" | "hasSynced" | "now">;
 
 export class FormerHosts {
   readonly #daemon: Inputs;
@@ -52,8 +52,8 @@ export class FormerHosts {
   }
 
   waiting(worker: string): readonly WaitingMachine[] {
-    const { store, hasSynced } = this.#daemon;
-    if (store.workers.nodesNamed(worker).length < 2 || this.#workers.down.has(worker)) return [];
+    const { database, hasSynced } = this.#daemon;
+    if (database.workers.nodesNamed(worker).length < 2 || this.#workers.down.has(worker)) return [];
     const [known, atMs] = [this.#known.get(worker), this.#daemon.now().monotonicMs];
     if (known !== undefined && atMs - known.atMs < READ_AGAIN_MS) return known.machines;
     const found = this.#machinesAmong(this.#rowsOf(worker));
@@ -68,7 +68,7 @@ export class FormerHosts {
    * previous holder. That host may have been removed automatically while it was being re-imaged.
    */
   adoptable(worker: string): WorkerRow[] {
-    const hosts = this.#daemon.store.workerRows.hosts(worker);
+    const hosts = this.#daemon.database.workerRows.hosts(worker);
     const previous = previousHolder(hosts)?.nodes ?? [];
     const present = holderAt(hosts, Infinity)?.nodes ?? [];
     const isOf = (row: WorkerRow, host: readonly string[]): boolean => row.nodes.some((node) => host.includes(node));
@@ -81,19 +81,19 @@ export class FormerHosts {
    * The ids of the machines that have this agent's worker name, but came from other hosts, whether or not those are
    * running.
    */
-  ofNamesakes(): string[] {
-    const { store } = this.#daemon;
-    const { node, worker } = store.owners.self;
-    if (store.workers.nodesNamed(worker).every((it) => it === node)) return [];
-    return this.#machinesAmong(store.workerRows.of(worker).filter(({ nodes }) => !nodes.includes(node))).map(
+  idsFromOtherHosts(): string[] {
+    const { database } = this.#daemon;
+    const { node, worker } = database.owners.self;
+    if (database.workers.nodesNamed(worker).every((it) => it === node)) return [];
+    return this.#machinesAmong(database.workerRows.of(worker).filter(({ nodes }) => !nodes.includes(node))).map(
       ({ id }) => id,
     );
   }
 
   /** The worker's rows that came from a host which gets no traffic. */
   #rowsOf(worker: string): WorkerRow[] {
-    const all = this.#daemon.store.workerRows.of(worker);
-    return all.filter(({ nodes }) => !nodes.some((node) => this.#workers.vouches(node)));
+    const all = this.#daemon.database.workerRows.of(worker);
+    return all.filter(({ nodes }) => !nodes.some((node) => this.#workers.getsTraffic(node)));
   }
 
   /**
@@ -101,17 +101,17 @@ export class FormerHosts {
    * belong to.
    */
   #awaitsDrop(worker: string, { nodes, claimants }: WorkerRow): boolean {
-    const orders = this.#daemon.store.orders.of(worker);
-    return areAutoRemoved(orders, nodes) && areGivenUp(orders, claimants);
+    const orders = this.#daemon.database.orders.of(worker);
+    return areAutoRemoved(orders, nodes) && areAllRemoved(orders, claimants);
   }
 
   #machinesAmong(rows: readonly WorkerRow[]): { id: string; app: string; row: WorkerRow }[] {
-    const { store } = this.#daemon;
-    const tables = store.apps.machineTables();
+    const { database } = this.#daemon;
+    const tables = database.apps.machineTables();
     return rows.flatMap((row) => {
       const { table, key } = row;
-      const appColumn = tables.includes(table) ? store.apps.column(table) : undefined;
-      const values = appColumn === undefined ? undefined : store.readObject(table, key)?.values;
+      const appColumn = tables.includes(table) ? database.apps.column(table) : undefined;
+      const values = appColumn === undefined ? undefined : database.readObject(table, key)?.values;
       if (appColumn === undefined || values === undefined) return [];
       return { id: String(values["id"] ?? values[this.#addressColumn]), app: String(values[appColumn]), row };
     });

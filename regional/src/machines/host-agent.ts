@@ -16,12 +16,12 @@ export interface HostAgent extends Pick<
   | "hasCaughtUpWith"
   | "hasSynced"
   | "lapses"
-  | "lookAtFinding"
+  | "checkFindingNow"
   | "members"
   | "nodeId"
   | "now"
   | "onEvent"
-  | "store"
+  | "database"
   | "watchFinding"
   | "write"
 > {
@@ -35,7 +35,7 @@ export interface HostAgent extends Pick<
  * What the routers report about this region. They can see both sides of a network partition, which an agent cannot.
  * Their reports are never written to the database: each call returns the latest response, and schedules a new request.
  */
-export interface Witness {
+export interface RouterReports {
   /** Whether the routers confirm that no other side of a partition is publishing for this region. */
   isUndivided(): boolean;
   /**

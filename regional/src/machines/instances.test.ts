@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must, type RowWrite } from "@patina/base";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { newDbId, newNodeId } from "@patina/system";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -17,17 +17,23 @@ CREATE TABLE volumes (id TEXT NOT NULL PRIMARY KEY, owner TEXT NOT NULL DEFAULT 
 const STATES = ["started", "stopped", null] as const;
 
 let dir: string;
-let store: SqliteStore;
+let database: ReplicatedDatabase;
 let apps = 0;
 
 beforeAll(() => {
   dir = mkdtempSync(join(tmpdir(), "patina-instances-"));
   const cluster = { name: "iad", generation: 1 };
-  store = new SqliteStore({ path: join(dir, "state.db"), cluster, node: newNodeId(), newDbId, schemaSql: SCHEMA });
+  database = new ReplicatedDatabase({
+    path: join(dir, "state.db"),
+    cluster,
+    node: newNodeId(),
+    newDbId,
+    schemaSql: SCHEMA,
+  });
 });
 
 afterAll(() => {
-  store.close();
+  database.close();
   rmSync(dir, { recursive: true });
 });
 
@@ -41,7 +47,7 @@ function appWith(states: readonly (typeof STATES)[number][], volumes: number): s
     })),
     ...Array.from({ length: volumes }, (_, n) => ({ table: "volumes", values: { id: `${app}-${n}`, owner: app } })),
   ];
-  if (rows.length > 0) expect(must(store.commit([{ kind: "rows", rows }], 1)[0], "an outcome").ok).toBe(true);
+  if (rows.length > 0) expect(must(database.commit([{ kind: "rows", rows }], 1)[0], "an outcome").ok).toBe(true);
   return app;
 }
 
@@ -51,7 +57,7 @@ test("pages of any size have every machine once, and started ones come first", (
     const app = appWith(machines, volumes);
     const listed: string[] = [];
     for (let after: string | undefined, isFirst = true; isFirst || after !== undefined; isFirst = false) {
-      const page = listInstances(store, app, limit, after);
+      const page = listInstances(database, app, limit, after);
       expect(page.machines.length).toBeLessThanOrEqual(limit);
       listed.push(...page.machines.map((row) => ("zone" in row ? String(row["state"]) : "volume")));
       expect(listed.length + page.leftOut).toBe(machines.length + volumes);
@@ -66,7 +72,7 @@ test("pages of any size have every machine once, and started ones come first", (
 
 test("a token that no page has returned is refused", () => {
   for (const after of ["x", "", "AAAA"])
-    expect(() => listInstances(store, "app-1", 1, after)).toThrow("not a valid page token");
+    expect(() => listInstances(database, "app-1", 1, after)).toThrow("not a valid page token");
 });
 
 test.each([0, 1, 3, 4, 10])("a scan of %i machines has the rows of the list, in pages of at most three", (count) => {
@@ -74,8 +80,8 @@ test.each([0, 1, 3, 4, 10])("a scan of %i machines has the rows of the list, in 
     Array.from({ length: count }, (_, n) => STATES[n % STATES.length] ?? null),
     count >> 1,
   );
-  const pages = [...scanInstances(store, app, 3)];
+  const pages = [...scanInstances(database, app, 3)];
   const sorted = (rows: readonly object[]): string[] => rows.map((row) => JSON.stringify(row)).sort();
-  expect(sorted(pages.flat())).toEqual(sorted(listInstances(store, app, 100).machines));
+  expect(sorted(pages.flat())).toEqual(sorted(listInstances(database, app, 100).machines));
   expect(pages.length).toBe(Math.max(1, Math.ceil(count / 3) + Math.ceil((count >> 1) / 3)));
 });

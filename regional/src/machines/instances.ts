@@ -5,7 +5,7 @@
  * how many machines follow it, and has a token for the next page.
  */
 import { AppError, sizeOfValue, type SqlValue, valueToJson } from "@patina/base";
-import { decodeKey, encodeKey, quoteName, type SqliteStore } from "@patina/database";
+import { decodeKey, encodeKey, quoteName, type ReplicatedDatabase } from "@patina/database";
 
 export type Instance = Readonly<Record<string, unknown>>;
 
@@ -37,27 +37,27 @@ export interface Group {
 }
 
 /** Where a page begins: in this group, after the row with this key; an empty key stands for the group's first row. */
-interface Place {
+interface Cursor {
   readonly group: number;
   readonly key: readonly SqlValue[];
 }
 
 /** Reads one page of at most `limit` machines. `after` is the `next` token of the previous page. */
-export function listInstances(store: SqliteStore, app: string, limit: number, after?: string): InstancePage {
-  const groups = groupsOf(store);
-  let place: Place = after === undefined ? { group: 0, key: [] } : placeIn(after, groups.length);
+export function listInstances(database: ReplicatedDatabase, app: string, limit: number, after?: string): InstancePage {
+  const groups = groupsOf(database);
+  let cursor: Cursor = after === undefined ? { group: 0, key: [] } : parseCursor(after, groups.length);
   const machines: Instance[] = [];
-  const room = { rows: limit, bytes: PAGE_BYTES_MAX };
-  const isFull = (): boolean => room.rows <= 0 || room.bytes <= 0;
+  const remaining = { rows: limit, bytes: PAGE_BYTES_MAX };
+  const isFull = (): boolean => remaining.rows <= 0 || remaining.bytes <= 0;
   for (const [index, group] of groups.entries()) {
-    if (index < place.group || isFull()) continue;
-    const { rows, bytes, lastKey } = read(store, group, app, { from: place.key, ...room });
+    if (index < cursor.group || isFull()) continue;
+    const { rows, bytes, lastKey } = read(database, group, app, { from: cursor.key, ...remaining });
     machines.push(...rows);
-    [room.rows, room.bytes] = [room.rows - rows.length, room.bytes - bytes];
-    place = lastKey === undefined ? { group: index + 1, key: [] } : { group: index, key: lastKey };
+    [remaining.rows, remaining.bytes] = [remaining.rows - rows.length, remaining.bytes - bytes];
+    cursor = lastKey === undefined ? { group: index + 1, key: [] } : { group: index, key: lastKey };
   }
-  const leftOut = isFull() ? countFrom(store, groups, app, place) : 0;
-  return { machines, leftOut, next: leftOut === 0 ? undefined : tokenOf(place) };
+  const leftOut = isFull() ? countFrom(database, groups, app, cursor) : 0;
+  return { machines, leftOut, next: leftOut === 0 ? undefined : tokenOf(cursor) };
 }
 
 /**
@@ -65,12 +65,12 @@ export function listInstances(store: SqliteStore, app: string, limit: number, af
  * cheaper than `listInstances`, where each page sorts and counts all remaining rows. A machine that is added between
  * two pages is left out.
  */
-export function* scanInstances(store: SqliteStore, app: string, pageRows: number): Generator<Instance[]> {
+export function* scanInstances(database: ReplicatedDatabase, app: string, pageRows: number): Generator<Instance[]> {
   let page: Instance[] = [];
-  for (const table of store.apps.machineTables()) {
-    const [names, ofApp] = [store.apps.key(table).map(quoteName).join(), appCondition(store, table)];
-    const keys = store.read(`SELECT ${names} ${ofApp}`, [app]);
-    const byKey = `SELECT * FROM ${quoteName(table)} WHERE (${names}) = (${store.apps
+  for (const table of database.apps.machineTables()) {
+    const [names, ofApp] = [database.apps.key(table).map(quoteName).join(), appCondition(database, table)];
+    const keys = database.read(`SELECT ${names} ${ofApp}`, [app]);
+    const byKey = `SELECT * FROM ${quoteName(table)} WHERE (${names}) = (${database.apps
       .key(table)
       .map(() => "?")
       .join()})`;
@@ -78,9 +78,9 @@ export function* scanInstances(store: SqliteStore, app: string, pageRows: number
       if (page.length > 0) yield page;
       const rows =
         keys.length <= pageRows
-          ? store.read(`SELECT * ${ofApp}`, [app])
-          : keys.slice(first, first + pageRows).flatMap((key) => store.read(byKey, key));
-      const columns = store.columns(table);
+          ? database.read(`SELECT * ${ofApp}`, [app])
+          : keys.slice(first, first + pageRows).flatMap((key) => database.read(byKey, key));
+      const columns = database.columns(table);
       page = rows.map((row) => instanceOf(columns, row));
     }
   }
@@ -107,15 +107,15 @@ export function bytesOf(values: readonly SqlValue[]): number {
 }
 
 /** The FROM and WHERE clauses that select an app's rows in a table. The app's name is the only parameter. */
-export function appCondition(store: Pick<SqliteStore, "apps">, table: string): string {
-  return `FROM ${quoteName(table)} WHERE ${quoteName(store.apps.column(table) ?? "app")} = ?`;
+export function appCondition(database: Pick<ReplicatedDatabase, "apps">, table: string): string {
+  return `FROM ${quoteName(table)} WHERE ${quoteName(database.apps.column(table) ?? "app")} = ?`;
 }
 
 /** The groups in listing order: first the started machines of all tables, then the other machines. */
-export function groupsOf(store: Pick<SqliteStore, "apps" | "columns">): Group[] {
-  const tables = store.apps
+export function groupsOf(database: Pick<ReplicatedDatabase, "apps" | "columns">): Group[] {
+  const tables = database.apps
     .machineTables()
-    .map((table) => ({ table, columns: store.columns(table), key: store.apps.key(table) }));
+    .map((table) => ({ table, columns: database.columns(table), key: database.apps.key(table) }));
   const withState = tables.filter(({ columns }) => columns.includes(STATE));
   return [
     ...withState.map((table) => ({ ...table, where: `${STATE} IS '${STARTED}'`, isStarted: true })),
@@ -131,62 +131,62 @@ export function groupsOf(store: Pick<SqliteStore, "apps" | "columns">): Group[] 
  * it first reads without sorting, and sorts only if the page overflows.
  */
 function read(
-  store: SqliteStore,
+  database: ReplicatedDatabase,
   group: Group,
   app: string,
-  { from, ...room }: { readonly from: readonly SqlValue[]; readonly rows: number; readonly bytes: number },
+  { from, ...remaining }: { readonly from: readonly SqlValue[]; readonly rows: number; readonly bytes: number },
 ): { readonly rows: Instance[]; readonly bytes: number; readonly lastKey: readonly SqlValue[] | undefined } {
-  const { sql, params } = condition(store, group, app, from);
+  const { sql, params } = condition(database, group, app, from);
   const { table, key, columns } = group;
   const take = (found: Iterable<readonly SqlValue[]>) => {
     const page = { rows: [] as Instance[], bytes: 0, lastKey: undefined as readonly SqlValue[] | undefined };
     for (const row of found) {
-      if (page.rows.length >= room.rows || page.bytes >= room.bytes) return page;
+      if (page.rows.length >= remaining.rows || page.bytes >= remaining.bytes) return page;
       page.rows.push(instanceOf(columns, row));
       [page.bytes, page.lastKey] = [page.bytes + bytesOf(row), key.map((name) => row[columns.indexOf(name)] ?? null)];
     }
     return { ...page, lastKey: undefined };
   };
-  const some = take(store.rows(`SELECT * ${sql}`, params));
-  if (some.lastKey === undefined) return some;
+  const unsorted = take(database.rows(`SELECT * ${sql}`, params));
+  if (unsorted.lastKey === undefined) return unsorted;
   // Only the keys are sorted, since the rows may be large.
   const names = key.map(quoteName);
-  const keys = store.read(`SELECT ${names.join()} ${sql} ORDER BY ${names.join()} ${LIMIT}`, [
+  const keys = database.read(`SELECT ${names.join()} ${sql} ORDER BY ${names.join()} ${LIMIT}`, [
     ...params,
-    BigInt(room.rows + 1),
+    BigInt(remaining.rows + 1),
   ]);
   const byKey = `SELECT * FROM ${quoteName(table)} WHERE (${names.join()}) = (${names.map(() => "?").join()})`;
   function* inOrder(): Iterable<readonly SqlValue[]> {
-    for (const values of keys) yield* store.read(byKey, values);
+    for (const values of keys) yield* database.read(byKey, values);
   }
   return take(inOrder());
 }
 
-function countFrom(store: SqliteStore, groups: readonly Group[], app: string, place: Place): number {
+function countFrom(database: ReplicatedDatabase, groups: readonly Group[], app: string, cursor: Cursor): number {
   return groups.reduce((count, group, index) => {
-    if (index < place.group) return count;
-    const { sql, params } = condition(store, group, app, index === place.group ? place.key : []);
-    return count + Number(store.read(`SELECT count(*) ${sql}`, params)[0]?.[0] ?? 0);
+    if (index < cursor.group) return count;
+    const { sql, params } = condition(database, group, app, index === cursor.group ? cursor.key : []);
+    return count + Number(database.read(`SELECT count(*) ${sql}`, params)[0]?.[0] ?? 0);
   }, 0);
 }
 
 function condition(
-  store: SqliteStore,
+  database: ReplicatedDatabase,
   { table, key, where }: Group,
   app: string,
   from: readonly SqlValue[],
 ): { readonly sql: string; readonly params: SqlValue[] } {
   const after =
     from.length === 0 ? "" : ` AND (${key.map(quoteName).join(", ")}) > (${from.map(() => "?").join(", ")})`;
-  return { sql: `${appCondition(store, table)} AND ${where}${after}`, params: [app, ...from] };
+  return { sql: `${appCondition(database, table)} AND ${where}${after}`, params: [app, ...from] };
 }
 
-function tokenOf({ group, key }: Place): string {
+function tokenOf({ group, key }: Cursor): string {
   return Buffer.from(encodeKey([BigInt(group), ...key])).toString("base64url");
 }
 
 /** Decodes a page token. Throws `bad-request` if it is invalid. */
-function placeIn(token: string, groups: number): Place {
+function parseCursor(token: string, groups: number): Cursor {
   try {
     const bytes = Buffer.from(token, "base64url");
     const [group, ...key] = decodeKey(bytes, bytes.length);

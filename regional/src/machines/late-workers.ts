@@ -8,7 +8,7 @@ import type { MachineRow } from "@patina/endpoints";
 import { msSince } from "./staleness.js";
 
 export interface LateWorkersInputs extends Pick<Daemon, "freshness" | "members"> {
-  readonly store: Pick<Daemon["store"], "workers">;
+  readonly database: Pick<Daemon["database"], "workers">;
 }
 
 export class LateWorkers {
@@ -21,8 +21,8 @@ export class LateWorkers {
   }
 
   /** Updates the set of late workers, and returns the workers whose entry has changed. Call it every second. */
-  look(): string[] {
-    const { freshness, store } = this.#daemon;
+  refresh(): string[] {
+    const { freshness, database } = this.#daemon;
     // If the whole replica is stale, its age already applies to all apps, and reading most of them again would only add
     // load.
     if (freshness.staleSinceMs !== undefined || freshness.late.size + this.#late.size === 0) return [];
@@ -30,7 +30,7 @@ export class LateWorkers {
     const present = new Set(this.#daemon.members().flatMap(({ nodeId, state }) => (state === "dead" ? [] : nodeId)));
     const [before, late] = [this.#late, new Map<string, number>()];
     for (const [node, atMs] of freshness.late) {
-      const worker = present.has(node) ? store.workers.all().get(node) : undefined;
+      const worker = present.has(node) ? database.workers.all().get(node) : undefined;
       if (worker !== undefined) late.set(worker, Math.min(atMs, late.get(worker) ?? Infinity));
     }
     this.#late = late;

@@ -4,49 +4,49 @@
  * between regions. The other functions relate machines to their workers.
  */
 import { type Moves, WORKER_COLUMN } from "@patina/endpoints";
-import { quoteName, type SqliteStore } from "@patina/database";
+import { quoteName, type ReplicatedDatabase } from "@patina/database";
 import { movesOf } from "../moves/notes.js";
-import type { Vouched, Vouching } from "./vouching.js";
+import type { Unavailability, MachineAvailability } from "./machine-availability.js";
 import { type InstancePage, listInstances } from "./instances.js";
 
-export interface Machines extends InstancePage, Vouched {
+export interface Machines extends InstancePage, Unavailability {
   readonly moves?: Moves;
 }
 
 /** Reads the app's machines from every table of machines, started ones first. */
 export function machinesOf(
-  store: SqliteStore,
-  vouching: Pick<Vouching, "about">,
+  database: ReplicatedDatabase,
+  availability: Pick<MachineAvailability, "about">,
   app: string,
   { limit, after }: { readonly limit: number; readonly after?: string | undefined },
 ): Machines {
-  const page = listInstances(store, app, limit, after);
-  const moves = movesOf(store, app);
+  const page = listInstances(database, app, limit, after);
+  const moves = movesOf(database, app);
   return {
     ...page,
-    ...vouching.about(page.machines, workerColumns(store)),
+    ...availability.about(page.machines, workerColumns(database)),
     ...(Object.keys(moves).length === 0 ? {} : { moves }),
   };
 }
 
 /** Lists the apps that have machines on any of these workers. */
-export function appsOn(store: SqliteStore, workers: readonly string[]): string[] {
-  const marks = workers.map(() => "?").join(", ");
-  const apps = store.apps.machineTables().flatMap((table) => {
-    const worker = workerColumn(store, table);
+export function appsOn(database: ReplicatedDatabase, workers: readonly string[]): string[] {
+  const placeholders = workers.map(() => "?").join(", ");
+  const apps = database.apps.machineTables().flatMap((table) => {
+    const worker = workerColumn(database, table);
     if (worker === undefined) return [];
-    const app = quoteName(store.apps.column(table) ?? "app");
-    const sql = `SELECT DISTINCT ${app} FROM ${quoteName(table)} WHERE ${quoteName(worker)} IN (${marks})`;
-    return store.read(sql, workers).map(([name]) => String(name));
+    const app = quoteName(database.apps.column(table) ?? "app");
+    const sql = `SELECT DISTINCT ${app} FROM ${quoteName(table)} WHERE ${quoteName(worker)} IN (${placeholders})`;
+    return database.read(sql, workers).map(([name]) => String(name));
   });
   return [...new Set(apps)];
 }
 
 /** The names of the columns that hold a machine's worker, across all machine tables. */
-export function workerColumns(store: SqliteStore): string[] {
-  return [...new Set(store.apps.machineTables().flatMap((table) => workerColumn(store, table) ?? []))];
+export function workerColumns(database: ReplicatedDatabase): string[] {
+  return [...new Set(database.apps.machineTables().flatMap((table) => workerColumn(database, table) ?? []))];
 }
 
-export function workerColumn({ apps }: Pick<SqliteStore, "apps">, table: string): string | undefined {
+export function workerColumn({ apps }: Pick<ReplicatedDatabase, "apps">, table: string): string | undefined {
   return apps.worker(table, WORKER_COLUMN);
 }

@@ -13,11 +13,11 @@ import { LRUCache } from "lru-cache";
 const MACHINES_MAX = 10_000;
 
 export class OwnWrites {
-  readonly #daemon: Pick<Daemon, "freshness" | "store">;
+  readonly #daemon: Pick<Daemon, "freshness" | "database">;
   readonly #writtenMs = new LRUCache<string, number>({ maxSize: MACHINES_MAX, sizeCalculation: () => 1 });
   readonly #startMs = monotonicMs();
 
-  constructor(daemon: Pick<Daemon, "freshness" | "onEvent" | "store">) {
+  constructor(daemon: Pick<Daemon, "freshness" | "onEvent" | "database">) {
     this.#daemon = daemon;
     daemon.onEvent((event) => {
       if (event.kind !== "changed" || event.source !== "local") return;
@@ -35,13 +35,13 @@ export class OwnWrites {
    * overwritten them since.
    */
   has(app: string, id: string): boolean {
-    const { freshness, store } = this.#daemon;
+    const { freshness, database } = this.#daemon;
     const { staleSinceMs } = freshness;
-    if (staleSinceMs === undefined || store.refusesWrites) return false;
+    if (staleSinceMs === undefined || database.refusesWrites) return false;
     const atMs = this.#writtenMs.peek(keyOf(app, id));
     if (atMs !== undefined) return atMs >= staleSinceMs;
     // If the agent has restarted during the partition, only the database knows about its earlier writes.
-    return staleSinceMs <= this.#startMs && store.workerRows.wasWrittenAlone(id);
+    return staleSinceMs <= this.#startMs && database.workerRows.wasWrittenAlone(id);
   }
 }
 

@@ -19,7 +19,7 @@ export class PeerProbe {
   #reachesNone = false;
   #isWanted = false;
   #isProbing = false;
-  #turn = 0;
+  #nextPeerIndex = 0;
 
   constructor(daemon: Pick<Daemon, "members" | "nodeId">) {
     this.#daemon = daemon;
@@ -48,7 +48,7 @@ export class PeerProbe {
 
   async #probe(): Promise<boolean> {
     const peers = this.#daemon.members().filter((it) => it.nodeId !== this.#daemon.nodeId && it.state !== "left");
-    const from = this.#turn % Math.max(1, peers.length);
+    const from = this.#nextPeerIndex % Math.max(1, peers.length);
     const round = [...peers, ...peers].slice(from, from + Math.min(PEERS_MAX, peers.length));
     const tries = round.map(async ({ meta }, at) => {
       const { hostname, port, protocol } = new URL(meta.api);
@@ -59,7 +59,7 @@ export class PeerProbe {
       return at;
     });
     const answered = await Promise.any(tries).catch(() => undefined);
-    this.#turn = from + (answered ?? round.length);
+    this.#nextPeerIndex = from + (answered ?? round.length);
     return answered !== undefined;
   }
 

@@ -7,7 +7,7 @@ import { systemNow } from "@patina/system";
 import type { RegionPart } from "@patina/view";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { openRegionStore, type RegionStore } from "../testing/region-store.js";
-import { Detail } from "./detail.js";
+import { AppReader } from "./app-reader.js";
 import { listInstances } from "./instances.js";
 import { RegionParts } from "./region-parts.js";
 
@@ -18,16 +18,16 @@ let listeners: ((event: AgentEvent) => void)[];
 const opened: RegionParts[] = [];
 
 function openParts(): RegionParts {
-  const { store } = region;
+  const { database } = region;
   const daemon = {
-    store,
+    database,
     hasSynced: true,
     freshness: FRESH,
     members: () => [],
     onEvent: (listener: (event: AgentEvent) => void) => void listeners.push(listener),
   };
   const vouching = { about: () => ({ hosts: { worker: {} }, out }), onChanged: () => undefined };
-  opened.push(new RegionParts({ daemon, detail: new Detail(store), vouching, rules }));
+  opened.push(new RegionParts({ daemon, appReader: new AppReader(database), availability: vouching, rules }));
   return must(opened.at(-1), "the parts");
 }
 
@@ -43,7 +43,7 @@ afterEach(() => {
 });
 
 function commit(rows: readonly RowWrite[]): void {
-  const [outcome] = region.store.commit([{ kind: "rows", rows }], systemNow().wallMs);
+  const [outcome] = region.database.commit([{ kind: "rows", rows }], systemNow().wallMs);
   if (outcome?.ok !== true) throw outcome?.error ?? new Error("no outcome");
   for (const listener of listeners) listener({ kind: "changed", source: "local", rows: outcome.rows });
 }
@@ -71,7 +71,7 @@ test("one changed address reads as many rows at 10,000 machines as at 100, and k
     put(app, count);
     const before = partOf(app);
     put(app, 1, () => ({ address: "10.9.9.9:80" }));
-    const [read, rows] = [vi.spyOn(region.store, "read"), vi.spyOn(region.store, "rows")];
+    const [read, rows] = [vi.spyOn(region.database, "read"), vi.spyOn(region.database, "rows")];
     const after = partOf(app);
     const rowsRead = read.mock.results.flatMap(({ value }) => value as unknown[]).length;
     expect(rows).not.toHaveBeenCalled();
@@ -96,7 +96,7 @@ test("after any changes, the kept rows are those of a fresh read, started ones f
     commit(rows);
     for (const app of rng.below(2) === 0 ? ["a", "b"] : []) {
       const { class: cls, machines } = partOf(app);
-      const fresh = cls === null ? [] : listInstances(region.store, app, 1000).machines;
+      const fresh = cls === null ? [] : listInstances(region.database, app, 1000).machines;
       expect(sorted(machines)).toEqual(sorted(fresh));
       expect(machines.map(({ state }) => state === "started")).toEqual(fresh.map(({ state }) => state === "started"));
     }
@@ -110,7 +110,7 @@ test("an app of too many bytes keeps its endpoints, says what it lacks, and is w
   const part = partOf("huge");
   expect([part.shortened, endpointsOf(part).length, JSON.stringify(part).length < 20_000]).toEqual([true, 30, true]);
   expect([partOf("small").shortened, parts.fault]).toEqual([undefined, expect.stringContaining("huge (its rows lack")]);
-  const page = listInstances(region.store, "huge", 1000);
+  const page = listInstances(region.database, "huge", 1000);
   expect([page.machines.length, page.leftOut, page.machines[0]?.["meta"]]).toEqual([10, 20, meta]);
   commit(Array.from({ length: 30 }, (_, n) => ({ table: "machines", values: { id: `huge-${n}` }, deleted: true })));
   expect([partOf("huge").class, parts.fault]).toEqual([null, undefined]);

@@ -6,23 +6,23 @@
  */
 import { appNameProblem, asAppError, type ChangedRow } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import { cutMachines, type EndpointRules, type MachineRow } from "@patina/endpoints";
+import { truncateMachines, type EndpointRules, type MachineRow } from "@patina/endpoints";
 import { SCHEMAS_TABLE_NAME } from "@patina/database";
 import { everySeconds, type Stop } from "@patina/system";
 import { type AppReply, defaultViewConfig, type RegionPart } from "@patina/view";
 import { AgingNotes, movesOf } from "../moves/notes.js";
-import type { Detail } from "./detail.js";
+import type { AppReader } from "./app-reader.js";
 import { LateWorkers } from "./late-workers.js";
 import { appsOn, workerColumns } from "./machines.js";
-import { NodeHosts } from "./node-hosts.js";
+import { WorkerAddresses } from "./worker-addresses.js";
 import { RowCache } from "./row-cache.js";
 import { ageMsOf } from "./staleness.js";
-import type { Vouching } from "./vouching.js";
+import type { MachineAvailability } from "./machine-availability.js";
 
 export interface RegionPartsInputs {
-  readonly daemon: Pick<Daemon, "freshness" | "hasSynced" | "members" | "onEvent" | "store">;
-  readonly detail: Pick<Detail, "app">;
-  readonly vouching: Pick<Vouching, "about" | "onChanged">;
+  readonly daemon: Pick<Daemon, "freshness" | "hasSynced" | "members" | "onEvent" | "database">;
+  readonly appReader: Pick<AppReader, "app">;
+  readonly availability: Pick<MachineAvailability, "about" | "onChanged">;
   /** The endpoint rules, which decide which machines are kept when a list has to be truncated. */
   readonly rules: EndpointRules;
   /** The gossip address that this agent advertises to its region. */
@@ -32,7 +32,7 @@ export interface RegionPartsInputs {
 /** The most apps that the finding `oversized-apps` lists by name. */
 const NAMED_MAX = 5;
 /** Oversized apps are rechecked only every 15 seconds, because reading them is slow. */
-const CHECK_EVERY_LOOKS = 15;
+const RECHECK_EVERY_TICKS = 15;
 
 export class RegionParts {
   readonly #inputs: RegionPartsInputs;
@@ -40,7 +40,7 @@ export class RegionParts {
   readonly #aging = new AgingNotes();
   readonly #rows: RowCache;
   readonly #late: LateWorkers;
-  readonly #nodes: NodeHosts;
+  readonly #workerAddresses: WorkerAddresses;
   /** The apps that exceeded the size limits when they were last read, each with a description of what was omitted. */
   readonly #oversized = new Map<string, string>();
   /** The oversized apps that may fit by now, and are due for a recheck. */
@@ -51,21 +51,21 @@ export class RegionParts {
    */
   #isUnread = true;
   #hadSynced = false;
-  #looks = 0;
-  #stopLooking: Stop | undefined;
+  #ticks = 0;
+  #stopTicking: Stop | undefined;
 
   constructor(inputs: RegionPartsInputs) {
-    const { daemon, vouching } = inputs;
+    const { daemon, availability } = inputs;
     this.#inputs = inputs;
-    this.#rows = new RowCache(daemon.store);
+    this.#rows = new RowCache(daemon.database);
     this.#late = new LateWorkers(daemon);
-    this.#nodes = new NodeHosts(daemon, inputs.ownAddress ?? "", (worker) =>
-      appsOn(daemon.store, [worker]).forEach((app) => this.#tell(app)),
+    this.#workerAddresses = new WorkerAddresses(daemon, inputs.ownAddress ?? "", (worker) =>
+      appsOn(daemon.database, [worker]).forEach((app) => this.#notify(app)),
     );
-    vouching.onChanged((changed) => {
+    availability.onChanged((changed) => {
       if (this.#isUnread) return;
-      if (changed === undefined) this.#tell(undefined);
-      else for (const app of appsOn(daemon.store, changed)) this.#tell(app);
+      if (changed === undefined) this.#notify(undefined);
+      else for (const app of appsOn(daemon.database, changed)) this.#notify(app);
     });
     daemon.onEvent((event) => {
       if (event.kind === "changed") this.#onRows(event.rows);
@@ -94,8 +94,8 @@ export class RegionParts {
     if (this.#isUnread) {
       this.#isUnread = false;
       this.#hadSynced = this.#inputs.daemon.hasSynced;
-      this.#late.look();
-      this.#stopLooking = everySeconds(1, () => this.#look());
+      this.#late.refresh();
+      this.#stopTicking = everySeconds(1, () => this.#tick());
     }
     return this.#inputs.daemon.hasSynced;
     /** Reads the app's current state. An error is returned as `failure` rather than thrown. */
@@ -118,13 +118,13 @@ export class RegionParts {
   }
 
   close(): void {
-    this.#stopLooking?.();
+    this.#stopTicking?.();
   }
 
   #ageOf(machines: readonly MachineRow[]): Pick<RegionPart, "age_ms" | "late_workers"> {
     const { daemon } = this.#inputs;
     this.hasSynced(); // The first call starts the timer, which finds the late workers.
-    const [behindMs, late] = [ageMsOf(daemon), this.#late.of(machines, workerColumns(daemon.store))];
+    const [behindMs, late] = [ageMsOf(daemon), this.#late.of(machines, workerColumns(daemon.database))];
     if (behindMs > 0) return { age_ms: Math.max(behindMs, late.ageMs) };
     return late.ageMs > 0 ? { age_ms: late.ageMs, late_workers: late.workers } : {};
   }
@@ -140,21 +140,21 @@ export class RegionParts {
     }
     if (rows.some(({ table }) => table === SCHEMAS_TABLE_NAME)) {
       this.#rows.takeSchemaChange();
-      this.#tell(undefined);
+      this.#notify(undefined);
     } else {
-      for (const app of apps) this.#tell(app);
+      for (const app of apps) this.#notify(app);
     }
     if (this.#oversized.size === 0) return;
     for (const app of apps) if (this.#oversized.has(app)) this.#unchecked.add(app);
   }
 
   #read(app: string): AppReply<RegionPart> {
-    const { daemon, detail, vouching, rules } = this.#inputs;
-    const { store } = daemon;
-    const { name, generation } = store.cluster;
+    const { daemon, appReader, availability, rules } = this.#inputs;
+    const { database } = daemon;
+    const { name, generation } = database.cluster;
     const hasSynced = this.hasSynced();
-    this.#aging.watch(store, app);
-    const placement = appNameProblem(app) === undefined ? detail.app(app) : undefined;
+    this.#aging.watch(database, app);
+    const placement = appNameProblem(app) === undefined ? appReader.app(app) : undefined;
     if (placement === undefined) {
       this.#oversized.delete(app);
       this.#rows.forget(app);
@@ -162,13 +162,13 @@ export class RegionParts {
       return { app, part: { generation, class: null, machines: [] } };
     }
     const { machines: all, leftOut: unread, isShortened } = this.#rows.listed(app);
-    const vouched = vouching.about(all, workerColumns(store));
-    const machines = cutMachines({ instances: all, ...vouched }, defaultViewConfig.appMachinesMax, rules);
-    const [leftOut, moves] = [unread + all.length - machines.length, movesOf(store, app)];
+    const unavailable = availability.about(all, workerColumns(database));
+    const machines = truncateMachines({ instances: all, ...unavailable }, defaultViewConfig.appMachinesMax, rules);
+    const [leftOut, moves] = [unread + all.length - machines.length, movesOf(database, app)];
     if (leftOut > 0) this.#oversized.set(app, `${leftOut} machines are left out`);
     else if (isShortened) this.#oversized.set(app, "its rows lack their long values");
     else this.#oversized.delete(app);
-    const nodes = this.#nodes.of(machines, vouched.hosts, rules.addressColumn);
+    const nodes = this.#workerAddresses.of(machines, unavailable.hosts, rules.addressColumn);
     const more = {
       ...(nodes && { nodes }),
       ...(Object.keys(moves).length > 0 && { moves }),
@@ -176,21 +176,21 @@ export class RegionParts {
       ...(isShortened && { shortened: true as const }),
       ...this.#ageOf(all),
     };
-    return { app, part: { generation, class: placement.class, machines, ...vouched, ...more } };
+    return { app, part: { generation, class: placement.class, machines, ...unavailable, ...more } };
   }
 
   /** Runs every second, and announces the changes that no event signals. */
-  #look(): void {
+  #tick(): void {
     this.#noteSynced();
-    const late = this.#late.look();
-    if (late.length > 0) for (const app of appsOn(this.#inputs.daemon.store, late)) this.#tell(app);
-    if (this.#rows.takeSchemaChange()) this.#tell(undefined);
-    for (const app of this.#aging.takeDue()) this.#tell(app);
+    const late = this.#late.refresh();
+    if (late.length > 0) for (const app of appsOn(this.#inputs.daemon.database, late)) this.#notify(app);
+    if (this.#rows.takeSchemaChange()) this.#notify(undefined);
+    for (const app of this.#aging.takeDue()) this.#notify(app);
     for (const app of this.#rows.takeDue()) {
-      this.#tell(app);
+      this.#notify(app);
       this.#unchecked.add(app);
     }
-    if (++this.#looks % CHECK_EVERY_LOOKS !== 0) return;
+    if (++this.#ticks % RECHECK_EVERY_TICKS !== 0) return;
     // Read these apps again, so that the finding clears even if no client requests them any more.
     for (const app of this.#unchecked) this.replyOf(app);
     this.#unchecked.clear();
@@ -199,10 +199,10 @@ export class RegionParts {
   #noteSynced(): void {
     if (this.#hadSynced === this.#inputs.daemon.hasSynced) return;
     this.#hadSynced = !this.#hadSynced;
-    this.#tell(undefined);
+    this.#notify(undefined);
   }
 
-  #tell(app: string | undefined): void {
+  #notify(app: string | undefined): void {
     for (const listener of this.#listeners) listener(app);
   }
 }

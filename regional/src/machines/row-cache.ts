@@ -7,9 +7,9 @@
  * "shortened": its rows are served without their long values.
  */
 import type { ChangedRow } from "@patina/base";
-import type { SqliteStore } from "@patina/database";
+import type { ReplicatedDatabase } from "@patina/database";
 import { monotonicMs } from "@patina/system";
-import { AppRows, idOf, type Listed } from "./app-rows.js";
+import { AppRows, idOf, type ListedRows } from "./app-rows.js";
 
 /** An app with fewer rows is not cached, and is read in full after each change. */
 const KEPT_ROWS_MIN = 33;
@@ -23,11 +23,11 @@ const IDLE_MS = 900_000;
  * The budget for the excess of all apps together. Once it is used up, the app with the largest excess is displaced by
  * any app that needs at most half as much.
  */
-const ROOM_BYTES = 48 << 20;
+const BUDGET_BYTES = 48 << 20;
 /** A shortened app is retried with full rows at most this often, and only if it has changed or its budget has grown. */
 const TRY_WHOLE_EVERY_MS = 30_000;
 /** The factor by which a shortened app's budget must grow to justify a retry. */
-const MORE_ROOM_FACTOR = 1.1;
+const BUDGET_GROWTH_FACTOR = 1.1;
 
 interface Cached {
   readonly rows: AppRows;
@@ -39,7 +39,7 @@ interface Cached {
 }
 
 export class RowCache {
-  readonly #store: SqliteStore;
+  readonly #database: ReplicatedDatabase;
   /** The cached apps, with the least recently used app first. */
   readonly #cached = new Map<string, Cached>();
   /** Each app's excess. An entry remains after the app's rows are evicted, because routers still hold those rows. */
@@ -50,20 +50,20 @@ export class RowCache {
   /** Apps that have lost their share of the budget, but whose subscribers still hold the full rows. */
   readonly #displaced: string[] = [];
 
-  constructor(store: SqliteStore) {
-    this.#store = store;
-    this.#schema = store.schemas.sql;
+  constructor(database: ReplicatedDatabase) {
+    this.#database = database;
+    this.#schema = database.schemas.sql;
   }
 
   /** Returns the app's current rows, from the cache where possible. */
-  listed(app: string): Listed & { readonly isShortened: boolean } {
+  listed(app: string): ListedRows & { readonly isShortened: boolean } {
     this.#followSchema();
     const nowMs = monotonicMs();
     const cached = this.#updated(app) ?? this.#read(app, nowMs);
     const { rows } = cached;
     cached.usedMs = nowMs;
     this.#charge(app, rows.excess);
-    while (this.#excessBytes > ROOM_BYTES) this.#displaceLargest();
+    while (this.#excessBytes > BUDGET_BYTES) this.#displaceLargest();
     this.#cached.delete(app);
     if (rows.size >= KEPT_ROWS_MIN || rows.isShortened) this.#cached.set(app, cached);
     if (cached.readMs === nowMs && this.#cached.has(app)) this.#shrink();
@@ -97,8 +97,8 @@ export class RowCache {
   }
 
   #followSchema(): void {
-    if (this.#schema === this.#store.schemas.sql) return;
-    [this.#schema, this.#hasSchemaChanged] = [this.#store.schemas.sql, true];
+    if (this.#schema === this.#database.schemas.sql) return;
+    [this.#schema, this.#hasSchemaChanged] = [this.#database.schemas.sql, true];
     this.#cached.clear();
   }
 
@@ -111,7 +111,7 @@ export class RowCache {
     const due = this.#displaced.splice(0);
     for (const [app, { rows, readMs, usedMs, hasChanged }] of this.#cached) {
       const mayFit =
-        rows.isShortened && nowMs - readMs > TRY_WHOLE_EVERY_MS && (hasChanged || this.#hasRoomAgain(app, rows));
+        rows.isShortened && nowMs - readMs > TRY_WHOLE_EVERY_MS && (hasChanged || this.#hasBudgetGrown(app, rows));
       if (mayFit) due.push(app);
       if (mayFit || (nowMs - usedMs > IDLE_MS && !rows.isShortened)) this.#cached.delete(app);
     }
@@ -121,30 +121,30 @@ export class RowCache {
   /**
    * Whether the app was shortened only because other apps had used up the budget, and noticeably more is available now.
    */
-  #hasRoomAgain(app: string, { lackedRoom }: AppRows): boolean {
-    return lackedRoom !== undefined && this.#roomFor(app) > lackedRoom * MORE_ROOM_FACTOR;
+  #hasBudgetGrown(app: string, { exceededBudget }: AppRows): boolean {
+    return exceededBudget !== undefined && this.#budgetFor(app) > exceededBudget * BUDGET_GROWTH_FACTOR;
   }
 
   #read(app: string, readMs: number): Cached {
-    const rows = new AppRows(this.#store, app, this.#roomFor(app));
+    const rows = new AppRows(this.#database, app, this.#budgetFor(app));
     return { rows, readMs, usedMs: readMs, hasChanged: false, changed: new Map() };
   }
 
   #updated(app: string): Cached | undefined {
     const cached = this.#cached.get(app);
     if (cached === undefined) return undefined;
-    const room = this.#roomFor(app);
+    const budget = this.#budgetFor(app);
     for (const [id, { table, key }] of cached.changed) {
-      if (!cached.rows.update(table, key, room)) return undefined;
+      if (!cached.rows.update(table, key, budget)) return undefined;
       cached.changed.delete(id);
     }
     return cached;
   }
 
   /** The excess that the app may have: the unused budget, or half of the largest other app's excess if that is more. */
-  #roomFor(app: string): number {
-    const left = ROOM_BYTES - this.#excessBytes + (this.#excess.get(app) ?? 0);
-    return left > ROOM_BYTES / 2 ? left : Math.max(left, this.#largest(app).excess / 2);
+  #budgetFor(app: string): number {
+    const left = BUDGET_BYTES - this.#excessBytes + (this.#excess.get(app) ?? 0);
+    return left > BUDGET_BYTES / 2 ? left : Math.max(left, this.#largest(app).excess / 2);
   }
 
   #largest(except?: string): { readonly app: string; readonly excess: number } {

@@ -9,16 +9,16 @@ import { systemNow } from "@patina/system";
 
 /** The parts of a daemon that the age depends on. */
 export interface AgeInputs extends Pick<Daemon, "hasSynced"> {
-  readonly store: Pick<Daemon["store"], "highWater">;
+  readonly database: Pick<Daemon["database"], "highWater">;
 }
 
 /**
  * Returns 0 once the agent has caught up. Otherwise it returns the age of the newest change in the replica. That
  * applies to an agent that has been away, or whose node id has been taken by a newer process.
  */
-export function ageMsOf({ store, hasSynced }: AgeInputs): number {
+export function ageMsOf({ database, hasSynced }: AgeInputs): number {
   if (hasSynced) return 0;
-  return Math.max(1, Math.ceil(systemNow().wallMs - hlcToMs(store.highWater())));
+  return Math.max(1, Math.ceil(systemNow().wallMs - hlcToMs(database.highWater())));
 }
 
 /** How long the replica has been stale, or 0 while it is up to date with most of its region. */

@@ -6,42 +6,42 @@
  */
 import { Confirmation, type Peer, type Unconfirmed } from "@patina/endpoints";
 import type { HostAgent } from "./host-agent.js";
-import type { Vouching } from "./vouching.js";
+import type { MachineAvailability } from "./machine-availability.js";
 import type { Workers } from "./workers.js";
 
 type Inputs = Pick<
   HostAgent,
-  "freshness" | "hasCaughtUpWith" | "hasSynced" | "log" | "members" | "nodeId" | "now" | "store"
+  "freshness" | "hasCaughtUpWith" | "hasSynced" | "log" | "members" | "nodeId" | "now" | "database"
 >;
 
 export class UnconfirmedWorkers {
   readonly #daemon: Inputs;
   readonly #workers: Workers;
-  readonly #vouching: Vouching;
+  readonly #availability: MachineAvailability;
   readonly #confirmation = new Confirmation();
 
-  constructor(daemon: Inputs, workers: Workers, vouching: Vouching) {
+  constructor(daemon: Inputs, workers: Workers, availability: MachineAvailability) {
     this.#daemon = daemon;
     this.#workers = workers;
-    this.#vouching = vouching;
+    this.#availability = availability;
   }
 
   /** Re-evaluates all workers. Call it every second, and whenever a worker goes down or returns. */
-  look(): void {
-    const { freshness, store, nodeId, hasSynced, log } = this.#daemon;
-    const names = store.workers.all();
+  refresh(): void {
+    const { freshness, database, nodeId, hasSynced, log } = this.#daemon;
+    const names = database.workers.all();
     const peers = this.#daemon.members().flatMap(({ nodeId: node, state, boot }): Peer[] => {
       const worker = node === nodeId ? undefined : names.get(node);
       return worker === undefined ? [] : [{ node, worker, state, boot, isLate: freshness.late.has(node) }];
     });
     const reader = {
-      worker: store.owners.self.worker,
+      worker: database.owners.self.worker,
       isCurrent: hasSynced && freshness.staleSinceMs === undefined,
       isCutOff: this.#workers.cutOffSinceMs !== undefined,
       hasCaughtUpWith: (node: string, untilMs: number) => this.#daemon.hasCaughtUpWith(node, untilMs),
     };
-    const unconfirmed = this.#confirmation.look(peers, reader, this.#daemon.now().monotonicMs);
-    if (this.#vouching.noteUnconfirmed(unconfirmed))
+    const unconfirmed = this.#confirmation.evaluate(peers, reader, this.#daemon.now().monotonicMs);
+    if (this.#availability.noteUnconfirmed(unconfirmed))
       log.info({ unconfirmed: Object.fromEntries<Unconfirmed>(unconfirmed) }, "the unconfirmed workers have changed");
   }
 }

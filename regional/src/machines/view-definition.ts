@@ -5,30 +5,30 @@
  * columns that the view depends on.
  */
 import type { SqlValue } from "@patina/base";
-import { quoteName, type SqliteStore } from "@patina/database";
+import { quoteName, type ReplicatedDatabase } from "@patina/database";
 import { PLACEMENT_VIEW } from "../tier.js";
 import { derivedView } from "./derived-view.js";
 
 /** Patina exposes each replicated table as a view over a `_patina_rows_` table. This pattern recognises those views. */
-const SHOWS_TABLE = /_patina_rows_/;
+const TABLE_VIEW = /_patina_rows_/;
 const WORDS = /[\p{L}_][\p{L}\p{N}_$]*/gu;
 /** An asterisk that stands for columns, unlike the one in `count(*)`. */
 const ALL_COLUMNS = /(?<!\(\s*)\*/;
 
 export class ViewDefinition {
-  readonly #store: SqliteStore;
+  readonly #database: ReplicatedDatabase;
   #schemaVersion: SqlValue | undefined;
   /**
    * The schema's source. A comment such as `-- @app` can change the derived view without changing SQLite's schema
    * version.
    */
   #schemaSql: string | undefined;
-  #text: string | undefined;
+  #fingerprint: string | undefined;
   #version = 0;
   #tables: ReadonlySet<string> = new Set();
 
-  constructor(store: SqliteStore) {
-    this.#store = store;
+  constructor(database: ReplicatedDatabase) {
+    this.#database = database;
   }
 
   /**
@@ -36,16 +36,16 @@ export class ViewDefinition {
    * is no view.
    */
   get version(): number | undefined {
-    const [[schemaVersion] = []] = this.#store.read("PRAGMA schema_version");
-    const { sql } = this.#store.schemas;
+    const [[schemaVersion] = []] = this.#database.read("PRAGMA schema_version");
+    const { sql } = this.#database.schemas;
     if (schemaVersion !== this.#schemaVersion || sql !== this.#schemaSql) {
       this.#schemaSql = sql;
       this.#schemaVersion = schemaVersion;
-      const text = this.#read();
-      if (text !== this.#text) this.#version++;
-      this.#text = text;
+      const text = this.#readFingerprint();
+      if (text !== this.#fingerprint) this.#version++;
+      this.#fingerprint = text;
     }
-    return this.#text === undefined ? undefined : this.#version;
+    return this.#fingerprint === undefined ? undefined : this.#version;
   }
 
   /** True if the view refers to this table, directly or through other views. */
@@ -53,13 +53,13 @@ export class ViewDefinition {
     return this.version !== undefined && this.#tables.has(table.toLowerCase());
   }
 
-  #read(): string | undefined {
+  #readFingerprint(): string | undefined {
     const views = new Map(
-      this.#store
+      this.#database
         .read("SELECT lower(name), sql FROM sqlite_schema WHERE type = 'view'")
         .map(([name, sql]) => [String(name), String(sql)]),
     );
-    const placement = views.get(PLACEMENT_VIEW) ?? derivedView(this.#store);
+    const placement = views.get(PLACEMENT_VIEW) ?? derivedView(this.#database);
     if (placement === undefined) return undefined;
     views.set(PLACEMENT_VIEW, placement);
     const tables = new Set<string>();
@@ -69,7 +69,7 @@ export class ViewDefinition {
     for (const word of words) {
       const sql = views.get(word);
       if (sql === undefined) continue;
-      if (SHOWS_TABLE.test(sql)) {
+      if (TABLE_VIEW.test(sql)) {
         tables.add(word);
         continue;
       }
@@ -79,7 +79,7 @@ export class ViewDefinition {
     this.#tables = tables;
     const usesAll = texts.some((sql) => ALL_COLUMNS.test(sql));
     const columns = [...tables].sort().flatMap((table) => {
-      const all = this.#store.read(`PRAGMA table_xinfo(${quoteName(table)})`);
+      const all = this.#database.read(`PRAGMA table_xinfo(${quoteName(table)})`);
       const used = all.filter(([, name]) => usesAll || words.has(String(name).toLowerCase()));
       return used.map(([, ...facts]) => `${table}.${facts.map(String).join(" ")}`);
     });

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { appsOn, machinesOf } from "./machines.js";
 import { openRegionStore, type RegionStore } from "../testing/region-store.js";
 import { OwnName } from "../workers/own-name.js";
-import { Vouching } from "./vouching.js";
+import { MachineAvailability } from "./machine-availability.js";
 import { Workers } from "./workers.js";
 
 const log = { debug: () => undefined, info: () => undefined, warn: () => undefined };
@@ -24,12 +24,12 @@ let workers: Workers;
 beforeEach(() => {
   region = openRegionStore();
   members = [];
-  const { store } = region;
-  const [nodeId = ""] = store.origin.match(/^.{32}/) ?? [];
+  const { database } = region;
+  const [nodeId = ""] = database.origin.match(/^.{32}/) ?? [];
   workers = new Workers(
     {
       nodeId,
-      store,
+      database,
       log,
       now,
       credentials: undefined,
@@ -48,31 +48,37 @@ afterEach(() => {
 });
 
 test("an agent names its own worker once, and is neither ready nor writable before", async () => {
-  const { store } = region;
-  const write = async (one: Write) => must(store.commit([one], 1)[0], "an outcome");
-  const ownName = new OwnName({ store, log, write, nodeId: store.owners.self.node, now, hasSynced: true }, workers);
+  const { database } = region;
+  const write = async (one: Write) => must(database.commit([one], 1)[0], "an outcome");
+  const ownName = new OwnName(
+    { database, log, write, nodeId: database.owners.self.node, now, hasSynced: true },
+    workers,
+  );
   workers.start();
   expect(ownName.unreadyReasons).toEqual([expect.stringContaining("recording its worker's name")]);
   expect(ownName.refusal?.code).toBe("not-ready");
   ownName.tick();
-  await vi.waitFor(() => expect([...store.workers.all().values()]).toEqual([store.owners.self.worker]), 20_000);
-  const { head } = store.holdings().get(store.origin) ?? { head: 0 };
+  await vi.waitFor(() => expect([...database.workers.all().values()]).toEqual([database.owners.self.worker]), 20_000);
+  const { head } = database.holdings().get(database.origin) ?? { head: 0 };
   for (let second = 0; second < 3; second++) ownName.tick();
-  expect(store.holdings().get(store.origin)?.head).toBe(head);
+  expect(database.holdings().get(database.origin)?.head).toBe(head);
   await expect.poll(() => [ownName.unreadyReasons, ownName.refusal]).toEqual([[], undefined]);
 });
 
 test("an agent that cannot record its worker's name becomes ready all the same", async () => {
-  const { store } = region;
+  const { database } = region;
   const write = async (): Promise<never> => Promise.reject(new Error("the disk is full"));
-  const ownName = new OwnName({ store, log, write, nodeId: store.owners.self.node, now, hasSynced: true }, workers);
+  const ownName = new OwnName(
+    { database, log, write, nodeId: database.owners.self.node, now, hasSynced: true },
+    workers,
+  );
   ownName.tick();
   await expect.poll(() => ownName.unreadyReasons).toEqual([]);
-  expect(store.workers.all().size).toBe(0);
+  expect(database.workers.all().size).toBe(0);
 });
 
 test("machines of a worker that goes down are named until it returns, and only readers of their apps are told", () => {
-  const { store, write } = region;
+  const { database, write } = region;
   const machine = (id: string, app: string, worker: string): RowWrite => {
     return { table: "machines", values: { id, app, worker, state: "started" } };
   };
@@ -81,18 +87,22 @@ test("machines of a worker that goes down are named until it returns, and only r
     ["a", "w-1"],
     ["b", "w-2"],
   ] as const) {
-    write(...store.workers.naming(node, worker));
+    write(...database.workers.naming(node, worker));
   }
   const told: (readonly string[])[] = [];
   workers.onChanged((changed) => told.push(changed));
-  const vouching = new Vouching({ store, onEvent: () => undefined, now, hasSynced: true }, workers, "address");
-  const hosts = (): unknown => machinesOf(store, vouching, "web", { limit: 10 }).hosts;
+  const vouching = new MachineAvailability(
+    { database, onEvent: () => undefined, now, hasSynced: true },
+    workers,
+    "address",
+  );
+  const hosts = (): unknown => machinesOf(database, vouching, "web", { limit: 10 }).hosts;
   members = [member("a", "alive"), member("b", "alive")];
   workers.start();
   expect([hosts(), told]).toEqual([{ worker: {} }, []]);
   members = [member("a", "dead"), member("b", "alive")];
   onEvent({ kind: "member", member: member("a", "dead"), previous: "alive" });
-  expect([hosts(), told, appsOn(store, ["w-1"])]).toEqual([{ worker: { "w-1": "dead" } }, [["w-1"]], ["web"]]);
+  expect([hosts(), told, appsOn(database, ["w-1"])]).toEqual([{ worker: { "w-1": "dead" } }, [["w-1"]], ["web"]]);
   members = [member("a", "alive"), member("b", "alive")];
   onEvent({ kind: "member", member: member("a", "alive"), previous: "dead" });
   expect([hosts(), told]).toEqual([{ worker: {} }, [["w-1"], ["w-1"]]]);

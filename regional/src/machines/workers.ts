@@ -9,10 +9,10 @@ import { type ChangedRow, hlcToMs, isUpFor } from "@patina/base";
 import {
   type Absence,
   type AgentSeen,
-  areGivenUp,
+  areAllRemoved,
   HOST_STATES,
   type HostState,
-  isHeard,
+  isAgentReachable,
   isInTransfer,
   type NodeAbsence,
   removedNodes,
@@ -21,18 +21,18 @@ import {
   type WorkersDown,
 } from "@patina/endpoints";
 import { recordKindOf, MEMBERS_TABLE_NAME, ORDER_RECORDS, ORDERS, WORKERS_TABLE_NAME } from "@patina/database";
-import type { HostAgent, SilentNodes, Witness } from "./host-agent.js";
+import type { HostAgent, SilentNodes, RouterReports } from "./host-agent.js";
 
 type Inputs = Pick<
   HostAgent,
-  "credentials" | "deadAtLastStop" | "hasCaughtUpWith" | "log" | "members" | "nodeId" | "now" | "onEvent" | "store"
+  "credentials" | "deadAtLastStop" | "hasCaughtUpWith" | "log" | "members" | "nodeId" | "now" | "onEvent" | "database"
 >;
 
 /**
  * Up to this many members, each change triggers an immediate refresh. In a larger region many members change at once,
  * so one refresh handles all changes within `GATHER_MS`.
  */
-const LOOK_AT_ONCE_MEMBERS_MAX = 64;
+const IMMEDIATE_REFRESH_MEMBERS_MAX = 64;
 const GATHER_MS = 50;
 const LOGGED_MAX = 100;
 /** While a worker is unreachable, a refresh runs at this interval to notice when it has been gone for a long time. */
@@ -42,7 +42,7 @@ const AGEING_TICKS = 30;
  * Whether a changed row affects which agent represents a worker (names, name records and removals), or for how long
  * (transfers).
  */
-function isOfNames({ table, key }: ChangedRow): boolean {
+function affectsWorkerNames({ table, key }: ChangedRow): boolean {
   const { removal, transfer, tenure } = ORDER_RECORDS;
   return (
     table === WORKERS_TABLE_NAME ||
@@ -52,7 +52,7 @@ function isOfNames({ table, key }: ChangedRow): boolean {
 
 export class Workers {
   readonly #daemon: Inputs;
-  readonly #witness: Pick<Witness, "roll">;
+  readonly #routerReports: Pick<RouterReports, "roll">;
   readonly #silent: SilentNodes;
   readonly #health: WorkerHealth;
   readonly #listeners = new Set<(workers: readonly string[]) => void>();
@@ -64,19 +64,19 @@ export class Workers {
    * remembers every host that it has ever had, so a refresh skips former hosts unless a row or a member record about
    * them has changed.
    */
-  readonly #unsettled = new Set<string>();
-  #hasNews = false;
+  readonly #workersToRefresh = new Set<string>();
+  #needsRefresh = false;
   #ticks = 0;
-  #membersAtLook = 0;
+  #lastMemberCount = 0;
   #gathering: NodeJS.Timeout | undefined;
-  readonly #cutListeners = new Set<() => void>();
+  readonly #minorityListeners = new Set<() => void>();
   /** For each worker, its nodes that get no traffic and their states, joined into a string that is easy to compare. */
   readonly #absentHosts = new Map<string, string>();
   #isReplaced = false;
 
-  constructor(daemon: Inputs, witness: Pick<Witness, "roll">, silent: SilentNodes) {
+  constructor(daemon: Inputs, routerReports: Pick<RouterReports, "roll">, silent: SilentNodes) {
     this.#daemon = daemon;
-    this.#witness = witness;
+    this.#routerReports = routerReports;
     this.#silent = silent;
     this.#health = new WorkerHealth(silent.read());
   }
@@ -105,8 +105,8 @@ export class Workers {
   }
 
   /** Whether the node is in a state in which its machines can be healthy. */
-  vouches(node: string): boolean {
-    const [{ workers, owners }, state] = [this.#daemon.store, this.stateOf(node)];
+  getsTraffic(node: string): boolean {
+    const [{ workers, owners }, state] = [this.#daemon.database, this.stateOf(node)];
     // An unreachable host normally keeps its traffic while this agent is in a minority (`doubted`). But if this agent
     // has taken over that host's worker name, it must not list the machines of both hosts.
     return (
@@ -115,19 +115,19 @@ export class Workers {
   }
 
   /** The nodes with this worker name whose agents are reachable. */
-  heardOf(worker: string): string[] {
-    return this.agentsOf(worker).flatMap((agent) => (isHeard(agent) ? agent.node : []));
+  reachableNodesOf(worker: string): string[] {
+    return this.agentsOf(worker).flatMap((agent) => (isAgentReachable(agent) ? agent.node : []));
   }
 
   /** The nodes of the hosts that got this agent's worker name before it did. */
-  get elders(): readonly string[] {
-    const { store, nodeId } = this.#daemon;
-    return this.#eldersOf(nodeId, store.owners.self.worker);
+  get olderNodes(): readonly string[] {
+    const { database, nodeId } = this.#daemon;
+    return this.#olderNodesOf(nodeId, database.owners.self.worker);
   }
 
   /** The node of an older host that still holds this agent's worker name, if there is one. */
-  get elderHolder(): string | undefined {
-    return this.#health.holderAmong(this.elders);
+  get olderNameHolder(): string | undefined {
+    return this.#health.holderAmong(this.olderNodes);
   }
 
   /**
@@ -135,10 +135,10 @@ export class Workers {
    * new node id with each new disk, so it is assumed to be the same host unless the earlier ones were removed.
    */
   get isDistinct(): boolean {
-    const { store, credentials } = this.#daemon;
-    const { worker } = store.owners.self;
-    const former = store.workers.nodesNamed(worker);
-    return credentials !== undefined || (former.length > 0 && areGivenUp(store.orders.of(worker), former));
+    const { database, credentials } = this.#daemon;
+    const { worker } = database.owners.self;
+    const former = database.workers.nodesNamed(worker);
+    return credentials !== undefined || (former.length > 0 && areAllRemoved(database.orders.of(worker), former));
   }
 
   /** Every name that an agent has or had. */
@@ -177,52 +177,52 @@ export class Workers {
    * True if this agent is in a minority, but the routers' roll call tells it which hosts are running. Its endpoint
    * lists then remain usable.
    */
-  get isWitnessed(): boolean {
-    return this.#health.isWitnessed;
+  get hasRollCall(): boolean {
+    return this.#health.hasRollCall;
   }
 
   /** Calls the listener when `cutOffSinceMs` or `hasRollCall` changes. */
   onCutOff(listener: () => void): void {
-    this.#cutListeners.add(listener);
+    this.#minorityListeners.add(listener);
   }
 
   start(): void {
-    const { workers } = this.#daemon.store;
+    const { workers } = this.#daemon.database;
     this.#daemon.onEvent((event) => {
       if (event.kind === "member") {
         this.#noteNode(event.member.nodeId);
-        this.#lookSoon();
+        this.#refreshSoon();
       } else if (event.kind === "changed") {
         for (const row of event.rows) this.#noteRow(row);
-        if (event.rows.some(isOfNames)) this.#lookSoon();
+        if (event.rows.some(affectsWorkerNames)) this.#refreshSoon();
       }
     });
-    for (const worker of workers.all().values()) this.#unsettled.add(worker);
-    this.look();
+    for (const worker of workers.all().values()) this.#workersToRefresh.add(worker);
+    this.refresh();
   }
 
   /** Refreshes the states if something has changed or may have timed out. Call it every second. */
   tick(): void {
     const isAgeing = (it: Absence): boolean => it.exclusion === undefined && it.isLongGone === undefined;
     const isDue = ++this.#ticks % AGEING_TICKS === 0 && [...this.#down.values()].some(isAgeing);
-    if (this.#hasNews || this.#health.isWaiting || isDue) this.look();
+    if (this.#needsRefresh || this.#health.isWaiting || isDue) this.refresh();
   }
 
   /**
    * Recomputes the hosts' states, and notifies the listeners of changes. It also runs whenever a member's state or name
    * changes.
    */
-  look(): void {
+  refresh(): void {
     const { monotonicMs: nowMs, wallMs } = this.#daemon.now();
     clearTimeout(this.#gathering);
     this.#gathering = undefined;
-    this.#hasNews = false;
+    this.#needsRefresh = false;
     const agents = this.#agentsAt(wallMs);
-    const { cutOffSinceMs, isWitnessed } = this;
+    const { cutOffSinceMs, hasRollCall } = this;
     const silent = this.#health.surelySilent;
-    const down = this.#health.look(agents, nowMs, () => this.#witness.roll());
+    const down = this.#health.evaluate(agents, nowMs, () => this.#routerReports.roll());
     if (!isDeepStrictEqual(silent, this.#health.surelySilent)) this.#silent.keep(this.#health.surelySilent);
-    const byWorker = new Map([...this.#unsettled].map((worker): [string, AgentSeen[]] => [worker, []]));
+    const byWorker = new Map([...this.#workersToRefresh].map((worker): [string, AgentSeen[]] => [worker, []]));
     for (const agent of agents) if (agent.worker !== undefined) byWorker.get(agent.worker)?.push(agent);
     const changed = [...byWorker].flatMap(([worker, own]) =>
       this.#update(worker, own, down.get(worker), wallMs) ? worker : [],
@@ -232,8 +232,8 @@ export class Workers {
       this.#daemon.log.info({ workers, down: this.#down.size }, "workers went down or returned");
       for (const listener of this.#listeners) listener(changed);
     }
-    if (cutOffSinceMs !== this.cutOffSinceMs || isWitnessed !== this.isWitnessed)
-      for (const listener of this.#cutListeners) listener();
+    if (cutOffSinceMs !== this.cutOffSinceMs || hasRollCall !== this.hasRollCall)
+      for (const listener of this.#minorityListeners) listener();
   }
 
   /**
@@ -243,9 +243,9 @@ export class Workers {
     if (agents.length === 0) this.#byWorker.delete(worker);
     else this.#byWorker.set(worker, { agents, wallMs });
     const isSettled = agents.length === 0 || (absence !== undefined && agents.every(({ isEnlisted }) => !isEnlisted));
-    if (isSettled) this.#unsettled.delete(worker);
+    if (isSettled) this.#workersToRefresh.delete(worker);
     const absent = agents
-      .flatMap(({ node }) => (this.vouches(node) ? [] : `${node} ${this.stateOf(node)}`))
+      .flatMap(({ node }) => (this.getsTraffic(node) ? [] : `${node} ${this.stateOf(node)}`))
       .sort()
       .join();
     const isSame =
@@ -261,17 +261,17 @@ export class Workers {
   #noteRow({ table, key }: ChangedRow): void {
     if (table === MEMBERS_TABLE_NAME || table === WORKERS_TABLE_NAME)
       this.#noteNode(recordKindOf(table, String(key[0]))?.key.partsIn(String(key[0]))?.[0] ?? "");
-    else if (table === ORDERS.table && key[1] === "removal") this.#unsettled.add(String(key[0]));
+    else if (table === ORDERS.table && key[1] === "removal") this.#workersToRefresh.add(String(key[0]));
   }
 
   #noteNode(node: string): void {
-    this.#noteName(this.#daemon.store.workers.all().get(node));
-    this.#hasNews = true;
+    this.#noteName(this.#daemon.database.workers.all().get(node));
+    this.#needsRefresh = true;
   }
 
-  #lookSoon(): void {
-    if (this.#membersAtLook <= LOOK_AT_ONCE_MEMBERS_MAX) this.look();
-    else this.#gathering ??= setTimeout(() => this.look(), GATHER_MS).unref();
+  #refreshSoon(): void {
+    if (this.#lastMemberCount <= IMMEDIATE_REFRESH_MEMBERS_MAX) this.refresh();
+    else this.#gathering ??= setTimeout(() => this.refresh(), GATHER_MS).unref();
   }
 
   /**
@@ -279,39 +279,41 @@ export class Workers {
    * name in `#workersToRefresh`.
    */
   #agentsAt(wallMs: number): AgentSeen[] {
-    const { store, nodeId, deadAtLastStop } = this.#daemon;
-    const enlisted = new Set([...store.members.roster(), nodeId]);
-    const formerNames = store.workers.formerNames();
-    for (const node of enlisted) this.#noteName(store.workers.all().get(node));
+    const { database, nodeId, deadAtLastStop } = this.#daemon;
+    const enlisted = new Set([...database.members.roster(), nodeId]);
+    const formerNames = database.workers.formerNames();
+    for (const node of enlisted) this.#noteName(database.workers.all().get(node));
     for (const { worker } of formerNames) this.#noteName(worker);
-    const own = store.owners.self.worker;
-    if (store.workers.nodesNamed(own).length > 0) this.#noteName(own);
+    const own = database.owners.self.worker;
+    if (database.workers.nodesNamed(own).length > 0) this.#noteName(own);
     const workers = new Map(
-      [...this.#unsettled].flatMap((worker) => store.workers.nodesNamed(worker).map((node) => [node, worker] as const)),
+      [...this.#workersToRefresh].flatMap((worker) =>
+        database.workers.nodesNamed(worker).map((node) => [node, worker] as const),
+      ),
     );
-    const replaced = replacedNodes(workers, (worker) => store.orders.of(worker));
-    this.#isReplaced = replaced.has(nodeId) && workers.get(nodeId) === store.owners.self.worker;
+    const replaced = replacedNodes(workers, (worker) => database.orders.of(worker));
+    this.#isReplaced = replaced.has(nodeId) && workers.get(nodeId) === database.owners.self.worker;
     const states = new Map(this.#daemon.members().map(({ nodeId: node, state }) => [node, state]));
-    this.#membersAtLook = Math.max(enlisted.size, states.size);
+    this.#lastMemberCount = Math.max(enlisted.size, states.size);
     const restoredForMs = this.#restoredForMs(wallMs);
     const present = [...new Set([...enlisted, ...workers.keys()])].map((node): AgentSeen => {
       const state = node === nodeId ? "alive" : states.get(node);
-      const gone = store.members.departure(node);
+      const gone = database.members.departure(node);
       const departure = gone && { how: gone.how, agoMs: wallMs - hlcToMs(gone.hlc) };
       const wasDead = deadAtLastStop.has(node);
       const worker = replaced.has(node) ? undefined : workers.get(node);
-      const isAwaited = store.members.wasDropped(node) && !store.members.isNodeEvicted(node);
+      const isAwaited = database.members.wasDropped(node) && !database.members.isNodeEvicted(node);
       const awaitedForMs = isAwaited ? restoredForMs : undefined;
       const isBehind = node !== nodeId && !this.#daemon.hasCaughtUpWith(node);
       const name = node === nodeId ? own : workers.get(node);
-      const standing = {
+      const records = {
         isEnlisted: enlisted.has(node),
-        isRemoved: name !== undefined && removedNodes(store.orders.of(name)).includes(node),
-        isInTransfer: worker !== undefined && isInTransfer(store.orders.of(worker), node, wallMs),
+        isRemoved: name !== undefined && removedNodes(database.orders.of(name)).includes(node),
+        isInTransfer: worker !== undefined && isInTransfer(database.orders.of(worker), node, wallMs),
         isUnnamed: node === nodeId && workers.get(node) !== own,
-        elders: name === undefined || !isUpFor("work", state) ? [] : this.#eldersOf(node, name),
+        olderNodes: name === undefined || !isUpFor("work", state) ? [] : this.#olderNodesOf(node, name),
       };
-      return { node, worker, state, departure, wasDead, awaitedForMs, isBehind, ...standing };
+      return { node, worker, state, departure, wasDead, awaitedForMs, isBehind, ...records };
     });
     const former = formerNames.map(({ node, worker }): AgentSeen => {
       return { node: `${node}/${worker}`, worker, state: undefined, isEnlisted: false, isFormerName: true };
@@ -323,18 +325,18 @@ export class Workers {
    * The nodes of the hosts that got the worker name before `node`, except removed ones. A host whose name is not
    * recorded yet counts as the newest.
    */
-  #eldersOf(node: string, worker: string): string[] {
-    const { store } = this.#daemon;
-    if (store.workers.nodesNamed(worker).every((it) => it === node)) return [];
-    const hosts = store.workerRows.hosts(worker);
+  #olderNodesOf(node: string, worker: string): string[] {
+    const { database } = this.#daemon;
+    if (database.workers.nodesNamed(worker).every((it) => it === node)) return [];
+    const hosts = database.workerRows.hosts(worker);
     const own = hosts.findIndex(({ nodes }) => nodes.includes(node));
     const older = own === -1 ? hosts.filter(() => this.isDistinct) : hosts.slice(0, own);
-    const removed = removedNodes(store.orders.of(worker));
+    const removed = removedNodes(database.orders.of(worker));
     return older.flatMap(({ nodes }) => nodes).filter((it) => !removed.includes(it));
   }
 
   #noteName(worker: string | undefined): void {
-    if (worker !== undefined) this.#unsettled.add(worker);
+    if (worker !== undefined) this.#workersToRefresh.add(worker);
   }
 
   /**
@@ -342,9 +344,9 @@ export class Workers {
    * unless the restore also took this agent off the roster, because a new host has no reason to expect the old ones.
    */
   #restoredForMs(wallMs: number): number | undefined {
-    const { store, nodeId } = this.#daemon;
-    if (!store.members.wasDropped(nodeId)) return undefined;
-    const first = store.members.firstEnlistment();
+    const { database, nodeId } = this.#daemon;
+    if (!database.members.wasDropped(nodeId)) return undefined;
+    const first = database.members.firstEnlistment();
     return first === undefined ? 0 : wallMs - hlcToMs(first);
   }
 }

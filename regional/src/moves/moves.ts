@@ -13,7 +13,7 @@ import {
   type RowWrite,
   type SqlValue,
   valueToJson,
-  witnessedMsOf,
+  safeWallMsOf,
 } from "@patina/base";
 import { API, type Body, type GivenAnswer, MOVED_TABLE } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
@@ -25,13 +25,13 @@ import type { Hono } from "hono";
 
 const MOVES = "_patina_moves";
 /** The most expired notes that one step deletes. */
-const FORGOTTEN_MAX = 100;
+const EXPIRED_NOTES_MAX = 100;
 const UNFINISHED_AFTER_MS = 600_000;
 const NAMED_MAX = 5;
 
 type Step = Body<typeof API.stepMove>;
 type NotedStep = Exclude<Step, { kind: "take" }>;
-type Store = Daemon["store"];
+type AgentDatabase = Daemon["database"];
 type Values = Readonly<Record<string, SqlValue>>;
 
 export function addMoveRoutes(app: Hono, daemon: Daemon): void {
@@ -45,35 +45,35 @@ export function addMoveRoutes(app: Hono, daemon: Daemon): void {
   daemon.watchFinding("unfinished-moves", () => unfinishedText(daemon));
 }
 
-function stateOf({ store }: Daemon, table: string, id: string): GivenAnswer<typeof API.getMove> {
-  const { region, row, note, app, writtenMs, noteApp, notedMs, nowMs } = machineAt(store, table, id);
-  const column = store.apps.worker(table, WORKER_COLUMN);
+function stateOf({ database }: Daemon, table: string, id: string): GivenAnswer<typeof API.getMove> {
+  const { region, row, note, app, writtenMs, noteApp, notedMs, nowMs } = machineAt(database, table, id);
+  const column = database.apps.worker(table, WORKER_COLUMN);
   const worker = column === undefined ? undefined : row?.[column];
   return {
     region,
     row: row ?? null,
     worker: typeof worker === "string" && worker !== "" ? worker : null,
     note: note ?? null,
-    seen: store.readObject(MOVES, { tbl: table, id })?.tag ?? null,
+    seen: database.readObject(MOVES, { tbl: table, id })?.tag ?? null,
     app,
     written_at: writtenMs,
     note_app: noteApp,
     noted_at: notedMs,
     now: nowMs,
     worker_column: column,
-    app_column: store.apps.column(table),
+    app_column: database.apps.column(table),
   };
 }
 
-function machineAt(store: Store, table: string, id: string): MachineAt {
-  assertMovable(store, table);
-  const values = store.readObject(table, { id })?.values;
-  const stored = store.readObject(MOVES, { tbl: table, id })?.values;
-  const [[hlc] = []] = store.read(`SELECT _patina_hlc FROM ${quoteName(rowsTable(table))} WHERE id = ?`, [id]);
+function machineAt(database: AgentDatabase, table: string, id: string): MachineAt {
+  assertMovable(database, table);
+  const values = database.readObject(table, { id })?.values;
+  const stored = database.readObject(MOVES, { tbl: table, id })?.values;
+  const [[hlc] = []] = database.read(`SELECT _patina_hlc FROM ${quoteName(rowsTable(table))} WHERE id = ?`, [id]);
   return {
-    region: store.cluster.name,
+    region: database.cluster.name,
     row: values && toJson(values),
-    app: values && appOf(store, table, values),
+    app: values && appOf(database, table, values),
     writtenMs: typeof hlc === "bigint" ? hlcToMs(hlc) : undefined,
     note: stored && (JSON.parse(String(stored["note"])) as MoveNote),
     noteApp: stored && String(stored["app"]),
@@ -82,7 +82,7 @@ function machineAt(store: Store, table: string, id: string): MachineAt {
   };
 }
 
-function appOf({ apps }: Store, table: string, values: Readonly<Record<string, unknown>>): string {
+function appOf({ apps }: AgentDatabase, table: string, values: Readonly<Record<string, unknown>>): string {
   const named = values[apps.column(table) ?? ""];
   return typeof named === "string" || typeof named === "number" || typeof named === "bigint" ? String(named) : "";
 }
@@ -91,13 +91,13 @@ function appOf({ apps }: Store, table: string, values: Readonly<Record<string, u
  * Translates a step into writes. `take` claims an existing row for this worker, `arrive` writes a row that comes from
  * another region, and `depart` deletes the row. Every step except `take` also writes a note.
  */
-function writesOf({ store }: Daemon, wanted: Step): RowWrite[] {
+function writesOf({ database }: Daemon, wanted: Step): RowWrite[] {
   const { table, id } = wanted;
-  const at = machineAt(store, table, id);
+  const at = machineAt(database, table, id);
   assertSameId(wanted);
-  const current = store.readObject(table, { id });
-  const column = store.apps.worker(table, WORKER_COLUMN);
-  const own = column === undefined ? {} : { [column]: store.owners.self.worker };
+  const current = database.readObject(table, { id });
+  const column = database.apps.worker(table, WORKER_COLUMN);
+  const own = column === undefined ? {} : { [column]: database.owners.self.worker };
   // The conditions make the write fail if the row changes between this read and the commit.
   const claiming = (values: Values): RowWrite => {
     if (current === undefined) return { table, values, claim: true, condition: { kind: "absent" } };
@@ -108,22 +108,23 @@ function writesOf({ store }: Daemon, wanted: Step): RowWrite[] {
     if (current === undefined) throw new AppError("row-absent", `${table} has no machine ${id}`);
     return [claiming({ ...current.values, ...toValues(wanted.set), ...own })];
   }
-  assertAsRead(store, wanted, at);
-  const app = wanted.kind === "arrive" ? appOf(store, table, wanted.row) : (wanted.app ?? at.app ?? at.noteApp ?? "");
-  const notes = noteWrites(store, wanted, app);
+  assertRowUnchanged(database, wanted, at);
+  const app =
+    wanted.kind === "arrive" ? appOf(database, table, wanted.row) : (wanted.app ?? at.app ?? at.noteApp ?? "");
+  const notes = noteWrites(database, wanted, app);
   if (wanted.kind === "arrive") return [claiming({ ...toValues(wanted.row), ...own }), ...notes];
   return wanted.kind === "depart" ? [{ ...claiming({ id }), deleted: true }, ...notes] : notes;
 }
 
 /** Stores the step's note, and deletes some that have expired. */
-function noteWrites({ moves }: Store, { table, id, note, seen }: NotedStep, app: string): RowWrite[] {
+function noteWrites({ moves }: AgentDatabase, { table, id, note, seen }: NotedStep, app: string): RowWrite[] {
   const { wallMs: atMs } = systemNow();
   const kept = moves.writing({ table, id, app, atMs, note: note as MoveNote });
   const condition: RowCondition = seen === null ? { kind: "absent" } : { kind: "at", tags: [seen] };
   const old = moves
     .all()
-    .filter((move) => isExpired(move, witnessedMsOf(systemNow())) && !(move.id === id && move.table === table));
-  return [{ ...kept, condition }, ...old.slice(0, FORGOTTEN_MAX).map((move) => moves.forgetting(move))];
+    .filter((move) => isExpired(move, safeWallMsOf(systemNow())) && !(move.id === id && move.table === table));
+  return [{ ...kept, condition }, ...old.slice(0, EXPIRED_NOTES_MAX).map((move) => moves.forgetting(move))];
 }
 
 /** Rejects a step that changes the row's id, because that would create a second machine. */
@@ -137,7 +138,7 @@ function assertSameId(wanted: Step): void {
 }
 
 /** Rejects a step if the row has changed since the command read it and planned the step. */
-function assertAsRead(store: Store, { kind, table, id, note, read }: NotedStep, at: MachineAt): void {
+function assertRowUnchanged(database: AgentDatabase, { kind, table, id, note, read }: NotedStep, at: MachineAt): void {
   if (read !== undefined) {
     if (isAsRead(read && { app: read.app, writtenMs: read.written_at }, at)) return;
     throw new AppError("version-mismatch", `the row of ${id} has changed since it was read`, { hint: "Try again." });
@@ -146,13 +147,13 @@ function assertAsRead(store: Store, { kind, table, id, note, read }: NotedStep, 
   // copy of the row at the destination, which shows whether that row really replaces this one.
   if (kind !== "depart" || at.row === undefined) return;
   const isLeaving = at.note?.state === "leaving" && at.note.number === note.number;
-  if (note.row !== undefined && (isLeaving || appOf(store, table, note.row) === at.app)) return;
+  if (note.row !== undefined && (isLeaving || appOf(database, table, note.row) === at.app)) return;
   throw new AppError("bad-request", `${id} stays in ${at.region}, since ${note.region} has no row that replaces it`, {
     hint: "Run `patina move MACHINE --to WORKER` with the same release as this agent.",
   });
 }
 
-function assertMovable({ apps }: Store, table: string): void {
+function assertMovable({ apps }: AgentDatabase, table: string): void {
   const key = apps.key(table).join();
   if (key === "id" && apps.column(table) !== undefined) return;
   throw new AppError("bad-request", `machines cannot move in table ${table}`, {
@@ -168,9 +169,11 @@ function toJson(values: Values): Record<string, unknown> {
  * The text of the finding `unfinished-moves`. An interrupted move does not affect lookups, but may leave a surplus row
  * behind.
  */
-function unfinishedText({ store }: Daemon): string | undefined {
+function unfinishedText({ database }: Daemon): string | undefined {
   const { wallMs } = systemNow();
-  const open = store.moves.all().filter((move) => isUnfinished(move.note) && wallMs - move.atMs > UNFINISHED_AFTER_MS);
+  const open = database.moves
+    .all()
+    .filter((move) => isUnfinished(move.note) && wallMs - move.atMs > UNFINISHED_AFTER_MS);
   if (open.length === 0) return undefined;
   const named = open
     .slice(0, NAMED_MAX)

@@ -4,26 +4,26 @@
  * `moves.ts` writes them.
  */
 import type { Moves } from "@patina/endpoints";
-import { isNews, toldNote, toldUntilMs } from "@patina/moves";
-import type { SqliteStore } from "@patina/database";
+import { isRecentMove, visibleNote, noteUnchangedUntilMs } from "@patina/moves";
+import type { ReplicatedDatabase } from "@patina/database";
 import { systemNow } from "@patina/system";
 
-type Store = Pick<SqliteStore, "moves">;
+type MovesSource = Pick<ReplicatedDatabase, "moves">;
 
 /** Whether a machine of the app moved from or to this region so recently that readers may still ask here for it. */
-export function hasMovedLately({ moves }: Store, app: string): boolean {
+export function hasMovedLately({ moves }: MovesSource, app: string): boolean {
   const { wallMs } = systemNow();
-  return moves.of(app).some((move) => isNews(move, wallMs));
+  return moves.of(app).some((move) => isRecentMove(move, wallMs));
 }
 
 /** The notes that subscribers of the app currently need, by machine id. */
-export function movesOf({ moves }: Store, app: string): Moves {
+export function movesOf({ moves }: MovesSource, app: string): Moves {
   const { wallMs } = systemNow();
-  const told = moves.of(app).flatMap((move) => {
-    const note = toldNote(move, wallMs);
+  const entries = moves.of(app).flatMap((move) => {
+    const note = visibleNote(move, wallMs);
     return note === undefined ? [] : [[move.id, note] as const];
   });
-  return Object.fromEntries(told);
+  return Object.fromEntries(entries);
 }
 
 /**
@@ -34,9 +34,9 @@ export class AgingNotes {
   readonly #untilMs = new Map<string, number>();
 
   /** Records when the app's notes will next change. Call it before reading the app. */
-  watch({ moves }: Store, app: string): void {
+  watch({ moves }: MovesSource, app: string): void {
     const { wallMs } = systemNow();
-    const untilMs = moves.of(app).reduce((ms, move) => Math.min(ms, toldUntilMs(move, wallMs)), Infinity);
+    const untilMs = moves.of(app).reduce((ms, move) => Math.min(ms, noteUnchangedUntilMs(move, wallMs)), Infinity);
     if (untilMs < (this.#untilMs.get(app) ?? Infinity)) this.#untilMs.set(app, untilMs);
   }
 

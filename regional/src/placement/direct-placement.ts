@@ -28,9 +28,9 @@ export function directPlacement(finder: PlacementFinder, parts: Pick<RegionParts
   return (url) => {
     const app = PLAIN.exec(url)?.[1];
     if (app === undefined || !finder.isCurrent) return undefined;
-    const kept = byApp.get(app);
-    const placement = kept === undefined ? finder.lastingHere(app) : undefined;
-    if (placement === undefined) return kept;
+    const cached = byApp.get(app);
+    const placement = cached === undefined ? finder.cacheablePlacement(app) : undefined;
+    if (placement === undefined) return cached;
     const json = JSON.stringify(placement);
     const answer = { status: PLACEMENT_STATUS.found, json, bytes: Buffer.byteLength(json) };
     byApp.set(app, answer);

@@ -94,7 +94,7 @@ export class FollowedFile {
    * True if a failed file could not be deleted yet. It must not be reused, or its outdated apps would count as current
    * again.
    */
-  #isSpoiled = false;
+  #isDeletionPending = false;
   #isFailing = false;
   #restartingLog: Promise<void> | undefined;
 
@@ -103,10 +103,10 @@ export class FollowedFile {
     const { dir, source } = options;
     this.#options = options;
     this.#path = join(dir, "followed.db");
-    if (existsSync(this.#path)) this.#orDelete(() => this.#load());
-    source.link.mirror.onChanged((app) => this.#note(app));
-    source.onDropped((app) => this.#note(app));
-    source.link.onStanding(() => this.#saveWithin(SAVE_AFTER_MS));
+    if (existsSync(this.#path)) this.#deleteFileOnError(() => this.#load());
+    source.link.mirror.onChanged((app) => this.#queueSave(app));
+    source.onDropped((app) => this.#queueSave(app));
+    source.link.onStatusChange(() => this.#saveWithin(SAVE_AFTER_MS));
   }
 
   /**
@@ -120,12 +120,12 @@ export class FollowedFile {
   close(): void {
     clearTimeout(this.#timer);
     this.#dueMs = -Infinity;
-    this.#orDelete(() => this.#save(Infinity));
+    this.#deleteFileOnError(() => this.#save(Infinity));
     this.#db?.close();
   }
 
   #open(): Database {
-    if (this.#isSpoiled) this.#delete();
+    if (this.#isDeletionPending) this.#delete();
     this.#db ??= new Database(this.#path);
     return this.#db;
   }
@@ -136,7 +136,7 @@ export class FollowedFile {
     const { wallMs, monotonicMs: nowMs } = systemNow();
     // Converts a saved time to the monotonic clock. If the wall clock was set back, the result must still not lie in
     // the future.
-    const local = (ms: number): number => nowMs - Math.max(0, wallMs - ms);
+    const toMonotonic = (ms: number): number => nowMs - Math.max(0, wallMs - ms);
     for (const table of ["apps", "patches"])
       db.exec(`UPDATE ${table} SET stale_since = (SELECT current_at FROM link) WHERE stale_since IS NULL`);
     db.exec("DELETE FROM patches WHERE base IS NOT (SELECT arrived FROM apps WHERE app = patches.app)");
@@ -158,13 +158,17 @@ export class FollowedFile {
       );
       const [, , arrivedMs, staleSinceMs] = later.at(-1) ?? first;
       const need = part.short === true ? "endpoints" : "rows";
-      source.link.follow(app, need === "rows", { part, atMs: local(arrivedMs), staleSinceMs: local(staleSinceMs) });
+      source.link.follow(app, need === "rows", {
+        part,
+        atMs: toMonotonic(arrivedMs),
+        staleSinceMs: toMonotonic(staleSinceMs),
+      });
       view.adopt(app, need);
       this.#saved.set(app, undefined);
     }
   }
 
-  #note(app: string): void {
+  #queueSave(app: string): void {
     if (!this.#saved.has(app) && this.#partOf(app) === undefined) return;
     this.#unsaved.add(app);
     this.#saveWithin(SAVE_AFTER_MS);
@@ -184,7 +188,7 @@ export class FollowedFile {
     this.#timer = setTimeout(() => {
       this.#dueMs = Infinity;
       if (this.#restartingLog !== undefined) return this.#saveWithin(SAVE_AFTER_MS);
-      const isSaved = this.#orDelete(() => {
+      const isSaved = this.#deleteFileOnError(() => {
         this.#save(monotonicMs() + SAVING_MS_MAX);
         this.#restartLongLog();
       });
@@ -255,7 +259,7 @@ export class FollowedFile {
    * Runs `work`, and returns whether it succeeded. After an error it deletes the file, so that the next save starts a
    * new one.
    */
-  #orDelete(work: () => void): boolean {
+  #deleteFileOnError(work: () => void): boolean {
     try {
       work();
       this.#isFailing = false;
@@ -282,9 +286,9 @@ export class FollowedFile {
   }
 
   #delete(): void {
-    this.#isSpoiled = true;
+    this.#isDeletionPending = true;
     for (const suffix of ["", "-wal", "-shm"]) rmSync(this.#path + suffix, { force: true, recursive: true });
-    this.#isSpoiled = false;
+    this.#isDeletionPending = false;
   }
 }
 

@@ -6,14 +6,14 @@
 import type { Daemon } from "@patina/daemon";
 import { AppNames, relatedNames, type Spellings } from "@patina/placement";
 import { appNames } from "../machines/app-list.js";
-import type { Detail } from "../machines/detail.js";
+import type { AppReader } from "../machines/app-reader.js";
 import type { RegionParts } from "../machines/region-parts.js";
 import { Backlog } from "@patina/view";
 import { systemClock } from "@patina/view-io";
 
 export class OwnNames {
   readonly #daemon: Daemon;
-  readonly #detail: Detail;
+  readonly #appReader: AppReader;
   readonly #onChanged: (name: string) => void;
   readonly #names = new AppNames();
   readonly #apps = new Set<string>();
@@ -21,9 +21,9 @@ export class OwnNames {
   #isStarted = false;
 
   /** `onChanged` is called with a name whose spellings have changed. */
-  constructor(daemon: Daemon, detail: Detail, parts: RegionParts, onChanged: (name: string) => void) {
+  constructor(daemon: Daemon, appReader: AppReader, parts: RegionParts, onChanged: (name: string) => void) {
     this.#daemon = daemon;
-    this.#detail = detail;
+    this.#appReader = appReader;
     this.#onChanged = onChanged;
     parts.onChanged((app) => {
       if (!this.#isStarted) return;
@@ -44,7 +44,7 @@ export class OwnNames {
 
   #load(): void {
     this.#isStarted = true;
-    appNames(this.#daemon, this.#detail).then(
+    appNames(this.#daemon, this.#appReader).then(
       (apps) => {
         if (!this.#isStarted) return; // The agent has stopped meanwhile.
         for (const app of [...this.#apps, ...apps]) if (relatedNames(app).length > 0) this.#unchecked.add(app);
@@ -54,7 +54,7 @@ export class OwnNames {
   }
 
   #check(app: string): void {
-    const isThere = this.#detail.classOf(app) !== undefined;
+    const isThere = this.#appReader.classOf(app) !== undefined;
     if (isThere === this.#apps.has(app)) return;
     if (isThere) this.#apps.add(app);
     else this.#apps.delete(app);

@@ -8,7 +8,7 @@ import { connectToRouters, systemClock } from "@patina/view-io";
 import { defaultViewConfig, routerLinkConfig, View, WorkerSource } from "@patina/view";
 import { afterAll, afterEach, expect, onTestFinished, test } from "vitest";
 import { RegionParts } from "../machines/region-parts.js";
-import { Detail } from "../machines/detail.js";
+import { AppReader } from "../machines/app-reader.js";
 import { PlacementFinder } from "./placement.js";
 import { openRegionStore } from "../testing/region-store.js";
 
@@ -26,14 +26,14 @@ async function router(status: number, document: unknown): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-const { store, write, close } = openRegionStore();
+const { database, write, close } = openRegionStore();
 afterAll(close);
 write({ table: "machines", values: { id: "m1", app: "here", state: "started", address: "10.0.0.1:80" } });
-const daemon = { store, hasSynced: true, freshness: FRESH, members: () => [], onEvent: () => undefined };
+const daemon = { database, hasSynced: true, freshness: FRESH, members: () => [], onEvent: () => undefined };
 const parts = new RegionParts({
   daemon,
-  detail: new Detail(store),
-  vouching: { about: () => ({ hosts: { worker: {} } }), onChanged: () => undefined },
+  appReader: new AppReader(database),
+  availability: { about: () => ({ hosts: { worker: {} } }), onChanged: () => undefined },
   rules,
 });
 afterAll(() => parts.close());

@@ -13,7 +13,7 @@ import {
   isWhole,
   nearestFirst,
   type PlacedRegion,
-  type Known,
+  type KnownApp,
   type Placement,
   type Question,
   type ResolveOptions,
@@ -21,7 +21,7 @@ import {
   withEndpoints,
 } from "@patina/placement";
 import { monotonicMs } from "@patina/system";
-import { aged, ALL_OTHERS, placedHere, type Need, type Seen, type View, type WorkerSource } from "@patina/view";
+import { aged, ALL_OTHERS, placedHere, type Need, type AppSnapshot, type View, type WorkerSource } from "@patina/view";
 import type { RegionParts } from "../machines/region-parts.js";
 
 export interface PlacementRequest {
@@ -42,7 +42,7 @@ export interface PlacementFinderOptions {
   /** How long this agent's replica has been stale, or 0 if it is current. See `OwnRegion.staleMs`. */
   readonly staleMs: () => number;
   readonly view: View;
-  readonly source: Pick<WorkerSource, "link" | "own" | "ownStanding" | "whyNoRouter">;
+  readonly source: Pick<WorkerSource, "link" | "own" | "ownContact" | "whyNoRouter">;
   /** Whether this region is known to be the only one, in a fleet without routers. See `OwnRegion.isWholeFleet`. */
   readonly isWholeFleet: () => boolean;
   readonly rules: EndpointRules;
@@ -59,23 +59,25 @@ export class PlacementFinder {
 
   /** True if this agent has all changes of its region, and the region does not count as lost or returning. */
   get isCurrent(): boolean {
-    return this.#options.parts.hasSynced() && this.#options.staleMs() === 0 && this.#standing.contact === undefined;
+    return (
+      this.#options.parts.hasSynced() && this.#options.staleMs() === 0 && this.#ownRegionStatus.contact === undefined
+    );
   }
 
   /**
    * This worker's assessment of its own region: whether it is lost or returning (`contact`), and whether only a
    * minority of its agents is left.
    */
-  get #standing(): Pick<PlacedRegion, "contact" | "minority"> {
+  get #ownRegionStatus(): Pick<PlacedRegion, "contact" | "minority"> {
     const { source } = this.#options;
-    return source.ownStanding(source.link.failure === undefined);
+    return source.ownContact(source.link.failure === undefined);
   }
 
   /**
    * Returns the response that `find` would give from this region alone, if it can be cached. It stays valid until the
    * app or `isWholeFleet` changes, or `isCurrent` becomes false.
    */
-  lastingHere(app: string): Placement | undefined {
+  cacheablePlacement(app: string): Placement | undefined {
     const { region, parts, isWholeFleet } = this.#options;
     const { part } = parts.replyOf(app);
     const here = part && placedHere(region, part, 0);
@@ -89,24 +91,24 @@ export class PlacementFinder {
     const { region, source, staleMs, view } = this.#options;
     const { link } = source;
     if (this.#options.isWholeFleet()) return this.#inOnlyRegion(app, optionsOf(query));
-    if (staleMs() > 0 && this.#follow(app, "own")?.isPending === true) await settled(view, app, "own");
-    const placed = isEverywhere ? undefined : this.#here(app);
+    if (staleMs() > 0 && this.#subscribe(app, "own")?.isPending === true) await settled(view, app, "own");
+    const placed = isEverywhere ? undefined : this.#inOwnRegion(app);
     // Skip the local rows if they are too old for the client. A router may reach a more current agent of this region.
     const here = placed !== undefined && placed.ageMs > 0 && !accepts(optionsOf(query), placed) ? undefined : placed;
     // The local response is incomplete, because the other regions have not been asked.
     const own = here && this.#placement(app, [here], { complete: false, missing: [] });
-    const standing = this.#standing;
-    if (standing.contact === undefined && own !== undefined && (await this.#serves(own))) return own;
+    const ownStatus = this.#ownRegionStatus;
+    if (ownStatus.contact === undefined && own !== undefined && (await this.#isEnoughLocally(own))) return own;
     const options = optionsOf(query);
-    const recalled = this.#recall(this.#follow(app), options);
-    if (recalled !== undefined) return recalled;
+    const cached = this.#fromCache(this.#subscribe(app), options);
+    if (cached !== undefined) return cached;
     const answer = link.isSilent ? { reason: link.failure ?? "" } : await this.#askRouters(app, query);
     if (!("result" in answer)) return this.#lastKnown(app, options, answer.reason);
     // For its own region, the worker's assessment replaces the router's.
     const regions = this.#amended(answer, options, here !== undefined).map((it): PlacedRegion => {
       if (it.region !== region) return it;
       const { contact: _contact, minority: _minority, ...judgedHere } = it;
-      return { ...judgedHere, ...standing };
+      return { ...judgedHere, ...ownStatus };
     });
     if (regions.length === 0) return answer;
     const { endpoints: _beforeAmending, ...rest } = answer;
@@ -145,7 +147,7 @@ export class PlacementFinder {
    * The app in this worker's region. If a stale worker has read it through a router, it is flagged as cached (`kept`),
    * and its age includes that detour.
    */
-  #here(app: string): PlacedRegion | undefined {
+  #inOwnRegion(app: string): PlacedRegion | undefined {
     const { here, liveAge } = this.#options.source.own(app, "rows");
     if (here === undefined || liveAge === undefined) return here;
     const ageMs = Math.max(here.ageMs, liveAge(monotonicMs()));
@@ -156,11 +158,11 @@ export class PlacementFinder {
    * Whether the local region's response is enough, which normally requires a healthy endpoint. Machines without
    * addresses suffice for an app that has no endpoint in any region, such as a queue consumer.
    */
-  async #serves({ app, regions, endpoints = [] }: Placement): Promise<boolean> {
+  async #isEnoughLocally({ app, regions, endpoints = [] }: Placement): Promise<boolean> {
     const { rules, view } = this.#options;
     if (endpoints.some(({ health }) => health === "passing")) return true;
     if (regions[0]?.class !== "serving" || listMachines(regions, rules).length > 0) return false;
-    const seen = this.#follow(app, "endpoints") && (await settled(view, app, "endpoints"));
+    const seen = this.#subscribe(app, "endpoints") && (await settled(view, app, "endpoints"));
     return (seen?.endpoints()?.length ?? 0) === 0;
   }
 
@@ -173,10 +175,10 @@ export class PlacementFinder {
     options: ResolveOptions,
     prefersOwn: boolean,
   ): readonly PlacedRegion[] {
-    const untold = missing
+    const unreached = missing
       .map(({ region }) => region)
       .filter((region) => !regions.some((it) => it.region === region && it.source !== "index"));
-    const wanted = prefersOwn ? [this.#options.region, ...untold] : untold;
+    const wanted = prefersOwn ? [this.#options.region, ...unreached] : unreached;
     if (wanted.length === 0) return regions;
     const better = this.#known(app, options, "the router does not reach it").filter(
       ({ region, source }) => wanted.includes(region) && source !== "index",
@@ -188,7 +190,7 @@ export class PlacementFinder {
    * Subscribes to the app, so that it stays known while the routers are down. If the view is full, the lookup continues
    * without a subscription.
    */
-  #follow(app: string, need: Need = "rows"): Seen | undefined {
+  #subscribe(app: string, need: Need = "rows"): AppSnapshot | undefined {
     try {
       return appNameProblem(app) === undefined ? this.#options.view.peek(app, need) : undefined;
     } catch (thrown) {
@@ -198,8 +200,8 @@ export class PlacementFinder {
   }
 
   /** Builds the response from the view, if that is complete and the client accepts its age. */
-  #recall(
-    seen: Seen | undefined,
+  #fromCache(
+    seen: AppSnapshot | undefined,
     { maxAgeMs = 0, requireLive, wait, regions, near }: ResolveOptions,
   ): Placement | undefined {
     if (seen?.placement.complete !== true || requireLive === true || wait !== undefined || regions !== undefined)
@@ -217,10 +219,15 @@ export class PlacementFinder {
   /** Builds the incomplete response that is given when no router responds. */
   #lastKnown(app: string, options: ResolveOptions, reason: string): Placement {
     const regions = this.#known(app, options, reason);
-    const seen = this.#follow(app);
-    const hasLastWord = seen?.hasPartialMap === false || seen?.hasLastWord;
+    const seen = this.#subscribe(app);
+    const expectsNoOtherRegion = seen?.hasPartialMap === false || seen?.expectsNoOtherRegion;
     const missing = [{ region: ALL_OTHERS, reason }];
-    return this.#placement(app, regions, { complete: false, missing, hasLastWord }, options);
+    return this.#placement(
+      app,
+      regions,
+      { complete: false, missing, expectsNoOtherRegion: expectsNoOtherRegion },
+      options,
+    );
   }
 
   /**
@@ -229,22 +236,22 @@ export class PlacementFinder {
   #known(app: string, options: ResolveOptions, reason: string): PlacedRegion[] {
     const { maxAgeMs = Infinity, requireLive, regions } = options;
     const { region: own } = this.#options;
-    const [seen, nowMs] = [this.#follow(app), monotonicMs()];
-    const far = (requireLive === true ? [] : (seen?.placement.regions ?? []))
+    const [seen, nowMs] = [this.#subscribe(app), monotonicMs()];
+    const remote = (requireLive === true ? [] : (seen?.placement.regions ?? []))
       .filter(({ region }) => region !== own && regions?.includes(region) !== false)
       .map((it): PlacedRegion => {
         if (it.ageMs > 0 || seen === undefined) return aged(it, nowMs - (seen?.madeMs ?? nowMs));
         return { ...it, grade: "stale", source: "kept", ageMs: seen.ageMs(nowMs), note: reason };
       })
       .filter(({ ageMs }) => ageMs <= maxAgeMs);
-    const here = regions?.includes(own) === false ? undefined : this.#here(app);
-    return here === undefined || !accepts(options, here) ? far : [here, ...far];
+    const here = regions?.includes(own) === false ? undefined : this.#inOwnRegion(app);
+    return here === undefined || !accepts(options, here) ? remote : [here, ...remote];
   }
 
   #placement(
     app: string,
     all: readonly PlacedRegion[],
-    known: Pick<Placement, "complete" | "missing"> & Pick<Known, "hasLastWord">,
+    known: Pick<Placement, "complete" | "missing"> & Pick<KnownApp, "expectsNoOtherRegion">,
     { near, regions: named }: Pick<Question, "near" | "regions"> = {},
   ): Placement {
     const { region: ownRegion, rules, view } = this.#options;
@@ -254,9 +261,9 @@ export class PlacementFinder {
     const resultIfEmpty = complete ? "absent" : "unknown";
     const result = regions.length > 0 ? "found" : resultIfEmpty;
     const placement = { app, result, complete, regions, missing: known.missing } as const;
-    const { hasLastWord } = known;
+    const { expectsNoOtherRegion: expectsNoOtherRegion } = known;
     return withEndpoints(
-      { placement, hasLastWord },
+      { placement, expectsNoOtherRegion: expectsNoOtherRegion },
       { near, regions: named },
       { rules, places: view.regions, ownRegion },
     );

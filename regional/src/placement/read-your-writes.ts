@@ -18,9 +18,9 @@ const WAITERS_MAX = 1024;
 /** The longest wait, whatever the reader asks for. */
 const WAIT_MS_MAX = 30_000;
 /** Frequent polling is fine, because a write normally arrives within milliseconds, and each check is one map lookup. */
-const LOOK_EVERY_MS = 4;
+const POLL_EVERY_MS = 4;
 
-export class Waiting {
+export class WriteWaiter {
   readonly #daemon: Daemon;
   #waiters = 0;
 
@@ -40,9 +40,9 @@ export class Waiting {
     const deadlineMs = systemNow().monotonicMs + Math.min(withinMs, WAIT_MS_MAX);
     this.#waiters++;
     try {
-      while (!holds(this.#daemon.store.held.get(origin), version)) {
+      while (!holds(this.#daemon.database.held.get(origin), version)) {
         if (systemNow().monotonicMs >= deadlineMs) throw notYet(origin, version);
-        await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
+        await new Promise((resolve) => setTimeout(resolve, POLL_EVERY_MS));
       }
     } finally {
       this.#waiters--;
@@ -55,8 +55,8 @@ export class Waiting {
    * its node may still be a known member.
    */
   #isOurs(origin: OriginId): boolean {
-    const { store, nodeId } = this.#daemon;
-    if (store.held.get(origin) !== undefined) return true;
+    const { database, nodeId } = this.#daemon;
+    if (database.held.get(origin) !== undefined) return true;
     const node = originNode(origin);
     return node === nodeId || this.#daemon.members().some((member) => member.nodeId === node);
   }

@@ -31,23 +31,23 @@ import {
   WorkerSource,
 } from "@patina/view";
 import { appNames } from "../machines/app-list.js";
-import type { Detail } from "../machines/detail.js";
+import type { AppReader } from "../machines/app-reader.js";
 import { OwnWrites } from "../machines/own-writes.js";
 import { PeerProbe } from "../machines/peer-probe.js";
 import { RegionParts } from "../machines/region-parts.js";
 import { staleMsOf } from "../machines/staleness.js";
-import type { Vouching } from "../machines/vouching.js";
+import type { MachineAvailability } from "../machines/machine-availability.js";
 import type { Workers } from "../machines/workers.js";
 import type { Routers } from "../routers/routers.js";
 import { FollowedFile } from "./followed-file.js";
 import { OwnNames } from "./own-names.js";
-import { parseToken, Waiting } from "./read-your-writes.js";
+import { parseToken, WriteWaiter } from "./read-your-writes.js";
 
 export interface WorkerViewOptions {
   readonly daemon: Daemon;
-  readonly detail: Detail;
+  readonly appReader: AppReader;
   readonly workers: Workers;
-  readonly vouching: Vouching;
+  readonly availability: MachineAvailability;
   readonly routers: Routers;
   readonly rules: EndpointRules;
   /** How long the last known machines of other regions are kept while no router is reachable. */
@@ -56,7 +56,7 @@ export interface WorkerViewOptions {
 
 export interface WorkerView {
   readonly parts: RegionParts;
-  readonly waiting: Waiting;
+  readonly waiting: WriteWaiter;
   /** The feed to which routers subscribe. */
   readonly feed: Feed;
   /**
@@ -79,7 +79,7 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
   const { daemon, routers, rules, keepMs } = options;
   const { address, advertise = address } = daemon.config.gossip;
   const parts = new RegionParts({ ...options, ownAddress: advertise });
-  const waiting = new Waiting(daemon);
+  const waiting = new WriteWaiter(daemon);
   const feed = feedOf(options, parts, waiting);
   const probe = new PeerProbe(daemon);
   const source = new WorkerSource({
@@ -93,7 +93,7 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
     keepMs,
     onUpdate: watchView(daemon.metrics.registry, { followed: () => view.size, watchers: () => watches.watchers }),
   });
-  source.link.onStanding(() => (source.link.failure === undefined ? undefined : routers.noteFailure()));
+  source.link.onStatusChange(() => (source.link.failure === undefined ? undefined : routers.noteFailure()));
   daemon.watchFinding(
     "unreachable-routers",
     () => (routers.isStandalone ? undefined : linkFault(source.link)),
@@ -102,10 +102,10 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
   daemon.watchFinding("oversized-apps", () => parts.fault);
   watchIsolation(options, source, probe);
   const view: View = new View({ clock, config: viewConfig, source });
-  const watches: Watches = new Watches({ view, rules, ownRegion: daemon.store.cluster.name, isOff: () => false });
+  const watches: Watches = new Watches({ view, rules, ownRegion: daemon.database.cluster.name, isOff: () => false });
   const restartLog = async (path: string): Promise<void> => daemon.restartLogOf(path);
   const file = new FollowedFile({ dir: daemon.config.node_dir, log: daemon.log, source, view, keepMs, restartLog });
-  const watchFeed = watchFeedOf(parts, source, daemon.store.cluster.generation);
+  const watchFeed = watchFeedOf(parts, source, daemon.database.cluster.generation);
   daemon.onStop(async () => {
     await file.settled();
     for (const part of [watchFeed, watches, file, view, source, parts]) part.close();
@@ -129,7 +129,7 @@ function linkFault({ failure }: WorkerSource["link"]): string | undefined {
  * text says where the clients' traffic goes.
  */
 function watchIsolation({ daemon, workers }: WorkerViewOptions, source: WorkerSource, probe: PeerProbe): void {
-  const { name } = daemon.store.cluster;
+  const { name } = daemon.database.cluster;
   const isIsolated = (): boolean => workers.cutOffSinceMs !== undefined && source.borrowed.isCurrent;
   daemon.onStop(everySeconds(1, () => probe.tick(isIsolated())));
   daemon.watchFinding("isolated-worker", () => {
@@ -140,8 +140,12 @@ function watchIsolation({ daemon, workers }: WorkerViewOptions, source: WorkerSo
   });
 }
 
-function feedOf({ daemon, detail, workers, vouching }: WorkerViewOptions, parts: RegionParts, waiting: Waiting): Feed {
-  const { generation } = daemon.store.cluster;
+function feedOf(
+  { daemon, appReader, workers, availability }: WorkerViewOptions,
+  parts: RegionParts,
+  waiting: WriteWaiter,
+): Feed {
+  const { generation } = daemon.database.cluster;
   const feed = new Feed({
     clock,
     appsMax: viewConfig.appsMax,
@@ -150,15 +154,15 @@ function feedOf({ daemon, detail, workers, vouching }: WorkerViewOptions, parts:
       status: () => ({
         generation,
         lag_ms: 0,
-        excluded: vouching.excluded,
+        excluded: availability.excluded,
         ...(daemon.hasSynced ? {} : { behind: true }),
         ...(workers.cutOffSinceMs === undefined ? {} : { unreached: 1 }),
-        ...(workers.isWitnessed && { witnessed: true }),
+        ...(workers.hasRollCall && { witnessed: true }),
         ...(daemon.freshness.staleSinceMs === undefined ? {} : { stale_ms: staleMsOf(daemon) }),
         ...(daemon.freshness.isUneven ? { uneven: true } : {}),
       }),
       // An agent with an unwritable disk cannot catch up, and its old data is better than no response.
-      apps: () => (parts.hasSynced() || daemon.store.refusesWrites ? appNames(daemon, detail) : undefined),
+      apps: () => (parts.hasSynced() || daemon.database.refusesWrites ? appNames(daemon, appReader) : undefined),
       wait: async (token, withinMs) => waiting.until(parseToken(token), withinMs),
     },
   });
@@ -171,7 +175,7 @@ function watchFeedOf(parts: RegionParts, { borrowed }: WorkerSource, generation:
   const replyOf = (app: string): AppReply<RegionPart> | undefined => {
     if (borrowed.isAwaited(app)) return undefined;
     const reply = parts.replyOf(app);
-    const instead = borrowed.instead(app, reply.part);
+    const instead = borrowed.replacementFor(app, reply.part);
     if (instead === undefined) return reply;
     const { part, staleMs } = instead;
     return { app, part: staleMs > (part.age_ms ?? 0) ? { ...part, age_ms: staleMs } : part };
@@ -195,24 +199,24 @@ function watchFeedOf(parts: RegionParts, { borrowed }: WorkerSource, generation:
  * Describes this worker's region to `WorkerSource`. Listeners are called with undefined when all apps may have changed.
  */
 function ownRegion(
-  { daemon, detail, workers, routers }: WorkerViewOptions,
+  { daemon, appReader, workers, routers }: WorkerViewOptions,
   parts: RegionParts,
   probe: PeerProbe,
 ): OwnRegion {
   const listeners = new Set<(name: string) => void>();
-  const names = new OwnNames(daemon, detail, parts, (name) => listeners.forEach((listener) => listener(name)));
+  const names = new OwnNames(daemon, appReader, parts, (name) => listeners.forEach((listener) => listener(name)));
   const writes = new OwnWrites(daemon);
   return {
-    name: daemon.store.cluster.name,
-    worker: daemon.store.owners.self.worker,
+    name: daemon.database.cluster.name,
+    worker: daemon.database.owners.self.worker,
     isStandalone: () => routers.isStandalone,
     isWholeFleet: () => routers.isWholeFleet,
     hasWritten: (app, id) => writes.has(app, id),
     replyOf: (app) => parts.replyOf(app),
     spellingsOf: (lower) => names.spellingsOf(lower),
     staleMs: () => staleMsOf(daemon),
-    isFrozen: () => daemon.store.refusesWrites,
-    isWitnessed: () => workers.isWitnessed,
+    isFrozen: () => daemon.database.refusesWrites,
+    hasRollCall: () => workers.hasRollCall,
     reachesNoPeer: () => probe.reachesNone,
     cutOffSinceMs: () => workers.cutOffSinceMs,
     onChanged: (listener) => {
@@ -247,7 +251,7 @@ function ownCatalog(
   { daemon, rules }: WorkerViewOptions,
   { feed, source, view }: Pick<WorkerView, "feed" | "source" | "view">,
 ): CatalogParts {
-  const { name } = daemon.store.cluster;
+  const { name } = daemon.database.cluster;
   // Both ends of this link are in the same process, so there is no connection that pings would have to test.
   const config = { ...defaultLinkConfig, pingEveryMs: 1000 };
   return {

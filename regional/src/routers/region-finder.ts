@@ -17,7 +17,7 @@ import { type Roll, ROLL_CALL, Rolls } from "@patina/endpoints";
 import { type KnownHere, OtherAgents, type RegionAtRouter } from "@patina/border";
 import { newSeed, systemNow } from "@patina/system";
 import { z } from "zod";
-import type { Witness } from "../machines/host-agent.js";
+import type { RouterReports } from "../machines/host-agent.js";
 import type { Routers } from "./routers.js";
 
 const PAUSE_MIN_MS = 1000;
@@ -44,7 +44,7 @@ const membersDocument = z.object({ cluster: z.object({ name: z.string() }), self
 
 const isLive = (state: string | undefined): boolean => isUpFor("presence", state);
 
-export class RegionFinder implements Witness {
+export class RegionFinder implements RouterReports {
   readonly #daemon: Daemon;
   readonly #routers: Routers;
   readonly #others: OtherAgents;
@@ -69,13 +69,13 @@ export class RegionFinder implements Witness {
     this.#daemon.onStop(() => this.#stopped.abort());
     this.#daemon.watchFinding("divided-region", () => this.#fault());
     this.#daemon.onEvent((event) => {
-      if (event.kind === "synced" && this.#others.isDoubted) setImmediate(() => this.#judgeAgain());
+      if (event.kind === "synced" && this.#others.mustJoin) setImmediate(() => this.#reassess());
       if (event.kind !== "member" || !(isLive(event.member.state) || isLive(event.previous))) return;
       const api = usableApi(event.member.meta.api);
       if (api !== undefined) this.#others.noteMet(api, systemNow().monotonicMs);
     });
-    if (this.#others.isUnproven) await this.#look();
-    void this.#follow();
+    if (this.#others.isUnproven) await this.#askRouters();
+    void this.#pollUntilStopped();
   }
 
   /**
@@ -83,7 +83,7 @@ export class RegionFinder implements Witness {
    * this agent's first heartbeat could overwrite the heartbeat that leads to the existing region.
    */
   async assertMayPublish(): Promise<void> {
-    const failure = this.#others.isUnproven ? await this.#look() : undefined;
+    const failure = this.#others.isUnproven ? await this.#askRouters() : undefined;
     if (!this.#others.isUnproven) return;
     throw failure ?? new AppError("not-ready", "this agent is empty, and the routers know other agents of its region");
   }
@@ -91,53 +91,53 @@ export class RegionFinder implements Witness {
   /** A region without routers has nobody to ask, so it always counts as undivided. */
   isUndivided(): boolean {
     this.#isWanted = true;
-    const hasRouters = this.#routers.inOrder(this.#daemon.store.cluster.name).length > 0;
+    const hasRouters = this.#routers.inOrder(this.#daemon.database.cluster.name).length > 0;
     return !hasRouters || this.#others.isUndivided(systemNow().monotonicMs);
   }
 
   roll(): Roll | undefined {
-    if (this.#live > ROLL_CALL.agentsMax) return undefined;
+    if (this.#liveAgentCount > ROLL_CALL.agentsMax) return undefined;
     this.#isWanted = true;
     return this.#rolls.at(systemNow().monotonicMs);
   }
 
-  get #live(): number {
+  get #liveAgentCount(): number {
     return this.#daemon.members().filter(({ state }) => isUpFor("work", state)).length + 1;
   }
 
-  async #follow(): Promise<void> {
+  async #pollUntilStopped(): Promise<void> {
     const { signal } = this.#stopped;
-    let lookedMs = -Infinity;
+    let polledMs = -Infinity;
     while (!signal.aborted) {
       const nowMs = systemNow().monotonicMs;
-      const pauseMs = this.#isWanted ? ROLL_CALL.askEveryMs : this.#live * PAUSE_MS;
-      if (this.#others.isDoubted || nowMs - lookedMs >= pauseMs) {
-        [lookedMs, this.#isWanted] = [nowMs, false];
-        await this.#look();
+      const pauseMs = this.#isWanted ? ROLL_CALL.askEveryMs : this.#liveAgentCount * PAUSE_MS;
+      if (this.#others.mustJoin || nowMs - polledMs >= pauseMs) {
+        [polledMs, this.#isWanted] = [nowMs, false];
+        await this.#askRouters();
         // This is not awaited: a peer behind a partition takes the whole timeout, and this agent must stay in the
         // routers' roll call.
-        void this.#callStranger();
+        void this.#contactUnknownPeer();
       }
       await delay(PAUSE_MIN_MS, undefined, { signal }).catch(() => undefined); // A cancelled wait ends the loop.
     }
   }
 
   /** Asks all routers, and assesses the first response. If none responds, it returns the first router's error. */
-  async #look(): Promise<AppError | undefined> {
-    const { name, generation } = this.#daemon.store.cluster;
+  async #askRouters(): Promise<AppError | undefined> {
+    const { name, generation } = this.#daemon.database.cluster;
     const asking = this.#routers.inOrder(name).map(async (api) => {
-      const told = await this.#ask(api, API.listRegions, regionsDocument);
-      this.#rolls.note(api, told.roll, systemNow().monotonicMs);
-      return told;
+      const response = await this.#ask(api, API.listRegions, regionsDocument);
+      this.#rolls.note(api, response.roll, systemNow().monotonicMs);
+      return response;
     });
     const answer = await Promise.any(asking).catch((thrown: unknown) =>
       asAppError((thrown as AggregateError).errors[0]),
     );
     if (answer instanceof AppError) {
-      this.#judgeAgain();
+      this.#reassess();
       return answer;
     }
-    this.#judge(answer.regions.find((it) => it.region === name && it.generation === generation));
+    this.#assess(answer.regions.find((it) => it.region === name && it.generation === generation));
     return undefined;
   }
 
@@ -145,45 +145,46 @@ export class RegionFinder implements Witness {
    * Rechecks the peers that the routers listed last. An empty agent thus stops waiting as soon as it meets them, even
    * while the routers are down.
    */
-  #judgeAgain(): void {
-    if (this.#others.isDoubted) this.#judge({ apis: this.#others.strangers, ageMs: 0, solePublisherMs: 0 });
+  #reassess(): void {
+    if (this.#others.mustJoin) this.#assess({ apis: this.#others.unknownAgents, ageMs: 0, solePublisherMs: 0 });
   }
 
-  #judge(region: RegionAtRouter | undefined): void {
+  #assess(region: RegionAtRouter | undefined): void {
     if (this.#stopped.signal.aborted) return;
-    const { isDoubted } = this.#others;
-    this.#others.look(region, this.#known(), systemNow().monotonicMs);
-    if (isDoubted !== this.#others.isDoubted) this.#daemon.joining.doubt(!isDoubted);
+    const { mustJoin } = this.#others;
+    this.#others.update(region, this.#known(), systemNow().monotonicMs);
+    if (mustJoin !== this.#others.mustJoin) this.#daemon.joining.setMustJoin(!mustJoin);
   }
 
   /**
    * Tries to join one of the unknown peers. A new agent with seeds does not do this: it stays unready until its seeds
    * are right, so that the operator notices the mistake.
    */
-  async #callStranger(): Promise<void> {
-    const { config, hasSynced, joining, store } = this.#daemon;
+  async #contactUnknownPeer(): Promise<void> {
+    const { config, hasSynced, joining, database } = this.#daemon;
     const hasSeeds = config.gossip.seeds.some((seed) => seed !== (config.gossip.advertise ?? config.gossip.address));
-    const api = this.#rng.pick(this.#others.strangers);
+    const api = this.#rng.pick(this.#others.unknownAgents);
     if (api === undefined || (joining.beganEmpty && hasSeeds && !hasSynced)) return;
     const found = await this.#ask(api, API.listMembers, membersDocument).catch(() => undefined); // The next round tries another.
-    if (found?.cluster.name === store.cluster.name && !this.#stopped.signal.aborted) joining.call(found.self.address);
+    if (found?.cluster.name === database.cluster.name && !this.#stopped.signal.aborted)
+      joining.call(found.self.address);
   }
 
   #known(): KnownHere {
-    const { store, apiUrl, nodeId } = this.#daemon;
-    const enlisted = new Set(store.members.roster()).add(nodeId);
+    const { database, apiUrl, nodeId } = this.#daemon;
+    const enlisted = new Set(database.members.roster()).add(nodeId);
     const live = this.#daemon.members().filter((it) => isLive(it.state) && enlisted.has(it.nodeId));
     const apis = new Set([apiUrl, ...live.map(({ meta }) => meta.api)].flatMap((api) => usableApi(api) ?? []));
-    return { apis, hasPast: enlisted.size + store.members.evicted().length > live.length + 1 };
+    return { apis, hasPast: enlisted.size + database.members.evicted().length > live.length + 1 };
   }
 
   #fault(): string | undefined {
-    const { strangers, isDoubted } = this.#others;
+    const { unknownAgents, mustJoin } = this.#others;
     // Every new agent waits for a moment, which is not worth reporting.
     if (systemNow().monotonicMs - this.#beganMs < PAUSE_MS) return undefined;
     const remedy = "Check that the gossip port is open between them";
-    if (isDoubted)
-      return `this agent is empty, and waits for ${strangers[0]}, which the routers know for its region. ${remedy}. If those hosts are gone, the wait ends five minutes after their last heartbeat`;
+    if (mustJoin)
+      return `this agent is empty, and waits for ${unknownAgents[0]}, which the routers know for its region. ${remedy}. If those hosts are gone, the wait ends five minutes after their last heartbeat`;
     const rival = this.#others.rival;
     if (rival === undefined || this.#known().apis.has(rival)) return undefined;
     return `the region is divided: ${rival} publishes for it, and does not reach this agent. ${remedy}`;

@@ -11,7 +11,7 @@ import { isUpFor, Rng } from "@patina/base";
 import { API, type Route } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { afterAnswers, type RouterAnswers, type RouterList, routersInOrder, withRouters } from "@patina/border";
-import { BackgroundFile, everySecondsAlone, newSeed, readJsonFile, systemNow } from "@patina/system";
+import { BackgroundFile, everySecondsWithoutOverlap, newSeed, readJsonFile, systemNow } from "@patina/system";
 import { z } from "zod";
 import { checkStandalone, type StandaloneCheckOptions } from "./standalone.js";
 
@@ -28,7 +28,7 @@ const TIMEOUT_MS = 2000;
 const member = z.object({ state: z.string(), meta: z.object({ api: z.string() }) });
 const membersDocument = z.object({ self: member, members: z.array(member) });
 const fleetDocument = z.object({ global: z.array(z.string()) });
-const keptList = z.object({
+const savedListSchema = z.object({
   configured: z.array(z.string()),
   learned: z.array(z.string()),
   silent: z.array(z.string()),
@@ -42,19 +42,19 @@ export class Routers {
   readonly #stopped = new AbortController();
   readonly #rng = new Rng(newSeed());
   readonly #wholeFleetListeners: (() => void)[] = [];
-  readonly #saysStandalone: boolean;
+  readonly #isConfiguredStandalone: boolean;
   #isWholeFleet = false;
   #list: RouterList;
   #nextRoundMs = -Infinity;
 
-  constructor(configured: readonly string[], saysStandalone = false) {
+  constructor(configured: readonly string[], isConfiguredStandalone = false) {
     this.#list = { configured, learned: [], silent: [] };
-    this.#saysStandalone = saysStandalone;
+    this.#isConfiguredStandalone = isConfiguredStandalone;
   }
 
   /** The configuration says that the fleet has no routers, and this worker knows of none. */
   get isStandalone(): boolean {
-    return this.#saysStandalone && this.#list.configured.length + this.#list.learned.length === 0;
+    return this.#isConfiguredStandalone && this.#list.configured.length + this.#list.learned.length === 0;
   }
 
   /**
@@ -71,7 +71,7 @@ export class Routers {
 
   /** A region with neither `global.apis` nor `global.standalone` may be a plain replicated database, and joins no fleet. */
   get #learnsRouters(): boolean {
-    return this.#saysStandalone || this.#list.configured.length > 0;
+    return this.#isConfiguredStandalone || this.#list.configured.length > 0;
   }
 
   /** The routers' URLs in order of preference. Callers that pass the same key get the same order. */
@@ -100,15 +100,15 @@ export class Routers {
   start(agent: Agent): void {
     if (!this.#learnsRouters) return;
     const path = join(agent.config.node_dir, "routers.json");
-    const kept = readKept(path);
+    const saved = readSavedList(path);
     if (this.#list.configured.length === 0) {
       // Reinstalling an old join bundle must not make the worker forget that its fleet has routers.
-      const known = kept === undefined ? [] : [...kept.configured, ...kept.learned];
+      const known = saved === undefined ? [] : [...saved.configured, ...saved.learned];
       this.#use(withRouters({ ...this.#list, allowsHttp: agent.apiUrl.startsWith("http:") }, known));
-    } else if (kept !== undefined && isDeepStrictEqual(kept.configured, this.#list.configured)) {
+    } else if (saved !== undefined && isDeepStrictEqual(saved.configured, this.#list.configured)) {
       // The saved list is used only if `global.apis` is unchanged, because a new value may point to a different global
       // tier.
-      this.#use(withRouters({ ...kept, learned: [] }, kept.learned));
+      this.#use(withRouters({ ...saved, learned: [] }, saved.learned));
     }
     const file = new BackgroundFile(path, (err) => {
       if (err !== undefined)
@@ -118,8 +118,8 @@ export class Routers {
       agent.log.info(this.#list, "the known global agents have changed");
       file.write(JSON.stringify(this.#list));
     });
-    if (kept === undefined && !this.isStandalone) file.write(JSON.stringify(this.#list));
-    if (this.#saysStandalone) this.#checkStandalone(agent);
+    if (saved === undefined && !this.isStandalone) file.write(JSON.stringify(this.#list));
+    if (this.#isConfiguredStandalone) this.#checkStandalone(agent);
     agent.onStop(async () => {
       this.#stopped.abort();
       await file.settled();
@@ -129,7 +129,7 @@ export class Routers {
     };
     void follow().then(() => {
       if (this.#stopped.signal.aborted) return;
-      this.#stopped.signal.addEventListener("abort", everySecondsAlone(PAUSE_MIN_SECONDS, follow));
+      this.#stopped.signal.addEventListener("abort", everySecondsWithoutOverlap(PAUSE_MIN_SECONDS, follow));
     });
   }
 
@@ -176,9 +176,9 @@ export class Routers {
 
   /** Adds the routers that a peer knows. Returns whether the peer has responded. */
   async #learnFrom(peerApi: string): Promise<boolean> {
-    const heard = await this.#ask(peerApi, API.getFleet, fleetDocument);
-    if (heard !== undefined) this.#use(withRouters(this.#list, heard.global));
-    return heard !== undefined;
+    const response = await this.#ask(peerApi, API.getFleet, fleetDocument);
+    if (response !== undefined) this.#use(withRouters(this.#list, response.global));
+    return response !== undefined;
   }
 
   async #askRouters(): Promise<RouterAnswers> {
@@ -216,9 +216,9 @@ export class Routers {
   }
 }
 
-function readKept(path: string): RouterList | undefined {
+function readSavedList(path: string): RouterList | undefined {
   try {
-    return keptList.parse(readJsonFile(path, { code: "config-invalid" }));
+    return savedListSchema.parse(readJsonFile(path, { code: "config-invalid" }));
   } catch {
     return undefined; // Without the file, routers can still be found through the configuration and the peers.
   }

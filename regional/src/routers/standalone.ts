@@ -16,7 +16,7 @@ const CHECK_EVERY_MS = 5000;
 export interface StandaloneCheckOptions {
   readonly agent: Pick<
     Daemon,
-    "freshness" | "hasCaughtUpWith" | "hasSynced" | "members" | "nodeId" | "onEvent" | "onStop" | "store"
+    "freshness" | "hasCaughtUpWith" | "hasSynced" | "members" | "nodeId" | "onEvent" | "onStop" | "database"
   >;
   /** False once the worker knows a router, which ends the checks. */
   readonly isStandalone: () => boolean;
@@ -45,7 +45,7 @@ export function checkStandalone({ agent, isStandalone, learnFrom, onResult }: St
     if (!hasPeerConfirmed) {
       // Without a peer's confirmation, only a region's sole member may trust the setting. Peers that stopped before
       // this worker did may be running again behind a partition.
-      onResult(peers.length === 0 && agent.store.members.roster().every((node) => node === agent.nodeId));
+      onResult(peers.length === 0 && agent.database.members.roster().every((node) => node === agent.nodeId));
     }
     if (peers.length === 0) return;
     isAsking = true;
@@ -53,7 +53,7 @@ export function checkStandalone({ agent, isStandalone, learnFrom, onResult }: St
     const answers = await Promise.all(asked.map(async ({ meta }) => learnFrom(meta.api)));
     isAsking = false;
     if (!answers.includes(true) || !isCurrent()) return;
-    hasPeerConfirmed ||= isMeasured(
+    hasPeerConfirmed ||= isLagMeasured(
       agent,
       peers.map(({ nodeId }) => nodeId),
     );
@@ -74,9 +74,9 @@ export function checkStandalone({ agent, isStandalone, learnFrom, onResult }: St
  * replica proves nothing after a start: a replica counts as current until a member is found to be late, and a region's
  * first host has no seeds to wait for.
  */
-function isMeasured(agent: StandaloneCheckOptions["agent"], running: readonly string[]): boolean {
+function isLagMeasured(agent: StandaloneCheckOptions["agent"], running: readonly string[]): boolean {
   const stopped = new Set(agent.members().flatMap(({ nodeId, state }) => (state === "left" ? nodeId : [])));
-  return [...agent.store.members.voters(), ...running]
+  return [...agent.database.members.voters(), ...running]
     .filter((node) => node !== agent.nodeId && !stopped.has(node))
     .every((node) => agent.hasCaughtUpWith(node) || agent.freshness.late.has(node));
 }

@@ -3,12 +3,12 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { RowWrite } from "@patina/base";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { newDbId, newNodeId, systemNow } from "@patina/system";
 import { SCHEMA_FILES, asFirstReleased } from "../tier.js";
 
 export interface RegionStore {
-  readonly store: SqliteStore;
+  readonly database: ReplicatedDatabase;
   readonly write: (...rows: readonly RowWrite[]) => void;
   readonly close: () => void;
 }
@@ -16,7 +16,7 @@ export interface RegionStore {
 /** `formOf` makes its schema from the present one. */
 export function openRegionStore(formOf = asFirstReleased): RegionStore {
   const dir = mkdtempSync(join(tmpdir(), "patina-region-"));
-  const store = new SqliteStore({
+  const database = new ReplicatedDatabase({
     path: join(dir, "state.db"),
     cluster: { name: "iad", generation: 1 },
     node: newNodeId(),
@@ -24,13 +24,13 @@ export function openRegionStore(formOf = asFirstReleased): RegionStore {
     schemaSql: formOf(SCHEMA_FILES.map((file) => readFileSync(file, "utf8")).join("\n")),
   });
   return {
-    store,
+    database,
     write: (...rows) => {
-      const [outcome] = store.commit([{ kind: "rows", rows }], systemNow().wallMs);
+      const [outcome] = database.commit([{ kind: "rows", rows }], systemNow().wallMs);
       if (outcome?.ok !== true) throw outcome?.error ?? new Error("no outcome");
     },
     close: () => {
-      store.close();
+      database.close();
       rmSync(dir, { recursive: true });
     },
   };

@@ -7,18 +7,18 @@
 import type { RowWrite } from "@patina/base";
 import { PATINA } from "@patina/daemon";
 import {
-  AbsenceCount,
+  AbsenceTracker,
   absenceOf,
   type AbsenceRecord,
-  type MissedHost,
+  type AbsentHost,
   removedNodes,
   WHOLE_REGION,
 } from "@patina/endpoints";
-import type { HostAgent, Witness } from "../machines/host-agent.js";
+import type { HostAgent, RouterReports } from "../machines/host-agent.js";
 import type { Workers } from "../machines/workers.js";
 import { inTransactions, writeRows } from "./write-rows.js";
 
-interface Missed extends MissedHost {
+interface AbsentWorkerHost extends AbsentHost {
   readonly worker: string;
   readonly nodes: readonly string[];
 }
@@ -31,8 +31,8 @@ const RETRY_AFTER_MS = 30_000;
 export class AutoRemoval {
   readonly #daemon: HostAgent;
   readonly #workers: Workers;
-  readonly #witness: Witness;
-  readonly #count: AbsenceCount;
+  readonly #routerReports: RouterReports;
+  readonly #count: AbsenceTracker;
   readonly #failedMs = new Map<string, number>();
   /**
    * When this agent was last in a minority. Absences count only from then on, because an isolated agent cannot tell who
@@ -41,22 +41,22 @@ export class AutoRemoval {
   #cutOffUntilMs = -Infinity;
   #isWriting = false;
 
-  constructor(daemon: HostAgent, workers: Workers, witness: Witness) {
+  constructor(daemon: HostAgent, workers: Workers, routerReports: RouterReports) {
     this.#daemon = daemon;
     this.#workers = workers;
-    this.#witness = witness;
-    this.#count = new AbsenceCount(daemon.store.cluster.generation);
+    this.#routerReports = routerReports;
+    this.#count = new AbsenceTracker(daemon.database.cluster.generation);
     workers.onCutOff(() => (this.#cutOffUntilMs = this.#daemon.now().monotonicMs));
   }
 
   /** Writes the steps that are due. Call it every second. */
-  tick(isInCharge: () => boolean): void {
-    const seconds = this.#daemon.store.orders.of(WHOLE_REGION)["auto-remove"]?.detail;
-    if (seconds === undefined || this.#isWriting || !isInCharge()) return;
+  tick(isCoordinator: () => boolean): void {
+    const seconds = this.#daemon.database.orders.of(WHOLE_REGION)["auto-remove"]?.detail;
+    if (seconds === undefined || this.#isWriting || !isCoordinator()) return;
     const nowMs = this.#daemon.now().monotonicMs;
     for (const [id, atMs] of this.#failedMs) if (nowMs - atMs > RETRY_AFTER_MS) this.#failedMs.delete(id);
     const due = this.#count
-      .due(this.#missed(), seconds * 1000, nowMs, () => this.#witness.isUndivided())
+      .due(this.#absentHosts(), seconds * 1000, nowMs, () => this.#routerReports.isUndivided())
       .filter(([{ id }]) => !this.#failedMs.has(id));
     this.#isWriting = true;
     void this.#writeAll(due.slice(0, HOSTS_AT_ONCE_MAX)).finally(() => (this.#isWriting = false));
@@ -66,14 +66,15 @@ export class AutoRemoval {
    * Lists the absent hosts that may be removed. A worker that an operator has drained is exempt, because a repair may
    * take days. So is a renamed worker's former name, which has no host, and whose machines may still be running.
    */
-  #missed(): Missed[] {
-    const { store } = this.#daemon;
+  #absentHosts(): AbsentWorkerHost[] {
+    const { database } = this.#daemon;
     return [...this.#workers.withAbsentHosts].flatMap((worker) => {
-      const orders = store.orders.of(worker);
-      return store.workerRows.hosts(worker).flatMap(({ nodes }): Missed[] => {
+      const orders = database.orders.of(worker);
+      return database.workerRows.hosts(worker).flatMap(({ nodes }): AbsentWorkerHost[] => {
         const absences = nodes.flatMap((node) => this.#workers.absenceOf(node) ?? []);
-        const isOrdered = orders.drain !== undefined || nodes.every((node) => removedNodes(orders).includes(node));
-        if (isOrdered || absences.length < nodes.length) return [];
+        const isHandledByOperator =
+          orders.drain !== undefined || nodes.every((node) => removedNodes(orders).includes(node));
+        if (isHandledByOperator || absences.length < nodes.length) return [];
         const records = nodes.map((node) => absenceOf(orders, node));
         const sinceMs = Math.max(this.#cutOffUntilMs, ...absences.map((it) => it.sinceMs));
         const isDeparted = absences.every(({ isRecorded }) => isRecorded);
@@ -91,7 +92,7 @@ export class AutoRemoval {
     });
   }
 
-  async #writeAll(due: readonly [Missed, AbsenceRecord][]): Promise<void> {
+  async #writeAll(due: readonly [AbsentWorkerHost, AbsenceRecord][]): Promise<void> {
     for (const [host, record] of due) {
       await this.#write(host, record).catch((err: unknown) => {
         this.#failedMs.set(host.id, this.#daemon.now().monotonicMs);
@@ -100,13 +101,13 @@ export class AutoRemoval {
     }
   }
 
-  async #write(host: Missed, next: AbsenceRecord): Promise<void> {
-    const { store, log, events } = this.#daemon;
+  async #write(host: AbsentWorkerHost, next: AbsenceRecord): Promise<void> {
+    const { database, log, events } = this.#daemon;
     const { worker, nodes, record } = host;
     const leftovers = next.droppedIn === record?.droppedIn ? [] : await this.#dropRows(host);
     await writeRows(this.#daemon, [
-      ...nodes.map((node) => store.orders.ordering(worker, `absence/${node}`, this.#daemon.now().wallMs, next)),
-      ...(next.isRemoved === true ? nodes.flatMap((node) => store.members.eviction(node) ?? []) : []),
+      ...nodes.map((node) => database.orders.ordering(worker, `absence/${node}`, this.#daemon.now().wallMs, next)),
+      ...(next.isRemoved === true ? nodes.flatMap((node) => database.members.eviction(node) ?? []) : []),
       ...leftovers,
     ]);
     if (next.isRemoved === record?.isRemoved) return;
@@ -118,17 +119,17 @@ export class AutoRemoval {
    * Deletes the host's rows. Returns the writes that delete its leases, unless another host with its worker name may
    * need them.
    */
-  async #dropRows({ nodes, worker }: Missed): Promise<RowWrite[]> {
-    const { store, log, events } = this.#daemon;
-    const [all, orders] = [store.workerRows.of(worker), store.orders.of(worker)];
+  async #dropRows({ nodes, worker }: AbsentWorkerHost): Promise<RowWrite[]> {
+    const { database, log, events } = this.#daemon;
+    const [all, orders] = [database.workerRows.of(worker), database.orders.of(worker)];
     // A row that another worker wrote may be meant for any of several hosts (`claimants`), so it is deleted only with
     // the last of them.
-    const isOver = (node: string): boolean =>
+    const isGone = (node: string): boolean =>
       nodes.includes(node) || removedNodes(orders).includes(node) || absenceOf(orders, node)?.droppedIn !== undefined;
     const rows = all.filter(
-      ({ claimants }) => claimants.some((node) => nodes.includes(node)) && claimants.every(isOver),
+      ({ claimants }) => claimants.some((node) => nodes.includes(node)) && claimants.every(isGone),
     );
-    for (const some of inTransactions(rows)) await writeRows(this.#daemon, store.droppedRows.dropping(worker, some));
+    for (const some of inTransactions(rows)) await writeRows(this.#daemon, database.droppedRows.dropping(worker, some));
     if (rows.length > 0) {
       log.info({ worker, rows: rows.length }, "dropped the rows of a worker that has stayed away");
       await events.done(
@@ -138,6 +139,6 @@ export class AutoRemoval {
       );
     }
     if (rows.length < all.length || !this.#workers.down.has(worker)) return [];
-    return store.registrars.of(worker).map(({ source }) => store.registrars.forgetting(worker, source));
+    return database.registrars.of(worker).map(({ source }) => database.registrars.forgetting(worker, source));
   }
 }

@@ -7,7 +7,7 @@ import { WHOLE_REGION } from "@patina/endpoints";
 import { shellWord, whoText } from "@patina/health";
 import { EVENTS_MAX, readEvents } from "@patina/database";
 import type { HostAgent } from "../machines/host-agent.js";
-import type { Vouching } from "../machines/vouching.js";
+import type { MachineAvailability } from "../machines/machine-availability.js";
 import type { LifeCycle } from "./life-cycle.js";
 
 /**
@@ -21,19 +21,19 @@ const EVENT_BEFORE_MS = 60_000;
  */
 const SEARCH_EVERY_MS = 30_000;
 
-export function watchDrains(daemon: HostAgent, vouching: Vouching, lifeCycle: LifeCycle): void {
-  const { worker } = daemon.store.owners.self;
-  const region = daemon.store.cluster.name;
+export function watchDrains(daemon: HostAgent, availability: MachineAvailability, lifeCycle: LifeCycle): void {
+  const { worker } = daemon.database.owners.self;
+  const region = daemon.database.cluster.name;
   const [ofWorker, ofRegion] = [
     drainOrigin(daemon, worker, worker),
     drainOrigin(daemon, WHOLE_REGION, `region ${region}`),
   ];
   daemon.watchFinding("drained", () => {
     const texts = [
-      vouching.isRegionDrained &&
-        lifeCycle.isInCharge &&
+      availability.isRegionDrained &&
+        lifeCycle.isCoordinator &&
         `this region is drained${ofRegion()}. To end the drain, run \`patina region resume --region ${region}\``,
-      vouching.orderFor(worker) === "drained" &&
+      availability.requestedExclusionOf(worker) === "drained" &&
         `this worker is drained${ofWorker()}. To end the drain, run \`patina workers resume ${shellWord(worker)} --region ${region}\``,
     ];
     return texts.filter(Boolean).join("; ") || undefined;
@@ -45,15 +45,15 @@ export function watchDrains(daemon: HostAgent, vouching: Vouching, lifeCycle: Li
  * the event log.
  */
 function drainOrigin(daemon: HostAgent, worker: string, subject: string): () => string {
-  const { store } = daemon;
+  const { database } = daemon;
   let known: { readonly atMs: number; readonly text: string; readonly untilMs: number } | undefined;
   return () => {
-    const atMs = store.orders.of(worker).drain?.atMs;
+    const atMs = database.orders.of(worker).drain?.atMs;
     const nowMs = daemon.now().monotonicMs;
     if (atMs === undefined) return "";
     if (known?.atMs === atMs && nowMs < known.untilMs) return known.text;
     const filter = { sinceMs: atMs - EVENT_BEFORE_MS, action: "drain", limit: EVENTS_MAX };
-    const event = readEvents((sql, params) => store.read(sql, params), filter).find((it) => it.subject === subject);
+    const event = readEvents((sql, params) => database.read(sql, params), filter).find((it) => it.subject === subject);
     const time = new Date(atMs).toISOString().replace(/\.\d+Z$/, "Z");
     const why = event?.reason === undefined ? "gave no reason" : `gave the reason ${JSON.stringify(event.reason)}`;
     const text =

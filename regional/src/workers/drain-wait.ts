@@ -37,7 +37,7 @@ export interface DrainWait {
 }
 
 const TIMEOUT_MS = 3000;
-const LOOK_EVERY_MS = 100;
+const POLL_EVERY_MS = 100;
 const ASK_AGAIN_AFTER_MS = 1000;
 /** How often to retry if no router responds. Routers that are down must not delay a shutdown for long. */
 const ASKED_AGAIN_MAX = 2;
@@ -48,7 +48,7 @@ const ASKED_AGAIN_MAX = 2;
 const APPS_MAX = 200;
 
 /** A test of whether the agent at `api` is still listing drained machines. */
-interface Question {
+interface DrainCheck {
   readonly api: string;
   readonly isListing: (client: PatinaClient) => Promise<boolean>;
 }
@@ -56,10 +56,10 @@ interface Question {
 export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
   const deadlineMs = monotonicMs() + wait.withinMs;
   const unasked = new Map<string, string>();
-  const toRouters = ofRouters(wait);
-  const isUnconfirmed = (): boolean => toRouters.length > 0 && wait.routers.every((api) => unasked.has(api));
-  let open = [...ofMembers(wait), ...toRouters];
-  const isOpen = async ({ api, isListing }: Question): Promise<boolean> => {
+  const routerChecks = checksOfRouters(wait);
+  const isUnconfirmed = (): boolean => routerChecks.length > 0 && wait.routers.every((api) => unasked.has(api));
+  let pending = [...checksOfMembers(wait), ...routerChecks];
+  const isPending = async ({ api, isListing }: DrainCheck): Promise<boolean> => {
     if (unasked.has(api)) return false;
     if (monotonicMs() > deadlineMs) return true;
     return isListing(new PatinaClient(api, { timeoutMs: TIMEOUT_MS })).catch((thrown: unknown) => {
@@ -68,25 +68,25 @@ export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
     });
   };
   for (let askedAgain = 0; ;) {
-    const answers = await mapLimited(open, isOpen);
-    open = open.filter((_, at) => answers[at]);
+    const answers = await mapLimited(pending, isPending);
+    pending = pending.filter((_, at) => answers[at]);
     // Retry if no router has responded. They may all have been busy, and without them nothing is known about the other
     // regions' lists.
     const hasTime = monotonicMs() + ASK_AGAIN_AFTER_MS + TIMEOUT_MS < deadlineMs;
-    if (open.length === 0 && isUnconfirmed() && hasTime && askedAgain++ < ASKED_AGAIN_MAX) {
+    if (pending.length === 0 && isUnconfirmed() && hasTime && askedAgain++ < ASKED_AGAIN_MAX) {
       await delay(ASK_AGAIN_AFTER_MS);
       for (const api of wait.routers) unasked.delete(api);
-      open = toRouters;
+      pending = routerChecks;
     }
-    if (open.length === 0 || monotonicMs() > deadlineMs || wait.signal.aborted) break;
-    await delay(LOOK_EVERY_MS);
+    if (pending.length === 0 || monotonicMs() > deadlineMs || wait.signal.aborted) break;
+    await delay(POLL_EVERY_MS);
   }
-  const { store } = wait.daemon;
+  const { database } = wait.daemon;
   const dead = wait.daemon
     .members()
-    .filter(({ state, nodeId }) => state === "dead" && !store.members.isNodeEvicted(nodeId));
+    .filter(({ state, nodeId }) => state === "dead" && !database.members.isNodeEvicted(nodeId));
   const silent = { apis: dead.map(({ meta }) => meta.api), path: pathOf(wait.worker) };
-  const listing = [...new Set(open.map(({ api }) => api))];
+  const listing = [...new Set(pending.map(({ api }) => api))];
   return { listing, unasked: [...unasked.values()], silent, ...(isUnconfirmed() && { unconfirmed: true }) };
 }
 
@@ -97,7 +97,7 @@ function pathOf(worker: string): string {
 /**
  * An agent's endpoint lists reflect its database immediately, so it is enough to check that it has the drain's record.
  */
-function ofMembers({ daemon, worker }: DrainWait): Question[] {
+function checksOfMembers({ daemon, worker }: DrainWait): DrainCheck[] {
   const path = pathOf(worker);
   const isListing = async (client: PatinaClient): Promise<boolean> =>
     (await client.request<{ drained?: boolean }>(path, { accept: [404] })).drained !== true;
@@ -105,8 +105,8 @@ function ofMembers({ daemon, worker }: DrainWait): Question[] {
   return running.map(({ meta }) => ({ api: meta.api, isListing }));
 }
 
-function ofRouters({ daemon, routers, worker, apps }: DrainWait): Question[] {
-  const region = daemon.store.cluster.name;
+function checksOfRouters({ daemon, routers, worker, apps }: DrainWait): DrainCheck[] {
+  const region = daemon.database.cluster.name;
   const isDrained = (it: Endpoint): boolean =>
     it.region === region && (worker === WHOLE_REGION || it.worker === worker);
   const published = apps.filter((app) => appNameProblem(app) === undefined);

@@ -9,7 +9,7 @@ import {
   isSchedulerLease,
   isSilent,
   NO_WORKER,
-  OUTLAST_MINUTES,
+  POD_GRACE_MINUTES,
   type RegistrarState,
   reportIn,
   rowPrefix,
@@ -21,7 +21,7 @@ import { MEMBERS_TABLE_NAME } from "@patina/database";
 import type { HostAgent } from "../machines/host-agent.js";
 import { watchDrains } from "./drain-finding.js";
 import type { LifeCycle } from "./life-cycle.js";
-import type { Vouching } from "../machines/vouching.js";
+import type { MachineAvailability } from "../machines/machine-availability.js";
 import { withMachines } from "./worker-rows.js";
 import type { Workers } from "../machines/workers.js";
 import { type OwnName, RENAME, REPLACED } from "./own-name.js";
@@ -31,7 +31,7 @@ import type { OwnReturn } from "./own-return.js";
  * The region evicts a dead member automatically after a day. An eviction sooner than this must have come from an
  * operator.
  */
-const UNASKED_AFTER_MS = 23 * 3_600_000;
+const AUTO_EVICTION_MIN_MS = 23 * 3_600_000;
 const NAMED_MAX = 5;
 /** The most problems of a registrar that a finding quotes. The registrar's log has all of them. */
 const PROBLEMS_NAMED_MAX = 2;
@@ -44,83 +44,100 @@ const UNCONFIRMED_AFTER_SECONDS = 3;
 /** How long to cache which workers have machines. The query scans the whole table if the worker column has no index. */
 const READ_EVERY_MS = 30_000;
 
-export function watchWorkers(daemon: HostAgent, workers: Workers, vouching: Vouching, lifeCycle: LifeCycle): void {
-  const { store, nodeId } = daemon;
-  const { worker: self } = store.owners.self;
+export function watchWorkers(
+  daemon: HostAgent,
+  workers: Workers,
+  availability: MachineAvailability,
+  lifeCycle: LifeCycle,
+): void {
+  const { database, nodeId } = daemon;
+  const { worker: self } = database.owners.self;
   const startedMs = daemon.now().wallMs;
   const resume = `patina workers resume ${shellWord(self)}`;
-  const region = store.cluster.name;
-  const [renamed, abandoned] = [new WithMachines(daemon, vouching), new WithMachines(daemon, vouching)];
+  const region = database.cluster.name;
+  const [renamed, abandoned] = [
+    new WorkersWithMachines(daemon, availability),
+    new WorkersWithMachines(daemon, availability),
+  ];
   daemon.watchFinding(
     "silent-registrar",
-    () => silentRegistrars(daemon, vouching) ?? silentClusters(daemon, workers, lifeCycle),
+    () => silentRegistrars(daemon, availability) ?? silentClusters(daemon, workers, lifeCycle),
   );
-  daemon.watchFinding("expired-lease", () => expiredLeases(daemon, vouching));
+  daemon.watchFinding("expired-lease", () => expiredLeases(daemon, availability));
   daemon.watchFinding("registrar-problems", () => {
-    const held = [...store.registrars.of(self), ...store.registrars.of(NO_WORKER).filter(({ boot }) => boot === self)];
+    const held = [
+      ...database.registrars.of(self),
+      ...database.registrars.of(NO_WORKER).filter(({ boot }) => boot === self),
+    ];
     const problems = held.flatMap((it) => (isSilent(it) ? [] : reportIn(it.report).problems));
     return problems.length === 0
       ? undefined
-      : `its registrar reports: ${named([...new Set(problems)], "; ", PROBLEMS_NAMED_MAX)}`;
+      : `its registrar reports: ${joinNames([...new Set(problems)], "; ", PROBLEMS_NAMED_MAX)}`;
   });
   daemon.watchFinding("removed-worker", () => {
     if (workers.isReplaced) return `${REPLACED}. ${RENAME}`;
-    return vouching.orderFor(self) === "removed"
+    return availability.requestedExclusionOf(self) === "removed"
       ? `this worker was removed, so its machines get no traffic. Stop the host, or bring it back with \`${resume}\``
       : undefined;
   });
   daemon.watchFinding("renamed-worker", () => {
     const former = (): string[] =>
-      store.workers.formerNames().flatMap(({ node, worker }) => (node === nodeId ? worker : []));
+      database.workers.formerNames().flatMap(({ node, worker }) => (node === nodeId ? worker : []));
     const [name] = renamed.among(() => former().filter((worker) => workers.down.has(worker)));
     return name === undefined
       ? undefined
       : `machines still have this worker's former name, and get no traffic. Register them again, then run \`patina workers remove ${shellWord(name)} --region ${region}\``;
   });
   daemon.watchFinding("abandoned-rows", () => {
-    if (!lifeCycle.isInCharge) return undefined;
+    if (!lifeCycle.isCoordinator) return undefined;
     const awaitsDrop = (worker: string): boolean =>
-      store.orders.of(WHOLE_REGION)["auto-remove"] !== undefined &&
-      vouching.isAutoRemoved(worker) &&
-      workers.nodesOf(worker).some((node) => absenceOf(store.orders.of(worker), node)?.droppedIn === undefined);
+      database.orders.of(WHOLE_REGION)["auto-remove"] !== undefined &&
+      availability.isAutoRemoved(worker) &&
+      workers.nodesOf(worker).some((node) => absenceOf(database.orders.of(worker), node)?.droppedIn === undefined);
     const isGone = (worker: string): boolean =>
-      !awaitsDrop(worker) && ["evicted", "removed"].includes(vouching.exclusionOf(worker) ?? "");
+      !awaitsDrop(worker) && ["evicted", "removed"].includes(availability.exclusionOf(worker) ?? "");
     const names = abandoned.among(() => [...workers.down.keys()].filter(isGone));
     return names.length === 0
       ? undefined
-      : `workers that are gone still have rows, which get no traffic: ${named(names, ", ")}. Preview their deletion with \`${removalOf(names, region)}\``;
+      : `workers that are gone still have rows, which get no traffic: ${joinNames(names, ", ")}. Preview their deletion with \`${removalOf(names, region)}\``;
   });
-  watchHidden(daemon, workers, vouching, lifeCycle);
-  watchUnconfirmed(daemon, vouching);
+  watchHidden(daemon, workers, availability, lifeCycle);
+  watchUnconfirmed(daemon, availability);
   daemon.watchFinding("unfinished-shutdown", () => {
-    const sinceMs = Math.max(startedMs, store.orders.of(self).shutdown?.atMs ?? Infinity);
+    const sinceMs = Math.max(startedMs, database.orders.of(self).shutdown?.atMs ?? Infinity);
     return daemon.now().wallMs - sinceMs < SHUTDOWN_MS_MAX
       ? undefined
       : `this worker drained itself for a shutdown, but is still running. End the drain with \`${resume}\``;
   });
-  watchDrains(daemon, vouching, lifeCycle);
+  watchDrains(daemon, availability, lifeCycle);
 }
 
 /** Registers the findings about other hosts that have or had this agent's worker name, and about its own rows. */
-export function watchOwnHost(daemon: HostAgent, vouching: Vouching, ownName: OwnName, ownReturn: OwnReturn): void {
-  const { worker } = daemon.store.owners.self;
+export function watchOwnHost(
+  daemon: HostAgent,
+  availability: MachineAvailability,
+  ownName: OwnName,
+  ownReturn: OwnReturn,
+): void {
+  const { worker } = daemon.database.owners.self;
   const name = shellWord(worker);
   daemon.watchFinding("duplicate-worker", () => {
-    const { dispute, runningNamesakes: others } = ownName;
-    if (dispute !== undefined) return dispute.message === REPLACED ? undefined : `${dispute.message}. ${dispute.hint}`;
+    const { nameConflict, runningDuplicates: others } = ownName;
+    if (nameConflict !== undefined)
+      return nameConflict.message === REPLACED ? undefined : `${nameConflict.message}. ${nameConflict.hint}`;
     return others.length === 0
       ? undefined
-      : `node ${named(others, " and ")} also runs with the name ${name}. Stop one host, or give its worker another name`;
+      : `node ${joinNames(others, " and ")} also runs with the name ${name}. Stop one host, or give its worker another name`;
   });
   daemon.watchFinding("waiting-machines", () => {
-    const ids = vouching.formerHosts.waiting(worker).flatMap(({ id, isAutoRemoved }) => (isAutoRemoved ? [] : id));
-    return ids.length === 0 || ownName.dispute !== undefined
+    const ids = availability.formerHosts.waiting(worker).flatMap(({ id, isAutoRemoved }) => (isAutoRemoved ? [] : id));
+    return ids.length === 0 || ownName.nameConflict !== undefined
       ? undefined
-      : `machines of a former host with this worker's name get no traffic: ${named(ids, ", ")}. If they run here, write them again, or run \`patina workers resume ${name} --adopt\`. Otherwise, delete them with \`patina workers remove ${name} --former\``;
+      : `machines of a former host with this worker's name get no traffic: ${joinNames(ids, ", ")}. If they run here, write them again, or run \`patina workers resume ${name} --adopt\`. Otherwise, delete them with \`patina workers remove ${name} --former\``;
   });
   daemon.watchFinding("inherited-drain", () => {
     // The `tenure` record says when this host got its worker name.
-    const { drain, [`tenure/${daemon.nodeId}` as const]: tenure } = daemon.store.orders.of(worker);
+    const { drain, [`tenure/${daemon.nodeId}` as const]: tenure } = daemon.database.orders.of(worker);
     const isInherited = drain !== undefined && tenure !== undefined && drain.atMs < tenure.atMs;
     return isInherited && daemon.now().wallMs - tenure.atMs > INHERITED_MS_MAX
       ? `the name ${name} was drained before this host got it, so its machines get no traffic. End the drain with \`patina workers resume ${name}\`, or drain the worker again to confirm it`
@@ -139,24 +156,29 @@ export function watchOwnHost(daemon: HostAgent, vouching: Vouching, ownName: Own
  * merely be behind a network partition. This finding takes over at the moment of the eviction, so that the problem
  * never disappears from `status`.
  */
-function watchHidden(daemon: HostAgent, workers: Workers, vouching: Vouching, lifeCycle: LifeCycle): void {
-  const { members } = daemon.store;
-  const hidden = new WithMachines(daemon, vouching);
-  const isGuessed = (worker: string): boolean =>
-    vouching.exclusionOf(worker) !== "removed" &&
-    vouching.orderFor(worker) === undefined &&
+function watchHidden(
+  daemon: HostAgent,
+  workers: Workers,
+  availability: MachineAvailability,
+  lifeCycle: LifeCycle,
+): void {
+  const { members } = daemon.database;
+  const hidden = new WorkersWithMachines(daemon, availability);
+  const wasAutoEvicted = (worker: string): boolean =>
+    availability.exclusionOf(worker) !== "removed" &&
+    availability.requestedExclusionOf(worker) === undefined &&
     workers.nodesOf(worker).every((node) => members.isNodeEvicted(node)) &&
-    workers.nodesOf(worker).some((node) => (members.deadBeforeEvictionMs(node) ?? 0) > UNASKED_AFTER_MS);
+    workers.nodesOf(worker).some((node) => (members.deadBeforeEvictionMs(node) ?? 0) > AUTO_EVICTION_MIN_MS);
   daemon.watchFinding("hidden-machines", () => {
-    const names = lifeCycle.isInCharge ? hidden.among(() => [...workers.down.keys()].filter(isGuessed)) : [];
+    const names = lifeCycle.isCoordinator ? hidden.among(() => [...workers.down.keys()].filter(wasAutoEvicted)) : [];
     return names.length === 0
       ? undefined
-      : `these workers have not answered for a day, and their machines get no traffic: ${named(names, ", ")}. Check their network. If the hosts are permanently gone, preview their removal with \`${removalOf(names, daemon.store.cluster.name)}\``;
+      : `these workers have not answered for a day, and their machines get no traffic: ${joinNames(names, ", ")}. Check their network. If the hosts are permanently gone, preview their removal with \`${removalOf(names, daemon.database.cluster.name)}\``;
   });
   daemon.onEvent((event) => {
     if (event.kind !== "changed" || !event.rows.some(({ table }) => table === MEMBERS_TABLE_NAME)) return;
     hidden.forget();
-    daemon.lookAtFinding("hidden-machines");
+    daemon.checkFindingNow("hidden-machines");
   });
 }
 
@@ -164,55 +186,55 @@ function watchHidden(daemon: HostAgent, workers: Workers, vouching: Vouching, li
  * Registers `unconfirmed-worker`. Every agent that avoids a worker uses the same text, so `status` prints one line for
  * all of them.
  */
-function watchUnconfirmed(daemon: HostAgent, vouching: Vouching): void {
-  const demoted = new WithMachines(daemon, vouching);
+function watchUnconfirmed(daemon: HostAgent, availability: MachineAvailability): void {
+  const demoted = new WorkersWithMachines(daemon, availability);
   const text = (): string | undefined => {
-    const names = vouching.unconfirmed.size === 0 ? [] : demoted.among(() => [...vouching.unconfirmed.keys()]);
-    const causes = [...vouching.unconfirmed].flatMap(([worker, cause]) =>
+    const names = availability.unconfirmed.size === 0 ? [] : demoted.among(() => [...availability.unconfirmed.keys()]);
+    const causes = [...availability.unconfirmed].flatMap(([worker, cause]) =>
       names.includes(worker) ? `${worker} (${UNCONFIRMED_TEXTS[cause]})` : [],
     );
     return causes.length === 0
       ? undefined
-      : `traffic avoids ${named(causes.sort(), ", ")} wherever an app has enough other machines in this region`;
+      : `traffic avoids ${joinNames(causes.sort(), ", ")} wherever an app has enough other machines in this region`;
   };
   daemon.watchFinding("unconfirmed-worker", text, UNCONFIRMED_AFTER_SECONDS);
 }
 
 /** The names of this worker's expired leases of one kind that still cover rows. */
 function lapsedWithRows(
-  store: HostAgent["store"],
-  vouching: Vouching,
+  database: HostAgent["database"],
+  availability: MachineAvailability,
   isOfKind: (source: string) => boolean,
 ): string[] {
-  const { worker } = store.owners.self;
-  return vouching
+  const { worker } = database.owners.self;
+  return availability
     .registrarsOf(worker)
     .flatMap(({ source, isLapsed }) => (isLapsed && isOfKind(source) ? source : []))
-    .filter((source) => withMachines(store, [worker], rowPrefix(worker, source)).length > 0);
+    .filter((source) => withMachines(database, [worker], rowPrefix(worker, source)).length > 0);
 }
 
-function expiredLeases({ store }: HostAgent, vouching: Vouching): string | undefined {
-  const { worker } = store.owners.self;
-  const names = lapsedWithRows(store, vouching, isSchedulerLease);
+function expiredLeases({ database }: HostAgent, availability: MachineAvailability): string | undefined {
+  const { worker } = database.owners.self;
+  const names = lapsedWithRows(database, availability, isSchedulerLease);
   const [first] = names;
   if (first === undefined) return undefined;
-  const subject = names.length === 1 ? `the lease ${first} has` : `the leases ${named(names, ", ")} have`;
-  const prefixes = named(
+  const subject = names.length === 1 ? `the lease ${first} has` : `the leases ${joinNames(names, ", ")} have`;
+  const prefixes = joinNames(
     names.map((name) => rowPrefix(worker, name)),
     " or ",
   );
-  const release = `patina workers release --region ${store.cluster.name} ${first.startsWith("-") ? "-- " : ""}${shellWord(worker)} ${first}`;
-  const remedy = store.refusesWrites
+  const release = `patina workers release --region ${database.cluster.name} ${first.startsWith("-") ? "-- " : ""}${shellWord(worker)} ${first}`;
+  const remedy = database.refusesWrites
     ? "Make sure that your scheduler runs, and that the disk is writable again"
     : `Start your scheduler. If it is permanently gone, delete those rows, and then run \`${release}\``;
   return `${subject} expired, so the machines whose ids begin with ${prefixes} count as unhealthy. ${remedy}`;
 }
 
-function silentRegistrars({ store }: HostAgent, vouching: Vouching): string | undefined {
-  const silent = lapsedWithRows(store, vouching, (source) => !isSchedulerLease(source));
+function silentRegistrars({ database }: HostAgent, availability: MachineAvailability): string | undefined {
+  const silent = lapsedWithRows(database, availability, (source) => !isSchedulerLease(source));
   if (silent.length === 0) return undefined;
   const sources = silent.join(" and ");
-  const remedy = store.refusesWrites
+  const remedy = database.refusesWrites
     ? "A registrar cannot write its changes until the disk is writable"
     : "Start the registrar on that host, or delete its rows by running `patina register --leave` there";
   return `no registrar is sending heartbeats for this worker's ${sources} machines, so they count as unhealthy. ${remedy}`;
@@ -223,20 +245,22 @@ function silentRegistrars({ store }: HostAgent, vouching: Vouching): string | un
  * cluster: the lease's holder, or the coordinator once the lease has expired or the holder is unreachable. All releases
  * in a region must agree on this rule.
  */
-function silentClusters({ store }: HostAgent, workers: Workers, lifeCycle: LifeCycle): string | undefined {
-  const leases = store.registrars.of(NO_WORKER);
-  const isOwn = ({ isLapsed, boot: holder }: RegistrarState): boolean =>
-    !isLapsed && workers.heardOf(holder).length > 0 ? holder === store.owners.self.worker : lifeCycle.isInCharge;
+function silentClusters({ database }: HostAgent, workers: Workers, lifeCycle: LifeCycle): string | undefined {
+  const leases = database.registrars.of(NO_WORKER);
+  const isReportedHere = ({ isLapsed, boot: holder }: RegistrarState): boolean =>
+    !isLapsed && workers.reachableNodesOf(holder).length > 0
+      ? holder === database.owners.self.worker
+      : lifeCycle.isCoordinator;
   const running = leases.flatMap((it) => (isSilent(it) ? [] : rowPrefix(NO_WORKER, it.source)));
   const silent = leases
-    .filter((it) => isSilent(it) && isOwn(it))
-    .filter(({ source }) => withMachines(store, [NO_WORKER], rowPrefix(NO_WORKER, source), running).length > 0);
+    .filter((it) => isSilent(it) && isReportedHere(it))
+    .filter(({ source }) => withMachines(database, [NO_WORKER], rowPrefix(NO_WORKER, source), running).length > 0);
   if (silent.length === 0) return undefined;
   const fates = [true, false].flatMap((isLapsed) => {
     const sources = silent.flatMap((it) => (it.isLapsed === isLapsed ? it.source : []));
     const clusters = sources.map((source) => source.split(":").slice(1).join(" in the namespace "));
-    const fate = isLapsed ? "count as unhealthy" : `stay as last known for up to ${OUTLAST_MINUTES} minutes`;
-    return clusters.length === 0 ? [] : `the Kubernetes cluster ${named(clusters, ", ")}, so they ${fate}`;
+    const fate = isLapsed ? "count as unhealthy" : `stay as last known for up to ${POD_GRACE_MINUTES} minutes`;
+    return clusters.length === 0 ? [] : `the Kubernetes cluster ${joinNames(clusters, ", ")}, so they ${fate}`;
   });
   const [, cluster = "", namespace] = silent[0]?.source.split(":") ?? [];
   const leave = `patina register --kubernetes ${cluster}${namespace === undefined ? "" : ` --namespace ${namespace}`} --leave`;
@@ -248,7 +272,7 @@ function removalOf(workers: readonly string[], region: string): string {
 }
 
 /** Joins the first `max` names, and says how many more there are. */
-export function named(names: readonly string[], separator: string, max = NAMED_MAX): string {
+export function joinNames(names: readonly string[], separator: string, max = NAMED_MAX): string {
   const more = names.length - max;
   return names.slice(0, max).join(separator) + (more > 0 ? `, and ${more} more` : "");
 }
@@ -257,13 +281,13 @@ export function named(names: readonly string[], separator: string, max = NAMED_M
  * Caches which of some workers have machines. The cache expires when workers or their administrative state change, or
  * after `READ_EVERY_MS`.
  */
-class WithMachines {
+class WorkersWithMachines {
   readonly #daemon: HostAgent;
   #last: { readonly atMs: number; readonly found: readonly string[] } | undefined;
 
-  constructor(daemon: HostAgent, vouching: Vouching) {
+  constructor(daemon: HostAgent, availability: MachineAvailability) {
     this.#daemon = daemon;
-    vouching.onChanged(() => this.forget());
+    availability.onChanged(() => this.forget());
   }
 
   forget(): void {
@@ -273,7 +297,7 @@ class WithMachines {
   among(workers: () => readonly string[]): readonly string[] {
     const nowMs = this.#daemon.now().monotonicMs;
     if (this.#last === undefined || nowMs - this.#last.atMs >= READ_EVERY_MS)
-      this.#last = { atMs: nowMs, found: withMachines(this.#daemon.store, workers()) };
+      this.#last = { atMs: nowMs, found: withMachines(this.#daemon.database, workers()) };
     return this.#last.found;
   }
 }

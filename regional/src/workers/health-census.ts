@@ -7,7 +7,7 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { appNameProblem } from "@patina/base";
-import { type Answer, type API, HURT_APPS_MAX } from "@patina/contract";
+import { type Answer, type API, UNHEALTHY_APPS_MAX } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import {
   type AppHealth,
@@ -22,23 +22,23 @@ import {
 } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
 import { SCHEMAS_TABLE_NAME } from "@patina/database";
-import { everySecondsAlone, inSlices, monotonicMs } from "@patina/system";
+import { everySecondsWithoutOverlap, inSlices, monotonicMs } from "@patina/system";
 import { watchMachines } from "@patina/telemetry";
 import { scanInstances } from "../machines/instances.js";
 import { appsOn, workerColumns } from "../machines/machines.js";
-import type { Vouching } from "../machines/vouching.js";
-import { named } from "./findings.js";
+import type { MachineAvailability } from "../machines/machine-availability.js";
+import { joinNames } from "./findings.js";
 
 /** The normal pace: how long to count in each second, and how long to pause between slices. */
-const IN_EACH_SECOND = { workMs: 20, pauseMs: 20 };
+const BACKGROUND_PACE = { workMs: 20, pauseMs: 20 };
 /** The faster pace that applies for `HURRY_FOR_MS` after a request, because someone is waiting for the result. */
-const WHILE_ASKED = { workMs: 250, pauseMs: 2 };
+const HURRIED_PACE = { workMs: 250, pauseMs: 2 };
 const HURRY_FOR_MS = 10_000;
 /** How long an agent other than the coordinator keeps counting after the last request. */
 const KEEP_FOR_MS = 600_000;
 /** How long a request waits for the count to catch up. */
 const ANSWER_WITHIN_MS = 400;
-const LOOK_EVERY_MS = 10;
+const POLL_EVERY_MS = 10;
 /**
  * A result still counts as complete with this many apps waiting for a recount, because a busy region always has a few.
  */
@@ -54,31 +54,31 @@ const WARN_AFTER_MS = 15_000;
 
 export interface CensusInputs {
   readonly daemon: Daemon;
-  readonly vouching: Vouching;
+  readonly availability: MachineAvailability;
   readonly rules: EndpointRules;
-  readonly isInCharge: () => boolean;
+  readonly isCoordinator: () => boolean;
   /** The workers that are down, drained or removed. Their apps are counted first. */
-  readonly unwell: () => readonly string[];
+  readonly unavailableWorkers: () => readonly string[];
   /** Lists every app that appears in a row. */
   readonly apps: () => Promise<readonly string[]>;
 }
 
-type HurtApps = Answer<typeof API.listHurtApps>;
+type UnhealthyApps = Answer<typeof API.listHurtApps>;
 
 export interface HealthWatch {
   /** Brings the count up to date, starting one if necessary, and returns the unhealthy apps. */
-  readonly countHurt: () => Promise<HurtApps>;
+  readonly countUnhealthy: () => Promise<UnhealthyApps>;
   /** Returns the unhealthy apps found so far, without waiting. Undefined unless this agent is the coordinator. */
-  readonly knownHurt: () => HurtApps | undefined;
+  readonly knownUnhealthyApps: () => UnhealthyApps | undefined;
 }
 
 /** Starts the count, which runs until the agent stops. */
 export function watchHealth(inputs: CensusInputs): HealthWatch {
-  const { daemon, vouching, isInCharge } = inputs;
+  const { daemon, availability, isCoordinator } = inputs;
   let census: Census | undefined;
   let counting: Promise<void> | undefined;
   let askedMs = -Infinity;
-  vouching.onChanged((workers) => census?.noteWorkers(workers));
+  availability.onChanged((workers) => census?.noteWorkers(workers));
   daemon.onEvent((event) => {
     if (event.kind !== "changed" || census === undefined) return;
     for (const { table, app, appBefore } of event.rows) {
@@ -90,31 +90,31 @@ export function watchHealth(inputs: CensusInputs): HealthWatch {
   const countOnce = async (): Promise<void> => {
     const unaskedMs = monotonicMs() - askedMs;
     try {
-      census = isInCharge() || unaskedMs < KEEP_FOR_MS ? (census ?? new Census(inputs)) : undefined;
+      census = isCoordinator() || unaskedMs < KEEP_FOR_MS ? (census ?? new Census(inputs)) : undefined;
       census?.plan();
-      await inSlices(() => census?.step() === true, unaskedMs < HURRY_FOR_MS ? WHILE_ASKED : IN_EACH_SECOND);
+      await inSlices(() => census?.step() === true, unaskedMs < HURRY_FOR_MS ? HURRIED_PACE : BACKGROUND_PACE);
     } catch (err) {
       daemon.log.debug({ err }, "cannot count the machines, so the count will restart");
       census = undefined;
     }
   };
   const count = async (): Promise<void> => (counting ??= countOnce().finally(() => (counting = undefined)));
-  const stop = everySecondsAlone(1, count);
+  const stop = everySecondsWithoutOverlap(1, count);
   daemon.onStop(() => {
     stop();
     census = undefined;
   });
-  const ofRegion = (): Census | undefined => (census !== undefined && isInCharge() ? census : undefined);
-  reportChecks(daemon, ofRegion);
-  const countHurt = async (): Promise<HurtApps> => {
+  const coordinatorCensus = (): Census | undefined => (census !== undefined && isCoordinator() ? census : undefined);
+  reportChecks(daemon, coordinatorCensus);
+  const countUnhealthy = async (): Promise<UnhealthyApps> => {
     const beganMs = (askedMs = monotonicMs());
     do {
       void count();
-      await delay(LOOK_EVERY_MS);
+      await delay(POLL_EVERY_MS);
     } while (census?.isWithin(0) !== true && monotonicMs() - beganMs < ANSWER_WITHIN_MS);
-    return census?.hurt ?? { byCause: {}, isWhole: false };
+    return census?.unhealthyApps ?? { byCause: {}, isWhole: false };
   };
-  return { countHurt, knownHurt: () => ofRegion()?.hurt };
+  return { countUnhealthy, knownUnhealthyApps: () => coordinatorCensus()?.unhealthyApps };
 }
 
 /**
@@ -130,7 +130,7 @@ function reportChecks(daemon: Daemon, census: () => Census | undefined): void {
     const apps = census()?.failingApps() ?? [];
     return apps[0] === undefined
       ? undefined
-      : `every machine of these apps is failing its health checks in this region: ${named(apps, ", ")}. See why with \`patina apps explain ${shellWord(apps[0])}\``;
+      : `every machine of these apps is failing its health checks in this region: ${joinNames(apps, ", ")}. See why with \`patina apps explain ${shellWord(apps[0])}\``;
   });
 }
 
@@ -140,7 +140,7 @@ class Census {
   readonly #byApp = new Map<string, AppHealth>();
   readonly #failingSinceMs = new Map<string, number>();
   /** The apps that are meant to serve but have no healthy machine, each with the cause. */
-  readonly #hurt = new Map<string, Cause>();
+  readonly #unhealthy = new Map<string, Cause>();
   readonly #totals = { ...NO_MACHINES };
   readonly #changed = new Set<string>();
   /** The workers whose apps have to be recounted. */
@@ -154,7 +154,7 @@ class Census {
 
   constructor(inputs: CensusInputs) {
     this.#inputs = inputs;
-    this.noteWorkers(inputs.unwell());
+    this.noteWorkers(inputs.unavailableWorkers());
   }
 
   /** Whether the count is up to date, apart from at most `apps` recently changed apps. */
@@ -163,10 +163,10 @@ class Census {
     return !isInRound && this.#workers.size === 0 && this.#changed.size <= apps;
   }
 
-  get hurt(): HurtApps {
+  get unhealthyApps(): UnhealthyApps {
     const byCause: Partial<Record<Cause, string[]>> = {};
-    let room = HURT_APPS_MAX;
-    for (const [app, cause] of this.#hurt) {
+    let room = UNHEALTHY_APPS_MAX;
+    for (const [app, cause] of this.#unhealthy) {
       if (room-- === 0) break;
       (byCause[cause] ??= []).push(app);
     }
@@ -199,7 +199,7 @@ class Census {
   plan(): void {
     if (this.#isRoundDue && !this.#isListing && this.#round.length === 0) void this.#beginRound();
     if (this.#workers.size > 0)
-      for (const app of appsOn(this.#inputs.daemon.store, [...this.#workers])) this.noteApp(app);
+      for (const app of appsOn(this.#inputs.daemon.database, [...this.#workers])) this.noteApp(app);
     this.#workers.clear();
   }
 
@@ -211,7 +211,7 @@ class Census {
   async #beginRound(): Promise<void> {
     [this.#isRoundDue, this.#isListing] = [false, true];
     try {
-      this.#round = [...new Set([...(await this.#inputs.apps()), ...this.#byApp.keys(), ...this.#hurt.keys()])];
+      this.#round = [...new Set([...(await this.#inputs.apps()), ...this.#byApp.keys(), ...this.#unhealthy.keys()])];
       this.#hasCountedAll ||= this.#round.length === 0;
     } catch (err) {
       this.#inputs.daemon.log.debug({ err }, "cannot list the apps to count yet");
@@ -239,13 +239,13 @@ class Census {
   }
 
   *#count(app: string): Generator<boolean, void> {
-    const { daemon, vouching, rules } = this.#inputs;
+    const { daemon, availability, rules } = this.#inputs;
     let health = NO_MACHINES;
     const trouble = new AppTrouble();
-    for (const instances of scanInstances(daemon.store, app, PAGE_ROWS)) {
+    for (const instances of scanInstances(daemon.database, app, PAGE_ROWS)) {
       // Moves between regions are ignored here, because resolving them needs the whole app. Each region counts the rows
       // that it has.
-      const { hosts, out } = vouching.about(instances, workerColumns(daemon.store));
+      const { hosts, out } = availability.about(instances, workerColumns(daemon.database));
       const region = { region: "", instances, hosts, ...(out && { out }) };
       health = healthOf(listMachines([region], rules), health);
       trouble.add(region, rules);
@@ -254,8 +254,8 @@ class Census {
     this.#record(app, health);
     // Apps with invalid names are skipped: no client can request them, and `unpublishable-apps` already reports them.
     const { cause } = trouble;
-    if (cause === undefined || appNameProblem(app) !== undefined) this.#hurt.delete(app);
-    else this.#hurt.set(app, cause);
+    if (cause === undefined || appNameProblem(app) !== undefined) this.#unhealthy.delete(app);
+    else this.#unhealthy.set(app, cause);
   }
 
   #record(app: string, health: AppHealth): void {

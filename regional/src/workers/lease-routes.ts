@@ -21,7 +21,7 @@ import type { OwnRegistrars } from "./own-registrars.js";
 export function addLeaseRoutes(app: Hono, registrars: OwnRegistrars, self: string): void {
   serve(app, API.renewRegistrar, async (c) => {
     const [source, report] = [sourceOf(c, self), await bodyOf(c, API.renewRegistrar)];
-    if (isSchedulerLease(source)) assertMayHold(self, report);
+    if (isSchedulerLease(source)) assertValidSchedulerLease(self, report);
     await registrars.renew(source, report);
     return { worker: self };
   });
@@ -54,7 +54,7 @@ function sourceOf(c: Context, self: string): string {
   });
 }
 
-function assertMayHold(worker: string, { failing, problems }: RegistrarReport): void {
+function assertValidSchedulerLease(worker: string, { failing, problems }: RegistrarReport): void {
   if (couldCoverPods(worker)) {
     throw new AppError("bad-request", `a lease of the worker ${worker} could cover the rows of Kubernetes pods`, {
       hint: "Set `worker` to another name in this agent's configuration.",

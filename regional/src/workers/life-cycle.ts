@@ -8,7 +8,7 @@ import { AppError, asAppError, coordinatorOf, ERRORS, type RowWrite } from "@pat
 import { holderAt, type OrderDetails, type OrderKind, removedNodes } from "@patina/endpoints";
 import { deletionOf, type WorkerRow } from "@patina/database";
 import type { HostAgent } from "../machines/host-agent.js";
-import type { Vouching } from "../machines/vouching.js";
+import type { MachineAvailability } from "../machines/machine-availability.js";
 import { withMachines } from "./worker-rows.js";
 import type { Workers } from "../machines/workers.js";
 import { inTransactions, writeRows } from "./write-rows.js";
@@ -25,20 +25,20 @@ export interface Removed {
 export class LifeCycle {
   readonly #daemon: HostAgent;
   readonly #workers: Workers;
-  readonly #vouching: Vouching;
+  readonly #availability: MachineAvailability;
   #isAdopting = false;
 
-  constructor(daemon: HostAgent, workers: Workers, vouching: Vouching) {
+  constructor(daemon: HostAgent, workers: Workers, availability: MachineAvailability) {
     this.#daemon = daemon;
     this.#workers = workers;
-    this.#vouching = vouching;
+    this.#availability = availability;
   }
 
   /**
    * Whether this agent does the region-wide tasks. The coordinator is the running agent with the lowest id, provided
    * that it has caught up and is not in a minority.
    */
-  get isInCharge(): boolean {
+  get isCoordinator(): boolean {
     const { nodeId, hasSynced } = this.#daemon;
     const isFirst = coordinatorOf(nodeId, this.#daemon.members()) === nodeId;
     return isFirst && hasSynced && this.#workers.cutOffSinceMs === undefined;
@@ -46,17 +46,17 @@ export class LifeCycle {
 
   /** Throws `member-unknown` for an unknown worker, so that draining a mistyped name does not appear to succeed. */
   assertKnown(worker: string): void {
-    const { store } = this.#daemon;
-    const isNamed = this.#workers.agentsOf(worker).length > 0 || store.orders.all().has(worker);
-    if (isNamed || withMachines(store, [worker]).length > 0) return;
-    throw new AppError("member-unknown", `region ${store.cluster.name} has no worker ${worker}`, {
+    const { database } = this.#daemon;
+    const isNamed = this.#workers.agentsOf(worker).length > 0 || database.orders.all().has(worker);
+    if (isNamed || withMachines(database, [worker]).length > 0) return;
+    throw new AppError("member-unknown", `region ${database.cluster.name} has no worker ${worker}`, {
       hint: "`patina workers list` shows the names.",
     });
   }
 
   async order<Kind extends OrderKind>(worker: string, kind: Kind, detail: OrderDetails[Kind]): Promise<void> {
     await writeRows(this.#daemon, [
-      this.#daemon.store.orders.ordering(worker, kind, this.#daemon.now().wallMs, detail),
+      this.#daemon.database.orders.ordering(worker, kind, this.#daemon.now().wallMs, detail),
     ]);
   }
 
@@ -77,10 +77,10 @@ export class LifeCycle {
    * is absent, the time until its automatic removal starts again.
    */
   async resume(worker: string): Promise<void> {
-    const isRemoved = this.#vouching.orderFor(worker) === "removed";
-    const removal = isRemoved ? ["removal" as const, ...this.#inForce(worker, "clearing/")] : [];
-    const absences = this.#workers.down.has(worker) ? this.#inForce(worker, "absence/") : [];
-    await this.lift(worker, ["drain", "shutdown", ...this.#inForce(worker, "transfer"), ...removal, ...absences]);
+    const isRemoved = this.#availability.requestedExclusionOf(worker) === "removed";
+    const removal = isRemoved ? ["removal" as const, ...this.#activeOrders(worker, "clearing/")] : [];
+    const absences = this.#workers.down.has(worker) ? this.#activeOrders(worker, "absence/") : [];
+    await this.lift(worker, ["drain", "shutdown", ...this.#activeOrders(worker, "transfer"), ...removal, ...absences]);
   }
 
   /**
@@ -95,7 +95,7 @@ export class LifeCycle {
         hint: "Stop all but one, or give them other names.",
       });
     }
-    const hosts = this.#daemon.store.workerRows.hosts(worker);
+    const hosts = this.#daemon.database.workerRows.hosts(worker);
     const holder = running ?? holderAt(hosts, Infinity)?.nodes.at(-1);
     if (holder === undefined || hosts.length < 2) return undefined;
     await this.order(worker, `adoption/${holder}`, undefined);
@@ -104,14 +104,14 @@ export class LifeCycle {
 
   /** Carries out an adoption order that is addressed to this host. Call it every second. */
   tick(): void {
-    const { store, nodeId, hasSynced, log } = this.#daemon;
-    const [{ worker }, kind] = [store.owners.self, `adoption/${nodeId}`] as const;
-    const order = store.orders.of(worker)[kind];
+    const { database, nodeId, hasSynced, log } = this.#daemon;
+    const [{ worker }, kind] = [database.owners.self, `adoption/${nodeId}`] as const;
+    const order = database.orders.of(worker)[kind];
     if (order === undefined || !hasSynced || this.#isAdopting) return;
     const isInTime = Math.abs(this.#daemon.now().wallMs - order.atMs) < ADOPTION_MS_MAX;
     if (isInTime && !this.#hasTakenOver(worker, nodeId)) return;
     this.#isAdopting = true;
-    void this.#rewrite(isInTime ? this.#vouching.formerHosts.adoptable(worker) : [])
+    void this.#rewrite(isInTime ? this.#availability.formerHosts.adoptable(worker) : [])
       .then(async () => this.lift(worker, [kind]))
       .catch((err: unknown) => log.debug({ err }, "cannot adopt the machines of former hosts yet"))
       .finally(() => (this.#isAdopting = false));
@@ -122,10 +122,10 @@ export class LifeCycle {
    * rows to adopt.
    */
   #hasTakenOver(worker: string, node: string): boolean {
-    const hosts = this.#daemon.store.workerRows.hosts(worker);
+    const hosts = this.#daemon.database.workerRows.hosts(worker);
     const holder = holderAt(hosts, Infinity);
     const others = hosts.flatMap((host) => (host === holder ? [] : host.nodes));
-    return holder?.nodes.includes(node) === true && !others.some((other) => this.#workers.vouches(other));
+    return holder?.nodes.includes(node) === true && !others.some((other) => this.#workers.getsTraffic(other));
   }
 
   /**
@@ -133,13 +133,13 @@ export class LifeCycle {
    * the other rows. `status` continues to report a row that could not be adopted.
    */
   async #rewrite(rows: readonly WorkerRow[]): Promise<void> {
-    const { store, log } = this.#daemon;
+    const { database, log } = this.#daemon;
     const size = Math.min(ADOPTED_AT_ONCE_MAX, Math.ceil(rows.length / 2));
     if (rows.length <= ADOPTED_AT_ONCE_MAX) {
       try {
         return await writeRows(
           this.#daemon,
-          rows.flatMap((row) => store.workerRows.rewriting(row) ?? []),
+          rows.flatMap((row) => database.workerRows.rewriting(row) ?? []),
         );
       } catch (err) {
         if (ERRORS[asAppError(err).code].http >= 500) throw err;
@@ -151,16 +151,22 @@ export class LifeCycle {
 
   /** Evicts the worker's agents and deletes its rows. Throws `bad-request` while its agent runs. */
   async remove(worker: string): Promise<Removed> {
-    const { store } = this.#daemon;
+    const { database } = this.#daemon;
     if (this.#running(worker).length > 0) {
       throw new AppError("bad-request", `the agent of worker ${worker} is still running`, {
         hint: `Run \`patina workers drain ${worker} --wait\`, and stop the host or its agent. Then remove it. For former hosts of this name, add --former.`,
       });
     }
-    return this.#remove(worker, this.#workers.nodesOf(worker), store.workerRows.of(worker), this.#daemon.now().wallMs, [
-      ...this.#liftings(worker, ["drain", "shutdown", ...this.#inForce(worker, "transfer")]),
-      ...store.registrars.of(worker).map(({ source }) => store.registrars.forgetting(worker, source)),
-    ]);
+    return this.#remove(
+      worker,
+      this.#workers.nodesOf(worker),
+      database.workerRows.of(worker),
+      this.#daemon.now().wallMs,
+      [
+        ...this.#liftings(worker, ["drain", "shutdown", ...this.#activeOrders(worker, "transfer")]),
+        ...database.registrars.of(worker).map(({ source }) => database.registrars.forgetting(worker, source)),
+      ],
+    );
   }
 
   /**
@@ -168,7 +174,7 @@ export class LifeCycle {
    * the name is running.
    */
   async removeFormer(worker: string): Promise<Removed> {
-    const { store } = this.#daemon;
+    const { database } = this.#daemon;
     const running = this.#running(worker);
     if (running.length === 0) {
       throw new AppError("bad-request", `no agent of worker ${worker} is running, so its current host is not known`, {
@@ -177,7 +183,7 @@ export class LifeCycle {
     }
     const isFormer = ({ nodes }: { readonly nodes: readonly string[] }): boolean =>
       !nodes.some((node) => running.includes(node));
-    const nodes = store.workerRows
+    const nodes = database.workerRows
       .hosts(worker)
       .filter(isFormer)
       .flatMap((host) => host.nodes);
@@ -187,8 +193,8 @@ export class LifeCycle {
     return this.#remove(
       worker,
       nodes,
-      store.workerRows.of(worker).filter(isFormer),
-      store.orders.of(worker).removal?.atMs ?? 0,
+      database.workerRows.of(worker).filter(isFormer),
+      database.orders.of(worker).removal?.atMs ?? 0,
       [],
     );
   }
@@ -200,7 +206,7 @@ export class LifeCycle {
     atMs: number,
     more: readonly RowWrite[],
   ): Promise<Removed> {
-    const { orders, members } = this.#daemon.store;
+    const { orders, members } = this.#daemon.database;
     const evictions = nodes.flatMap((node) => members.eviction(node) ?? []);
     const [first = [], ...rest] = inTransactions(rows.map(deletionOf));
     await writeRows(this.#daemon, [
@@ -215,18 +221,18 @@ export class LifeCycle {
   }
 
   #running(worker: string): string[] {
-    this.#workers.look();
-    return this.#workers.heardOf(worker);
+    this.#workers.refresh();
+    return this.#workers.reachableNodesOf(worker);
   }
 
   /** The worker's current orders whose kind begins with `prefix`. */
-  #inForce(worker: string, prefix: OrderKind): OrderKind[] {
-    return Object.keys(this.#daemon.store.orders.of(worker)).filter((kind): kind is OrderKind =>
+  #activeOrders(worker: string, prefix: OrderKind): OrderKind[] {
+    return Object.keys(this.#daemon.database.orders.of(worker)).filter((kind): kind is OrderKind =>
       kind.startsWith(prefix),
     );
   }
 
   #liftings(worker: string, kinds: readonly OrderKind[]): RowWrite[] {
-    return kinds.map((kind) => this.#daemon.store.orders.lifting(worker, kind, this.#daemon.now().wallMs));
+    return kinds.map((kind) => this.#daemon.database.orders.lifting(worker, kind, this.#daemon.now().wallMs));
   }
 }

@@ -8,8 +8,10 @@ import type { Workers } from "../machines/workers.js";
 import type { WorkerParts } from "./worker-parts.js";
 
 export function recordWorkerOutages(daemon: Daemon, { workers, lifeCycle }: WorkerParts): void {
-  const isUp = (worker: string): boolean => !workers.down.has(worker) && workers.heardOf(worker).length > 0;
-  recordOutages(daemon, "worker", () => (lifeCycle.isInCharge ? { down: downIn(daemon, workers), isUp } : undefined));
+  const isUp = (worker: string): boolean => !workers.down.has(worker) && workers.reachableNodesOf(worker).length > 0;
+  recordOutages(daemon, "worker", () =>
+    lifeCycle.isCoordinator ? { down: downIn(daemon, workers), isUp } : undefined,
+  );
 }
 
 /**

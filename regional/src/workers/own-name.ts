@@ -4,7 +4,7 @@
  * host holds the name, this agent rejects writes. Each host's name record, the entry `tenure/NODE` in `_patina_orders`,
  * says when the host got the name, and when it took the name over from another host.
  */
-import { AppError, hlcToMs, type RowWrite, type Write, witnessedMsOf } from "@patina/base";
+import { AppError, hlcToMs, type RowWrite, type Write, safeWallMsOf } from "@patina/base";
 import { holderAt, HOST_STATES, withTakeover } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
 import type { HostAgent } from "../machines/host-agent.js";
@@ -14,7 +14,7 @@ import { writeRows } from "./write-rows.js";
 export const REPLACED = "this worker was removed, and a new host has its name, so this agent takes no writes";
 export const RENAME = "Stop this host, or give its worker another name.";
 
-type Inputs = Pick<HostAgent, "store" | "nodeId" | "now" | "write" | "hasSynced" | "log">;
+type Inputs = Pick<HostAgent, "database" | "nodeId" | "now" | "write" | "hasSynced" | "log">;
 
 export class OwnName {
   readonly #daemon: Inputs;
@@ -24,19 +24,20 @@ export class OwnName {
   readonly #isNew: boolean;
   #isWriting = false;
   /** Once this is true, a later name conflict does not make the agent unready. */
-  #hasSettled = false;
+  #hasBeenReady = false;
 
   constructor(daemon: Inputs, workers: Workers) {
-    const { store, nodeId } = daemon;
+    const { database, nodeId } = daemon;
     this.#daemon = daemon;
     this.#workers = workers;
-    this.#worker = store.owners.self.worker;
-    this.#isNew = !store.workers.all().has(nodeId) && store.orders.of(this.#worker)[`tenure/${nodeId}`] === undefined;
+    this.#worker = database.owners.self.worker;
+    this.#isNew =
+      !database.workers.all().has(nodeId) && database.orders.of(this.#worker)[`tenure/${nodeId}`] === undefined;
   }
 
   /** The other reachable nodes that have this agent's worker name. */
-  get runningNamesakes(): string[] {
-    return this.#workers.heardOf(this.#worker).filter((node) => node !== this.#daemon.nodeId);
+  get runningDuplicates(): string[] {
+    return this.#workers.reachableNodesOf(this.#worker).filter((node) => node !== this.#daemon.nodeId);
   }
 
   /**
@@ -45,32 +46,32 @@ export class OwnName {
    * cannot write becomes ready regardless.
    */
   get unreadyReasons(): string[] {
-    const { store, hasSynced } = this.#daemon;
-    if (this.#hasSettled || !hasSynced) return [];
-    const isRecording = this.#isUnnamed || (this.#isNew && (this.#isWriting || this.#due().length > 0));
-    const conflict = this.#isNew ? this.dispute?.message : undefined;
-    const reason = conflict ?? (isRecording ? this.#recording : undefined);
-    this.#hasSettled = reason === undefined || store.refusesWrites;
-    return this.#hasSettled || reason === undefined ? [] : [reason];
+    const { database, hasSynced } = this.#daemon;
+    if (this.#hasBeenReady || !hasSynced) return [];
+    const isRecording = this.#isUnnamed || (this.#isNew && (this.#isWriting || this.#pendingWrites().length > 0));
+    const conflict = this.#isNew ? this.nameConflict?.message : undefined;
+    const reason = conflict ?? (isRecording ? this.#recordingMessage : undefined);
+    this.#hasBeenReady = reason === undefined || database.refusesWrites;
+    return this.#hasBeenReady || reason === undefined ? [] : [reason];
   }
 
   /** The error that explains why this agent may not act for its worker. Undefined if it holds the name. */
   get refusal(): AppError | undefined {
-    const { store, nodeId } = this.#daemon;
+    const { database, nodeId } = this.#daemon;
     if (HOST_STATES[this.#workers.stateOf(nodeId)].writes && !this.#workers.isReplaced) return undefined;
     // If an unwritable disk prevents recording the name, let the write fail with the disk's error, which is more
     // useful.
-    if (store.refusesWrites) return this.dispute;
-    return this.dispute ?? new AppError("not-ready", this.#recording, { hint: "Try again in a moment." });
+    if (database.refusesWrites) return this.nameConflict;
+    return this.nameConflict ?? new AppError("not-ready", this.#recordingMessage, { hint: "Try again in a moment." });
   }
 
   /** The error to report while another host holds the name. */
-  get dispute(): AppError | undefined {
+  get nameConflict(): AppError | undefined {
     if (this.#workers.isReplaced) return new AppError("not-owner", REPLACED, { hint: RENAME });
-    const elder = this.#workers.elderHolder;
-    if (elder === undefined) return undefined;
-    const taken = `the worker's name ${this.#worker} belongs to an older host, node ${elder}, so this agent takes no writes`;
-    if (this.runningNamesakes.includes(elder)) return new AppError("not-owner", taken, { hint: RENAME });
+    const olderNode = this.#workers.olderNameHolder;
+    if (olderNode === undefined) return undefined;
+    const taken = `the worker's name ${this.#worker} belongs to an older host, node ${olderNode}, so this agent takes no writes`;
+    if (this.runningDuplicates.includes(olderNode)) return new AppError("not-owner", taken, { hint: RENAME });
     return new AppError("not-ready", taken, {
       hint: `That host's agent may only be restarting. Wait a minute, or if it is gone, run \`patina workers remove ${shellWord(this.#worker)} --former\`.`,
     });
@@ -83,10 +84,10 @@ export class OwnName {
   assertMayWrite(write: Write): void {
     const { refusal } = this;
     if (refusal === undefined) return;
-    const { registrars } = this.#daemon.store;
-    const isOfEngine = ({ table, asOwner }: RowWrite): boolean =>
+    const { registrars } = this.#daemon.database;
+    const isInternal = ({ table, asOwner }: RowWrite): boolean =>
       asOwner === true || (table.startsWith("_patina_") && table !== registrars.table);
-    if (write.kind !== "rows" || !write.rows.every(isOfEngine)) throw refusal;
+    if (write.kind !== "rows" || !write.rows.every(isInternal)) throw refusal;
   }
 
   /**
@@ -94,53 +95,53 @@ export class OwnName {
    * agent accepts writes at all.
    */
   tick(): void {
-    const rows = this.#isWriting ? [] : this.#due();
+    const rows = this.#isWriting ? [] : this.#pendingWrites();
     // Reading the getter updates `#hasBeenReady`, which must happen even if nobody requests `/readyz`.
     if (rows.length === 0) return void this.unreadyReasons;
     this.#isWriting = true;
     void writeRows(this.#daemon, rows)
-      .then(() => this.#workers.look())
+      .then(() => this.#workers.refresh())
       .catch((err: unknown) => {
-        this.#hasSettled = true;
+        this.#hasBeenReady = true;
         this.#daemon.log.debug({ err }, "cannot name this agent's worker yet");
       })
       .finally(() => (this.#isWriting = false));
   }
 
   get #isUnnamed(): boolean {
-    return this.#daemon.store.workers.all().get(this.#daemon.nodeId) !== this.#worker;
+    return this.#daemon.database.workers.all().get(this.#daemon.nodeId) !== this.#worker;
   }
 
-  get #recording(): string {
+  get #recordingMessage(): string {
     return `this agent is recording its worker's name, ${this.#worker}`;
   }
 
-  #due(): RowWrite[] {
-    const { store, nodeId } = this.#daemon;
+  #pendingWrites(): RowWrite[] {
+    const { database, nodeId } = this.#daemon;
     const [worker, kind] = [this.#worker, `tenure/${nodeId}`] as const;
-    const tenure = store.orders.of(worker)[kind];
+    const tenure = database.orders.of(worker)[kind];
     // Use a time after every row in the replica, even if this host's clock is behind.
-    const nowMs = Math.max(Math.floor(witnessedMsOf(this.#daemon.now())), hlcToMs(store.highWater()) + 1);
-    const naming = store.workers.naming(nodeId, worker);
+    const nowMs = Math.max(Math.floor(safeWallMsOf(this.#daemon.now())), hlcToMs(database.highWater()) + 1);
+    const naming = database.workers.naming(nodeId, worker);
     if (naming.length > 0) {
       // Catch up first. A host that has lost its disk would otherwise record itself as a new host.
       if (!this.#daemon.hasSynced) return [];
       // A restore can revert the row with the node's name, but keeps its `tenure` record. The host is not new in that
       // case.
-      const isNew = (tenure === undefined || store.workers.all().has(nodeId)) && this.#workers.isDistinct;
-      return isNew ? [...naming, store.orders.ordering(worker, kind, nowMs, [])] : naming;
+      const isNew = (tenure === undefined || database.workers.all().has(nodeId)) && this.#workers.isDistinct;
+      return isNew ? [...naming, database.orders.ordering(worker, kind, nowMs, [])] : naming;
     }
-    const hosts = store.workerRows.hosts(worker);
+    const hosts = database.workerRows.hosts(worker);
     const own = hosts.find(({ nodes }) => nodes.includes(nodeId));
     // A removed host never takes over, or two removed hosts would take the name from each other for ever.
     if (own === undefined || hosts.length === 1 || this.#workers.stateOf(nodeId) === "removed") return [];
-    const isTakingOver = holderAt(hosts, Infinity) !== own && this.#isFirstToRun();
+    const isTakingOver = holderAt(hosts, Infinity) !== own && this.#mayTakeOver();
     return [
       ...this.#endingShutdownOf(
         hosts.flatMap((host) => (host === own ? [] : host.nodes)),
         tenure?.atMs ?? 0,
       ),
-      ...(isTakingOver ? [store.orders.ordering(worker, kind, tenure?.atMs ?? 0, withTakeover(own, nowMs))] : []),
+      ...(isTakingOver ? [database.orders.ordering(worker, kind, tenure?.atMs ?? 0, withTakeover(own, nowMs))] : []),
     ];
   }
 
@@ -148,17 +149,17 @@ export class OwnName {
    * Whether no older host stands in the way of a takeover. An older host that is restarting does not, because a row
    * that is handed to this name in the meantime is meant for this host.
    */
-  #isFirstToRun(): boolean {
-    const [{ store }, { elders }] = [this.#daemon, this.#workers];
+  #mayTakeOver(): boolean {
+    const [{ database }, { olderNodes }] = [this.#daemon, this.#workers];
     const mayRun = (node: string): boolean =>
-      this.runningNamesakes.includes(node) || this.#workers.stateOf(node) === "awaited";
-    if (elders.some(mayRun)) return false;
+      this.runningDuplicates.includes(node) || this.#workers.stateOf(node) === "awaited";
+    if (olderNodes.some(mayRun)) return false;
     // A repeated takeover requires a record that the older hosts are gone. Two hosts that can reach the region, but not
     // each other, would otherwise pass the name back and forth.
     const isGone = (node: string): boolean =>
-      store.members.departure(node) !== undefined || !store.members.roster().includes(node);
-    const hasTakenOver = (store.orders.of(this.#worker)[`tenure/${this.#daemon.nodeId}`]?.detail.length ?? 0) > 0;
-    return !hasTakenOver || elders.every(isGone);
+      database.members.departure(node) !== undefined || !database.members.roster().includes(node);
+    const hasTakenOver = (database.orders.of(this.#worker)[`tenure/${this.#daemon.nodeId}`]?.detail.length ?? 0) > 0;
+    return !hasTakenOver || olderNodes.every(isGone);
   }
 
   /**
@@ -166,9 +167,9 @@ export class OwnName {
    * not apply to this host, and nobody needs to wait for the other agent to restart.
    */
   #endingShutdownOf(others: readonly string[], namedMs: number): RowWrite[] {
-    const { orders, members } = this.#daemon.store;
+    const { orders, members } = this.#daemon.database;
     const { shutdown } = orders.of(this.#worker);
-    if (shutdown === undefined || this.runningNamesakes.length > 0) return [];
+    if (shutdown === undefined || this.runningDuplicates.length > 0) return [];
     // A shutdown record from an earlier release does not name its node, so its time decides whether it is another
     // host's.
     const gone = others.filter((node) => (shutdown.detail === "" ? shutdown.atMs < namedMs : node === shutdown.detail));

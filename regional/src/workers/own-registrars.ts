@@ -39,12 +39,12 @@ export class OwnRegistrars {
     this.#daemon = daemon;
     this.#holders = holders;
     this.#leases = new RegistrarLeases(bootId() ?? "", this.#stored());
-    this.#clusters = new ClusterLeases(daemon.store.owners.self.worker);
+    this.#clusters = new ClusterLeases(daemon.database.owners.self.worker);
   }
 
   /** Renews a lease. The promise resolves once any resulting change has been written. */
   async renew(source: string, report: RegistrarReport): Promise<void> {
-    const { registrars } = this.#daemon.store;
+    const { registrars } = this.#daemon.database;
     if (clusterOfSource(source) === undefined) return this.#renewOwn(source, report);
     return this.#write(() => {
       const stored = registrars.of(NO_WORKER);
@@ -61,8 +61,8 @@ export class OwnRegistrars {
    * those machines would become healthy again.
    */
   async forget(source: string, isForced = false): Promise<void> {
-    const { registrars, owners } = this.#daemon.store;
-    if (isSchedulerLease(source)) return this.#inTurn(async () => this.#release(source, isForced));
+    const { registrars, owners } = this.#daemon.database;
+    if (isSchedulerLease(source)) return this.#enqueue(async () => this.#release(source, isForced));
     this.#leases.forget(source);
     if (clusterOfSource(source) === undefined)
       return this.#write(() => [registrars.forgetting(owners.self.worker, source)]);
@@ -78,10 +78,10 @@ export class OwnRegistrars {
    * although their agent could not write the expiry.
    */
   tick(): ReadonlyMap<string, readonly string[]> {
-    const { store, lapses, nodeId } = this.#daemon;
-    this.#leases.tick(store.refusesWrites);
-    this.#clusters.tick(store.registrars.of(NO_WORKER), this.#holders);
-    if (!store.refusesWrites) this.#writeDue();
+    const { database, lapses, nodeId } = this.#daemon;
+    this.#leases.tick(database.refusesWrites);
+    this.#clusters.tick(database.registrars.of(NO_WORKER), this.#holders);
+    if (!database.refusesWrites) this.#writeDue();
     lapses.own = this.#leases.unwritten(this.#stored());
     const own = lapses.own.leases === 0 ? [] : [[nodeId, lapses.own.leases] as const];
     return this.#unwritten.tick(new Map([...lapses.heard, ...own]), new Set([...lapses.asked, nodeId]));
@@ -92,11 +92,11 @@ export class OwnRegistrars {
    * the renewal fail.
    */
   async #renewOwn(source: string, report: RegistrarReport): Promise<void> {
-    const { registrars, owners } = this.#daemon.store;
+    const { registrars, owners } = this.#daemon.database;
     const isNew = (): boolean => isSchedulerLease(source) && !this.#leases.schedulers(this.#stored()).includes(source);
     // Renew in memory before queueing, so that this lease does not expire behind another lease's slow write.
     if (!isNew()) this.#leases.renew(source, report);
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       const wasNew = isNew();
       if (wasNew) await this.#makeRoom();
       this.#leases.renew(source, report);
@@ -123,7 +123,7 @@ export class OwnRegistrars {
       ({ source, isLapsed }) => isLapsed && isSchedulerLease(source) && !this.#coversRows(source),
     );
     if (unused !== undefined) return this.#release(unused.source, false);
-    const { worker } = this.#daemon.store.owners.self;
+    const { worker } = this.#daemon.database.owners.self;
     throw new AppError(
       "too-many",
       `the worker ${worker} already has ${SCHEDULER_LEASES_MAX} leases of schedulers: ${names.sort().join(", ")}`,
@@ -134,7 +134,7 @@ export class OwnRegistrars {
   }
 
   async #release(source: string, isForced: boolean): Promise<void> {
-    const { registrars, owners } = this.#daemon.store;
+    const { registrars, owners } = this.#daemon.database;
     const { worker } = owners.self;
     const isExpired = this.#stored().some((it) => it.source === source && it.isLapsed);
     if (isExpired && !isForced && this.#coversRows(source)) {
@@ -151,13 +151,13 @@ export class OwnRegistrars {
   }
 
   #coversRows(source: string): boolean {
-    const { store } = this.#daemon;
-    const { worker } = store.owners.self;
-    return withMachines(store, [worker], rowPrefix(worker, source)).length > 0;
+    const { database } = this.#daemon;
+    const { worker } = database.owners.self;
+    return withMachines(database, [worker], rowPrefix(worker, source)).length > 0;
   }
 
   #stored(): RegistrarState[] {
-    const { registrars, owners } = this.#daemon.store;
+    const { registrars, owners } = this.#daemon.database;
     return registrars.of(owners.self.worker);
   }
 
@@ -169,7 +169,7 @@ export class OwnRegistrars {
   }
 
   #due(): RowWrite[] {
-    const { registrars, owners } = this.#daemon.store;
+    const { registrars, owners } = this.#daemon.database;
     const { worker } = owners.self;
     // An agent that has not caught up must not expire a Kubernetes lease, which may long since have moved to another
     // agent.
@@ -184,11 +184,11 @@ export class OwnRegistrars {
   }
 
   async #write(decide: () => readonly RowWrite[]): Promise<void> {
-    return this.#inTurn(async () => writeRows(this.#daemon, decide()));
+    return this.#enqueue(async () => writeRows(this.#daemon, decide()));
   }
 
   /** Runs writes one at a time, so that each is computed from the result of the previous one. */
-  async #inTurn(write: () => Promise<void>): Promise<void> {
+  async #enqueue(write: () => Promise<void>): Promise<void> {
     const written = this.#writing.then(write);
     this.#writing = written.catch(() => undefined); // The caller gets the error.
     await written;

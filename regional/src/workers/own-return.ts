@@ -7,7 +7,7 @@
 import { asAppError, messageOf } from "@patina/base";
 import { PATINA } from "@patina/daemon";
 import { absenceOf, removedNodes } from "@patina/endpoints";
-import { deletionOf, ORDERS, type Rescue } from "@patina/database";
+import { deletionOf, ORDERS, type RowRewrite } from "@patina/database";
 import type { HostAgent } from "../machines/host-agent.js";
 import { inTransactions, writeRows } from "./write-rows.js";
 
@@ -56,16 +56,16 @@ export class OwnReturn {
   }
 
   async #work(): Promise<void> {
-    const { store, nodeId, log, events } = this.#daemon;
-    const { worker } = store.owners.self;
+    const { database, nodeId, log, events } = this.#daemon;
+    const { worker } = database.owners.self;
     await this.#rescueRows();
-    if (store.orders.of(worker)[`clearing/${nodeId}`] !== undefined) {
+    if (database.orders.of(worker)[`clearing/${nodeId}`] !== undefined) {
       // A `clearing` record asks this host to delete the rows that the removal could not see behind the partition.
       // Check that the removal still applies, because a resume by an agent of 0.2.0 leaves that record behind.
-      const isRemoved = removedNodes(store.orders.of(worker)).includes(nodeId);
-      const rows = store.workerRows.of(worker).filter(({ nodes }) => isRemoved && nodes.includes(nodeId));
+      const isRemoved = removedNodes(database.orders.of(worker)).includes(nodeId);
+      const rows = database.workerRows.of(worker).filter(({ nodes }) => isRemoved && nodes.includes(nodeId));
       for (const some of inTransactions(rows)) await writeRows(this.#daemon, some.map(deletionOf));
-      await writeRows(this.#daemon, [store.orders.lifting(worker, `clearing/${nodeId}`, this.#daemon.now().wallMs)]);
+      await writeRows(this.#daemon, [database.orders.lifting(worker, `clearing/${nodeId}`, this.#daemon.now().wallMs)]);
       if (rows.length > 0) {
         log.warn({ rows: rows.length }, "deleted this worker's rows, since an operator has removed it");
         await events.done(
@@ -75,22 +75,22 @@ export class OwnReturn {
         );
       }
     }
-    const absence = absenceOf(store.orders.of(worker), nodeId);
+    const absence = absenceOf(database.orders.of(worker), nodeId);
     if (absence === undefined) return;
-    await writeRows(this.#daemon, [store.orders.lifting(worker, `absence/${nodeId}`, this.#daemon.now().wallMs)]);
+    await writeRows(this.#daemon, [database.orders.lifting(worker, `absence/${nodeId}`, this.#daemon.now().wallMs)]);
     if (absence.isRemoved === true)
       await events.done(PATINA, { action: "resume", subject: worker }, "it has returned after its automatic removal");
   }
 
   async #rescueRows(): Promise<void> {
-    const { store, log } = this.#daemon;
+    const { database, log } = this.#daemon;
     let rows = 0;
     let failure: string | undefined;
     for (let hasMore = true; hasMore;) {
-      const next = store.droppedRows.nextRescues(RESCUES_AT_ONCE_MAX);
-      const failures = await Promise.all(next.rescues.map(async (rescue) => this.#rescue(rescue)));
-      const done = next.rescues.filter((_, at) => failures[at] === undefined);
-      store.droppedRows.forget(done.map(({ kept }) => kept));
+      const next = database.droppedRows.nextRewrites(RESCUES_AT_ONCE_MAX);
+      const failures = await Promise.all(next.rewrites.map(async (rescue) => this.#rescue(rescue)));
+      const done = next.rewrites.filter((_, at) => failures[at] === undefined);
+      database.droppedRows.forget(done.map(({ kept }) => kept));
       rows += done.length;
       failure ??= failures.find((it) => it !== undefined);
       hasMore = next.hasMore;
@@ -104,7 +104,7 @@ export class OwnReturn {
    * Rewrites one row, and returns an error message if it has to be retried. `not-owner` is final: a machine that has
    * moved to another region stays there.
    */
-  async #rescue({ write }: Rescue): Promise<string | undefined> {
+  async #rescue({ write }: RowRewrite): Promise<string | undefined> {
     return writeRows(this.#daemon, [write]).then(
       () => undefined,
       (thrown: unknown) => (asAppError(thrown).code === "not-owner" ? undefined : messageOf(thrown)),

@@ -13,7 +13,7 @@ import { monotonicMs } from "@patina/system";
 import type { Context, Hono } from "hono";
 import { z } from "zod";
 import { appNames } from "../machines/app-list.js";
-import type { Detail } from "../machines/detail.js";
+import type { AppReader } from "../machines/app-reader.js";
 import { appsOn } from "../machines/machines.js";
 import type { Routers } from "../routers/routers.js";
 import { type DrainProgress, untilDrained } from "./drain-wait.js";
@@ -23,12 +23,12 @@ import type { WorkerParts } from "./worker-parts.js";
 import { machineCounts } from "./worker-rows.js";
 
 const ADOPTED_WITHIN_MS = 5000;
-const LOOK_EVERY_MS = 50;
+const POLL_EVERY_MS = 50;
 
 export interface WorkerRouteParts {
   readonly daemon: Daemon;
   readonly workers: WorkerParts;
-  readonly detail: Detail;
+  readonly appReader: AppReader;
   readonly routers: Routers;
 }
 
@@ -37,32 +37,32 @@ type WorkerState = GivenAnswer<typeof API.getWorker>;
 const waitMs = z.coerce.number().min(0).max(DRAIN_WAIT_MS_MAX).optional();
 
 export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
-  const { lifeCycle, registrars, ownName, vouching } = parts.workers;
-  const { worker: self } = parts.daemon.store.owners.self;
-  const { events, store } = parts.daemon;
-  const named = (c: Context): string => {
+  const { lifeCycle, registrars, ownName, availability } = parts.workers;
+  const { worker: self } = parts.daemon.database.owners.self;
+  const { events, database } = parts.daemon;
+  const requestedWorker = (c: Context): string => {
     const worker = c.req.param("name") ?? "";
     lifeCycle.assertKnown(worker);
     return worker;
   };
   const change = async (c: Context, action: string, work: (worker: string) => Promise<void>): Promise<WorkerState> => {
-    const worker = named(c);
+    const worker = requestedWorker(c);
     await events.during(leaseOf(c), { action, subject: worker }, async () => work(worker));
     return workerState(parts, worker);
   };
-  const remove = async (c: Context, whose: string, work: (worker: string) => Promise<Removed>) => {
-    const worker = named(c);
-    const deed = { action: "remove", subject: whose + worker };
-    const removed = await events.during(leaseOf(c), deed, async () => work(worker), rowsText);
+  const remove = async (c: Context, subjectPrefix: string, work: (worker: string) => Promise<Removed>) => {
+    const worker = requestedWorker(c);
+    const operation = { action: "remove", subject: subjectPrefix + worker };
+    const removed = await events.during(leaseOf(c), operation, async () => work(worker), rowsText);
     return { ...removed, ...workerState(parts, worker) };
   };
   serve(app, API.listWorkers, (c) => workerList(parts, c.req.query("details") === "true"));
   serve(app, API.getWorker, (c) => {
-    const worker = named(c);
-    const apps = c.req.query("apps") === "true" ? { apps: appsOn(parts.daemon.store, [worker]) } : {};
+    const worker = requestedWorker(c);
+    const apps = c.req.query("apps") === "true" ? { apps: appsOn(parts.daemon.database, [worker]) } : {};
     return { ...workerState(parts, worker), ...apps };
   });
-  serve(app, API.drainWorker, async (c) => drain(c, parts, named(c), "drain", workerState));
+  serve(app, API.drainWorker, async (c) => drain(c, parts, requestedWorker(c), "drain", workerState));
   serve(app, API.awaitTransfer, async (c) => change(c, "transfer", async (worker) => lifeCycle.awaitTransfer(worker)));
   serve(app, API.resumeWorker, async (c) => change(c, "resume", async (worker) => lifeCycle.resume(worker)));
   serve(app, API.adoptMachines, async (c) => change(c, "adopt", async (worker) => adopt(parts, worker)));
@@ -70,14 +70,14 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
   serve(app, API.removeFormerHosts, async (c) =>
     remove(c, "former hosts of ", async (worker) => lifeCycle.removeFormer(worker)),
   );
-  serve(app, API.listNamesakeMachines, () => ({ ids: vouching.formerHosts.ofNamesakes() }));
+  serve(app, API.listNamesakeMachines, () => ({ ids: availability.formerHosts.idsFromOtherHosts() }));
   serve(app, API.drainHost, async (c) => {
     if (ownName.refusal !== undefined) throw ownName.refusal;
     return drain(c, parts, self, "shutdown", workerState);
   });
   serve(app, API.resumeHost, async (c) => {
     if (ownName.refusal !== undefined) throw ownName.refusal;
-    const wasDrained = store.orders.of(self).shutdown !== undefined;
+    const wasDrained = database.orders.of(self).shutdown !== undefined;
     await lifeCycle.lift(self, ["shutdown"]);
     if (wasDrained) await events.done(leaseOf(c), { action: "boot", subject: self });
     return workerState(parts, self);
@@ -94,13 +94,13 @@ async function adopt({ daemon, workers }: WorkerRouteParts, worker: string): Pro
   const holder = await workers.lifeCycle.adopt(worker);
   if (holder === undefined) return;
   const deadlineMs = monotonicMs() + ADOPTED_WITHIN_MS;
-  while (daemon.store.orders.of(worker)[`adoption/${holder}`] !== undefined) {
+  while (daemon.database.orders.of(worker)[`adoption/${holder}`] !== undefined) {
     if (monotonicMs() > deadlineMs) {
       throw new AppError("not-ready", `the host of worker ${worker} has not finished adopting the machines yet`, {
         hint: "The request stays valid for an hour. That agent's log shows what is delaying it.",
       });
     }
-    await delay(LOOK_EVERY_MS);
+    await delay(POLL_EVERY_MS);
   }
 }
 
@@ -113,14 +113,14 @@ function addRegionRoutes(app: Hono, parts: WorkerRouteParts): void {
   });
   serve(app, API.drainRegion, async (c) => drain(c, parts, WHOLE_REGION, "drain", regionState));
   serve(app, API.resumeRegion, async (c) => {
-    const deed = { action: "resume", subject: subjectOf(parts, WHOLE_REGION) };
-    await events.during(leaseOf(c), deed, async () => lifeCycle.lift(WHOLE_REGION, ["drain"]));
+    const operation = { action: "resume", subject: subjectOf(parts, WHOLE_REGION) };
+    await events.during(leaseOf(c), operation, async () => lifeCycle.lift(WHOLE_REGION, ["drain"]));
     return regionState(parts);
   });
   serve(app, API.setAutoRemove, async (c) => {
     const { after_seconds: seconds } = await bodyOf(c, API.setAutoRemove);
-    const deed = { action: "auto-remove", subject: seconds === null ? "never" : `after ${seconds} s` };
-    await events.during(leaseOf(c), deed, async () =>
+    const operation = { action: "auto-remove", subject: seconds === null ? "never" : `after ${seconds} s` };
+    await events.during(leaseOf(c), operation, async () =>
       seconds === null
         ? lifeCycle.lift(WHOLE_REGION, ["auto-remove"])
         : lifeCycle.order(WHOLE_REGION, "auto-remove", seconds),
@@ -140,7 +140,7 @@ async function drain<State>(
   kind: "drain" | "shutdown",
   stateOf: (parts: WorkerRouteParts, worker: string) => State,
 ): Promise<State | (State & DrainProgress)> {
-  const { daemon, detail, routers, workers } = parts;
+  const { daemon, appReader, routers, workers } = parts;
   const withinMs = valid(waitMs, c.req.query("wait_ms"), "wait_ms");
   await daemon.events.during(leaseOf(c), { action: kind, subject: subjectOf(parts, worker) }, async () =>
     workers.lifeCycle.order(worker, kind, kind === "shutdown" ? daemon.nodeId : undefined),
@@ -148,7 +148,7 @@ async function drain<State>(
   const isRegion = worker === WHOLE_REGION;
   const state = stateOf(parts, worker);
   if (withinMs === undefined) return state;
-  const apps = isRegion ? await appNames(daemon, detail) : appsOn(daemon.store, [worker]);
+  const apps = isRegion ? await appNames(daemon, appReader) : appsOn(daemon.database, [worker]);
   const { signal } = c.req.raw;
   return {
     ...state,
@@ -157,50 +157,50 @@ async function drain<State>(
 }
 
 function subjectOf({ daemon }: WorkerRouteParts, worker: string): string {
-  return worker === WHOLE_REGION ? `region ${daemon.store.cluster.name}` : worker;
+  return worker === WHOLE_REGION ? `region ${daemon.database.cluster.name}` : worker;
 }
 
 function rowsText({ rows }: Removed): string {
   return `${rows} rows deleted`;
 }
 
-function regionState({ daemon: { store }, workers }: WorkerRouteParts): GivenAnswer<typeof API.getRegion> {
-  const seconds = store.orders.of(WHOLE_REGION)["auto-remove"]?.detail;
-  const drained = workers.vouching.isRegionDrained;
-  return { region: store.cluster.name, drained, auto_remove_seconds: seconds ?? null };
+function regionState({ daemon: { database }, workers }: WorkerRouteParts): GivenAnswer<typeof API.getRegion> {
+  const seconds = database.orders.of(WHOLE_REGION)["auto-remove"]?.detail;
+  const drained = workers.availability.isRegionDrained;
+  return { region: database.cluster.name, drained, auto_remove_seconds: seconds ?? null };
 }
 
 function workerState(
-  { daemon: { store }, workers: { workers, vouching } }: WorkerRouteParts,
+  { daemon: { database }, workers: { workers, availability } }: WorkerRouteParts,
   worker: string,
 ): WorkerState {
   const states = workers.agentsOf(worker).map(({ state }) => state);
-  const isRunning = workers.heardOf(worker).length > 0;
+  const isRunning = workers.reachableNodesOf(worker).length > 0;
   const isDown = workers.down.has(worker);
   const away = workers.down.get(worker)?.state ?? (states.includes("left") ? "left" : "unheard");
   const agentState = isRunning ? "running" : away;
   const downReason = isDown ? "down" : null;
   return {
-    region: store.cluster.name,
+    region: database.cluster.name,
     worker,
     agent: states.length === 0 ? "none" : agentState,
     hosts: workers.nodesOf(worker).map((node) => ({ node, state: workers.stateOf(node) })),
-    drained: vouching.orderFor(worker) !== undefined || vouching.isAutoRemoved(worker),
-    out: vouching.exclusionOf(worker) ?? (vouching.isRegionDrained ? "region-drained" : downReason),
-    avoided: vouching.unconfirmed.get(worker),
+    drained: availability.requestedExclusionOf(worker) !== undefined || availability.isAutoRemoved(worker),
+    out: availability.exclusionOf(worker) ?? (availability.isRegionDrained ? "region-drained" : downReason),
+    avoided: availability.unconfirmed.get(worker),
     registrars: Object.fromEntries(
-      vouching.registrarsOf(worker).map((it) => [it.source, it.isLapsed ? "silent" : "running"]),
+      availability.registrarsOf(worker).map((it) => [it.source, it.isLapsed ? "silent" : "running"]),
     ),
-    transfer: store.orders.of(worker).transfer === undefined ? undefined : true,
+    transfer: database.orders.of(worker).transfer === undefined ? undefined : true,
   };
 }
 
 /** `workers` has one entry for each agent. `details` has one for each name, also for workers without an agent. */
 function workerList(parts: WorkerRouteParts, isDetailed: boolean): GivenAnswer<typeof API.listWorkers> {
   const { daemon, workers } = parts;
-  const { store, nodeId, apiUrl } = daemon;
+  const { database, nodeId, apiUrl } = daemon;
   const apis = new Map([...daemon.members().map((it) => [it.nodeId, it.meta.api] as const), [nodeId, apiUrl]]);
-  const agents = [...store.workers.all()].map(([node, worker]) => {
+  const agents = [...database.workers.all()].map(([node, worker]) => {
     return {
       worker,
       node,
@@ -208,9 +208,9 @@ function workerList(parts: WorkerRouteParts, isDetailed: boolean): GivenAnswer<t
       state: workers.workers.down.get(worker)?.state ?? ("up" as const),
     };
   });
-  const list = { ...regionState(parts), self: store.owners.self.worker, workers: agents };
+  const list = { ...regionState(parts), self: database.owners.self.worker, workers: agents };
   if (!isDetailed) return list;
-  const counts = machineCounts(store);
+  const counts = machineCounts(database);
   const names = [...new Set([...workers.workers.names(), ...counts.keys()])].sort();
   return { ...list, details: names.map((it) => ({ ...workerState(parts, it), machines: counts.get(it) ?? 0 })) };
 }

@@ -3,7 +3,7 @@
  * hosts are up, hold leases, carry out drains and removals, and claim this agent's own worker name. `main.ts` and the
  * simulator each create one `WorkerParts` per agent, and call `tick` every second.
  */
-import type { HostAgent, SilentNodes, Witness } from "../machines/host-agent.js";
+import type { HostAgent, SilentNodes, RouterReports } from "../machines/host-agent.js";
 import { AutoRemoval } from "./auto-removal.js";
 import { watchOwnHost, watchWorkers } from "./findings.js";
 import { LifeCycle } from "./life-cycle.js";
@@ -11,12 +11,12 @@ import { OwnName } from "./own-name.js";
 import { OwnReturn } from "./own-return.js";
 import { OwnRegistrars } from "./own-registrars.js";
 import { UnconfirmedWorkers } from "../machines/unconfirmed-workers.js";
-import { Vouching } from "../machines/vouching.js";
+import { MachineAvailability } from "../machines/machine-availability.js";
 import { Workers } from "../machines/workers.js";
 
 export interface WorkerOptions {
   readonly addressColumn: string;
-  readonly witness: Witness;
+  readonly routerReports: RouterReports;
   readonly silent: SilentNodes;
 }
 
@@ -24,7 +24,7 @@ export class WorkerParts {
   /** Tracks which workers are up. */
   readonly workers: Workers;
   /** Collects the reasons why machines should not get traffic. */
-  readonly vouching: Vouching;
+  readonly availability: MachineAvailability;
   /** Drains, resumes and removes workers. */
   readonly lifeCycle: LifeCycle;
   /** Holds the leases that are renewed at this agent. */
@@ -35,29 +35,29 @@ export class WorkerParts {
   readonly #ownReturn: OwnReturn;
   readonly #autoRemoval: AutoRemoval;
 
-  constructor(daemon: HostAgent, { addressColumn, witness, silent }: WorkerOptions) {
-    this.workers = new Workers(daemon, witness, silent);
+  constructor(daemon: HostAgent, { addressColumn, routerReports, silent }: WorkerOptions) {
+    this.workers = new Workers(daemon, routerReports, silent);
     // Listeners are called in order. This one must come first, so that a returning worker is flagged as unconfirmed
     // before any endpoint list shows its possibly outdated rows.
-    this.workers.onChanged(() => this.#unconfirmed.look());
-    this.vouching = new Vouching(daemon, this.workers, addressColumn);
-    this.#unconfirmed = new UnconfirmedWorkers(daemon, this.workers, this.vouching);
-    this.lifeCycle = new LifeCycle(daemon, this.workers, this.vouching);
+    this.workers.onChanged(() => this.#unconfirmed.refresh());
+    this.availability = new MachineAvailability(daemon, this.workers, addressColumn);
+    this.#unconfirmed = new UnconfirmedWorkers(daemon, this.workers, this.availability);
+    this.lifeCycle = new LifeCycle(daemon, this.workers, this.availability);
     this.registrars = new OwnRegistrars(daemon, {
-      isUp: (worker) => this.workers.heardOf(worker).length > 0,
-      isInCharge: () => this.lifeCycle.isInCharge,
+      isUp: (worker) => this.workers.reachableNodesOf(worker).length > 0,
+      isCoordinator: () => this.lifeCycle.isCoordinator,
     });
     this.ownName = new OwnName(daemon, this.workers);
     this.#ownReturn = new OwnReturn(daemon);
-    this.#autoRemoval = new AutoRemoval(daemon, this.workers, witness);
-    this.vouching.onChanged(() => queueMicrotask(() => this.ownName.tick()));
+    this.#autoRemoval = new AutoRemoval(daemon, this.workers, routerReports);
+    this.availability.onChanged(() => queueMicrotask(() => this.ownName.tick()));
     daemon.onEvent(({ kind }) => {
       if (kind === "synced") queueMicrotask(() => this.ownName.tick());
     });
     daemon.guardReadiness(() => this.ownName.unreadyReasons);
     daemon.guardWrites((write) => this.ownName.assertMayWrite(write));
-    watchOwnHost(daemon, this.vouching, this.ownName, this.#ownReturn);
-    watchWorkers(daemon, this.workers, this.vouching, this.lifeCycle);
+    watchOwnHost(daemon, this.availability, this.ownName, this.#ownReturn);
+    watchWorkers(daemon, this.workers, this.availability, this.lifeCycle);
   }
 
   /**
@@ -67,17 +67,17 @@ export class WorkerParts {
   start(): void {
     this.workers.start();
     this.ownName.tick();
-    this.vouching.noteLapses(this.registrars.tick());
+    this.availability.noteLapses(this.registrars.tick());
   }
 
   /** Call it every second. */
   tick(): void {
     this.workers.tick();
-    this.#unconfirmed.look();
-    this.vouching.noteLapses(this.registrars.tick());
+    this.#unconfirmed.refresh();
+    this.availability.noteLapses(this.registrars.tick());
     this.ownName.tick();
     this.#ownReturn.tick();
     this.lifeCycle.tick();
-    this.#autoRemoval.tick(() => this.lifeCycle.isInCharge);
+    this.#autoRemoval.tick(() => this.lifeCycle.isCoordinator);
   }
 }

@@ -30,7 +30,7 @@ export function addWorkerReportRoute(app: Hono, parts: Parts): void {
   serve(app, API.getWorkerReport, async (c) => {
     const worker = c.req.param("name");
     parts.workers.lifeCycle.assertKnown(worker);
-    const { name: region } = parts.daemon.store.cluster;
+    const { name: region } = parts.daemon.database.cluster;
     return { region, worker, ...(await hostsOf(parts, worker)), ...machinesOf(parts, worker) };
   });
 }
@@ -41,34 +41,34 @@ async function hostsOf(
 ): Promise<Pick<Report, "hosts" | "reasons" | "findings">> {
   const apis = new Map(daemon.members().map(({ nodeId, meta }) => [nodeId, meta.api]));
   apis.set(daemon.nodeId, daemon.apiUrl);
-  const [heard] = workers.heardOf(worker);
-  const own = await ask(heard && apis.get(heard));
+  const [reachableNode] = workers.reachableNodesOf(worker);
+  const agentStatus = await fetchAgentStatus(reachableNode && apis.get(reachableNode));
   const { monotonicMs } = daemon.now();
   const agents = workers.agentsOf(worker).filter(({ isFormerName }) => isFormerName !== true);
   const hosts = agents.map(({ node, departure }) => {
     const absence = workers.absenceOf(node);
-    const missedMs = Math.max(departure?.agoMs ?? -1, absence === undefined ? -1 : monotonicMs - absence.sinceMs);
+    const absentMs = Math.max(departure?.agoMs ?? -1, absence === undefined ? -1 : monotonicMs - absence.sinceMs);
     // How long the host has been up or absent, where -1 means unknown.
-    const forMs = node === heard ? (own.upMs ?? -1) : missedMs;
+    const forMs = node === reachableNode ? (agentStatus.upMs ?? -1) : absentMs;
     return {
       node,
       state: workers.stateOf(node),
       forMs: forMs < 0 ? null : Math.round(forMs),
       api: apis.get(node) ?? null,
-      version: (node === heard ? own.readiness?.version : undefined) ?? null,
+      version: (node === reachableNode ? agentStatus.readiness?.version : undefined) ?? null,
     };
   });
   // The reachable host comes first, followed by the hosts that went away most recently.
   const orderOf = ({ node, forMs }: (typeof hosts)[number]): number =>
-    node === heard ? -1 : (forMs ?? Number.MAX_VALUE);
+    node === reachableNode ? -1 : (forMs ?? Number.MAX_VALUE);
   return {
     hosts: hosts.sort((a, b) => orderOf(a) - orderOf(b)).slice(0, HOSTS_MAX),
-    reasons: own.readiness?.reasons ?? [],
-    findings: reportedIn(own.readiness ?? {}).map(({ name, severity, text }) => ({ name, severity, text })),
+    reasons: agentStatus.readiness?.reasons ?? [],
+    findings: reportedIn(agentStatus.readiness ?? {}).map(({ name, severity, text }) => ({ name, severity, text })),
   };
 }
 
-async function ask(api: string | undefined) {
+async function fetchAgentStatus(api: string | undefined) {
   const client = api === undefined ? undefined : new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
   const [readiness, metrics = ""] = await Promise.all([
     client?.readiness().catch(() => undefined),
@@ -82,12 +82,12 @@ async function ask(api: string | undefined) {
 }
 
 function machinesOf(
-  { daemon: { store }, workers, endpointRules: rules }: Parts,
+  { daemon: { database }, workers, endpointRules: rules }: Parts,
   worker: string,
 ): Pick<Report, "machines" | "leftOut"> {
-  const { found, leftOut } = machinesOn(store, worker, MACHINES_MAX);
+  const { found, leftOut } = machinesOn(database, worker, MACHINES_MAX);
   const instances = found.map(({ row }) => row);
-  const { hosts, out } = workers.vouching.about(instances, workerColumns(store));
+  const { hosts, out } = workers.availability.about(instances, workerColumns(database));
   const region = { region: "", instances, hosts, ...(out && { out }) };
   const machines = found.map(({ app, row }) => {
     const address = row[rules.addressColumn];

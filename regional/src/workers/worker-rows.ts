@@ -2,7 +2,7 @@
  * SQL queries that count and list machines by worker, for the worker routes and findings. A user's schema can have
  * several machine tables, so each query covers all those that have a worker column.
  */
-import { quoteName, type SqliteStore } from "@patina/database";
+import { quoteName, type ReplicatedDatabase } from "@patina/database";
 import { type Instance, instanceOf, STATE } from "../machines/instances.js";
 import { workerColumn } from "../machines/machines.js";
 
@@ -11,20 +11,20 @@ interface WorkerTable {
   readonly column: string;
 }
 
-function tablesIn(store: SqliteStore): WorkerTable[] {
-  return store.apps.machineTables().flatMap((table) => {
-    const column = workerColumn(store, table);
+function tablesIn(database: ReplicatedDatabase): WorkerTable[] {
+  return database.apps.machineTables().flatMap((table) => {
+    const column = workerColumn(database, table);
     return column === undefined ? [] : [{ table, column }];
   });
 }
 
 /** Counts the machines of each worker. */
-export function machineCounts(store: SqliteStore): Map<string, number> {
+export function machineCounts(database: ReplicatedDatabase): Map<string, number> {
   const counts = new Map<string, number>();
-  for (const { table, column } of tablesIn(store)) {
+  for (const { table, column } of tablesIn(database)) {
     const name = quoteName(column);
     const sql = `SELECT ${name}, count(*) FROM ${quoteName(table)} WHERE ${name} <> '' GROUP BY 1`;
-    for (const [worker, count] of store.read(sql))
+    for (const [worker, count] of database.read(sql))
       counts.set(String(worker), (counts.get(String(worker)) ?? 0) + Number(count));
   }
   return counts;
@@ -32,19 +32,22 @@ export function machineCounts(store: SqliteStore): Map<string, number> {
 
 /** Reads up to `limit` of a worker's machines. Within each table, started machines come first. */
 export function machinesOn(
-  store: SqliteStore,
+  database: ReplicatedDatabase,
   worker: string,
   limit: number,
 ): { readonly found: readonly { readonly app: string; readonly row: Instance }[]; readonly leftOut: number } {
   const found: { app: string; row: Instance }[] = [];
   let total = 0;
-  for (const { table, column } of tablesIn(store)) {
-    const [columns, from] = [store.columns(table), `FROM ${quoteName(table)} WHERE ${quoteName(column)} = ?`];
+  for (const { table, column } of tablesIn(database)) {
+    const [columns, from] = [database.columns(table), `FROM ${quoteName(table)} WHERE ${quoteName(column)} = ?`];
     const order = columns.includes(STATE) ? `ORDER BY ${STATE} IS NOT 'started'` : "";
-    total += Number(store.read(`SELECT count(*) ${from}`, [worker])[0]?.[0]);
-    for (const values of store.read(`SELECT * ${from} ${order} LIMIT ? + 0`, [worker, BigInt(limit - found.length)])) {
+    total += Number(database.read(`SELECT count(*) ${from}`, [worker])[0]?.[0]);
+    for (const values of database.read(`SELECT * ${from} ${order} LIMIT ? + 0`, [
+      worker,
+      BigInt(limit - found.length),
+    ])) {
       const row = instanceOf(columns, values);
-      found.push({ app: String(row[store.apps.column(table) ?? "app"]), row });
+      found.push({ app: String(row[database.apps.column(table) ?? "app"]), row });
     }
   }
   return { found, leftOut: total - found.length };
@@ -55,18 +58,18 @@ export function machinesOn(
  * prefix, and with none of the prefixes in `except`.
  */
 export function withMachines(
-  store: SqliteStore,
+  database: ReplicatedDatabase,
   workers: readonly string[],
   prefix?: string,
   except: readonly string[] = [],
 ): string[] {
-  const found = tablesIn(store).flatMap(({ table, column }) => {
-    if (workers.length === 0 || (prefix !== undefined && !store.columns(table).includes("id"))) return [];
+  const found = tablesIn(database).flatMap(({ table, column }) => {
+    if (workers.length === 0 || (prefix !== undefined && !database.columns(table).includes("id"))) return [];
     const name = quoteName(column);
     const ofPrefix =
       prefix === undefined ? "" : ` AND instr(id, ?) = 1${" AND instr(id, ?) <> 1".repeat(except.length)}`;
     const sql = `SELECT DISTINCT ${name} FROM ${quoteName(table)} WHERE ${name} IN (SELECT value FROM json_each(?))${ofPrefix}`;
-    return store
+    return database
       .read(sql, [JSON.stringify(workers), ...(prefix === undefined ? [] : [prefix, ...except])])
       .map(([it]) => String(it));
   });

@@ -48,8 +48,8 @@ if (order.mode === "catch-up") {
   await connected(agent);
   await writeAll(agent);
 }
-const { store } = agent.driver;
-const ready: SenderReady = { origin: store.origin, versions: store.holdings().get(store.origin)?.head ?? 0 };
+const { database } = agent.driver;
+const ready: SenderReady = { origin: database.origin, versions: database.holdings().get(database.origin)?.head ?? 0 };
 process.send?.(ready);
 await once(process, "message"); // The receiver has all rows.
 await agent.stop();

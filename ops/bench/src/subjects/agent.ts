@@ -5,7 +5,7 @@ import { AppError } from "@patina/base";
 import { AgentDriver, Maintenance } from "@patina/daemon";
 import { DataDir } from "@patina/data-dir";
 import { freePorts } from "@patina/security/testing";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { newDbId, systemNow } from "@patina/system";
 import { CLUSTER } from "./databases.js";
 import { MACHINES_SCHEMA } from "./machines.js";
@@ -43,7 +43,7 @@ async function startAgentAt(
   mkdirSync(path, { recursive: true });
   const dataDir = new DataDir(path, systemNow().wallMs);
   const node = dataDir.identity.nodeId;
-  const store = new SqliteStore({
+  const database = new ReplicatedDatabase({
     path: dataDir.databasePath,
     cluster: CLUSTER,
     node,
@@ -52,14 +52,14 @@ async function startAgentAt(
     walAutocheckpointPages: 0,
   });
   const close = (): void => {
-    store.close();
+    database.close();
     dataDir.close();
   };
   try {
     const gossip = { address, advertise: address, seeds };
     const driver = await AgentDriver.start({
       dataDir,
-      store,
+      database,
       gossip,
       api: "http://127.0.0.1:0",
       config,

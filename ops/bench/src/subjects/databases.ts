@@ -7,7 +7,7 @@
 import { AppError, must, type Write, type WriteOutcome } from "@patina/base";
 import { Maintenance, SWEEP_ENTRIES, sweepPauseMs } from "@patina/daemon";
 import { newDbId, newNodeId, systemNow } from "@patina/system";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { Database, type PreparedStatement } from "@patina/sqlite";
 import { type Machine, type Machines, MACHINES_SCHEMA, UPSERT } from "./machines.js";
 
@@ -17,18 +17,25 @@ export type Durability = "FULL" | "NORMAL";
 export const CLUSTER = { name: "bench", generation: 1 } as const;
 const LOAD_ROWS_PER_COMMIT = 100;
 
-export function openStore(path: string, walAutocheckpointPages = 1000): SqliteStore {
+export function openStore(path: string, walAutocheckpointPages = 1000): ReplicatedDatabase {
   const node = newNodeId();
-  return new SqliteStore({ path, cluster: CLUSTER, node, newDbId, schemaSql: MACHINES_SCHEMA, walAutocheckpointPages });
+  return new ReplicatedDatabase({
+    path,
+    cluster: CLUSTER,
+    node,
+    newDbId,
+    schemaSql: MACHINES_SCHEMA,
+    walAutocheckpointPages,
+  });
 }
 
 /** Commits one write and returns its outcome. Throws if the store refuses it. */
 export function commitOne(
-  store: SqliteStore,
+  database: ReplicatedDatabase,
   write: Write,
   wallMs = systemNow().wallMs,
 ): Extract<WriteOutcome, { ok: true }> {
-  const outcome = must(unlessBusy(() => store.commit([write], wallMs))[0], "an outcome");
+  const outcome = must(unlessBusy(() => database.commit([write], wallMs))[0], "an outcome");
   if (!outcome.ok) throw outcome.error;
   return outcome;
 }
@@ -59,18 +66,18 @@ export function statementsWrite(machines: readonly Machine[]): Write {
   return { kind: "statements", statements: machines.map(({ statement }) => statement) };
 }
 
-export function loadStore(store: SqliteStore, machines: Machines): void {
-  for (const batch of machines.batches(LOAD_ROWS_PER_COMMIT)) commitOne(store, rowsWrite(batch));
+export function loadStore(database: ReplicatedDatabase, machines: Machines): void {
+  for (const batch of machines.batches(LOAD_ROWS_PER_COMMIT)) commitOne(database, rowsWrite(batch));
 }
 
 /** A store as an agent runs it: a thread restarts its write-ahead log, and maintenance runs between the writes. */
 export class AgentStore {
-  readonly store: SqliteStore;
+  readonly database: ReplicatedDatabase;
   readonly #maintenance: Maintenance;
   #maintainAtMs = 0;
 
   constructor(path: string) {
-    this.store = openStore(path, 0);
+    this.database = openStore(path, 0);
     this.#maintenance = new Maintenance(path);
   }
 
@@ -78,14 +85,14 @@ export class AgentStore {
   maintain(): void {
     const startMs = performance.now();
     if (startMs < this.#maintainAtMs) return;
-    unlessBusy(() => this.store.maintain(SWEEP_ENTRIES));
+    unlessBusy(() => this.database.maintain(SWEEP_ENTRIES));
     const endMs = performance.now();
     this.#maintainAtMs = endMs + sweepPauseMs(endMs - startMs);
   }
 
   async close(): Promise<void> {
     await this.#maintenance.close();
-    this.store.close();
+    this.database.close();
   }
 }
 

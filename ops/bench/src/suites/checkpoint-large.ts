@@ -17,7 +17,7 @@ import {
 import { DataDir } from "@patina/data-dir";
 import { beginFrom } from "@patina/backup";
 import { Database } from "@patina/sqlite";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { newDbId, systemNow } from "@patina/system";
 import { Fleet, type Host, until } from "@patina/testkit";
 import { latenciesWhile } from "../load/steady-writes.js";
@@ -99,7 +99,7 @@ async function prefill(host: Host, rows: number, rng: Rng): Promise<void> {
   const db = new Database(databaseOf(host), { readonly: true });
   const schemaSql = db.prepare("SELECT value FROM _patina_meta WHERE key = 'schema'").pluck().get() as string;
   db.close();
-  const store = new SqliteStore({
+  const database = new ReplicatedDatabase({
     path: databaseOf(host),
     cluster: { name: "iad", generation: 1 },
     node,
@@ -109,10 +109,10 @@ async function prefill(host: Host, rows: number, rng: Rng): Promise<void> {
   });
   for (let at = 0; at < rows; at += ROWS_PER_COMMIT) {
     const batch = Array.from({ length: Math.min(ROWS_PER_COMMIT, rows - at) }, (_, i) => machine(at + i, rng));
-    const [outcome] = store.commit([{ kind: "rows", rows: batch }], systemNow().wallMs);
+    const [outcome] = database.commit([{ kind: "rows", rows: batch }], systemNow().wallMs);
     if (outcome?.ok !== true) throw outcome?.error ?? new Error("no outcome");
   }
-  store.close();
+  database.close();
 }
 
 function machine(n: number, rng: Rng): RowWrite {

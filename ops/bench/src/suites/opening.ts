@@ -15,13 +15,13 @@ function openingAmong(count: number, path: string): Figure {
     n.toString(16).padStart(8, "0").padEnd(ORIGIN_ID_LENGTH, "f"),
   );
   const heads = new Map(origins.map((origin) => [origin, 500]));
-  const store = openStore(path);
-  store.merges.finish(new Map(origins.map((origin) => [origin, Ranges.of(1, 500)])), {
+  const database = openStore(path);
+  database.merges.finish(new Map(origins.map((origin) => [origin, Ranges.of(1, 500)])), {
     heads,
     horizon: 1n,
     settled: heads,
   });
-  store.close();
+  database.close();
   const values = Array.from({ length: ROUNDS }, () => {
     const before = process.cpuUsage();
     openStore(path).close();

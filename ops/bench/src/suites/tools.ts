@@ -5,7 +5,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { must } from "@patina/base";
 import { isInstalled } from "@patina/base/testing";
 import { freePorts } from "@patina/security/testing";
-import { Closing } from "@patina/system";
+import { CleanupStack } from "@patina/system";
 import {
   Fleet,
   needsPodman,
@@ -30,7 +30,7 @@ const INSERT = "INSERT INTO machines (id, app, state, address) VALUES (?, ?, 'st
 
 export const toolsSuite: Suite = async () => {
   const fleet = await Fleet.start({ hosts: { global: 2, iad: 3 }, machines: 0, settings: () => NO_CREDENTIALS });
-  const closing = new Closing();
+  const closing = new CleanupStack();
   closing.add(async () => fleet.stop());
   try {
     return [...(await firstPaint(fleet)), ...(await crowd(fleet)), ...(await following(fleet, closing))];
@@ -95,7 +95,7 @@ async function crowd(fleet: Fleet): Promise<Figure[]> {
 }
 
 /** The worker's agent freezes while its container answers on, so a tool's own health checks cannot help it. */
-async function following(fleet: Fleet, closing: Closing): Promise<Figure[]> {
+async function following(fleet: Fleet, closing: CleanupStack): Promise<Figure[]> {
   const { skipReason } = needsPodman().meta;
   if (skipReason !== undefined) return [unmeasured(`containers: ${skipReason}`)];
   const [podman, port] = [await startPodman(), await freePorts(1)];

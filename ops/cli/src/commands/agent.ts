@@ -17,7 +17,7 @@ import { z } from "zod";
 /** Reads only the cluster section of the configuration. The agent validates the rest itself. */
 const clusterOnly = z.looseObject({ cluster: agentConfigSchema.shape.cluster });
 /** How many characters from the end of an agent's error output are kept, to find out why it exited. */
-const LAST_WORDS_MAX = 8192;
+const STDERR_TAIL_CHARS_MAX = 8192;
 
 export function addAgent(program: Command): void {
   program
@@ -45,9 +45,9 @@ async function runAgent(config: string): Promise<void> {
  */
 export async function keepAgentRunning(config: string): Promise<void> {
   const args = [programOf(config), "--config", config, "--exit-with-parent"];
-  for (let isRestored = true; isRestored;) {
+  for (let shouldStart = true; shouldStart;) {
     const agent = spawn(process.execPath, args, { stdio: ["pipe", "inherit", "pipe"] });
-    let [lastWords, isStopped] = ["", false];
+    let [stderrTail, isStopped] = ["", false];
     const stop = (): void => {
       isStopped = true;
       agent.stdin.end();
@@ -55,12 +55,12 @@ export async function keepAgentRunning(config: string): Promise<void> {
     agent.stdin.on("error", () => undefined); // The agent has already exited.
     // Write errors are ignored. Piping directly to a log on a full disk would stop at the first error.
     agent.stderr
-      .on("data", (text) => (lastWords = (lastWords + String(text)).slice(-LAST_WORDS_MAX)))
+      .on("data", (text) => (stderrTail = (stderrTail + String(text)).slice(-STDERR_TAIL_CHARS_MAX)))
       .pipe(new Writable({ write: (text: Buffer, _, done) => void process.stderr.write(text, () => done()) }));
     process.on("SIGINT", stop).on("SIGTERM", stop);
     const [status] = (await once(agent, "close")) as [number | null];
     process.off("SIGINT", stop).off("SIGTERM", stop);
-    isRestored = !isStopped && /^(generation-over|disk-recovered): /m.test(lastWords);
+    shouldStart = !isStopped && /^(generation-over|disk-recovered): /m.test(stderrTail);
     process.exitCode = status ?? EXIT.failed;
   }
 }

@@ -18,10 +18,10 @@ import {
   reasonFor,
 } from "@patina/endpoints";
 import { explainCommand } from "@patina/health";
-import { agentsOf, answeringFor, entranceOf } from "@patina/operator";
+import { agentsOf, bestQueryTargets, entryAgentOf } from "@patina/operator";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
-import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
+import { confirmPlan, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { counted, note, print, printJson, printText, renderTable } from "../output.js";
 import { addAppList } from "./apps-list.js";
 import { addExplain } from "./explain.js";
@@ -34,7 +34,7 @@ import { type CommonOptions, fleetOf, fleetToRead, withCommon } from "./options.
 type PlacementDocument = Answer<typeof API.getPlacement>;
 
 const INSTANCES_SHOWN = 8;
-const COUNTED_WITHIN_MS = 3000;
+const COUNT_TIMEOUT_MS = 3000;
 
 export function addApps(program: Command): void {
   const apps = program.command("apps").description("list and resolve apps, and find out why an app gets no traffic");
@@ -89,14 +89,14 @@ export function addApps(program: Command): void {
 async function withdrawApps(options: CommonOptions & DestructiveFlags & { region: string }): Promise<void> {
   const fleet = await fleetOf(options);
   const agents = agentsOf(fleet, options.region);
-  if ((await answeringFor(fleet)).kind === "standalone")
+  if ((await bestQueryTargets(fleet)).kind === "standalone")
     note("A standalone fleet has no index, so its apps disappear with their rows and need no confirmation.");
   // Failures are ignored while counting. Unreachable agents are reported after the confirmation below.
-  const borders = await Promise.allSettled(
-    agents.map(async ({ api }) => new PatinaClient(api).call(API.getBorder, { timeoutMs: COUNTED_WITHIN_MS })),
+  const publishers = await Promise.allSettled(
+    agents.map(async ({ api }) => new PatinaClient(api).call(API.getBorder, { timeoutMs: COUNT_TIMEOUT_MS })),
   );
-  const held = Math.max(0, ...borders.map((it) => (it.status === "fulfilled" ? it.value.held : 0)));
-  if (!(await confirmed(options, [`remove ${counted(held, "app")} of ${options.region} from the index`]))) return;
+  const held = Math.max(0, ...publishers.map((it) => (it.status === "fulfilled" ? it.value.held : 0)));
+  if (!(await confirmPlan(options, [`remove ${counted(held, "app")} of ${options.region} from the index`]))) return;
   const asked = agents.map(async ({ api }) => new PatinaClient(api).call(API.confirmWithdrawals));
   const outcomes = await Promise.allSettled(asked);
   const answered = outcomes.flatMap((outcome) => (outcome.status === "fulfilled" ? [outcome.value.confirmed] : []));
@@ -159,10 +159,10 @@ async function resolveApp(app: string, options: ResolveFlags): Promise<void> {
 async function watchApp(app: string, { near, regions, ...options }: ResolveFlags): Promise<void> {
   urlOf(API.watchApp, { path: { app } }); // Throws if the name cannot be part of a URL.
   const fleet = await fleetToRead(options);
-  const entrance = entranceOf(fleet);
+  const entryAgent = entryAgentOf(fleet);
   const { agents } = await resolvingAgent(fleet, app, near);
   const client = connect(
-    (entrance === undefined ? agents : [entrance]).map(({ api }) => api),
+    (entryAgent === undefined ? agents : [entryAgent]).map(({ api }) => api),
     { fetch: authorizedFetch },
   );
   const wanted = { ...(near !== undefined && { near }), ...(regions !== undefined && { regions: regions.split(",") }) };
@@ -209,14 +209,14 @@ function instancesText(regions: PlacementDocument["regions"]): string {
   const rows = regions.flatMap((of) => {
     const { region, instances } = of;
     const demoted = demotedRows(of, defaultEndpointRules);
-    const shown = (row: MachineRow): unknown => {
+    const workerCell = (row: MachineRow): unknown => {
       const reason = demoted.has(row) ? "unconfirmed" : reasonFor(of, row)?.replace("worker-", "").replace("-", " ");
       const { worker } = row;
       return reason === undefined ? worker : `${typeof worker === "string" ? worker : ""} (${reason})`;
     };
     const listed = instances
       .slice(0, INSTANCES_SHOWN)
-      .map((row) => [region, row["id"], row["state"], shown(row), row["address"]]);
+      .map((row) => [region, row["id"], row["state"], workerCell(row), row["address"]]);
     const omitted = instances.length - listed.length;
     return omitted === 0 ? listed : [...listed, [region, `and ${omitted} more (-o json lists all)`, "", "", ""]];
   });

@@ -5,7 +5,7 @@
  */
 import { PatinaClient } from "@patina/api/client";
 import type { HistoryEnd } from "@patina/endpoints";
-import { findAgent, type Fleet, knowingAll } from "@patina/operator";
+import { findAgent, type Fleet, wholeFleetTargets } from "@patina/operator";
 
 const OTHER_WORKERS_MAX = 2;
 const OTHER_WORKER_TIMEOUT_MS = 2000;
@@ -17,16 +17,16 @@ const OTHER_WORKER_TIMEOUT_MS = 2000;
 export async function askJournals<T>(
   fleet: Fleet,
   request: (client: PatinaClient) => Promise<T>,
-  isWhole: (answer: T) => boolean,
+  isComplete: (answer: T) => boolean,
 ): Promise<T> {
-  const { agents, what, kind } = await knowingAll(fleet);
+  const { agents, what, kind } = await wholeFleetTargets(fleet);
   const first = await findAgent(agents, what);
   const answer = await request(first);
-  if (kind === "routers" || isWhole(answer)) return answer;
+  if (kind === "routers" || isComplete(answer)) return answer;
   for (const { api } of agents.filter((it) => it.api !== first.url).slice(0, OTHER_WORKERS_MAX)) {
     // A failure can be ignored, because the first response is still usable and lists its gaps.
     const other = await request(new PatinaClient(api, { timeoutMs: OTHER_WORKER_TIMEOUT_MS })).catch(() => undefined);
-    if (other !== undefined && isWhole(other)) return other;
+    if (other !== undefined && isComplete(other)) return other;
   }
   return answer;
 }

@@ -13,11 +13,11 @@ import { outputOption } from "./output-option.js";
 export const EXIT_CONFIG = 78;
 
 export function addConfig(program: Command): void {
-  checking(program.command("config").description("check an agent's configuration").command("check"));
-  checking(program.command("check", { hidden: true }));
+  defineCheck(program.command("config").description("check an agent's configuration").command("check"));
+  defineCheck(program.command("check", { hidden: true }));
 }
 
-function checking(command: Command): void {
+function defineCheck(command: Command): void {
   command
     .description(
       "check an agent's configuration, schema, certificates, checkpoint store and peers without starting the agent",
@@ -37,8 +37,8 @@ async function check(file: string, { output }: { output: OutputFormat }): Promis
 export function findingsText(file: string, findings: readonly Finding[]): string {
   const isGood = findings.every(({ level }) => level === "note");
   const lines = findings.map(({ what, level, text, hint }) => {
-    const mark = level === "problem" ? pc.red("problem") : pc.yellow("note   ");
-    return `${mark}  ${what}: ${text}${hint === undefined ? "" : `\n         ${pc.dim(hint)}`}\n`;
+    const label = level === "problem" ? pc.red("problem") : pc.yellow("note   ");
+    return `${label}  ${what}: ${text}${hint === undefined ? "" : `\n         ${pc.dim(hint)}`}\n`;
   });
   return `${lines.join("")}${isGood ? pc.green(`${file} is good`) : pc.red(`${file} has problems`)}\n`;
 }

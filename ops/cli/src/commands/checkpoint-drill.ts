@@ -17,7 +17,7 @@ import {
   type ClusterFlags,
   clustersOf,
   expectedInStore,
-  standingOf,
+  backupStatusOf,
   withClusterOptions,
 } from "./checkpoint-clusters.js";
 import { fleetOf } from "./options.js";
@@ -120,7 +120,7 @@ function lostText(lost: Info["lost"]): string {
 
 async function infoOf(fleet: Fleet, cluster: string): Promise<Info> {
   const objects = await openFleetStore(fleet, cluster);
-  const { notes: noted, waitingMs } = (await standingOf(fleet, cluster)) ?? {};
+  const { notes: noted, waitingMs } = (await backupStatusOf(fleet, cluster)) ?? {};
   // Reading a directory store's clock takes a write. The local clock is the fallback, because this command is needed
   // most when the store rejects writes.
   const nowMs = await objects.now().catch(() => systemNow().wallMs);

@@ -29,7 +29,7 @@ import { type KeyOwner, keyUsers, locateFleetStore, refuseUnusedStore, storesOf,
 import { newBytes, writeSecret } from "@patina/system";
 import type { Command } from "commander";
 import { fleetInFiles } from "../contexts/fleet-files.js";
-import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
+import { confirmPlan, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { ReportedEvent } from "../operations/operation.js";
 import { note } from "../output.js";
 import { type CommonOptions, fleetOf, namedFleet, withCommon } from "./options.js";
@@ -62,7 +62,7 @@ function keygen(file: string, { encrypt }: { encrypt?: boolean }): void {
       hint: "Choose another file name, or run `patina checkpoint rotate-key` to replace the key in this file.",
     });
   }
-  write(file, newKeyRing(encrypt === true ? "encrypted" : "signed", newBytes));
+  writeKeyFile(file, newKeyRing(encrypt === true ? "encrypted" : "signed", newBytes));
   note(`${file} is the only key to these checkpoints: keep a copy outside the store.`);
 }
 
@@ -72,11 +72,11 @@ function keygen(file: string, { encrypt }: { encrypt?: boolean }): void {
  * another key.
  */
 async function rotate(given: string | undefined, options: RotateFlags): Promise<void> {
-  const { url, keyFile } = await toRotate(given, options);
+  const { url, keyFile } = await rotationTarget(given, options);
   const objects = openKeyRecords(url);
   const ring = await readKeyRing(keyFile);
   const isFinished = await isRotated(objects, ring);
-  if (options.retire === true && !isFinished) throw unfinished(url, keyFile);
+  if (options.retire === true && !isFinished) throw rotationUnfinishedError(url, keyFile);
   const isOpened = (await findStoreKey(objects, ring)) !== undefined;
   const owner = await ownerOf(keyFile, options);
   if (owner !== undefined) await refuseUnusedStore(objects, ring, owner);
@@ -85,24 +85,26 @@ async function rotate(given: string | undefined, options: RotateFlags): Promise<
       `${url} has no checkpoints. If ${keyFile} is the key of another store, stop: --retire would lock you out of that store.`,
     );
   if (options.retire === true) {
-    if (!isOpened) throw unfinished(url, keyFile);
+    if (!isOpened) throw rotationUnfinishedError(url, keyFile);
     const fleet = await fleetToCheck(options);
-    if (options.force !== true) await refuseNeededKey(objects.url, ring, fleet);
+    if (options.force !== true) await assertOldKeysUnused(objects.url, ring, fleet);
     const old = ring.keys.slice(1).map(({ id }) => id);
-    if (!(await confirmed(options, [`delete the keys ${old.join(", ") || "(none)"} from ${keyFile} and from ${url}`])))
+    if (
+      !(await confirmPlan(options, [`delete the keys ${old.join(", ") || "(none)"} from ${keyFile} and from ${url}`]))
+    )
       return;
     const event = new ReportedEvent(fleet ?? { regions: {}, global: [] }, GLOBAL_CLUSTER, "rotate-key", objects.url);
     await event.begin("The current key still opens the store. Run the command again to delete the remaining old keys.");
     await event.around(async () => {
       await rewrapStoreKey(objects, ring, newBytes); // A store written by an earlier release has only one key record.
-      write(keyFile, { ...ring, keys: [must(ring.keys[0], "a current key")] });
+      writeKeyFile(keyFile, { ...ring, keys: [must(ring.keys[0], "a current key")] });
       await retireOldKeys(objects, ring);
     });
     note(`${url} now opens only with key ${ring.keys[0]?.id}.`);
     return;
   }
   const next = isFinished ? withNewKey(ring, newBytes) : ring;
-  write(keyFile, next);
+  writeKeyFile(keyFile, next);
   await rewrapStoreKey(objects, next, newBytes);
   note(
     `${url} now also opens with key ${next.keys[0]?.id}. Copy ${keyFile} to every agent, for example with \`patina fleet renew\`, and then run rotate-key --retire.`,
@@ -110,7 +112,10 @@ async function rotate(given: string | undefined, options: RotateFlags): Promise<
 }
 
 /** Returns the store and the key file to rotate. Whichever the command line omits is taken from the fleet. */
-async function toRotate(url: string | undefined, options: RotateFlags): Promise<{ url: string; keyFile: string }> {
+async function rotationTarget(
+  url: string | undefined,
+  options: RotateFlags,
+): Promise<{ url: string; keyFile: string }> {
   if (url !== undefined && options.keyFile !== undefined) return { url, keyFile: options.keyFile };
   const fleet =
     (await directoryWith(options.keyFile)) ??
@@ -168,7 +173,7 @@ async function fleetToCheck(options: CommonOptions & { force?: boolean }): Promi
   });
 }
 
-async function refuseNeededKey(url: string, { keys }: KeyRing, fleet: Fleet | undefined): Promise<void> {
+async function assertOldKeysUnused(url: string, { keys }: KeyRing, fleet: Fleet | undefined): Promise<void> {
   if (fleet === undefined)
     return note("No fleet was specified, so the command did not check whether agents still need an old key.");
   const isNamed = storesOf(fleet).includes(url);
@@ -204,12 +209,12 @@ export async function noteKeyCopies(fleet: Fleet, clusters: readonly string[]): 
   }
 }
 
-function unfinished(url: string, keyFile: string): AppError {
+function rotationUnfinishedError(url: string, keyFile: string): AppError {
   return new AppError("sealing-mismatch", `${url} does not open with the current key of ${keyFile} yet`, {
     hint: "Run rotate-key without --retire first.",
   });
 }
 
-function write(file: string, ring: KeyRing): void {
+function writeKeyFile(file: string, ring: KeyRing): void {
   writeSecret(file, textOfKeyRing(ring));
 }

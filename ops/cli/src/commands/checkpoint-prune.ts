@@ -10,7 +10,7 @@ import { newDbId } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { operatorClaimant } from "../contexts/claimant.js";
-import { destructive, type DestructiveFlags, planned, withoutYesDry } from "../operations/destructive.js";
+import { destructive, type DestructiveFlags, announcePlan, dryRunUnlessYes } from "../operations/destructive.js";
 import { ReportedEvent } from "../operations/operation.js";
 import { print, renderTable } from "../output.js";
 import { type ClusterFlags, clustersOf, notesOf, withClusterOptions } from "./checkpoint-clusters.js";
@@ -38,8 +38,8 @@ async function run(options: PruneFlags): Promise<void> {
     throw new AppError("bad-request", "--dry-run and --yes exclude each other", { hint: "Use only one of them." });
   const fleet = await fleetOf(options);
   const { policy, force = false } = options;
-  const yes = await planned(
-    withoutYesDry(options),
+  const yes = await announcePlan(
+    dryRunUnlessYes(options),
     clustersOf(fleet, options).map(
       (it) =>
         `delete the checkpoints of ${it} that were marked a day ago, and mark those that the policy ${policy} no longer keeps`,
@@ -51,20 +51,20 @@ async function run(options: PruneFlags): Promise<void> {
     const change = yes ? ({ work: "prune", claimant, running: await askAgents(fleet, cluster) } as const) : undefined;
     const objects = await openFleetStore(fleet, cluster, { change });
     const notes = await notesOf(fleet, cluster);
-    if (notes === undefined && yes && !force) throw unasked(cluster);
+    if (notes === undefined && yes && !force) throw noMemberError(cluster);
     const noted = (notes ?? []).map(({ manifest }) => manifest);
     const by = newDbId().slice(0, 8);
     const event = new ReportedEvent(fleet, cluster, "prune", `by the policy ${policy}`);
     if (yes) await event.begin("Some checkpoints may already be deleted. Those that the policy keeps are intact.");
     const work = async (): Promise<PruneReport> =>
       prune({ objects, cluster, policy, noted, by, isDryRun: !yes, force });
-    reports.push(await event.around(work, (report) => endOf(report, force)));
+    reports.push(await event.around(work, (report) => eventOutcomeOf(report, force)));
   }
   print(options.output, reports, () => reports.map(textOf).join("\n"));
   if (reports.some(({ objections }) => objections.length > 0 && !force)) process.exitCode = EXIT.findings;
 }
 
-function endOf(
+function eventOutcomeOf(
   { objections, marked, swept }: PruneReport,
   force: boolean,
 ): { outcome: "done" | "failed"; detail: string } {
@@ -72,7 +72,7 @@ function endOf(
   return { outcome: "done", detail: `${marked.manifests} checkpoints marked, ${swept.manifests} deleted` };
 }
 
-function unasked(cluster: string): AppError {
+function noMemberError(cluster: string): AppError {
   return new AppError(
     "retention-refused",
     `no member of ${cluster} answers, so missing checkpoints cannot be detected`,

@@ -4,7 +4,7 @@
  * access, and denies it to everyone else except the files' owners.
  */
 import { EXIT } from "@patina/base";
-import { directoryOf, shareDirectory, type Sharing } from "@patina/checkpoint";
+import { directoryOf, shareDirectory, type ShareReport } from "@patina/checkpoint";
 import { groupIdOf } from "@patina/provisioning";
 import type { Command } from "commander";
 import { type OutputFormat, print } from "../output.js";
@@ -29,7 +29,7 @@ async function share(url: string, { group, output }: { group: string; output: Ou
   if (sharing.skipped.length > 0) process.exitCode = EXIT.findings;
 }
 
-function textOf(directory: string, gid: number, { changed, skipped }: Sharing): string {
+function textOf(directory: string, gid: number, { changed, skipped }: ShareReport): string {
   const lines = skipped.map(({ path, reason }) => `skipped ${path}: it is ${reason}\n`);
   const entries = changed === 1 ? "1 entry was" : `${changed} entries were`;
   return `${lines.join("")}${directory} is shared with the group ${gid}; ${entries} changed\n`;

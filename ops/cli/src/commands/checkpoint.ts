@@ -10,7 +10,7 @@ import {
   type Finding,
   listAllCheckpoints,
   listCheckpoints,
-  listedOnce,
+  withManifestCache,
   type ObjectStore,
   type Manifest,
   partsOfId,
@@ -20,7 +20,7 @@ import {
   UPLOAD_MS_MAX,
 } from "@patina/checkpoint";
 import { API } from "@patina/contract";
-import { entranceOf, entrancesOf, type Fleet, isLocalSocket } from "@patina/operator";
+import { entryAgentOf, entryAgentsOf, type Fleet, isLocalSocket } from "@patina/operator";
 import { openStore, restoreAside, verifyByRestore } from "@patina/backup";
 import { openFleetStore, testRestorePrefix } from "@patina/restore";
 import { systemNow } from "@patina/system";
@@ -125,12 +125,12 @@ async function listOfFleet(options: ClusterFlags): Promise<Map<string, CatalogEn
   const [fleet, byCluster] = [await fleetToRead(options), new Map<string, CatalogEntry[]>()];
   // When the command uses a host's local socket, it gets the list from the agent, because only the agent has the
   // store's key and credentials.
-  const isOnHost = isLocalSocket(entranceOf(fleet)?.through);
+  const isOnHost = isLocalSocket(entryAgentOf(fleet)?.through);
   const listOf = async (cluster: string): Promise<CatalogEntry[]> =>
     isOnHost
       ? [...(await (await findClusterAgent(fleet, cluster)).call(API.listCheckpoints)).checkpoints]
       : listCheckpoints(await openFleetStore(fleet, cluster), cluster);
-  const local = new Set(entrancesOf(fleet).map(({ cluster }) => cluster));
+  const local = new Set(entryAgentsOf(fleet).map(({ cluster }) => cluster));
   const wanted = clustersOf(fleet, options);
   for (const cluster of wanted) {
     if (isOnHost && wanted.length > 1 && !local.has(cluster))
@@ -150,7 +150,7 @@ async function listAt(url: string, options: ClusterFlags & { keyFile?: string })
 
 async function show(id: string, options: ClusterFlags): Promise<void> {
   const fleet = await fleetOf(options);
-  const { manifest } = await find(fleet, id, options);
+  const { manifest } = await findCheckpoint(fleet, id, options);
   print(options.output, manifest, () => {
     const tables = renderTable(
       ["table", "rows", "digest"],
@@ -164,11 +164,11 @@ async function verify(id: string, options: ClusterFlags & { quick?: boolean }): 
   const fleet = await fleetOf(options);
   // An id belongs to one cluster; `latest` or a time selects a checkpoint in each cluster.
   const isOne = partsOfId(id) !== undefined;
-  const clusters = isOne ? [(await find(fleet, id, options)).cluster] : clustersOf(fleet, options);
+  const clusters = isOne ? [(await findCheckpoint(fleet, id, options)).cluster] : clustersOf(fleet, options);
   const reports = [];
   for (const cluster of clusters) {
-    const objects = listedOnce(await openFleetStore(fleet, cluster), cluster);
-    const lost = options.quick === true ? await lostOf(fleet, cluster, objects) : [];
+    const objects = withManifestCache(await openFleetStore(fleet, cluster), cluster);
+    const lost = options.quick === true ? await lostCheckpoints(fleet, cluster, objects) : [];
     const ask = async (): Promise<VerifyReport> =>
       options.quick === true
         ? verifyCheckpoint(objects, cluster, id, { data: false })
@@ -200,7 +200,7 @@ async function orMissing(id: string, ask: () => Promise<VerifyReport>): Promise<
  * Finds the checkpoints that the members have recorded but the store does not list. Reading only the store would not
  * reveal such a loss.
  */
-async function lostOf(fleet: Fleet, cluster: string, objects: ObjectStore): Promise<Finding[]> {
+async function lostCheckpoints(fleet: Fleet, cluster: string, objects: ObjectStore): Promise<Finding[]> {
   const notes = (await notesOf(fleet, cluster)) ?? [];
   const listed = new Set((await listCheckpoints(objects, cluster)).map(({ id }) => id));
   return expectedInStore(notes)
@@ -234,7 +234,11 @@ function reportText(id: string, { cluster, chain, objects, findings, spared }: C
 /**
  * Finds the selected cluster that has this checkpoint. A damaged manifest is an error, not a reason to try the next cluster.
  */
-async function find(fleet: Fleet, id: string, options: ClusterFlags): Promise<{ cluster: string; manifest: Manifest }> {
+async function findCheckpoint(
+  fleet: Fleet,
+  id: string,
+  options: ClusterFlags,
+): Promise<{ cluster: string; manifest: Manifest }> {
   let unknown: AppError | undefined;
   for (const cluster of clustersOf(fleet, options)) {
     const objects = await openFleetStore(fleet, cluster);

@@ -33,14 +33,14 @@ export async function devSummary({ fleet, dir }: Layout): Promise<string> {
     ),
     `${pc.bold("Open:")} ${fleet.global[0]?.api}/ui/\n`,
     pc.bold("Try:"),
-    `  npx patina apps resolve ${example} --near ${first}${flag(dir)}`,
-    `  npx patina query --all "SELECT state, count(*) FROM machines GROUP BY state"${flag(dir)}`,
+    `  npx patina apps resolve ${example} --near ${first}${fleetFlag(dir)}`,
+    `  npx patina query --all "SELECT state, count(*) FROM machines GROUP BY state"${fleetFlag(dir)}`,
     `  curl -s ${fleet.global[0]?.api}/v1/apps/${example}/placement`,
     "",
   ].join("\n");
 }
 
 /** Other commands look for the fleet file in `.patina`, so elsewhere they need `--fleet`. */
-function flag(dir: string): string {
+function fleetFlag(dir: string): string {
   return dir.endsWith("/.patina") ? "" : ` --fleet ${dir}/fleet.json`;
 }

@@ -55,10 +55,10 @@ export function addDev(program: Command): void {
 
 async function dev(flags: DevFlags): Promise<void> {
   const began = systemNow().monotonicMs;
-  const basePort = positive(flags.basePort, "--base-port", 65_000);
-  const machines = positive(flags.machines, "--machines", 1_000_000);
-  const speed = positive(flags.speed, "--speed", 1e9);
-  const holdDownMs = flags.holdDown === undefined ? undefined : positive(flags.holdDown, "--hold-down", 600_000);
+  const basePort = numberUpTo(flags.basePort, "--base-port", 65_000);
+  const machines = numberUpTo(flags.machines, "--machines", 1_000_000);
+  const speed = numberUpTo(flags.speed, "--speed", 1e9);
+  const holdDownMs = flags.holdDown === undefined ? undefined : numberUpTo(flags.holdDown, "--hold-down", 600_000);
   const events = flags.trace === undefined ? undefined : await readTrace(flags.trace, DEFAULT_SHAPE.regions);
   let ready = 0;
   note(
@@ -72,7 +72,7 @@ async function dev(flags: DevFlags): Promise<void> {
     note(pc.dim(`  ${String(++ready).padStart(2)}/${count} ready: ${name}`));
   });
   try {
-    const problem = await Promise.race([fill(fleet, events, machines, speed), interrupted.promise]);
+    const problem = await Promise.race([loadData(fleet, events, machines, speed), interrupted.promise]);
     if (interrupted.happened) return;
     printText(await devSummary(fleet.layout));
     note(
@@ -81,7 +81,7 @@ async function dev(flags: DevFlags): Promise<void> {
     if (problem !== undefined) process.exitCode = EXIT.findings;
     if (flags.once === true) return;
     note(pc.dim("Ctrl-C stops the fleet. Its data is kept."));
-    fleet.supervisor.tellRestarts(note);
+    fleet.supervisor.reportRestarts(note);
     await interrupted.promise;
   } finally {
     note("stopping…");
@@ -94,7 +94,7 @@ async function dev(flags: DevFlags): Promise<void> {
  * Loads the sample or replays the trace, and waits until all replicas and the index agree. Returns a description of the
  * problem if they do not agree in time.
  */
-async function fill(
+async function loadData(
   fleet: LocalFleet,
   events: readonly TraceEvent[] | undefined,
   machines: number,
@@ -103,10 +103,10 @@ async function fill(
   const { fleet: file } = fleet.layout;
   if (events !== undefined) return replayTrace(file, events, speed);
   // The sample is loaded only once, because loading it again would undo the user's changes and deletions.
-  const mark = join(fleet.layout.dir, `sample-${machines}.loaded`);
-  if (machines > 0 && !existsSync(mark)) {
+  const markerFile = join(fleet.layout.dir, `sample-${machines}.loaded`);
+  if (machines > 0 && !existsSync(markerFile)) {
     await loadSample(file, machines);
-    writeDurably(mark, "");
+    writeDurably(markerFile, "");
   }
   return waitUntilConsistent(file, await findRouter(file), SETTLE_WITHIN_MS);
 }
@@ -114,11 +114,11 @@ async function fill(
 async function loadSample(file: Fleet, machines: number): Promise<void> {
   const jobs = startJobs(sampleFleet(machines), Object.keys(file.regions));
   let written = 0;
-  let told = 0;
+  let reported = 0;
   await new Loader(file).write(jobs, (count) => {
     written += count;
-    if (written < told + 800 && written < jobs.length) return;
-    told = written;
+    if (written < reported + 800 && written < jobs.length) return;
+    reported = written;
     note(pc.dim(`  ${written} of ${jobs.length} machines`));
   });
 }
@@ -141,7 +141,7 @@ function interruption(): { readonly promise: Promise<undefined>; readonly happen
   };
 }
 
-function positive(text: string, flag: string, most: number): number {
+function numberUpTo(text: string, flag: string, most: number): number {
   const value = Number(text);
   if (Number.isFinite(value) && value >= 0 && value <= most) return value;
   throw new AppError("bad-request", `${flag} ${text}: not a number from 0 to ${most}`);

@@ -10,7 +10,7 @@ export function withDir(command: Command): Command {
   return command.addOption(new Option("--dir <dir>", text).env("PATINA_FLEET_DIR").default("patina-fleet"));
 }
 
-export function withHostFiles(command: Command): Command {
+export function withJoinBundleOptions(command: Command): Command {
   return withSsh(
     withDir(command).option(
       "--out <dir>",

@@ -20,7 +20,7 @@ export interface EffectFlags {
 }
 
 /** The worker to drain, or the whole region if `worker` is absent. */
-export interface Drained {
+export interface DrainTarget {
   readonly region: string;
   readonly worker?: string;
 }
@@ -48,7 +48,7 @@ const ATTEMPTS_PER_APP = 2;
  */
 const UNANSWERED_MAX = 100;
 /** The app names and tags that can appear in a Consul DNS name. */
-const IN_NAME = { app: /^[\w-]+$/, tag: /^[\w.-]+$/ };
+const VALID_IN_CONSUL_NAME = { app: /^[\w-]+$/, tag: /^[\w.-]+$/ };
 
 /** Adds `--dry-run` and `--force`. The parameter `force` is the help text for the latter. */
 export function withEffect(command: Command, force: string): Command {
@@ -64,7 +64,7 @@ export function withEffect(command: Command, force: string): Command {
  * Computes the effect of a drain on one app. A name under `service.consul` returns only machines in the client's
  * region, so it can stop resolving even though the app runs elsewhere.
  */
-export function effectOnApp(app: string, endpoints: readonly Endpoint[], { region, worker }: Drained) {
+export function effectOnApp(app: string, endpoints: readonly Endpoint[], { region, worker }: DrainTarget) {
   const isDrained = (it: Endpoint): boolean => it.region === region && (worker === undefined || it.worker === worker);
   // Only healthy endpoints count. The list can also have machines of an unreachable worker or region, which may be
   // dead.
@@ -72,14 +72,14 @@ export function effectOnApp(app: string, endpoints: readonly Endpoint[], { regio
   const namesOf = (some: readonly Endpoint[]): string[] =>
     some.flatMap(({ tags = [] }) => [
       app,
-      ...tags.filter((tag) => IN_NAME.tag.test(tag)).map((tag) => `${tag.toLowerCase()}.${app}`),
+      ...tags.filter((tag) => VALID_IN_CONSUL_NAME.tag.test(tag)).map((tag) => `${tag.toLowerCase()}.${app}`),
     ]);
-  const local = IN_NAME.app.test(app) ? endpoints.filter((it) => it.region === region) : [];
+  const local = VALID_IN_CONSUL_NAME.app.test(app) ? endpoints.filter((it) => it.region === region) : [];
   const staying = new Set(namesOf(local.filter(stays)));
-  const ending = [...new Set(namesOf(local.filter(isDrained)))].filter((name) => !staying.has(name));
+  const lostNames = [...new Set(namesOf(local.filter(isDrained)))].filter((name) => !staying.has(name));
   return {
     isStranded: endpoints.some(isDrained) && !endpoints.some(stays),
-    names: (ending.includes(app) ? [app] : ending).map((name) => `${name}.service.${CONSUL_DOMAIN}`),
+    names: (lostNames.includes(app) ? [app] : lostNames).map((name) => `${name}.service.${CONSUL_DOMAIN}`),
   };
 }
 
@@ -89,7 +89,7 @@ export function effectOnApp(app: string, endpoints: readonly Endpoint[], { regio
 export async function effectOf(
   find: () => Promise<PatinaClient>,
   apps: readonly string[],
-  drained: Drained,
+  drained: DrainTarget,
 ): Promise<Effect> {
   const names = apps.filter((app) => appNameProblem(app) === undefined);
   let agent: Promise<PatinaClient> | undefined;
@@ -128,7 +128,7 @@ export async function effectOf(
   };
 }
 
-export function printEffect({ output }: EffectFlags, drained: Drained, effect: Effect): void {
+export function printEffect({ output }: EffectFlags, drained: DrainTarget, effect: Effect): void {
   const harmless = `every app of ${drained.worker ?? drained.region} also runs elsewhere`;
   const lines = [...(effect.only_here?.length === 0 ? [harmless] : []), ...lossesOf(drained, effect)];
   print(output, { ...drained, ...effect }, () => `${lines.join("\n")}\n`);
@@ -138,13 +138,13 @@ export function printEffect({ output }: EffectFlags, drained: Drained, effect: E
  * Prints a warning for each loss. On a terminal, a countdown then gives the operator time to cancel. Scripts continue
  * immediately.
  */
-export async function announce({ force }: EffectFlags, drained: Drained, effect: Effect): Promise<void> {
+export async function warnOfLosses({ force }: EffectFlags, drained: DrainTarget, effect: Effect): Promise<void> {
   const losses = lossesOf(drained, effect);
   for (const loss of losses) note(`${pc.yellow("warning")} ${loss}`);
   if (losses.length > 0 && force !== true) await countDownOnTerminal("--force");
 }
 
-function lossesOf({ region }: Drained, effect: Effect): string[] {
+function lossesOf({ region }: DrainTarget, effect: Effect): string[] {
   const { consul_names: names } = effect;
   const consul = (some: readonly string[]): string =>
     `${counted(some.length, "Consul name")} would stop resolving for clients in ${region}: ${listed(some)}. Only APP.query.${CONSUL_DOMAIN} fails over to other regions`;

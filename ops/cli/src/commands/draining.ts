@@ -22,15 +22,18 @@ export interface WaitFlags {
 type Progress = Pick<Answer<typeof API.drainRegion>, "listing" | "unasked" | "silent" | "unconfirmed">;
 
 /** Sends the drain request with the given options. It is called repeatedly while waiting. */
-type Order<T> = (options: { readonly query?: { readonly wait_ms: number }; readonly timeoutMs?: number }) => Promise<T>;
+type SendDrain<T> = (options: {
+  readonly query?: { readonly wait_ms: number };
+  readonly timeoutMs?: number;
+}) => Promise<T>;
 
 /** This must exceed the 15 s for which a restarted agent delays writes if it finds no peer. */
-const ANSWER_WITHIN_MS = 30_000;
+const REQUEST_TIMEOUT_MS = 30_000;
 /** This is longer than DNS caches, and proxies that are configured as in the manual, keep an endpoint. */
 const GRACE_MS = 10_000;
 const TIMEOUT_MS = 60_000;
 const PROBE_TIMEOUT_MS = 2000;
-const AGAIN_AFTER_MS = 1000;
+const RETRY_AFTER_MS = 1000;
 
 export function duration(text: string): number {
   const ms = durationMs(text);
@@ -62,26 +65,26 @@ export interface OwnAgent {
  * Returns an agent that can reach most of its region, so that a change made there replicates widely. Falls back to any
  * reachable agent.
  */
-export async function orderingAgent(fleet: Fleet, region: string, own?: OwnAgent): Promise<PatinaClient> {
+export async function wellConnectedAgent(fleet: Fleet, region: string, own?: OwnAgent): Promise<PatinaClient> {
   const rankOf = (name: string): number => {
     if (name !== own?.worker) return 0;
     return own.isFirst === true ? -1 : 1;
   };
   const agents = agentsOf(fleet, region).toSorted((a, b) => rankOf(a.name) - rankOf(b.name));
   for (const { api } of agents) {
-    const client = new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS });
+    const client = new PatinaClient(api, { timeoutMs: REQUEST_TIMEOUT_MS });
     // Errors are ignored here. If no agent qualifies, the fallback below reports them.
     const state = await client.call(API.getRegion, { timeoutMs: PROBE_TIMEOUT_MS }).catch(() => undefined);
     if (state?.cut_off === false) return client;
   }
-  return new PatinaClient((await findRegionAgent(fleet, region)).url, { timeoutMs: ANSWER_WITHIN_MS });
+  return new PatinaClient((await findRegionAgent(fleet, region)).url, { timeoutMs: REQUEST_TIMEOUT_MS });
 }
 
 /**
  * Directly queries the agents that the draining agent could not reach, since this host may still reach them. Returns
  * those that still list the machines (`listing`), and the errors of failed requests (`unasked`).
  */
-async function askSilent({ silent }: Progress): Promise<{ listing: string[]; unasked: string[] }> {
+async function queryPartitionedAgents({ silent }: Progress): Promise<{ listing: string[]; unasked: string[] }> {
   const found = { listing: [] as string[], unasked: [] as string[] };
   await mapLimited(silent?.apis ?? [], async (api) => {
     try {
@@ -100,16 +103,16 @@ async function askSilent({ silent }: Progress): Promise<{ listing: string[]; una
  * machines after the timeout. Unreachable routers cause only a warning, so that hosts can shut down during a router
  * outage.
  */
-export async function drainWith<T extends Progress>(order: Order<T>, flags: WaitFlags): Promise<T> {
-  if (flags.wait !== true) return order({});
+export async function drainWith<T extends Progress>(sendDrain: SendDrain<T>, flags: WaitFlags): Promise<T> {
+  if (flags.wait !== true) return sendDrain({});
   const deadlineMs = monotonicMs() + flags.timeout;
   for (;;) {
     const waitMs = Math.ceil(Math.max(1, Math.min(DRAIN_WAIT_MS_MAX, deadlineMs - monotonicMs())));
-    const answer = await order({ query: { wait_ms: waitMs }, timeoutMs: waitMs + ANSWER_WITHIN_MS });
-    const behindCut = await askSilent(answer);
+    const answer = await sendDrain({ query: { wait_ms: waitMs }, timeoutMs: waitMs + REQUEST_TIMEOUT_MS });
+    const partitioned = await queryPartitionedAgents(answer);
     const [listing, unasked] = [
-      [...(answer.listing ?? []), ...behindCut.listing],
-      [...(answer.unasked ?? []), ...behindCut.unasked],
+      [...(answer.listing ?? []), ...partitioned.listing],
+      [...(answer.unasked ?? []), ...partitioned.unasked],
     ];
     if (listing.length === 0) {
       for (const reason of unasked) note(`${pc.yellow("not confirmed")} ${reason}`);
@@ -118,7 +121,7 @@ export async function drainWith<T extends Progress>(order: Order<T>, flags: Wait
       await delay(flags.grace);
       return answer;
     }
-    await delay(AGAIN_AFTER_MS);
+    await delay(RETRY_AFTER_MS);
     if (monotonicMs() < deadlineMs) continue;
     throw new AppError(
       "not-ready",

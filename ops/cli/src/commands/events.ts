@@ -72,10 +72,10 @@ async function eventsOf(fleet: Fleet, cluster: string, { since, action, limit }:
 
 function rowOf({ at, cluster, action, subject, detail, outcome, by, user, from, reason }: Event): unknown[] {
   const what = `${action} ${subject}${detail === undefined ? "" : ` (${detail})`}`;
-  return [secondOf(at), cluster, what, outcomeText(outcome), whoText(by, user ?? from), reason];
+  return [withoutMilliseconds(at), cluster, what, outcomeText(outcome), whoText(by, user ?? from), reason];
 }
 
-export function secondOf(at: string): string {
+export function withoutMilliseconds(at: string): string {
   return at.replace(/\.\d+Z$/, "Z");
 }
 

@@ -76,8 +76,8 @@ function verdictOf(
   if (tag !== undefined && verdict.result === "found")
     return ["empty", `${app} has no endpoints with the tag ${printable(tag)}${because}.`];
   if (causes.length > 0) return ["down", `${app} is down${because}. Lookups return no endpoints.`];
-  const accounts = regions.flatMap(({ says }) => says ?? []);
-  const usable = accounts.filter((it) => it.class === "serving" && it.machines > (it.not_passing ?? 0));
+  const reports = regions.flatMap(({ says }) => says ?? []);
+  const usable = reports.filter((it) => it.class === "serving" && it.machines > (it.not_passing ?? 0));
   if (usable.length > 0 && verdict.result !== "found") {
     const where = listed(usable.map(({ region }) => region));
     return ["unknown", `${app} runs in ${where}, but lookups from other regions do not find it.`];
@@ -86,7 +86,7 @@ function verdictOf(
   if (changes.length > 0)
     return ["empty", `${app} has no ${why === "" ? "" : "known "}endpoints${because}: ${listed(changes, "; ")}.`];
   if (verdict.result === "unknown" || why !== "") return ["unknown", `Patina cannot tell where ${app} runs${because}.`];
-  if (accounts.some(({ machines }) => machines > 0))
+  if (reports.some(({ machines }) => machines > 0))
     return ["empty", `${app} has machines, but none of them is an endpoint.`];
   return ["absent", `No region has an app named ${app}.`];
 }

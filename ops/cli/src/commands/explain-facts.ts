@@ -10,11 +10,11 @@ import { type Endpoint, type History, mergeHistories } from "@patina/endpoints";
 import { findRouter, type Fleet } from "@patina/operator";
 import { note } from "../output.js";
 import { askJournals, hasNoGaps } from "./ask-journals.js";
-import { type Resolving, resolvingAgent } from "./resolving-agent.js";
+import { type ResolvingAgent, resolvingAgent } from "./resolving-agent.js";
 
-type Tiers = Answer<typeof API.explain>;
+type Explanation = Answer<typeof API.explain>;
 
-export interface Explained extends Tiers {
+export interface Explained extends Explanation {
   /** How the app's traffic is split between regions and machines. */
   readonly shares: Answer<typeof API.getShares> | undefined;
   /** The endpoints that a lookup of the app returns. */
@@ -32,18 +32,19 @@ export const HISTORY_DAYS = 7;
 const TIMEOUT_MS = 10_000;
 
 export async function gatherFacts(fleet: Fleet, app: string, { near, tag }: ExplainQuestion): Promise<Explained> {
-  const resolving = await withRouter(fleet, await resolvingAgent(fleet, app, near));
-  const { agent, kind, doubt } = resolving;
+  const resolving = await preferRouter(fleet, await resolvingAgent(fleet, app, near));
+  const { agent, kind, partialViewError } = resolving;
   const asked = { path: { app }, timeoutMs: TIMEOUT_MS };
   // An invalid app name has no endpoint list. The regions' reports explain what is wrong with the name.
   const hasList = appNameProblem(app) === undefined;
   const [tiers, shares, list, history] = await Promise.all([
-    kind === "routers" ? agent.call(API.explain, asked) : tiersAtWorkers(resolving, app),
+    kind === "routers" ? agent.call(API.explain, asked) : explainFromWorkers(resolving, app),
     hasList ? agent.call(API.getShares, { ...asked, query: { near, tag } }) : undefined,
     hasList ? agent.call(API.getEndpoints, { ...asked, query: { near, tag } }) : undefined,
     historyOf(fleet, resolving, app),
   ]);
-  if (doubt !== undefined) note(`Only the machines of this worker's region are explained, because ${doubt.message}.`);
+  if (partialViewError !== undefined)
+    note(`Only the machines of this worker's region are explained, because ${partialViewError.message}.`);
   const answeredBy = kind === "routers" ? "router" : "worker";
   return { ...tiers, shares, endpoints: list?.endpoints ?? [], history, answered_by: answeredBy };
 }
@@ -52,7 +53,7 @@ export async function gatherFacts(fleet: Fleet, app: string, { near, tag }: Expl
  * Switches from a worker to a router if possible, because a router knows more. A user who needs a tunnel to reach a
  * worker may still reach a router directly.
  */
-async function withRouter(fleet: Fleet, resolving: Resolving): Promise<Resolving> {
+async function preferRouter(fleet: Fleet, resolving: ResolvingAgent): Promise<ResolvingAgent> {
   if (resolving.kind !== "workers" || resolving.workers !== undefined) return resolving;
   const router = await findRouter(fleet).catch(() => undefined);
   return router === undefined ? resolving : { kind: "routers", agent: router, agents: fleet.global };
@@ -62,15 +63,15 @@ async function withRouter(fleet: Fleet, resolving: Resolving): Promise<Resolving
  * Builds an explanation in a router's format from the workers' reports. Workers have no index and receive no region
  * heartbeats, so those fields get placeholder values.
  */
-async function tiersAtWorkers({ agent, workers = new Map() }: Resolving, app: string): Promise<Tiers> {
+async function explainFromWorkers({ agent, workers = new Map() }: ResolvingAgent, app: string): Promise<Explanation> {
   const ask = async (worker: PatinaClient) =>
     worker.call(API.explainInRegion, { path: { app }, timeoutMs: TIMEOUT_MS });
   const others = [...workers].filter(([, worker]) => worker !== agent);
-  const [own, { result, complete, missing, regions }, ...accounts] = await Promise.all([
+  const [own, { result, complete, missing, regions }, ...otherEntries] = await Promise.all([
     ask(agent),
     agent.call(API.getPlacement, { path: { app }, query: { everywhere: true } }),
     ...others.map(async ([region, worker]) =>
-      accountOf(region, worker instanceof AppError ? worker : await ask(worker).catch(asAppError)),
+      regionEntryOf(region, worker instanceof AppError ? worker : await ask(worker).catch(asAppError)),
     ),
   ]);
   const { region, node, synced, peers } = own;
@@ -79,11 +80,14 @@ async function tiersAtWorkers({ agent, workers = new Map() }: Resolving, app: st
     app,
     verdict: { result, complete, missing },
     router: { node, synced, peers, index: [], map: [], asks, quarantine: [] },
-    regions: [accountOf(region, own), ...accounts],
+    regions: [regionEntryOf(region, own), ...otherEntries],
   };
 }
 
-function accountOf(region: string, says: Answer<typeof API.explainInRegion> | AppError): Tiers["regions"][number] {
+function regionEntryOf(
+  region: string,
+  says: Answer<typeof API.explainInRegion> | AppError,
+): Explanation["regions"][number] {
   const unmeasured = { region, ageMs: 0, rttMs: null };
   return says instanceof AppError
     ? { ...unmeasured, generation: null, grade: "stale", circuit: "open", says: null, problem: says.message }
@@ -91,7 +95,7 @@ function accountOf(region: string, says: Answer<typeof API.explainInRegion> | Ap
 }
 
 /** Never throws, because the rest of the explanation is useful without the history. */
-async function historyOf(fleet: Fleet, { agent, kind, workers }: Resolving, app: string): Promise<History> {
+async function historyOf(fleet: Fleet, { agent, kind, workers }: ResolvingAgent, app: string): Promise<History> {
   const query = { since: `${HISTORY_DAYS}d`, limit: String(HISTORY_PAGE.max) };
   const ask = async (client: PatinaClient): Promise<History> => client.history(app, query, TIMEOUT_MS);
   const missing = (region: string, thrown: unknown): History => {

@@ -57,10 +57,10 @@ export function disruptionIn(
 
   const machines = run.reduce((sum, it) => countEffect(sum, effectOnEndpoint(it, started)), NONE_CHANGED);
   const agoMs = nowMs - Date.parse(last.at);
-  const isCutOff = facts.history.more && first === changes.at(-1);
+  const isTruncated = facts.history.more && first === changes.at(-1);
   const spanMs = Date.parse(last.at) - Date.parse(first.at);
   const when = spanMs < 1000 ? ago(agoMs) : `over ${duration(spanMs)}, until ${ago(agoMs)}`;
-  const text = `${isCutOff ? "at least " : ""}${changedText(machines)} in ${region} ${when}`;
+  const text = `${isTruncated ? "at least " : ""}${changedText(machines)} in ${region} ${when}`;
   const isRoutine = machines.addressChanged > 0 ? isRevert(last, changes) : isReplaced(facts, run, started);
 
   const [flags, scope] = selectionOf(run, changes, whereFlag(facts.app, says?.app_column), agoMs <= RECENT_MS);
@@ -74,7 +74,7 @@ export function disruptionIn(
     scope,
     Date.parse(first.at) - Date.parse(earlier?.at ?? "") < CHECKPOINTED_WITHIN_MS &&
       "The app also changed a few seconds earlier. The checkpoint may lack that change, so check the addresses in the preview.",
-    isCutOff && "The history is too long to show when the change began, so you may need an earlier --to.",
+    isTruncated && "The history is too long to show when the change began, so you may need an earlier --to.",
   ];
   // The checkpoint must be older than the first change.
   const to = new Date(Date.parse(first.at) - 1).toISOString();

@@ -7,7 +7,7 @@ import { AppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { type Fleet, isUnreachable } from "@patina/operator";
 import { note } from "../output.js";
-import { orderingAgent, type OwnAgent } from "./draining.js";
+import { wellConnectedAgent, type OwnAgent } from "./draining.js";
 
 interface Flags {
   /** The region to search. By default, all regions are searched. */
@@ -55,7 +55,7 @@ export async function askRegions<T>(
 ) {
   const asked = (only === undefined ? Object.keys(fleet.regions) : [only]).map(async (region) => {
     try {
-      const client = await orderingAgent(fleet, region, own);
+      const client = await wellConnectedAgent(fleet, region, own);
       return { region, client, answer: await ask(client) };
     } catch (thrown) {
       if (!isUnreachable(thrown)) throw thrown;

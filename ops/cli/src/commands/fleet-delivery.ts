@@ -8,7 +8,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
-import { type FleetDir, type Machine, type MachineFile, machineFileOf } from "@patina/provisioning";
+import { type FleetDir, type FleetHost, type JoinBundle, joinBundleFor } from "@patina/provisioning";
 import { writeSecret } from "@patina/system";
 import { pc } from "../colours.js";
 import { counted, note } from "../output.js";
@@ -18,7 +18,7 @@ export interface SshFlags {
   readonly sshUser?: string;
 }
 
-export interface FilesFlags extends SshFlags {
+export interface BundleFlags extends SshFlags {
   readonly dir: string;
   readonly out: string;
 }
@@ -31,8 +31,8 @@ interface Step {
 }
 
 interface Delivery {
-  readonly machine: Machine;
-  readonly file: MachineFile;
+  readonly machine: FleetHost;
+  readonly file: JoinBundle;
   /** Where the bundle is saved if it is not delivered over SSH. */
   readonly path: string;
   /** Runs on the host before it joins. */
@@ -72,7 +72,7 @@ export function installationOf(path: string): Step {
 
 export async function deliveriesFor(
   fleet: FleetDir,
-  machines: readonly Machine[],
+  machines: readonly FleetHost[],
   out: string,
   isRenewed = false,
 ): Promise<Delivery[]> {
@@ -80,25 +80,25 @@ export async function deliveriesFor(
   const deliveries: Delivery[] = [];
   for (const machine of machines) {
     const path = join(out, machine.cluster, `${machine.name}.machine`);
-    deliveries.push({ machine, path, file: await machineFileOf(fleet, plan, machine, isRenewed) });
+    deliveries.push({ machine, path, file: await joinBundleFor(fleet, plan, machine, isRenewed) });
   }
   return deliveries;
 }
 
 /** Creates a join bundle for each host, and either saves it or delivers it over SSH. */
-export async function handOver(
+export async function distributeBundles(
   fleet: FleetDir,
-  machines: readonly Machine[],
-  flags: FilesFlags,
+  machines: readonly FleetHost[],
+  flags: BundleFlags,
   { isRenewed, preparation }: { readonly isRenewed?: boolean; readonly preparation?: Step } = {},
 ): Promise<void> {
   const deliveries = await deliveriesFor(fleet, machines, flags.out, isRenewed);
   if (flags.ssh === true)
-    return deliver(
+    return deliverOverSsh(
       deliveries.map((it) => ({ ...it, preparation })),
       flags,
     );
-  for (const delivery of deliveries) writeHostFile(delivery);
+  for (const delivery of deliveries) writeJoinBundle(delivery);
   note(
     pc.dim(
       `${counted(machines.length, "file")} with private keys: run \`patina join FILE\` on each host, then delete them.`,
@@ -106,7 +106,7 @@ export async function handOver(
   );
 }
 
-function writeHostFile({ machine, file, path }: Delivery): void {
+function writeJoinBundle({ machine, file, path }: Delivery): void {
   writeSecret(path, `${JSON.stringify(file)}\n`);
   process.stdout.write(`${machine.address} ${path}\n`);
 }
@@ -116,8 +116,8 @@ function writeHostFile({ machine, file, path }: Delivery): void {
  * other failure stops the rollout, because the same change could break every host. After any failure, the function
  * saves the undelivered bundles as files, and throws.
  */
-export async function deliver(deliveries: readonly Delivery[], { sshUser = "root" }: SshFlags): Promise<void> {
-  const left = new Set(deliveries);
+export async function deliverOverSsh(deliveries: readonly Delivery[], { sshUser = "root" }: SshFlags): Promise<void> {
+  const undelivered = new Set(deliveries);
   const failures: AppError[] = [];
   for (const delivery of deliveries) {
     const { machine, file, preparation } = delivery;
@@ -128,17 +128,21 @@ export async function deliver(deliveries: readonly Delivery[], { sshUser = "root
     };
     const failure =
       (preparation && (await runOn(machine, sshUser, preparation))) ?? (await runOn(machine, sshUser, joining));
-    if (failure === undefined) left.delete(delivery);
+    if (failure === undefined) undelivered.delete(delivery);
     else failures.push(failure);
     if (failure !== undefined && failure.code !== "agent-unreachable") break;
   }
   const last = failures.at(-1);
   if (last === undefined) return;
-  for (const delivery of left) writeHostFile(delivery);
+  for (const delivery of undelivered) writeJoinBundle(delivery);
   const causes = failures.map(({ message }) => `\n  ${message}`).join("");
-  throw new AppError(last.code, `${left.size} of ${counted(deliveries.length, "agent")} did not join:${causes}`, {
-    hint: `${last.hint ?? ""} The change is saved in the fleet directory, so \`patina fleet renew --ssh\` delivers it again. You can also run \`patina join FILE\` on each host, with the files listed above. They contain private keys, so delete them either way.`,
-  });
+  throw new AppError(
+    last.code,
+    `${undelivered.size} of ${counted(deliveries.length, "agent")} did not join:${causes}`,
+    {
+      hint: `${last.hint ?? ""} The change is saved in the fleet directory, so \`patina fleet renew --ssh\` delivers it again. You can also run \`patina join FILE\` on each host, with the files listed above. They contain private keys, so delete them either way.`,
+    },
+  );
 }
 
 /**
@@ -146,7 +150,7 @@ export async function deliver(deliveries: readonly Delivery[], { sshUser = "root
  * read the list of bundles from standard output.
  */
 async function runOn(
-  { address }: Machine,
+  { address }: FleetHost,
   user: string,
   { what, script, input = "" }: Step,
 ): Promise<AppError | undefined> {

@@ -102,7 +102,7 @@ function checkSecondRegion(
 }
 
 async function checkRegister(flags: string): Promise<void> {
-  const words = (await import("./join.js")).registerWords(flags);
+  const words = (await import("./join.js")).parseRegisterFlags(flags);
   if (/--services[ =](?!\/)/.test(words.join(" "))) {
     throw new AppError("bad-request", "--register: --services needs an absolute path on the workers", {
       hint: "Write --register '--services /etc/patina/services'.",

@@ -6,13 +6,13 @@
  */
 import { AppError } from "@patina/base";
 import { GLOBAL_CLUSTER, useCaller } from "@patina/operator";
-import { beginRound, FleetDir, machinesBehind, machinesIn, nextRound, type Round, ROUNDS } from "@patina/provisioning";
+import { beginRound, FleetDir, hostsBehind, hostsInRound, nextRound, type Round, ROUNDS } from "@patina/provisioning";
 import type { Command } from "commander";
-import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
+import { confirmPlan, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { ReportedEvent } from "../operations/operation.js";
 import { note } from "../output.js";
-import { withHostFiles } from "./dir-option.js";
-import { type FilesFlags, handOver } from "./fleet-delivery.js";
+import { withJoinBundleOptions } from "./dir-option.js";
+import { type BundleFlags, distributeBundles } from "./fleet-delivery.js";
 import { inRegion, withRegion } from "./region-option.js";
 
 const ROUND_PLANS: Readonly<Record<Round, string>> = {
@@ -28,11 +28,14 @@ const ROUND_TEXTS: Readonly<Record<Round, string>> = {
 };
 
 export function addKeyCommands(fleet: Command): void {
-  const writing = (name: string, description: string): Command =>
-    withHostFiles(fleet.command(name).description(description));
-  const renewing = writing("renew", "create join bundles with new certificates and the current settings for all hosts");
+  const addBundleCommand = (name: string, description: string): Command =>
+    withJoinBundleOptions(fleet.command(name).description(description));
+  const renewing = addBundleCommand(
+    "renew",
+    "create join bundles with new certificates and the current settings for all hosts",
+  );
   withRegion(renewing, { help: "renew only this region's hosts", orGlobal: true, isOptional: true }).action(renew);
-  const rotating = writing(
+  const rotating = addBundleCommand(
     "rotate",
     "replace a cluster's CA and keys; run it three times, and deliver the join bundles after each round",
   );
@@ -41,7 +44,7 @@ export function addKeyCommands(fleet: Command): void {
     .action(inRegion(rotate));
 }
 
-async function renew(flags: FilesFlags & { readonly region?: string }): Promise<void> {
+async function renew(flags: BundleFlags & { readonly region?: string }): Promise<void> {
   const { region: cluster, dir } = flags;
   const fleet = new FleetDir(dir);
   const { regions, machines } = fleet.read(cluster);
@@ -49,12 +52,12 @@ async function renew(flags: FilesFlags & { readonly region?: string }): Promise<
   // Between the first two rounds of a rotation, some hosts may still reject a certificate from the new CA.
   for (const each of clusters) if (nextRound(fleet, each) !== "use") await fleet.renewOperator(each);
   const renewed = machines.filter((each) => clusters.includes(each.cluster));
-  await handOver(fleet, renewed, flags, { isRenewed: true });
+  await distributeBundles(fleet, renewed, flags, { isRenewed: true });
 }
 
 async function rotate(
   cluster: string,
-  flags: FilesFlags & DestructiveFlags & { readonly force?: boolean },
+  flags: BundleFlags & DestructiveFlags & { readonly force?: boolean },
 ): Promise<void> {
   const { dir, force } = flags;
   const fleet = new FleetDir(dir);
@@ -63,14 +66,14 @@ async function rotate(
   fleet.storeKey();
   fleet.variables();
   const round = nextRound(fleet, cluster);
-  const behind = force === true ? [] : await machinesBehind(fleet, cluster, round);
+  const behind = force === true ? [] : await hostsBehind(fleet, cluster, round);
   if (behind.length > 0) {
     throw new AppError("not-ready", `the next round would cut off these hosts:\n  ${behind.join("\n  ")}`, {
       hint: "Run `patina join FILE` on these hosts with their latest join bundles, and wait ten seconds. `patina fleet renew` writes the bundles again. Enrolled hosts fetch their keys from a signer, which takes up to a minute in a small region.",
     });
   }
   const step = `${ROUNDS.indexOf(round) + 1} of ${ROUNDS.length}`;
-  if (!(await confirmed(flags, [`begin round ${step} for ${cluster}: ${ROUND_PLANS[round]}`]))) return;
+  if (!(await confirmPlan(flags, [`begin round ${step} for ${cluster}: ${ROUND_PLANS[round]}`]))) return;
   const agents = fleet.agents();
   useCaller(agents, process.env);
   const event = new ReportedEvent(agents, cluster, "rotate", `round ${step}`);
@@ -80,6 +83,6 @@ async function rotate(
   await event.around(async () => {
     await beginRound(fleet, cluster, round);
     note(`Round ${step}: ${ROUND_TEXTS[round]}.`);
-    await handOver(fleet, machinesIn(round, cluster, machines), flags);
+    await distributeBundles(fleet, hostsInRound(round, cluster, machines), flags);
   });
 }

@@ -18,8 +18,8 @@ import { pc } from "../colours.js";
 import { operatorClaimant } from "../contexts/claimant.js";
 import { recorded, ReportedEvent } from "../operations/operation.js";
 import { counted, note } from "../output.js";
-import { withHostFiles } from "./dir-option.js";
-import { type FilesFlags, handOver } from "./fleet-delivery.js";
+import { withJoinBundleOptions } from "./dir-option.js";
+import { type BundleFlags, distributeBundles } from "./fleet-delivery.js";
 
 /** A progress line is printed each time this many records have been copied. */
 const PROGRESS_EVERY = 1000;
@@ -32,7 +32,7 @@ export interface KeyFlags {
   readonly checkpointKey?: string;
 }
 
-type MoveFlags = FilesFlags & KeyFlags & { readonly force?: boolean };
+type MoveFlags = BundleFlags & KeyFlags & { readonly force?: boolean };
 
 export function withKeyOptions(command: Command): Command {
   return command
@@ -51,12 +51,12 @@ export function withKeyOptions(command: Command): Command {
  */
 export async function chosenKey(
   { encrypt, sign, checkpointKey }: KeyFlags,
-  made: KeyRing | undefined,
+  existing: KeyRing | undefined,
 ): Promise<KeyRing | undefined> {
   if (checkpointKey !== undefined) return readKeyRing(checkpointKey);
   if (encrypt !== true && sign !== true) return undefined;
   const mode = encrypt === true ? "encrypted" : "signed";
-  return made?.mode === mode ? made : newKeyRing(mode, newBytes);
+  return existing?.mode === mode ? existing : newKeyRing(mode, newBytes);
 }
 
 export function noteKeyBackup({ keys }: FleetDir): void {
@@ -64,7 +64,7 @@ export function noteKeyBackup({ keys }: FleetDir): void {
 }
 
 export function addMoveStore(fleet: Command): void {
-  recorded(withKeyOptions(withHostFiles(fleet.command("move-store"))))
+  recorded(withKeyOptions(withJoinBundleOptions(fleet.command("move-store"))))
     .description(
       "move the running fleet to another checkpoint store, optionally with a new key; run it again if it is interrupted",
     )
@@ -91,8 +91,8 @@ async function moveStore(url: string, flags: MoveFlags): Promise<void> {
   const fleet = dir.agents();
   const store = openObjectStore(url).url;
   // Fleets that an earlier release set up keep their key file outside the fleet directory.
-  const byHand = process.env["PATINA_CHECKPOINT_KEY_FILE"];
-  const present = dir.keys.present() ?? (byHand === undefined ? undefined : await readKeyRing(byHand));
+  const keyFileFromEnv = process.env["PATINA_CHECKPOINT_KEY_FILE"];
+  const present = dir.keys.present() ?? (keyFileFromEnv === undefined ? undefined : await readKeyRing(keyFileFromEnv));
   // The directory already names the new store if an earlier run got past the copying.
   const isThere = openObjectStore(former).url === store;
   if (!isThere && isSameStore(former, url)) {
@@ -131,7 +131,7 @@ async function moveStore(url: string, flags: MoveFlags): Promise<void> {
   note(
     "Install the new join bundles. A host needs its bundle to recover from a lost disk, and a signer to enrol hosts:",
   );
-  await handOver(dir, dir.read().machines, flags);
+  await distributeBundles(dir, dir.read().machines, flags);
 }
 
 /**
@@ -144,10 +144,10 @@ async function keyFor(
   flags: KeyFlags,
   { present, isThere }: { readonly present: KeyRing | undefined; readonly isThere: boolean },
 ): Promise<KeyRing | undefined> {
-  const made = keys.prepared(store) ?? (isThere ? present : undefined);
-  const ring = (await chosenKey(flags, made)) ?? made ?? present;
-  if (ring?.names !== made?.names && (made !== undefined || isThere)) {
-    throw new AppError("sealing-mismatch", `${store} has ${made === undefined ? "no" : "another"} key already`, {
+  const existing = keys.prepared(store) ?? (isThere ? present : undefined);
+  const ring = (await chosenKey(flags, existing)) ?? existing ?? present;
+  if (ring?.names !== existing?.names && (existing !== undefined || isThere)) {
+    throw new AppError("sealing-mismatch", `${store} has ${existing === undefined ? "no" : "another"} key already`, {
       hint: "Objects are never overwritten, so a different key needs an empty bucket or prefix. To continue with this store, omit the key option.",
     });
   }

@@ -8,7 +8,7 @@ import { dirname, join } from "node:path";
 import { AppError } from "@patina/base";
 import { RETENTION_POLICIES } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import { apiOf, createJoinToken, FleetDir, machineFileOf, prepareSigner, withMachine } from "@patina/provisioning";
+import { apiOf, createJoinToken, FleetDir, joinBundleFor, prepareSigner, withHost } from "@patina/provisioning";
 import { canonicalHost, MACHINE_NAME } from "@patina/security";
 import { writeSecret } from "@patina/system";
 import { type Command, InvalidArgumentError, Option } from "commander";
@@ -18,10 +18,10 @@ import { recorded } from "../operations/operation.js";
 import { note, type OutputFormat, print, renderTable } from "../output.js";
 import { withDir, withLocations, withSsh } from "./dir-option.js";
 import { duration } from "./draining.js";
-import { deliver, deliveriesFor, handOver, installationOf, type SshFlags } from "./fleet-delivery.js";
+import { deliverOverSsh, deliveriesFor, distributeBundles, installationOf, type SshFlags } from "./fleet-delivery.js";
 import { init } from "./fleet-init.js";
 import { addKeyCommands } from "./fleet-keys.js";
-import { removeMachine } from "./fleet-remove.js";
+import { removeHost } from "./fleet-remove.js";
 import { addMoveStore, withKeyOptions } from "./fleet-store.js";
 import { announceJoinToken } from "./join-token-record.js";
 import { outputOption } from "./output-option.js";
@@ -89,7 +89,7 @@ export function addFleet(program: Command): void {
     .description("remove a host from the fleet directory, and revoke its certificate")
     .argument("<name>")
     .option("--keep-valid", "keep the certificate valid for a later `fleet add`, and contact no agent")
-    .action(inRegion(removeMachine));
+    .action(inRegion(removeHost));
   add("list", "list the hosts in the fleet directory").addOption(outputOption()).action(list);
   addKeyCommands(fleet);
   addMoveStore(fleet);
@@ -124,7 +124,7 @@ async function addHost(cluster: string, name: string, flags: AddFlags): Promise<
   // A signer that is added again remains a signer, because its host still has the signing key.
   const { signer = before?.signer, days = before?.days } = flags;
   const kept = before?.address === address ? before : {};
-  const { plan: next, machine } = withMachine(plan, { ...kept, cluster, name, address, signer, days });
+  const { plan: next, machine } = withHost(plan, { ...kept, cluster, name, address, signer, days });
   const isNewSigner = signer === true && (before?.signer !== true || before.address !== address);
   const others = isNewSigner
     ? (await prepareSigner(fleet, cluster)).filter((each) => each.cluster !== cluster || each.name !== name)
@@ -133,7 +133,7 @@ async function addHost(cluster: string, name: string, flags: AddFlags): Promise<
     note(
       "The fleet has no routers yet. Add them and run `patina fleet renew`, or declare a single region with `patina fleet init --standalone`.",
     );
-  const file = await machineFileOf(fleet, next, machine, days !== before?.days);
+  const file = await joinBundleFor(fleet, next, machine, days !== before?.days);
   if (flags.ssh !== true) writeSecret(out, `${JSON.stringify(file)}\n`);
   fleet.write(next);
   if (plan.standalone !== next.standalone)
@@ -142,7 +142,7 @@ async function addHost(cluster: string, name: string, flags: AddFlags): Promise<
     );
   const outOfOthers = join(dirname(out), "machines");
   if (flags.ssh === true)
-    return deliver(
+    return deliverOverSsh(
       [{ machine, file, path: out, preparation }, ...(await deliveriesFor(fleet, others, outOfOthers))],
       flags,
     );
@@ -153,7 +153,7 @@ async function addHost(cluster: string, name: string, flags: AddFlags): Promise<
   note(pc.dim(`  patina join ${out}     # on ${address}`));
   if (others.length === 0) return;
   note("Before any host enrols, these hosts must install new join bundles to learn of the signer:");
-  await handOver(fleet, others, { dir, out: outOfOthers });
+  await distributeBundles(fleet, others, { dir, out: outOfOthers });
 }
 
 interface TokenFlags {

@@ -84,7 +84,7 @@ async function handOver(table: string, key: string[], options: HandoffFlags): Pr
       hint: "patina handoff TABLE KEY --to WORKER --region REGION",
     });
   }
-  const agents = chosen(await fleetOf(options), region, agent);
+  const agents = selectAgents(await fleetOf(options), region, agent);
   let refused: AppError | undefined;
   const tried: string[] = [];
   for (const { name, api } of agents) {
@@ -117,7 +117,7 @@ async function warnIfAbsent(client: PatinaClient, worker: string): Promise<void>
 
 async function claim(table: string, key: string[], options: RowFlags): Promise<void> {
   const { region, agent } = options;
-  const client = await findAgent(chosen(await fleetOf(options), region, agent), `region ${region}`);
+  const client = await findAgent(selectAgents(await fleetOf(options), region, agent), `region ${region}`);
   printResult(options, await send(client, { table, key: keyOf(key), claim: true }));
 }
 
@@ -160,7 +160,7 @@ function cellsOf({ table, key, owner, epoch }: Contested): unknown[] {
   return [table, key.join(","), owner, epoch];
 }
 
-function chosen(fleet: Fleet, region: string, name: string | undefined): FleetAgent[] {
+function selectAgents(fleet: Fleet, region: string, name: string | undefined): FleetAgent[] {
   const agents = agentsOf(fleet, region);
   const found = name === undefined ? agents : agents.filter((agent) => agent.name === name);
   if (found.length > 0) return found;

@@ -6,8 +6,8 @@
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, isUpFor } from "@patina/base";
 import { API } from "@patina/contract";
-import { agentsOfCluster, entranceOf, findRouter, type Fleet, GLOBAL_CLUSTER, isUnreachable } from "@patina/operator";
-import type { FleetDir, Machine } from "@patina/provisioning";
+import { agentsOfCluster, entryAgentOf, findRouter, type Fleet, GLOBAL_CLUSTER, isUnreachable } from "@patina/operator";
+import type { FleetDir, FleetHost } from "@patina/provisioning";
 import { findWorker } from "./find-worker.js";
 import { findHost } from "./revoking.js";
 
@@ -24,7 +24,7 @@ export interface Host {
   readonly machines: number | undefined;
   readonly wasRemoved: boolean;
   /** The host's entry in the fleet directory, if it has one. */
-  readonly listed: Machine | undefined;
+  readonly listed: FleetHost | undefined;
 }
 
 const PROBE_TIMEOUT_MS = 2000;
@@ -35,7 +35,7 @@ const PROBE_TIMEOUT_MS = 2000;
  */
 export async function hostOf(fleet: Fleet, dir: FleetDir | undefined, name: string, flags: Flags): Promise<Host> {
   const machines = dir?.read().machines ?? [];
-  const listedIn = (cluster: string | undefined): Machine[] =>
+  const listedIn = (cluster: string | undefined): FleetHost[] =>
     machines.filter((it) => it.name === name && it.cluster === (cluster ?? it.cluster));
   try {
     if (flags.region === GLOBAL_CLUSTER) throw new AppError("member-unknown", `there is no router ${name}`);
@@ -51,7 +51,8 @@ export async function hostOf(fleet: Fleet, dir: FleetDir | undefined, name: stri
     const node = listed && dir?.nodeOf(listed);
     const member = await memberOf(fleet, cluster, node ?? name).catch(async (missing: unknown) => {
       if (listed === undefined) throw cluster === GLOBAL_CLUSTER ? missing : thrown;
-      if (flags.force === true || !isUnreachable(missing) || !(await mayRunUnseen(fleet, cluster))) return undefined;
+      if (flags.force === true || !isUnreachable(missing) || !(await mayBeRunningOutOfReach(fleet, cluster)))
+        return undefined;
       throw new AppError("region-unreachable", `this host cannot reach ${cluster}, so ${name} may still be running`, {
         hint: `Nothing was changed. Point --addr at an agent of ${cluster}. If the host is gone or compromised, add --force.`,
       });
@@ -96,12 +97,12 @@ async function memberOf(
  * Whether a cluster that does not respond may be running, and merely be unreachable from here. Removing its host would
  * then be dangerous, because the revocation would still reach the other tier, and cannot be reverted.
  */
-async function mayRunUnseen(fleet: Fleet, cluster: string): Promise<boolean> {
-  const heard = await findRouter(fleet)
+async function mayBeRunningOutOfReach(fleet: Fleet, cluster: string): Promise<boolean> {
+  const routerView = await findRouter(fleet)
     .then(async (router) => router.call(API.listRegions))
     .catch(() => undefined);
-  if (heard === undefined) return entranceOf(fleet) !== undefined;
-  const region = heard.regions.find((it) => it.region === cluster);
+  if (routerView === undefined) return entryAgentOf(fleet) !== undefined;
+  const region = routerView.regions.find((it) => it.region === cluster);
   if (region?.grade !== "fresh") return false;
   // If one of the published addresses responds, the region is reachable, and only the agents in the fleet directory are
   // down.

@@ -22,12 +22,12 @@ export function importProgress(output: OutputFormat, bytes: number | undefined):
   return process.stderr.isTTY ? new Bar(bytes) : new Lines(NOTE_EVERY_MS, bytes, note, asText);
 }
 
-interface Figures extends LoadState {
+interface ImportStats extends LoadState {
   readonly rate: number;
   readonly remainingS: number | undefined;
 }
 
-function figures(state: LoadState, beganMs: number, bytesRead: number, bytes: number | undefined): Figures {
+function figures(state: LoadState, beganMs: number, bytesRead: number, bytes: number | undefined): ImportStats {
   const elapsedMs = Math.max(1, systemNow().monotonicMs - beganMs);
   const left = bytes === undefined || bytesRead === 0 ? undefined : Math.max(0, bytes - bytesRead) / bytesRead;
   return {
@@ -37,7 +37,7 @@ function figures(state: LoadState, beganMs: number, bytesRead: number, bytes: nu
   };
 }
 
-function asJson({ line, read, changed, rejected, rate, remainingS }: Figures): string {
+function asJson({ line, read, changed, rejected, rate, remainingS }: ImportStats): string {
   return JSON.stringify({
     committed_lines: line,
     rows_read: read,
@@ -48,7 +48,7 @@ function asJson({ line, read, changed, rejected, rate, remainingS }: Figures): s
   });
 }
 
-function asText({ read, rate, remainingS }: Figures): string {
+function asText({ read, rate, remainingS }: ImportStats): string {
   return `${read} rows, ${rate}/s${remainingS === undefined ? "" : `, ${remainingS} s left`}`;
 }
 
@@ -85,28 +85,28 @@ class Bar implements ImportProgress {
 class Lines implements ImportProgress {
   readonly #everyMs: number;
   readonly #bytes: number | undefined;
-  readonly #say: (line: string) => void;
-  readonly #text: (figures: Figures) => string;
+  readonly #print: (line: string) => void;
+  readonly #text: (figures: ImportStats) => string;
   readonly #beganMs = systemNow().monotonicMs;
-  #saidMs = systemNow().monotonicMs;
+  #lastPrintedMs = systemNow().monotonicMs;
 
   constructor(
     everyMs: number,
     bytes: number | undefined,
     say: (line: string) => void,
-    text: (figures: Figures) => string,
+    text: (figures: ImportStats) => string,
   ) {
     this.#everyMs = everyMs;
     this.#bytes = bytes;
-    this.#say = say;
+    this.#print = say;
     this.#text = text;
   }
 
   update(state: LoadState, bytesRead: number): void {
     const { monotonicMs } = systemNow();
-    if (monotonicMs - this.#saidMs < this.#everyMs) return;
-    this.#saidMs = monotonicMs;
-    this.#say(this.#text(figures(state, this.#beganMs, bytesRead, this.#bytes)));
+    if (monotonicMs - this.#lastPrintedMs < this.#everyMs) return;
+    this.#lastPrintedMs = monotonicMs;
+    this.#print(this.#text(figures(state, this.#beganMs, bytesRead, this.#bytes)));
   }
 
   end(): void {

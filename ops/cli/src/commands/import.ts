@@ -26,7 +26,7 @@ import { systemNow } from "@patina/system";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { importProgress } from "./import-progress.js";
 import { Rejections } from "./import-rejections.js";
-import { destructive, type DestructiveFlags, planned } from "../operations/destructive.js";
+import { destructive, type DestructiveFlags, announcePlan } from "../operations/destructive.js";
 import { ReportedEvent } from "../operations/operation.js";
 import { onCtrlC } from "../operations/interruption.js";
 import { counted, note, print, renderTable, seconds } from "../output.js";
@@ -138,7 +138,7 @@ async function importAny(
     const plan = [...deletions].map(
       ([name, rows]) => `copy ${name}, and delete its ${counted(rows, "row")} that Corrosion lacks`,
     );
-    const isReal = await planned(options, plan);
+    const isReal = await announcePlan(options, plan);
     if (isReal)
       await event.begin("The rows that were already written are kept. Run the command again to copy the rest.");
     return isReal;

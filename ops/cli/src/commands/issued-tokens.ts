@@ -7,7 +7,7 @@ import { X509Certificate } from "node:crypto";
 import { AppError, printable } from "@patina/base";
 import { type Answer, API, type Arguments } from "@patina/contract";
 import { agentsOfCluster, certificateFor, findAgent, type Fleet } from "@patina/operator";
-import { certificateId, keepingOf, signGrant, tokenId } from "@patina/security";
+import { certificateId, takeoverOf, signGrant, tokenId } from "@patina/security";
 import { systemNow } from "@patina/system";
 import { extendToken } from "./token-extend.js";
 
@@ -24,7 +24,7 @@ export interface KeepFlags {
  * Returns the valid tokens that would be revoked together with these credentials, and the join tokens that would lose
  * an extension of their lifetime. Changes nothing.
  */
-export async function tokensEndingWith(fleet: Fleet, cluster: string, ids: readonly string[]): Promise<IssuedToken[]> {
+export async function tokensRevokedWith(fleet: Fleet, cluster: string, ids: readonly string[]): Promise<IssuedToken[]> {
   const client = await findAgent(agentsOfCluster(fleet, cluster), cluster);
   const { tokens, join_tokens: joins = [] } = await client.call(API.listTokens);
   return [...tokens, ...joins].filter(
@@ -63,7 +63,7 @@ export function issuedLines(issued: readonly IssuedToken[], kept: readonly Issue
  * the other tokens, the function returns the `keep` list to send with the revocations of `ids`. Throws `bad-request` if
  * the operator's own certificate is being revoked.
  */
-export async function takeOver(
+export async function takeOverTokens(
   fleet: Fleet,
   cluster: string,
   ids: readonly string[],
@@ -90,7 +90,7 @@ export async function takeOver(
         hint: "Upgrade the cluster first.",
       });
     const endMs = Date.parse(expires);
-    return [{ id, signed: { ...signGrant(pair, keepingOf(id, fingerprint, endMs), wallMs), expires_ms: endMs } }];
+    return [{ id, signed: { ...signGrant(pair, takeoverOf(id, fingerprint, endMs), wallMs), expires_ms: endMs } }];
   });
 }
 
@@ -101,6 +101,6 @@ export async function tokenPlan(
   id: string,
   { keepIssued }: KeepFlags,
 ): Promise<string[]> {
-  const issued = await tokensEndingWith(fleet, cluster, [tokenId(id)]);
+  const issued = await tokensRevokedWith(fleet, cluster, [tokenId(id)]);
   return [`revoke token ${id} in ${cluster} permanently`, ...issuedLines(issued, keepIssued === true ? issued : [])];
 }

@@ -15,24 +15,24 @@ import { localConfigOf } from "@patina/daemon";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import {
   checkAgent,
-  closeEnvironmentFiles,
+  restrictEnvironmentFiles,
   conflictOnHost,
   createUser,
   enrol,
   type Finding,
   hasSystemd,
   type Installed,
-  installMachine,
+  installJoinBundle,
   installRegisterFlags,
   installVariables,
   isAgentRunning,
-  type MachineFile,
+  type JoinBundle,
   onlyInShell,
   readEnvironmentFile,
-  readMachineFile,
+  readJoinBundle,
   separateRouter,
   startService,
-  USUAL,
+  DEFAULT_DIRECTORIES,
 } from "@patina/provisioning";
 import { readTextFile } from "@patina/system";
 import { type Command, Option } from "commander";
@@ -54,7 +54,7 @@ interface JoinFlags {
   readonly wait: number;
 }
 
-type Joined = Installed & Pick<MachineFile, "cluster" | "register" | "variables" | "shares_host">;
+type Joined = Installed & Pick<JoinBundle, "cluster" | "register" | "variables" | "shares_host">;
 
 const WAIT_MS = 300_000;
 const READINESS_WITHIN_MS = 3000;
@@ -88,8 +88,8 @@ export function addJoin(program: Command): void {
         .argParser(duration)
         .default(WAIT_MS, "5m"),
     )
-    .option("--etc <dir>", "the directory for configuration and keys", USUAL.etc)
-    .option("--data <dir>", "the directory for the database", USUAL.data)
+    .option("--etc <dir>", "the directory for configuration and keys", DEFAULT_DIRECTORIES.etc)
+    .option("--data <dir>", "the directory for the database", DEFAULT_DIRECTORIES.data)
     .option(
       "--register <flags>",
       "also run `patina register` as a systemd service with these flags, such as '--docker --consul'",
@@ -100,27 +100,27 @@ export function addJoin(program: Command): void {
 
 async function join(sources: readonly string[], flags: JoinFlags): Promise<void> {
   const { etc, data, start, register } = flags;
-  const words = register === undefined ? undefined : registerWords(register);
+  const registerArgs = register === undefined ? undefined : parseRegisterFlags(register);
   const install = sources.some((source) => URL_START.test(source)) ? installByToken : installFromFile;
   const joined = await install(sources, flags);
   if (joined === undefined) return;
   const { cluster, config, isKept } = joined;
-  const wordsOfFleet = joined.register === undefined ? undefined : registerWords(joined.register);
+  const fleetRegisterArgs = joined.register === undefined ? undefined : parseRegisterFlags(joined.register);
   if (isKept) {
     note(
       `${config} was changed by hand, so it was not updated. To apply the fleet's settings, move your changes to ${localConfigOf(config)}, delete the changed file, and join again.`,
     );
   }
   const environment = resolve(etc, `${cluster}.env`);
-  const closed = closeEnvironmentFiles(etc, joined.shares_host);
+  const closed = restrictEnvironmentFiles(etc, joined.shares_host);
   const variables = joined.variables && installVariables(environment, joined.variables);
   const isNew = joined.isNew || variables?.isNew === true;
-  const doubts = [
+  const environmentFindings = [
     ...closed,
     ...(variables?.findings ?? []),
     ...useAgentsEnvironment(environment, hasSystemd() || !start),
   ];
-  const startsUnits = start && hasSystemd() && etc === USUAL.etc && data === USUAL.data;
+  const startsUnits = start && hasSystemd() && etc === DEFAULT_DIRECTORIES.etc && data === DEFAULT_DIRECTORIES.data;
   if (startsUnits) createUser(); // The check below tests the store as the agent's user.
   if (joined.shares_host === true) {
     if (startsUnits) separateRouter(config, process.env);
@@ -129,23 +129,26 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
         "This router shares a worker's host. Run the two agents as different users, or each can read the other's keys.",
       );
   }
-  const findings = [...doubts, ...(await checkAgent(config, process.env, startsUnits ? "join-with-units" : "join"))];
+  const findings = [
+    ...environmentFindings,
+    ...(await checkAgent(config, process.env, startsUnits ? "join-with-units" : "join")),
+  ];
   note(findingsText(config, findings).trimEnd());
   if (findings.some(({ level }) => level === "problem")) {
     process.exitCode = EXIT_CONFIG;
     return;
   }
-  const registrar = installRegisterFlags(cluster, etc, words, wordsOfFleet);
+  const registrar = installRegisterFlags(cluster, etc, registerArgs, fleetRegisterArgs);
   if (!start) return;
   if (hasSystemd()) {
     note("Starting the agent. It may wait for the cluster's data, or for a former host to give up its name.");
-    const patience = { waitMs: flags.wait, tell: note };
-    const service = await startService(cluster, { etc, data }, { isNew, registrar }, process.env, patience);
-    note(`${service} ${await standingOf(resolve(data, cluster, "api.sock"))}`);
+    const waitOptions = { waitMs: flags.wait, tell: note };
+    const service = await startService(cluster, { etc, data }, { isNew, registrar }, process.env, waitOptions);
+    note(`${service} ${await readinessText(resolve(data, cluster, "api.sock"))}`);
     if (registrar !== "none") note(`\`journalctl -u patina-register@${cluster}\` has the registrar's log.`);
     return;
   }
-  const wanted = words ?? wordsOfFleet;
+  const wanted = registerArgs ?? fleetRegisterArgs;
   if (wanted !== undefined)
     note(`There is no systemd here, so run this yourself: ${["patina register", ...wanted].join(" ")}`);
   if (isAgentRunning(resolve(data, cluster, "node"))) {
@@ -164,7 +167,7 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
  * Describes whether the started agent is ready. It may not be: systemd considers it started after half a minute, but
  * waiting for its worker name can take a full minute.
  */
-async function standingOf(socket: string): Promise<string> {
+async function readinessText(socket: string): Promise<string> {
   const client = new PatinaClient(`unix:${socket}`, { timeoutMs: READINESS_WITHIN_MS });
   // The agent may be configured with another socket.
   const readiness = await client.call(API.getReadiness).catch(() => undefined);
@@ -187,14 +190,14 @@ async function installFromFile([file = "", ...more]: readonly string[], flags: J
       },
     );
   }
-  const machine = await readMachineFile(file);
-  if (flags.register !== undefined && machine.cluster === GLOBAL_CLUSTER)
+  const bundle = await readJoinBundle(file);
+  if (flags.register !== undefined && bundle.cluster === GLOBAL_CLUSTER)
     throw new AppError("bad-request", "--register: a router has no services to register", {
       hint: "Use it on workers.",
     });
-  const conflict = await conflictOnHost(machine, flags);
-  if (conflict === undefined) return { ...machine, ...installMachine(machine, flags) };
-  note(`${findingsText(`The join bundle of ${machine.name}`, [conflict])}Nothing was changed on this host.`);
+  const conflict = await conflictOnHost(bundle, flags);
+  if (conflict === undefined) return { ...bundle, ...installJoinBundle(bundle, flags) };
+  note(`${findingsText(`The join bundle of ${bundle.name}`, [conflict])}Nothing was changed on this host.`);
   process.exitCode = EXIT_CONFIG;
   return undefined;
 }
@@ -247,12 +250,12 @@ function bytesOf(file: string): Uint8Array {
  * Splits the value of `--register` into arguments. Throws `bad-request` if the registrar's unit could not run with
  * them.
  */
-export function registerWords(flags: string): string[] {
+export function parseRegisterFlags(flags: string): string[] {
   if (/["'\\$`]/.test(flags)) {
     const hint = "Use paths without spaces, or write a unit of your own.";
     throw new AppError("bad-request", "--register: the flags cannot have quotes, backslashes or $", { hint });
   }
-  const words = flags.split(/\s+/).filter((word) => word !== "");
-  checkRegisterFlags(words);
-  return words;
+  const registerArgs = flags.split(/\s+/).filter((word) => word !== "");
+  checkRegisterFlags(registerArgs);
+  return registerArgs;
 }

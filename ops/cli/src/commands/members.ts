@@ -8,7 +8,7 @@ import { type Answer, API } from "@patina/contract";
 import { findRegionAgent, findRouter, type Fleet, isUnreachable } from "@patina/operator";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
-import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
+import { confirmPlan, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { note, print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, fleetToRead, withCommon } from "./options.js";
 
@@ -45,7 +45,9 @@ async function evict(
         hint: "Give more digits of the node's id.",
       });
     }
-    if (!(await confirmed(options, [`evict node ${node} from ${cluster}, which then no longer waits for its writes`])))
+    if (
+      !(await confirmPlan(options, [`evict node ${node} from ${cluster}, which then no longer waits for its writes`]))
+    )
       return;
     await client.call(API.evictMember, { path: { node } });
     return print(options.output, { cluster, evicted: node }, () => `${cluster} evicted ${node}\n`);

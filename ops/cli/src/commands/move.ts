@@ -7,7 +7,7 @@ import { AppError, EXIT } from "@patina/base";
 import { GLOBAL_CLUSTER, moveMachine, settleMoves } from "@patina/operator";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
-import { destructive, type DestructiveFlags, planned } from "../operations/destructive.js";
+import { destructive, type DestructiveFlags, announcePlan } from "../operations/destructive.js";
 import { ReportedEvent } from "../operations/operation.js";
 import { note, print } from "../output.js";
 import { movesText } from "./moves-text.js";
@@ -78,7 +78,7 @@ async function settle(id: string | undefined, options: MoveFlags): Promise<void>
   const wanted = { fleet: await fleetOf(options), only, table };
   const event = new ReportedEvent(wanted.fleet, GLOBAL_CLUSTER, "abandon", id ?? "open moves");
   const plan = `settle the open moves${id === undefined ? "" : ` of ${id}`}, and abandon machines whose row is lost and whose worker is down`;
-  const mayWrite = abandons !== true || (await planned(options, [plan]));
+  const mayWrite = abandons !== true || (await announcePlan(options, [plan]));
   if (mayWrite && abandons === true) await event.begin("Run the command again to settle the remaining moves.");
   const moves = await event.around(async () => settleMoves({ ...wanted, mayWrite, abandons }));
   print(output, moves, () => movesText(moves) || "no move is open\n");

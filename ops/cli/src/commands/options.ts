@@ -5,11 +5,11 @@
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { type Fleet, GLOBAL_CLUSTER, hasLocalFleet, noteEntrance, useCaller } from "@patina/operator";
+import { type Fleet, GLOBAL_CLUSTER, hasLocalFleet, rememberEntryAgent, useCaller } from "@patina/operator";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { contextUrl } from "../contexts/contexts.js";
 import { discoverFleet } from "../contexts/discover.js";
-import { fleetInFiles, storeBeside, withStoreOf } from "../contexts/fleet-files.js";
+import { fleetInFiles, storeOfIdentity, withStoreOf } from "../contexts/fleet-files.js";
 import { note, type OutputFormat } from "../output.js";
 import { outputOption } from "./output-option.js";
 
@@ -39,7 +39,7 @@ export function withCommon(command: Command): Command {
  */
 export async function fleetOf(options: CommonOptions): Promise<Fleet> {
   const found = await operatorsFleet(options);
-  if (found === undefined) throw (await import("../contexts/host-fleet.js")).notThroughSockets();
+  if (found === undefined) throw (await import("../contexts/host-fleet.js")).socketsNotAllowedError();
   return found;
 }
 
@@ -86,10 +86,10 @@ export async function namedFleet({ fleet, addr }: CommonOptions): Promise<Fleet 
   if (fleet === undefined && named === undefined && !hasLocalFleet()) return undefined;
   const found = named === undefined ? await fleetInFiles(fleet) : await discoverFleet(named);
   useCaller(found, process.env);
-  noteEntrance(found);
+  rememberEntryAgent(found);
   const keyFile = process.env["PATINA_CHECKPOINT_KEY_FILE"];
   if (named === undefined) return { ...found, checkpoint_key_file: keyFile ?? found.checkpoint_key_file };
-  return withStoreOf(await storeBeside(process.env["PATINA_IDENTITY"], found), found, keyFile);
+  return withStoreOf(await storeOfIdentity(process.env["PATINA_IDENTITY"], found), found, keyFile);
 }
 
 export function secondsIn(text: string): number {

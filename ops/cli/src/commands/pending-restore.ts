@@ -6,10 +6,10 @@ import { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
 import type { ClusterFacts } from "@patina/health";
 
-const ANSWER_WITHIN_MS = 2000;
+const TIMEOUT_MS = 2000;
 
 /** Returns undefined if no restore is pending, or if the request fails. An unreachable store is reported separately. */
 export async function pendingRestoreAt(api: string): Promise<ClusterFacts["pendingRestore"]> {
-  const client = new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS });
+  const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
   return (await client.call(API.getPendingRestore).catch(() => undefined))?.pending ?? undefined;
 }

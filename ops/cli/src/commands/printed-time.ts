@@ -62,7 +62,7 @@ const ZONE_MINUTES = new Map(
 /** CST is used in both America and China, and IST in India, Ireland and Israel. */
 const AMBIGUOUS_ZONES = new Set(["cst", "ist"]);
 /** Hosts in these zones print a US abbreviation for their own local time, so the abbreviation is ambiguous there. */
-const AMBIGUOUS_AT_HOME: Readonly<Record<string, string>> = { "Asia/Manila": "pst", "America/Havana": "cdt" };
+const AMBIGUOUS_IN_LOCAL_ZONE: Readonly<Record<string, string>> = { "Asia/Manila": "pst", "America/Havana": "cdt" };
 
 const NUMERIC_DAY = /\b(\d{4})([-/])(\d\d?)\2(\d\d?)(?:t(?=\d)|\b)/;
 /** Matches dates such as `29-Dec-2026`, whose dashes must not be read as UTC offsets. */
@@ -89,7 +89,7 @@ interface Parts {
  * Returns undefined if the text is not a recognised time, and throws `bad-request` if it is ambiguous. `localZone` is
  * this host's time zone.
  */
-export function rewritePrintedTime(typed: string, homeZone: string): string | undefined {
+export function rewritePrintedTime(typed: string, localZone: string): string | undefined {
   const parts: Parts = { zoneMinutes: new Set() };
   let clock: string | undefined;
   const rest = typed
@@ -113,7 +113,7 @@ export function rewritePrintedTime(typed: string, homeZone: string): string | un
       return " ";
     });
   const words = rest.split(/[ ,()]+|\.(?: |$)/).filter((word) => word !== "" && word !== "at");
-  if (!words.every((word) => place(word, parts, homeZone))) return undefined;
+  if (!words.every((word) => assignWord(word, parts, localZone))) return undefined;
   const day = dayOf(typed, parts);
   if (day === undefined || (clock === undefined && parts.year === undefined)) return undefined;
   return `${day} ${clock ?? "00:00"}${zoneOf(typed, parts)}`.trim();
@@ -122,13 +122,13 @@ export function rewritePrintedTime(typed: string, homeZone: string): string | un
 /**
  * Stores the word in the matching field of `parts`. Returns false if the word is unknown or the field was already set.
  */
-function place(word: string, parts: Parts, homeZone: string): boolean {
+function assignWord(word: string, parts: Parts, localZone: string): boolean {
   const set = <Key extends keyof Parts>(key: Key, value: Parts[Key]): boolean => {
     const isFree = parts[key] === undefined;
     parts[key] = value;
     return isFree;
   };
-  if (AMBIGUOUS_ZONES.has(word) || AMBIGUOUS_AT_HOME[homeZone] === word) return set("ambiguousZone", word);
+  if (AMBIGUOUS_ZONES.has(word) || AMBIGUOUS_IN_LOCAL_ZONE[localZone] === word) return set("ambiguousZone", word);
   const zone = ZONE_MINUTES.get(word);
   if (zone !== undefined) return parts.zoneMinutes.add(zone).size > 0;
   if (word === "today" || word === "yesterday") return set("relativeDay", word);
@@ -146,20 +146,20 @@ function dayOf(typed: string, { year, month, day, weekday, relativeDay }: Parts)
   const date = `${year}-${twoDigits(month)}-${twoDigits(day ?? 1)}`;
   if (weekday === undefined || new Date(Date.UTC(Number(year), month - 1, Number(day ?? 1))).getUTCDay() === weekday)
     return date;
-  throw twoMeanings(`the day of the week in ${typed} does not match ${date}`, "Correct one of them.");
+  throw ambiguityError(`the day of the week in ${typed} does not match ${date}`, "Correct one of them.");
 }
 
 function zoneOf(typed: string, { zoneMinutes, ambiguousZone }: Parts): string {
   const [minutes, other] = zoneMinutes;
   const remedy = "Use a single UTC offset instead, such as +08:00.";
-  if (other !== undefined) throw twoMeanings(`${typed} names two time zones`, remedy);
+  if (other !== undefined) throw ambiguityError(`${typed} names two time zones`, remedy);
   if (minutes !== undefined)
     return ` ${minutes < 0 ? "-" : "+"}${twoDigits(Math.floor(Math.abs(minutes) / 60))}:${twoDigits(Math.abs(minutes) % 60)}`;
   if (ambiguousZone === undefined) return "";
-  throw twoMeanings(`${ambiguousZone.toUpperCase()} is the name of several time zones`, remedy);
+  throw ambiguityError(`${ambiguousZone.toUpperCase()} is the name of several time zones`, remedy);
 }
 
-function twoMeanings(message: string, remedy: string): AppError {
+function ambiguityError(message: string, remedy: string): AppError {
   return new AppError("bad-request", message, { hint: `${remedy} Write a time such as ${TIME_FORMS}.` });
 }
 

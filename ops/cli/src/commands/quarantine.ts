@@ -10,7 +10,7 @@ import { agentsOf, type Fleet, type FleetAgent } from "@patina/operator";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { askEach } from "./ask-each.js";
-import { destructive, type DestructiveFlags, planned, withoutYesDry } from "../operations/destructive.js";
+import { destructive, type DestructiveFlags, announcePlan, dryRunUnlessYes } from "../operations/destructive.js";
 import { note, print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, fleetToRead, withCommon } from "./options.js";
 
@@ -48,10 +48,10 @@ async function list(options: QuarantineFlags): Promise<void> {
   const answers = await askEach(agentsIn(await fleetToRead(options), options), async (client) => {
     return client.call(API.listQuarantine, { query: { limit: LISTED_MAX } });
   });
-  const kept = await askEach(routersIn(await fleetToRead(options), options), async (client) => {
+  const mapQuarantines = await askEach(routersIn(await fleetToRead(options), options), async (client) => {
     return client.call(API.listMapQuarantine);
   });
-  print(options.output, [...answers, ...kept], () => {
+  print(options.output, [...answers, ...mapQuarantines], () => {
     const rows = answers.flatMap(({ agent, changes }) =>
       changes.map(({ origin, version, written_ms: writtenMs, tables, bytes, reason }) => {
         const written = new Date(writtenMs).toISOString();
@@ -59,15 +59,19 @@ async function list(options: QuarantineFlags): Promise<void> {
       }),
     );
     const table = renderTable(["agent", "origin", "version", "written", "tables", "bytes", "reason"], rows);
-    return kept.every(({ rows: none }) => none.length === 0) ? table : `${table}\n${mapText(kept)}`;
+    return mapQuarantines.every(({ rows: mapRows }) => mapRows.length === 0)
+      ? table
+      : `${table}\n${mapText(mapQuarantines)}`;
   });
   for (const { agent, next } of answers) {
     if (next !== null) note(pc.dim(`${agent} has more: GET /v1/quarantine?after=${next}`));
   }
 }
 
-function mapText(kept: readonly { readonly agent: string; readonly rows: readonly QuarantinedRow[] }[]): string {
-  const rows = kept.flatMap(({ agent, rows: list }) =>
+function mapText(
+  mapQuarantines: readonly { readonly agent: string; readonly rows: readonly QuarantinedRow[] }[],
+): string {
+  const rows = mapQuarantines.flatMap(({ agent, rows: list }) =>
     list.map(({ table, app, region, reason, since_ms: sinceMs, serves_last_good: serves }) => {
       const since = new Date(sinceMs).toISOString();
       return [agent, table, app ?? "-", region, since, serves ? "its last good state" : "nothing", reason];
@@ -100,7 +104,7 @@ async function discard(origin: string, version: string, options: DiscardFlags): 
   const plan = [
     `discard version ${version} of ${origin} at each agent that has it in quarantine; its rows are then lost there`,
   ];
-  const isReal = await planned(withoutYesDry(options), plan);
+  const isReal = await announcePlan(dryRunUnlessYes(options), plan);
   const answers = await askEach(agents, async (client) => {
     const found = await findChange(client, wanted);
     if (found === undefined) return { found: false, discarded: false };

@@ -9,8 +9,8 @@ import { findFleetAgent } from "@patina/operator";
 import type { Command } from "commander";
 import { recorded } from "../operations/operation.js";
 import { print } from "../output.js";
-import { announce, type EffectFlags, effectOf, printEffect, strandedTexts, withEffect } from "./drain-effect.js";
-import { drainWith, orderingAgent, type WaitFlags, withWait } from "./draining.js";
+import { warnOfLosses, type EffectFlags, effectOf, printEffect, strandedTexts, withEffect } from "./drain-effect.js";
+import { drainWith, wellConnectedAgent, type WaitFlags, withWait } from "./draining.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { inRegion, withRegion } from "./region-option.js";
 
@@ -31,7 +31,7 @@ export function addRegionDrain(region: Command): void {
 
 async function drain(region: string, options: DrainFlags): Promise<void> {
   const fleet = await fleetOf(options);
-  const agent = await orderingAgent(fleet, region);
+  const agent = await wellConnectedAgent(fleet, region);
   const { apps } = await agent.call(API.listRegionApps, { timeoutMs: LIST_TIMEOUT_MS });
   const names = apps.map(({ app }) => app);
   const effect = await effectOf(async () => findFleetAgent(fleet), names, { region });
@@ -49,13 +49,13 @@ async function drain(region: string, options: DrainFlags): Promise<void> {
       },
     );
   }
-  await announce(options, { region }, effect);
+  await warnOfLosses(options, { region }, effect);
   const state = await drainWith(async (how) => agent.call(API.drainRegion, how), options);
   print(options.output, { ...state, ...effect }, () => `${region} is drained\n`);
 }
 
 async function resume(region: string, options: CommonOptions): Promise<void> {
-  const agent = await orderingAgent(await fleetOf(options), region);
+  const agent = await wellConnectedAgent(await fleetOf(options), region);
   const state = await agent.call(API.resumeRegion);
   print(options.output, state, () => `${region} gets traffic again\n`);
 }

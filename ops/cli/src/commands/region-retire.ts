@@ -12,15 +12,15 @@ import type { FleetDir } from "@patina/provisioning";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { directoryOf } from "../contexts/fleet-dir.js";
-import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
+import { confirmPlan, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { ReportedEvent } from "../operations/operation.js";
 import { counted, note, print, seconds } from "../output.js";
-import { withHostFiles } from "./dir-option.js";
-import type { FilesFlags } from "./fleet-delivery.js";
+import { withJoinBundleOptions } from "./dir-option.js";
+import type { BundleFlags } from "./fleet-delivery.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { inRegion, withRegion } from "./region-option.js";
 
-type ForgetFlags = FilesFlags & DestructiveFlags;
+type ForgetFlags = BundleFlags & DestructiveFlags;
 
 /** Retiring can be slow, because a region may have a million rows in the index. */
 const RETIRE_TIMEOUT_MS = 600_000;
@@ -29,7 +29,7 @@ const DISTRUSTED_WITHIN_MS = 6000;
 const PROBE_TIMEOUT_MS = 2000;
 
 export function addRegionRetire(region: Command): void {
-  destructive(withHostFiles(withCommon(withRegion(region.command("retire")))))
+  destructive(withJoinBundleOptions(withCommon(withRegion(region.command("retire")))))
     .description(
       "remove a stopped region; run it once to update the routers' join bundles, and again to remove the region's apps",
     )
@@ -38,13 +38,13 @@ export function addRegionRetire(region: Command): void {
 }
 
 export function addRegionForget(parent: Command, name: string): void {
-  destructive(withHostFiles(withRegion(parent.command(name, { hidden: true }))))
+  destructive(withJoinBundleOptions(withRegion(parent.command(name, { hidden: true }))))
     .description("create join bundles that make the routers reject a region")
     .action(
       inRegion(async (region, flags: ForgetFlags) => {
         const { FleetDir: Directory } = await import("@patina/provisioning");
         const dir = new Directory(flags.dir);
-        await forget(dir, region, await runningIn(dir, region), flags);
+        await distrustRegion(dir, region, await runningIn(dir, region), flags);
       }),
     );
 }
@@ -56,9 +56,9 @@ async function retire(region: string, flags: CommonOptions & ForgetFlags): Promi
   // If the operator has already removed the region's CA from the routers by hand, no join bundles are needed.
   if ((await findRouter(fleet).then(async (router) => isTrusted(router, region))) === false)
     return removeApps(fleet, region, flags, false);
-  const isHeard = await (await import("@patina/restore")).answersRouters(fleet, region);
+  const respondsToRouters = await (await import("@patina/restore")).answersRouters(fleet, region);
   const running = await runningIn(dir, region, fleet);
-  if (running.length > 0 || isHeard === true) {
+  if (running.length > 0 || respondsToRouters === true) {
     const who =
       running.length > 0
         ? `${running.join(", ")} still running`
@@ -67,7 +67,7 @@ async function retire(region: string, flags: CommonOptions & ForgetFlags): Promi
       hint: "Nothing was changed. Stop its agents first: ops/guide/operate/regions.md#retiring-a-region.",
     });
   }
-  await forget(dir, region, [], flags);
+  await distrustRegion(dir, region, [], flags);
 }
 
 /** Whether the router still trusts the region's CA. Returns undefined if the router does not report that. */
@@ -88,24 +88,29 @@ async function runningIn(dir: FleetDir, region: string, found?: Fleet): Promise<
   return answers.flat();
 }
 
-async function forget(dir: FleetDir, region: string, running: readonly string[], flags: ForgetFlags): Promise<void> {
+async function distrustRegion(
+  dir: FleetDir,
+  region: string,
+  running: readonly string[],
+  flags: ForgetFlags,
+): Promise<void> {
   const hosts = dir.read().machines.filter(({ cluster }) => cluster === region);
   const plan = [
     `write join bundles that make the routers reject ${region}`,
     `take its ${counted(hosts.length, "host")} off the list in ${dir.dir}`,
     ...(running.length === 0 ? [] : [`cut off agents that are still RUNNING: ${running.join(", ")}`]),
   ];
-  if (!(await confirmed(flags, plan))) return;
-  const back = `patina region add --region ${region}`;
+  if (!(await confirmPlan(flags, plan))) return;
+  const revertCommand = `patina region add --region ${region}`;
   const event = new ReportedEvent(dir.agents(), GLOBAL_CLUSTER, "forget", `region ${region}`);
-  await event.begin(`No host has changed. \`${back}\` makes sure that the directory lists the region.`);
+  await event.begin(`No host has changed. \`${revertCommand}\` makes sure that the directory lists the region.`);
   await event.around(async () => {
     const routers = dir.retire(region).machines.filter(({ cluster }) => cluster === GLOBAL_CLUSTER);
-    await (await import("./fleet-delivery.js")).handOver(dir, routers, flags);
+    await (await import("./fleet-delivery.js")).distributeBundles(dir, routers, flags);
   });
   note(
     pc.dim(
-      `  patina region retire --region ${region}     # once the routers have joined\n  ${back}        # reverts this step`,
+      `  patina region retire --region ${region}     # once the routers have joined\n  ${revertCommand}        # reverts this step`,
     ),
   );
 }
@@ -124,7 +129,7 @@ async function removeApps(
     `remove ${region} and its ${counted(known.apps, "app")} from the index; the routers last heard from it ${seconds(known.ageMs)} ago`,
     "answer `absent` for the apps that ran only there",
   ];
-  if (!(await confirmed(flags, plan))) return;
+  if (!(await confirmPlan(flags, plan))) return;
   const done = await router
     .call(API.retireRegion, { path: { region }, timeoutMs: RETIRE_TIMEOUT_MS })
     .catch((thrown: unknown) => {

@@ -10,25 +10,32 @@
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, isUpFor, must } from "@patina/base";
 import { API } from "@patina/contract";
-import { findRegionAgent, type Fleet, isUnreachable, moveMachines, REGISTERED, waitUntil } from "@patina/operator";
+import {
+  findRegionAgent,
+  type Fleet,
+  isUnreachable,
+  moveMachines,
+  REGISTRAR_ROW_ID,
+  waitUntil,
+} from "@patina/operator";
 import { quoteName } from "@patina/database";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { directoryOf } from "../contexts/fleet-dir.js";
-import { confirmed, destructive, type DestructiveFlags, planned } from "../operations/destructive.js";
+import { confirmPlan, destructive, type DestructiveFlags, announcePlan } from "../operations/destructive.js";
 import { ReportedEvent } from "../operations/operation.js";
 import { counted, note, print } from "../output.js";
-import { withHostFiles } from "./dir-option.js";
-import { orderingAgent } from "./draining.js";
+import { withJoinBundleOptions } from "./dir-option.js";
+import { wellConnectedAgent } from "./draining.js";
 import { ignoreUnknownMember } from "./find-worker.js";
-import type { FilesFlags } from "./fleet-delivery.js";
+import type { BundleFlags } from "./fleet-delivery.js";
 import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { inRegion, withRegion } from "./region-option.js";
 import { revokeHost } from "./revoking.js";
 
 type SplitFlags = CommonOptions &
   DestructiveFlags &
-  FilesFlags & { readonly table: string; readonly column: string; readonly worker?: readonly string[] };
+  BundleFlags & { readonly table: string; readonly column: string; readonly worker?: readonly string[] };
 
 interface Split {
   readonly fleet: Fleet;
@@ -43,7 +50,7 @@ const DELETED_AT_ONCE = 500;
 
 export function addRegionSplit(region: Command): void {
   const command = withRegion(region.command("split"), { help: "the workers' old region" });
-  destructive(withHostFiles(withCommon(command)))
+  destructive(withJoinBundleOptions(withCommon(command)))
     .description(
       "transfer workers and their machines to another region; run it with --worker, and again without it once the workers have joined",
     )
@@ -70,7 +77,7 @@ export function addRegionSplit(region: Command): void {
 async function prepare({ fleet, from, to, flags }: Split, workers: readonly string[]): Promise<void> {
   const dir = await directoryOf(fleet, flags.dir);
   const listed = dir?.read(to).machines.filter(({ cluster }) => cluster === from || cluster === to) ?? [];
-  const agent = await orderingAgent(fleet, from);
+  const agent = await wellConnectedAgent(fleet, from);
   const plan: string[] = [];
   for (const name of workers) {
     const { drained } = await agent.call(API.getWorker, { path: { name } });
@@ -86,7 +93,7 @@ async function prepare({ fleet, from, to, flags }: Split, workers: readonly stri
     if (own[0]?.signer === true)
       plan.push(`${name} will not be a signer in ${to}, but keeps the signers' key of ${from}`);
   }
-  if (!(await confirmed(flags, plan))) return;
+  if (!(await confirmPlan(flags, plan))) return;
   for (const name of workers) await agent.call(API.awaitTransfer, { path: { name } });
   const moving = listed
     .filter(({ name }) => workers.includes(name))
@@ -106,7 +113,7 @@ async function prepare({ fleet, from, to, flags }: Split, workers: readonly stri
         `systemctl disable patina-drain@${from}`,
       ].join(" && "),
     };
-    await (await import("./fleet-delivery.js")).handOver(dir, moving, flags, { preparation });
+    await (await import("./fleet-delivery.js")).distributeBundles(dir, moving, flags, { preparation });
     if (flags.ssh === true && moving.length === workers.length)
       return note(`Now move the machines: patina region split ${to} --region ${from}`);
   }
@@ -122,21 +129,21 @@ async function moveAll(found: Split): Promise<void> {
   const { details = [] } = await source.call(API.listWorkers, { query: { details: true } });
   // Only workers prepared with `--worker` are evicted. Scripts for earlier releases evict the worker themselves, and
   // would fail if it were already evicted.
-  const ending = details.filter((it) => it.transfer === true && it.out !== "evicted" && workers.includes(it.worker));
+  const toEvict = details.filter((it) => it.transfer === true && it.out !== "evicted" && workers.includes(it.worker));
   const all = [...machines].flatMap(([worker, ids]) => ids.map((id) => ({ id, worker })));
   const plan = [
     ...[...machines].flatMap(([worker, ids]) =>
       ids.length === 0 ? [] : `move ${counted(ids.length, "machine")} of ${worker} from ${from} to ${to}`,
     ),
-    ...ending.map(({ worker }) => `evict ${worker} from ${from}, and revoke its certificate there`),
+    ...toEvict.map(({ worker }) => `evict ${worker} from ${from}, and revoke its certificate there`),
   ];
-  const isReal = await planned(flags, plan.length === 0 ? ["nothing is left to move"] : plan);
+  const isReal = await announcePlan(flags, plan.length === 0 ? ["nothing is left to move"] : plan);
   if (isReal) {
     const event = new ReportedEvent(fleet, from, "split", `to ${to}`);
     await event.begin("Each machine is listed in one of the regions. Run the command again to move the rest.");
     const work = async (): Promise<void> => {
-      for (const [worker, ids] of machines) await moveOf(split, source, worker, ids);
-      for (const { worker } of ending) await end(split, source, worker);
+      for (const [worker, ids] of machines) await moveMachinesOf(split, source, worker, ids);
+      for (const { worker } of toEvict) await revokeAndEvict(split, source, worker);
     };
     await event.around(work, () => ({ outcome: "done", detail: counted(all.length, "machine") }));
   } else for (const { id, worker } of all) note(pc.dim(`${id} on ${worker}`));
@@ -155,7 +162,7 @@ async function arrivedWorkers(found: Split): Promise<{ split: Split; workers: st
   const awaited = details.filter(({ agent, out }) => agent === "left" && out === null).map(({ worker }) => worker);
   const staying = new Set(await runningWorkers(source));
   let [{ fleet }, workers, failure] = [found, [] as string[], undefined as AppError | undefined];
-  const look = async (): Promise<boolean> => {
+  const checkArrival = async (): Promise<boolean> => {
     try {
       workers = (await runningWorkers(await findRegionAgent(fleet, to))).filter((worker) => !staying.has(worker));
       failure = undefined;
@@ -167,7 +174,7 @@ async function arrivedWorkers(found: Split): Promise<{ split: Split; workers: st
     fleet = await fleetOf(flags);
     return false;
   };
-  await waitUntil(look, JOINED_WITHIN_MS);
+  await waitUntil(checkArrival, JOINED_WITHIN_MS);
   if (workers.length > 0) return { split: { ...found, fleet }, workers };
   const hint = `Begin with --worker NAME: ops/guide/operate/regions.md#splitting-a-region.`;
   throw failure ?? new AppError("row-absent", `no worker has gone from ${from} to ${to}`, { hint });
@@ -187,7 +194,12 @@ async function idsOn(client: PatinaClient, worker: string, { table, column }: Sp
   return rows.map(([value]) => String(value));
 }
 
-async function moveOf(split: Split, source: PatinaClient, worker: string, ids: readonly string[]): Promise<void> {
+async function moveMachinesOf(
+  split: Split,
+  source: PatinaClient,
+  worker: string,
+  ids: readonly string[],
+): Promise<void> {
   if (ids.length === 0) return;
   const { fleet, to, flags } = split;
   const { table } = flags;
@@ -195,12 +207,14 @@ async function moveOf(split: Split, source: PatinaClient, worker: string, ids: r
   const failures = await moveMachines(move, ids, (id) => note(pc.dim(`${id} on ${worker}`)));
   // A move fails if the worker's registrar has already written the same row in the new region. In that case, only the
   // old row has to be deleted.
-  const there = new Set(failures.size === 0 ? [] : await idsOn(await findRegionAgent(fleet, to), worker, flags));
-  const twice = [...failures].flatMap(([id, { code }]) =>
-    code === "version-mismatch" && REGISTERED.test(id) && there.has(id) ? id : [],
+  const idsAtDestination = new Set(
+    failures.size === 0 ? [] : await idsOn(await findRegionAgent(fleet, to), worker, flags),
   );
-  for (let at = 0; at < twice.length; at += DELETED_AT_ONCE) {
-    const some = twice.slice(at, at + DELETED_AT_ONCE);
+  const duplicates = [...failures].flatMap(([id, { code }]) =>
+    code === "version-mismatch" && REGISTRAR_ROW_ID.test(id) && idsAtDestination.has(id) ? id : [],
+  );
+  for (let at = 0; at < duplicates.length; at += DELETED_AT_ONCE) {
+    const some = duplicates.slice(at, at + DELETED_AT_ONCE);
     await source.call(API.handOff, { body: some.map((id) => ({ table, key: [id], claim: true as const })) });
     await source.call(API.deleteObjects, { path: { table }, body: some.map((id) => ({ id })) });
     for (const id of some) failures.delete(id);
@@ -216,7 +230,7 @@ async function moveOf(split: Split, source: PatinaClient, worker: string, ids: r
  * Removes a transferred worker from its old region. The revocation comes first, because a rerun after an interruption
  * skips workers that are already evicted.
  */
-async function end({ fleet, from, flags }: Split, source: PatinaClient, worker: string): Promise<void> {
+async function revokeAndEvict({ fleet, from, flags }: Split, source: PatinaClient, worker: string): Promise<void> {
   const { workers } = await source.call(API.listWorkers);
   const nodes = workers.filter((it) => it.worker === worker).map(({ node }) => node);
   const others = {

@@ -11,7 +11,7 @@ import type { Action } from "@patina/backup";
 import { undoRegion } from "@patina/restore";
 import { type Command, InvalidArgumentError } from "commander";
 import { configDir } from "../contexts/contexts.js";
-import { destructive, type DestructiveFlags, withoutYesDry } from "../operations/destructive.js";
+import { destructive, type DestructiveFlags, dryRunUnlessYes } from "../operations/destructive.js";
 import { ReportedEvent } from "../operations/operation.js";
 import { counted, note, print } from "../output.js";
 import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
@@ -20,7 +20,7 @@ import { checkpointArgument, timeArgument } from "./typed-times.js";
 import { inRegion, withRegion } from "./region-option.js";
 import {
   differenceText,
-  endOfRewrite,
+  eventOutcomeOfRewrite,
   failIfUnwritten,
   type RewriteFlags,
   rewriteOptions,
@@ -53,7 +53,11 @@ export function addRegionUndo(region: Command): void {
     .requiredOption("--to <time>", "a time before the mistake, a checkpoint id, or `latest`", checkpointArgument)
     .option("--until <time>", "do not revert rows that were written after this time (default: now)", timeArgument)
     .option("--table <table>", "revert only this table (repeatable)", collect)
-    .option("--where <sql>", "revert only rows that match this SQL condition now, or matched it at --to", once)
+    .option(
+      "--where <sql>",
+      "revert only rows that match this SQL condition now, or matched it at --to",
+      singleCondition,
+    )
     .option(
       "--only <what>",
       "revert only rows that were `deleted`, `changed` or `created` since --to (repeatable)",
@@ -67,7 +71,7 @@ export function addRegionUndo(region: Command): void {
 }
 
 /** Rejects a second `--where`. Commander would drop the first condition, and so revert more rows than intended. */
-function once(text: string, before: string | undefined): string {
+function singleCondition(text: string, before: string | undefined): string {
   if (before !== undefined) throw new InvalidArgumentError("Give one condition, and join its parts with AND.");
   return text;
 }
@@ -98,9 +102,9 @@ async function undo(region: string, flags: UndoFlags): Promise<void> {
     mayHandOver: flags.handoffs === true,
     ignoresOldMoves: flags.ignoreOldMoves === true,
     notesDir: join(configDir(), "undos"),
-    ...rewriteOptions(withoutYesDry(flags), event),
+    ...rewriteOptions(dryRunUnlessYes(flags), event),
   };
-  const result = await event.around(async () => undoRegion(wanted), endOfRewrite);
+  const result = await event.around(async () => undoRegion(wanted), eventOutcomeOfRewrite);
   const { checkpoint, takenAt, until, changes, written } = result;
   print(flags.output, result, () => {
     const end = `${counted(changes, "row")} ${written ? "written" : "to write"}\n`;

@@ -12,7 +12,7 @@ import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { operatorClaimant } from "../contexts/claimant.js";
-import { confirmed, destructive, type DestructiveFlags, planned } from "../operations/destructive.js";
+import { confirmPlan, destructive, type DestructiveFlags, announcePlan } from "../operations/destructive.js";
 import { onInterrupt } from "../operations/interruption.js";
 import { userAtHost } from "../operations/operation.js";
 import { note, print, seconds } from "../output.js";
@@ -25,9 +25,9 @@ import { addRegionDrain } from "./region-drain.js";
 import { addRegionRetire } from "./region-retire.js";
 import { addRegionSplit } from "./region-split.js";
 import { inRegion, withRegion } from "./region-option.js";
-import { addRegionAdd } from "./region-plan.js";
+import { addRegionAdd } from "./region-add.js";
 import { addRegionUndo } from "./region-undo.js";
-import { dryRunText, intentOf, restoredText, rolledBackText } from "./restore-text.js";
+import { dryRunText, planLines, restoredText, rolledBackText } from "./restore-text.js";
 
 interface Flags extends CommonOptions, Omit<DestructiveFlags, "output"> {
   readonly store?: string;
@@ -45,7 +45,8 @@ interface RollbackFlags extends Flags {
   readonly to?: string;
 }
 
-const WHICH = "a checkpoint id, `latest`, or a time, which selects everything that was checkpointed up to then";
+const CHECKPOINT_HELP =
+  "a checkpoint id, `latest`, or a time, which selects everything that was checkpointed up to then";
 /** The value of `--from` that rebuilds the global index from the regions. */
 const REGIONS = "regions";
 
@@ -55,11 +56,11 @@ export function addRegion(program: Command): void {
     .description("undo a bad write; add, drain, restore, roll back, split or retire a region");
   addRegionAdd(region);
   addRegionDrain(region);
-  restoring(withRegion(region.command("restore"), { orGlobal: true }))
+  withRestoreOptions(withRegion(region.command("restore"), { orGlobal: true }))
     .option("--source <url>", "copy the region's data from another fleet's store, without its members and tokens")
     .option("--source-key-file <file>", "the key file for --source, if that store is signed or encrypted")
     .action(inRegion(restore));
-  rollingBack(withRegion(region.command("rollback"), { orGlobal: true })).action(inRegion(rollback));
+  withRollbackOptions(withRegion(region.command("rollback"), { orGlobal: true })).action(inRegion(rollback));
   destructive(withCommon(withRegion(region.command("readmit"))))
     .description("let a region publish its apps again after it lost its disks and checkpoints, and started over")
     .action(inRegion(readmit));
@@ -69,10 +70,10 @@ export function addRegion(program: Command): void {
   const global = program
     .command("global", { hidden: true })
     .description("old names of `region restore --global` and `region rollback --global`");
-  restoring(global.command("restore", { hidden: true })).action((options: RestoreFlags) =>
+  withRestoreOptions(global.command("restore", { hidden: true })).action((options: RestoreFlags) =>
     restore(GLOBAL_CLUSTER, options),
   );
-  rollingBack(global.command("rollback", { hidden: true })).action((options: RollbackFlags) =>
+  withRollbackOptions(global.command("rollback", { hidden: true })).action((options: RollbackFlags) =>
     rollback(GLOBAL_CLUSTER, options),
   );
   destructive(withCommon(global.command("rebuild")))
@@ -80,18 +81,18 @@ export function addRegion(program: Command): void {
     .action((options: RollbackFlags) => rollback(GLOBAL_CLUSTER, options));
 }
 
-function restoring(command: Command): Command {
-  const from = `${WHICH}. With --global, \`${REGIONS}\` builds the index from the regions`;
+function withRestoreOptions(command: Command): Command {
+  const from = `${CHECKPOINT_HELP}. With --global, \`${REGIONS}\` builds the index from the regions`;
   return destructive(withCommon(command.description("restore a lost cluster from a checkpoint, as a new generation")))
     .requiredOption("--from <checkpoint>", from, checkpointArgument)
     .option("--store <url>", "the checkpoint store to use (default: the store in the fleet's configuration)")
     .option("--replace", "replace existing data; agents restart, and keep their old data directories");
 }
 
-function rollingBack(command: Command): Command {
+function withRollbackOptions(command: Command): Command {
   return destructive(
     withCommon(command.description("reset a running cluster to a checkpoint, as a new generation")),
-  ).requiredOption("--to <checkpoint>", WHICH, checkpointArgument);
+  ).requiredOption("--to <checkpoint>", CHECKPOINT_HELP, checkpointArgument);
 }
 
 async function restore(cluster: string, options: RestoreFlags): Promise<void> {
@@ -137,12 +138,12 @@ async function readmit(region: string, options: Flags): Promise<void> {
     `take a checkpoint of ${region}, and restart all its agents from it as a new generation`,
     "set aside any writes made between the checkpoint and the restart",
   ];
-  if (!(await confirmed(options, plan))) return;
+  if (!(await confirmPlan(options, plan))) return;
   const readmitting = { cluster: region, action: "readmit", isConfirmed: true };
   printRolledBack(options, await run(readmitting, options, readmitRegion));
 }
 
-interface Ran {
+interface RestoreOutcome {
   readonly result: RestoredCluster;
   readonly took: string;
   /** The result of settling machine moves. It is set only for a region whose agents are running. */
@@ -153,7 +154,7 @@ async function run(
   { cluster, action, isConfirmed = false }: { cluster: string; action: string; isConfirmed?: boolean },
   options: Flags,
   procedure: (common: Omit<RestoreCluster, "from" | "mode" | "reason">) => Promise<RestoredCluster>,
-): Promise<Ran> {
+): Promise<RestoreOutcome> {
   const { store, dryRun, output, reason } = options;
   const began = systemNow().monotonicMs;
   const found = await fleetOf(options);
@@ -167,7 +168,7 @@ async function run(
     asked: { action, by: callerName(fleet, cluster, process.env), user: userAtHost(), reason },
     confirm: async (plan) => {
       progress.end();
-      if (!isConfirmed) await planned(options, intentOf(plan, fleet, "source" in options));
+      if (!isConfirmed) await announcePlan(options, planLines(plan, fleet, "source" in options));
       onInterrupt(`${cluster} stays as it is.`);
     },
     onStage: (stage, generation) => onInterrupt(interruptedText(cluster, stage, generation)),
@@ -178,7 +179,7 @@ async function run(
       note(pc.dim(message));
     },
   }).finally(() => progress.end());
-  if (dryRun === true) await planned(options, intentOf(result, fleet, "source" in options));
+  if (dryRun === true) await announcePlan(options, planLines(result, fleet, "source" in options));
   if (result.routersBehind.length > 0) {
     note(
       `These routers have not caught up yet: ${result.routersBehind.join(", ")}. \`patina verify --all\` shows what they lack.`,
@@ -205,7 +206,7 @@ function interruptedText(cluster: string, stage: "opening" | "open", generation:
 }
 
 /** Prints the result of a rollback. In its JSON, `rows` counts the changed rows rather than all restored rows. */
-function printRolledBack({ output, dryRun }: Flags, { result, took, moves }: Ran): void {
+function printRolledBack({ output, dryRun }: Flags, { result, took, moves }: RestoreOutcome): void {
   print(output, { ...result, rows: result.changed, moves }, () =>
     dryRun === true ? dryRunText(result, "rollback") : rolledBackText(result, took) + (moves ? movesText(moves) : ""),
   );

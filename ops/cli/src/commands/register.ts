@@ -53,7 +53,7 @@ const NAME_A_SOURCE = "Add --docker, --services DIR, --consul or --from-consul."
 const say: Worker["say"] = (text, priority) => note(printable(text), priority);
 
 export function addRegister(program: Command): void {
-  const ofWorker = [
+  const workerOnlyOptions = [
     "docker",
     "services",
     "consul",
@@ -69,7 +69,7 @@ export function addRegister(program: Command): void {
       new Option(
         "--kubernetes <cluster>",
         "register the pods of Services labelled patina/app, under this cluster name; --agent may then list several URLs",
-      ).conflicts(ofWorker),
+      ).conflicts(workerOnlyOptions),
     )
     .option(
       "--kubernetes-api <url>",

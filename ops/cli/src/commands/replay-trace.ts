@@ -21,15 +21,15 @@ export async function replayTrace(
   events: readonly TraceEvent[],
   speed: number,
 ): Promise<string | undefined> {
-  let told = 0;
+  let reported = 0;
   const result = await replay(
     fleet,
     events,
     speed,
     () => systemNow().monotonicMs,
     ({ events: done, of, traceSeconds }) => {
-      if (done < told + of / 20 && done < of) return;
-      told = done;
+      if (done < reported + of / 20 && done < of) return;
+      reported = done;
       note(pc.dim(`  ${done} of ${of} events, day ${(traceSeconds / 86_400).toFixed(1)}`));
     },
   );
@@ -52,17 +52,17 @@ export async function replayTrace(
 /** Describes each app that the router does not resolve to exactly the regions that have it. */
 async function misresolved(fleet: Fleet, apps: ReadonlySet<string>): Promise<string[]> {
   const router = await findRouter(fleet);
-  const here = new Map<string, string[]>();
+  const regionsByApp = new Map<string, string[]>();
   for (const region of Object.keys(fleet.regions)) {
     const { apps: list } = await (await findRegionAgent(fleet, region)).call(API.listRegionApps);
-    for (const { app } of list) here.set(app, [...(here.get(app) ?? []), region]);
+    for (const { app } of list) regionsByApp.set(app, [...(regionsByApp.get(app) ?? []), region]);
   }
   const wrong: string[] = [];
   for (const app of apps) {
     const { regions } = await router.call(API.getPlacement, { path: { app } });
-    const [is, shouldBe] = [regions.map(({ region }) => region).sort(), (here.get(app) ?? []).toSorted()];
-    if (is.join() !== shouldBe.join())
-      wrong.push(`${app} in ${is.join(" ") || "none"}, not ${shouldBe.join(" ") || "none"}`);
+    const [actual, shouldBe] = [regions.map(({ region }) => region).sort(), (regionsByApp.get(app) ?? []).toSorted()];
+    if (actual.join() !== shouldBe.join())
+      wrong.push(`${app} in ${actual.join(" ") || "none"}, not ${shouldBe.join(" ") || "none"}`);
   }
   return wrong;
 }
@@ -80,16 +80,16 @@ interface RowCounts {
 
 /** Sums the counters of all agents, because changes sent by a former publisher also count. */
 async function countRows(fleet: Fleet): Promise<RowCounts> {
-  const told = { transitions: 0, repaired: 0, unanswered: 0 };
+  const reported = { transitions: 0, repaired: 0, unanswered: 0 };
   for (const { api } of Object.values(fleet.regions).flat()) {
-    const border = await new PatinaClient(api).call(API.getBorder);
-    told.transitions += border.transitions;
-    told.repaired += border.repaired;
-    told.unanswered += border.unanswered;
+    const publisher = await new PatinaClient(api).call(API.getBorder);
+    reported.transitions += publisher.transitions;
+    reported.repaired += publisher.repaired;
+    reported.unanswered += publisher.unanswered;
   }
   let rowsWritten = 0;
   for (const { api } of fleet.global) {
     rowsWritten += (await new PatinaClient(api).call(API.getIndex)).rows_written;
   }
-  return { ...told, rowsWritten };
+  return { ...reported, rowsWritten };
 }

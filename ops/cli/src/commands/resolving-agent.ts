@@ -7,8 +7,8 @@ import type { PatinaClient } from "@patina/api/client";
 import { type AppError, appNameProblem, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
 import {
-  type Answering,
-  answeringFor,
+  type QueryTargets,
+  bestQueryTargets,
   findAgent,
   findRegionAgent,
   type Fleet,
@@ -20,7 +20,7 @@ import { note } from "../output.js";
 
 const TIMEOUT_MS = 5000;
 
-export interface Resolving extends Omit<Answering, "what"> {
+export interface ResolvingAgent extends Omit<QueryTargets, "what"> {
   readonly agent: PatinaClient;
   /**
    * Set only if no router is reachable. It maps each region to one of its workers, or to the error from trying to reach
@@ -30,8 +30,8 @@ export interface Resolving extends Omit<Answering, "what"> {
 }
 
 /** If no worker is reachable either, throws the error from contacting the routers. */
-export async function resolvingAgent(fleet: Fleet, app: string, near: string | undefined): Promise<Resolving> {
-  const answering = await answeringFor(fleet);
+export async function resolvingAgent(fleet: Fleet, app: string, near: string | undefined): Promise<ResolvingAgent> {
+  const answering = await bestQueryTargets(fleet);
   try {
     return { ...answering, agent: await findAgent(answering.agents, answering.what) };
   } catch (thrown) {
@@ -46,12 +46,12 @@ export async function resolvingAgent(fleet: Fleet, app: string, near: string | u
  * it already subscribes to. With `--near REGION`, that region's worker is chosen, to show what its clients get.
  * Otherwise the worker that knows most about the app is chosen.
  */
-async function bestWorker(fleet: Fleet, app: string, near: string | undefined): Promise<Resolving | undefined> {
+async function bestWorker(fleet: Fleet, app: string, near: string | undefined): Promise<ResolvingAgent | undefined> {
   const workers = new Map<string, PatinaClient | AppError>();
   const ranked = await mapLimited(Object.keys(fleet.regions), async (region) => {
     try {
       const agent = await findRegionAgent(fleet, region);
-      const known = await knowledgeOf(agent, app, region);
+      const known = await knowledgeScore(agent, app, region);
       workers.set(region, agent);
       return [{ region, agent, rank: region === near ? Infinity : known }];
     } catch (thrown) {
@@ -74,7 +74,7 @@ async function bestWorker(fleet: Fleet, app: string, near: string | undefined): 
  * Scores how much a worker knows about the app. A worker with endpoints in its own region knows their current state, so
  * it ranks above a worker with only cached ones.
  */
-async function knowledgeOf(worker: PatinaClient, app: string, region: string): Promise<number> {
+async function knowledgeScore(worker: PatinaClient, app: string, region: string): Promise<number> {
   if (appNameProblem(app) !== undefined) return 0;
   const { result, endpoints = [] } = await worker.call(API.getEndpoints, { path: { app }, timeoutMs: TIMEOUT_MS });
   return endpoints.some((it) => it.region === region) ? 1 + endpoints.length : Number(result === "found");

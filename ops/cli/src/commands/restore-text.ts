@@ -4,7 +4,7 @@
  * `checkpoint` of null means that the global index is rebuilt from the regions instead.
  */
 import { clusterFlag } from "@patina/health";
-import { agentsOfCluster, entranceOf, type Fleet } from "@patina/operator";
+import { agentsOfCluster, entryAgentOf, type Fleet } from "@patina/operator";
 import type { RestoredCluster, RestorePlan } from "@patina/restore";
 import { counted, renderTable } from "../output.js";
 
@@ -14,13 +14,13 @@ const NO_ROWS = "none";
  * Returns the plan that the operator sees before the restore begins. If the command runs through a tunnel, the plan
  * warns that unreachable agents may be running, and would lose their later writes.
  */
-export function intentOf(plan: RestorePlan, fleet: Fleet, isCopy: boolean): string[] {
+export function planLines(plan: RestorePlan, fleet: Fleet, isCopy: boolean): string[] {
   const { cluster, checkpoint, takenAt, lostSeconds, rows, changed, running, damaged } = plan;
   const restart = running.length === 0 ? [] : [`restart its ${counted(running.length, "running agent")}`];
-  const silent = agentsOfCluster(fleet, cluster).filter(({ api }) => !running.includes(api));
-  if (silent.length > 0 && entranceOf(fleet) !== undefined)
+  const unreachable = agentsOfCluster(fleet, cluster).filter(({ api }) => !running.includes(api));
+  if (unreachable.length > 0 && entryAgentOf(fleet) !== undefined)
     restart.push(
-      `restart ${counted(silent.length, "agent")} that this host cannot reach and that may be RUNNING, and revert later writes there`,
+      `restart ${counted(unreachable.length, "agent")} that this host cannot reach and that may be RUNNING, and revert later writes there`,
     );
   const schemas = (plan.schemaFiles ?? []).map(({ severity, agents, text }) => `${severity} for ${agents}: ${text}`);
   if (checkpoint === null)
@@ -68,14 +68,14 @@ function rowsText(counts: Readonly<Record<string, number>>): string {
 }
 
 /** The result of a run that found that the agents had already completed an earlier, interrupted restore. */
-function followedText({ cluster, generation }: RestoredCluster): string {
+function alreadyRestoredText({ cluster, generation }: RestoredCluster): string {
   return `This run has reverted nothing: ${cluster} was already in generation ${generation}, which an interrupted run had started.
 Writes since then are kept. To revert them too, run the command once more.\n`;
 }
 
 /** Returns the text that a dry run prints after the plan. */
 export function dryRunText(plan: RestoredCluster, mode: "restore" | "replace" | "rollback"): string {
-  if (plan.resumed === "followed") return followedText(plan);
+  if (plan.resumed === "followed") return alreadyRestoredText(plan);
   const { cluster, checkpoint, checkpoints, storedBytes, rows, running, generation } = plan;
   const tokens =
     mode === "rollback" ? "its current tokens" : counted(plan.tokens ?? rows["_patina_tokens"] ?? 0, "token");
@@ -89,7 +89,7 @@ Nothing was changed. To carry out the plan, run the command again ${flag}.\n`;
 }
 
 export function restoredText(result: RestoredCluster, took: string): string {
-  if (result.resumed === "followed") return followedText(result);
+  if (result.resumed === "followed") return alreadyRestoredText(result);
   const { cluster, checkpoint, generation, rows, agents } = result;
   const table = renderTable(
     ["agent", "state", "old data"],
@@ -112,7 +112,7 @@ function keptText({ ownTables }: RestorePlan): string {
 }
 
 export function rolledBackText(result: RestoredCluster, took: string): string {
-  if (result.resumed === "followed") return followedText(result);
+  if (result.resumed === "followed") return alreadyRestoredText(result);
   const agents = renderTable(
     ["agent", "state"],
     result.agents.map(({ agent, state }) => [agent, state]),

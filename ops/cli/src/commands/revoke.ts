@@ -14,11 +14,18 @@ import { replacedSerials, showFile } from "@patina/provisioning";
 import { certificateId, idInJoinToken, readJoinToken, tokenId } from "@patina/security";
 import { systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
-import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
+import { confirmPlan, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { note, print, renderTable } from "../output.js";
-import { Namesakes } from "./namesakes.js";
+import { WorkerHostIndex } from "./worker-host-index.js";
 import { clusterOf, type ClusterOptions, withCluster } from "./cluster-option.js";
-import { chosenToKeep, issuedLines, type KeepFlags, takeOver, tokenPlan, tokensEndingWith } from "./issued-tokens.js";
+import {
+  chosenToKeep,
+  issuedLines,
+  type KeepFlags,
+  takeOverTokens,
+  tokenPlan,
+  tokensRevokedWith,
+} from "./issued-tokens.js";
 import { fleetOf } from "./options.js";
 import { findHost, revokeCredential, type Revoked, revokedText, revokeHost } from "./revoking.js";
 import { revokeToken } from "./token.js";
@@ -67,7 +74,7 @@ async function token(given: string, options: Flags & { join?: boolean; keepIssue
       hint: `Write --region ${region}.`,
     });
   }
-  if (!(await confirmed(options, await tokenPlan(fleet, cluster, id, {})))) return;
+  if (!(await confirmPlan(options, await tokenPlan(fleet, cluster, id, {})))) return;
   const answer = await revokeCredential(fleet, cluster, tokenId(id));
   const others = (answer.tokens ?? []).filter((it) => it.id !== id);
   print(options.output, answer, () => revokedText(`token ${id}`, { ...answer, tokens: others }));
@@ -93,18 +100,18 @@ async function certificate(given: string, options: Flags & KeepFlags): Promise<v
   // The earlier certificates that this one replaced are revoked too. The newest comes last, because this command may be
   // authenticating with it.
   const serials = [...(isSerial ? [] : replacedSerials(given)), serial];
-  const ended: NonNullable<Revoked["tokens"]>[number][] = [];
+  const revokedTokens: NonNullable<Revoked["tokens"]>[number][] = [];
   const ids = serials.map(certificateId);
-  const issued = await tokensEndingWith(fleet, cluster, ids);
+  const issued = await tokensRevokedWith(fleet, cluster, ids);
   const kept = chosenToKeep(issued, options);
   const earlier = serials.length === 1 ? "" : `, with the ${serials.length - 1} that it replaced,`;
   const plan = [`revoke certificate ${serial}${earlier} in ${cluster} permanently`, ...issuedLines(issued, kept)];
-  if (!(await confirmed(options, plan))) return;
-  const keep = await takeOver(fleet, cluster, ids, kept);
-  for (const id of ids) ended.push(...((await revokeCredential(fleet, cluster, id, keep)).tokens ?? []));
-  const answer = { revoked: certificateId(serial), replaced: serials.slice(0, -1), tokens: ended, kept };
+  if (!(await confirmPlan(options, plan))) return;
+  const keep = await takeOverTokens(fleet, cluster, ids, kept);
+  for (const id of ids) revokedTokens.push(...((await revokeCredential(fleet, cluster, id, keep)).tokens ?? []));
+  const answer = { revoked: certificateId(serial), replaced: serials.slice(0, -1), tokens: revokedTokens, kept };
   print(options.output, answer, () => revokedText(`certificate ${serial}${earlier}`, answer));
-  if (isSerial && ended.length + kept.length === 0)
+  if (isSerial && revokedTokens.length + kept.length === 0)
     note("Agents keep no list of certificates, so they cannot check this serial number. Make sure that it is correct.");
   const own = certificateFor(fleet, cluster, process.env);
   if (own !== undefined && certificateId(new X509Certificate(own.certificate).serialNumber) === answer.revoked)
@@ -125,14 +132,14 @@ async function serialIn(path: string, cluster: string): Promise<string> {
 async function host(given: string, options: Flags): Promise<void> {
   const [fleet, cluster] = [await fleetOf(options), clusterOf(options)];
   const { node, api, worker = "NAME" } = await findHost(fleet, cluster, given);
-  if (!(await confirmed(options, [`shut ${given} (node ${node}) out of the fleet permanently`]))) return;
-  const namesakes = await Namesakes.at(fleet.regions[cluster]?.filter((it) => it.api !== api) ?? []);
+  if (!(await confirmPlan(options, [`shut ${given} (node ${node}) out of the fleet permanently`]))) return;
+  const hostIndex = await WorkerHostIndex.at(fleet.regions[cluster]?.filter((it) => it.api !== api) ?? []);
   const answer = await revokeHost(fleet, cluster, node, api);
   print(options.output, answer, () => revokedText(`host ${given} (node ${node})`, answer));
   const next =
     cluster === GLOBAL_CLUSTER
       ? `patina workers remove ${node.slice(0, 8)} --global`
-      : (namesakes.removal(node, cluster) ?? `patina workers remove ${worker} --region ${cluster}`);
+      : (hostIndex.removalCommand(node, cluster) ?? `patina workers remove ${worker} --region ${cluster}`);
   note(
     `Its peers will soon declare it dead. Then run: ${next}. If the host is compromised, see ops/guide/operate/keys.md.`,
   );

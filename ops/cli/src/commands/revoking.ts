@@ -19,7 +19,7 @@ import { hostId } from "@patina/security";
 import { note } from "../output.js";
 import type { Kept } from "./issued-tokens.js";
 
-const TELL_WITHIN_MS = 3000;
+const NOTIFY_TIMEOUT_MS = 3000;
 
 export type Revoked = Answer<typeof API.revoke>;
 
@@ -31,7 +31,7 @@ type Request = (client: PatinaClient) => Promise<Revoked>;
  */
 export async function revokeAtEach(agents: readonly FleetAgent[], cluster: string, request: Request): Promise<Revoked> {
   const answer = await request(await anyAgent(agents, cluster));
-  await tellEach(agents, request, "until it hears from its peers");
+  await notifyEach(agents, request, "until it hears from its peers");
   return answer;
 }
 
@@ -53,10 +53,10 @@ export async function revokeHost(
   const others = agentsOfCluster(fleet, cluster).filter((agent) => agent.api !== api);
   const [own] = await Promise.allSettled([revokeAtEach(others, cluster, request)]);
   const otherTier = cluster === GLOBAL_CLUSTER ? Object.values(fleet.regions).flat() : fleet.global;
-  await tellEach(otherTier, request, "until the next heartbeat between the tiers");
+  await notifyEach(otherTier, request, "until the next heartbeat between the tiers");
   if (api !== undefined && certificateFor(fleet, cluster, process.env) !== undefined) {
     // Once the host knows, its agent stops serving outdated data.
-    await request(new PatinaClient(api, { timeoutMs: TELL_WITHIN_MS })).catch(() => undefined);
+    await request(new PatinaClient(api, { timeoutMs: NOTIFY_TIMEOUT_MS })).catch(() => undefined);
   }
   if (own.status === "rejected") throw own.reason;
   return own.value;
@@ -88,9 +88,9 @@ function revocationOf(id: string, keep: Kept = []): Request {
   return async (client) => client.call(API.revoke, { body: { id, ...(keep.length > 0 && { keep }) } });
 }
 
-async function tellEach(agents: readonly FleetAgent[], request: Request, until: string): Promise<void> {
+async function notifyEach(agents: readonly FleetAgent[], request: Request, until: string): Promise<void> {
   await mapLimited(agents, async ({ name, api }) => {
-    await request(new PatinaClient(api, { timeoutMs: TELL_WITHIN_MS })).catch((thrown: unknown) => {
+    await request(new PatinaClient(api, { timeoutMs: NOTIFY_TIMEOUT_MS })).catch((thrown: unknown) => {
       const { code, message } = asAppError(thrown);
       if (code === "row-absent") return; // Gossip has removed the token there already.
       // If the command has revoked its own credential, this rejection shows that the agent already has the revocation.

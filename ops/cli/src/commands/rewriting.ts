@@ -8,7 +8,7 @@ import { ABSENT_OWNERS, type Difference, type Outcome, type RewriteOptions, type
 import { systemNow } from "@patina/system";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { pc } from "../colours.js";
-import { type DestructiveFlags, planned } from "../operations/destructive.js";
+import { type DestructiveFlags, announcePlan } from "../operations/destructive.js";
 import type { ReportedEvent } from "../operations/operation.js";
 import { counted, note, renderTable } from "../output.js";
 
@@ -54,20 +54,23 @@ export function rewriteOptions(flags: RewriteFlags & DestructiveFlags, event: Re
   const confirm = async ({ counts }: Difference): Promise<void> => {
     const written = counts.filter(({ outcome }) => ["insert", "update", "delete"].includes(outcome));
     const plan = written.map(({ outcome, rows, table }) => `${outcome} ${counted(rows, "row")} of ${table}`);
-    if (!(await planned(flags, plan.length === 0 ? ["write no row"] : plan))) return;
+    if (!(await announcePlan(flags, plan.length === 0 ? ["write no row"] : plan))) return;
     await event.begin("The rows that were already written are kept. Run the command again to write the rest.");
   };
   const say = (message: string): void => note(pc.dim(message));
-  let saidAtMs = -Infinity;
+  let lastPrintedMs = -Infinity;
   const onProgress = (rows: number, total: number): void => {
-    if (rows < total && systemNow().monotonicMs - saidAtMs < PROGRESS_EVERY_MS) return;
-    saidAtMs = systemNow().monotonicMs;
+    if (rows < total && systemNow().monotonicMs - lastPrintedMs < PROGRESS_EVERY_MS) return;
+    lastPrintedMs = systemNow().monotonicMs;
     say(`sent ${rows} of ${total}`);
   };
   return { mayWrite: dryRun !== true, absentOwners, shownMax: show, confirm, say, onProgress };
 }
 
-export function endOfRewrite({ changes, unwritten }: Difference): { outcome: "done" | "failed"; detail: string } {
+export function eventOutcomeOfRewrite({ changes, unwritten }: Difference): {
+  outcome: "done" | "failed";
+  detail: string;
+} {
   const written = `${counted(changes, "row")} written`;
   return unwritten === 0
     ? { outcome: "done", detail: written }

@@ -27,7 +27,7 @@ import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { timeArgument } from "./typed-times.js";
 import {
   differenceText,
-  endOfRewrite,
+  eventOutcomeOfRewrite,
   failIfUnwritten,
   type RewriteFlags,
   rewriteOptions,
@@ -55,11 +55,11 @@ export function addSalvage(program: Command): void {
   const salvage = program
     .command("salvage")
     .description("recover rows that agents saved before a rollback or restore removed them");
-  filtered(salvage.command("list").description("count the saved rows by table and writer"))
+  withRowFilters(salvage.command("list").description("count the saved rows by table and writer"))
     .option(...REGION)
     .addOption(globalOption())
     .action(list);
-  destructive(withRewriting(filtered(salvage.command("replay"))))
+  destructive(withRewriting(withRowFilters(salvage.command("replay"))))
     .description("write saved rows back to the cluster, except those that have changed since")
     .requiredOption(...REGION)
     .addOption(globalOption())
@@ -68,14 +68,14 @@ export function addSalvage(program: Command): void {
       "continue even if the region may have forgotten machine moves made since the rows were written",
     )
     .action(replay);
-  recorded(atAgents(salvage.command("dismiss")))
+  recorded(withFileSelection(salvage.command("dismiss")))
     .description("stop reporting saved rows, without deleting their files from the hosts")
     .requiredOption(...REGION)
     .addOption(globalOption())
     .action(dismiss);
 }
 
-function atAgents(command: Command): Command {
+function withFileSelection(command: Command): Command {
   return withCommon(command)
     .option(
       "--rollback <generation>",
@@ -85,8 +85,8 @@ function atAgents(command: Command): Command {
     .option("--agent <name>", "use only this agent's files");
 }
 
-function filtered(command: Command): Command {
-  return atAgents(command.argument("[file...]"))
+function withRowFilters(command: Command): Command {
+  return withFileSelection(command.argument("[file...]"))
     .option("--table <table>", "select only rows of this table (repeatable)", collect)
     .option("--origin <writer>", "select only rows from this writer (repeatable)", collect)
     .option("--except-origin <writer>", "skip rows from this writer (repeatable)", collect)
@@ -135,7 +135,7 @@ async function replay(
   const wanted = { fleet, cluster: region, sources, filter, ignoresOldMoves: flags.ignoreOldMoves === true };
   const { finished, ...result } = await event.around(
     async () => replaySalvage({ ...wanted, ...rewriteOptions(flags, event) }),
-    endOfRewrite,
+    eventOutcomeOfRewrite,
   );
   const changed = dryRun ? 0 : result.changes;
   print(flags.output, { ...result, changed }, () => {

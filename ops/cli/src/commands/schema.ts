@@ -7,11 +7,11 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, durationMs, isUpFor, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import { clusterFlag } from "@patina/health";
-import { agentsOf, entranceOf, findAgent, type Fleet, type FleetAgent, waitUntil } from "@patina/operator";
+import { agentsOf, entryAgentOf, findAgent, type Fleet, type FleetAgent, waitUntil } from "@patina/operator";
 import { readSqlFiles } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
-import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
+import { confirmPlan, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { recorded } from "../operations/operation.js";
 import { note, print, printText, renderTable } from "../output.js";
 import { clusterOf, withCluster } from "./cluster-option.js";
@@ -80,7 +80,7 @@ async function drop(names: readonly string[], options: SchemaFlags): Promise<voi
   const { name, agents } = targetOf(fleet, options);
   const versions = new Set((await adoptions(agents)).map(({ version }) => version));
   if (versions.size > 1 || versions.has(undefined)) {
-    if (versions.has(undefined) && entranceOf(fleet) !== undefined)
+    if (versions.has(undefined) && entryAgentOf(fleet) !== undefined)
       throw new AppError(
         "agent-unreachable",
         `this host cannot reach all agents of ${name}, and each must have hidden the table or column`,
@@ -98,7 +98,7 @@ async function drop(names: readonly string[], options: SchemaFlags): Promise<voi
   }
   const client = await findAgent(agents, name);
   if (
-    !(await confirmed(
+    !(await confirmPlan(
       options,
       names.map((it) => `erase the data of ${it} at every agent of ${name}`),
     ))
@@ -138,7 +138,7 @@ async function plan(files: readonly string[], options: SchemaFlags): Promise<voi
  * This is longer than the agent's own time limit for a plan, so that the user sees the agent's error instead of a
  * timeout.
  */
-const ANSWER_WITHIN_MS = 180_000;
+const APPLY_TIMEOUT_MS = 180_000;
 
 async function send(
   client: PatinaClient,
@@ -149,7 +149,7 @@ async function send(
   const { sql, locate } = readSqlFiles(files, { code: "bad-request", hint: "Name a file of SQL." });
   const body = { sql, ignore: ignored(options) };
   try {
-    const answer = await client.call(API.applySchema, { query, body, timeoutMs: ANSWER_WITHIN_MS });
+    const answer = await client.call(API.applySchema, { query, body, timeoutMs: APPLY_TIMEOUT_MS });
     for (const warning of answer.plan.warnings ?? []) note(`${pc.yellow("warning")}: ${warning}`);
     warnWithoutApps(answer, options);
     return answer;

@@ -8,7 +8,7 @@ import { AppError, type ErrorCode, messageOf, EXIT } from "@patina/base";
 import { API, urlOf } from "@patina/contract";
 import {
   agentsOf,
-  entranceOf,
+  entryAgentOf,
   findAgent,
   findFleetAgent,
   findRegionAgent,
@@ -141,7 +141,7 @@ async function targetsOf(fleet: Fleet, { region, app, all, global }: QueryFlags)
   // Throws if a region is unknown.
   for (const name of regions) agentsOf(fleet, name);
   // If this host can reach only a router, for example through a tunnel, that router forwards the queries.
-  if (entranceOf(fleet)?.cluster === GLOBAL_CLUSTER)
+  if (entryAgentOf(fleet)?.cluster === GLOBAL_CLUSTER)
     return regions.map((name) => ({ name, scope: name, client: () => findRouter(fleet) }));
   return regions.map((name) => ({ name, client: () => findRegionAgent(fleet, name) }));
 }

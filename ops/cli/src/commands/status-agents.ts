@@ -8,8 +8,8 @@ import { asAppError } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import { type AgentFacts, reportedIn } from "@patina/health";
 import type { FleetAgent } from "@patina/operator";
-import type { Namesakes } from "./namesakes.js";
-import { isExpired } from "./status-endings.js";
+import type { WorkerHostIndex } from "./worker-host-index.js";
+import { isExpired } from "./status-expiry.js";
 
 const TIMEOUT_MS = 3000;
 
@@ -30,10 +30,10 @@ export async function readinessOf(of: FleetAgent): Promise<AgentState> {
   const { name, api } = of;
   const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
   // `/readyz` needs no credential, so this second request tests the credential.
-  const asking = client.call(API.getFleet).then(() => undefined, asAppError);
+  const credentialCheck = client.call(API.getFleet).then(() => undefined, asAppError);
   return client.readiness().then(
     async (readiness) => {
-      const error = await asking;
+      const error = await credentialCheck;
       return { agent: name, of, readiness, refusal: error?.code === "credential-refused" ? error.message : undefined };
     },
     (thrown: unknown) => ({
@@ -46,12 +46,12 @@ export async function readinessOf(of: FleetAgent): Promise<AgentState> {
   );
 }
 
-export function agentFacts(cluster: string, state: AgentState, namesakes: Namesakes): AgentFacts {
+export function agentFacts(cluster: string, state: AgentState, hostIndex: WorkerHostIndex): AgentFacts {
   const { agent, of, readiness, refusal } = state;
   // If several hosts have used this address, the address does not identify a node.
-  const [node, ...more] = namesakes.nodesAt(of.api);
-  const only = more.length === 0 ? node : undefined;
-  const name = namesakes.label(agent, only);
+  const [node, ...more] = hostIndex.nodesAt(of.api);
+  const soleNode = more.length === 0 ? node : undefined;
+  const name = hostIndex.label(agent, soleNode);
   if (state.hasExpired === true) return { name, state: "expired" };
   if (state.isUntrusted === true) return { name, state: "untrusted" };
   if (readiness !== undefined) {
@@ -60,7 +60,13 @@ export function agentFacts(cluster: string, state: AgentState, namesakes: Namesa
   }
   // In that case the worker name must match too. An earlier host at this address may have had another name, and the
   // suggested command would remove the wrong worker.
-  const own = only ?? namesakes.nodesAt(of.api, agent)[0];
-  const successor = only && namesakes.successorOf(only);
-  return { name, state: "silent", through: of.through, successor, removal: own && namesakes.removal(own, cluster) };
+  const own = soleNode ?? hostIndex.nodesAt(of.api, agent)[0];
+  const successor = soleNode && hostIndex.successorOf(soleNode);
+  return {
+    name,
+    state: "silent",
+    through: of.through,
+    successor,
+    removal: own && hostIndex.removalCommand(own, cluster),
+  };
 }

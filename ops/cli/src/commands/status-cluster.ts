@@ -9,16 +9,16 @@ import { API } from "@patina/contract";
 import type { ClusterFacts } from "@patina/health";
 import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, isDenied } from "@patina/operator";
 import { systemNow } from "@patina/system";
-import { Namesakes } from "./namesakes.js";
+import { WorkerHostIndex } from "./worker-host-index.js";
 import { pendingRestoreAt } from "./pending-restore.js";
 import { agentFacts, type AgentState } from "./status-agents.js";
-import { ownEnding } from "./status-endings.js";
+import { ownCertificateWarning } from "./status-expiry.js";
 import { membershipFacts } from "./status-members.js";
 
 const TIMEOUT_MS = 3000;
 
 /** One row of the status table. These fields also appear in `-o json`. */
-export interface Figures {
+export interface ClusterFigures {
   readonly cluster: string;
   readonly agents: number;
   readonly ready: number;
@@ -40,8 +40,8 @@ export interface Figures {
   readonly standalone?: true;
 }
 
-export interface Seen {
-  readonly figures: Figures;
+export interface ClusterStatus {
+  readonly figures: ClusterFigures;
   readonly facts: ClusterFacts;
   /** The agents that responded, with the ready ones first. */
   readonly up: readonly FleetAgent[];
@@ -51,20 +51,20 @@ export interface Seen {
  * Builds a cluster's status from the probes of its agents. If some agents could not be probed, `down` says whether some
  * or all agents are reported to be down.
  */
-export async function lookAtCluster(
+export async function gatherClusterStatus(
   fleet: Fleet,
   cluster: string,
-  asked: readonly AgentState[],
+  probed: readonly AgentState[],
   down?: "some" | "all",
-): Promise<Seen> {
-  const having = (ready: boolean): FleetAgent[] =>
-    asked.flatMap(({ of, readiness }) => (readiness?.ready === ready ? of : []));
-  const up = [...having(true), ...having(false)];
+): Promise<ClusterStatus> {
+  const agentsWithReadiness = (ready: boolean): FleetAgent[] =>
+    probed.flatMap(({ of, readiness }) => (readiness?.ready === ready ? of : []));
+  const up = [...agentsWithReadiness(true), ...agentsWithReadiness(false)];
   // The list of a large region's workers is long, so a healthy region is not asked for it.
-  const isWell = asked.every(({ readiness, refusal }) => readiness?.ready === true && refusal === undefined);
-  const namesakes = isWell || cluster === GLOBAL_CLUSTER ? new Namesakes() : await Namesakes.at(up);
-  const states = asked.filter(({ of, readiness }) => readiness !== undefined || !namesakes.isRemoved(of.api));
-  const agents = states.map((state) => agentFacts(cluster, state, namesakes));
+  const isHealthy = probed.every(({ readiness, refusal }) => readiness?.ready === true && refusal === undefined);
+  const hostIndex = isHealthy || cluster === GLOBAL_CLUSTER ? new WorkerHostIndex() : await WorkerHostIndex.at(up);
+  const states = probed.filter(({ of, readiness }) => readiness !== undefined || !hostIndex.isRemoved(of.api));
+  const agents = states.map((state) => agentFacts(cluster, state, hostIndex));
   const isAllDown = down === "all" || (up.length === 0 && states.length > 0);
   const [apps, ofAgents, ofMembers, ofStore, pendingRestore] = await Promise.all([
     appsIn(cluster, up),
@@ -74,11 +74,11 @@ export async function lookAtCluster(
     up[0] && pendingRestoreAt(up[0].api),
   ]);
   const { ageMs: storedAgeMs, isUnread, ...stored } = ofStore ?? {};
-  const said = agents.flatMap(({ reported = [] }) => reported.map(({ text }) => text));
-  const figures: Figures = {
+  const reportedTexts = agents.flatMap(({ reported = [] }) => reported.map(({ text }) => text));
+  const figures: ClusterFigures = {
     cluster,
     agents: states.length,
-    ready: having(true).length,
+    ready: agentsWithReadiness(true).length,
     apps,
     checkpoint_age_ms: storedAgeMs ?? ofAgents.backup?.ageMs ?? null,
     checkpoint_waiting_ms: ofAgents.backup?.waitingMs ?? null,
@@ -86,7 +86,7 @@ export async function lookAtCluster(
     ...(ofAgents.refusal !== undefined && { refused: true }),
   };
   const facts = { cluster, agents, isAllAsked: true, ...ofAgents, ...ofMembers, ...stored, pendingRestore };
-  return { figures, facts: { ...facts, ownEnding: ownEnding(fleet, cluster, said) }, up };
+  return { figures, facts: { ...facts, ownEnding: ownCertificateWarning(fleet, cluster, reportedTexts) }, up };
 }
 
 interface StoreFacts extends Pick<ClusterFacts, "waiting" | "unstartedRestore" | "storeFailure"> {
@@ -100,11 +100,11 @@ interface StoreFacts extends Pick<ClusterFacts, "waiting" | "unstartedRestore" |
  */
 async function askStore(fleet: Fleet, cluster: string, isAllDown: boolean): Promise<StoreFacts> {
   // This package is loaded on demand, because a healthy fleet does not need it.
-  const { storeStandingOf } = await import("@patina/restore");
-  const standing = await storeStandingOf(fleet, cluster, isAllDown).catch(asAppError);
-  if (standing === undefined || standing instanceof AppError)
-    return isAllDown ? { isUnread: true, storeFailure: standing?.message } : {};
-  const { ageMs, waiting, unstarted } = standing;
+  const { readStoreStatus } = await import("@patina/restore");
+  const storeStatus = await readStoreStatus(fleet, cluster, isAllDown).catch(asAppError);
+  if (storeStatus === undefined || storeStatus instanceof AppError)
+    return isAllDown ? { isUnread: true, storeFailure: storeStatus?.message } : {};
+  const { ageMs, waiting, unstarted } = storeStatus;
   return {
     ageMs,
     waiting,

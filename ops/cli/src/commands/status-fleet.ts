@@ -6,58 +6,71 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
-import { byUrgency, type ClusterFacts, type HurtApps, summariseEmptied, tallyOf } from "@patina/health";
-import { answeringFor, entrancesOf, type Fleet, type FleetAgent, GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
+import { byUrgency, type ClusterFacts, type UnhealthyApps, summariseEmptied, tallyOf } from "@patina/health";
+import {
+  bestQueryTargets,
+  entryAgentsOf,
+  type Fleet,
+  type FleetAgent,
+  GLOBAL_CLUSTER,
+  mapLimited,
+} from "@patina/operator";
 import { readinessOf } from "./status-agents.js";
-import { lookAtCluster, type Seen } from "./status-cluster.js";
-import { hearsayAt, lookThrough } from "./status-through.js";
+import { gatherClusterStatus, type ClusterStatus } from "./status-cluster.js";
+import { fetchIndirectReports, gatherStatusIndirectly } from "./status-indirect.js";
 
 type Regions = Answer<typeof API.listRegions>;
 
 const TIMEOUT_MS = 3000;
 /** An overdue heartbeat is polled this many times, so that a region that has just started has time to send one. */
-const HEARTBEAT_LOOKS_MAX = 12;
-const LOOK_EVERY_MS = 500;
+const HEARTBEAT_POLLS_MAX = 12;
+const POLL_EVERY_MS = 500;
 /** The maximum number of agents in a cluster that are tried, one after another, for the list of unhealthy apps. */
 const ASKED_MAX = 3;
 
-export async function lookAtFleet(fleet: Fleet): Promise<{ seen: Seen[]; hurt: HurtApps | undefined }> {
+export async function gatherFleetStatus(
+  fleet: Fleet,
+): Promise<{ seen: ClusterStatus[]; hurt: UnhealthyApps | undefined }> {
   // Through a tunnel or a local socket, only the entry agents are reachable, and they report on the others.
-  const entrances = entrancesOf(fleet);
-  const hearsay = entrances.length === 0 ? undefined : hearsayAt(entrances);
-  const lookAt = async ([cluster, agents]: [string, readonly FleetAgent[]]): Promise<Seen> => {
+  const entryAgents = entryAgentsOf(fleet);
+  const indirectReports = entryAgents.length === 0 ? undefined : fetchIndirectReports(entryAgents);
+  const gather = async ([cluster, agents]: [string, readonly FleetAgent[]]): Promise<ClusterStatus> => {
     const states = await mapLimited(agents, readinessOf);
-    return hearsay === undefined ? lookAtCluster(fleet, cluster, states) : lookThrough(fleet, cluster, states, hearsay);
+    return indirectReports === undefined
+      ? gatherClusterStatus(fleet, cluster, states)
+      : gatherStatusIndirectly(fleet, cluster, states, indirectReports);
   };
-  const routers = lookAt([GLOBAL_CLUSTER, fleet.global]);
-  const answering = answeringFor(fleet);
-  const knowing = answering.then(async ({ kind, agents }) => (kind === "standalone" ? agents : (await routers).up));
+  const routers = gather([GLOBAL_CLUSTER, fleet.global]);
+  const answering = bestQueryTargets(fleet);
+  const fleetWideAgents = answering.then(async ({ kind, agents }) =>
+    kind === "standalone" ? agents : (await routers).up,
+  );
   const [regions, hurt] = await Promise.all([
-    Promise.all(Object.entries(fleet.regions).map(lookAt)),
-    knowing.then(async (agents) =>
-      firstAnswer(agents, async (it) => it.call(API.listAppHealth, { query: { limit: 1 } })),
+    Promise.all(Object.entries(fleet.regions).map(gather)),
+    fleetWideAgents.then(async (agents) =>
+      firstResponse(agents, async (it) => it.call(API.listAppHealth, { query: { limit: 1 } })),
     ),
   ]);
-  const unheard = await unheardRegions((await routers).up, regions);
-  const completed = regions.map(async (it): Promise<Seen> => {
+  const unheard = await overdueHeartbeats((await routers).up, regions);
+  const completed = regions.map(async (it): Promise<ClusterStatus> => {
     const { cluster, unheardMs = unheard.get(cluster) } = it.facts;
     return { ...it, facts: { ...it.facts, unheardMs, ...(hurt === undefined && (await ownAppsOf(it))) } };
   });
-  const [{ kind, doubt }, { figures, facts, up }] = await Promise.all([answering, routers]);
-  const global: Seen = {
+  const [{ kind, partialViewError }, { figures, facts, up }] = await Promise.all([answering, routers]);
+  const global: ClusterStatus = {
     figures: kind === "standalone" ? { ...figures, apps: hurt?.total ?? null, standalone: true } : figures,
-    facts: { ...facts, partialView: up.length === 0 ? doubt?.message : undefined },
+    facts: { ...facts, partialView: up.length === 0 ? partialViewError?.message : undefined },
     up,
   };
   return { seen: [...(await Promise.all(completed)), global], hurt: hurt?.hurt };
 }
 
 /** Without a router, each region still knows which apps are unhealthy there, and which have just lost their last endpoint. */
-async function ownAppsOf({ up, facts }: Seen): Promise<Pick<ClusterFacts, "hurt" | "emptied">> {
+async function ownAppsOf({ up, facts }: ClusterStatus): Promise<Pick<ClusterFacts, "hurt" | "emptied">> {
   if (up.length === 0 || facts.refusal !== undefined) return {};
   const [{ byCause = {}, isWhole = false } = {}, emptied] = await Promise.all([
-    firstAnswer(up, async (it) => it.call(API.listHurtApps)),
-    firstAnswer(up, async (it) => it.call(API.listEmptiedApps)),
+    firstResponse(up, async (it) => it.call(API.listHurtApps)),
+    firstResponse(up, async (it) => it.call(API.listEmptiedApps)),
   ]);
   const unhealthy = new Set(Object.values(byCause).flat());
   const apps = emptied?.apps.filter(({ app }) => !unhealthy.has(app)) ?? [];
@@ -70,7 +83,7 @@ async function ownAppsOf({ up, facts }: Seen): Promise<Pick<ClusterFacts, "hurt"
 }
 
 /** Returns the first successful response. Errors are ignored, because a failing agent is reported separately. */
-async function firstAnswer<T>(
+async function firstResponse<T>(
   agents: readonly FleetAgent[],
   ask: (client: PatinaClient) => Promise<T>,
 ): Promise<T | undefined> {
@@ -85,15 +98,18 @@ async function firstAnswer<T>(
  * Returns the age of the last heartbeat for each running region whose heartbeat is overdue. The index lacks the new
  * apps of such a region.
  */
-async function unheardRegions(routers: readonly FleetAgent[], seen: readonly Seen[]): Promise<Map<string, number>> {
+async function overdueHeartbeats(
+  routers: readonly FleetAgent[],
+  seen: readonly ClusterStatus[],
+): Promise<Map<string, number>> {
   const running = new Set(seen.flatMap(({ figures }) => (figures.ready > 0 ? figures.cluster : [])));
   const ask = async ({ api }: FleetAgent): Promise<Regions> =>
     new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.listRegions);
-  for (let look = 1; ; look++) {
+  for (let poll = 1; ; poll++) {
     const { regions } = await Promise.any(routers.map(ask)).catch((): Regions => ({ regions: [] }));
-    const silent = regions.filter(({ region, grade }) => grade !== "fresh" && running.has(region));
-    if (silent.length === 0 || look === HEARTBEAT_LOOKS_MAX)
-      return new Map(silent.map(({ region, ageMs }) => [region, ageMs]));
-    await delay(LOOK_EVERY_MS);
+    const overdue = regions.filter(({ region, grade }) => grade !== "fresh" && running.has(region));
+    if (overdue.length === 0 || poll === HEARTBEAT_POLLS_MAX)
+      return new Map(overdue.map(({ region, ageMs }) => [region, ageMs]));
+    await delay(POLL_EVERY_MS);
   }
 }

@@ -9,7 +9,7 @@ import { type Answer, API } from "@patina/contract";
 import { type ClusterFacts, routerHostsAmong } from "@patina/health";
 import { type FleetAgent, GLOBAL_CLUSTER } from "@patina/operator";
 import { hostId } from "@patina/security";
-import { Namesakes } from "./namesakes.js";
+import { WorkerHostIndex } from "./worker-host-index.js";
 
 type Members = Answer<typeof API.listMembers>;
 type Member = Members["self"];
@@ -33,13 +33,13 @@ export async function membershipFacts(
     const revoked = await revokedIn(cluster, client, answer);
     const others = answer.members.filter((member) => !revoked.includes(member));
     const running = up.filter(({ api }) => revoked.some(isAt(api)) && ![answer.self, ...others].some(isAt(api)));
-    const names = takenForDead([answer.self, ...others], up);
+    const names = runningButDeclaredDead([answer.self, ...others], up);
     return {
       revoked: running.map(({ name }) => name),
       unheard: await unheardIn(cluster, agent, answer),
       cut: names.length === 0 ? undefined : { by: agent.name, names },
       routerHosts: routerHostsAmong(
-        enlistedApis(answer),
+        memberApis(answer),
         cluster === GLOBAL_CLUSTER ? undefined : routers.map(({ api }) => api),
       ),
     };
@@ -50,7 +50,7 @@ export async function membershipFacts(
 /**
  * Returns the API URL of each member that has not been evicted, or undefined for a member that gossip does not know.
  */
-function enlistedApis({ self, members, unheard = [], evicted = [] }: Members): (string | undefined)[] {
+function memberApis({ self, members, unheard = [], evicted = [] }: Members): (string | undefined)[] {
   const enlisted = [self, ...members].filter(({ nodeId }) => !evicted.includes(nodeId));
   return [...enlisted.map(({ meta }) => meta.api), ...unheard.map(() => undefined)];
 }
@@ -79,11 +79,11 @@ async function unheardIn(
 ): Promise<NonNullable<Facts["unheard"]>> {
   if (unheard.length === 0) return [];
   const where = cluster === GLOBAL_CLUSTER ? "--global" : `--region ${cluster}`;
-  const namesakes = await Namesakes.at([asked]);
+  const hostIndex = await WorkerHostIndex.at([asked]);
   return unheard.map(({ nodeId, worker }) => {
     const name = worker ?? nodeId.slice(0, 8);
-    const removal = namesakes.removal(nodeId, cluster) ?? `patina workers remove ${name} ${where}`;
-    return { name: namesakes.label(name, nodeId), removal };
+    const removal = hostIndex.removalCommand(nodeId, cluster) ?? `patina workers remove ${name} ${where}`;
+    return { name: hostIndex.label(name, nodeId), removal };
   });
 }
 
@@ -91,7 +91,7 @@ async function unheardIn(
  * Names the responding agents that the member list shows as dead. An address that also has a member in another state is
  * skipped, because a new host may reuse a dead host's address.
  */
-function takenForDead(members: readonly Member[], up: readonly FleetAgent[]): string[] {
+function runningButDeclaredDead(members: readonly Member[], up: readonly FleetAgent[]): string[] {
   const apisIn = (isDead: boolean): Set<string> =>
     new Set(members.filter(({ state }) => (state === "dead") === isDead).map(({ meta }) => meta.api));
   const [dead, others] = [apisIn(true), apisIn(false)];

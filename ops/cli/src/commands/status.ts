@@ -20,8 +20,8 @@ import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { print, renderTable } from "../output.js";
 import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
-import type { Figures } from "./status-cluster.js";
-import { lookAtFleet } from "./status-fleet.js";
+import type { ClusterFigures } from "./status-cluster.js";
+import { gatherFleetStatus } from "./status-fleet.js";
 import { allOnSameFleet } from "./suggestions.js";
 
 interface StatusFlags extends CommonOptions {
@@ -44,7 +44,7 @@ export function addStatus(program: Command): void {
 }
 
 async function status(options: StatusFlags): Promise<void> {
-  const { seen, hurt } = await lookAtFleet(await fleetToRead(options));
+  const { seen, hurt } = await gatherFleetStatus(await fleetToRead(options));
   const findings = judgeFleet({ clusters: seen.map(({ facts }) => facts), hurt });
   const all = withEffects(findings);
   // Scripts treat any entry of `warnings` as something to fix, and scaling an app to zero must not fail them.
@@ -82,7 +82,7 @@ function findingText(finding: Finding, options: CommonOptions): string {
   return `${LABELS[severity]}  ${allOnSameFleet(lines.join(`\n${INDENT}`), options)}\n`;
 }
 
-function rowOf(figures: Figures): unknown[] {
+function rowOf(figures: ClusterFigures): unknown[] {
   const { cluster, agents, ready, apps, ready_unknown: isUnknown } = figures;
   const colourIfKnown = ready === agents ? pc.green : pc.red;
   const colour = isUnknown ? pc.yellow : colourIfKnown;
@@ -98,7 +98,7 @@ function backupText({
   checkpoint_waiting_ms: waitingMs,
   refused,
   checkpoint_unknown,
-}: Figures): string {
+}: ClusterFigures): string {
   if (ageMs === null) return (refused ?? checkpoint_unknown) === true ? "?" : "none";
   return waitingMs === null ? `last checkpoint ${ago(ageMs)}` : backlogText(waitingMs);
 }

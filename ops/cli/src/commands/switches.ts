@@ -26,14 +26,14 @@ export function addSwitch(program: Command): void {
     .action(
       async (state: State | undefined, kind: Kind | undefined, name: string | undefined, options: CommonOptions) => {
         if (state === undefined || state === "list") return list(options);
-        if (kind !== undefined && name !== undefined) return turn(state, kind, name, options);
+        if (kind !== undefined && name !== undefined) return setSwitch(state, kind, name, options);
         return command.error(`error: missing required argument '${kind === undefined ? "kind" : "name"}'`);
       },
     );
 }
 
 /** A router responds only after updating its in-memory index, which is slow with a million apps. */
-const TURN_TIMEOUT_MS = 120_000;
+const SET_TIMEOUT_MS = 120_000;
 
 async function list(options: CommonOptions): Promise<void> {
   const { global: routers } = await fleetToRead(options);
@@ -41,12 +41,12 @@ async function list(options: CommonOptions): Promise<void> {
   show(options, await askEach(routers, (client) => client.call(API.getSwitches)));
 }
 
-async function turn(state: "on" | "off", kind: Kind, name: string, options: CommonOptions): Promise<void> {
+async function setSwitch(state: "on" | "off", kind: Kind, name: string, options: CommonOptions): Promise<void> {
   const answers = await askEach(routersOf(await fleetOf(options)), async (client) => {
     const now = await client.call(API.getSwitches);
     const others = now[KINDS[kind]].filter((each) => each !== name);
     const body = { ...now, [KINDS[kind]]: state === "off" ? [...others, name] : others };
-    return client.call(API.setSwitches, { body, timeoutMs: TURN_TIMEOUT_MS });
+    return client.call(API.setSwitches, { body, timeoutMs: SET_TIMEOUT_MS });
   });
   show(options, answers);
 }

@@ -12,7 +12,7 @@ import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
 import { askJournals } from "./ask-journals.js";
-import { limitUpTo, outcomeText, secondOf } from "./events.js";
+import { limitUpTo, outcomeText, withoutMilliseconds } from "./events.js";
 import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
 import { TIME_HELP, timeParameter } from "./typed-times.js";
 
@@ -39,7 +39,9 @@ export function addTimeline(program: Command): void {
 
 async function timeline(flags: Flags): Promise<void> {
   const fleet = await fleetToRead(flags);
-  const found = await (flags.region === undefined ? ofFleet(fleet, flags) : ofCluster(fleet, flags.region, flags));
+  const found = await (flags.region === undefined
+    ? fleetTimeline(fleet, flags)
+    : clusterTimeline(fleet, flags.region, flags));
   print(flags.output, found, () => renderTable(["when", "cluster", "what", "details"], found.entries.map(rowOf)));
   for (const [kind, words] of Object.entries(KINDS)) {
     const count = found.more[kind as keyof typeof KINDS];
@@ -55,7 +57,7 @@ async function timeline(flags: Flags): Promise<void> {
  * Fetches the fleet's timeline from a router. The command must also work during a router outage, so it then queries
  * each region and merges the results.
  */
-async function ofFleet(fleet: Fleet, flags: Flags): Promise<Timeline> {
+async function fleetTimeline(fleet: Fleet, flags: Flags): Promise<Timeline> {
   const missing = (cluster: string, thrown: unknown): Partial<Timeline> => {
     if (!isUnreachable(thrown)) throw thrown;
     const lacks = [{ cluster, reason: messageOf(thrown) }];
@@ -66,20 +68,20 @@ async function ofFleet(fleet: Fleet, flags: Flags): Promise<Timeline> {
   };
   const whole = await askJournals(
     fleet,
-    async (agent) => ofAgent(agent, flags),
+    async (agent) => agentTimeline(agent, flags),
     ({ gaps }) => gaps.length === 0,
   ).catch((thrown: unknown) => missing(GLOBAL_CLUSTER, thrown));
   const regions = (whole.entries === undefined ? Object.keys(fleet.regions) : []).map(async (region) =>
-    ofCluster(fleet, region, flags).catch((thrown: unknown) => missing(region, thrown)),
+    clusterTimeline(fleet, region, flags).catch((thrown: unknown) => missing(region, thrown)),
   );
   return mergeTimelines([whole, ...(await Promise.all(regions))], flags.limit);
 }
 
-async function ofCluster(fleet: Fleet, cluster: string, flags: Flags): Promise<Timeline> {
-  return ofAgent(await findAgent(agentsOfCluster(fleet, cluster), cluster), flags);
+async function clusterTimeline(fleet: Fleet, cluster: string, flags: Flags): Promise<Timeline> {
+  return agentTimeline(await findAgent(agentsOfCluster(fleet, cluster), cluster), flags);
 }
 
-async function ofAgent(agent: PatinaClient, { since, limit }: Flags): Promise<Timeline> {
+async function agentTimeline(agent: PatinaClient, { since, limit }: Flags): Promise<Timeline> {
   return agent.call(API.getTimeline, { query: { since, limit } });
 }
 
@@ -94,5 +96,5 @@ function rowOf({ at, cluster, kind, action, subject, detail, outcome, by, user, 
     reason,
   ];
   const what = kind === "app" ? `${action} app ${subject}` : `${colour(action)} ${subject}`;
-  return [secondOf(at), cluster, what, details.filter(Boolean).join("; ")];
+  return [withoutMilliseconds(at), cluster, what, details.filter(Boolean).join("; ")];
 }

@@ -31,8 +31,8 @@ export async function extendToken(
     ),
   );
   const answered = answers.filter((it) => "has" in it);
-  const able = answered.find(({ has }) => has);
-  if (able === undefined) {
+  const holder = answered.find(({ has }) => has);
+  if (holder === undefined) {
     const [failure] = answers.filter((it) => "error" in it);
     if (answered.length === 0 && failure !== undefined) throw failure.error;
     throw new AppError("row-absent", `${cluster} has no token ${id.slice(0, 16)}`, {
@@ -45,5 +45,5 @@ export async function extendToken(
     expires_in_seconds: seconds,
     ...(pair && { signed: signGrant(pair, extensionOf(id, at + seconds * 1000), at) }),
   };
-  return new PatinaClient(able.api).call(API.extendToken, { path: { id }, body });
+  return new PatinaClient(holder.api).call(API.extendToken, { path: { id }, body });
 }

@@ -13,7 +13,7 @@ import { newBytes, systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { askEach } from "./ask-each.js";
-import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
+import { confirmPlan, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { recorded } from "../operations/operation.js";
 import { note, print, renderTable } from "../output.js";
 import { clusterOf, type ClusterOptions, withCluster } from "./cluster-option.js";
@@ -130,7 +130,7 @@ export async function revokeToken(
   const asked = { path: { id }, query: { issued: options.keepIssued === true ? "keep" : undefined } };
   const fleet = await fleetOf(options);
   const agents = agentsOfCluster(fleet, cluster);
-  if (!(await confirmed(options, await tokenPlan(fleet, cluster, id, options)))) return;
+  if (!(await confirmPlan(options, await tokenPlan(fleet, cluster, id, options)))) return;
   const answer = await revokeAtEach(agents, cluster, async (client) => client.call(API.revokeToken, asked));
   print(options.output, answer, () => revokedText(id, answer));
 }

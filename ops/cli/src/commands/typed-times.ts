@@ -3,7 +3,7 @@
  * pasted from another program. Unless the input is already in UTC, the parser prints how it was interpreted, because a
  * wrong time zone would silently select the wrong data.
  */
-import { asAppError, type ReadTime, readTime, TIME_FORMS } from "@patina/base";
+import { asAppError, type ParsedTime, readTime, TIME_FORMS } from "@patina/base";
 import { systemNow } from "@patina/system";
 import { InvalidArgumentError } from "commander";
 import { note } from "../output.js";
@@ -16,7 +16,7 @@ const IN_UTC = /^\d{4}-\d\d-\d\dT[\d:.]+Z$/;
 
 /** Parses a time into Unix milliseconds. */
 export function timeArgument(text: string): number {
-  const time = understood(text);
+  const time = parseAndEcho(text);
   if (time === undefined) throw new InvalidArgumentError(`It must be a time such as ${TIME_FORMS}.`);
   return time.atMs;
 }
@@ -26,14 +26,14 @@ export function timeArgument(text: string): number {
  * command runs. Any other text, such as an id or `latest`, is returned unchanged.
  */
 export function checkpointArgument(text: string): string {
-  const aheadMs = /^\d\d?:/.test(text) ? (read(`today ${text}`)?.atMs ?? 0) - systemNow().wallMs : 0;
+  const aheadMs = /^\d\d?:/.test(text) ? (parseTime(`today ${text}`)?.atMs ?? 0) - systemNow().wallMs : 0;
   // A clock time that is still ahead today would be read as yesterday. A user who types 15:00 at 14:10 probably means
   // another time zone, and must not get a checkpoint that is almost a day old.
   if (aheadMs > 0 && aheadMs < HALF_DAY_MS)
     throw new InvalidArgumentError(
       `That time is still in the future today. Write "yesterday ${text}", or add its time zone.`,
     );
-  const time = understood(text);
+  const time = parseAndEcho(text);
   return time === undefined ? text : new Date(time.atMs).toISOString();
 }
 
@@ -42,18 +42,18 @@ export function checkpointArgument(text: string): string {
  * is passed on for the agent to validate.
  */
 export function timeParameter(text: string): string {
-  const time = understood(text);
+  const time = parseAndEcho(text);
   if (time === undefined) return text;
   return time.ageMs === undefined ? new Date(time.atMs).toISOString() : `${time.ageMs}ms`;
 }
 
-function understood(text: string): ReadTime | undefined {
-  const time = read(text);
+function parseAndEcho(text: string): ParsedTime | undefined {
+  const time = parseTime(text);
   if (time !== undefined && !IN_UTC.test(text)) note(`"${text}" is ${new Date(time.atMs).toISOString()}`);
   return time;
 }
 
-function read(text: string): ReadTime | undefined {
+function parseTime(text: string): ParsedTime | undefined {
   try {
     const zoneMsAt = (atMs: number): number => -new Date(atMs).getTimezoneOffset() * 60_000;
     const context = { nowMs: systemNow().wallMs, zoneMsAt };

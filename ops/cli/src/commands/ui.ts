@@ -20,8 +20,8 @@ import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
 const HOST = "127.0.0.1";
 const TIMEOUT_MS = 25_000;
 /** Only the dashboard's paths are forwarded, because the user's credential may allow more than the dashboard needs. */
-const OF_PAGE = /^\/(ui|v1\/(overview|apps|regions|timeline))(\/|$)/;
-const PASSED_ON = ["content-type", "content-security-policy", "x-content-type-options"];
+const DASHBOARD_PATHS = /^\/(ui|v1\/(overview|apps|regions|timeline))(\/|$)/;
+const FORWARDED_HEADERS = ["content-type", "content-security-policy", "x-content-type-options"];
 
 export function addUi(program: Command): void {
   withCommon(program.command("ui").description("serve the dashboard on this host, using your credentials"))
@@ -52,14 +52,14 @@ async function ui(options: CommonOptions & { readonly port: string }): Promise<v
     const { pathname, search } = new URL(c.req.url);
     if (given !== undefined) setCookie(c, cookie, key, { httpOnly: true, sameSite: "Strict" });
     if (given !== undefined || pathname === "/") return c.redirect("/ui/");
-    if (!OF_PAGE.test(pathname)) return c.notFound();
+    if (!DASHBOARD_PATHS.test(pathname)) return c.notFound();
     const ask = async (): Promise<Response> =>
       authorizedFetch(agent.url + pathname + search, { signal: AbortSignal.timeout(TIMEOUT_MS) });
     const { body, status, headers } = await ask().catch(async () => {
       agent = await findFleetAgent(fleet);
       return ask();
     });
-    return new Response(body, { status, headers: [...headers].filter(([name]) => PASSED_ON.includes(name)) });
+    return new Response(body, { status, headers: [...headers].filter(([name]) => FORWARDED_HEADERS.includes(name)) });
   });
   const server = await serveApi(app, { host: HOST, port }).catch((thrown: unknown) => {
     throw listenError(thrown as NodeJS.ErrnoException, "the dashboard", `${HOST}:${port}`);

@@ -13,7 +13,7 @@ import { API } from "@patina/contract";
 import {
   type AgentDigest,
   agentsOfCluster,
-  agentsUnlikeMost,
+  agentsDifferingFromMajority,
   type Differences,
   digestsOf,
   findAgent,
@@ -23,10 +23,10 @@ import {
   isEqual,
   isIndexCorrect,
   isUnreachable,
-  knowingAll,
-  lastingDifferences,
-  lastingIndexErrors,
-  lastingOpenMoves,
+  wholeFleetTargets,
+  persistentDifferences,
+  persistentIndexErrors,
+  persistentOpenMoves,
   type MovesFound,
 } from "@patina/operator";
 import type { ScrubFinding } from "@patina/database";
@@ -35,7 +35,7 @@ import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
 import { ghostRemedies } from "./ghosts.js";
 import { movesText } from "./moves-text.js";
-import { Namesakes } from "./namesakes.js";
+import { WorkerHostIndex } from "./worker-host-index.js";
 import { type CommonOptions, fleetOf, secondsIn, withCommon } from "./options.js";
 import { globalOption } from "./region-option.js";
 
@@ -103,7 +103,7 @@ async function verify(options: VerifyFlags): Promise<void> {
   for (const region of regions) clusters.push(await check(region, agentsOfCluster(fleet, region), options));
   if (options.region === undefined) clusters.push(await check("global", fleet.global, options));
   const index = options.region === undefined ? await indexOf(fleet, options) : undefined;
-  const moves = options.region === undefined ? await lastingOpenMoves(fleet, options.within * 1000) : undefined;
+  const moves = options.region === undefined ? await persistentOpenMoves(fleet, options.within * 1000) : undefined;
 
   print(options.output, { clusters, index, moves }, () => {
     const changing = clusters.filter(isChanging).map(({ cluster }) => cluster);
@@ -152,9 +152,9 @@ function changingText(cluster: string): string {
  */
 async function indexOf(fleet: Fleet, { within }: VerifyFlags): Promise<IndexCheck | undefined> {
   try {
-    const { kind, agents, what } = await knowingAll(fleet);
+    const { kind, agents, what } = await wholeFleetTargets(fleet);
     if (kind !== "routers") return undefined;
-    return await lastingIndexErrors(fleet, await findAgent(agents, what), within * 1000);
+    return await persistentIndexErrors(fleet, await findAgent(agents, what), within * 1000);
   } catch (thrown) {
     if (!isUnreachable(thrown)) throw thrown;
     note(`the index was not checked: ${messageOf(thrown)}`);
@@ -169,11 +169,11 @@ async function check(cluster: string, agents: readonly FleetAgent[], options: Ve
   const answers = digests.filter(({ digest }) => digest !== undefined);
   const answering = agents.filter((_, i) => digests[i]?.digest !== undefined);
   const isSettled = answers.length === 0 || isEqual(answers);
-  const found = isSettled ? undefined : await lastingDifferences(answering, options.within * 1000);
+  const found = isSettled ? undefined : await persistentDifferences(answering, options.within * 1000);
   const differences = found?.buckets.length === 0 ? undefined : found;
   // A host that an operator has removed is not expected to respond, and is left out of the result.
-  const namesakes = answering.length === agents.length ? new Namesakes() : await Namesakes.at(answering);
-  const isExpected = agents.map((it) => answering.includes(it) || !namesakes.isRemoved(it.api));
+  const hostIndex = answering.length === agents.length ? new WorkerHostIndex() : await WorkerHostIndex.at(answering);
+  const isExpected = agents.map((it) => answering.includes(it) || !hostIndex.isRemoved(it.api));
   const expected = <T>(all: readonly T[]): T[] => all.filter((_, i) => isExpected[i]);
   const equal = answers.length === expected(agents).length && differences === undefined;
   return { cluster, equal, agents: expected(digests), differences, scrubs: scrubs && expected(scrubs) };
@@ -238,7 +238,7 @@ function differenceTexts({ cluster, differences }: ClusterCheck): string[] {
   const lag = differences.sameHoldings
     ? []
     : [`${cluster}: ${pc.yellow("not all versions are everywhere yet")}: this may only be replication lag\n`];
-  const odd = differences.sameHoldings ? agentsUnlikeMost(differences) : [];
+  const odd = differences.sameHoldings ? agentsDifferingFromMajority(differences) : [];
   const remedy =
     odd.length === 0 ? [] : [`${cluster}: ${pc.yellow(`different from the majority: ${odd.join(", ")}`)}: ${REMEDY}\n`];
   return [...shown, ...more(differences.buckets.length), ...lag, ...remedy];

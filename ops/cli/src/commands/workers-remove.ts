@@ -10,7 +10,7 @@ import type { FleetDir } from "@patina/provisioning";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { directoryOf } from "../contexts/fleet-dir.js";
-import { confirmed, destructive, isOnTerminal, type DestructiveFlags } from "../operations/destructive.js";
+import { confirmPlan, destructive, isOnTerminal, type DestructiveFlags } from "../operations/destructive.js";
 import { counted, note, print } from "../output.js";
 import { withDir } from "./dir-option.js";
 import { effectOf, strandedTexts } from "./drain-effect.js";
@@ -67,8 +67,8 @@ async function remove(names: readonly string[], flags: Flags): Promise<void> {
       },
     );
   }
-  const plans = hosts.map(async (host) => [...planOf(host, flags), ...(await lastMachinesOf(fleet, host, flags))]);
-  if (!(await confirmed(flags, (await Promise.all(plans)).flat()))) return;
+  const plans = hosts.map(async (host) => [...planOf(host, flags), ...(await lastMachineWarnings(fleet, host, flags))]);
+  if (!(await confirmPlan(flags, (await Promise.all(plans)).flat()))) return;
   const [removed, lines] = [[] as Removed[], [] as string[]];
   try {
     for (const host of hosts) {
@@ -88,10 +88,11 @@ async function remove(names: readonly string[], flags: Flags): Promise<void> {
  * Warns of apps that would lose their last healthy machine, because an app without rows is no longer reported as down
  * afterwards. The check runs only on a terminal or in a dry run, so that scripts do not wait for the routers.
  */
-async function lastMachinesOf(fleet: Fleet, host: Host, flags: Flags): Promise<string[]> {
+async function lastMachineWarnings(fleet: Fleet, host: Host, flags: Flags): Promise<string[]> {
   const { name: worker, cluster: region, client, machines = 0 } = host;
-  const isRead = flags.dryRun === true || isOnTerminal();
-  if (!isRead || client === undefined || machines === 0 || flags.former === true || flags.keepRows === true) return [];
+  const isPlanRead = flags.dryRun === true || isOnTerminal();
+  if (!isPlanRead || client === undefined || machines === 0 || flags.former === true || flags.keepRows === true)
+    return [];
   const { apps = [] } = await client.call(API.getWorker, { path: { name: worker }, query: { apps: true } });
   const effect = await effectOf(async () => findFleetAgent(fleet), apps, { region, worker });
   return strandedTexts(effect).map((text) => `risk leaving apps without a healthy machine (${text})`);
@@ -120,7 +121,7 @@ async function revoke(fleet: Fleet, dir: FleetDir | undefined, host: Host): Prom
   }
   if (dir !== undefined && listed !== undefined) {
     const isRevoked = client !== undefined && nodes.some(({ node }) => node === dir.nodeOf(listed));
-    await (await import("./fleet-remove.js")).unlist(dir, listed, isRevoked ? "revoked" : "revoke");
+    await (await import("./fleet-remove.js")).removeFromDirectory(dir, listed, isRevoked ? "revoked" : "revoke");
   }
   if (client !== undefined && host.isRunning)
     await waitUntil(async () => !(await isAlive(client, nodes)), SHUT_OUT_WITHIN_MS);

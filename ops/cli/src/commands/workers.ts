@@ -16,10 +16,10 @@ import { localAgent } from "../contexts/local-agent.js";
 import { isOnTerminal } from "../operations/destructive.js";
 import { recorded } from "../operations/operation.js";
 import { note, print, renderTable } from "../output.js";
-import { announce, type EffectFlags, effectOf, printEffect, withEffect } from "./drain-effect.js";
-import { drainWith, orderingAgent, type WaitFlags, withWait } from "./draining.js";
+import { warnOfLosses, type EffectFlags, effectOf, printEffect, withEffect } from "./drain-effect.js";
+import { drainWith, wellConnectedAgent, type WaitFlags, withWait } from "./draining.js";
 import { askRegions, findWorker } from "./find-worker.js";
-import { hostsText } from "./namesakes.js";
+import { hostsText } from "./worker-host-index.js";
 import { type CommonOptions, fleetOf, fleetToRead, withCommon } from "./options.js";
 import { inRegion, withRegion } from "./region-option.js";
 import { addRelease } from "./workers-release.js";
@@ -134,7 +134,7 @@ async function drain(name: string | undefined, options: DrainFlags): Promise<voi
   // Without routers, a worker can still check the apps that have other machines in its region.
   const effect = await effectOf(async () => findFleetAgent(fleet).catch(() => client), apps, { region, worker });
   if (options.dryRun === true) return printEffect(options, { region, worker }, effect);
-  await announce(options, { region, worker }, effect);
+  await warnOfLosses(options, { region, worker }, effect);
   const state = await drainWith(async (how) => client.call(API.drainWorker, { path, ...how }), options);
   print(options.output, { ...state, ...effect }, () => `${printable(worker)} in ${region} is drained\n`);
 }
@@ -148,7 +148,7 @@ async function drainSelf(options: DrainFlags): Promise<void> {
     const { region, worker, apps = [] } = await own.call(API.getWorker, { path: { name }, query: { apps: true } });
     const effect = await effectOf(async () => own, apps, { region, worker });
     if (options.dryRun === true) return printEffect(options, { region, worker }, effect);
-    await announce(options, { region, worker }, effect);
+    await warnOfLosses(options, { region, worker }, effect);
   }
   const state = await drainWith(async (how) => own.call(API.drainHost, how), options);
   print(options.output, state, () => `${printable(state.worker)} is drained for its shutdown\n`);
@@ -184,7 +184,7 @@ async function autoRemove(region: string, time: string, options: CommonOptions):
       hint: "A shorter time would remove a worker whose agent is only restarted.",
     });
   }
-  const agent = await orderingAgent(await fleetOf(options), region);
+  const agent = await wellConnectedAgent(await fleetOf(options), region);
   const seconds = afterMs === Infinity ? null : Math.ceil(afterMs / 1000);
   const state = await agent.call(API.setAutoRemove, { body: { after_seconds: seconds } });
   const what = seconds === null ? "keeps workers that stay away" : `removes workers that stay away for ${seconds} s`;

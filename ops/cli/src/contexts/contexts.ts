@@ -22,13 +22,13 @@ export function configDir(): string {
   return join(process.env["XDG_CONFIG_HOME"] ?? join(homedir(), ".config"), "patina");
 }
 
-function fileOf(): string {
+function contextsFile(): string {
   return join(configDir(), "contexts.json");
 }
 
 /** Throws `config-invalid` for a damaged file. */
 export function readContexts(): Contexts {
-  const file = fileOf();
+  const file = contextsFile();
   if (!existsSync(file)) return { contexts: {} };
   const document = readJsonFile(file, { code: "config-invalid" });
   try {
@@ -42,16 +42,16 @@ export function readContexts(): Contexts {
 }
 
 export function writeContexts(contexts: Contexts): void {
-  writePublic(fileOf(), `${JSON.stringify(contexts, undefined, 2)}\n`);
+  writePublic(contextsFile(), `${JSON.stringify(contexts, undefined, 2)}\n`);
 }
 
 /**
  * Returns the URL of the context that PATINA_CONTEXT names. Without that variable, uses the current context, unless
  * `ignoresCurrent` is set. Throws `fleet-unknown` if the context does not exist.
  */
-export function contextUrl(isFromEnvironment: boolean): string | undefined {
+export function contextUrl(ignoresCurrent: boolean): string | undefined {
   const { current, contexts } = readContexts();
-  const name = process.env["PATINA_CONTEXT"] ?? (isFromEnvironment ? undefined : current);
+  const name = process.env["PATINA_CONTEXT"] ?? (ignoresCurrent ? undefined : current);
   if (name === undefined) return undefined;
   const url = Object.hasOwn(contexts, name) ? contexts[name] : undefined;
   if (url !== undefined) return url;

@@ -52,12 +52,12 @@ interface Cluster {
 /** Throws if the agent rejects the request, or if it is unreachable and no fleet is remembered for its URL. */
 export async function discoverFleet(url: string): Promise<Fleet> {
   const api = url.replace(/\/$/, "");
-  const before = rememberedFleet(api);
-  useCaller(before ?? { regions: {}, global: [] }, process.env);
-  const timeoutMs = before === undefined ? ONLY_AGENT_TIMEOUT_MS : TIMEOUT_MS;
-  const first = await clusterOfGiven(api, timeoutMs).catch(async (thrown: unknown) => {
+  const remembered = rememberedFleet(api);
+  useCaller(remembered ?? { regions: {}, global: [] }, process.env);
+  const timeoutMs = remembered === undefined ? ONLY_AGENT_TIMEOUT_MS : TIMEOUT_MS;
+  const first = await clusterAtGivenUrl(api, timeoutMs).catch(async (thrown: unknown) => {
     if (asAppError(thrown).code === "right-missing") return onlyAgentAt(api);
-    if (before !== undefined && isUnreachable(thrown)) return regionWithoutRouters(before);
+    if (remembered !== undefined && isUnreachable(thrown)) return regionWithoutRouters(remembered);
     const { code, message, hint } = asAppError(thrown);
     throw new AppError(
       code,
@@ -67,28 +67,28 @@ export async function discoverFleet(url: string): Promise<Fleet> {
   });
   // `onlyAgentAt` returns a whole fleet rather than a cluster.
   if (first !== undefined && "regions" in first) return first;
-  if (first?.isStandalone === true && before !== undefined && before.global.length > 0)
+  if (first?.isStandalone === true && remembered !== undefined && remembered.global.length > 0)
     note(
       `${first.name} says that it is standalone, but it had routers earlier. If you have set the fleet up anew, delete ${rememberedFileOf(api)}.`,
     );
-  const fleet = await fleetAround(first === undefined ? [] : [first], before, timeoutMs);
-  const { successors: _, ...lasting } = fleet;
-  if (!isDeepStrictEqual(lasting, before)) rememberFleet(api, lasting);
+  const fleet = await discoverRemaining(first === undefined ? [] : [first], remembered, timeoutMs);
+  const { successors: _, ...toRemember } = fleet;
+  if (!isDeepStrictEqual(toRemember, remembered)) rememberFleet(api, toRemember);
   return fleet;
 }
 
 /** Discovers the fleet through the sockets of this host's agents. Throws the first agent's error if none responds. */
-export async function discoverThrough(sockets: readonly string[]): Promise<Fleet> {
+export async function discoverThroughSockets(sockets: readonly string[]): Promise<Fleet> {
   useOnlySockets();
   const outcomes = await Promise.allSettled(
-    sockets.map(async (it) => enteredAt(await clusterAt(it, ONLY_AGENT_TIMEOUT_MS), it)),
+    sockets.map(async (it) => reachedThrough(await clusterAt(it, ONLY_AGENT_TIMEOUT_MS), it)),
   );
   const entered = outcomes.flatMap((it) => (it.status === "fulfilled" ? it.value : []));
   const failures = outcomes.flatMap((it) => (it.status === "rejected" ? asAppError(it.reason) : []));
   if (entered.length === 0) throw must(failures[0], "a socket");
   for (const { message } of failures) note(`An agent of this host was left out: ${message}`);
   // The store is left out, since its key and its credentials belong to the agents.
-  const { regions, global } = await fleetAround(entered, undefined, ONLY_AGENT_TIMEOUT_MS);
+  const { regions, global } = await discoverRemaining(entered, undefined, ONLY_AGENT_TIMEOUT_MS);
   return { regions, global };
 }
 
@@ -96,25 +96,29 @@ export async function discoverThrough(sockets: readonly string[]): Promise<Fleet
  * If the remembered fleet had no routers, queries the peers of the unreachable worker. Only they can report routers
  * that have been added since.
  */
-async function regionWithoutRouters(before: Fleet): Promise<Cluster | undefined> {
-  const [region] = Object.keys(before.regions);
-  return region === undefined || before.global.length > 0 ? undefined : findCluster(region, [], before);
+async function regionWithoutRouters(remembered: Fleet): Promise<Cluster | undefined> {
+  const [region] = Object.keys(remembered.regions);
+  return region === undefined || remembered.global.length > 0 ? undefined : findCluster(region, [], remembered);
 }
 
 /** Starts from the clusters that have already been queried, and discovers the rest of the fleet. */
-async function fleetAround(asked: readonly Cluster[], before: Fleet | undefined, timeoutMs: number): Promise<Fleet> {
+async function discoverRemaining(
+  asked: readonly Cluster[],
+  remembered: Fleet | undefined,
+  timeoutMs: number,
+): Promise<Fleet> {
   const [first] = asked;
   const find = async (name: string, apis: readonly string[]): Promise<Cluster> =>
     withUnheard(
-      asked.find((it) => it.name === name) ?? (await findCluster(name, apis, before)),
+      asked.find((it) => it.name === name) ?? (await findCluster(name, apis, remembered)),
       apis,
-      knownIn(before, name),
+      knownIn(remembered, name),
     );
   const global = await find(GLOBAL_CLUSTER, first?.routers ?? []);
   const published = await regionsAt(global, timeoutMs).catch((thrown: unknown) => {
-    if (before === undefined || !isUnreachable(thrown)) throw thrown;
+    if (remembered === undefined || !isUnreachable(thrown)) throw thrown;
   });
-  const named = published ?? new Map(Object.keys(before?.regions ?? {}).map((name) => [name, []]));
+  const named = published ?? new Map(Object.keys(remembered?.regions ?? {}).map((name) => [name, []]));
   for (const { name } of asked) if (name !== GLOBAL_CLUSTER && !named.has(name)) named.set(name, []);
   learnPublished(named);
   const regions = await Promise.all([...named].map(async ([name, apis]) => find(name, apis)));
@@ -150,15 +154,15 @@ function successorsIn(clusters: readonly Cluster[]): NonNullable<Fleet["successo
  * Queries the URL that the user gave. Behind a tunnel or a published port, the address that the agent advertises is
  * unreachable from here, or leads to another node. Later requests then keep using the given URL.
  */
-async function clusterOfGiven(api: string, timeoutMs: number): Promise<Cluster> {
-  const cluster = await clusterBehind(api, timeoutMs);
+async function clusterAtGivenUrl(api: string, timeoutMs: number): Promise<Cluster> {
+  const cluster = await clusterBehindTunnel(api, timeoutMs);
   const { nodeId, meta } = must(cluster.self, "the agent that has answered");
   // The advertised address is preferred if it works, because the given URL may be a load balancer.
-  return meta.api === api || (await nodeAt(meta.api)) === nodeId ? cluster : enteredAt(cluster, api);
+  return meta.api === api || (await nodeAt(meta.api)) === nodeId ? cluster : reachedThrough(cluster, api);
 }
 
 /** Routes all later requests for the responding agent through `api`. */
-function enteredAt(cluster: Cluster, api: string): Cluster {
+function reachedThrough(cluster: Cluster, api: string): Cluster {
   const { meta } = must(cluster.self, "the agent that has answered");
   reachThrough(meta.api, api);
   learnApi(meta.api, cluster.name);
@@ -170,19 +174,19 @@ function enteredAt(cluster: Cluster, api: string): Cluster {
  * Queries an agent. A tunnel's address is not in the agent's certificate, so after a name mismatch this retries with
  * the certificate's own names.
  */
-async function clusterBehind(api: string, timeoutMs: number): Promise<Cluster> {
-  const isOfName = (thrown: unknown): boolean =>
+async function clusterBehindTunnel(api: string, timeoutMs: number): Promise<Cluster> {
+  const mayBeNameMismatch = (thrown: unknown): boolean =>
     asAppError(thrown).code === "credential-refused" || messageOf(thrown).includes("altnames");
   try {
     return await clusterAt(api, timeoutMs);
   } catch (first) {
     let last = first;
-    for (const name of isOfName(first) ? await namesBehind(api) : []) {
+    for (const name of mayBeNameMismatch(first) ? await namesBehind(api) : []) {
       expectName(api, name);
       try {
         return await clusterAt(api, timeoutMs);
       } catch (thrown) {
-        if (!isOfName(thrown)) throw thrown;
+        if (!mayBeNameMismatch(thrown)) throw thrown;
         last = thrown;
       }
     }
@@ -211,8 +215,8 @@ async function onlyAgentAt(api: string): Promise<Fleet> {
   return cluster === GLOBAL_CLUSTER ? { regions: {}, global: agents } : { regions: { [cluster]: agents }, global: [] };
 }
 
-function knownIn(before: Fleet | undefined, name: string): readonly FleetAgent[] {
-  return (name === GLOBAL_CLUSTER ? before?.global : before?.regions[name]) ?? [];
+function knownIn(remembered: Fleet | undefined, name: string): readonly FleetAgent[] {
+  return (name === GLOBAL_CLUSTER ? remembered?.global : remembered?.regions[name]) ?? [];
 }
 
 /**
@@ -261,8 +265,8 @@ async function membersAt(api: string, timeoutMs: number, options: { signal?: Abo
 /**
  * Returns a cluster as the first responding agent sees it. If none responds, its last known agents are listed as down.
  */
-async function findCluster(name: string, apis: readonly string[], before: Fleet | undefined): Promise<Cluster> {
-  const known = knownIn(before, name);
+async function findCluster(name: string, apis: readonly string[], remembered: Fleet | undefined): Promise<Cluster> {
+  const known = knownIn(remembered, name);
   const answered = new AbortController();
   const asked = [...new Set([...apis, ...known.map(({ api }) => api)])].slice(0, ASKED_MAX).map(async (api) => {
     const found = await clusterAt(api, TIMEOUT_MS, answered.signal);
@@ -274,7 +278,7 @@ async function findCluster(name: string, apis: readonly string[], before: Fleet 
   } catch {
     // If the command needs this cluster, it will hit the same errors and report them.
     const down = known.length > 0 ? known : apis.map((api) => ({ name: new URL(api).host, api }));
-    return { name, up: [], down, store: before?.checkpoints_by_cluster?.[name], routers: [], answered: undefined };
+    return { name, up: [], down, store: remembered?.checkpoints_by_cluster?.[name], routers: [], answered: undefined };
   } finally {
     answered.abort();
   }

@@ -15,11 +15,11 @@ export async function fleetInFiles(path: string | undefined): Promise<Fleet> {
   if (path === undefined) return readFleet();
   const file = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true ? join(path, "fleet.json") : path;
   // Both formats can be named `fleet.json`, but only a fleet directory's file has the key `machines`.
-  const isPlan =
+  const isFleetDirectory =
     basename(file) === "fleet.json" &&
     existsSync(file) &&
     "machines" in Object(readJsonFile(file, { code: "config-invalid" }));
-  if (!isPlan) return readFleet(file);
+  if (!isFleetDirectory) return readFleet(file);
   // This large package is loaded on demand, because most commands do not need it.
   const { FleetDir } = await import("@patina/provisioning");
   return new FleetDir(dirname(file)).agents();
@@ -29,7 +29,7 @@ export async function fleetInFiles(path: string | undefined): Promise<Fleet> {
  * If the user's certificate directory `identity` is inside this fleet's directory, returns the checkpoint store and key
  * file found there.
  */
-export async function storeBeside(identity: string | undefined, fleet: Fleet): Promise<StoreLocation | undefined> {
+export async function storeOfIdentity(identity: string | undefined, fleet: Fleet): Promise<StoreLocation | undefined> {
   if (identity === undefined) return undefined;
   const [key, plan] = [join(identity, "../checkpoint-key.json"), join(identity, "../fleet.json")];
   const [keyFile, isAnyDown] = [existsSync(key) ? key : undefined, Object.keys(fleet.successors ?? {}).length > 0];

@@ -4,9 +4,9 @@
  * ops/guide/operate/monitoring.md#on-a-host.
  */
 import { AppError, asAppError } from "@patina/base";
-import { entrancesOf, type Fleet, GLOBAL_CLUSTER, noFleetAt, noteEntrance } from "@patina/operator";
+import { entryAgentsOf, type Fleet, GLOBAL_CLUSTER, noFleetAt, rememberEntryAgent } from "@patina/operator";
 import { note } from "../output.js";
-import { discoverThrough } from "./discover.js";
+import { discoverThroughSockets } from "./discover.js";
 import { isAgentHost, localSockets } from "./local-agent.js";
 
 const CHECK_AGENT =
@@ -17,13 +17,13 @@ const ONLY_READING =
 /** Throws `fleet-unknown` if there is no socket. */
 export async function fleetOfHost(): Promise<Fleet> {
   const sockets = localSockets().map(({ url }) => url);
-  if (sockets.length === 0) throw onAgentHost(`${CHECK_AGENT} Or name another agent with --addr.`);
-  const fleet = await discoverThrough(sockets).catch((thrown: unknown) => {
+  if (sockets.length === 0) throw noFleetError(`${CHECK_AGENT} Or name another agent with --addr.`);
+  const fleet = await discoverThroughSockets(sockets).catch((thrown: unknown) => {
     const { code, message } = asAppError(thrown);
     throw new AppError(code, message, { cause: thrown, hint: CHECK_AGENT });
   });
-  noteEntrance(fleet);
-  const clusters = entrancesOf(fleet).map(({ cluster }) => cluster);
+  rememberEntryAgent(fleet);
+  const clusters = entryAgentsOf(fleet).map(({ cluster }) => cluster);
   if (fleet.global.length > 0 && !clusters.includes(GLOBAL_CLUSTER))
     note(
       `Reading through this host's worker, which has only the data of ${clusters.join(", ")}. For other regions, use a router's host.`,
@@ -32,12 +32,12 @@ export async function fleetOfHost(): Promise<Fleet> {
 }
 
 /** Returns the error for a command that found no fleet, and is not allowed to use the local sockets. */
-export function notThroughSockets(): AppError {
-  return onAgentHost(ONLY_READING);
+export function socketsNotAllowedError(): AppError {
+  return noFleetError(ONLY_READING);
 }
 
 /** Returns a `fleet-unknown` error. The given hint replaces the usual one only on a host that has agents. */
-function onAgentHost(hint: string): AppError {
+function noFleetError(hint: string): AppError {
   const unnamed = noFleetAt();
   return isAgentHost() ? new AppError(unnamed.code, unnamed.message, { hint }) : unnamed;
 }

@@ -7,7 +7,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { AppError } from "@patina/base";
 import { GLOBAL_CLUSTER, hasLocalFleet, readFleet } from "@patina/operator";
-import { USUAL } from "@patina/provisioning";
+import { DEFAULT_DIRECTORIES } from "@patina/provisioning";
 
 /**
  * Returns the URL of this host's worker, or else of the first worker of the `npm start` fleet. The user's context is
@@ -47,5 +47,5 @@ function localClusters(): string[] | undefined {
 
 /** PATINA_DATA_DIR is needed on hosts that joined with a custom `--data` directory. */
 function dataDir(): string {
-  return process.env["PATINA_DATA_DIR"] ?? USUAL.data;
+  return process.env["PATINA_DATA_DIR"] ?? DEFAULT_DIRECTORIES.data;
 }

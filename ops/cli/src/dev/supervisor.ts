@@ -28,7 +28,7 @@ interface Child {
 export class Supervisor {
   readonly #children: ReadonlyMap<string, Child>;
   #isStopping = false;
-  #tell: ((text: string) => void) | undefined;
+  #report: ((text: string) => void) | undefined;
 
   constructor({ agents }: Layout) {
     this.#children = new Map(
@@ -44,8 +44,8 @@ export class Supervisor {
   }
 
   /** Starts reporting each agent that exits on its own, and again when that agent is ready. */
-  tellRestarts(tell: (text: string) => void): void {
-    this.#tell = tell;
+  reportRestarts(report: (text: string) => void): void {
+    this.#report = report;
   }
 
   start(name: string): void {
@@ -69,14 +69,14 @@ export class Supervisor {
   async stop(name: string): Promise<void> {
     const child = this.#child(name);
     child.wanted = "stopped";
-    await this.#end(child, "SIGTERM");
+    await this.#terminate(child, "SIGTERM");
   }
 
   /** Kills the agent with SIGKILL. It stays down until `start` is called. */
   async kill(name: string): Promise<void> {
     const child = this.#child(name);
     child.wanted = "stopped";
-    await this.#end(child, "SIGKILL");
+    await this.#terminate(child, "SIGKILL");
   }
 
   /** Stops the regions first, so that their last changes still reach the global tier. */
@@ -112,7 +112,7 @@ export class Supervisor {
       child.process = undefined;
       if (child.wanted === "stopped" || this.#isStopping) return;
       child.failure = `${agent.name} exited (${signal ?? `status ${status}`}): ${lastLines(agent.log)}`;
-      this.#tell?.(`${agent.name} exited (${signal ?? `status ${status}`}), and is being restarted`);
+      this.#report?.(`${agent.name} exited (${signal ?? `status ${status}`}), and is being restarted`);
       setTimeout(() => {
         if (child.wanted === "running" && child.process === undefined && !this.#isStopping) this.#restart(child);
       }, RESTART_AFTER_MS);
@@ -120,14 +120,14 @@ export class Supervisor {
   }
 
   #restart(child: Child): void {
-    const [{ name, log }, tell] = [child.agent, this.#tell];
+    const [{ name, log }, report] = [child.agent, this.#report];
     const logged = existsSync(log) ? statSync(log).size : 0;
     this.#spawn(child);
-    if (tell === undefined) return;
+    if (report === undefined) return;
     this.#readyOne(child)
-      .then(() => tell(`${name} is ready again${originIn(readFileSync(log).subarray(logged).toString())}`))
+      .then(() => report(`${name} is ready again${restoreNoteIn(readFileSync(log).subarray(logged).toString())}`))
       .catch((thrown: unknown) =>
-        child.wanted === "running" && !this.#isStopping ? tell(messageOf(thrown)) : undefined,
+        child.wanted === "running" && !this.#isStopping ? report(messageOf(thrown)) : undefined,
       );
   }
 
@@ -143,7 +143,7 @@ export class Supervisor {
     throw new AppError("agent-unreachable", `${child.agent.name} is not ready: ${lastLines(child.agent.log)}`);
   }
 
-  async #end(child: Child, signal: "SIGTERM" | "SIGKILL"): Promise<void> {
+  async #terminate(child: Child, signal: "SIGTERM" | "SIGKILL"): Promise<void> {
     const running = child.process;
     if (running === undefined) return;
     const ended = new Promise<void>((resolve) => running.once("exit", () => resolve()));
@@ -156,7 +156,7 @@ export class Supervisor {
 }
 
 /** Returns a remark if the agent's log shows that it restored itself from a checkpoint, or "" otherwise. */
-function originIn(log: string): string {
+function restoreNoteIn(log: string): string {
   const line = log.split("\n").findLast((it) => it.includes("this node starts from a checkpoint"));
   const checkpoint = /"checkpoint":"([^"]+)"/.exec(line ?? "")?.[1];
   return checkpoint === undefined ? "" : `: it has restored itself from checkpoint ${checkpoint}`;
@@ -165,6 +165,6 @@ function originIn(log: string): string {
 /** The last lines of an agent's log, which say why it exited. */
 function lastLines(path: string): string {
   const lines = readFileSync(path, "utf8").trimEnd().split("\n");
-  const said = lines.slice(-6).filter((line) => !line.startsWith("{"));
-  return said.length > 0 ? said.join("\n  ") : (lines.at(-1) ?? "(no output)");
+  const plainLines = lines.slice(-6).filter((line) => !line.startsWith("{"));
+  return plainLines.length > 0 ? plainLines.join("\n  ") : (lines.at(-1) ?? "(no output)");
 }

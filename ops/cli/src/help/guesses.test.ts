@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { programFor } from "../program.js";
 import { parsed } from "../testing/idle-program.js";
-import { withObviousMeaning } from "./guesses.js";
+import { expandShorthands } from "./guesses.js";
 
 async function answerTo(line: string): Promise<string> {
   let said = "";
@@ -41,7 +41,7 @@ test("a typo keeps its suggestion, and any other word leads to the help", async 
 });
 
 test("apps and workers alone give their lists, and version the version", async () => {
-  const meant = (line: string): string[] => withObviousMeaning(["node", "patina", ...line.split(" ")]).slice(2);
+  const meant = (line: string): string[] => expandShorthands(["node", "patina", ...line.split(" ")]).slice(2);
   expect((await parsed(meant("apps"))).path).toBe("patina apps list");
   expect(await parsed(meant("workers --region iad"))).toMatchObject({ path: "patina workers list" });
   expect(["apps --help", "workers drain a", "version"].map(meant)).toEqual([

@@ -31,7 +31,7 @@ const PREFIX_CHARS_MIN = 4;
 /**
  * Expands unambiguous read-only shorthands: `version` becomes `--version`, and a bare `apps` or `workers` gets `list`.
  */
-export function withObviousMeaning(argv: readonly string[]): string[] {
+export function expandShorthands(argv: readonly string[]): string[] {
   const [node = "", script = "", first = "", ...rest] = argv;
   if (first === "version") return [node, script, "--version", ...rest];
   const isBare = (rest[0] ?? "-").startsWith("-") && !rest.includes("--help") && !rest.includes("-h");
@@ -48,11 +48,11 @@ export function withGuess(command: Command, error: string): string {
     return `error: status describes the whole fleet, and takes no name\nDid you mean:\n  ${withApp("patina apps explain APP", word)}\n  patina workers list`;
   const unknown = `error: unknown command '${word}'`;
   if (!error.startsWith(unknown)) return error;
-  const meant = meantBy(command, word.toLowerCase())
+  const meant = suggestionsFor(command, word.toLowerCase())
     .slice(0, SHOWN_MAX)
     .map((it) => withApp(it, next));
-  const said = meant.length === 0 ? error : `${unknown}\nDid you mean:${meant.map((it) => `\n  ${it}`).join("")}`;
-  return `${said}\n\`${pathOf(command)} --help\` lists the commands.`;
+  const message = meant.length === 0 ? error : `${unknown}\nDid you mean:${meant.map((it) => `\n  ${it}`).join("")}`;
+  return `${message}\n\`${pathOf(command)} --help\` lists the commands.`;
 }
 
 /** Fills in the name that the user typed, unless it is a flag or would need quoting. */
@@ -60,7 +60,7 @@ function withApp(guess: string, typed = ""): string {
   return /^\w[\w.:-]*$/.test(typed) ? guess.replace("APP", typed) : guess;
 }
 
-function meantBy(command: Command, word: string): string[] {
+function suggestionsFor(command: Command, word: string): string[] {
   const below = (parent: Command): Command[] => listedIn(parent).flatMap((child) => [child, ...below(child)]);
   const pathsOf = (isMeant: (name: string) => boolean): string[] =>
     below(command).flatMap((it) => (isMeant(it.name()) ? pathOf(it) : []));

@@ -50,7 +50,7 @@ export function destructive(command: Command, { needsYes, onlyWith }: Rule = {})
 }
 
 /** Treats a missing `--yes` as `--dry-run`, for commands that are defined with `needsYes`. */
-export function withoutYesDry<Flags extends DestructiveFlags>(flags: Flags): Flags & { readonly dryRun: boolean } {
+export function dryRunUnlessYes<Flags extends DestructiveFlags>(flags: Flags): Flags & { readonly dryRun: boolean } {
   return { ...flags, dryRun: flags.dryRun === true || flags.yes !== true };
 }
 
@@ -58,7 +58,7 @@ export function withoutYesDry<Flags extends DestructiveFlags>(flags: Flags): Fla
  * Prints the plan, counts down if necessary, and returns whether to proceed. Use it for commands that print their own
  * result in a dry run.
  */
-export async function planned({ dryRun, yes }: DestructiveFlags, plan: readonly string[]): Promise<boolean> {
+export async function announcePlan({ dryRun, yes }: DestructiveFlags, plan: readonly string[]): Promise<boolean> {
   note([pc.bold("Plan:"), ...plan.map((line) => `  ${line}`)].join("\n"));
   if (dryRun === true) return false;
   if (yes !== true) await countDownOnTerminal("--yes");
@@ -70,8 +70,8 @@ export async function planned({ dryRun, yes }: DestructiveFlags, plan: readonly 
  * Like `announcePlan`, for commands whose dry run has no result other than the plan. With `-o json`, a dry run prints
  * the plan as JSON.
  */
-export async function confirmed(flags: DestructiveFlags, plan: readonly string[]): Promise<boolean> {
-  if (await planned(flags, plan)) return true;
+export async function confirmPlan(flags: DestructiveFlags, plan: readonly string[]): Promise<boolean> {
+  if (await announcePlan(flags, plan)) return true;
   if (flags.output === "json") printJson({ dry_run: true, plan }, 2);
   note(UNCHANGED);
   return false;

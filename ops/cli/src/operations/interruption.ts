@@ -9,18 +9,18 @@ import { note } from "../output.js";
  * Signals within this time count as one. Under `npm start` and `npx`, each Ctrl-C arrives twice: from the terminal and
  * from npm.
  */
-const ECHO_WITHIN_MS = 500;
+const DUPLICATE_SIGNAL_MS = 500;
 const LAST_STEP_WITHIN_MS = 2000;
 
 let pending: { readonly text: string; readonly lastStep: (() => Promise<void>) | undefined } | undefined;
 
 /** Calls `handle` on the first Ctrl-C. Returns a function that removes the handler. */
 export function onCtrlC(handle: () => void): () => void {
-  let echoing: NodeJS.Timeout | undefined;
+  let duplicateTimer: NodeJS.Timeout | undefined;
   const stopListening = (): void => void process.off("SIGINT", listener);
   const listener = (): void => {
-    if (echoing !== undefined) return;
-    echoing = setTimeout(stopListening, ECHO_WITHIN_MS).unref();
+    if (duplicateTimer !== undefined) return;
+    duplicateTimer = setTimeout(stopListening, DUPLICATE_SIGNAL_MS).unref();
     handle();
   };
   process.on("SIGINT", listener);
@@ -40,11 +40,11 @@ export function onInterrupt(text: string, lastStep?: () => Promise<void>): void 
 
 function interrupt(stopListening: () => void): void {
   note(`\nInterrupted. ${pending?.text ?? ""}`);
-  const end = (): void => {
+  const exit = (): void => {
     stopListening();
     process.kill(process.pid, "SIGINT");
   };
-  if (pending?.lastStep === undefined) return end();
-  setTimeout(end, LAST_STEP_WITHIN_MS);
-  pending.lastStep().then(end, end);
+  if (pending?.lastStep === undefined) return exit();
+  setTimeout(exit, LAST_STEP_WITHIN_MS);
+  pending.lastStep().then(exit, exit);
 }

@@ -17,7 +17,7 @@ import { onInterrupt } from "./interruption.js";
 /** Agents truncate longer reasons anyway, and would reject a request with a huge header. */
 const REASON_CHARS_MAX = 300;
 const ASKED_MAX = 5;
-const ANSWER_WITHIN_MS = 3000;
+const TIMEOUT_MS = 3000;
 
 export interface OperationFlags {
   readonly reason?: string;
@@ -47,7 +47,7 @@ export function userAtHost(): string {
   }
 }
 
-interface End {
+interface EventOutcome {
   readonly outcome: "done" | "failed" | "interrupted";
   readonly detail?: string;
 }
@@ -55,7 +55,7 @@ interface End {
 /** An audit event whose outcome only the command knows. A failure to record the event never stops the work. */
 export class ReportedEvent {
   readonly #apis: readonly string[];
-  readonly #deed: { readonly action: ReportedAction; readonly subject: string };
+  readonly #event: { readonly action: ReportedAction; readonly subject: string };
   #agent: PatinaClient | undefined;
 
   constructor(fleet: Fleet, cluster: string, action: ReportedAction, subject: string) {
@@ -63,7 +63,7 @@ export class ReportedEvent {
     const isWithoutRouters = cluster === GLOBAL_CLUSTER && fleet.global.length === 0;
     const agents = isWithoutRouters ? Object.values(fleet.regions).flat() : agentsOfCluster(fleet, cluster);
     this.#apis = agents.map(({ api }) => api);
-    this.#deed = { action, subject };
+    this.#event = { action, subject };
   }
 
   /**
@@ -73,29 +73,32 @@ export class ReportedEvent {
   async begin(ifInterrupted: string): Promise<void> {
     const found = new AbortController();
     const asked = this.#apis.slice(0, ASKED_MAX).map(async (api) => {
-      const client = new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS });
+      const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
       await client.call(API.getLiveness, { signal: found.signal });
       return client;
     });
     this.#agent = await Promise.any(asked).catch(() => undefined); // A cluster that is down keeps no record.
     found.abort();
-    await this.#tell({});
-    onInterrupt(ifInterrupted, async () => this.#tell({ outcome: "interrupted" }));
+    await this.#report({});
+    onInterrupt(ifInterrupted, async () => this.#report({ outcome: "interrupted" }));
   }
 
   /** Runs `work`, and records its outcome if `begin` has been called by then. */
-  async around<T>(work: () => Promise<T>, endOf: (result: T) => End = () => ({ outcome: "done" })): Promise<T> {
+  async around<T>(
+    work: () => Promise<T>,
+    outcomeOf: (result: T) => EventOutcome = () => ({ outcome: "done" }),
+  ): Promise<T> {
     const result = await work().catch(async (thrown: unknown) => {
-      await this.#tell({ outcome: "failed", detail: messageOf(thrown) });
+      await this.#report({ outcome: "failed", detail: messageOf(thrown) });
       throw thrown;
     });
-    await this.#tell(endOf(result));
+    await this.#report(outcomeOf(result));
     return result;
   }
 
-  async #tell(end: Partial<End>): Promise<void> {
+  async #report(end: Partial<EventOutcome>): Promise<void> {
     await this.#agent
-      ?.call(API.reportEvent, { body: { ...this.#deed, ...end } })
+      ?.call(API.reportEvent, { body: { ...this.#event, ...end } })
       .catch((thrown: unknown) => note(pc.dim(`\`patina events\` may not show this operation: ${messageOf(thrown)}`)));
   }
 }

@@ -1,6 +1,6 @@
 /** Routers and workers of the last release resolve apps beside those of this checkout, in both directions, also after moves between them. */
 import { must } from "@patina/base";
-import { lastingOpenMoves, moveMachine } from "@patina/operator";
+import { persistentOpenMoves, moveMachine } from "@patina/operator";
 import { buildRelease, DEFAULT_APP, type Host, hasRelease, LAST_RELEASE, Observer } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { agentsIn, startQuietFleet, untilConsistent } from "../testing/fleets.js";
@@ -37,7 +37,7 @@ test.skipIf(!hasRelease(LAST_RELEASE))(
           }),
         );
       }
-      expect(await lastingOpenMoves(agentsIn(fleet), 0)).toEqual({ settled: [], open: [], unread: [] });
+      expect(await persistentOpenMoves(agentsIn(fleet), 0)).toEqual({ settled: [], open: [], unread: [] });
       for (const observer of observers) await observer.untilRight();
       for (const observer of observers) expect(await observer.stop()).toMatchObject({ silentSeconds: 0 });
     }

@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
-import { lastingOpenMoves, moveMachine, settleMoves } from "@patina/operator";
+import { persistentOpenMoves, moveMachine, settleMoves } from "@patina/operator";
 import { type Fleet, type Machine, Observer, outputOf, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { agentsIn, startQuietFleet } from "../testing/fleets.js";
@@ -173,7 +173,7 @@ describe("moves", { timeout: 180_000 }, () => {
     await expect(moveRow("reused", "iad-1")).rejects.toMatchObject({ code: "row-absent" });
     await fleet.machines.register([reused]);
     await expectRight();
-    expect(await lastingOpenMoves(agentsIn(fleet), 0)).toMatchObject({ open: [] });
+    expect(await persistentOpenMoves(agentsIn(fleet), 0)).toMatchObject({ open: [] });
   });
 
   test("after a week, a note that outlives newer ones hides nothing, and keeps no id", async () => {

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { must, parseHoldings } from "@patina/base";
 import { type ObjectStore, openCheckpointStore, takeCheckpoint } from "@patina/checkpoint";
 import { Database } from "@patina/sqlite";
-import { SqliteStore, takeImage } from "@patina/database";
+import { ReplicatedDatabase, takeImage } from "@patina/database";
 import { newBytes, newDbId } from "@patina/system";
 import { type Fleet, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -158,15 +158,21 @@ async function takeForged(objects: ObjectStore, database: string, by: string): P
   const meta = (key: string) => String(db.prepare("SELECT value FROM _patina_meta WHERE key = ?").pluck().get(key));
   const [node, generation, schemaSql] = [meta("node"), Number(meta("generation")), meta("schema")];
   db.close();
-  const store = new SqliteStore({ path: database, cluster: { name: "iad", generation }, node, newDbId, schemaSql });
+  const forger = new ReplicatedDatabase({
+    path: database,
+    cluster: { name: "iad", generation },
+    node,
+    newDbId,
+    schemaSql,
+  });
   for (let cpus = 1n; cpus <= 50n; cpus++) {
-    const [outcome] = store.commit(
+    const [outcome] = forger.commit(
       [{ kind: "rows", rows: [{ table: "machines", values: { id: "forged", app: "a", cpus } }] }],
       Date.now(),
     );
     expect(outcome?.ok).toBe(true);
   }
-  store.close();
+  forger.close();
   const image = `${database}.image`;
   const { holdings, hlc, ...facts } = await takeImage(database, image);
   const origin = must(Object.keys(holdings)[0], "an origin");

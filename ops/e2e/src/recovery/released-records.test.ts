@@ -8,7 +8,7 @@ import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { openObjectStore, readLostWrites } from "@patina/checkpoint";
 import { Database } from "@patina/sqlite";
-import { readOutages, SqliteStore } from "@patina/database";
+import { readOutages, ReplicatedDatabase } from "@patina/database";
 import { newDbId } from "@patina/system";
 import { outputOf } from "@patina/testkit";
 import { afterAll, expect, onTestFinished, test } from "vitest";
@@ -35,14 +35,14 @@ test("a worker's database keeps its rows, its outages and an adoption order that
   const schemaSql = db.prepare("SELECT value FROM _patina_meta WHERE key = 'schema'").pluck().get() as string;
   db.close();
   const cluster = { name: "iad", generation: 1 };
-  const store = new SqliteStore({ path, cluster, node: worker.node, worker: "iad-1", newDbId, schemaSql });
-  onTestFinished(() => store.close());
-  expect(store.read("SELECT id FROM machines ORDER BY id").flat()).toEqual(["m1", "m3"]);
-  expect(readOutages((sql, params) => store.read(sql, params), "worker")).toMatchObject([
+  const database = new ReplicatedDatabase({ path, cluster, node: worker.node, worker: "iad-1", newDbId, schemaSql });
+  onTestFinished(() => database.close());
+  expect(database.read("SELECT id FROM machines ORDER BY id").flat()).toEqual(["m1", "m3"]);
+  expect(readOutages((sql, params) => database.read(sql, params), "worker")).toMatchObject([
     { names: ["iad-3"], away: ["iad-3"], isStopped: false, times: 1, downMs: 1_798_696_511_610 },
     { names: ["iad-2"], away: ["iad-2"], isStopped: false, times: 1, downMs: 1_798_696_525_641 },
   ]);
-  expect(Object.keys(store.orders.of("iad-3"))).toContain("adoption/92ea690d8a15ec15e2981e771e32bcd9");
+  expect(Object.keys(database.orders.of("iad-3"))).toContain("adoption/92ea690d8a15ec15e2981e771e32bcd9");
 });
 
 test("a restore brings back the write of a checkpoint that is noted as ahead", { timeout: 120_000 }, async () => {

@@ -17,7 +17,7 @@ import {
   memberNameOf,
   openAuthorityFile,
   readJoinToken,
-  signApplication,
+  signEnrolmentRequest,
   signJoinToken,
 } from "@patina/security";
 import { newNodeId } from "@patina/system";
@@ -65,7 +65,7 @@ async function call(path: string, more: { identity?: KeyPair; body?: () => Promi
 /** Applies from this process, whose address is 127.0.0.1. */
 async function apply(wanted: { token?: string; name?: string; address?: string }): Promise<unknown> {
   const application = { token, name: "applicant", address: "127.0.0.1", ...wanted };
-  return call(API.enrol.path, { body: async () => signApplication(application, await createMemberKey()) });
+  return call(API.enrol.path, { body: async () => signEnrolmentRequest(application, await createMemberKey()) });
 }
 
 async function tokenBy(authority: Authority, more: object = {}): Promise<string> {

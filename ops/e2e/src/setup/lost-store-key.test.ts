@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { newKeyRing, openObjectStore } from "@patina/checkpoint";
-import { FleetDir, machineFileOf } from "@patina/provisioning";
+import { FleetDir, joinBundleFor } from "@patina/provisioning";
 import { newBytes } from "@patina/system";
 import { afterEach, beforeEach, expect, test } from "vitest";
 
@@ -21,7 +21,7 @@ beforeEach(async () => {
 });
 afterEach(() => rmSync(fleet.dir, { recursive: true }));
 
-const hostConfig = async (): Promise<string> => (await machineFileOf(fleet, fleet.read(), HOST)).config;
+const hostConfig = async (): Promise<string> => (await joinBundleFor(fleet, fleet.read(), HOST)).config;
 
 test("a key under its temporary name is adopted while the fleet has no hosts", async () => {
   const key = readFileSync(fleet.keys.pathFor(store), "utf8");

@@ -1,6 +1,6 @@
 /** Calls an agent, and checks each answer against the OpenAPI document that this agent serves. */
 import { must } from "@patina/base";
-import { type Addressed, type Answer, API, NDJSON, type Route, urlOf } from "@patina/contract";
+import { type UrlParameters, type Answer, API, NDJSON, type Route, urlOf } from "@patina/contract";
 import { expectThat, type Host } from "@patina/testkit";
 import { Ajv2020 } from "ajv/dist/2020.js";
 
@@ -15,7 +15,7 @@ interface Document {
   readonly components: object;
 }
 
-export interface Asked extends Addressed {
+export interface Asked extends UrlParameters {
   readonly body?: unknown;
   /** A body of another type than JSON. */
   readonly text?: string;

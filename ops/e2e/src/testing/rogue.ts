@@ -43,7 +43,7 @@ export async function startRogue(fleet: Fleet): Promise<Rogue> {
   // The agent has made this process a member towards all others.
   actAsOperator(fleet.host("global-1").api, "global", fleet.identity);
   return {
-    origin: agent.store.origin,
+    origin: agent.database.origin,
     write: async (row) => {
       const outcome = await agent.write({ kind: "rows", rows: [row] });
       if (!outcome.ok) throw outcome.error;

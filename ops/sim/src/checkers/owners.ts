@@ -7,9 +7,9 @@ import type { World } from "../world/world.js";
 
 /** O1 and O2, at the end: the row shows its latest epoch, and two owners of one epoch are on record. */
 export function checkOwners({ history, core }: World): string[] {
-  const store = must(core[0]?.store, "a running node's store");
-  if (history.forked.size > 0 || history.hasLostRows || !store.isComplete) return [];
-  const holdings = store.holdings();
+  const database = must(core[0]?.database, "a running node's store");
+  if (history.forked.size > 0 || history.hasLostRows || !database.isComplete) return [];
+  const holdings = database.holdings();
   const findings: string[] = [];
   for (const states of history.states("leases")) {
     const held = states.filter(({ stamp }) => (holdings.get(stamp.origin)?.head ?? 0) >= stamp.version);
@@ -19,11 +19,11 @@ export function checkOwners({ history, core }: World): string[] {
     const owners = new Set(latest.flatMap(({ owner, text }) => (text === undefined ? [] : [owner])));
     const key = states[0]?.key ?? "";
     if (owners.size === 0) continue;
-    const shown = store.ownership("leases", [key]);
+    const shown = database.ownership("leases", [key]);
     if (shown?.epoch !== epoch) findings.push(`O1: lease ${key} shows epoch ${shown?.epoch ?? "none"} of ${epoch}`);
     if (!owners.has(shown?.owner)) findings.push(`O2: lease ${key} shows an owner of no such epoch`);
     const isDoubted = core.some((machine) =>
-      machine.store?.owners.conflicts().doubtful.some((row) => row.key[0] === key && row.epoch === epoch),
+      machine.database?.owners.conflicts().doubtful.some((row) => row.key[0] === key && row.epoch === epoch),
     );
     const wasDeleted = latest.some(({ text }) => text === undefined); // That ends the doubt.
     if (owners.size > 1 && !isDoubted && !wasDeleted && !history.lostConflicts.has(`${key}@${epoch}`))

@@ -24,11 +24,11 @@ type Writes = readonly AcknowledgedWrite[];
 
 export function acknowledge(
   before: Writes,
-  store: ExploredStore,
+  database: ExploredStore,
   { hlc, origin, version }: Change,
   written: readonly WrittenText[],
 ): Writes {
-  const held = before.filter((it) => holds(store.holdings().get(it.origin), it.version));
+  const held = before.filter((it) => holds(database.holdings().get(it.origin), it.version));
   const made = written.map(({ key, text, replaced }) => {
     const saw = [replaced, ...held.filter((it) => it.key === key).map((it) => it.text)];
     return { key, text, saw, epoch: 0, hlc, origin, version, isLossAllowed: false, isLate: false };
@@ -36,9 +36,9 @@ export function acknowledge(
   return [...before, ...made];
 }
 
-export function markLate(writes: Writes, store: ExploredStore): Writes {
-  const { horizon } = store.deletions;
+export function markLate(writes: Writes, database: ExploredStore): Writes {
+  const { horizon } = database.deletions;
   const isLate = ({ hlc, origin, version }: AcknowledgedWrite): boolean =>
-    hlc <= horizon && !holds(store.holdings().get(origin), version) && !store.members.copies().includes(origin);
+    hlc <= horizon && !holds(database.holdings().get(origin), version) && !database.members.copies().includes(origin);
   return horizon === 0n ? writes : writes.map((it) => (!it.isLate && isLate(it) ? { ...it, isLate: true } : it));
 }

@@ -6,18 +6,18 @@ import type { World } from "./world.js";
 
 /** Returns the problems, the worst first. */
 export function problemsOf(world: World): string[] {
-  const up = world.nodes.flatMap(({ i, store, agent }) => (store && agent ? [{ i, store, agent }] : []));
+  const up = world.nodes.flatMap(({ i, database, agent }) => (database && agent ? [{ i, database, agent }] : []));
   const problems: string[] = [];
-  const rows = up.map(({ store }) => rowsOf(store));
+  const rows = up.map(({ database }) => rowsOf(database));
   if (new Set(rows).size > 1)
     problems.push(`rows differ: ${rows.map((text, k) => `${up[k]?.i ?? ""}[${text}]`).join(" ")}`);
-  const held = up.map(({ store }) => heldBy(store));
+  const held = up.map(({ database }) => heldBy(database));
   if (new Set(held).size > 1) problems.push(`holdings differ: ${held.join(" | ")}`);
-  if (up.some(({ store }) => !store.isComplete)) problems.push("something is owed for good");
-  else if (new Set(up.map(({ store }) => store.comparableDigest())).size > 1) problems.push("digests differ");
+  if (up.some(({ database }) => !database.isComplete)) problems.push("something is owed for good");
+  else if (new Set(up.map(({ database }) => database.comparableDigest())).size > 1) problems.push("digests differ");
   if (up.some(({ agent }) => !agent.hasSynced)) problems.push("a member has never caught up");
   if (world.unanswered.size > 0) problems.push("a write was never answered");
-  problems.push(...up.flatMap(({ i, store }) => writesMissingAt(world, i, store)));
+  problems.push(...up.flatMap(({ i, database }) => writesMissingAt(world, i, database)));
   const alarm = mayDiffer(world) ? /store-failed|doubled/ : /divergence|store-failed|doubled/;
   const alarms = [...new Set(world.events.filter((it) => alarm.test(it)))];
   if (alarms.length > 0) problems.push(`alarms: ${alarms.join(" ")}`);
@@ -76,8 +76,8 @@ export function rowsOf({ seen }: ExploredStore): string {
     .join();
 }
 
-export function heldBy(store: ExploredStore): string {
-  const held = [...store.holdings()].map(
+export function heldBy(database: ExploredStore): string {
+  const held = [...database.holdings()].map(
     ([origin, { head, gaps }]) =>
       `${Number.parseInt(origin.slice(0, 32), 16) - 1}.${Number(origin.slice(-3))}:${head}${gaps.isEmpty ? "" : `-${gaps.toString()}`}`,
   );

@@ -41,9 +41,9 @@ export function choicesOf(world: World, scope: Scope): string[] {
 type Left = (word: string) => boolean;
 
 function writes({ nodes }: World, { writers, keys = ["a"], transactions = [] }: Scope, left: Left): string[] {
-  return nodes.flatMap(({ i, store }) => {
-    if (store === undefined || writers?.includes(i) === false) return [];
-    const isThere = (key: string): boolean => store.seen.get(`t/${key}`)?.text !== undefined;
+  return nodes.flatMap(({ i, database }) => {
+    if (database === undefined || writers?.includes(i) === false) return [];
+    const isThere = (key: string): boolean => database.seen.get(`t/${key}`)?.text !== undefined;
     return [
       ...(left("write") ? keys.map((key) => `write ${i} ${key}`) : []),
       ...(left("pair") ? [`pair ${i}`] : []),
@@ -68,7 +68,7 @@ function conversations({ nodes, queues }: World, left: Left): string[] {
 function faults(world: World, { faulty }: Scope, left: Left): string[] {
   const { nodes, queues } = world;
   const steps: string[] = [];
-  for (const { i, isUp, store, copy, absence } of nodes) {
+  for (const { i, isUp, database, copy, absence } of nodes) {
     const isFaulty = faulty?.includes(i) !== false;
     if (isFaulty && absence !== "retired" && left("alone")) steps.push(`alone ${i}`);
     if (absence === "spare" && left("join")) steps.push(`join ${i}`);
@@ -83,11 +83,11 @@ function faults(world: World, { faulty }: Scope, left: Left): string[] {
     if (!isUp && left("retire") && others.length > 1) steps.push(`retire ${i}`);
     if (isUp && left("copy")) steps.push(`copy ${i}`);
     if (copy !== undefined && left("back")) steps.push(`back ${i}`);
-    if (isUp && left("crash")) steps.push(`crash ${i}`, ...(store?.isDurable === false ? [`powerloss ${i}`] : []));
+    if (isUp && left("crash")) steps.push(`crash ${i}`, ...(database?.isDurable === false ? [`powerloss ${i}`] : []));
     if (isUp && left("stop")) steps.push(`stop ${i}`);
     if (!isUp) steps.push(`start ${i}`);
     if (left("evict")) steps.push(...others.filter((j) => !isUp || world.isCut(i, j)).map((j) => `evict ${j} ${i}`));
-    if (isUp && left("image") && store?.isComplete === true) steps.push(`image ${i}`);
+    if (isUp && left("image") && database?.isComplete === true) steps.push(`image ${i}`);
     if (left("lose")) steps.push(`lose ${i}`);
   }
   if (left("cut"))

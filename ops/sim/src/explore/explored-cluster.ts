@@ -34,10 +34,10 @@ function begin({ members, spare = 0, begin: steps = [], aheadMs = [], isAtomic =
 
 function* reachedBy({ events, nodes, acknowledged }: World): Generator<string, void, undefined> {
   for (const event of events) yield event.slice(event.indexOf(":") + 1);
-  for (const { store } of nodes) {
-    if (store === undefined) continue;
-    if (store.deletions.forgotten().size > 0) yield "a deletion was forgotten";
-    if (!store.isComplete) yield "rows depended on versions that were missing";
+  for (const { database } of nodes) {
+    if (database === undefined) continue;
+    if (database.deletions.forgotten().size > 0) yield "a deletion was forgotten";
+    if (!database.isComplete) yield "rows depended on versions that were missing";
   }
   if (acknowledged.some(({ isLossAllowed }) => isLossAllowed)) {
     yield "a write was lost with a disk";

@@ -3,7 +3,7 @@ import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync, statSync, tru
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Hlc, OriginId, Write, WriteOutcome } from "@patina/base";
-import { adoptImage, becomeImage, SqliteStore } from "@patina/database";
+import { adoptImage, convertToImage, ReplicatedDatabase } from "@patina/database";
 import { databaseId, type OpenOptions, type Saved, type SeenRow, type ExploredStore } from "./explored-store.js";
 
 const SCHEMA = `CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, value TEXT NOT NULL DEFAULT '');
@@ -40,7 +40,7 @@ export class DiskFolders {
   }
 }
 
-export class ExploredFileStore extends SqliteStore implements ExploredStore {
+export class ExploredFileStore extends ReplicatedDatabase implements ExploredStore {
   readonly dir: string;
   readonly #folders: DiskFolders;
   readonly #ids: { readonly last: number };
@@ -94,7 +94,7 @@ export class ExploredFileStore extends SqliteStore implements ExploredStore {
   image(): SavedFiles {
     const saved = this.saved();
     const path = join(saved.dir, DATABASE);
-    const { digest } = becomeImage(path);
+    const { digest } = convertToImage(path);
     adoptImage(path, { cluster: CLUSTER.name, digest, generation: CLUSTER.generation });
     return { ...saved, isImage: true };
   }

@@ -1,6 +1,6 @@
 /** A store that the explorer can inspect, copy and reset to an earlier disk. */
-import type { StorePort } from "@patina/replication";
-import { type ModelDisk, ModelStore } from "@patina/replication/testing";
+import type { DatabasePort } from "@patina/replication";
+import { type ModelDisk, ModelDatabase } from "@patina/replication/testing";
 import { type OriginId, type Ranges, type Stamp } from "@patina/base";
 
 /** Without `text`, the row is deleted and its tombstone is kept. */
@@ -20,7 +20,7 @@ export interface Saved {
   readonly isImage: boolean;
 }
 
-export interface ExploredStore extends StorePort {
+export interface ExploredStore extends DatabasePort {
   /** The number of the node's latest database. See `OpenOptions`. */
   readonly databases: number;
   readonly seen: ReadonlyMap<string, SeenRow>;
@@ -70,7 +70,7 @@ class ModelSaved implements Saved {
 }
 
 /** The store in memory, whose states are cheap to copy and compare. */
-export class ExploredModelStore extends ModelStore implements ExploredStore {
+export class ExploredModelStore extends ModelDatabase implements ExploredStore {
   databases: number;
   readonly index: number;
   override isStrict = false;

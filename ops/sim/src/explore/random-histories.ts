@@ -99,7 +99,7 @@ function playScope(scope: Played, draw: (world: World) => string | undefined): r
   } catch (thrown) {
     return [`thrown: ${must(thrown instanceof Error ? thrown.message : undefined, "an error")}`];
   } finally {
-    for (const { store } of world.nodes) store?.close();
+    for (const { database } of world.nodes) database?.close();
     folders.remove();
   }
 }

@@ -30,7 +30,7 @@ function play(
     onStep("healed", world);
     return [...problemsOf(world), ...(passes >= PASSES_MAX ? ["never quiet"] : [])];
   } finally {
-    for (const { store } of world.nodes) store?.close();
+    for (const { database } of world.nodes) database?.close();
     folders.remove();
     endExploring();
   }
@@ -59,10 +59,10 @@ export function replay(text: string, gossip: Readonly<Record<string, number>> = 
   const lines: string[] = [];
   const steps = history.split("·").map((part) => part.trim());
   const problems = play(scope, steps, (step, world) => {
-    const shown = world.nodes.map(({ i, store }) =>
-      store === undefined
+    const shown = world.nodes.map(({ i, database }) =>
+      database === undefined
         ? `${i} down`
-        : `${i}[${rowsOf(store)}] ${heldBy(store)}${store.isComplete ? "" : " incomplete"}`,
+        : `${i}[${rowsOf(database)}] ${heldBy(database)}${database.isComplete ? "" : " incomplete"}`,
     );
     lines.push(`${step.padEnd(18)} ${shown.join("   ")}  ${[...new Set(world.events)].join(" ")}`.trimEnd());
     world.events = world.events.filter((it) => /divergence|restituted|reissued/.test(it));

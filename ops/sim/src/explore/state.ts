@@ -77,7 +77,7 @@ export function fingerprintOf(world: World, isSpent = true): string {
 const LEFT_OUT = new Set([
   "config",
   "rng",
-  "store",
+  "database",
   "shared",
   "rateLimit",
   "requestCount",
@@ -94,11 +94,11 @@ const LEFT_OUT = new Set([
   "fingerprint",
   "stable",
   "synced",
-  "gathering",
+  "busyDetector",
   "commits",
   "quietRounds",
   "hasDiffered",
-  "markAtRound",
+  "revisionAtRound",
   "pieceCount",
   "copyOf",
 ]);
@@ -119,15 +119,15 @@ class StateWriter {
     return createHash("md5").update(this.#out.join("|")).digest("base64");
   }
 
-  node({ store, agent, disk, copy, isUp, hasLostDisk, absence, databases }: NodeState): void {
-    this.write([isUp, hasLostDisk, absence, databases, copy, isUp ? store?.afterPowerLoss : disk], "place");
-    if (store === undefined || agent === undefined) return;
-    this.#held = store.held;
+  node({ database, agent, disk, copy, isUp, hasLostDisk, absence, databases }: NodeState): void {
+    this.write([isUp, hasLostDisk, absence, databases, copy, isUp ? database?.afterPowerLoss : disk], "place");
+    if (database === undefined || agent === undefined) return;
+    this.#held = database.held;
     this.write(
       [
-        (store as unknown as ExploredModelStore).disk(),
-        (store as unknown as ExploredModelStore).marks,
-        store.isDurable,
+        (database as unknown as ExploredModelStore).disk(),
+        (database as unknown as ExploredModelStore).marks,
+        database.isDurable,
       ],
       "store",
     );

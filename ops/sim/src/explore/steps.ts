@@ -81,7 +81,7 @@ function takeHostStep(world: World, step: string, i: number, j: number): void {
       if (world.storeOf(i).deletions.horizon === 0n) throw new Error(`member ${i} has forgotten no deletion`);
       return;
     case "leave":
-      return world.end(i, (store) => store.saved(), "left");
+      return world.end(i, (database) => database.saved(), "left");
     case "retire":
       world.own(i).absence = "retired";
       return allowLosses(world, i, () => (world.own(i).disk = undefined));
@@ -96,13 +96,13 @@ function takeHostStep(world: World, step: string, i: number, j: number): void {
     case "image":
       return void (world.storeOf(i).isComplete && (world.image = world.storeOf(i).image()));
     case "crash":
-      world.end(i, (store) => store.saved());
+      world.end(i, (database) => database.saved());
       return world.start(i);
     case "powerloss":
       loseUnsynced(world, i);
       return world.start(i);
     case "stop":
-      return world.end(i, (store) => store.saved());
+      return world.end(i, (database) => database.saved());
     case "join":
     case "start":
       return world.start(i);
@@ -178,21 +178,21 @@ function evict(world: World, i: number, j: number): void {
 /** Replaces the disk by an empty one, a checkpoint or an earlier copy. */
 function changeDisk(world: World, i: number, disk: Saved | undefined): void {
   const node = world.own(i);
-  if (node.isUp) world.end(i, (store) => store.saved());
+  if (node.isUp) world.end(i, (database) => database.saved());
   allowLosses(world, i, () => (world.own(i).disk = disk));
   world.own(i).hasLostDisk = true;
   world.start(i);
   const { origin, members } = world.storeOf(i);
   const head = disk?.held.get(origin)?.head ?? 0;
-  const holdsMore = ({ store, disk: theirs }: NodeState): boolean =>
-    holds((store?.holdings() ?? theirs?.held)?.get(origin), head + 1);
+  const holdsMore = ({ database, disk: theirs }: NodeState): boolean =>
+    holds((database?.holdings() ?? theirs?.held)?.get(origin), head + 1);
   if (world.nodes.some((it) => members.isNodeEvicted(it.id) && holdsMore(it)))
     world.events = [...world.events, `${i}:reissued`];
 }
 
 function loseUnsynced(world: World, i: number): void {
   const { afterPowerLoss } = world.storeOf(i);
-  world.end(i, (store) => store.saved());
+  world.end(i, (database) => database.saved());
   allowLosses(world, i, () => (world.own(i).disk = afterPowerLoss));
 }
 
@@ -200,7 +200,7 @@ function loseUnsynced(world: World, i: number): void {
 function allowLosses(world: World, i: number, lose: () => void): void {
   lose();
   const disks = world.nodes.flatMap((node) => {
-    const disk = node.isUp && node.i !== i ? node.store?.afterPowerLoss : node.disk;
+    const disk = node.isUp && node.i !== i ? node.database?.afterPowerLoss : node.disk;
     return disk === undefined ? [] : [disk];
   });
   const has = ({ seen, held }: Saved, it: AcknowledgedWrite): boolean => {
@@ -255,8 +255,8 @@ export function settle(world: World): number {
     evictRetired(world);
     syncAll(world);
     const present = world.nodes.filter(({ absence }) => absence === undefined);
-    const states = present.map(({ store }) => (store === undefined ? "" : stateOf(store)));
-    const isQuiet = present.every(({ store, agent }) => store?.isComplete === true && agent?.hasSynced === true);
+    const states = present.map(({ database }) => (database === undefined ? "" : stateOf(database)));
+    const isQuiet = present.every(({ database, agent }) => database?.isComplete === true && agent?.hasSynced === true);
     if (isQuiet && new Set(states).size === 1 && world.unanswered.size === 0) return pass;
     same = states.join() === last ? same + 1 : 0;
     if (same >= 2) return pass;
@@ -275,8 +275,8 @@ function evictRetired(world: World): void {
   for (const { i, absence } of world.nodes) if (absence === "retired") evict(world, first.i, i);
 }
 
-function stateOf(store: ExploredStore): string {
-  return `${store.comparableDigest() ?? store.digest()}${store.isComplete}${[...store.holdings()]
+function stateOf(database: ExploredStore): string {
+  return `${database.comparableDigest() ?? database.digest()}${database.isComplete}${[...database.holdings()]
     .map(([origin, { head, gaps }]) => `${origin}${head}${gaps.toString()}`)
     .sort()
     .join()}`;

@@ -2,9 +2,9 @@
  * Steps that need the production store: owned rows, users' SQL, conditions, and schemas that a member cannot apply. Histories
  * with them can be replayed on SQLite, but are not searched.
  */
-import type { StorePort } from "@patina/replication";
+import type { DatabasePort } from "@patina/replication";
 import { must, type RowWrite, type SqlValue, type Write } from "@patina/base";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { acknowledge } from "./acknowledged.js";
 import type { World } from "./world.js";
 
@@ -59,8 +59,8 @@ export function isStoreStep(word: string): boolean {
 }
 
 export function takeStoreStep(world: World, word: string, i: number, b: string, c: string): void {
-  const store = world.storeOf(i);
-  if (!(store instanceof SqliteStore)) throw new Error(`"${word}" takes the SQLite store`);
+  const database = world.storeOf(i);
+  if (!(database instanceof ReplicatedDatabase)) throw new Error(`"${word}" takes the SQLite store`);
   const n = ++world.texts;
   switch (word) {
     case "put":
@@ -104,13 +104,13 @@ export function takeStoreStep(world: World, word: string, i: number, b: string, 
     case "schema":
       return schema(world, i, (sql) => withZone(sql, b), b === "plain" ? ["t.zone"] : []);
     case "erase":
-      return void world.submit(i, { kind: "rows", rows: [store.schemas.drop(["t.zone"])] });
+      return void world.submit(i, { kind: "rows", rows: [database.schemas.drop(["t.zone"])] });
     case "later":
       return schema(world, i, (sql) => sql + LATER, []);
     case "retry":
-      return void (store.quarantinedCount() > 0 && store.retryQuarantined(undefined));
+      return void (database.quarantinedCount() > 0 && database.retryQuarantined(undefined));
     case "tag":
-      return void (world.own(i).tag = store.readObject("t", { id: "a" })?.tag);
+      return void (world.own(i).tag = database.readObject("t", { id: "a" })?.tag);
     case "match": {
       const condition = { kind: "at", tags: [must(world.nodes[i]?.tag, "a tag that was read")] } as const;
       return write(world, i, { kind: "rows", rows: [{ ...row("a", `c${n}`), condition }] });
@@ -119,8 +119,9 @@ export function takeStoreStep(world: World, word: string, i: number, b: string, 
 }
 
 /** The value for column `zone`, if the schema has it. */
-export function zoneOf(store: StorePort, n: number): RowWrite["values"] {
-  const type = store instanceof SqliteStore ? /zone (\w+)/.exec(store.schemas.current().sql)?.[1] : undefined;
+export function zoneOf(database: DatabasePort, n: number): RowWrite["values"] {
+  const type =
+    database instanceof ReplicatedDatabase ? /zone (\w+)/.exec(database.schemas.current().sql)?.[1] : undefined;
   return type === undefined ? {} : { zone: type === "TEXT" ? `x${n}` : BigInt(100 + n) };
 }
 
@@ -155,10 +156,10 @@ function write(world: World, i: number, submitted: Write): void {
 }
 
 function schema(world: World, i: number, change: (sql: string) => string, removed: readonly string[]): void {
-  const store = world.storeOf(i);
-  if (!(store instanceof SqliteStore)) return;
-  const sql = store.schemas.current().sql;
+  const database = world.storeOf(i);
+  if (!(database instanceof ReplicatedDatabase)) return;
+  const sql = database.schemas.current().sql;
   if (change(sql) === sql) return;
-  const planned = store.schemas.plan(change(sql), removed).write;
+  const planned = database.schemas.plan(change(sql), removed).write;
   if (planned !== undefined) world.submit(i, { kind: "rows", rows: [planned] });
 }

@@ -29,7 +29,7 @@ export interface NodeState {
   isDue: boolean;
   /** Its host has not been added yet, or is gone for good. */
   absence: "spare" | "retired" | undefined;
-  store: ExploredStore | undefined;
+  database: ExploredStore | undefined;
   agent: Agent | undefined;
   disk: Saved | undefined;
   /** A copy of the disk that was saved earlier. */
@@ -108,18 +108,25 @@ export class World {
   }
 
   storeOf(i: number): ExploredStore {
-    return must(this.nodes[i]?.store, "the store of a running node");
+    return must(this.nodes[i]?.database, "the store of a running node");
   }
 
   start(i: number): void {
     const node = this.own(i);
     node.boot = ++this.boots;
-    const store = this.open({ node: i, saved: node.disk, databases: node.databases });
-    Object.assign(node, { store, isUp: true, isDue: false, absence: undefined });
+    const database = this.open({ node: i, saved: node.disk, databases: node.databases });
+    Object.assign(node, { database, isUp: true, isDue: false, absence: undefined });
     const others = this.nodes.filter((it) => it.i !== i);
     const self = { nodeId: node.id, boot: node.boot, address: node.address, meta: { api: "" } };
     const seeds = others.map(({ address }) => address);
-    node.agent = new Agent({ cluster: store.cluster, self, seeds, store, config: exploredConfig, rng: new FixedRng() });
+    node.agent = new Agent({
+      cluster: database.cluster,
+      self,
+      seeds,
+      database,
+      config: exploredConfig,
+      rng: new FixedRng(),
+    });
     this.give(i, { kind: "start" });
     for (const other of others) {
       if (!other.isUp) continue;
@@ -130,14 +137,14 @@ export class World {
   }
 
   /** Ends the process, and sets what is on its disk afterwards. */
-  end(i: number, disk: (store: ExploredStore) => Saved | undefined, state: "dead" | "left" = "dead"): void {
+  end(i: number, disk: (database: ExploredStore) => Saved | undefined, state: "dead" | "left" = "dead"): void {
     const node = this.own(i);
-    const store = this.storeOf(i);
+    const database = this.storeOf(i);
     this.unanswered = new Map([...this.unanswered].filter(([, { by }]) => by !== i)); // Its clients lose their connections.
-    node.databases = Math.max(node.databases, store.databases);
-    node.disk = disk(store);
-    store.close();
-    Object.assign(node, { isUp: false, agent: undefined, store: undefined });
+    node.databases = Math.max(node.databases, database.databases);
+    node.disk = disk(database);
+    database.close();
+    Object.assign(node, { isUp: false, agent: undefined, database: undefined });
     for (const other of this.nodes) if (other.i !== i) this.closeBetween(i, other.i);
     for (const other of this.nodes) {
       if (other.isUp) this.give(other.i, { kind: "member", member: memberOf(node, state), previous: "alive" });
@@ -204,7 +211,7 @@ export class World {
       this.give(i, { kind: "wake", timer: { kind: "sync" } }); // Compares with no peer, since that is a step of its own.
     }
     this.run();
-    for (const { store } of this.nodes) store?.housekeep();
+    for (const { database } of this.nodes) database?.housekeep();
     this.noteLate();
   }
 
@@ -216,12 +223,13 @@ export class World {
     this.give(i, { kind: "wake", timer: { kind: "sync" } });
     this.run();
     syncTarget.node = undefined;
-    this.nodes[i]?.store?.housekeep();
+    this.nodes[i]?.database?.housekeep();
     this.noteLate();
   }
 
   private noteLate(): void {
-    for (const { store } of this.nodes) if (store !== undefined) this.acknowledged = markLate(this.acknowledged, store);
+    for (const { database } of this.nodes)
+      if (database !== undefined) this.acknowledged = markLate(this.acknowledged, database);
   }
 
   deliver(i: number, j: number): boolean {
@@ -328,7 +336,7 @@ export function linkOf(i: number, j: number): string {
 function newNode(i: number): NodeState {
   const id = (i + 1).toString(16).padStart(32, "0");
   const nothing = {
-    store: undefined,
+    database: undefined,
     agent: undefined,
     disk: undefined,
     copy: undefined,

@@ -23,7 +23,8 @@ async function play(first: string, steps: string, at: string, options: HistoryOp
       onSecond();
       lists.push(history.host(at).process?.passing().join(" ") ?? "");
       for (const { id, process } of world.running)
-        for (const [worker, cause] of process.parts.vouching.unconfirmed) demotions.add(`${id}: ${worker} ${cause}`);
+        for (const [worker, cause] of process.parts.availability.unconfirmed)
+          demotions.add(`${id}: ${worker} ${cause}`);
     };
     expect(await history.play(steps)).toBe(true);
     const { violations } = history.invariants;

@@ -249,7 +249,7 @@ export class HostHistory {
     if (giver === undefined || host.process?.hasSynced !== true || isOutranked) return false;
     // An elder that has just crashed still counts as heard.
     const { workers } = host.process.parts;
-    const isContested = workers.elders.some((node) => ["up", "waiting", "awaited"].includes(workers.stateOf(node)));
+    const isContested = workers.olderNodes.some((node) => ["up", "waiting", "awaited"].includes(workers.stateOf(node)));
     const machine = this.#newMachine(host);
     const handoffs = [{ table: "machines", key: [machine.id], to: host.worker }];
     for (const write of [writeOf(machine, giver.worker), { kind: "handoffs", handoffs } as const])

@@ -4,9 +4,9 @@ import { AppError, type Now, type Rng, type Write, type WriteOutcome } from "@pa
 import { defaultEndpointRules, listMachines } from "@patina/endpoints";
 import { type FindingName, severityOf } from "@patina/health";
 import type { Member } from "@patina/membership";
-import { type HostAgent, SCHEMA_FILES, type Witness, WorkerParts } from "@patina/regional/hosts";
+import { type HostAgent, SCHEMA_FILES, type RouterReports, WorkerParts } from "@patina/regional/hosts";
 import { type AgentEvent, defaultAgentConfig, type NodeInput, SingleThread } from "@patina/replication";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { SIM_CLUSTER } from "../cluster.js";
 import { hexDigits } from "../machine/machine.js";
 
@@ -28,7 +28,7 @@ export interface HostProcessOptions {
   readonly seeds: readonly string[];
   readonly rng: Rng;
   readonly now: () => Now;
-  readonly witness: Witness;
+  readonly witness: RouterReports;
   /** Gives an input to this process, after the present one. */
   readonly give: (input: NodeInput) => void;
 }
@@ -36,7 +36,7 @@ export interface HostProcessOptions {
 const QUIET = { debug: () => undefined, info: () => undefined, warn: () => undefined };
 
 /** A full disk refuses the host's own writes. Unlike a real one, it still takes those of others. */
-class FillingStore extends SqliteStore {
+class FillingStore extends ReplicatedDatabase {
   hostDisk: HostDisk | undefined;
 
   override get refusesWrites(): boolean {
@@ -45,7 +45,7 @@ class FillingStore extends SqliteStore {
 }
 
 export class HostProcess implements HostAgent {
-  readonly store: FillingStore;
+  readonly database: FillingStore;
   readonly agent: SingleThread;
   readonly parts: WorkerParts;
   readonly nodeId: string;
@@ -69,7 +69,7 @@ export class HostProcess implements HostAgent {
     [this.nodeId, this.now] = [nodeId, now];
     this.deadAtLastStop = new Set(remembered.flatMap((it) => (it.state === "dead" ? it.nodeId : [])));
     const [cluster, newDbId] = [SIM_CLUSTER, () => hexDigits(rng, 16)];
-    this.store = new FillingStore({
+    this.database = new FillingStore({
       path,
       cluster,
       node: nodeId,
@@ -78,12 +78,12 @@ export class HostProcess implements HostAgent {
       place: address,
       schemaSql: REGION_SCHEMA,
     });
-    this.store.hostDisk = disk;
+    this.database.hostDisk = disk;
     const self = { nodeId, boot: now().wallMs, address, meta: { api: address } };
-    const [store, config] = [this.store, defaultAgentConfig];
-    this.agent = new SingleThread({ cluster, self, seeds, remembered, store, config, rng: rng.fork() });
+    const [database, config] = [this.database, defaultAgentConfig];
+    this.agent = new SingleThread({ cluster, self, seeds, remembered, database, config, rng: rng.fork() });
     const silent = { read: () => disk.silent, keep: (nodes: readonly string[]) => void (disk.silent = nodes) };
-    this.parts = new WorkerParts(this, { addressColumn: "address", witness, silent });
+    this.parts = new WorkerParts(this, { addressColumn: "address", routerReports: witness, silent });
   }
 
   get hasSynced(): boolean {
@@ -108,9 +108,9 @@ export class HostProcess implements HostAgent {
 
   /** The ids of the machines that pass here. */
   passing(): string[] {
-    const rows = this.store.read("SELECT id, worker, state, address FROM machines ORDER BY id");
+    const rows = this.database.read("SELECT id, worker, state, address FROM machines ORDER BY id");
     const instances = rows.map(([id, worker, state, address]) => ({ id, worker, state, address }));
-    const region = { region: SIM_CLUSTER.name, instances, ...this.parts.vouching.about(instances, ["worker"]) };
+    const region = { region: SIM_CLUSTER.name, instances, ...this.parts.availability.about(instances, ["worker"]) };
     return listMachines([region], defaultEndpointRules).flatMap(({ id, health, isStarted }) =>
       isStarted && health === "passing" ? id : [],
     );
@@ -120,7 +120,7 @@ export class HostProcess implements HostAgent {
   problems(): string[] {
     const found = [...this.#faults].flatMap(([name, text]) => (severityOf(name) === "problem" && text() ? name : []));
     const heard = new Set([this.nodeId, ...this.members().flatMap((it) => (it.state === "alive" ? it.nodeId : []))]);
-    return [...found, ...(this.store.members.roster().every((node) => heard.has(node)) ? [] : ["silent-member"])];
+    return [...found, ...(this.database.members.roster().every((node) => heard.has(node)) ? [] : ["silent-member"])];
   }
 
   members(): readonly Member[] {
@@ -133,7 +133,7 @@ export class HostProcess implements HostAgent {
 
   async write(write: Write): Promise<WriteOutcome> {
     this.#assertMayWrite(write);
-    if (this.store.refusesWrites) return { ok: false, error: new AppError("not-ready", "the disk is full") };
+    if (this.database.refusesWrites) return { ok: false, error: new AppError("not-ready", "the disk is full") };
     const ticket = ++this.#tickets;
     this.#options.give({ kind: "write", writes: [{ ticket, write }] });
     return new Promise((resolve) => this.#waiting.set(ticket, resolve));
@@ -157,7 +157,7 @@ export class HostProcess implements HostAgent {
   }
 
   /** `problems` reads every finding anew. */
-  lookAtFinding(): void {}
+  checkFindingNow(): void {}
 
   guardWrites(assert: (write: Write) => void): void {
     this.#assertMayWrite = assert;
@@ -169,6 +169,6 @@ export class HostProcess implements HostAgent {
 
   close(): void {
     this.#options.disk.remembered = this.members();
-    this.store.close();
+    this.database.close();
   }
 }

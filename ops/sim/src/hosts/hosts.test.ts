@@ -25,10 +25,10 @@ async function after(steps: string, at: string, options: HistoryOptions = {}): P
     expectNone(history.invariants.violations, steps);
     const { process } = history.host(at);
     if (process === undefined) throw new Error(`${at} does not run`);
-    const rows = process.store.read("SELECT id FROM machines ORDER BY id").map(([id]) => String(id));
+    const rows = process.database.read("SELECT id FROM machines ORDER BY id").map(([id]) => String(id));
     const [problems, refusal] = [process.problems(), process.parts.ownName.refusal?.code];
     const removed = history.world.hosts.flatMap(({ id, worker }) =>
-      process.parts.vouching.isAutoRemoved(worker) ? id : [],
+      process.parts.availability.isAutoRemoved(worker) ? id : [],
     );
     return { passing: process.passing(), rows, problems, removed, isReady: process.isReady, refusal };
   });

@@ -87,7 +87,7 @@ export class Invariants {
 
   async whenSettled(): Promise<void> {
     const headsOf = (): string =>
-      this.#world.running.map(({ process: { store } }) => store.holdings().get(store.origin)?.head).join();
+      this.#world.running.map(({ process: { database } }) => database.holdings().get(database.origin)?.head).join();
     const before = headsOf();
     await this.#world.run(QUIET_MS);
     if (headsOf() !== before && this.#truth.copied.size === 0) this.violated("quiet", "agents go on writing");
@@ -126,11 +126,11 @@ export class Invariants {
 
   #checkMachine(agent: Agent, machine: TrueMachine, passes: boolean): void {
     const { id, host, status } = machine;
-    const { store } = agent.process;
-    const { drain, removal } = store.orders.of(host.worker);
+    const { database } = agent.process;
+    const { drain, removal } = database.orders.of(host.worker);
     if (passes && drain !== undefined) this.violated("drained", `${id} passes at ${agent.id} under a drain`);
     if (status === "void" || status === "unwritten" || this.#truth.copied.has(host.worker)) return;
-    const hasRow = store.read("SELECT 1 FROM machines WHERE id = ?", [id]).length > 0;
+    const hasRow = database.read("SELECT 1 FROM machines WHERE id = ?", [id]).length > 0;
     const offMs = this.#truth.offSinceMs.get(host);
     if (offMs !== undefined) {
       if (!passes && hasRow) this.#hidden.set(`${agent.id} ${id}`, offMs);
@@ -151,10 +151,11 @@ export class Invariants {
 
   #checkAcrossCut({ id: at, process, side }: Agent, { id, host }: TrueMachine, passes: boolean, hasRow: boolean): void {
     const { routers } = this.#world;
-    const { members, orders } = process.store;
+    const { members, orders } = process.database;
     const absenceIn = orders.of(host.worker)[`absence/${host.disk.nodeId}`]?.detail;
-    const ownAbsence = host.process?.store.orders.of(process.store.owners.self.worker)[`absence/${process.nodeId}`]
-      ?.detail;
+    const ownAbsence = host.process?.database.orders.of(process.database.owners.self.worker)[
+      `absence/${process.nodeId}`
+    ]?.detail;
     const isDividedSince = routers.reaching(side).length > 0 && routers.reaching(host.side).length > 0;
     if (isDividedSince && [absenceIn, ownAbsence].every((it) => it?.droppedIn !== undefined) && !this.#wasUnwitnessed)
       this.violated("one-sided", `${at} and ${host.id} have dropped each other's rows`);

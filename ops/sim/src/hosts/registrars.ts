@@ -31,8 +31,8 @@ export class SimRegistrars {
     const states = { ok: "started", sick: this.#hasFailed.get(host) === true ? "stopped" : "started" };
     const rows = Object.entries(states).flatMap(([service, state]) => {
       const id = rowPrefix(worker, SOURCE) + service;
-      const isTrue = process.store.read("SELECT 1 FROM machines WHERE id = ? AND state = ?", [id, state]).length > 0;
-      return isTrue && !process.parts.vouching.formerHosts.ofNamesakes().includes(id)
+      const isTrue = process.database.read("SELECT 1 FROM machines WHERE id = ? AND state = ?", [id, state]).length > 0;
+      return isTrue && !process.parts.availability.formerHosts.idsFromOtherHosts().includes(id)
         ? []
         : { table: "machines", values: { id, app: "web", worker, state, address: `${service}.${worker}:80` } };
     });

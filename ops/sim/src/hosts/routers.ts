@@ -2,7 +2,7 @@
 import { OtherAgents } from "@patina/border";
 import { type Roll, RollCall, Rolls } from "@patina/endpoints";
 import { Publishers } from "@patina/placement";
-import type { Witness } from "@patina/regional/hosts";
+import type { RouterReports } from "@patina/regional/hosts";
 import { SIM_CLUSTER } from "../cluster.js";
 import type { HostProcess } from "./host-process.js";
 
@@ -53,7 +53,7 @@ export class SimRouters {
 }
 
 /** One agent's questions to the routers. */
-export class SimWitness implements Witness {
+export class SimWitness implements RouterReports {
   readonly #nowMs: () => number;
   readonly #others = new OtherAgents(false);
   readonly #rolls = new Rolls();
@@ -81,6 +81,6 @@ export class SimWitness implements Witness {
       this.#rolls.note(String(at), rollCall.answer(SIM_CLUSTER.name, process.nodeId, nowMs), nowMs);
     const live = process.members().flatMap(({ state, meta }) => (state === "alive" ? meta.api : []));
     const region = { apis: [first.publisher ?? ""], ageMs: 0, ...first.publishers.of(SIM_CLUSTER.name) };
-    this.#others.look(region, { apis: new Set([address, ...live]), hasPast: true }, nowMs);
+    this.#others.update(region, { apis: new Set([address, ...live]), hasPast: true }, nowMs);
   }
 }

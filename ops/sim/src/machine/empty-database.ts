@@ -4,7 +4,7 @@
  */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { SIM_CLUSTER } from "../cluster.js";
 import { SIM_SCHEMA } from "./schema.js";
 import { SCRATCH_DIR } from "./scratch.js";
@@ -21,7 +21,7 @@ function createDatabase(schemaSql: string): Uint8Array {
   const dir = mkdtempSync(join(SCRATCH_DIR, "patina-sim-blank-"));
   const path = join(dir, "state.db");
   const nobody = { node: "0".repeat(32), newDbId: () => "0".repeat(16) };
-  new SqliteStore({ path, cluster: SIM_CLUSTER, ...nobody, schemaSql }).close();
+  new ReplicatedDatabase({ path, cluster: SIM_CLUSTER, ...nobody, schemaSql }).close();
   const bytes = readFileSync(path);
   rmSync(dir, { recursive: true });
   return bytes;

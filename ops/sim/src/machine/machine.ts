@@ -5,7 +5,7 @@
 import type { ClusterId, NodeId, Now, Rng } from "@patina/base";
 import type { NodeEffect, NodeInput, SingleThread } from "@patina/replication";
 import type { Member } from "@patina/membership";
-import type { SqliteStore } from "@patina/database";
+import type { ReplicatedDatabase } from "@patina/database";
 import type { StallScope } from "../plan/fault.js";
 import { emptyDatabase } from "./empty-database.js";
 import { Disk } from "./disk.js";
@@ -65,8 +65,8 @@ export class Machine {
     return this.#process?.agent;
   }
 
-  get store(): SqliteStore | undefined {
-    return this.#process?.store;
+  get database(): ReplicatedDatabase | undefined {
+    return this.#process?.database;
   }
 
   start(now: Now): NodeEffect[] {
@@ -97,7 +97,7 @@ export class Machine {
 
   handle(input: NodeInput, now: Now): NodeEffect[] {
     const effects = this.#process?.handle(input, now) ?? [];
-    if (this.#process?.takeWritten() === true && this.#process.store.isDurable) this.disk.markSynced();
+    if (this.#process?.takeWritten() === true && this.#process.database.isDurable) this.disk.markSynced();
     return effects;
   }
 
@@ -129,7 +129,7 @@ export class Machine {
 
   /** From the next start on, the database can hardly grow, until `makeRoom` is called. */
   fillDisk(): void {
-    const pages = this.store?.read("PRAGMA page_count")[0]?.[0];
+    const pages = this.database?.read("PRAGMA page_count")[0]?.[0];
     this.#pagesMax = pages === undefined ? this.#pagesMax : Number(pages) + LAST_PAGES;
   }
 

@@ -5,16 +5,16 @@ import {
   type NodeEffect,
   type NodeInput,
   SingleThread,
-  type StorePort,
+  type DatabasePort,
   testAgentConfig,
 } from "@patina/replication";
 import type { Member } from "@patina/membership";
-import { defaultStoreLimits, SqliteStore } from "@patina/database";
+import { defaultDatabaseLimits, ReplicatedDatabase } from "@patina/database";
 import { SIM_SCHEMA } from "./schema.js";
 import { Witness, type WitnessReport } from "./witness.js";
 
 /** Puts a bug between agent and store, to prove that the checkers find it. */
-export type WrapStore = (store: StorePort, rng: Rng) => StorePort;
+export type WrapStore = (database: DatabasePort, rng: Rng) => DatabasePort;
 
 export interface ProcessOptions {
   readonly databasePath: string;
@@ -44,12 +44,12 @@ const AHEAD_ALARM_MS = 1000;
 
 export class SimProcess {
   readonly agent: SingleThread;
-  readonly store: SqliteStore;
+  readonly database: ReplicatedDatabase;
   readonly #witness: Witness;
 
   constructor(options: ProcessOptions) {
     const { cluster, nodeId, boot, worker, address, seeds, remembered, wrapStore, pagesMax, rng } = options;
-    this.store = new SqliteStore({
+    this.database = new ReplicatedDatabase({
       path: options.databasePath,
       cluster,
       node: nodeId,
@@ -59,18 +59,18 @@ export class SimProcess {
       schemaSql: SIM_SCHEMA,
       walAutocheckpointPages: 0, // A power loss truncates the log, so no page may move out of it.
       limits: {
-        ...defaultStoreLimits,
+        ...defaultDatabaseLimits,
         deletionsKeptMax: DELETIONS_KEPT,
         ...(pagesMax === undefined ? {} : { pagesMax }),
       },
     });
-    this.#witness = new Witness(this.store, testAgentConfig.gossip, options.report);
+    this.#witness = new Witness(this.database, testAgentConfig.gossip, options.report);
     this.agent = new SingleThread({
       cluster,
       self: { nodeId, boot, address, meta: { api: `http://${address}` } },
       seeds,
       remembered,
-      store: wrapStore === undefined ? this.#witness : wrapStore(this.#witness, rng.fork()),
+      database: wrapStore === undefined ? this.#witness : wrapStore(this.#witness, rng.fork()),
       config: configOf(options),
       rng: rng.fork(),
     });
@@ -89,7 +89,7 @@ export class SimProcess {
   }
 
   close(): void {
-    this.store.close();
+    this.database.close();
   }
 
   /** Does the maintenance that a real agent does regularly. */

@@ -2,8 +2,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { StorePort } from "@patina/replication";
-import { COPY_CASES, ModelStore, ROW_CASES, type StoreSubject } from "@patina/replication/testing";
+import type { DatabasePort } from "@patina/replication";
+import { COPY_CASES, ModelDatabase, ROW_CASES, type StoreSubject } from "@patina/replication/testing";
 import {
   type Change,
   type EmptyVersions,
@@ -14,16 +14,16 @@ import {
   Rng,
   type Write,
 } from "@patina/base";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { afterEach, describe, test } from "vitest";
 import { Disk } from "./disk.js";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, value TEXT NOT NULL DEFAULT '');";
 const dirs: string[] = [];
-const opened = new Set<SqliteStore>();
+const opened = new Set<ReplicatedDatabase>();
 
 afterEach(() => {
-  for (const store of opened) store.close();
+  for (const database of opened) database.close();
   opened.clear();
   for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true });
 });
@@ -34,9 +34,9 @@ function newDir(): string {
   return dir;
 }
 
-function openFile(path: string, n: number): SqliteStore {
+function openFile(path: string, n: number): ReplicatedDatabase {
   const node = n.toString(16).padStart(32, "0");
-  const store = new SqliteStore({
+  const database = new ReplicatedDatabase({
     path,
     cluster: { name: "iad", generation: 1 },
     node,
@@ -44,91 +44,91 @@ function openFile(path: string, n: number): SqliteStore {
     schemaSql: SCHEMA,
     walAutocheckpointPages: 0,
   });
-  opened.add(store);
-  return store;
+  opened.add(database);
+  return database;
 }
 
-function shut(store: SqliteStore): void {
-  store.close();
-  opened.delete(store);
+function shut(database: ReplicatedDatabase): void {
+  database.close();
+  opened.delete(database);
 }
 
-const rowsOf = (store: SqliteStore): string[] =>
-  store.read("SELECT id, value FROM t ORDER BY id").map(([id, value]) => `${String(id)}=${String(value)}`);
+const rowsOf = (database: ReplicatedDatabase): string[] =>
+  database.read("SELECT id, value FROM t ORDER BY id").map(([id, value]) => `${String(id)}=${String(value)}`);
 
 /** Creates database ids, each of them once. */
 let ids = 0;
 const newIds = { newDbId: (): string => (ids++).toString(16).padStart(16, "0") };
 
 const model: StoreSubject = {
-  open: (n) => Object.assign(new ModelStore(n, newIds), { isStrict: false }),
-  reopen: (store) => {
-    const { node } = store as ModelStore;
-    const options = { disk: (store as ModelStore).disk(), ...newIds };
-    return Object.assign(new ModelStore(Number.parseInt(node, 16), options), { isStrict: false });
+  open: (n) => Object.assign(new ModelDatabase(n, newIds), { isStrict: false }),
+  reopen: (database) => {
+    const { node } = database as ModelDatabase;
+    const options = { disk: (database as ModelDatabase).disk(), ...newIds };
+    return Object.assign(new ModelDatabase(Number.parseInt(node, 16), options), { isStrict: false });
   },
-  rows: (store) => [...(store as ModelStore).rows].map(([key, { text }]) => `${key}=${text}`).sort(),
+  rows: (database) => [...(database as ModelDatabase).rows].map(([key, { text }]) => `${key}=${text}`).sort(),
 };
 
 /** Stores on files. Remembers the path and node of each store. */
 function onFiles(): StoreSubject {
-  const homes = new Map<StorePort, { path: string; n: number }>();
-  const open = (path: string, n: number): SqliteStore => {
-    const store = openFile(path, n);
-    homes.set(store, { path, n });
-    return store;
+  const homes = new Map<DatabasePort, { path: string; n: number }>();
+  const open = (path: string, n: number): ReplicatedDatabase => {
+    const database = openFile(path, n);
+    homes.set(database, { path, n });
+    return database;
   };
   return {
     open: (n) => open(join(newDir(), "state.db"), n),
-    reopen: (store) => {
-      const { path, n } = must(homes.get(store), "a store of this subject");
-      shut(store as SqliteStore);
+    reopen: (database) => {
+      const { path, n } = must(homes.get(database), "a store of this subject");
+      shut(database as ReplicatedDatabase);
       return open(path, n);
     },
-    rows: (store) => rowsOf(store as SqliteStore),
+    rows: (database) => rowsOf(database as ReplicatedDatabase),
   };
 }
 
 /** Stores on simulated disks. A restart is a power loss after everything was synced. */
 function onDisks(): StoreSubject {
-  const homes = new Map<StorePort, { disk: Disk; n: number }>();
-  const open = (disk: Disk, n: number): SqliteStore => {
-    const store = openFile(disk.databasePath, n);
-    homes.set(store, { disk, n });
-    return store;
+  const homes = new Map<DatabasePort, { disk: Disk; n: number }>();
+  const open = (disk: Disk, n: number): ReplicatedDatabase => {
+    const database = openFile(disk.databasePath, n);
+    homes.set(database, { disk, n });
+    return database;
   };
   return {
     open: (n) => open(new Disk(newDir()), n),
-    reopen: (store) => {
-      const { disk, n } = must(homes.get(store), "a store of this subject");
+    reopen: (database) => {
+      const { disk, n } = must(homes.get(database), "a store of this subject");
       disk.markSynced();
       disk.losePower(new Rng(1));
-      shut(store as SqliteStore);
+      shut(database as ReplicatedDatabase);
       return open(disk, n);
     },
-    rows: (store) => rowsOf(store as SqliteStore),
+    rows: (database) => rowsOf(database as ReplicatedDatabase),
   };
 }
 
 /** A store that is closed and reopened before every call. */
-class ReopeningStore implements StorePort {
+class ReopeningStore implements DatabasePort {
   readonly #files = onFiles();
-  #store: StorePort;
+  #database: DatabasePort;
 
   constructor(n: number) {
-    this.#store = this.#files.open(n);
+    this.#database = this.#files.open(n);
   }
 
-  get fresh(): SqliteStore {
-    this.#store = this.#files.reopen(this.#store);
-    return this.#store as SqliteStore;
+  get fresh(): ReplicatedDatabase {
+    this.#database = this.#files.reopen(this.#database);
+    return this.#database as ReplicatedDatabase;
   }
 
   get origin(): OriginId {
     return this.fresh.origin;
   }
 
-  get cluster(): StorePort["cluster"] {
+  get cluster(): DatabasePort["cluster"] {
     return this.fresh.cluster;
   }
 
@@ -136,19 +136,19 @@ class ReopeningStore implements StorePort {
     this.fresh.renew();
   }
 
-  get lineage(): StorePort["lineage"] {
+  get lineage(): DatabasePort["lineage"] {
     return this.fresh.lineage;
   }
 
-  get chains(): StorePort["chains"] {
+  get chains(): DatabasePort["chains"] {
     return this.fresh.chains;
   }
 
-  commit(writes: readonly Write[], wallMs: number): ReturnType<StorePort["commit"]> {
+  commit(writes: readonly Write[], wallMs: number): ReturnType<DatabasePort["commit"]> {
     return this.fresh.commit(writes, wallMs);
   }
 
-  apply(changes: readonly Change[], empties: readonly EmptyVersions[], owed: Heads): ReturnType<StorePort["apply"]> {
+  apply(changes: readonly Change[], empties: readonly EmptyVersions[], owed: Heads): ReturnType<DatabasePort["apply"]> {
     return this.fresh.apply(changes, empties, owed);
   }
 
@@ -156,11 +156,11 @@ class ReopeningStore implements StorePort {
     return this.fresh.dependencies();
   }
 
-  get held(): StorePort["held"] {
+  get held(): DatabasePort["held"] {
     return this.fresh.held;
   }
 
-  holdings(): ReturnType<StorePort["holdings"]> {
+  holdings(): ReturnType<DatabasePort["holdings"]> {
     return this.fresh.holdings();
   }
 
@@ -168,15 +168,15 @@ class ReopeningStore implements StorePort {
     return this.fresh.highWater();
   }
 
-  extract(origin: OriginId, wanted: Ranges, bytesMax: number): ReturnType<StorePort["extract"]> {
+  extract(origin: OriginId, wanted: Ranges, bytesMax: number): ReturnType<DatabasePort["extract"]> {
     return this.fresh.extract(origin, wanted, bytesMax);
   }
 
-  snapshot(after: Uint8Array | undefined, bytesMax: number): ReturnType<StorePort["snapshot"]> {
+  snapshot(after: Uint8Array | undefined, bytesMax: number): ReturnType<DatabasePort["snapshot"]> {
     return this.fresh.snapshot(after, bytesMax);
   }
 
-  join(changes: readonly Change[], owed: Heads): ReturnType<StorePort["join"]> {
+  join(changes: readonly Change[], owed: Heads): ReturnType<DatabasePort["join"]> {
     return this.fresh.join(changes, owed);
   }
 
@@ -197,11 +197,11 @@ class ReopeningStore implements StorePort {
   }
 
   /** Marks last for one process. */
-  get merges(): StorePort["merges"] {
-    return this.#store.merges;
+  get merges(): DatabasePort["merges"] {
+    return this.#database.merges;
   }
 
-  get members(): StorePort["members"] {
+  get members(): DatabasePort["members"] {
     return this.fresh.members;
   }
 
@@ -213,20 +213,20 @@ class ReopeningStore implements StorePort {
     this.fresh.makeDurable();
   }
 
-  get deletions(): StorePort["deletions"] {
+  get deletions(): DatabasePort["deletions"] {
     return this.fresh.deletions;
   }
 
   maintain(keysMax: number): boolean {
     // Only one process knows which versions are stable, so the store stays open.
-    return (this.#store as SqliteStore).maintain(keysMax);
+    return (this.#database as ReplicatedDatabase).maintain(keysMax);
   }
 }
 
 const reopening: StoreSubject = {
   open: (n) => new ReopeningStore(n),
-  reopen: (store) => store,
-  rows: (store) => rowsOf((store as ReopeningStore).fresh),
+  reopen: (database) => database,
+  rows: (database) => rowsOf((database as ReopeningStore).fresh),
 };
 
 const SUBJECTS: readonly (readonly [string, () => StoreSubject])[] = [

@@ -2,7 +2,7 @@
  * Sits between agent and store, passes every call on, and reports commits, their effect on rows, and changes that were applied
  * out of order. The checkers judge by these reports, which agent and store do not know of.
  */
-import type { StorePort } from "@patina/replication";
+import type { DatabasePort } from "@patina/replication";
 import {
   AppError,
   type ApplyOutcome,
@@ -22,7 +22,7 @@ import {
   type WriteOutcome,
 } from "@patina/base";
 import type { GossipConfig } from "@patina/gossip";
-import { encodeKey, type SqliteStore } from "@patina/database";
+import { encodeKey, type ReplicatedDatabase } from "@patina/database";
 import type { PathName } from "../coverage/paths.js";
 import { TABLE_COLUMNS } from "./schema.js";
 
@@ -53,16 +53,16 @@ export interface WitnessReport {
   tookPath(path: PathName): void;
 }
 
-export class Witness implements StorePort {
-  readonly #store: SqliteStore;
+export class Witness implements DatabasePort {
+  readonly #database: ReplicatedDatabase;
   readonly #gossip: GossipConfig;
   readonly #report: WitnessReport;
   /** The node's wall clock during the present step. */
   wallMs = 0;
   #hasWritten = true;
 
-  constructor(store: SqliteStore, gossip: GossipConfig, report: WitnessReport) {
-    this.#store = store;
+  constructor(database: ReplicatedDatabase, gossip: GossipConfig, report: WitnessReport) {
+    this.#database = database;
     this.#gossip = gossip;
     this.#report = report;
   }
@@ -74,33 +74,33 @@ export class Witness implements StorePort {
   }
 
   get origin(): OriginId {
-    return this.#store.origin;
+    return this.#database.origin;
   }
 
   renew(): void {
     this.#hasWritten = true;
-    this.#store.renew();
+    this.#database.renew();
     this.#report.tookPath("a database got a new id");
   }
 
-  get lineage(): StorePort["lineage"] {
-    return this.#store.lineage;
+  get lineage(): DatabasePort["lineage"] {
+    return this.#database.lineage;
   }
 
-  get chains(): StorePort["chains"] {
-    return this.#store.chains;
+  get chains(): DatabasePort["chains"] {
+    return this.#database.chains;
   }
 
-  get cluster(): StorePort["cluster"] {
-    return this.#store.cluster;
+  get cluster(): DatabasePort["cluster"] {
+    return this.#database.cluster;
   }
 
   get isComplete(): boolean {
-    return this.#store.isComplete;
+    return this.#database.isComplete;
   }
 
-  get merges(): StorePort["merges"] {
-    const { merges } = this.#store;
+  get merges(): DatabasePort["merges"] {
+    const { merges } = this.#database;
     return {
       hasAllRows: () => merges.hasAllRows(),
       reset: () => merges.reset(),
@@ -126,20 +126,20 @@ export class Witness implements StorePort {
   }
 
   digest(): string {
-    return this.#store.digest();
+    return this.#database.digest();
   }
 
-  get members(): StorePort["members"] {
-    return this.#store.members;
+  get members(): DatabasePort["members"] {
+    return this.#database.members;
   }
 
   get isDurable(): boolean {
-    return this.#store.isDurable;
+    return this.#database.isDurable;
   }
 
   commit(writes: readonly Write[], wallMs: number): WriteOutcome[] {
     this.#hasWritten = true;
-    const outcomes = this.#store.commit(writes, wallMs);
+    const outcomes = this.#database.commit(writes, wallMs);
     for (const outcome of outcomes) {
       if (outcome.ok && outcome.change !== undefined) {
         this.#report.committed(
@@ -153,21 +153,21 @@ export class Witness implements StorePort {
 
   apply(changes: readonly Change[], empties: readonly EmptyVersions[], owed: Heads): ApplyOutcome {
     this.#hasWritten = true;
-    const before = this.#store.holdings();
+    const before = this.#database.holdings();
     const latest = this.#latestAccepted();
     for (const { origin, version, hlc } of changes) {
       if (holds(before.get(origin), version)) this.#report.violated("B1", `version ${version} of ${origin} came twice`);
       if (hlc > latest) this.#report.violated("H1", `version ${version} of ${origin} was applied before its time`);
     }
-    const outcome = this.#store.apply(changes, empties, owed);
+    const outcome = this.#database.apply(changes, empties, owed);
     if (owed.size > 0) this.#report.tookPath("a gap was filled from a peer's rows");
     if (empties.length > 0) this.#report.tookPath("versions with nothing left to say were skipped");
     this.#checkPrefixes(changes, before);
     return outcome;
   }
 
-  snapshot(after: Uint8Array | undefined, bytesMax: number): ReturnType<StorePort["snapshot"]> {
-    return this.#store.snapshot(after, bytesMax);
+  snapshot(after: Uint8Array | undefined, bytesMax: number): ReturnType<DatabasePort["snapshot"]> {
+    return this.#database.snapshot(after, bytesMax);
   }
 
   join(changes: readonly Change[], owed: Heads): ApplyOutcome {
@@ -177,49 +177,49 @@ export class Witness implements StorePort {
       if (hlc > latest)
         this.#report.violated("H1", `rows of version ${version} of ${origin} were joined before their time`);
     }
-    const before = [...this.#store.holdings()].map(([origin, { head }]) => `${origin}:${head}`).join();
-    const outcome = this.#store.join(changes, owed);
-    const after = [...this.#store.holdings()].map(([origin, { head }]) => `${origin}:${head}`).join();
+    const before = [...this.#database.holdings()].map(([origin, { head }]) => `${origin}:${head}`).join();
+    const outcome = this.#database.join(changes, owed);
+    const after = [...this.#database.holdings()].map(([origin, { head }]) => `${origin}:${head}`).join();
     if (before !== after) this.#report.violated("C7", "a piece of a snapshot counted as held");
     this.#report.tookPath("a member took a peer's rows");
     return outcome;
   }
 
   quarantinedIn(origin: OriginId): Ranges {
-    return this.#store.quarantinedIn(origin);
+    return this.#database.quarantinedIn(origin);
   }
 
   dependencies(): Heads {
-    return this.#store.dependencies();
+    return this.#database.dependencies();
   }
 
-  get held(): StorePort["held"] {
-    return this.#store.held;
+  get held(): DatabasePort["held"] {
+    return this.#database.held;
   }
 
   holdings(): Holdings {
-    return this.#store.holdings();
+    return this.#database.holdings();
   }
 
   highWater(): Hlc {
-    return this.#store.highWater();
+    return this.#database.highWater();
   }
 
-  extract(...request: Parameters<StorePort["extract"]>): ReturnType<StorePort["extract"]> {
-    return this.#store.extract(...request);
+  extract(...request: Parameters<DatabasePort["extract"]>): ReturnType<DatabasePort["extract"]> {
+    return this.#database.extract(...request);
   }
 
   comparableDigest(): string | undefined {
-    return this.#store.comparableDigest();
+    return this.#database.comparableDigest();
   }
 
   makeDurable(): void {
     this.#hasWritten = true;
-    this.#store.makeDurable();
+    this.#database.makeDurable();
   }
 
-  get deletions(): StorePort["deletions"] {
-    const { deletions } = this.#store;
+  get deletions(): DatabasePort["deletions"] {
+    const { deletions } = this.#database;
     return {
       noteStable: (heads, before, beforeIfMany, settled) => {
         this.#report.tookPath("a version was known to be everywhere");
@@ -243,7 +243,7 @@ export class Witness implements StorePort {
   maintain(keysMax: number): boolean {
     const before = this.#tombstones();
     try {
-      const isMore = this.#store.maintain(keysMax);
+      const isMore = this.#database.maintain(keysMax);
       if (isMore) this.#hasWritten = true;
       if (this.#tombstones() < before) this.#report.tookPath("a deletion was forgotten");
       return isMore;
@@ -255,7 +255,7 @@ export class Witness implements StorePort {
 
   /** Applying a change must not open a gap: all earlier versions are there, except those that a snapshot left out. */
   #checkPrefixes(touched: readonly { readonly origin: OriginId }[], before: Holdings): void {
-    const holdings = this.#store.holdings();
+    const holdings = this.#database.holdings();
     for (const { origin } of touched) {
       const gaps = holdings.get(origin)?.gaps ?? Ranges.empty;
       const isNew = !gaps.subtract(before.get(origin)?.gaps ?? Ranges.empty).isEmpty;
@@ -265,18 +265,18 @@ export class Witness implements StorePort {
 
   #latestAccepted(): Hlc {
     const wall = hlcFromMs(this.wallMs);
-    const high = this.#store.highWater();
+    const high = this.#database.highWater();
     return (wall > high ? wall : high) + hlcFromMs(this.#gossip.aheadMaxMs);
   }
 
   #tombstones(): number {
-    return Number(this.#store.read("SELECT count(*) FROM _patina_tombstones")[0]?.[0] ?? 0);
+    return Number(this.#database.read("SELECT count(*) FROM _patina_tombstones")[0]?.[0] ?? 0);
   }
 
   #read({ table, key, kind }: ChangedRow): WrittenRow[] {
     const columns = TABLE_COLUMNS.get(table);
     if (columns === undefined) return [];
-    const row = this.#store.read(`SELECT ${columns} FROM ${table} WHERE id = ?`, key)[0];
+    const row = this.#database.read(`SELECT ${columns} FROM ${table} WHERE id = ?`, key)[0];
     if ((row === undefined) !== (kind === "delete"))
       this.#report.violated("C5", `a commit of ${table} is not what is there`);
     const { epoch, owner } = table === "leases" ? this.#ownership(table, key) : UNOWNED;
@@ -285,9 +285,9 @@ export class Witness implements StorePort {
 
   /** A deleted row has no owner, but its epoch decides whether a later write wins. */
   #ownership(table: string, key: readonly SqlValue[]): Ownership {
-    const owned = this.#store.ownership(table, key);
+    const owned = this.#database.ownership(table, key);
     if (owned !== undefined) return owned;
     const sql = "SELECT epoch FROM _patina_tombstones WHERE tbl = ? AND key = ?";
-    return { epoch: Number(this.#store.read(sql, [table, encodeKey(key)])[0]?.[0] ?? 0), owner: undefined };
+    return { epoch: Number(this.#database.read(sql, [table, encodeKey(key)])[0]?.[0] ?? 0), owner: undefined };
   }
 }

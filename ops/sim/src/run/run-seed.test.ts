@@ -1,11 +1,11 @@
 /** Runs are repeatable, bugs between agent and store are found, and failing plans are reduced. */
-import type { StorePort } from "@patina/replication";
+import type { DatabasePort } from "@patina/replication";
 import {
   type Change,
   type EmptyVersions,
   type Heads,
   HeldTable,
-  holdAlso,
+  withVersions,
   type Holding,
   type Holdings,
   must,
@@ -27,45 +27,45 @@ test("the same seed gives the same trace", { timeout: 120_000 }, () => {
 });
 
 /** Passes every call to the store, except those that the bug overrides. */
-function withBug(store: StorePort, bug: Partial<StorePort>): StorePort {
+function withBug(database: DatabasePort, bug: Partial<DatabasePort>): DatabasePort {
   return {
     get origin() {
-      return store.origin;
+      return database.origin;
     },
-    renew: () => store.renew(),
-    chains: store.chains,
-    lineage: store.lineage,
-    cluster: store.cluster,
-    commit: bug.commit ?? ((writes, wallMs) => store.commit(writes, wallMs)),
-    apply: bug.apply ?? ((changes, empties, owed) => store.apply(changes, empties, owed)),
-    dependencies: bug.dependencies ?? (() => store.dependencies()),
-    highWater: bug.highWater ?? (() => store.highWater()),
-    held: store.held,
-    holdings: bug.holdings ?? (() => store.holdings()),
-    extract: bug.extract ?? ((origin, wanted, bytesMax) => store.extract(origin, wanted, bytesMax)),
-    snapshot: bug.snapshot ?? ((after, bytesMax) => store.snapshot(after, bytesMax)),
-    join: bug.join ?? ((changes, owed) => store.join(changes, owed)),
-    quarantinedIn: bug.quarantinedIn ?? ((origin) => store.quarantinedIn(origin)),
-    comparableDigest: bug.comparableDigest ?? (() => store.comparableDigest()),
-    members: store.members,
-    merges: store.merges,
-    digest: () => store.digest(),
+    renew: () => database.renew(),
+    chains: database.chains,
+    lineage: database.lineage,
+    cluster: database.cluster,
+    commit: bug.commit ?? ((writes, wallMs) => database.commit(writes, wallMs)),
+    apply: bug.apply ?? ((changes, empties, owed) => database.apply(changes, empties, owed)),
+    dependencies: bug.dependencies ?? (() => database.dependencies()),
+    highWater: bug.highWater ?? (() => database.highWater()),
+    held: database.held,
+    holdings: bug.holdings ?? (() => database.holdings()),
+    extract: bug.extract ?? ((origin, wanted, bytesMax) => database.extract(origin, wanted, bytesMax)),
+    snapshot: bug.snapshot ?? ((after, bytesMax) => database.snapshot(after, bytesMax)),
+    join: bug.join ?? ((changes, owed) => database.join(changes, owed)),
+    quarantinedIn: bug.quarantinedIn ?? ((origin) => database.quarantinedIn(origin)),
+    comparableDigest: bug.comparableDigest ?? (() => database.comparableDigest()),
+    members: database.members,
+    merges: database.merges,
+    digest: () => database.digest(),
     get isComplete() {
-      return store.isComplete;
+      return database.isComplete;
     },
     get isDurable() {
-      return store.isDurable;
+      return database.isDurable;
     },
-    makeDurable: bug.makeDurable ?? (() => store.makeDurable()),
-    deletions: bug.deletions ?? store.deletions,
+    makeDurable: bug.makeDurable ?? (() => database.makeDurable()),
+    deletions: bug.deletions ?? database.deletions,
   };
 }
 
 /** Counts changes as held before they are committed, and sometimes fails to commit them. */
-const holdingsBeforeCommit: WrapStore = (store, rng) => {
+const holdingsBeforeCommit: WrapStore = (database, rng) => {
   const seen = new Map<string, Holding>();
   const holdings = (): Holdings => {
-    const all = new Map(store.holdings());
+    const all = new Map(database.holdings());
     for (const [origin, holding] of seen) {
       if ((all.get(origin)?.head ?? 0) < holding.head) all.set(origin, holding);
     }
@@ -73,25 +73,25 @@ const holdingsBeforeCommit: WrapStore = (store, rng) => {
   };
   const apply = (changes: readonly Change[], empties: readonly EmptyVersions[], owed: Heads) => {
     for (const { origin, version } of changes) {
-      seen.set(origin, holdAlso(holdings().get(origin) ?? NO_HOLDING, Ranges.of(version, version)));
+      seen.set(origin, withVersions(holdings().get(origin) ?? NO_HOLDING, Ranges.of(version, version)));
     }
     return rng.chance(0.1)
       ? { applied: 0, quarantined: [], forked: [], rows: [], conflicts: [] }
-      : store.apply(changes, empties, owed);
+      : database.apply(changes, empties, owed);
   };
   const held = new HeldTable();
   const get = (): HeldTable => {
     for (const [origin, holding] of holdings()) held.set(origin, holding);
     return held;
   };
-  return Object.defineProperty(withBug(store, { apply, holdings }), "held", { get });
+  return Object.defineProperty(withBug(database, { apply, holdings }), "held", { get });
 };
 
 /** Declares versions empty whose rows are still needed. */
-const emptyTooSoon: WrapStore = (store) =>
-  withBug(store, {
+const emptyTooSoon: WrapStore = (database) =>
+  withBug(database, {
     extract: (origin, wanted, bytesMax) => {
-      const { changes, empty } = store.extract(origin, wanted, bytesMax);
+      const { changes, empty } = database.extract(origin, wanted, bytesMax);
       const [first, ...rest] = changes;
       if (first === undefined) return { changes, empty };
       return { changes: rest, empty: empty.union(Ranges.of(first.version, first.version)) };
@@ -99,24 +99,24 @@ const emptyTooSoon: WrapStore = (store) =>
   });
 
 /** Sometimes loses a change while applying it, but counts it as held. */
-const tornApply: WrapStore = (store, rng: Rng) =>
-  withBug(store, {
+const tornApply: WrapStore = (database, rng: Rng) =>
+  withBug(database, {
     apply: (changes, empties, owed) => {
       const torn = changes.filter(() => !rng.chance(0.05));
       const lost = changes.filter((change) => !torn.includes(change));
       const asEmpty = lost.map(({ origin, version }) => ({ origin, versions: Ranges.of(version, version) }));
-      return store.apply(torn, [...empties, ...asEmpty], owed);
+      return database.apply(torn, [...empties, ...asEmpty], owed);
     },
   });
 
 /** Forgets deletions as soon as this node holds them, without telling members that lack them. */
-const forgetsTooSoon: WrapStore = (store) => {
-  const { deletions } = store;
-  return withBug(store, {
+const forgetsTooSoon: WrapStore = (database) => {
+  const { deletions } = database;
+  return withBug(database, {
     makeDurable: () => {
-      store.makeDurable();
-      const heads = new Map([...store.holdings()].map(([origin, { head }]) => [origin, head]));
-      deletions.noteStable(heads, store.highWater() + 1n, store.highWater() + 1n);
+      database.makeDurable();
+      const heads = new Map([...database.holdings()].map(([origin, { head }]) => [origin, head]));
+      deletions.noteStable(heads, database.highWater() + 1n, database.highWater() + 1n);
     },
     deletions: {
       noteStable: (heads, before, beforeIfMany) => deletions.noteStable(heads, before, beforeIfMany),

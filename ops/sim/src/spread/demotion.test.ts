@@ -22,7 +22,7 @@ function demotersOf(heldSeconds: number, thenSeconds: number): number[] {
       isCutOff: false,
       hasCaughtUpWith: (node: string, untilMs: number) => cluster.hasCaughtUp(index, node, untilMs),
     };
-    return (confirmations[index]?.look(peers, reader, cluster.nowMs).size ?? 0) > 0;
+    return (confirmations[index]?.evaluate(peers, reader, cluster.nowMs).size ?? 0) > 0;
   };
   cluster.begin();
   cluster.holds = (from) => from === 0;

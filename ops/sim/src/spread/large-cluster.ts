@@ -11,7 +11,7 @@ import {
   type Freshness,
   type Input,
 } from "@patina/replication";
-import { cluster, idOf, ModelStore } from "@patina/replication/testing";
+import { cluster, idOf, ModelDatabase } from "@patina/replication/testing";
 import { type NodeId, type Now, Rng, type Write } from "@patina/base";
 import { decodeFrame } from "@patina/gossip";
 import { EventQueue } from "../world/event-queue.js";
@@ -43,7 +43,7 @@ type Event = { readonly node: number; readonly input: Input } | { readonly write
 
 interface Node {
   readonly agent: Agent;
-  readonly store: ModelStore;
+  readonly database: ModelDatabase;
   readonly isDead: boolean;
   /** The other ends of its streams. */
   readonly ends: Map<string, { readonly to: number; readonly stream: string }>;
@@ -82,11 +82,11 @@ export class LargeCluster {
     const dead = new Set(this.#rng.shuffle(Array.from({ length: options.nodes }, (_, i) => i)));
     const isDead = [...dead].map((i) => i < options.nodes * options.deadShare);
     this.#nodes = isDead.map((each, i) => {
-      const store = new ModelStore(i);
+      const database = new ModelDatabase(i);
       const rng = this.#rng.fork();
       const self = { nodeId: idOf(i), boot: 1, address: String(i) };
-      const agent = new Agent({ cluster, self, seeds: [], store, config, rng });
-      return { agent, store, isDead: each, ends: new Map(), arrivesMs: new Map() };
+      const agent = new Agent({ cluster, self, seeds: [], database, config, rng });
+      return { agent, database, isDead: each, ends: new Map(), arrivesMs: new Map() };
     });
   }
 
@@ -101,17 +101,17 @@ export class LargeCluster {
 
   /** Writes one change, and returns how many members know after this time that all of them hold it. */
   stableAfter(forMs: number, hasManyTombstones = true): number {
-    const copies = this.#nodes.map(({ store }) => store.origin);
-    for (const { store } of this.#nodes) {
-      store.members = { ...store.members, copies: () => copies };
-      store.isDurable = true;
-      store.deletions.areMany = () => hasManyTombstones;
+    const copies = this.#nodes.map(({ database }) => database.origin);
+    for (const { database } of this.#nodes) {
+      database.members = { ...database.members, copies: () => copies };
+      database.isDurable = true;
+      database.deletions.areMany = () => hasManyTombstones;
     }
     this.#meet();
     this.#runUntil(SETTLE_MS);
     this.#write(0);
     this.#runUntil(SETTLE_MS + forMs);
-    return this.#nodes.filter(({ store }) => store.stable.some(({ heads }) => heads.size > 0)).length;
+    return this.#nodes.filter(({ database }) => database.stable.some(({ heads }) => heads.size > 0)).length;
   }
 
   get nowMs(): number {
@@ -121,7 +121,7 @@ export class LargeCluster {
   /** Connects all members, and lets each ask every other that it has a stream to. */
   begin(): void {
     const voters = this.#nodes.map((_, index) => idOf(index));
-    for (const { store } of this.#nodes) store.members = { ...store.members, voters: () => voters };
+    for (const { database } of this.#nodes) database.members = { ...database.members, voters: () => voters };
     this.#meet();
     this.#runUntil(FIRST_TURN_MS);
   }
@@ -202,9 +202,9 @@ export class LargeCluster {
   #step(index: number, input: Input): void {
     const node = this.#nodes[index] as Node;
     if (node.isDead && this.#nowMs >= SETTLE_MS) return;
-    const before = node.store.applied.length;
+    const before = node.database.applied.length;
     this.#perform(index, node.agent.handle(input, this.#now));
-    for (const change of node.store.applied.slice(before)) {
+    for (const change of node.database.applied.slice(before)) {
       this.#written.get(idOfChange(change))?.seen.set(index, this.#nowMs);
     }
   }

@@ -38,8 +38,8 @@ for (const size of SIZES) {
     blocks: await blocksRun(),
     bytes: bytesIn(net.frames),
     reports: net.frames.filter(({ frame }) => frame.kind === "recent").length,
-    digests: new Set(stores.map((store) => store.digest())).size,
+    digests: new Set(stores.map((database) => database.digest())).size,
   });
-  for (const store of stores) store.close();
+  for (const database of stores) database.close();
 }
 process.stdout.write(JSON.stringify(results));

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { defaultAgentConfig } from "@patina/replication";
 import { type Net, WALL_MS } from "@patina/replication/testing";
-import type { SqliteStore } from "@patina/database";
+import type { ReplicatedDatabase } from "@patina/database";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { bytesIn, netOf, openAmong, SIZES } from "./many-origins.js";
 
@@ -15,10 +15,10 @@ let files = 0;
 
 afterAll(() => rmSync(dir, { recursive: true }));
 
-function open(node: number, formerHosts: number): SqliteStore {
-  const store = openAmong(join(dir, `${++files}.db`), node, formerHosts);
-  onTestFinished(() => store.close());
-  return store;
+function open(node: number, formerHosts: number): ReplicatedDatabase {
+  const database = openAmong(join(dir, `${++files}.db`), node, formerHosts);
+  onTestFinished(() => database.close());
+  return database;
 }
 
 function expectAlike([few = 0, many = 0]: readonly number[]): void {

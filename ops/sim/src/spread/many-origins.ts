@@ -1,9 +1,9 @@
 /** Agents on real databases that know many origins, on a network in virtual time. */
 import { type AgentConfig, defaultAgentConfig } from "@patina/replication";
-import { cluster, idOf, type ModelStore, Net, originOf } from "@patina/replication/testing";
+import { cluster, idOf, type ModelDatabase, Net, originOf } from "@patina/replication/testing";
 import { Ranges } from "@patina/base";
 import { encodeFrame } from "@patina/gossip";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 
 export const SIZES = [100, 20_000] as const;
 
@@ -11,27 +11,27 @@ export const SIZES = [100, 20_000] as const;
 const WITHOUT_SEARCH: AgentConfig = { ...defaultAgentConfig, restPerOriginMs: 1e9 };
 
 /** A database that holds 60,000 versions of so many former hosts, and has forgotten a deletion of each. */
-export function openAmong(path: string, node: number, formerHosts: number): SqliteStore {
-  const store = new SqliteStore({
+export function openAmong(path: string, node: number, formerHosts: number): ReplicatedDatabase {
+  const database = new ReplicatedDatabase({
     path,
     cluster,
     node: idOf(node),
     newDbId: () => "a".repeat(16),
     schemaSql: "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, value TEXT);",
   });
-  if (formerHosts === 0) return store;
+  if (formerHosts === 0) return database;
   const origins = Array.from({ length: formerHosts }, (_, n) => originOf(1000 + n));
   const heads = new Map(origins.map((origin) => [origin, 1]));
   const held = new Map(origins.map((origin) => [origin, Ranges.of(1, 60_000 / formerHosts)]));
-  store.merges.finish(held, { heads, horizon: 1n, settled: heads });
-  return store;
+  database.merges.finish(held, { heads, horizon: 1n, settled: heads });
+  return database;
 }
 
-export function netOf(stores: readonly SqliteStore[], config = WITHOUT_SEARCH): Net {
+export function netOf(stores: readonly ReplicatedDatabase[], config = WITHOUT_SEARCH): Net {
   const net = new Net();
   net.config = config;
   // The network uses nothing of a model beyond the store's port.
-  stores.forEach((store, n) => net.add(n + 1, store as unknown as ModelStore));
+  stores.forEach((database, n) => net.add(n + 1, database as unknown as ModelDatabase));
   return net;
 }
 

@@ -5,18 +5,18 @@ import type { World } from "./world.js";
 
 /** Call it before a fault destroys the machine's disk. Nothing else excuses a loss. */
 export function allowLosses(world: World, machine: Machine): void {
-  const { store } = machine;
-  if (store === undefined) return;
+  const { database } = machine;
+  if (database === undefined) return;
   const { history, machines } = world;
-  for (const { key, epoch } of store.owners.conflicts().doubtful) {
+  for (const { key, epoch } of database.owners.conflicts().doubtful) {
     history.lostConflicts.add(`${String(key[0])}@${epoch}`);
   }
-  const others = machines.flatMap(({ store: other }) =>
-    other !== store && other?.isDurable === true ? [other.holdings()] : [],
+  const others = machines.flatMap(({ database: other }) =>
+    other !== database && other?.isDurable === true ? [other.holdings()] : [],
   );
-  const held = store.holdings();
+  const held = database.holdings();
   for (const { ledgerId, origin, version } of history.acknowledged) {
-    const isHere = origin === store.origin || holds(held.get(origin), version);
+    const isHere = origin === database.origin || holds(held.get(origin), version);
     if (isHere && !others.some((holdings) => holds(holdings.get(origin), version))) history.allowedLosses.add(ledgerId);
   }
 }

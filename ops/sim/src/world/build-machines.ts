@@ -25,7 +25,9 @@ export function buildMachines(world: World, home: string, wrapStore: WrapStore |
         report: {
           committed: (change, rows) => {
             const others = world.machines.filter((it) => it.index !== index);
-            const isHeld = others.some(({ store }) => holds(store?.holdings().get(change.origin), change.version));
+            const isHeld = others.some(({ database }) =>
+              holds(database?.holdings().get(change.origin), change.version),
+            );
             history.committed(index, change, rows, isHeld);
             if (isHeld && twins.length === 0)
               history.violated("C6", `node ${index} issued version ${change.version} of ${change.origin} again`);

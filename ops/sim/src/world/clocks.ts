@@ -49,10 +49,10 @@ export class Clocks {
       const others = this.#witnessesOf(node);
       if (others.length > 0) this.#noteShared([node, ...others], nowMs);
       const witnesses = others.flatMap(
-        (other) => this.#processes.get(other)?.clock.testimony(this.#hostNow(other, nowMs)) ?? [],
+        (other) => this.#processes.get(other)?.clock.report(this.#hostNow(other, nowMs)) ?? [],
       );
       if (witnesses.length === 0) clock.followHost(host);
-      else clock.hear(witnesses, host);
+      else clock.onReports(witnesses, host);
     }
     return clock.read(host);
   }

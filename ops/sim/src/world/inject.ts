@@ -3,7 +3,7 @@
  * is skipped.
  */
 import { AppError, type RowWrite, unreachable } from "@patina/base";
-import type { SqliteStore } from "@patina/database";
+import type { ReplicatedDatabase } from "@patina/database";
 import { becomeCheckpoint } from "../machine/from-checkpoint.js";
 import type { Machine } from "../machine/machine.js";
 import { nextSchema } from "../machine/schema.js";
@@ -154,7 +154,7 @@ function endTwin(world: World, machine: Machine): void {
 }
 
 function changeSchema(world: World, machine: Machine): void {
-  const write = machine.store && plannedIn(machine.store.schemas);
+  const write = machine.database && plannedIn(machine.database.schemas);
   if (write === undefined) return;
   const ticket = -2; // No client waits for this write.
   world.deliver(machine.index, world.nowMs, {
@@ -167,7 +167,7 @@ function changeSchema(world: World, machine: Machine): void {
  * Returns the write of the next schema. Undefined if a full disk has no room to test the schema, which is an error that an
  * operator would see.
  */
-function plannedIn(schemas: SqliteStore["schemas"]): RowWrite | undefined {
+function plannedIn(schemas: ReplicatedDatabase["schemas"]): RowWrite | undefined {
   const sql = nextSchema(schemas.current().sql);
   try {
     return sql === undefined ? undefined : schemas.plan(sql).write;

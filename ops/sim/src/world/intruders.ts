@@ -44,8 +44,8 @@ function framesOf(says: StrangerKind): Frame[] {
   }
 }
 
-function stateOf({ agent, store }: Machine): string {
-  const held = [...(store?.holdings() ?? [])].map(([origin, { head }]) => `${origin}:${head}`).join();
+function stateOf({ agent, database }: Machine): string {
+  const held = [...(database?.holdings() ?? [])].map(([origin, { head }]) => `${origin}:${head}`).join();
   return `${held} ${agent?.members().length} ${agent?.reachable().join()}`;
 }
 

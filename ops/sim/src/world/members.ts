@@ -99,9 +99,9 @@ export function checkMembers(world: World): string[] {
  * was restored may have recorded this itself, in a history that no other node has.
  */
 export function checkEnlisted({ core, history }: World): string[] {
-  return core.flatMap(({ index, store }) => {
-    const isAsked = store !== undefined && !history.forked.has(store.origin);
-    const given = isAsked && core.find(({ nodeId }) => !store.members.voters().includes(nodeId));
+  return core.flatMap(({ index, database }) => {
+    const isAsked = database !== undefined && !history.forked.has(database.origin);
+    const given = isAsked && core.find(({ nodeId }) => !database.members.voters().includes(nodeId));
     return given ? [`M6: node ${index} has node ${given.index} for given up`] : [];
   });
 }

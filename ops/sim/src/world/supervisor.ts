@@ -95,14 +95,14 @@ export class Supervisor {
   }
 
   /** C4: the database has every write that it has acknowledged, whatever faults it went through. */
-  #checkKept({ index, store, hasForgotten }: Machine): void {
-    if (store === undefined || hasForgotten) return;
+  #checkKept({ index, database, hasForgotten }: Machine): void {
+    if (database === undefined || hasForgotten) return;
     const { acknowledged, allowedLosses } = this.#world.history;
     const own = acknowledged.filter(
-      ({ node, origin, ledgerId }) => node === index && origin === store.origin && !allowedLosses.has(ledgerId),
+      ({ node, origin, ledgerId }) => node === index && origin === database.origin && !allowedLosses.has(ledgerId),
     );
     if (own.length === 0) return;
-    const ids = new Set(store.read("SELECT id FROM ledger").map(([id]) => id));
+    const ids = new Set(database.read("SELECT id FROM ledger").map(([id]) => id));
     const lost = own.find(({ ledgerId }) => !ids.has(ledgerId));
     if (lost === undefined) return;
     this.#world.history.violated("C4", `node ${index} acknowledged ${lost.ledgerId} and came back without it`);

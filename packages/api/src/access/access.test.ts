@@ -1,7 +1,7 @@
 /** Decisions of the guard: foreign pages and names, the three modes, limits, and what a caller is told. */
 import { describe, expect, test } from "vitest";
 import { asAppError } from "@patina/base";
-import { Guard, type ApiRequest, type GuardOptions, type Operated } from "./guard.js";
+import { Guard, type ApiRequest, type GuardOptions, type AuditEntry } from "./guard.js";
 import { ANONYMOUS, hashOf } from "./identify.js";
 import { foreignProblem, isSafeName, nameIn } from "./origin.js";
 import { UnfitCallers } from "./refusals.js";
@@ -64,7 +64,7 @@ const request: ApiRequest = {
 
 class Door {
   nowMs = 0;
-  readonly operated: Operated[] = [];
+  readonly operated: AuditEntry[] = [];
   readonly refused: string[] = [];
   readonly guard: Guard;
 

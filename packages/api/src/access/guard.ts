@@ -9,9 +9,9 @@ import type { Socket } from "node:net";
 import { AppError, ERRORS, type Now } from "@patina/base";
 import { ANONYMOUS, type Identified, Identifier, type IdentifierOptions } from "./identify.js";
 import { foreignProblem, isSafeName, nameIn } from "./origin.js";
-import { Failures, UnfitCallers } from "./refusals.js";
-import { type Held, type Lease, leaseOn, Leases } from "./lease.js";
-import { noteCaller } from "./connection-places.js";
+import { FailureLimiter, UnfitCallers } from "./refusals.js";
+import { type RequestHandle, type Lease, leaseOn, Leases } from "./lease.js";
+import { noteCaller } from "./connection-slots.js";
 import { type Caller, hasRight, type Level, mayCall, type Need } from "../rights.js";
 
 export const ACCESS_MODES = ["open", "report", "enforce"] as const;
@@ -39,11 +39,11 @@ export interface ApiRequest {
   /** The connection on which the request arrived. */
   readonly socket?: Socket | undefined;
   /** The response or connection to destroy if the credential becomes invalid while the request is running. */
-  readonly held?: Held | undefined;
+  readonly held?: RequestHandle | undefined;
 }
 
 /** The access that a request needs. */
-export interface Asked extends Need {
+export interface RequestedAccess extends Need {
   /** Method and route, for the list of unfit callers. */
   readonly route: string;
   /** Set if the listener requires credentials regardless of `api.access`. */
@@ -51,7 +51,7 @@ export interface Asked extends Need {
 }
 
 /** What is logged about a request that needed the `operate` permission. */
-export interface Operated {
+export interface AuditEntry {
   readonly who: string;
   readonly from: string;
   readonly method: string;
@@ -73,7 +73,7 @@ export interface GuardOptions extends IdentifierOptions {
   readonly shutOut?: () => AppError | undefined;
   readonly onRefused: (code: string) => void;
   readonly onUnfit: (caller: { readonly from: string; readonly problem: string }) => void;
-  readonly onOperated: (operated: Operated) => void;
+  readonly onOperated: (operated: AuditEntry) => void;
 }
 
 /** Longer paths are truncated in the audit log. */
@@ -91,7 +91,7 @@ const HINTS = {
 export class Guard {
   readonly #options: GuardOptions;
   readonly #identifier: Identifier;
-  readonly #failures = new Failures();
+  readonly #failures = new FailureLimiter();
   readonly #leases: Leases;
   readonly unfit = new UnfitCallers();
 
@@ -114,7 +114,7 @@ export class Guard {
    * `right-missing`. After many failures from one address, it throws `too-many`. Rejected requests that needed
    * `operate` are written to the audit log here.
    */
-  async admit(request: ApiRequest, asked: Asked): Promise<Lease> {
+  async admit(request: ApiRequest, asked: RequestedAccess): Promise<Lease> {
     const { mode } = this.#options;
     const { right, route } = asked;
     const from = request.from?.replace(MAPPED, "") ?? "this host";
@@ -127,8 +127,8 @@ export class Guard {
     if (mode === "open") return this.#lease(request, caller, asked);
     // Under `report`, a client that uses an unknown host name is admitted, but listed, because `enforce` would reject
     // it.
-    const unnamed = mode === "report" ? this.#foreignRefusal(request, true) : undefined;
-    const refusal = unnamed ?? refusalOf(identified, caller, asked);
+    const unknownHostRefusal = mode === "report" ? this.#foreignRefusal(request, true) : undefined;
+    const refusal = unknownHostRefusal ?? refusalOf(identified, caller, asked);
     if (refusal === undefined) return this.#lease(request, caller, asked);
     if (mode === "enforce") throw this.#refuse(refusal, request, caller, asked);
     const { wallMs } = this.#options.now();
@@ -153,10 +153,10 @@ export class Guard {
     if (origin !== undefined || this.#options.shutOut?.() !== undefined) return false;
     const isStrict = mode !== "open";
     if (foreignProblem({ host, origin, userAgent }, (name) => this.#isOurs(name), isStrict) !== undefined) return false;
-    const isNamed = isStrict && authorization !== undefined;
-    const caller = isNamed ? this.#identifier.known(authorization) : ANONYMOUS;
+    const hasCredential = isStrict && authorization !== undefined;
+    const caller = hasCredential ? this.#identifier.identifySync(authorization) : ANONYMOUS;
     if (caller === undefined || "refused" in caller) return false;
-    const mayResolve = isNamed ? mayCall(caller, RESOLVING) : !isStrict || anonymous !== undefined;
+    const mayResolve = hasCredential ? mayCall(caller, RESOLVING) : !isStrict || anonymous !== undefined;
     if (!mayResolve) return false;
     return socket === undefined || noteCaller(socket, shareOf(caller, from));
   }
@@ -170,17 +170,17 @@ export class Guard {
     this.#options.onOperated({ who, from, method, path, status, ...(detail === undefined ? {} : { detail }) });
   }
 
-  #lease({ socket, held, from, operation }: ApiRequest, known: Caller, asked: Asked): Lease {
-    const isBinding = this.isEnforced || asked.isStrict === true;
-    const caller = isBinding ? known : { ...known, apps: undefined };
+  #lease({ socket, held, from, operation }: ApiRequest, known: Caller, asked: RequestedAccess): Lease {
+    const isEnforcing = this.isEnforced || asked.isStrict === true;
+    const caller = isEnforcing ? known : { ...known, apps: undefined };
     const share = shareOf(caller, from);
     // A caller without any permission gets no connection slot. Otherwise anybody could take slots by calling a public
     // route.
-    const isLetIn = !isBinding || caller.name !== undefined || caller.level !== undefined;
-    if (isLetIn && socket !== undefined && !noteCaller(socket, share)) throw noPlace();
+    const isLetIn = !isEnforcing || caller.name !== undefined || caller.level !== undefined;
+    if (isLetIn && socket !== undefined && !noteCaller(socket, share)) throw listenerFullError();
     if (asked.right !== "public" && held !== undefined)
-      this.#leases.watch(held, socket, isBinding ? caller.whyEnded : undefined);
-    const mayReadSecrets = !isBinding || caller.isMember || caller.level === "operate";
+      this.#leases.watch(held, socket, isEnforcing ? caller.whyEnded : undefined);
+    const mayReadSecrets = !isEnforcing || caller.isMember || caller.level === "operate";
     return leaseOn(held, { caller, share, mayReadSecrets, from: from?.replace(MAPPED, ""), operation });
   }
 
@@ -266,7 +266,7 @@ export function rightMissing(caller: Caller, need: Need): AppError {
   });
 }
 
-function noPlace(): AppError {
+function listenerFullError(): AppError {
   return new AppError("too-many", "this listener is full, and this caller has its share of the connections", {
     hint: "Close some connections, or ask another agent.",
   });

@@ -6,15 +6,15 @@
 import { createHash, timingSafeEqual, type X509Certificate } from "node:crypto";
 import {
   type Addressee,
-  type Certified,
-  certifiedBy,
+  type CertificateOwner,
+  verifyCertificate,
   isIdentity,
   leafOf,
   verifyIdentity,
   verifyRequest,
 } from "@patina/security";
 import { type Caller, isLevel, parseScope } from "../rights.js";
-import type { Span } from "./endings.js";
+import type { ValidityPeriod } from "./expiry-warnings.js";
 import { checkToken, type StoredToken, type TokenRules } from "./token-check.js";
 
 /** The parts of a request that authentication needs. */
@@ -37,19 +37,19 @@ const SIGNED = "Patina ";
 const TOKEN = /^patina_([0-9a-f]{16})_[\w-]{43}$/;
 const UNKNOWN_TOKEN = "the token is unknown here, or was revoked";
 /** The most verified credentials that each cache holds. An evicted credential is verified again at its next use. */
-const KEPT_MAX = 10_000;
+const CACHED_MAX = 10_000;
 
 /** A credential that a request has used. For a client certificate, `id` is the id under which it would be revoked. */
-export type Used =
+export type UsedCredential =
   | { readonly kind: "token"; readonly id: string }
-  | ({ readonly kind: "certificate"; readonly id: string; readonly name: string } & Span);
+  | ({ readonly kind: "certificate"; readonly id: string; readonly name: string } & ValidityPeriod);
 
 export interface IdentifierOptions extends TokenRules {
   readonly tokenOf: (id: string) => StoredToken | undefined;
   /** True for another port of this agent's host, where an agent of the other tier may listen. */
   readonly isNeighbour?: (addressee: Addressee) => boolean;
   /** Is called for every request, and for every periodic check of an open stream, so it has to be cheap. */
-  readonly onUsed?: (used: Used) => void;
+  readonly onUsed?: (used: UsedCredential) => void;
 }
 
 export function hashOf(token: string): string {
@@ -70,7 +70,7 @@ export function idInToken(text: string): string | undefined {
 export class Identifier {
   readonly #options: IdentifierOptions;
   /** Verified callers, keyed by their signed header or their certificate's fingerprint. */
-  readonly #kept = new Map<string, { readonly caller: Caller; readonly untilMs: number }>();
+  readonly #verified = new Map<string, { readonly caller: Caller; readonly untilMs: number }>();
   /**
    * Verified tokens, keyed by their header. An entry is valid while `tokenOf` returns the same object, which it
    * replaces whenever the token changes.
@@ -85,17 +85,18 @@ export class Identifier {
    * Identifies a token, or a signed header that was verified recently. Returns undefined if the asynchronous `identify`
    * is needed.
    */
-  known(authorization: string): Identified | undefined {
+  identifySync(authorization: string): Identified | undefined {
     const token = this.#tokens.get(authorization);
-    if (token !== undefined && this.#options.tokenOf(token.stored.id) === token.stored) return held(token.caller);
+    if (token !== undefined && this.#options.tokenOf(token.stored.id) === token.stored)
+      return ifStillValid(token.caller);
     if (/^bearer /i.test(authorization)) return this.#byToken(authorization);
-    return this.#keptCaller(authorization);
+    return this.#cachedCaller(authorization);
   }
 
   async identify(presented: Presented): Promise<Identified> {
     const { authorization, certificate } = presented;
     if (authorization !== undefined) {
-      return this.known(authorization) ?? (await this.#bySignature(authorization, presented));
+      return this.identifySync(authorization) ?? (await this.#bySignature(authorization, presented));
     }
     return certificate === undefined ? ANONYMOUS : this.#byCertificate(certificate);
   }
@@ -121,15 +122,18 @@ export class Identifier {
     };
     const name = `token ${stored.id} ${stored.name}`.trim();
     const caller = { name, level: isLevel(right) ? right : undefined, isMember: false, apps, ids, whyEnded };
-    if (this.#tokens.size >= KEPT_MAX) this.#tokens.clear();
+    if (this.#tokens.size >= CACHED_MAX) this.#tokens.clear();
     this.#tokens.set(authorization, { stored, caller });
-    return held(caller);
+    return ifStillValid(caller);
   }
 
   #byCertificate(certificate: X509Certificate): Identified {
     const { authoritiesOf, wallMs } = this.#options;
     const key = certificate.fingerprint256;
-    return this.#keptCaller(key) ?? this.#keep(key, certifiedBy(certificate, authoritiesOf, wallMs()), Infinity);
+    return (
+      this.#cachedCaller(key) ??
+      this.#acceptAndCache(key, verifyCertificate(certificate, authoritiesOf, wallMs()), Infinity)
+    );
   }
 
   async #bySignature(authorization: string, { method, url, isCalled }: Presented): Promise<Identified> {
@@ -138,10 +142,10 @@ export class Identifier {
     if (isIdentity(authorization)) {
       // Routers send their signed headers to workers. If a worker replays such a header to a router on its own host,
       // the worker must not be taken for a member of the global tier.
-      const isOurs = (addressee: Addressee, signer: Certified): boolean =>
+      const isOurs = (addressee: Addressee, signer: CertificateOwner): boolean =>
         isCalled(addressee.host) && !(signer.cluster === cluster && isNeighbour?.(addressee) === true);
       const owner = await verifyIdentity(authorization, isOurs, authoritiesOf, wallMs());
-      return "refused" in owner ? owner : this.#keep(authorization, owner, owner.untilMs);
+      return "refused" in owner ? owner : this.#acceptAndCache(authorization, owner, owner.untilMs);
     }
     // A region's publisher signs each request individually. Only requests without a body are verified here; the
     // router's own routes verify the others.
@@ -150,12 +154,12 @@ export class Identifier {
     return "refused" in verified ? verified : this.#byCertificate(leafOf(authorization.slice(SIGNED.length)));
   }
 
-  #keptCaller(key: string): Identified | undefined {
-    const kept = this.#kept.get(key);
-    return kept !== undefined && this.#options.wallMs() < kept.untilMs ? held(kept.caller) : undefined;
+  #cachedCaller(key: string): Identified | undefined {
+    const cached = this.#verified.get(key);
+    return cached !== undefined && this.#options.wallMs() < cached.untilMs ? ifStillValid(cached.caller) : undefined;
   }
 
-  #keep(key: string, owner: Certified | { readonly refused: string }, untilMs: number): Identified {
+  #acceptAndCache(key: string, owner: CertificateOwner | { readonly refused: string }, untilMs: number): Identified {
     if ("refused" in owner) return owner;
     const { cluster } = this.#options;
     // Other clusters' CAs are trusted only to identify those clusters' members, so their client certificates are
@@ -163,19 +167,19 @@ export class Identifier {
     if (owner.node === undefined && owner.cluster !== cluster)
       return { refused: `its certificate is for ${owner.cluster}, and this agent belongs to ${cluster}` };
     const caller = callerOf(owner, this.#options);
-    const [oldest] = this.#kept.keys();
-    if (this.#kept.size >= KEPT_MAX && oldest !== undefined) this.#kept.delete(oldest);
-    this.#kept.set(key, { caller, untilMs });
-    return held(caller);
+    const [oldest] = this.#verified.keys();
+    if (this.#verified.size >= CACHED_MAX && oldest !== undefined) this.#verified.delete(oldest);
+    this.#verified.set(key, { caller, untilMs });
+    return ifStillValid(caller);
   }
 }
 
-function held(caller: Caller): Identified {
+function ifStillValid(caller: Caller): Identified {
   const refused = caller.whyEnded?.();
   return refused === undefined ? caller : { refused };
 }
 
-function callerOf(owner: Certified, rules: IdentifierOptions): Caller {
+function callerOf(owner: CertificateOwner, rules: IdentifierOptions): Caller {
   const { name, right = "", cluster, node, id, authority, validFromMs, expiresMs } = owner;
   const used = { kind: "certificate", id, name, fromMs: validFromMs, endMs: expiresMs } as const;
   const whyEnded = (): string | undefined => {

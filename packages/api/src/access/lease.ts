@@ -7,10 +7,10 @@
 import type { Caller } from "../rights.js";
 
 /** A credential is checked this often while its request lasts. */
-const LOOK_EVERY_MS = 500;
+const CHECK_EVERY_MS = 500;
 
 /** The response or the connection that a request's work depends on. Destroying it stops that work. */
-export interface Held {
+export interface RequestHandle {
   readonly destroyed: boolean;
   destroy(): unknown;
   once(event: "close", listener: () => void): unknown;
@@ -33,7 +33,7 @@ export interface Lease {
  * Creates a lease. Its signal is created lazily, because most requests never use it, and creating one takes longer than
  * admitting a request.
  */
-export function leaseOn(held: Held | undefined, terms: Omit<Lease, "signal">): Lease {
+export function leaseOn(held: RequestHandle | undefined, terms: Omit<Lease, "signal">): Lease {
   let ended: AbortController | undefined;
   return {
     ...terms,
@@ -50,35 +50,35 @@ export function leaseOn(held: Held | undefined, terms: Omit<Lease, "signal">): L
 interface Watched {
   readonly whyEnded: Caller["whyEnded"];
   /** The connection is checked too, because a pipelined response gets no `close` event when its connection closes. */
-  readonly socket: Pick<Held, "destroyed"> | undefined;
+  readonly socket: Pick<RequestHandle, "destroyed"> | undefined;
   /** Whether the last check found the credential invalid. */
   isDue: boolean;
 }
 
 /** Closes running requests whose credential is no longer valid. The limits on connections bound how many it watches. */
 export class Leases {
-  readonly #watched = new Map<Held, Watched>();
+  readonly #watched = new Map<RequestHandle, Watched>();
   readonly #haveAllEnded: () => boolean;
-  readonly #onCut: () => void;
+  readonly #onClosed: () => void;
   #timer: NodeJS.Timeout | undefined;
 
   /** `haveAllEnded` returns true if every request must be closed, because this agent's own host was revoked. */
-  constructor(haveAllEnded: () => boolean, onCut: () => void) {
+  constructor(haveAllEnded: () => boolean, onClosed: () => void) {
     this.#haveAllEnded = haveAllEnded;
-    this.#onCut = onCut;
+    this.#onClosed = onClosed;
   }
 
-  watch(held: Held, socket: Watched["socket"], whyEnded: Watched["whyEnded"]): void {
+  watch(held: RequestHandle, socket: Watched["socket"], whyEnded: Watched["whyEnded"]): void {
     if (this.#watched.has(held)) return;
     this.#watched.set(held, { whyEnded, socket, isDue: false });
     held.once("close", () => this.#watched.delete(held));
-    this.#timer ??= setInterval(() => this.#look(), LOOK_EVERY_MS).unref();
+    this.#timer ??= setInterval(() => this.#checkAll(), CHECK_EVERY_MS).unref();
   }
 
-  #look(): void {
+  #checkAll(): void {
     for (const [held, watched] of this.#watched) {
       if (held.destroyed || watched.socket?.destroyed === true) this.#watched.delete(held);
-      else this.#judge(held, watched);
+      else this.#closeIfInvalid(held, watched);
     }
     if (this.#watched.size > 0) return;
     clearInterval(this.#timer);
@@ -89,12 +89,12 @@ export class Leases {
    * A request is closed only at the second failed check, so that a request which revokes its own token still gets its
    * response.
    */
-  #judge(held: Held, watched: Watched): void {
+  #closeIfInvalid(held: RequestHandle, watched: Watched): void {
     const wasDue = watched.isDue;
     watched.isDue = this.#haveAllEnded() || watched.whyEnded?.() !== undefined;
     if (!wasDue || !watched.isDue) return;
     this.#watched.delete(held);
     held.destroy();
-    this.#onCut();
+    this.#onClosed();
   }
 }

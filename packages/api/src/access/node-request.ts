@@ -8,14 +8,14 @@ import type { IncomingMessage } from "node:http";
 import { TLSSocket } from "node:tls";
 import { OPERATION_HEADER } from "@patina/contract";
 import type { ApiRequest } from "./guard.js";
-import type { Held } from "./lease.js";
+import type { RequestHandle } from "./lease.js";
 import type { Level } from "../rights.js";
 
 /**
  * `held` is what the guard destroys if the credential becomes invalid: the response, or the connection after an
  * upgrade.
  */
-export function apiRequestOf(request: IncomingMessage, anonymous: Level | undefined, held: Held): ApiRequest {
+export function apiRequestOf(request: IncomingMessage, anonymous: Level | undefined, held: RequestHandle): ApiRequest {
   const { method = "GET", url = "/", headers, socket } = request;
   const { host, origin, authorization } = headers;
   return {

@@ -17,7 +17,7 @@ const ADDRESSES_MAX = 10_000;
 /** The most callers that are listed. The requests of further callers are only counted. */
 const LISTED_MAX = 1000;
 
-export class Failures {
+export class FailureLimiter {
   readonly #counts = new Map<string, { readonly sinceMs: number; readonly failures: number }>();
 
   /** Counts a failure. Returns how long the address has to wait, in ms, if it had too many. */

@@ -5,7 +5,7 @@
  * token's row, but cannot forge a grant.
  */
 import { createHash } from "node:crypto";
-import { type AuthoritiesOf, extensionOf, type Grant, grantedBy, keepingOf, tokenId } from "@patina/security";
+import { type AuthoritiesOf, extensionOf, type Grant, grantedBy, takeoverOf, tokenId } from "@patina/security";
 import { parseScope } from "../rights.js";
 
 /** Records who created a token. Tokens of earlier releases have no such record. */
@@ -75,9 +75,9 @@ export function checkToken(stored: StoredToken, rules: TokenRules): CheckedToken
   const { grant, issuers = [] } = stored.origin ?? {};
   const isNeeded = needsGrant(stored, rules);
   const signer = grant === undefined ? { refused: "it has none" } : grantedBy(grant, stored, cluster, authoritiesOf);
-  const kept = keepingIn(stored, rules);
-  const signers = kept?.signers ?? ("refused" in signer ? [] : [signer.id]);
-  const term = termOf(stored.id, kept?.endMs ?? stored.expiresMs, stored.extension, isNeeded, rules);
+  const takeover = takeoverTermOf(stored, rules);
+  const signers = takeover?.signers ?? ("refused" in signer ? [] : [signer.id]);
+  const term = termOf(stored.id, takeover?.endMs ?? stored.expiresMs, stored.extension, isNeeded, rules);
   const { endMs } = term;
   // The signers count as issuers too, because a member could falsify the row's list of issuers, but not a signature.
   const ids = [...new Set([tokenId(stored.id), ...signers, ...term.signers, ...issuers])];
@@ -117,22 +117,22 @@ export function termOf(
   id: string,
   endMs: number,
   extension: Extension | undefined,
-  isSigned: boolean,
+  needsSignature: boolean,
   { cluster, authoritiesOf }: TokenRules,
 ): Term {
   const unchanged = { endMs, signers: [] };
   if (extension === undefined || extension.expiresMs <= endMs) return unchanged;
   const { grant, expiresMs } = extension;
-  if (!isSigned) return { endMs: expiresMs, signers: [] };
+  if (!needsSignature) return { endMs: expiresMs, signers: [] };
   const signer = grant && grantedBy(grant, extensionOf(id, expiresMs), cluster, authoritiesOf);
   return signer === undefined || "refused" in signer ? unchanged : { endMs: expiresMs, signers: [signer.id] };
 }
 
 /** Returns the expiry time and the signer if an operator has taken the token over with a valid signature. */
-function keepingIn(stored: StoredToken, { cluster, authoritiesOf }: TokenRules): Term | undefined {
+function takeoverTermOf(stored: StoredToken, { cluster, authoritiesOf }: TokenRules): Term | undefined {
   const keeper = stored.origin?.keeper;
   if (keeper === undefined) return undefined;
-  const granted = keepingOf(stored.id, fingerprintOf(stored), keeper.expiresMs);
+  const granted = takeoverOf(stored.id, fingerprintOf(stored), keeper.expiresMs);
   const signer = grantedBy(keeper, granted, cluster, authoritiesOf);
   return "refused" in signer ? undefined : { endMs: keeper.expiresMs, signers: [signer.id] };
 }

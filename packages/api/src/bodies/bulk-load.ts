@@ -70,7 +70,7 @@ export interface BulkProgress {
 }
 
 /** Errors of a single line, which the sender has to correct. Others concern the whole load. */
-const ABOUT_A_LINE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+const LINE_ERRORS: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   "bad-request",
   "sql-error",
   "row-too-large",
@@ -78,7 +78,7 @@ const ABOUT_A_LINE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   "version-mismatch",
   "not-owner",
 ]);
-const PASSING: ReadonlySet<ErrorCode> = new Set<ErrorCode>(["too-many", "store-busy"]);
+const TRANSIENT_ERRORS: ReadonlySet<ErrorCode> = new Set<ErrorCode>(["too-many", "store-busy"]);
 
 interface SlicedRow {
   readonly line: number;
@@ -111,18 +111,18 @@ export class BulkLoad {
     const { lineBytesMax } = this.#parts.limits;
     try {
       for await (const lines of linesOf(chunks, lineBytesMax, (error) => this.#reject(error))) {
-        for (const { number, bytes } of lines) await this.#take(number, bytes);
+        for (const { number, bytes } of lines) await this.#addLine(number, bytes);
       }
     } catch (thrown) {
       const error = asAppError(thrown);
-      if (ABOUT_A_LINE.has(error.code)) await this.#commit(); // The lines before the invalid one are valid.
+      if (LINE_ERRORS.has(error.code)) await this.#commit(); // The lines before the invalid one are valid.
       throw error;
     }
     await this.#commit();
     this.progress.committedLines = this.#lastLine;
   }
 
-  async #take(line: number, bytes: Uint8Array): Promise<void> {
+  async #addLine(line: number, bytes: Uint8Array): Promise<void> {
     let values;
     try {
       values = readObjectLine(bytes);
@@ -145,20 +145,20 @@ export class BulkLoad {
     if (this.#parts.onError === "stop") return this.#writeInOrder(slice);
     const error = await this.#write(slice);
     if (error === undefined) return;
-    if (!ABOUT_A_LINE.has(error.code)) throw error;
-    await this.#writeApart(slice);
+    if (!LINE_ERRORS.has(error.code)) throw error;
+    await this.#writeIndividually(slice);
   }
 
   /** Writes each row as its own transaction. All are submitted together and in order, so that they share one commit. */
-  async #writeApart(rows: readonly SlicedRow[]): Promise<void> {
+  async #writeIndividually(rows: readonly SlicedRow[]): Promise<void> {
     const { write, turns } = this.#parts;
     const outcomes = await turns(async () => {
-      return Promise.all(rows.map(async (row) => write({ kind: "rows", rows: [row.write] }).catch(refused)));
+      return Promise.all(rows.map(async (row) => write({ kind: "rows", rows: [row.write] }).catch(failedOutcome)));
     });
     for (const [i, row] of rows.entries()) {
       const outcome = outcomes[i];
       if (outcome?.ok === true) this.#count([row], outcome);
-      else if (outcome !== undefined && ABOUT_A_LINE.has(outcome.error.code)) {
+      else if (outcome !== undefined && LINE_ERRORS.has(outcome.error.code)) {
         this.#reject(atLine(row.line, outcome.error, row.write));
       } else {
         // Rows after this one are written again, since one of them may be a later state of the same object.
@@ -175,7 +175,7 @@ export class BulkLoad {
   async #writeInOrder(rows: readonly SlicedRow[]): Promise<void> {
     const error = await this.#write(rows);
     if (error === undefined) return;
-    if (!ABOUT_A_LINE.has(error.code)) throw error;
+    if (!LINE_ERRORS.has(error.code)) throw error;
     const [first] = rows;
     if (first !== undefined && rows.length === 1) return this.#reject(atLine(first.line, error, first.write));
     const middle = rows.length >> 1;
@@ -195,9 +195,9 @@ export class BulkLoad {
     const { write, turns, limits } = this.#parts;
     const rows = slice.map((it) => it.write);
     for (let retries = 0; ; retries++) {
-      const outcome = await turns(async () => write({ kind: "rows", rows }).catch(refused));
+      const outcome = await turns(async () => write({ kind: "rows", rows }).catch(failedOutcome));
       if (outcome.ok) return this.#count(slice, outcome);
-      if (!PASSING.has(outcome.error.code) || retries >= limits.retriesMax) return outcome.error;
+      if (!TRANSIENT_ERRORS.has(outcome.error.code) || retries >= limits.retriesMax) return outcome.error;
       await new Promise((resolve) => setTimeout(resolve, limits.retryAfterMs));
     }
   }
@@ -212,7 +212,7 @@ export class BulkLoad {
   }
 }
 
-function refused(thrown: unknown): Extract<WriteOutcome, { ok: false }> {
+function failedOutcome(thrown: unknown): Extract<WriteOutcome, { ok: false }> {
   return { ok: false, error: asAppError(thrown) };
 }
 

@@ -33,10 +33,10 @@ export class RejectedLines {
     this.#lines.push({
       line: Number(line),
       code,
-      detail: cut(message),
-      hint: cut(hint),
+      detail: truncate(message),
+      hint: truncate(hint),
       ...(column === undefined ? {} : { column: Number(column) }),
-      ...(field === undefined ? {} : { field: cut(String(field)) }),
+      ...(field === undefined ? {} : { field: truncate(String(field)) }),
     });
   }
 
@@ -49,6 +49,6 @@ export class RejectedLines {
   }
 }
 
-function cut(text: string): string {
+function truncate(text: string): string {
   return text.length > TEXT_CHARS_MAX ? `${text.slice(0, TEXT_CHARS_MAX)}…` : text;
 }

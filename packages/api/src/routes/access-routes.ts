@@ -58,7 +58,7 @@ export interface JoinTokensPort {
 }
 
 /** The tokens that stay valid although the credential that created them is being revoked. */
-export type Kept = NonNullable<Body<typeof API.revoke>["keep"]>;
+export type KeptTokens = NonNullable<Body<typeof API.revoke>["keep"]>;
 
 export interface Revocation {
   readonly id: string;
@@ -72,7 +72,7 @@ export interface AccessPort {
   readonly joinTokens: JoinTokensPort;
   readonly revocations: { list(): readonly Revocation[] };
   /** Revokes a credential of any kind, and returns the tokens that were revoked with it. */
-  revoke(id: string, by: Caller, kept?: Kept): Promise<readonly StoredToken[]>;
+  revoke(id: string, by: Caller, kept?: KeptTokens): Promise<readonly StoredToken[]>;
   /** The callers that were admitted under `api.access = "report"`, but that `enforce` would reject. */
   readonly unfit: Pick<UnfitCallers, "list" | "leftOut">;
 }
@@ -88,7 +88,7 @@ export function addAccessRoutes(app: Hono, access: AccessPort, events: EventsPor
     audit(c, keep === undefined ? id : `${id}, keeping ${keep.length} of its tokens`);
     const ended = await access.revoke(id, leaseOf(c).caller, keep);
     const kept = keep?.length ? `kept the tokens ${keep.map((it) => it.id).join(", ")}` : undefined;
-    const detail = [endedText(ended.filter((it) => `token:${it.id}` !== id)), kept]
+    const detail = [revokedTokensText(ended.filter((it) => `token:${it.id}` !== id)), kept]
       .filter((it) => it !== undefined)
       .join("; ");
     await events.done(leaseOf(c), { action: "revoke", subject: id }, detail || undefined);
@@ -122,17 +122,17 @@ function addTokenRoutes(app: Hono, { tokens, joinTokens }: AccessPort, events: E
     const given = c.req.param("id");
     const id = idInToken(given) ?? given;
     const ended = await tokens.revoke(id, leaseOf(c).caller, c.req.query("issued") === "keep");
-    if (ended === undefined) throw absent(id);
-    await events.done(leaseOf(c), { action: "revoke", subject: `token:${id}` }, endedText(ended));
+    if (ended === undefined) throw unknownTokenError(id);
+    await events.done(leaseOf(c), { action: "revoke", subject: `token:${id}` }, revokedTokensText(ended));
     return { revoked: id, tokens: ended.map(shown) };
   });
   serve(app, API.extendToken, async (c) => {
     const given = c.req.param("id");
     const [id, wanted] = [idInToken(given) ?? given, await bodyOf(c, API.extendToken)];
     const token = await tokens.extend(id, wanted);
-    const joining = token === undefined ? await joinTokens.extend(id, wanted) : undefined;
-    const extended = (token && shown(token)) ?? (joining && joinDocumentOf(joining));
-    if (extended === undefined) throw absent(id);
+    const joinToken = token === undefined ? await joinTokens.extend(id, wanted) : undefined;
+    const extended = (token && shown(token)) ?? (joinToken && joinDocumentOf(joinToken));
+    if (extended === undefined) throw unknownTokenError(id);
     audit(c, `token ${id} lasts until ${extended.expires}`);
     await events.done(
       leaseOf(c),
@@ -154,11 +154,11 @@ function addTokenRoutes(app: Hono, { tokens, joinTokens }: AccessPort, events: E
   });
 }
 
-function endedText(ended: readonly StoredToken[]): string | undefined {
+function revokedTokensText(ended: readonly StoredToken[]): string | undefined {
   return ended.length === 0 ? undefined : `ended the tokens ${ended.map(({ id, name }) => name || id).join(", ")}`;
 }
 
-function absent(id: string): AppError {
+function unknownTokenError(id: string): AppError {
   return new AppError("row-absent", `there is no token ${id.slice(0, 16)}`, { hint: "GET /v1/tokens lists them." });
 }
 

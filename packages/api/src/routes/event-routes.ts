@@ -17,8 +17,8 @@ export function addEventRoutes(app: Hono, events: EventsPort, wallMs: () => numb
     return { events: events.list({ sinceMs: sinceMsOf(since, wallMs()), action, limit: limitOf(limit) }) };
   });
   serve(app, API.reportEvent, async (c) => {
-    const { outcome, detail, ...deed } = await bodyOf(c, API.reportEvent);
-    return { id: await events.report(leaseOf(c), deed, outcome && { outcome, detail }) };
+    const { outcome, detail, ...reported } = await bodyOf(c, API.reportEvent);
+    return { id: await events.report(leaseOf(c), reported, outcome && { outcome, detail }) };
   });
 }
 

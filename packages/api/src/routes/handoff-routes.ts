@@ -13,7 +13,7 @@ import type { AgentPort, OwnersPort } from "../ports.js";
 import { toSqlValue } from "../bodies/statement.js";
 import { serve } from "../serve.js";
 
-type Asked = Body<typeof API.handOff>[number];
+type RequestedHandoff = Body<typeof API.handOff>[number];
 
 export function addHandoffRoutes(
   app: Hono,
@@ -36,11 +36,11 @@ export function addHandoffRoutes(
   });
 }
 
-function toHandoff(it: Asked): Handoff {
+function toHandoff(it: RequestedHandoff): Handoff {
   return { table: it.table, key: toKey(it.key), to: "to" in it ? it.to : undefined };
 }
 
-function toKey(given: Asked["key"]): readonly SqlValue[] | Record<string, SqlValue> {
+function toKey(given: RequestedHandoff["key"]): readonly SqlValue[] | Record<string, SqlValue> {
   if (Array.isArray(given)) return given.map(toSqlValue);
   return Object.fromEntries(Object.entries(given).map(([column, it]) => [column, toSqlValue(it)]));
 }

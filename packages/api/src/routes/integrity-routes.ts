@@ -25,9 +25,9 @@ export function addIntegrityRoutes(app: Hono, integrity: IntegrityPort, events: 
   serve(app, API.retryQuarantine, async () => integrity.retryQuarantined());
   serve(app, API.discardQuarantined, async (c) => {
     const change = await bodyOf(c, API.discardQuarantined);
-    const deed = { action: "discard", subject: `change ${change.origin.slice(0, 8)} ${change.version}` };
+    const event = { action: "discard", subject: `change ${change.origin.slice(0, 8)} ${change.version}` };
     const discarded = integrity.discardQuarantined(change);
-    if (discarded) await events.done(leaseOf(c), deed);
+    if (discarded) await events.done(leaseOf(c), event);
     return { discarded };
   });
   serve(app, API.scrub, async () => ({ findings: await integrity.scrub() }));

@@ -83,7 +83,7 @@ async function writeObjects(c: Context, agent: ObjectsPort, deleted: boolean): P
   }
   const objects = checkedItems(API.putObjects, await jsonBody(c));
   if (objects.length > 1) refuseTagsOfMany(condition);
-  const row = rowPart(c, deleted, condition);
+  const row = rowOptions(c, deleted, condition);
   const rows = objects.map((values): RowWrite => ({ table, values: toValues(values), ...row }));
   const outcome = await agent.write({ kind: "rows", rows, apps: leaseOf(c).caller.apps }, leaseOf(c));
   if (!outcome.ok) throw outcome.error;
@@ -101,7 +101,7 @@ function onErrorOf(c: Context): OnError {
   throw new AppError("bad-request", `on_error is ${JSON.stringify(text)}`, { hint: "It must be stop or continue." });
 }
 
-function rowPart(
+function rowOptions(
   c: Context,
   deleted: boolean,
   condition: RowWrite["condition"],
@@ -140,22 +140,22 @@ class Loads {
     const { apps } = leaseOf(c).caller;
     const load = new BulkLoad({
       table: c.req.param("table") ?? "",
-      row: rowPart(c, deleted, condition),
+      row: rowOptions(c, deleted, condition),
       write: (write) => this.#agent.write(write.kind === "rows" ? { ...write, apps } : write, leaseOf(c)),
       turns: this.#turns,
       limits,
       onError,
     });
-    const said = (): Written => ({ ...report(load, onError), actor_id: this.#agent.origin });
+    const summary = (): Written => ({ ...report(load, onError), actor_id: this.#agent.origin });
     this.#running.push(share);
     try {
       await load.run(chunksOf(c, limits.idleMs));
-      return said();
+      return summary();
     } catch (thrown) {
       const error = asAppError(thrown);
       const line = error.details["line"];
       const at = line === undefined ? error.message : `line ${String(line)}: ${error.message}`;
-      return problemResponse(error, { detail: at, ...said() });
+      return problemResponse(error, { detail: at, ...summary() });
     } finally {
       this.#running.splice(this.#running.indexOf(share), 1);
     }

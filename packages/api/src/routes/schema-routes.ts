@@ -20,7 +20,9 @@ export function addSchemaRoutes(app: Hono, agent: AgentPort): void {
     if (isApplied) {
       const outcome = await agent.write({ kind: "rows", rows: [write] });
       if (!outcome.ok)
-        throw outcome.error.code === "version-mismatch" ? overtaken(agent.cluster.name, version) : outcome.error;
+        throw outcome.error.code === "version-mismatch"
+          ? schemaConflictError(agent.cluster.name, version)
+          : outcome.error;
       await agent.events.done(leaseOf(c), { action: "schema", subject: `version ${version}` }, changesIn(plan));
     }
     return { plan, version, applied: isApplied, ...schemaOf(agent) };
@@ -44,7 +46,7 @@ function schemaOf(agent: AgentPort): { readonly hash: string; readonly node: str
   return { hash: agent.schema().hash, node: agent.nodeId };
 }
 
-function overtaken(cluster: string, version: number): AppError {
+function schemaConflictError(cluster: string, version: number): AppError {
   return new AppError(
     "schema-conflict",
     `another schema was applied as version ${version} while this one was planned`,

@@ -35,7 +35,7 @@ export class BodyBudget {
   /** Reserves `bytes`, waiting if necessary, runs `work`, and then releases the bytes. */
   async within<T>(share: string, bytes: number, work: () => Promise<T>): Promise<T> {
     if (bytes <= this.#limits.freeBytes) return work();
-    if (!this.#take(share, bytes)) await this.#wait(share, bytes);
+    if (!this.#tryReserve(share, bytes)) await this.#wait(share, bytes);
     try {
       return await work();
     } finally {
@@ -47,7 +47,7 @@ export class BodyBudget {
   async #wait(share: string, bytes: number): Promise<void> {
     return new Promise((resolve, reject) => {
       const retry = (): void => {
-        if (!this.#take(share, bytes)) return;
+        if (!this.#tryReserve(share, bytes)) return;
         this.#waiting.delete(retry);
         clearTimeout(late);
         resolve();
@@ -61,7 +61,7 @@ export class BodyBudget {
     });
   }
 
-  #take(share: string, bytes: number): boolean {
+  #tryReserve(share: string, bytes: number): boolean {
     const { callerBytesMax, totalBytesMax } = this.#limits;
     const fits = (this.#byShare.get(share) ?? 0) + bytes <= callerBytesMax && this.#total + bytes <= totalBytesMax;
     if (fits) this.#add(share, bytes);

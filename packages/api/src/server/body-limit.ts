@@ -32,7 +32,7 @@ export function limitBodies(
   const limitChunked = bodyLimit({ maxSize: bytesMax, onError: refuse });
   const budget = new BodyBudget(limits);
   const inBudget = async <T>(c: Context, bytes: number, work: () => Promise<T>): Promise<T> =>
-    budget.within(leaseOf(c).share, bytes, async () => inTime(c, work));
+    budget.within(leaseOf(c).share, bytes, async () => withArrivalDeadline(c, work));
   return async (c, next) => {
     if (isUnlimited(c)) return next();
     if (c.req.header("transfer-encoding") !== undefined) {
@@ -51,7 +51,7 @@ export function limitBodies(
   };
 }
 
-async function inTime<T>(c: Context, work: () => Promise<T>): Promise<T> {
+async function withArrivalDeadline<T>(c: Context, work: () => Promise<T>): Promise<T> {
   const incoming = (c.env as { readonly incoming?: IncomingMessage } | undefined)?.incoming;
   // The client may have disconnected while it waited for the budget, and reading its body would then never finish.
   if (incoming?.socket.destroyed === true) throw new AppError("bad-request", "the client closed the connection");

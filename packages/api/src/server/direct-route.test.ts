@@ -4,10 +4,10 @@ import { createServer, request } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { inFront } from "./direct-route.js";
+import { withFastPath } from "./direct-route.js";
 
 const server = createServer(
-  inFront(
+  withFastPath(
     (url) => {
       if (url === "/left") return undefined;
       if (url === "/thrown") throw new Error("not for the direct route");

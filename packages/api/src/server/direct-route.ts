@@ -4,7 +4,7 @@
  * respond without the framework. Anything unusual, including every error, falls back to the normal route.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { endingOnError } from "./port.js";
+import { destroyOnError } from "./port.js";
 
 export interface DirectAnswer {
   readonly status: number;
@@ -34,7 +34,7 @@ type Framework = (request: IncomingMessage, response: ServerResponse) => Promise
  * Returns a request listener that tries the direct route first, for callers that pass `isReader`. The responses equal
  * the framework's, except for the order of headers.
  */
-export function inFront(
+export function withFastPath(
   direct: DirectRoute,
   framework: Framework,
   isReader: (request: IncomingMessage) => boolean = () => true,
@@ -56,7 +56,7 @@ function send(response: ServerResponse, { status, json, bytes, headers = [] }: D
 }
 
 /** Headers that announce a body. */
-const OF_A_BODY = ["content-length", "transfer-encoding"];
+const BODY_HEADERS = ["content-length", "transfer-encoding"];
 
 /**
  * True for a GET without a body. Reads the raw headers, because creating an object of them would take a tenth of the request's
@@ -66,7 +66,7 @@ function isPlain({ method, httpVersion, rawHeaders }: IncomingMessage): boolean 
   if (method !== "GET" || httpVersion !== "1.1") return false;
   for (let i = 0; i < rawHeaders.length; i += 2) {
     const name = rawHeaders[i] ?? "";
-    if (OF_A_BODY.some((it) => it.length === name.length && it === name.toLowerCase())) return false;
+    if (BODY_HEADERS.some((it) => it.length === name.length && it === name.toLowerCase())) return false;
   }
   return true;
 }
@@ -79,7 +79,7 @@ function attempt(direct: DirectRoute, request: IncomingMessage, response: Server
     if (typeof answer === "function") {
       // A pipelined request has no socket yet. The normal route limits how many of those may wait.
       if (response.socket === null) return false;
-      answer((later) => endingOnError(request.socket, () => send(response, later)));
+      answer((later) => destroyOnError(request.socket, () => send(response, later)));
       return true;
     }
   } catch {

@@ -8,7 +8,7 @@ import { chmodSync, lstatSync, mkdirSync, rmSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { dirname } from "node:path";
 import { createServer as createTlsServer, type SecureContextOptions, type Server as TlsServer } from "node:tls";
-import { noteConnection, Places } from "../access/connection-places.js";
+import { noteConnection, ConnectionSlots } from "../access/connection-slots.js";
 import { defaultServerLimits } from "./server-limits.js";
 import { UnreadBytes } from "./unread-bytes.js";
 
@@ -77,20 +77,20 @@ export async function openPort(
   const unread = new UnreadBytes();
   const onConnection: Protocol["onConnection"] = (socket, startTls) => {
     unread.watch(socket);
-    endingOnError(socket, () => protocol.onConnection(socket, startTls));
+    destroyOnError(socket, () => protocol.onConnection(socket, startTls));
   };
   const tls = certificate && protocol.tls && new OptionalTls(certificate, protocol.tls, onConnection);
   const { connectionsMax = defaultServerLimits.connectionsMax } = protocol;
-  const places = isShared ? new Places<Socket>(connectionsMax) : undefined;
+  const slots = isShared ? new ConnectionSlots<Socket>(connectionsMax) : undefined;
   const sockets = new Set<Socket>();
   const server = createServer(TCP, (socket) => {
     sockets.add(socket);
     socket.on("error", () => socket.destroy()).once("close", () => sockets.delete(socket));
-    if (places !== undefined) noteConnection(places, socket);
+    if (slots !== undefined) noteConnection(slots, socket);
     if (tls === undefined) onConnection(socket);
-    else tls.take(socket);
+    else tls.accept(socket);
   });
-  if (places === undefined) server.maxConnections = connectionsMax;
+  if (slots === undefined) server.maxConnections = connectionsMax;
   const close = async (): Promise<void> => {
     const closed = new Promise((resolve) => server.close(resolve));
     const late = setTimeout(() => sockets.forEach((socket) => socket.destroy()), protocol.lastAnswersMs);
@@ -114,7 +114,7 @@ export async function openPort(
  * Runs `work`, and destroys the connection if it throws. An uncaught exception in a socket's callback would crash the
  * process.
  */
-export function endingOnError(connection: { destroy(): unknown }, work: () => void): void {
+export function destroyOnError(connection: { destroy(): unknown }, work: () => void): void {
   try {
     work();
   } catch {
@@ -146,7 +146,7 @@ class OptionalTls {
     this.#server.setSecureContext(certificate);
   }
 
-  take(socket: Socket): void {
+  accept(socket: Socket): void {
     const drop = (): void => void socket.destroy();
     const startTls = (): void => void this.#server.emit("connection", socket);
     socket.setTimeout(this.#silentMs, drop).once("data", (first: Buffer) => {
@@ -172,10 +172,10 @@ async function bind(server: Server, at: ListenAt): Promise<void> {
  */
 async function clearPath(path: string): Promise<void> {
   mkdirSync(dirname(path), { recursive: true });
-  if (lstatSync(path, { throwIfNoEntry: false })?.isSocket() === true && !(await isAnswered(path))) rmSync(path);
+  if (lstatSync(path, { throwIfNoEntry: false })?.isSocket() === true && !(await isListening(path))) rmSync(path);
 }
 
-async function isAnswered(path: string): Promise<boolean> {
+async function isListening(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(path);
     const end = (isThere: boolean): void => {

@@ -11,9 +11,9 @@ import type { Guard } from "../access/guard.js";
 import type { TierAccess } from "../access/middleware.js";
 import { apiRequestOf, quickRequestOf } from "../access/node-request.js";
 import type { Level } from "../rights.js";
-import { type DirectRoute, inFront } from "./direct-route.js";
+import { type DirectRoute, withFastPath } from "./direct-route.js";
 import { limitPipelining } from "./pipelining.js";
-import { endingOnError, type ListenAt, openPort, type Port, type PortOptions, type Protocol } from "./port.js";
+import { destroyOnError, type ListenAt, openPort, type Port, type PortOptions, type Protocol } from "./port.js";
 import { refuseUnreadable } from "./refusal.js";
 import { defaultServerLimits, type ServerLimits } from "./server-limits.js";
 import { type AdmitSocket, type SocketHandler, serveSockets } from "./sockets.js";
@@ -59,13 +59,13 @@ export function httpProtocol(app: Hono, extra: ExtraHandlers = {}): Protocol {
   const isReader = (request: IncomingMessage): boolean =>
     guard === undefined || guard.isReader(quickRequestOf(request, anonymous));
   const limits = { ...defaultServerLimits, ...extra.limits };
-  const listener = inFront(direct, limitPipelining(framework, limits.pipelinedMax), isReader);
+  const listener = withFastPath(direct, limitPipelining(framework, limits.pipelinedMax), isReader);
   const admit: AdmitSocket = async (request, path, need) =>
     guard?.admit(apiRequestOf(request, anonymous, request.socket), { ...need, route: `GET ${path}` });
   const { headerBytesMax } = limits;
   const server = createServer(
     { requestTimeout: REQUEST_MS_MAX, keepAliveTimeout: IDLE_MS_MAX, maxHeaderSize: headerBytesMax },
-    (request, response) => endingOnError(request.socket, () => listener(request, response)),
+    (request, response) => destroyOnError(request.socket, () => listener(request, response)),
   );
   server.on("clientError", (error: Error, stream: Socket) => refuseUnreadable(error, stream, headerBytesMax));
   const closeSockets = serveSockets(server, sockets, admit, limits);

@@ -7,10 +7,10 @@ import { type IncomingMessage, type Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { AppError } from "@patina/base";
 import { type RawData, WebSocket, WebSocketServer } from "ws";
-import { Places } from "../access/connection-places.js";
+import { ConnectionSlots } from "../access/connection-slots.js";
 import type { Lease } from "../access/lease.js";
 import type { Caller, Need } from "../rights.js";
-import { endingOnError } from "./port.js";
+import { destroyOnError } from "./port.js";
 import { refuse } from "./refusal.js";
 import type { ServerLimits } from "./server-limits.js";
 import { takeUpgrades } from "./upgrades.js";
@@ -43,7 +43,7 @@ export type AdmitSocket = (request: IncomingMessage, path: string, need: Need) =
 
 /** The default limit on an incoming message. It is small, because a request names an app and little more. */
 const MESSAGE_BYTES_MAX = 4096;
-const LOOK_EVERY_MS = 10;
+const POLL_EVERY_MS = 10;
 
 /** The returned function closes every socket. */
 export function serveSockets(
@@ -58,19 +58,19 @@ export function serveSockets(
   const servers = new Map(
     [...handlers].map(([path, { messageBytesMax: maxPayload = MESSAGE_BYTES_MAX }]) => [
       path,
-      { sockets: new WebSocketServer({ noServer: true, maxPayload }), places: new Places<Socket>(socketsMax) },
+      { sockets: new WebSocketServer({ noServer: true, maxPayload }), places: new ConnectionSlots<Socket>(socketsMax) },
     ]),
   );
   const closeWaiting = takeUpgrades(server, upgradeWaitMs, async (request, stream, head) => {
     const [path = "/"] = (request.url ?? "/").split("?");
     const [handler, served] = [handlers.get(path), servers.get(path)];
-    if (handler === undefined || served === undefined || !isOfWebSocket(request))
+    if (handler === undefined || served === undefined || !isWebSocketUpgrade(request))
       return answerWithoutUpgrade(server, request, stream);
     try {
       const lease = await admit(request, path, handler.need ?? { right: "read" });
-      if (!takePlace(served.places, stream, lease?.share ?? "")) throw tooMany(socketsMax);
+      if (!takeSlot(served.places, stream, lease?.share ?? "")) throw tooMany(socketsMax);
       served.sockets.handleUpgrade(request, stream, head, (socket) =>
-        endingOnError(stream, () => handler(apiSocketOf(socket, stream), lease?.caller, lease?.share ?? "")),
+        destroyOnError(stream, () => handler(apiSocketOf(socket, stream), lease?.caller, lease?.share ?? "")),
       );
     } catch (thrown) {
       await refuse(thrown, stream);
@@ -89,7 +89,7 @@ export function serveSockets(
  * Claims a slot for a new socket, if necessary by closing one of the caller with the most. Returns false if all slots
  * are taken and this caller already has its fair share.
  */
-function takePlace(places: Places<Socket>, stream: Socket, share: string): boolean {
+function takeSlot(places: ConnectionSlots<Socket>, stream: Socket, share: string): boolean {
   if (stream.destroyed) return false;
   stream.once("close", () => places.close(stream));
   places.open(stream)?.destroy();
@@ -104,7 +104,7 @@ function tooMany(socketsMax: number): AppError {
   });
 }
 
-function isOfWebSocket({ headers }: IncomingMessage): boolean {
+function isWebSocketUpgrade({ headers }: IncomingMessage): boolean {
   return headers.upgrade?.toLowerCase() === "websocket";
 }
 
@@ -115,7 +115,7 @@ function isOfWebSocket({ headers }: IncomingMessage): boolean {
 function answerWithoutUpgrade(server: Server, request: IncomingMessage, stream: Socket): void {
   const hasBody =
     request.headers["transfer-encoding"] !== undefined || Number(request.headers["content-length"] ?? 0) > 0;
-  if (hasBody || isOfWebSocket(request)) {
+  if (hasBody || isWebSocketUpgrade(request)) {
     const status = hasBody ? "400 Bad Request" : "404 Not Found";
     stream.end(`HTTP/1.1 ${status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`, () => stream.destroy());
     return;
@@ -139,14 +139,14 @@ function apiSocketOf(socket: WebSocket, stream: Socket): ApiSocket {
     },
     drained: async (bytesMax) => {
       while (socket.readyState === WebSocket.OPEN && socket.bufferedAmount > bytesMax) {
-        await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
+        await new Promise((resolve) => setTimeout(resolve, POLL_EVERY_MS));
       }
     },
     onMessage: (listener) => {
-      socket.on("message", (data: RawData) => endingOnError(stream, () => listener(textOf(data))));
+      socket.on("message", (data: RawData) => destroyOnError(stream, () => listener(textOf(data))));
     },
     onClose: (listener) => {
-      socket.on("close", () => endingOnError(stream, listener));
+      socket.on("close", () => destroyOnError(stream, listener));
     },
   };
 }

@@ -36,7 +36,7 @@ export class UnreadBytes {
   /**
    * A clock that advances by one interval per check, so that a pause of this process does not count against clients.
    */
-  #lookedMs = 0;
+  #clockMs = 0;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(limits = defaultUnreadLimits) {
@@ -45,16 +45,16 @@ export class UnreadBytes {
 
   watch(socket: Socket): void {
     this.#sockets.add(socket);
-    this.#timer ??= setInterval(() => this.#look(), this.#limits.lookEveryMs).unref();
+    this.#timer ??= setInterval(() => this.#closeStalled(), this.#limits.lookEveryMs).unref();
     socket.once("close", () => {
       this.#sockets.delete(socket);
       this.#backlogs.delete(socket);
     });
   }
 
-  #look(): void {
+  #closeStalled(): void {
     const { bytesMax, patienceMs, hardBytesMax, lookEveryMs } = this.#limits;
-    const nowMs = (this.#lookedMs += lookEveryMs);
+    const nowMs = (this.#clockMs += lookEveryMs);
     let bytes = 0;
     for (const socket of this.#sockets) {
       const sent = socket.writableLength < BYTES_MIN ? undefined : socket.bytesWritten - socket.writableLength;

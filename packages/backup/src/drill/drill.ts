@@ -46,7 +46,7 @@ export async function drill(what: Drill): Promise<Proof> {
   try {
     return await perform(what);
   } catch (thrown) {
-    if (isDamage(thrown)) await condemnDamaged(what, thrown);
+    if (isDamage(thrown)) await recordDamage(what, thrown);
     throw thrown;
   }
 }
@@ -55,7 +55,7 @@ export async function drill(what: Drill): Promise<Proof> {
  * Marks the damaged objects, or the whole checkpoint if its objects are intact. If marking fails, the error still
  * includes the original damage.
  */
-async function condemnDamaged({ objects, cluster, which }: Drill, why: AppError): Promise<void> {
+async function recordDamage({ objects, cluster, which }: Drill, why: AppError): Promise<void> {
   try {
     const { findings, spared } = await verifyCheckpoint(objects, cluster, which, { data: true });
     await markDamaged(objects, cluster, [...findings, ...spared]);

@@ -2,12 +2,12 @@
  * The entry point of the low-priority child process in which `DrillRunner` runs one test restore (a "drill"). The
  * process opens the object store itself, and sends the result back to the agent.
  */
-import { answerOnce, systemNow } from "@patina/system";
+import { serveOneRequest, systemNow } from "@patina/system";
 import { openStore } from "../store/open-store.js";
 import { drill } from "./drill.js";
 import type { DrillRequest } from "./drill-runner.js";
 
-answerOnce(async ({ store, keyFile, ...request }: DrillRequest) => {
+serveOneRequest(async ({ store, keyFile, ...request }: DrillRequest) => {
   const objects = await openStore({ store, keyFile }, { isForAgent: true });
   return drill({ ...request, objects, monotonicMs: () => systemNow().monotonicMs });
 });

@@ -5,16 +5,16 @@
  */
 import { heldVersions } from "@patina/base";
 import { includes, type Manifest } from "@patina/checkpoint";
-import type { SqliteStore } from "@patina/database";
+import type { ReplicatedDatabase } from "@patina/database";
 
 type Held = Pick<Manifest, "holdings">;
 
 /** Returns the database's version vector in the text form that manifests use. */
-export function heldBy(store: Pick<SqliteStore, "holdings">): Held {
-  const held = [...store.holdings()].map(([origin, holding]) => [origin, heldVersions(holding).toString()] as const);
+export function heldBy(database: Pick<ReplicatedDatabase, "holdings">): Held {
+  const held = [...database.holdings()].map(([origin, holding]) => [origin, heldVersions(holding).toString()] as const);
   return { holdings: Object.fromEntries(held) };
 }
 
-export function holdsWrites(store: Pick<SqliteStore, "holdings">, writes: Held): boolean {
-  return includes(heldBy(store), writes);
+export function holdsWrites(database: Pick<ReplicatedDatabase, "holdings">, writes: Held): boolean {
+  return includes(heldBy(database), writes);
 }

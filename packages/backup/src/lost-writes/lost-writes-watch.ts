@@ -10,7 +10,7 @@
  */
 import {
   authoritiesOf,
-  ifReadable,
+  tryReadManifest,
   includes,
   type LostWrites,
   type Manifest,
@@ -20,10 +20,10 @@ import {
   readNewestManifests,
   tipsOf,
 } from "@patina/checkpoint";
-import { HOST_REVOCATIONS, type SqliteStore } from "@patina/database";
-import { judgeBy, revokedHostsIn } from "../restoring/admission.js";
+import { HOST_REVOCATIONS, type ReplicatedDatabase } from "@patina/database";
+import { rejectionCheck, revokedHostsIn } from "../restoring/admission.js";
 import { CheckTurns } from "../schedule/check-turns.js";
-import { newestNotedMs } from "../schedule/noted.js";
+import { newestAnnouncedMs } from "../schedule/announced.js";
 import { SharedRuns } from "../shared-runs.js";
 import { revokedNodesIn } from "../shut-out-watch.js";
 import type { StoreClock } from "../store-clock.js";
@@ -31,12 +31,12 @@ import { readAwaited, writeAwaited } from "./awaited-file.js";
 import { growingFinding, lostFinding } from "./findings.js";
 import { heldBy, holdsWrites } from "./held-writes.js";
 import { isIdleBranch } from "./idle-branch.js";
-import { judgeSurplus, type Surplus } from "./surplus.js";
+import { classifyMissingWrites, type MissingWritesStatus } from "./missing-writes.js";
 
 export interface LostWritesWatchOptions {
   readonly objects: ObjectStore;
-  readonly store: Pick<
-    SqliteStore,
+  readonly database: Pick<
+    ReplicatedDatabase,
     "cluster" | "holdings" | "digest" | "read" | "checkpoints" | "members" | "deletions"
   >;
   readonly clock: Pick<StoreClock, "nowMs" | "estimateMs">;
@@ -55,9 +55,9 @@ export interface LostWritesWatchOptions {
 }
 
 /** The interval between checks while writes are missing, or after a check has failed. */
-const LOOK_AGAIN_MS = 30_000;
+const CHECK_AGAIN_MS = 30_000;
 /** With more members than this, each one checks proportionally less often, because store requests cost money. */
-const LOOKING_AT_ONCE = 15;
+const CHECKS_PER_INTERVAL_MAX = 15;
 /**
  * Each check overlaps the previous one by this much, because a base's manifest appears long after the time in its id.
  */
@@ -75,12 +75,12 @@ const BRANCHES_MAX = 10;
 export class LostWritesWatch {
   readonly #options: LostWritesWatchOptions;
   readonly #turns: CheckTurns;
-  readonly #looks = new SharedRuns(async () => this.#look());
+  readonly #checks = new SharedRuns(async () => this.#check());
   /** The ids of checkpoints that need not be read, because they were read before or a member has announced them. */
   readonly #known = new Set<string>();
-  readonly #atStart: { readonly digest: string; readonly notes: ReturnType<SqliteStore["checkpoints"]["list"]> };
+  readonly #atStart: { readonly digest: string; readonly notes: ReturnType<ReplicatedDatabase["checkpoints"]["list"]> };
   /** The times of the first and the latest successful check, by the store's clock. */
-  #looked: { readonly firstMs: number; readonly lastMs: number } | undefined;
+  #checked: { readonly firstMs: number; readonly lastMs: number } | undefined;
   #triedAtMs: number | undefined;
   #hasFailed = false;
   /** The tip of each branch that the latest check found. */
@@ -95,49 +95,49 @@ export class LostWritesWatch {
   #notesReadAtMs = 0;
 
   constructor(options: LostWritesWatchOptions) {
-    const { store, self, others } = (this.#options = options);
-    this.#turns = new CheckTurns(store.cluster.name, self, others);
-    this.#atStart = { digest: store.digest(), notes: store.checkpoints.list() };
+    const { database, self, others } = (this.#options = options);
+    this.#turns = new CheckTurns(database.cluster.name, self, others);
+    this.#atStart = { digest: database.digest(), notes: database.checkpoints.list() };
   }
 
   /** The message for `patina status`, or undefined if all is well. It clears as soon as the missing writes arrive. */
   get fault(): string | undefined {
-    const { store, self, hasSynced, isEntitled } = this.#options;
+    const { database, self, hasSynced, isEntitled } = this.#options;
     if (this.#branches.length + this.#notes.length === 0 || !hasSynced() || !isEntitled()) return undefined;
     const [growing] = this.#branchesThatAre("growing");
     if (growing !== undefined) return growingFinding(growing, growing.by.node === self);
     const awaited = this.#branchesThatAre("awaited");
     const lost = [
-      ...this.#notes.filter((note) => !holdsWrites(store, note) && !awaited.some((tip) => includes(tip, note))),
+      ...this.#notes.filter((note) => !holdsWrites(database, note) && !awaited.some((tip) => includes(tip, note))),
       ...this.#branchesThatAre("lost").map(({ id, by }) => ({ id, cause: "ahead" as const, by: by.node })),
     ];
     const [first] = lost;
-    return first && lostFinding(store.cluster.name, first, revokedNodesIn(store).includes(first.by ?? ""));
+    return first && lostFinding(database.cluster.name, first, revokedNodesIn(database).includes(first.by ?? ""));
   }
 
   /**
    * Runs the first check unless it is done, and throws store errors. Call it before taking a checkpoint, which would
    * hide the store's newest one.
    */
-  async untilLooked(): Promise<void> {
-    if (this.#looked === undefined) await this.#looks.run();
+  async ensureChecked(): Promise<void> {
+    if (this.#checked === undefined) await this.#checks.run();
   }
 
   /**
    * Starts over. Call it when a checkpoint has disappeared, because this may no longer be the store that was checked,
    * as when a volume is mounted late.
    */
-  lookAnew(): void {
-    this.#looked = this.#triedAtMs = undefined;
+  reset(): void {
+    this.#checked = this.#triedAtMs = undefined;
   }
 
   /** Call it every few seconds. Never throws. */
   async doWhatIsDue(): Promise<void> {
-    const { store, clock, isEntitled, onFailed } = this.#options;
+    const { database, clock, isEntitled, onFailed } = this.#options;
     try {
-      if (this.#looked !== undefined) this.#learn(store.checkpoints.list().map(({ manifest }) => manifest));
+      if (this.#checked !== undefined) this.#learn(database.checkpoints.list().map(({ manifest }) => manifest));
       if (!isEntitled()) return;
-      if (this.#isDue(clock.estimateMs())) await this.#looks.run();
+      if (this.#isDue(clock.estimateMs())) await this.#checks.run();
       if (this.#hasFailed) return;
       if (this.#options.takesTurns && Math.abs(clock.estimateMs() - this.#notesReadAtMs) >= READ_NOTES_EVERY_MS)
         await this.#readNotes();
@@ -152,28 +152,28 @@ export class LostWritesWatch {
     const hasTurn = this.#options.takesTurns && this.#turns.take(nowMs);
     if (this.#triedAtMs === undefined || hasTurn) return true;
     if (!this.#hasFailed && this.#branches.length + this.#notes.length === 0) return false;
-    const pauseMs = LOOK_AGAIN_MS * Math.max(1, this.#options.others().length / LOOKING_AT_ONCE);
+    const pauseMs = CHECK_AGAIN_MS * Math.max(1, this.#options.others().length / CHECKS_PER_INTERVAL_MAX);
     return Math.abs(nowMs - this.#triedAtMs) >= pauseMs;
   }
 
-  async #look(): Promise<void> {
-    const { objects, store, clock, nodeDir, onFailed } = this.#options;
-    const { cluster } = store;
+  async #check(): Promise<void> {
+    const { objects, database, clock, nodeDir, onFailed } = this.#options;
+    const { cluster } = database;
     this.#triedAtMs = clock.estimateMs();
     this.#hasFailed = true; // This stays set if any of the requests below throws.
     const nowMs = await clock.nowMs();
-    const startMs = newestNotedMs(this.#atStart.notes, cluster.generation, nowMs);
-    const sinceMs = Math.max(startMs, Math.min(this.#looked?.lastMs ?? 0, nowMs) - OVERLAP_MS);
+    const startMs = newestAnnouncedMs(this.#atStart.notes, cluster.generation, nowMs);
+    const sinceMs = Math.max(startMs, Math.min(this.#checked?.lastMs ?? 0, nowMs) - OVERLAP_MS);
     const read = await readNewestManifests(objects, { cluster, sinceMs, nowMs, known: this.#known });
-    const before = [...this.#branches, ...(this.#looked === undefined ? await this.#readAwaited() : [])];
-    const lacked = await this.#lackedOf([...read, ...before], nowMs);
-    const isOver = (tip: Manifest): boolean => this.#hasChanges.get(tip.id) === false;
+    const before = [...this.#branches, ...(this.#checked === undefined ? await this.#readAwaited() : [])];
+    const lacked = await this.#withMissingWrites([...read, ...before], nowMs);
+    const isIdle = (tip: Manifest): boolean => this.#hasChanges.get(tip.id) === false;
     this.#branches = tipsOf(lacked)
-      .filter((tip) => !isOver(tip))
+      .filter((tip) => !isIdle(tip))
       .slice(0, BRANCHES_MAX);
     await this.#readNotes();
     this.#learn(read.map(({ id }) => id));
-    this.#looked = { firstMs: this.#looked?.firstMs ?? nowMs, lastMs: nowMs };
+    this.#checked = { firstMs: this.#checked?.firstMs ?? nowMs, lastMs: nowMs };
     this.#hasFailed = false;
     try {
       await writeAwaited(
@@ -186,39 +186,39 @@ export class LostWritesWatch {
   }
 
   async #readNotes(): Promise<void> {
-    const { objects, store, clock } = this.#options;
-    const notes = await readLostWrites(objects, store.cluster.name, store.cluster.generation);
-    this.#notes = notes.filter((note) => !holdsWrites(store, note));
+    const { objects, database, clock } = this.#options;
+    const notes = await readLostWrites(objects, database.cluster.name, database.cluster.generation);
+    this.#notes = notes.filter((note) => !holdsWrites(database, note));
     this.#notesReadAtMs = clock.estimateMs();
     // Keep old tombstones while writes are missing. Those writes may update a row that was deleted here, and without
     // its tombstone, a restore would bring the row back.
-    store.deletions.keepsOld = this.#notes.length + this.#branches.length > 0;
+    database.deletions.keepsOldTombstones = this.#notes.length + this.#branches.length > 0;
   }
 
   async #readAwaited(): Promise<Manifest[]> {
-    const { objects, store, nodeDir } = this.#options;
+    const { objects, database, nodeDir } = this.#options;
     const ids = readAwaited(nodeDir).slice(0, BRANCHES_MAX);
-    const read = await Promise.all(ids.map(async (id) => ifReadable(objects, store.cluster.name, id)));
-    return read.flatMap((manifest) => (manifest?.generation === store.cluster.generation ? manifest : []));
+    const read = await Promise.all(ids.map(async (id) => tryReadManifest(objects, database.cluster.name, id)));
+    return read.flatMap((manifest) => (manifest?.generation === database.cluster.generation ? manifest : []));
   }
 
   /**
    * Returns the checkpoints with writes that this agent lacks. It omits those that a restore would reject, and those
    * whose extra transactions changed no row, such as checkpoint announcements.
    */
-  async #lackedOf(manifests: readonly Manifest[], nowMs: number): Promise<Manifest[]> {
-    const { objects, store } = this.#options;
-    const lacked = manifests.filter((manifest) => !holdsWrites(store, manifest));
+  async #withMissingWrites(manifests: readonly Manifest[], nowMs: number): Promise<Manifest[]> {
+    const { objects, database } = this.#options;
+    const lacked = manifests.filter((manifest) => !holdsWrites(database, manifest));
     if (lacked.length === 0) return [];
-    const refusalOf = judgeBy({
+    const refusalOf = rejectionCheck({
       clock: { nowMs, behindMs: 0 },
       hasMembers: false,
-      revoked: revokedHostsIn(store.read(HOST_REVOCATIONS), store.cluster.name),
-      ended: (await authoritiesOf(objects, store.cluster.name)).ended,
+      revoked: revokedHostsIn(database.read(HOST_REVOCATIONS), database.cluster.name),
+      ended: (await authoritiesOf(objects, database.cluster.name)).ended,
     });
-    const ownRows = [store.digest(), ...(this.#looked === undefined ? [this.#atStart.digest] : [])];
+    const ownDigests = [database.digest(), ...(this.#checked === undefined ? [this.#atStart.digest] : [])];
     const admitted = lacked.filter((manifest) => refusalOf(manifest) === undefined);
-    const equal = admitted.filter(({ digest }) => ownRows.includes(digest));
+    const equal = admitted.filter(({ digest }) => ownDigests.includes(digest));
     return admitted.filter((manifest) => !equal.some((later) => includes(later, manifest)));
   }
 
@@ -241,25 +241,25 @@ export class LostWritesWatch {
    * about to be reported.
    */
   async #findChanges(): Promise<void> {
-    const { objects, store } = this.#options;
-    const due = this.#branches.filter((tip) => !this.#hasChanges.has(tip.id) && this.#surplusOf(tip) !== "awaited");
+    const { objects, database } = this.#options;
+    const due = this.#branches.filter((tip) => !this.#hasChanges.has(tip.id) && this.#statusOf(tip) !== "awaited");
     const idle = new Set([...this.#hasChanges].flatMap(([id, hasChanges]) => (hasChanges ? [] : id)));
-    for (const tip of due) this.#hasChanges.set(tip.id, !(await isIdleBranch(objects, tip, heldBy(store), idle)));
+    for (const tip of due) this.#hasChanges.set(tip.id, !(await isIdleBranch(objects, tip, heldBy(database), idle)));
     this.#hasChanges = new Map([...this.#hasChanges].slice(-BRANCHES_MAX));
   }
 
-  #branchesThatAre(surplus: Surplus): Manifest[] {
+  #branchesThatAre(status: MissingWritesStatus): Manifest[] {
     return this.#branches.filter((tip) => {
-      const isReported = surplus === "awaited" || this.#hasChanges.get(tip.id) === true;
-      return isReported && this.#surplusOf(tip) === surplus && !holdsWrites(this.#options.store, tip);
+      const isReported = status === "awaited" || this.#hasChanges.get(tip.id) === true;
+      return isReported && this.#statusOf(tip) === status && !holdsWrites(this.#options.database, tip);
     });
   }
 
-  #surplusOf({ by, takenAtMs }: Manifest): Surplus {
-    const { store, self } = this.#options;
-    const { firstMs = 0, lastMs: lookedAtMs = 0 } = this.#looked ?? {};
-    const takerEndedAtMs = by.node === self ? firstMs : store.members.evictedAtMs(by.node);
-    return judgeSurplus({ takenAtMs, lookedAtMs, takerEndedAtMs });
+  #statusOf({ by, takenAtMs }: Manifest): MissingWritesStatus {
+    const { database, self } = this.#options;
+    const { firstMs = 0, lastMs: lookedAtMs = 0 } = this.#checked ?? {};
+    const takerEndedAtMs = by.node === self ? firstMs : database.members.evictedAtMs(by.node);
+    return classifyMissingWrites({ takenAtMs, lookedAtMs, takerEndedAtMs });
   }
 
   #learn(ids: readonly string[]): void {

@@ -4,7 +4,7 @@
  * CA had been replaced, or if it has timestamps in the future. See ops/decisions/0060-guard-the-store-like-gossip.md.
  */
 import { type Hlc, hlcToMs, originNode } from "@patina/base";
-import { isFutureDated, type Manifest, OPENING } from "@patina/checkpoint";
+import { isFutureDated, type Manifest, INITIAL_CHECKPOINT_GENERATION } from "@patina/checkpoint";
 import { hostOf } from "@patina/security";
 
 export interface RevokedHost {
@@ -64,11 +64,11 @@ export function revokedSince(revoked: readonly RevokedHost[]): Map<string, numbe
  * Returns a function that gives the reason for rejecting a checkpoint, or undefined to accept it. A generation's
  * initial checkpoint is always accepted, because an operator chose it.
  */
-export function judgeBy(admission: Admission): (manifest: Manifest) => string | undefined {
+export function rejectionCheck(admission: Admission): (manifest: Manifest) => string | undefined {
   const { revoked, ended } = admission;
   const since = revokedSince(revoked);
   return ({ generation, by, takenAtMs, hlc }) => {
-    if (generation === OPENING) return undefined;
+    if (generation === INITIAL_CHECKPOINT_GENERATION) return undefined;
     if (takenAtMs > (since.get(by.node) ?? Infinity)) return `node ${by.node} took it after its revocation`;
     if (takenAtMs > (ended.get(by.authority ?? "") ?? Infinity))
       return `node ${by.node} took it after its CA was replaced`;

@@ -7,10 +7,16 @@
  * that is what an agent sees once its peers are in a newer generation. If the agent started without reaching the store,
  * the watch retries until it succeeds.
  */
-import { foreignStore, generationAfter, generationKey, type ObjectStore, type Standing } from "@patina/checkpoint";
+import {
+  foreignStore,
+  generationAfter,
+  generationKey,
+  type ObjectStore,
+  type OwnershipVerdict,
+} from "@patina/checkpoint";
 import { AppError, asAppError } from "@patina/base";
 import type { Answer, Api } from "@patina/contract";
-import { markEnded } from "./ended-mark.js";
+import { writeGenerationOverMarker } from "./generation-over-marker.js";
 
 export interface GenerationWatchOptions {
   readonly objects: ObjectStore;
@@ -21,7 +27,7 @@ export interface GenerationWatchOptions {
   /** The number of other members that answer. */
   readonly others: () => number;
   /** Checks whether the store belongs to this fleet. */
-  readonly standing: () => Promise<Standing>;
+  readonly checkOwnership: () => Promise<OwnershipVerdict>;
   /**
    * Called when there is a newer generation. The process must exit, so that its next start restores that generation.
    */
@@ -33,7 +39,7 @@ export interface GenerationWatchOptions {
 /** Until the store has been read once, the pause between retries doubles from the minimum to the maximum. */
 const UNREAD_PAUSE_MIN_MS = 1000;
 const UNREAD_PAUSE_MAX_MS = 10_000;
-const ALONE_EVERY_MS = 30_000;
+const TICK_MS = 30_000;
 /**
  * While other members respond, a check only requests the next generation's record, and every fortieth check lists the
  * store. A listing costs twelve times as much, but also finds a generation whose record is lost, or for which `region
@@ -41,7 +47,7 @@ const ALONE_EVERY_MS = 30_000;
  */
 const LISTING_EVERY = 40;
 /** With more members than this, each one skips ticks, so that the store gets about one request a second. */
-const LOOKING_AT_ONCE = 30;
+const CHECKS_PER_TICK_MAX = 30;
 
 const UNKNOWN = { by: "an unknown operator", reason: "the record of the reason is missing from the store" };
 
@@ -52,7 +58,7 @@ const TEST_THE_STORE = "`patina checkpoint doctor` tests the store";
 export class GenerationWatch {
   readonly #options: GenerationWatchOptions;
   readonly #timer: NodeJS.Timeout;
-  #looks = 0;
+  #ticks = 0;
   #whyUnread: string | undefined;
   #remedy = TEST_THE_STORE;
   #retry: NodeJS.Timeout | undefined;
@@ -61,7 +67,7 @@ export class GenerationWatch {
 
   constructor(options: GenerationWatchOptions) {
     this.#options = options;
-    this.#timer = setInterval(() => void this.#lookInTurn(), ALONE_EVERY_MS);
+    this.#timer = setInterval(() => void this.#onTick(), TICK_MS);
     this.#whyUnread = options.whyUnread;
     this.#retryAfter(UNREAD_PAUSE_MIN_MS);
   }
@@ -78,14 +84,14 @@ export class GenerationWatch {
    */
   async check(): Promise<number> {
     const { objects, cluster, onSuperseded } = this.#options;
-    if ((await this.#options.standing()) === "foreign") throw foreignStore(objects, cluster.name);
+    if ((await this.#options.checkOwnership()) === "foreign") throw foreignStore(objects, cluster.name);
     const present = await generationAfter(objects, cluster.name, cluster.generation);
     this.#whyUnread = undefined;
     if (present === undefined) return cluster.generation;
     const { generation, opened } = present;
     const { by, reason } = opened ?? UNKNOWN;
     try {
-      markEnded(this.#options.nodeDir);
+      writeGenerationOverMarker(this.#options.nodeDir);
     } catch (thrown) {
       this.#options.onFailed(thrown); // A full disk must not keep the agent in a generation that has ended.
     }
@@ -110,9 +116,9 @@ export class GenerationWatch {
   }
 
   async #askPending(): Promise<Pending> {
-    const { objects, cluster, standing } = this.#options;
+    const { objects, cluster, checkOwnership } = this.#options;
     const present = await generationAfter(objects, cluster.name, cluster.generation);
-    if (present === undefined || (await standing()) === "foreign") return null;
+    if (present === undefined || (await checkOwnership()) === "foreign") return null;
     const { by, reason } = present.opened ?? UNKNOWN;
     const at = present.opened === undefined ? null : new Date(present.opened.atMs).toISOString();
     return { generation: present.generation, by, reason, at };
@@ -137,12 +143,12 @@ export class GenerationWatch {
     this.#retry = setTimeout(() => void this.check().catch(onFailed), pauseMs);
   }
 
-  async #lookInTurn(): Promise<void> {
+  async #onTick(): Promise<void> {
     if (this.#whyUnread !== undefined) return;
     const { objects, cluster } = this.#options;
-    const tick = this.#looks++;
+    const tick = this.#ticks++;
     const others = this.#options.others();
-    const ticksPerCheck = Math.max(1, Math.ceil(others / LOOKING_AT_ONCE));
+    const ticksPerCheck = Math.max(1, Math.ceil(others / CHECKS_PER_TICK_MAX));
     const turn = tick / ticksPerCheck;
     if (!Number.isInteger(turn)) return;
     try {

@@ -11,9 +11,9 @@ import { AppError, type Hlc, must, originNode } from "@patina/base";
 import type { Branches, Chain, ChainSearch, Manifest } from "@patina/checkpoint";
 import { hostId } from "@patina/security";
 import { HOST_REVOCATIONS, ACCESS_RECORDS, queryImage } from "@patina/database";
-import { type Admission, isAhead, judgeBy, latestStampMs, revokedHostsIn, revokedSince } from "./admission.js";
+import { type Admission, isAhead, rejectionCheck, latestStampMs, revokedHostsIn, revokedSince } from "./admission.js";
 
-export interface Guarding extends Omit<Admission, "hasMembers"> {
+export interface GuardOptions extends Omit<Admission, "hasMembers"> {
   readonly cluster: string;
   /** Checks whether other members are running. That can take seconds, so it is called only if the result matters. */
   readonly findMembers?: () => Promise<boolean>;
@@ -36,21 +36,21 @@ export class GuardedSearch {
    * other's writes.
    */
   readonly #takers = new Set<string>();
-  #guarding: Guarding & Admission;
+  #options: GuardOptions & Admission;
   /**
    * The ids of rejected checkpoints that are restored anyway, because there are no others, or because an earlier
    * release opened the generation with one.
    */
   readonly #excepted = new Set<string>();
 
-  constructor(search: ChainSearch, guarding: Guarding) {
+  constructor(search: ChainSearch, options: GuardOptions) {
     this.#search = search;
-    this.#guarding = { ...guarding, hasMembers: false };
+    this.#options = { ...options, hasMembers: false };
   }
 
   /** Whether other members are running. The value is reliable only once a branch has been rejected. */
   get hasMembers(): boolean {
-    return this.#guarding.hasMembers;
+    return this.#options.hasMembers;
   }
 
   get refused(): readonly Chain[] {
@@ -59,7 +59,7 @@ export class GuardedSearch {
 
   /** The ids of the rows that revoke hosts. */
   get revocations(): ReadonlySet<string> {
-    const { cluster, revoked } = this.#guarding;
+    const { cluster, revoked } = this.#options;
     return new Set(
       [...revokedSince(revoked).keys()].map((node) => ACCESS_RECORDS.revocation.key.of(hostId(cluster, node))),
     );
@@ -67,14 +67,14 @@ export class GuardedSearch {
 
   /** Returns the chains to try next, or undefined if there are none left. */
   async next(): Promise<Branches | undefined> {
-    const { findMembers, hasOpening = false, say } = this.#guarding;
+    const { findMembers, hasOpening = false, say } = this.#options;
     const all = await this.#search.next();
     if (findMembers !== undefined) {
       // The rules are stricter while members are running. If every branch passes those, there is no need to ask.
-      const failsStrictRules = all?.map(tipOf).some(judgeBy({ ...this.#guarding, hasMembers: true })) === true;
-      if (failsStrictRules) this.#guarding = { ...this.#guarding, hasMembers: await findMembers() };
+      const failsStrictRules = all?.map(tipOf).some(rejectionCheck({ ...this.#options, hasMembers: true })) === true;
+      if (failsStrictRules) this.#options = { ...this.#options, hasMembers: await findMembers() };
     }
-    const refusalOf = judgeBy(this.#guarding);
+    const refusalOf = rejectionCheck(this.#options);
     const isRefused = (manifest: Manifest): boolean => {
       if (refusalOf(manifest) === undefined) return false;
       this.#takers.add(manifest.by.node);
@@ -99,14 +99,14 @@ export class GuardedSearch {
    * its revocation late records a later time, which would win the merge.
    */
   learn(database: string): void {
-    const { revoked, cluster } = this.#guarding;
+    const { revoked, cluster } = this.#options;
     const found = revokedHostsIn(queryImage(database, HOST_REVOCATIONS), cluster);
-    this.#guarding = { ...this.#guarding, revoked: [...revoked, ...found] };
+    this.#options = { ...this.#options, revoked: [...revoked, ...found] };
   }
 
   /** Throws if the revocations learned since `next` rule out one of the branches. Pass that error to `reject`. */
   confirm(branches: Branches): void {
-    const refusalOf = judgeBy(this.#guarding);
+    const refusalOf = rejectionCheck(this.#options);
     const isRefused = (tip: Manifest): boolean => !this.#excepted.has(tip.id) && refusalOf(tip) !== undefined;
     if (branches.map(tipOf).some(isRefused))
       throw new TakerRevoked("checkpoint-conflict", "a revoked host took this checkpoint");
@@ -117,8 +117,8 @@ export class GuardedSearch {
    * writer's latest timestamp in that branch.
    */
   admitsFrom({ takenAtMs }: Manifest): (origin: string, hlc: Hlc) => boolean {
-    const shutOut = new Set([...this.#takers, ...revokedSince(this.#guarding.revoked).keys()]);
-    return (origin, hlc) => !shutOut.has(originNode(origin)) && !isAhead(hlc, latestStampMs(this.#guarding, takenAtMs));
+    const excluded = new Set([...this.#takers, ...revokedSince(this.#options.revoked).keys()]);
+    return (origin, hlc) => !excluded.has(originNode(origin)) && !isAhead(hlc, latestStampMs(this.#options, takenAtMs));
   }
 
   /**

@@ -12,11 +12,11 @@ import {
   openGeneration,
   takeCheckpoint,
 } from "@patina/checkpoint";
-import { SqliteStore, takeDelta, takeImage } from "@patina/database";
+import { ReplicatedDatabase, takeDelta, takeImage } from "@patina/database";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { floorOf } from "./adopt-chain.js";
 import { GenerationWatch } from "./generation-watch.js";
-import { prepareDataDir, type Start } from "./prepare-data-dir.js";
+import { prepareDataDir, type StartOptions } from "./prepare-data-dir.js";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);";
 const HOUR = 3_600_000;
@@ -47,7 +47,7 @@ const remove = (id: string): Write => ({
 /** Opens a node's database, writes, and closes it again. Returns the ids that it then holds. */
 function write(node: string, generation: number, ...writes: Write[]): string[] {
   mkdirSync(dirOf(node), { recursive: true });
-  const store = new SqliteStore({
+  const database = new ReplicatedDatabase({
     path: databaseOf(node),
     cluster: { name: "iad", generation },
     node: Buffer.from(node).toString("hex").padStart(32, "0"),
@@ -56,12 +56,12 @@ function write(node: string, generation: number, ...writes: Write[]): string[] {
   });
   try {
     for (const each of writes) {
-      const [outcome] = store.commit([each], nowMs);
+      const [outcome] = database.commit([each], nowMs);
       if (outcome?.ok !== true) throw outcome?.error ?? new Error("no outcome");
     }
-    return store.read("SELECT id FROM t ORDER BY id").map(([id]) => String(id));
+    return database.read("SELECT id FROM t ORDER BY id").map(([id]) => String(id));
   } finally {
-    store.close();
+    database.close();
   }
 }
 
@@ -129,7 +129,7 @@ async function open(generation: number, manifest: Manifest | undefined): Promise
 const start = async (
   node: string,
   more: { bootstrap?: boolean; store?: ObjectStore; lookWithinMs?: number } & Pick<
-    Start,
+    StartOptions,
     "generationAtSeeds" | "onWaiting"
   > = {},
 ): Promise<number> =>
@@ -187,7 +187,7 @@ describe("a node whose generation was rolled back", () => {
         nodeDir: dirOf("straggler"),
         whyUnread: "slow",
         others: () => 1,
-        standing: async () => "own",
+        checkOwnership: async () => "own",
         onSuperseded,
         onFailed,
       });

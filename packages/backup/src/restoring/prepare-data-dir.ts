@@ -20,8 +20,8 @@ import {
   completeRestore,
   damagedCheckpoint,
   DATABASE_FILE,
-  ifReadable,
-  keptGeneration,
+  tryReadManifest,
+  recordedOrSpareGeneration,
   latestGeneration,
   manifestKey,
   type GenerationRecord,
@@ -31,9 +31,9 @@ import {
   type Chain,
   type Claimant,
   foreignStore,
-  standingOf,
+  checkOwnership,
   listCheckpoints,
-  mayPass,
+  isWorthWaitingFor,
   newestAt,
   noteLostWrites,
   type Manifest,
@@ -52,7 +52,7 @@ import { INDEX_TABLES } from "@patina/placement";
 import { generationIn, keepDroppedRows, revokedIn, revokeIn, salvage } from "@patina/database";
 import { newNodeId, whyUnreachable } from "@patina/system";
 import { adoptChain } from "./adopt-chain.js";
-import { takeEndedMark } from "./ended-mark.js";
+import { takeGenerationOverMarker } from "./generation-over-marker.js";
 import { GuardedSearch, tipOf } from "./guarded-search.js";
 import { refuseLoss } from "./refused-loss.js";
 import { salvageRefused } from "./refused-rows.js";
@@ -60,7 +60,7 @@ import { mergeBranches, mergeRelayed } from "./restore-aside.js";
 import type { Restored } from "./restore-event.js";
 import { answerWithin, hintWhileWaiting } from "./store-wait.js";
 
-export interface Start {
+export interface StartOptions {
   readonly objects: ObjectStore | undefined;
   readonly cluster: string;
   readonly nodeDir: string;
@@ -126,7 +126,7 @@ const FIRST_GENERATION = 1;
  * If the store is unreachable, a node with usable data starts with that data. Any other node waits indefinitely, unless
  * a seed tells it the generation, because it cannot tell a lost region from a new one.
  */
-export async function prepareDataDir(start: Start): Promise<number> {
+export async function prepareDataDir(start: StartOptions): Promise<number> {
   const { objects, nodeDir, bootstrap, say } = start;
   await completeRestore(nodeDir); // Finishes a restore that was killed between its two renames.
   if (objects === undefined) {
@@ -137,9 +137,9 @@ export async function prepareDataDir(start: Start): Promise<number> {
   // `present` is the generation of the local database, or undefined if the node has no data.
   const present = generationIn(start.databasePath ?? join(nodeDir, DATABASE_FILE));
   let needsStore = present === undefined && bootstrap;
-  let named = FIRST_GENERATION;
+  let generationInStore = FIRST_GENERATION;
   const lookWithinMs = present === undefined ? undefined : start.lookWithinMs;
-  const isEnded = takeEndedMark(nodeDir);
+  const isEnded = takeGenerationOverMarker(nodeDir);
   for (let pauseMs = RETRY_MIN_MS; ; pauseMs = Math.min(2 * pauseMs, RETRY_MAX_MS)) {
     try {
       // Only a node that will ask the store again may time out. Any other node would miss a restore just because the
@@ -149,26 +149,33 @@ export async function prepareDataDir(start: Start): Promise<number> {
       const withinMs = mayTurnToSeeds ? ASK_SEEDS_AFTER_MS : usualMs;
       const current = await answerWithin(generationToBegin(start, objects, present), withinMs, objects);
       if (current === undefined) return present ?? FIRST_GENERATION;
-      const beyond = current.generation === FIRST_GENERATION ? await generationBeyond(start, objects) : undefined;
+      const beyond =
+        current.generation === FIRST_GENERATION ? await seedGenerationIfStoreEmpty(start, objects) : undefined;
       if (beyond !== undefined) return beyond;
-      [needsStore, named] = [true, current.generation];
+      [needsStore, generationInStore] = [true, current.generation];
       await (present === undefined
         ? beginFromCheckpoint(start, objects, current)
-        : beginAnew(start, objects, current, present));
+        : replaceOldGeneration(start, objects, current, present));
       return current.generation;
     } catch (thrown) {
       const { code, message: reason } = asAppError(thrown);
       const canServe = lookWithinMs !== undefined && !needsStore;
-      if (!canServe && !mayPass(thrown)) throw thrown;
+      if (!canServe && !isWorthWaitingFor(thrown)) throw thrown;
       const details = { code, reason };
       // A seed may have missed a rollback. The store corrects that once it responds, but a store that has moved never
       // will.
       const mayAsk = present === undefined && (code !== "object-store-moved" || !needsStore);
       const atSeeds = mayAsk ? await start.generationAtSeeds?.() : undefined;
       // Never follow the seeds into an older generation than the store has already reported.
-      if (atSeeds !== undefined && atSeeds >= named) return beginUnread(start, atSeeds, "empty", details);
+      if (atSeeds !== undefined && atSeeds >= generationInStore)
+        return beginWithoutStore(start, atSeeds, "empty", details);
       if (!needsStore)
-        return beginUnread(start, present ?? FIRST_GENERATION, present === undefined ? "empty" : "as it is", details);
+        return beginWithoutStore(
+          start,
+          present ?? FIRST_GENERATION,
+          present === undefined ? "empty" : "as it is",
+          details,
+        );
       const hint = hintWhileWaiting(asAppError(thrown));
       say("cannot read checkpoints: this node has no usable data, and waits for the store", { ...details, hint });
       start.onWaiting?.({ ...details, hint });
@@ -182,13 +189,13 @@ export async function prepareDataDir(start: Start): Promise<number> {
  * after a timeout.
  */
 async function generationToBegin(
-  { cluster, claimant }: Start,
+  { cluster, claimant }: StartOptions,
   objects: ObjectStore,
   present: number | undefined,
 ): Promise<CurrentGeneration | undefined> {
   const now = await generationOf(objects, cluster, present ?? FIRST_GENERATION);
   if (present !== undefined && now === undefined) return undefined;
-  if (claimant && (await standingOf(objects, cluster, claimant)) === "foreign") {
+  if (claimant && (await checkOwnership(objects, cluster, claimant)) === "foreign") {
     if (present === undefined) throw foreignStore(objects, cluster);
     return undefined; // Another fleet's restore does not concern this node.
   }
@@ -199,7 +206,7 @@ async function generationToBegin(
  * Handles a store that was emptied, and so looks like a new region's until the members refill it. Returns the seeds'
  * generation if the store has no checkpoint and the seeds are past the first generation.
  */
-async function generationBeyond(start: Start, objects: ObjectStore): Promise<number | undefined> {
+async function seedGenerationIfStoreEmpty(start: StartOptions, objects: ObjectStore): Promise<number | undefined> {
   const { cluster, generationAtSeeds, say } = start;
   if (generationAtSeeds === undefined || (await listCheckpoints(objects, cluster, undefined, 1)).length > 0)
     return undefined;
@@ -215,7 +222,10 @@ async function generationOf(
   cluster: string,
   known: number,
 ): Promise<CurrentGeneration | undefined> {
-  const [found, kept] = await Promise.all([generationAfter(objects, cluster, known), keptGeneration(objects, cluster)]);
+  const [found, kept] = await Promise.all([
+    generationAfter(objects, cluster, known),
+    recordedOrSpareGeneration(objects, cluster),
+  ]);
   if (kept <= known || kept < (found?.generation ?? 0) || kept === found?.opened?.generation) return found;
   const opened = await latestGeneration(objects, cluster).catch(unlessDamage);
   return opened === undefined ? found : { generation: opened.generation, opened };
@@ -226,8 +236,8 @@ function unlessDamage(thrown: unknown): undefined {
   return undefined;
 }
 
-function beginUnread(
-  { say, onUnread }: Start,
+function beginWithoutStore(
+  { say, onUnread }: StartOptions,
   generation: number,
   how: "empty" | "as it is",
   why: { code: string; reason: string },
@@ -248,7 +258,7 @@ export async function isAnyRunning(seeds: readonly string[]): Promise<boolean> {
 }
 
 /** Prepares a node that has no data. `now` is the current generation, which an operator may have just opened. */
-async function beginFromCheckpoint(start: Start, objects: ObjectStore, now: CurrentGeneration): Promise<void> {
+async function beginFromCheckpoint(start: StartOptions, objects: ObjectStore, now: CurrentGeneration): Promise<void> {
   if (await beginFromIntact(start, objects, now, undefined)) return;
   start.say("this node starts empty: it copies everything from the other members", {});
 }
@@ -259,7 +269,7 @@ async function beginFromCheckpoint(start: Start, objects: ObjectStore, now: Curr
  * member can supply it.
  */
 async function beginFromIntact(
-  start: Start,
+  start: StartOptions,
   objects: ObjectStore,
   now: CurrentGeneration,
   fence: Manifest | undefined,
@@ -296,7 +306,7 @@ interface Searching {
  * the members.
  */
 async function assertNoLoss(
-  { cluster, say }: Start,
+  { cluster, say }: StartOptions,
   objects: ObjectStore,
   search: ChainSearch,
   restored: readonly Chain[],
@@ -310,7 +320,7 @@ async function assertNoLoss(
   refuseLoss(cluster, losses);
 }
 
-async function beginFromSearch(start: Start, objects: ObjectStore, from: Searching): Promise<boolean> {
+async function beginFromSearch(start: StartOptions, objects: ObjectStore, from: Searching): Promise<boolean> {
   const { cluster } = start;
   const { now, nowMs, fence, search, copyOrThrow } = from;
   const { opened } = now;
@@ -335,7 +345,7 @@ async function beginFromSearch(start: Start, objects: ObjectStore, from: Searchi
   }
   await assertNoLoss(start, objects, search, []);
   if (opened === undefined || opened.manifestId === null) return false;
-  await beginFromOpening({ ...start, objects, opened, fence, refused: refusedBy(guard) }, opened.manifestId);
+  await beginFromInitialCheckpoint({ ...start, objects, opened, fence, refused: refusedBy(guard) }, opened.manifestId);
   return true;
 }
 
@@ -348,17 +358,17 @@ function refusedBy(guard: GuardedSearch | undefined): string[] {
  * that rejects the previous generation's later writes.
  */
 function inOrder(branches: Branches, opened: GenerationRecord | undefined): Pick<BeginFrom, "branches" | "opened"> {
-  const opening = branches.find((chain) => tipOf(chain).id === opened?.manifestId);
-  if (opened === undefined || opening === undefined) return { branches };
-  return { branches: [opening, ...branches.filter((chain) => chain !== opening)], opened };
+  const initial = branches.find((chain) => tipOf(chain).id === opened?.manifestId);
+  if (opened === undefined || initial === undefined) return { branches };
+  return { branches: [initial, ...branches.filter((chain) => chain !== initial)], opened };
 }
 
 /**
  * Restores the generation's initial checkpoint. All members must start from the same state, so there is no fallback if
  * it is damaged.
  */
-async function beginFromOpening(
-  begin: Omit<BeginFrom, "branches"> & Pick<Start, "cluster">,
+async function beginFromInitialCheckpoint(
+  begin: Omit<BeginFrom, "branches"> & Pick<StartOptions, "cluster">,
   id: string,
 ): Promise<void> {
   const { objects, cluster } = begin;
@@ -375,7 +385,12 @@ async function beginFromOpening(
 /**
  * Replaces the data of a node whose generation has ended. The rows that the new generation lacks are saved to a file.
  */
-async function beginAnew(start: Start, objects: ObjectStore, now: CurrentGeneration, present: number): Promise<void> {
+async function replaceOldGeneration(
+  start: StartOptions,
+  objects: ObjectStore,
+  now: CurrentGeneration,
+  present: number,
+): Promise<void> {
   const { cluster, nodeDir, say } = start;
   const { generation, opened } = now;
   say("this node's data belongs to a generation that has ended", {
@@ -394,12 +409,12 @@ async function beginAnew(start: Start, objects: ObjectStore, now: CurrentGenerat
  * Returns the checkpoint that separates kept writes from reverted ones, which is the generation's initial checkpoint.
  * If that or its record is lost, a later checkpoint will do, because it has the same versions of the earlier writers.
  */
-async function fenceOf(objects: ObjectStore, cluster: string, opening?: string): Promise<Manifest | undefined> {
-  const found = opening === undefined ? undefined : await ifReadable(objects, cluster, opening);
+async function fenceOf(objects: ObjectStore, cluster: string, initial?: string): Promise<Manifest | undefined> {
+  const found = initial === undefined ? undefined : await tryReadManifest(objects, cluster, initial);
   return found ?? readManifest(objects, cluster, "latest").catch(unlessDamage);
 }
 
-export interface BeginFrom extends Pick<Start, "nodeDir" | "say" | "onRestored"> {
+export interface BeginFrom extends Pick<StartOptions, "nodeDir" | "say" | "onRestored"> {
   readonly objects: ObjectStore;
   readonly branches: Branches;
   /** The record of the generation to start. Without it, the node joins the checkpoint's own generation. */
@@ -472,7 +487,7 @@ async function keepOwnFiles(from: string, to: string): Promise<void> {
   for (const name of OWN_FILES) if (existsSync(join(from, name))) await copyFile(join(from, name), join(to, name));
 }
 
-function keepOwnRows(nodeDir: string, image: string, say: Start["say"]): void {
+function keepOwnRows(nodeDir: string, image: string, say: StartOptions["say"]): void {
   const database = join(nodeDir, DATABASE_FILE);
   try {
     if (existsSync(database)) keepDroppedRows(image, database);
@@ -485,7 +500,7 @@ function keepOwnRows(nodeDir: string, image: string, say: Start["say"]): void {
  * Saves the old database's rows that the checkpoint lacks. It always rewrites the file, which an interrupted restore
  * may have left incomplete.
  */
-function salvageInto(nodeDir: string, since: Manifest, say: Start["say"], restored?: string): void {
+function salvageInto(nodeDir: string, since: Manifest, say: StartOptions["say"], restored?: string): void {
   const database = join(nodeDir, DATABASE_FILE);
   const path = join(nodeDir, "salvage.ndjson");
   if (!existsSync(database)) return;
@@ -504,7 +519,7 @@ function salvageInto(nodeDir: string, since: Manifest, say: Start["say"], restor
  * Reads the revocations in the old database. The restore command may have missed some, because this node was down or
  * they arrived just afterwards.
  */
-function revocationsIn(nodeDir: string, say: Start["say"]): ReadonlySet<string> {
+function revocationsIn(nodeDir: string, say: StartOptions["say"]): ReadonlySet<string> {
   const database = join(nodeDir, DATABASE_FILE);
   try {
     if (generationIn(database) !== undefined) return revokedIn(database);

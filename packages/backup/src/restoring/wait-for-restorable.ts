@@ -14,10 +14,10 @@ import {
   WAITING_PERIOD_MS,
 } from "@patina/checkpoint";
 import { systemNow } from "@patina/system";
-import { isAnyRunning, prepareDataDir, type Start } from "./prepare-data-dir.js";
+import { isAnyRunning, prepareDataDir, type StartOptions } from "./prepare-data-dir.js";
 
 /** The pause between polls for a change, which doubles from `min` to `max`. A poll costs only a few requests. */
-const LOOK_AFTER_MS = { min: 1000, max: 10_000 } as const;
+const POLL_AFTER_MS = { min: 1000, max: 10_000 } as const;
 /**
  * A restore attempt may download the whole region. While polls show no change, the time between attempts doubles up to
  * this limit.
@@ -25,24 +25,27 @@ const LOOK_AFTER_MS = { min: 1000, max: 10_000 } as const;
 const TRY_AFTER_MS_MAX = 10 * 60_000;
 
 /** Like `prepareDataDir`, but waits instead of throwing `checkpoint-damaged`. */
-export async function prepareOrWait(start: Start, pause: (ms: number) => Promise<unknown> = delay): Promise<number> {
+export async function prepareOrWait(
+  start: StartOptions,
+  pause: (ms: number) => Promise<unknown> = delay,
+): Promise<number> {
   // Retries have no timeout, because the first attempt has shown that the local data cannot be used.
-  const { objects, lookWithinMs: _, ...patient } = start;
+  const { objects, lookWithinMs: _, ...withoutTimeout } = start;
   if (objects === undefined) return prepareDataDir(start);
-  const watch = new Watch(start, objects);
+  const watch = new ChangeWatch(start, objects);
   for (let tries = 0; ; tries++) {
     const beganMs = systemNow().monotonicMs;
     try {
-      return await prepareDataDir(tries === 0 ? start : { ...patient, objects });
+      return await prepareDataDir(tries === 0 ? start : { ...withoutTimeout, objects });
     } catch (thrown) {
       if (!isDamage(thrown)) throw thrown;
       const { code, message: reason, hint = "" } = thrown;
       start.say("this node has no usable data, and waits rather than start with a loss", { code, reason, hint });
       start.onWaiting?.({ code, reason, hint });
       watch.onFailed(reason, systemNow().monotonicMs - beganMs);
-      const tryAfterMs = Math.min(LOOK_AFTER_MS.min * 2 ** tries, TRY_AFTER_MS_MAX);
-      for (let waitedMs = 0; !(await watch.hasNews()) && waitedMs < tryAfterMs;) {
-        const pauseMs = Math.min(tryAfterMs, LOOK_AFTER_MS.max);
+      const tryAfterMs = Math.min(POLL_AFTER_MS.min * 2 ** tries, TRY_AFTER_MS_MAX);
+      for (let waitedMs = 0; !(await watch.hasChanged()) && waitedMs < tryAfterMs;) {
+        const pauseMs = Math.min(tryAfterMs, POLL_AFTER_MS.max);
         await pause(pauseMs);
         waitedMs += pauseMs;
       }
@@ -51,14 +54,14 @@ export async function prepareOrWait(start: Start, pause: (ms: number) => Promise
 }
 
 /** Polls for a change that makes another restore attempt worthwhile. */
-class Watch {
-  readonly #start: Start;
+class ChangeWatch {
+  readonly #start: StartOptions;
   readonly #objects: ObjectStore;
   #seen: string | undefined;
   #notedPeriod: number | undefined;
   #failure: { readonly reason: string; readonly tookMs: number; triedAtMs?: number } = { reason: "", tookMs: 0 };
 
-  constructor(start: Start, objects: ObjectStore) {
+  constructor(start: StartOptions, objects: ObjectStore) {
     this.#start = start;
     this.#objects = objects;
   }
@@ -71,7 +74,7 @@ class Watch {
    * Whether the generation has changed, or a seed has started or stopped. Once a minute, it also writes the reason for
    * waiting to the store.
    */
-  async hasNews(): Promise<boolean> {
+  async hasChanged(): Promise<boolean> {
     const { cluster, seeds = [], say } = this.#start;
     const before = this.#seen;
     try {

@@ -6,7 +6,7 @@
  */
 import type { AgentPort, RewriteAnswer, RewriteBatch } from "@patina/api";
 import { AppError, type ErrorCode, messageOf, type RowWrite, type SqlValue } from "@patina/base";
-import { decodeKey, defaultStoreLimits, parseSchema, type TableSchema } from "@patina/database";
+import { decodeKey, defaultDatabaseLimits, parseSchema, type TableSchema } from "@patina/database";
 import { isSameRow } from "./decide.js";
 
 type Agent = Pick<AgentPort, "cluster" | "schema" | "write" | "object">;
@@ -62,7 +62,7 @@ function tableFor(agent: Agent, hasSynced: boolean, batch: RewriteBatch): TableS
 
 function valuesOf(columns: readonly string[], base64: string): Record<string, SqlValue> {
   try {
-    const values = decodeKey(Buffer.from(base64, "base64"), defaultStoreLimits.transactionBytesMax);
+    const values = decodeKey(Buffer.from(base64, "base64"), defaultDatabaseLimits.transactionBytesMax);
     if (values.length !== columns.length) throw new Error(`${values.length} values for ${columns.length} columns`);
     return Object.fromEntries(columns.map((name, i) => [name, values[i] ?? null]));
   } catch (cause) {

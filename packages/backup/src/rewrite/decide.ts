@@ -72,7 +72,7 @@ export function decide(row: RowCase, rules: Rules): Decision {
   const writeAction = present.values === undefined ? "insert" : "update";
   const action = wanted === undefined ? "delete" : writeAction;
   if (isSameRow(wanted, present.values) || !rules.actions.includes(action)) return { kind: "nothing" };
-  const why = outOfBounds(present, bounds) ?? elsewhere(row, rules);
+  const why = outOfBounds(present, bounds) ?? managedElsewhere(row, rules);
   if (why !== undefined) return { kind: "leave", why };
   // Only the current owner may change a row. A row that is missing or has no owner must be written by its future owner.
   const owner = owners.present ?? owners.wanted;
@@ -89,7 +89,7 @@ function outOfBounds({ stamp }: Present, { earlier, until, epoch = Infinity }: B
  * Detects a machine that is now managed elsewhere. Writing its old row back would not bring it back, and would send
  * clients to a dead address.
  */
-function elsewhere(
+function managedElsewhere(
   { hasMoved, isRegistered, owners: { wanted, present } }: RowCase,
   rules: Rules,
 ): LeftBecause | undefined {

@@ -41,7 +41,7 @@ export class SalvageFiles implements SalvagePort {
    * meant to lose.
    */
   get fault(): string | undefined {
-    const paths = this.#waiting().flatMap(({ path, rollback }) => (rollback === null ? [path] : []));
+    const paths = this.#pending().flatMap(({ path, rollback }) => (rollback === null ? [path] : []));
     if (paths.length === 0) return undefined;
     return `rows that the cluster may be missing were saved in ${paths.join(", ")}: ${this.#remedy("")}`;
   }
@@ -51,7 +51,7 @@ export class SalvageFiles implements SalvagePort {
    * back.
    */
   get reminder(): string | undefined {
-    const all = [...new Set(this.#waiting().flatMap(({ rollback }) => rollback ?? []))].sort((a, b) => a - b);
+    const all = [...new Set(this.#pending().flatMap(({ rollback }) => rollback ?? []))].sort((a, b) => a - b);
     if (all.length === 0) return undefined;
     return `rows were reverted when generation ${all.join(" and ")} began: ${this.#remedy(all.map((it) => ` --rollback ${it}`).join(""))}`;
   }
@@ -89,7 +89,7 @@ export class SalvageFiles implements SalvagePort {
 
   async #identified(): Promise<(Found & SalvageFile)[]> {
     const files: (Found & SalvageFile)[] = [];
-    for (const file of this.#waiting()) {
+    for (const file of this.#pending()) {
       const { path, version } = file;
       const known = this.#ids.get(path);
       const id = known?.version === version ? known.id : await salvageId(path);
@@ -100,13 +100,13 @@ export class SalvageFiles implements SalvagePort {
   }
 
   /** Lists the files that have not been dismissed. It runs every second, so it does not read their content. */
-  #waiting(): Found[] {
+  #pending(): Found[] {
     const [home, prefix] = [dirname(this.#nodeDir), basename(this.#nodeDir) + REPLACED];
     const replaced = (unlessUnreadable(() => readdirSync(home)) ?? []).filter((name) => name.startsWith(prefix));
     return [
-      ...waitingIn(this.#nodeDir, null),
+      ...pendingIn(this.#nodeDir, null),
       ...replaced.flatMap((name) =>
-        waitingIn(join(home, name), Number.parseInt(name.slice(prefix.length), 10) || null),
+        pendingIn(join(home, name), Number.parseInt(name.slice(prefix.length), 10) || null),
       ),
     ];
   }
@@ -116,7 +116,7 @@ export class SalvageFiles implements SalvagePort {
  * Lists the pending files in one directory. Only `salvage.ndjson` belongs to the rollback to `generation`. Other files
  * were already there when the directory was moved aside, and still count as a problem.
  */
-function waitingIn(dir: string, generation: number | null): Found[] {
+function pendingIn(dir: string, generation: number | null): Found[] {
   const names = (unlessUnreadable(() => readdirSync(dir)) ?? []).filter((name) => SALVAGE_FILE.test(name));
   return names.flatMap((name) => {
     const path = join(dir, name);

@@ -16,7 +16,7 @@ import {
 } from "@patina/checkpoint";
 import type { CheckpointNote } from "@patina/database";
 import type { StoreClock } from "../store-clock.js";
-import { notedIn } from "./noted.js";
+import { announcedIn } from "./announced.js";
 
 export interface MaintenanceOptions {
   readonly objects: ObjectStore;
@@ -89,9 +89,9 @@ export class CheckpointMaintenance {
     const { drill, self, others, notes, cluster } = this.#options;
     if (this.#settled.get("drill") === turn.period) return;
     const isOurs = (await this.#takerOf(base, turn.period)) === self;
-    if ((isOurs && others().length > 0) || !(await this.#isMine(turn))) return;
+    if ((isOurs && others().length > 0) || !(await this.#tryClaim(turn))) return;
     // Prefer the announced id, because resolving `latest` has to list all checkpoints.
-    await drill(notedIn(notes(), cluster.generation, turn.nowMs).newest ?? "latest");
+    await drill(announcedIn(notes(), cluster.generation, turn.nowMs).newest ?? "latest");
   }
 
   /** Reports an unreadable base once per period instead of at every tick. */
@@ -106,7 +106,7 @@ export class CheckpointMaintenance {
 
   async #prune(policy: RetentionName, turn: Turn): Promise<void> {
     const { objects, cluster, self, notes, onPruned } = this.#options;
-    if (!(await this.#isMine(turn))) return;
+    if (!(await this.#tryClaim(turn))) return;
     const noted = notes().map(({ manifest }) => manifest);
     onPruned(
       await prune({
@@ -121,7 +121,7 @@ export class CheckpointMaintenance {
     );
   }
 
-  async #isMine({ work, period, nowMs }: Turn): Promise<boolean> {
+  async #tryClaim({ work, period, nowMs }: Turn): Promise<boolean> {
     const { objects, cluster, self, others } = this.#options;
     if (this.#settled.get(work) === period) return false;
     // Only the first two members in the order try to claim the job. The second covers for the first.

@@ -22,10 +22,10 @@ import {
   verifyCheckpoint,
 } from "@patina/checkpoint";
 import type { CheckpointNote } from "@patina/database";
-import { isRefusal } from "../checkpoints.js";
+import { isRequestError } from "../checkpoints.js";
 import type { StoreClock } from "../store-clock.js";
 import { CheckTurns } from "./check-turns.js";
-import { type Noted, notedIn } from "./noted.js";
+import { type AnnouncedCheckpoints, announcedIn } from "./announced.js";
 
 export interface UpkeepOptions {
   readonly objects: ObjectStore;
@@ -112,7 +112,7 @@ export class Upkeep {
       return `the newest checkpoint cannot be restored: ${damage}. An agent will replace it. If this persists, run \`patina checkpoint create --region ${this.#options.cluster.name}\`. See ops/runbooks/damaged-checkpoint.md`;
     if (this.#failedCheck !== undefined)
       return `the backup check is failing, so a new host may be unable to restore it: ${this.#failedCheck}. Test the store with \`patina checkpoint doctor --region ${this.#options.cluster.name}\``;
-    if (this.#failedDrill?.verified !== this.#verified) return undefined;
+    if (this.#failedDrill?.verified !== this.#lastVerification) return undefined;
     return `a test restore has failed, and none has passed since: ${this.#failedDrill.reason}. Repeat it with \`patina checkpoint verify --drill --region ${this.#options.cluster.name}\``;
   }
 
@@ -126,8 +126,8 @@ export class Upkeep {
       this.#failedDrill = undefined;
       return proof;
     } catch (thrown) {
-      if (!isRefusal(thrown) && !isOutage(thrown))
-        this.#failedDrill = { reason: asAppError(thrown).message, verified: this.#verified };
+      if (!isRequestError(thrown) && !isOutage(thrown))
+        this.#failedDrill = { reason: asAppError(thrown).message, verified: this.#lastVerification };
       throw thrown;
     }
   }
@@ -136,10 +136,10 @@ export class Upkeep {
   async doWhatIsDue(clock: Pick<StoreClock, "estimateMs">): Promise<void> {
     const { cluster, notes, isEntitled, onFailed } = this.#options;
     const nowMs = clock.estimateMs();
-    const noted = (): Noted => notedIn(notes(), cluster.generation, clock.estimateMs());
+    const noted = (): AnnouncedCheckpoints => announcedIn(notes(), cluster.generation, clock.estimateMs());
     if (!isEntitled() || noted().newest === undefined || !this.#isDue(nowMs)) return;
     try {
-      await this.#attend(noted, nowMs);
+      await this.#checkAndRepair(noted, nowMs);
       this.#failedCheck = undefined;
     } catch (thrown) {
       // An outage says nothing about the store's content, and `failing-checkpoints` reports it if it lasts.
@@ -152,7 +152,7 @@ export class Upkeep {
   }
 
   /** A text that changes whenever any member announces a successful test restore. */
-  get #verified(): string {
+  get #lastVerification(): string {
     return JSON.stringify(this.#options.notes().filter(({ level }) => level === "verified"));
   }
 
@@ -161,13 +161,13 @@ export class Upkeep {
     return this.#turns.take(nowMs);
   }
 
-  async #attend(noted: () => Noted, nowMs: number): Promise<void> {
+  async #checkAndRepair(noted: () => AnnouncedCheckpoints, nowMs: number): Promise<void> {
     if (this.#damageAtStart !== undefined) this.#damage = { reason: this.#damageAtStart, base: noted().base };
     this.#damageAtStart = undefined;
     const { objects, cluster, revoked, onRecords } = this.#options;
-    if (await this.#isWhole(noted(), nowMs)) await this.#testRestore(noted(), nowMs);
+    if (await this.#checkNewest(noted(), nowMs)) await this.#testRestore(noted(), nowMs);
     const isReplaced = await this.#replace(noted(), nowMs);
-    if (isReplaced && (await this.#isWhole(noted(), nowMs))) await this.#testRestore(noted(), nowMs);
+    if (isReplaced && (await this.#checkNewest(noted(), nowMs))) await this.#testRestore(noted(), nowMs);
     const kept = await keepRecords(objects, cluster.name, revoked());
     if (kept.putBack.length + kept.damaged.length > 0) onRecords(kept);
   }
@@ -176,7 +176,7 @@ export class Upkeep {
    * Returns whether the newest checkpoint looks intact. Otherwise it records the damage, which it found itself or which
    * a waiting agent has reported.
    */
-  async #isWhole({ newest = "", base }: Noted, nowMs: number): Promise<boolean> {
+  async #checkNewest({ newest = "", base }: AnnouncedCheckpoints, nowMs: number): Promise<boolean> {
     const { objects, cluster } = this.#options;
     const damage = await this.#damageIn(newest).catch(async (thrown: unknown) => {
       if (isOutage(thrown)) throw thrown;
@@ -215,7 +215,7 @@ export class Upkeep {
    * Runs a test restore if the last one failed, if a replacement base is not verified yet, or if the store has lost the
    * record of the last success.
    */
-  async #testRestore({ newest = "", base, verified }: Noted, nowMs: number): Promise<void> {
+  async #testRestore({ newest = "", base, verified }: AnnouncedCheckpoints, nowMs: number): Promise<void> {
     const { objects, cluster } = this.#options;
     if (this.#damage !== undefined && this.#damage.base === base) return;
     if (this.#damage !== undefined && this.#damage.replacedAtMs === undefined) {
@@ -226,7 +226,7 @@ export class Upkeep {
     const isVerified = base !== undefined && verified?.manifest === base;
     const isProven = isVerified && (await readProofs(objects, cluster.name, base)).size > 0;
     if (isProven) this.#damage = undefined;
-    const hasFailed = this.#failedDrill?.verified === this.#verified;
+    const hasFailed = this.#failedDrill?.verified === this.#lastVerification;
     const isWanted = hasFailed || this.#damage !== undefined || (isVerified && !isProven);
     if (!isWanted || !this.#workAgain.isOver(nowMs)) return;
     try {
@@ -243,7 +243,7 @@ export class Upkeep {
   }
 
   /** Takes a new base if the current one is damaged and this member wins the claim. Returns whether it did. */
-  async #replace({ base, verified }: Noted, nowMs: number): Promise<boolean> {
+  async #replace({ base, verified }: AnnouncedCheckpoints, nowMs: number): Promise<boolean> {
     const { objects, cluster, self: by, takeBase, onFailed } = this.#options;
     const damage = this.#damage;
     if (damage === undefined || damage.base !== base || !this.#workAgain.isOver(nowMs)) return false;

@@ -8,11 +8,11 @@
 import type { CheckpointStorePort } from "@patina/api";
 import { AppError, asAppError } from "@patina/base";
 import {
-  arrivalAt,
+  readIncomingMove,
   type CheckpointStore,
   ignoredProxy,
   type KeyRing,
-  markOf,
+  readMoveMarker,
   openObjectStore,
   parseKeyRing,
   readKeyRing,
@@ -29,7 +29,7 @@ import { SwitchingStore } from "./switching-store.js";
 type Config = StoreConfig & { readonly cluster: { readonly name: string } };
 type Step = Parameters<CheckpointStorePort["stepMove"]>[0];
 
-const IMPATIENT = { s3Limits: S3_LIMITS.short };
+const FAIL_FAST = { s3Limits: S3_LIMITS.short };
 
 export class AgentStore implements CheckpointStorePort {
   readonly objects: CheckpointStore;
@@ -47,7 +47,7 @@ export class AgentStore implements CheckpointStorePort {
     this.#config = config;
     this.#log = log;
     this.location = { ...location };
-    this.objects = this.#switching = new SwitchingStore(first, () => this.watch.doubt());
+    this.objects = this.#switching = new SwitchingStore(first, () => this.watch.checkSoon());
     this.watch = new StoreWatch({ keepKey: async () => this.#follow().then(async () => this.objects.keepKey()) }, log);
     this.createOnly = new CreateOnlyWatch(this.objects, log);
   }
@@ -58,7 +58,7 @@ export class AgentStore implements CheckpointStorePort {
       log.warn({ err }, "cannot delete the note of a store's move"),
     );
     const location = await storeLocationOf(config);
-    const first = await openAt(location, () => opened.watch.doubt());
+    const first = await openAt(location, () => opened.watch.checkSoon());
     const opened: AgentStore = new AgentStore(config, location, first, log);
     return opened;
   }
@@ -119,7 +119,7 @@ export class AgentStore implements CheckpointStorePort {
 
   /** Tests write access to the new store. It writes only if a move has prepared that store. */
   async #probe(store: string, ring: KeyRing | undefined): Promise<string> {
-    if ((await arrivalAt(openObjectStore(store, IMPATIENT))).state === "none") {
+    if ((await readIncomingMove(openObjectStore(store, FAIL_FAST))).state === "none") {
       throw new AppError("store-differs", `no move has begun in ${store}, as this host sees it`, {
         hint: "All hosts and the command must reach the same store under this URL.",
       });
@@ -132,22 +132,22 @@ export class AgentStore implements CheckpointStorePort {
    * progress.
    */
   async #pause(): Promise<void> {
-    const refusal = await this.objects.keepKey().then(() => this.#unmarked(), asAppError);
+    const refusal = await this.objects.keepKey().then(() => this.#notMovedError(), asAppError);
     if (refusal.code !== "object-store-moved") throw refusal;
-    this.watch.doubt();
+    this.watch.checkSoon();
     await this.#switching.settle();
   }
 
   async #switch(store: string, ring: KeyRing | undefined): Promise<void> {
     const former = this.location.store;
-    if ((await markOf(openObjectStore(former, IMPATIENT))) === undefined) throw this.#unmarked();
-    const arrival = await arrivalAt(openObjectStore(store, IMPATIENT));
+    if ((await readMoveMarker(openObjectStore(former, FAIL_FAST))) === undefined) throw this.#notMovedError();
+    const arrival = await readIncomingMove(openObjectStore(store, FAIL_FAST));
     if (arrival.state !== "done") throw unfinishedMove({ url: store }, arrival);
     await this.#probe(store, ring);
     await noteMove(this.#config, store, ring);
     await this.#follow();
     this.#log.info({ former, store }, "this agent has switched to another checkpoint store");
-    await this.watch.look();
+    await this.watch.check();
   }
 
   async #follow(): Promise<void> {
@@ -162,11 +162,11 @@ export class AgentStore implements CheckpointStorePort {
   async #reopen(): Promise<void> {
     const wanted = await storeLocationOf(this.#config);
     if (wanted.store === this.location.store && wanted.keyFile === this.location.keyFile) return;
-    this.#switching.switchTo(await openAt(wanted, () => this.watch.doubt(), false));
+    this.#switching.switchTo(await openAt(wanted, () => this.watch.checkSoon(), false));
     Object.assign(this.location, wanted);
   }
 
-  #unmarked(): AppError {
+  #notMovedError(): AppError {
     return new AppError("store-differs", `this agent uses ${this.location.store}, which is not marked as moved`, {
       hint: "Give it the fleet's store: join it with a new join bundle, and remove checkpoint.store from its local settings.",
     });
@@ -179,7 +179,7 @@ export class AgentStore implements CheckpointStorePort {
  */
 function readRequest(store: string, key: string | undefined): KeyRing | undefined {
   try {
-    openObjectStore(store, IMPATIENT);
+    openObjectStore(store, FAIL_FAST);
     return key === undefined ? undefined : parseKeyRing(key, "the request's key");
   } catch (cause) {
     throw new AppError("bad-request", asAppError(cause).message, { cause, hint: "Use `patina fleet move-store URL`." });

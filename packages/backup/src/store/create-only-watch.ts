@@ -5,7 +5,7 @@
  * requests than a small one.
  */
 import type { CheckpointStore } from "@patina/checkpoint";
-import { everySecondsAlone, type Stop, systemNow } from "@patina/system";
+import { everySecondsWithoutOverlap, type Stop, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 
 /** In each period of this length, one member of each cluster tests the store. */
@@ -29,7 +29,7 @@ export class CreateOnlyWatch {
   }
 
   start(members: Members): void {
-    this.#stop = everySecondsAlone(1, async () => this.doWhatIsDue(members, systemNow().wallMs));
+    this.#stop = everySecondsWithoutOverlap(1, async () => this.doWhatIsDue(members, systemNow().wallMs));
   }
 
   /**

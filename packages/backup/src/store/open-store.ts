@@ -5,7 +5,7 @@
 import {
   type CheckpointStore,
   type KeyRing,
-  markOf,
+  readMoveMarker,
   movedError,
   openCheckpointStore,
   openObjectStore,
@@ -36,7 +36,7 @@ interface KeyedStore {
   readonly ring?: KeyRing | undefined;
 }
 
-interface Opening {
+interface OpenOptions {
   readonly patience?: Patience;
   /** Accepts a store that is marked as moved. Only a move itself and `--source` need this. */
   readonly mayBeFormer?: boolean;
@@ -57,14 +57,14 @@ interface Opening {
 /** Sends no request, so an unreachable store fails only on first use. */
 export async function openStore(
   { store, keyFile, ring }: KeyedStore,
-  { patience = "long", mayBeFormer = false, ...rest }: Opening = {},
+  { patience = "long", mayBeFormer = false, ...rest }: OpenOptions = {},
 ): Promise<CheckpointStore> {
   const [wallMs, s3Limits] = [(): number => systemNow().wallMs, S3_LIMITS[patience]];
   return openCheckpointStore(store, {
     ...rest,
     keyFile,
     ring,
-    isFenced: !mayBeFormer,
+    checksForMove: !mayBeFormer,
     s3Limits,
     wallMs,
     entropy: newBytes,
@@ -74,7 +74,7 @@ export async function openStore(
 /** Opens a store that the operator has named as a source of data. If it is marked as moved, `say` gets a warning. */
 export async function openSource(source: KeyedStore, say: (message: string) => void): Promise<CheckpointStore> {
   const records = openObjectStore(source.store);
-  const mark = await markOf(records);
+  const mark = await readMoveMarker(records);
   if (mark !== undefined) say(`${movedError(records, mark).message}.`);
   return openStore(source, { mayBeFormer: true });
 }

@@ -55,13 +55,13 @@ export interface StoreConfig {
 export async function storeLocationOf(config: StoreConfig): Promise<StoreLocation> {
   const { store, key_file: keyFile } = config.checkpoint;
   const note = await readNote(config);
-  const isSettled = note !== undefined && isSameStore(note.store, store);
-  if (note === undefined || !(isSettled || note.replaces.some((former) => isSameStore(former, store))))
+  const isConfigUpToDate = note !== undefined && isSameStore(note.store, store);
+  if (note === undefined || !(isConfigUpToDate || note.replaces.some((former) => isSameStore(former, store))))
     return { store, keyFile };
   // Prefer the configured URL if it names the new store, because the operator may have changed a parameter since the
   // move.
-  const present = isSettled ? store : note.store;
-  if (note.key === null) return { store: present, keyFile: isSettled ? keyFile : undefined };
+  const present = isConfigUpToDate ? store : note.store;
+  if (note.key === null) return { store: present, keyFile: isConfigUpToDate ? keyFile : undefined };
   // Prefer a key file that the operator delivered to the note's own copy, because a key rotation updates only the
   // former.
   const keyring = config.gossip?.keyring;

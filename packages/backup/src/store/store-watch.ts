@@ -5,14 +5,14 @@
  */
 import { asAppError } from "@patina/base";
 import { type CheckpointStore, isDamage, isWrongStore } from "@patina/checkpoint";
-import { everySecondsAlone, type Stop, systemNow } from "@patina/system";
+import { everySecondsWithoutOverlap, type Stop, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 
 /** The whole cluster checks about once in this time, so a large cluster sends no more requests than a small one. */
-const CLUSTER_LOOKS_EVERY_MS = 5 * 60_000;
+const CLUSTER_CHECKS_EVERY_MS = 5 * 60_000;
 const PAUSE_MAX_MS = 6 * 3_600_000;
 /** The pause while there is a problem, or after a sign of one. */
-const DOUBT_PAUSE_MS = 5000;
+const RECHECK_PAUSE_MS = 5000;
 /** The pause after any other error, such as an outage, which is reported elsewhere. */
 const FAILED_PAUSE_MS = 60_000;
 
@@ -20,10 +20,10 @@ export class StoreWatch {
   readonly #objects: Pick<CheckpointStore, "keepKey">;
   readonly #log: Logger;
   #stop: Stop | undefined;
-  #lookedMs = -Infinity;
-  #soonMs = Infinity;
+  #checkedAtMs = -Infinity;
+  #shortPauseMs = Infinity;
   #fault: string | undefined;
-  #looks = 0;
+  #checks = 0;
 
   constructor(objects: Pick<CheckpointStore, "keepKey">, log: Logger) {
     this.#objects = objects;
@@ -32,15 +32,15 @@ export class StoreWatch {
 
   /** `members` returns the number of running agents in the cluster. */
   start(members: () => number): void {
-    this.#stop = everySecondsAlone(1, async () => {
-      const pauseMs = Math.min(this.#soonMs, PAUSE_MAX_MS, CLUSTER_LOOKS_EVERY_MS * members());
-      if (Math.abs(systemNow().wallMs - this.#lookedMs) >= pauseMs) await this.look();
+    this.#stop = everySecondsWithoutOverlap(1, async () => {
+      const pauseMs = Math.min(this.#shortPauseMs, PAUSE_MAX_MS, CLUSTER_CHECKS_EVERY_MS * members());
+      if (Math.abs(systemNow().wallMs - this.#checkedAtMs) >= pauseMs) await this.check();
     });
   }
 
   /** Brings the next check forward. */
-  doubt(): void {
-    this.#soonMs = DOUBT_PAUSE_MS;
+  checkSoon(): void {
+    this.#shortPauseMs = RECHECK_PAUSE_MS;
   }
 
   /** The message for `patina status`, or undefined if all is well. */
@@ -49,9 +49,9 @@ export class StoreWatch {
   }
 
   /** Checks the store now. Never throws. */
-  async look(): Promise<void> {
-    [this.#lookedMs, this.#soonMs] = [systemNow().wallMs, Infinity];
-    const look = ++this.#looks;
+  async check(): Promise<void> {
+    [this.#checkedAtMs, this.#shortPauseMs] = [systemNow().wallMs, Infinity];
+    const check = ++this.#checks;
     try {
       const { written, damaged, isRepair } = (await this.#objects.keepKey()) ?? {};
       this.#fault = undefined;
@@ -59,12 +59,12 @@ export class StoreWatch {
         this.#log.warn({ written, damaged }, "the store had too few intact records of its key, and has got new ones");
     } catch (thrown) {
       // A newer check has started, perhaps of another store, so this result is obsolete.
-      if (look !== this.#looks) return;
+      if (check !== this.#checks) return;
       const { message, hint = "" } = asAppError(thrown);
       const isFault = isWrongStore(thrown) || isDamage(thrown);
       if (isFault) this.#fault = `this agent cannot reopen the checkpoint store: ${message}. ${hint}`;
       else this.#log.warn({ err: thrown }, "cannot check or renew the records of the store's key");
-      this.#soonMs = isFault ? DOUBT_PAUSE_MS : FAILED_PAUSE_MS;
+      this.#shortPauseMs = isFault ? RECHECK_PAUSE_MS : FAILED_PAUSE_MS;
     }
   }
 

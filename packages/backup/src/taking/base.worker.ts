@@ -2,8 +2,8 @@
  * The entry point of the low-priority child process that takes one base (a full checkpoint). The process opens the
  * object store itself, so that gigabytes of data do not pass through the agent.
  */
-import { answerOnce } from "@patina/system";
+import { serveOneRequest } from "@patina/system";
 import { openStore } from "../store/open-store.js";
 import { type BaseRequest, takeBase } from "./base.js";
 
-answerOnce(async (request: BaseRequest) => takeBase(await openStore(request, { isForAgent: true }), request));
+serveOneRequest(async (request: BaseRequest) => takeBase(await openStore(request, { isForAgent: true }), request));

@@ -5,7 +5,7 @@
 import { workerData } from "node:worker_threads";
 import { parseHoldings } from "@patina/base";
 import { countBeyond, takeDelta } from "@patina/database";
-import { answer, lowerThreadPriority } from "@patina/system";
+import { serveRequests, lowerThreadPriority } from "@patina/system";
 import type { DeltaRequest } from "./protocol.js";
 
 const { path } = workerData as { path: string };
@@ -16,4 +16,4 @@ function perform(request: DeltaRequest): unknown {
 }
 
 lowerThreadPriority();
-answer(perform);
+serveRequests(perform);

@@ -18,7 +18,7 @@ class Region {
   member(self: string, taking: DueCheckpointsOptions["taking"]): DueCheckpoints {
     return new DueCheckpoints({
       objects: this.objects,
-      store: { cluster: { name: "iad", generation: 1 }, checkpoints: { list: () => [...this.notes] } },
+      database: { cluster: { name: "iad", generation: 1 }, checkpoints: { list: () => [...this.notes] } },
       taking,
       self,
       others: () => MEMBERS.filter((it) => it !== self),

@@ -20,14 +20,16 @@ import {
   type ScheduleConfig,
   turnOf,
 } from "@patina/checkpoint";
-import type { SqliteStore } from "@patina/database";
+import type { ReplicatedDatabase } from "@patina/database";
 import type { StoreClock } from "../store-clock.js";
-import type { Taking } from "./taking.js";
+import type { CheckpointWriter } from "./taking.js";
 
 export interface DueCheckpointsOptions {
   readonly objects: ObjectStore;
-  readonly store: Pick<SqliteStore, "cluster"> & { readonly checkpoints: Pick<SqliteStore["checkpoints"], "list"> };
-  readonly taking: Pick<Taking, "base" | "delta" | "isTakingBase">;
+  readonly database: Pick<ReplicatedDatabase, "cluster"> & {
+    readonly checkpoints: Pick<ReplicatedDatabase["checkpoints"], "list">;
+  };
+  readonly taking: Pick<CheckpointWriter, "base" | "delta" | "isTakingBase">;
   readonly self: string;
   /** The other live members. */
   readonly others: () => readonly string[];
@@ -125,9 +127,9 @@ export class DueCheckpoints {
   }
 
   #newest(): Map<Level, number> {
-    const { generation } = this.#options.store.cluster;
+    const { generation } = this.#options.database.cluster;
     const newest = new Map<Level, number>();
-    for (const { level, manifest, atMs } of this.#options.store.checkpoints.list()) {
+    for (const { level, manifest, atMs } of this.#options.database.checkpoints.list()) {
       const known = LEVELS.find((each) => each === level);
       if (known !== undefined && partsOfId(manifest)?.generation === generation) newest.set(known, atMs);
     }
@@ -147,8 +149,8 @@ export class DueCheckpoints {
 
   /** Waits while the members ahead of this one have their turns. Returns false at once if too many are ahead. */
   async #waitForTurn({ level: work, period }: Due): Promise<boolean> {
-    const { self, others, store } = this.#options;
-    const turn = turnOf(self, [self, ...others()], store.cluster.name, { work, period });
+    const { self, others, database } = this.#options;
+    const turn = turnOf(self, [self, ...others()], database.cluster.name, { work, period });
     if (turn > TURNS_MAX) return false;
     const { signal } = this.#closing;
     if (turn > 0) await delay(turn * this.#config.turnMs, undefined, { signal }).catch(() => undefined);
@@ -156,8 +158,8 @@ export class DueCheckpoints {
   }
 
   async #claim({ level: work, period }: Due, ttlMs: number): Promise<boolean> {
-    const { store, objects, self: by } = this.#options;
-    const { name, generation } = store.cluster;
+    const { database, objects, self: by } = this.#options;
+    const { name, generation } = database.cluster;
     return claimPeriod(objects, name, { work, period, generation, by, ttlMs });
   }
 }

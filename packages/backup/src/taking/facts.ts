@@ -17,7 +17,7 @@ export interface Taker {
   readonly version: string;
 }
 
-export interface Occasion {
+export interface ChainPosition {
   readonly level: Level;
   /** The object store's time. */
   readonly atMs: number;
@@ -27,7 +27,7 @@ export interface Occasion {
 export function factsOfCheckpoint(
   { generation, schema, holdings, hlc, digest, tables }: ImageFacts,
   { node, origin, authority, version }: Taker,
-  { level, atMs, parent }: Occasion,
+  { level, atMs, parent }: ChainPosition,
 ): CheckpointFacts {
   return {
     level,

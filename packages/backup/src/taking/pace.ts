@@ -10,7 +10,7 @@ const BYTES_PER_SECOND = 100e6;
 /**
  * SQLite cannot reset its write-ahead log during the copy. Once the log has grown to this size, the throttling stops.
  */
-const WAL_PRESSING_BYTES = 64 << 20;
+const WAL_BYTES_MAX = 64 << 20;
 
 export class Pace {
   readonly #walPath: string;
@@ -26,12 +26,12 @@ export class Pace {
   restMs(bytes: number): number {
     const nowMs = systemNow().monotonicMs;
     const dueMs = this.#fromMs + (bytes / BYTES_PER_SECOND) * 1000;
-    const restMs = this.#isPressing() ? 0 : Math.max(0, dueMs - nowMs);
+    const restMs = this.#isWalTooLarge() ? 0 : Math.max(0, dueMs - nowMs);
     this.#fromMs = nowMs + restMs;
     return restMs;
   }
 
-  #isPressing(): boolean {
-    return (statSync(this.#walPath, { throwIfNoEntry: false })?.size ?? 0) > WAL_PRESSING_BYTES;
+  #isWalTooLarge(): boolean {
+    return (statSync(this.#walPath, { throwIfNoEntry: false })?.size ?? 0) > WAL_BYTES_MAX;
   }
 }

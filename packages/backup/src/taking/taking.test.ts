@@ -4,12 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { RowWrite } from "@patina/base";
 import { type Level, type Manifest, MemoryObjectStore, readChain } from "@patina/checkpoint";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { expect, onTestFinished, test } from "vitest";
 import type * as Built from "./delta-thread.js";
 import { takeBase } from "./base.js";
 import { Divergence } from "./divergence.js";
-import { removeUntaken, Taking } from "./taking.js";
+import { removeCheckpointTempFiles, CheckpointWriter } from "./taking.js";
 
 /** The built file, since it starts a thread from a built file. */
 const built = new URL("../../dist/taking/delta-thread.js", import.meta.url).href;
@@ -20,7 +20,7 @@ test("an interrupted image is deleted with its journal, and the database is unto
   const kept = ["state.db", "state.db-wal"];
   const left = ["checkpoint-image.db", "checkpoint-image.db-journal", "checkpoint-image.db-wal", "checkpoint-delta"];
   for (const name of [...kept, ...left]) writeFileSync(join(dir, name), "x");
-  await removeUntaken(dir);
+  await removeCheckpointTempFiles(dir);
   expect(readdirSync(dir).sort()).toEqual(kept);
   rmSync(dir, { recursive: true });
 });
@@ -32,19 +32,19 @@ function openAgent() {
   const nodeId = "1".repeat(32);
   let nowMs = Date.UTC(2026, 11, 20, 3);
   const objects = new MemoryObjectStore("taking", () => nowMs);
-  const store = new SqliteStore({
+  const database = new ReplicatedDatabase({
     path: databasePath,
     cluster: { name: "iad", generation: 1 },
     node: nodeId,
     newDbId: () => "2".repeat(16),
     schemaSql: "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);",
   });
-  const write = (row: RowWrite): void => void store.commit([{ kind: "rows", rows: [row] }], nowMs);
+  const write = (row: RowWrite): void => void database.commit([{ kind: "rows", rows: [row] }], nowMs);
   const note = ({ id, level, takenAtMs: atMs }: Manifest): void =>
-    write(store.checkpoints.note({ level, manifest: id, atMs }));
+    write(database.checkpoints.note({ level, manifest: id, atMs }));
   const deltas = new DeltaThread(databasePath);
-  const options = { objects, store, deltas, nodeDir, nodeId, version: "0", heartbeatMs: 300_000 };
-  const taking = new Taking({
+  const options = { objects, database, deltas, nodeDir, nodeId, version: "0", heartbeatMs: 300_000 };
+  const taking = new CheckpointWriter({
     ...options,
     takeBase: async (request) => takeBase(objects, { ...request, databasePath, store: "", keyFile: undefined }),
     divergence: new Divergence(() => nowMs),
@@ -52,7 +52,7 @@ function openAgent() {
   });
   onTestFinished(async () => {
     await deltas.close();
-    store.close();
+    database.close();
     rmSync(nodeDir, { recursive: true });
   });
   return {
@@ -72,9 +72,9 @@ function openAgent() {
       return taken.level;
     },
     forgetDeletions: (): void => {
-      const all = new Map([[store.origin, store.holdings().get(store.origin)?.head ?? 0]]);
-      store.deletions.noteStable(all, store.highWater() + 1n, store.highWater() + 1n);
-      while (store.maintain(100));
+      const all = new Map([[database.origin, database.holdings().get(database.origin)?.head ?? 0]]);
+      database.deletions.noteStable(all, database.highWater() + 1n, database.highWater() + 1n);
+      while (database.maintain(100));
     },
     latestBase: async (): Promise<string | undefined> => (await readChain(objects, "iad", "latest"))[0]?.id,
   };

@@ -8,7 +8,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import {
   assertDiskSpace,
-  ifReadable,
+  tryReadManifest,
   isFutureDated,
   type Level,
   LEVELS,
@@ -20,7 +20,7 @@ import {
   readManifest,
   takeCheckpoint,
 } from "@patina/checkpoint";
-import { type CheckpointNote, type ImageFacts, leastImageBytes, type SqliteStore } from "@patina/database";
+import { type CheckpointNote, type ImageFacts, leastImageBytes, type ReplicatedDatabase } from "@patina/database";
 import type { DeltaThread } from "./delta-thread.js";
 import type { BaseRequest } from "./base.js";
 import type { Divergence } from "./divergence.js";
@@ -37,9 +37,9 @@ const DELTA_FILE = "checkpoint-delta";
  */
 const PARENT_WITHIN_MS = 86_400_000;
 
-export interface TakingOptions {
+export interface CheckpointWriterOptions {
   readonly objects: ObjectStore;
-  readonly store: SqliteStore;
+  readonly database: ReplicatedDatabase;
   readonly deltas: DeltaThread;
   /** Takes a base in a child process, and returns its id. */
   readonly takeBase: (request: Pick<BaseRequest, "imagePath" | "roomBytes" | "taker">) => Promise<string>;
@@ -65,16 +65,16 @@ export interface TakingOptions {
  * - `behind`: the newest checkpoint has changes that this replica lacks.
  * - `base`: there is no checkpoint that a delta can build on, so a base is needed.
  */
-export type Untaken = "unchanged" | "behind" | "base";
+export type NoDeltaReason = "unchanged" | "behind" | "base";
 
-export class Taking {
-  readonly #options: TakingOptions;
+export class CheckpointWriter {
+  readonly #options: CheckpointWriterOptions;
   readonly #bases = new SharedRuns(async () => this.#takeBase());
   readonly #skipped: SkippedBase;
   /** Caches the last parent's manifest for the next delta. */
   #parent: Manifest | undefined;
 
-  constructor(options: TakingOptions) {
+  constructor(options: CheckpointWriterOptions) {
     this.#options = options;
     this.#skipped = new SkippedBase(options.objects);
   }
@@ -93,12 +93,12 @@ export class Taking {
   }
 
   async #takeBase(): Promise<Manifest> {
-    const { nodeDir, takeBase, objects, store, beforeTaking } = this.#options;
+    const { nodeDir, takeBase, objects, database, beforeTaking } = this.#options;
     await beforeTaking?.();
-    return withoutTrace(join(nodeDir, IMAGE_FILE), async (imagePath) => {
-      const roomBytes = await assertDiskSpace(nodeDir, leastImageBytes(store));
+    return withTempFile(join(nodeDir, IMAGE_FILE), async (imagePath) => {
+      const roomBytes = await assertDiskSpace(nodeDir, leastImageBytes(database));
       const id = await takeBase({ imagePath, roomBytes, taker: this.#taker });
-      return readManifest(objects, store.cluster.name, id);
+      return readManifest(objects, database.cluster.name, id);
     });
   }
 
@@ -107,10 +107,10 @@ export class Taking {
    * share a temporary file, but a base may be taken concurrently. Throws `disk-full`, and `divergence` while replicas
    * differ.
    */
-  async delta(level: Level): Promise<Manifest | Untaken> {
+  async delta(level: Level): Promise<Manifest | NoDeltaReason> {
     this.#options.divergence.refuse();
     await this.#options.beforeTaking?.();
-    return withoutTrace(join(this.#options.nodeDir, DELTA_FILE), async (path) => {
+    return withTempFile(join(this.#options.nodeDir, DELTA_FILE), async (path) => {
       const { deltas, objects, heartbeatMs, nodeDir } = this.#options;
       await assertDiskSpace(nodeDir, 0);
       const nowMs = await objects.now();
@@ -123,10 +123,10 @@ export class Taking {
       // Tombstones have been purged since the parent, so the delta would miss deletions. A five-minute delta then
       // builds on the newest checkpoint instead. An hourly delta needs a new base, or chains would grow to thousands of
       // short deltas.
-      if (delta.kind !== "delta") return level === "d1" ? this.#shorter(path, nowMs) : "base";
+      if (delta.kind !== "delta") return level === "d1" ? this.#takeShortDeltaInstead(path, nowMs) : "base";
       const isEqual = delta.facts.digest === parent.digest;
       if (isEqual && level === "d0" && nowMs - parent.takenAtMs < heartbeatMs) return "unchanged";
-      return (await this.#isThere(parent)) ? this.#take(path, delta.facts, level, parent) : "base";
+      return (await this.#existsInStore(parent)) ? this.#take(path, delta.facts, level, parent) : "base";
     });
   }
 
@@ -136,9 +136,9 @@ export class Taking {
    */
   async #afterSkippedBase(parent: Manifest, level: Level, path: string, nowMs: number): Promise<Manifest | undefined> {
     const { objects, deltas } = this.#options;
-    const id = this.#noted("base", nowMs).at(-1)?.manifest;
+    const id = this.#announcedParents("base", nowMs).at(-1)?.manifest;
     if (id === undefined || !(await this.#skipped.isSkipped(id, parent, level))) return undefined;
-    const base = await ifReadable(objects, parent.cluster, id);
+    const base = await tryReadManifest(objects, parent.cluster, id);
     const delta = base && (await deltas.takeDelta(base.holdings, path));
     if (base !== undefined && delta?.kind === "delta") return this.#take(path, delta.facts, "d2", base);
     // The base is lost, or tombstones have been purged since it was taken. Another base might do no better, so the old
@@ -152,86 +152,86 @@ export class Taking {
    * Checks that the parent still exists. If an operator has emptied the bucket, a delta would be useless, and a base is
    * needed.
    */
-  async #isThere({ id }: Manifest): Promise<boolean> {
-    const { objects, store, onVanished } = this.#options;
-    if ((await objects.head(manifestKey(store.cluster.name, id))) !== undefined) return true;
+  async #existsInStore({ id }: Manifest): Promise<boolean> {
+    const { objects, database, onVanished } = this.#options;
+    if ((await objects.head(manifestKey(database.cluster.name, id))) !== undefined) return true;
     this.#parent = undefined;
     onVanished(id);
     return false;
   }
 
-  async #shorter(path: string, nowMs: number): Promise<Manifest | Untaken> {
+  async #takeShortDeltaInstead(path: string, nowMs: number): Promise<Manifest | NoDeltaReason> {
     await rm(path, { force: true });
     const parent = await this.#parentOf("d0", nowMs);
     if (parent === undefined) return "base";
     const delta = await this.#options.deltas.takeDelta(parent.holdings, path);
-    const isFit = delta.kind === "delta" && (await this.#isThere(parent));
+    const isFit = delta.kind === "delta" && (await this.#existsInStore(parent));
     return isFit ? this.#take(path, delta.facts, "d0", parent) : "base";
   }
 
   /** Whether a delta of this level may follow the checkpoint. Nothing can follow a checkpoint dated in the future. */
-  #isFit(id: string, level: Level, nowMs: number): boolean {
+  #canBeParent(id: string, level: Level, nowMs: number): boolean {
     const parts = partsOfId(id);
     if (parts === undefined || isFutureDated(parts.takenAtMs, nowMs)) return false;
     const isLongEnough = LEVELS.indexOf(parts.level) <= LEVELS.indexOf(level);
-    return parts.generation === this.#options.store.cluster.generation && isLongEnough;
+    return parts.generation === this.#options.database.cluster.generation && isLongEnough;
   }
 
   /** Returns the announced checkpoints on which a delta of this level may build, oldest first. */
-  #noted(level: Level, nowMs: number): CheckpointNote[] {
-    return this.#options.store.checkpoints
+  #announcedParents(level: Level, nowMs: number): CheckpointNote[] {
+    return this.#options.database.checkpoints
       .list()
-      .filter((note) => note.level !== "verified" && this.#isFit(note.manifest, level, nowMs))
+      .filter((note) => note.level !== "verified" && this.#canBeParent(note.manifest, level, nowMs))
       .sort((a, b) => a.atMs - b.atMs);
   }
 
   /** The newest checkpoint of this generation with this level or a longer one. */
   async #parentOf(level: Level, nowMs: number): Promise<Manifest | undefined> {
-    const { objects, store, divergence, onVanished } = this.#options;
-    const { name, generation } = store.cluster;
-    const noted = this.#noted(level, nowMs);
+    const { objects, database, divergence, onVanished } = this.#options;
+    const { name, generation } = database.cluster;
+    const noted = this.#announcedParents(level, nowMs);
     if (!divergence.isSound(noted.findLast((note) => note.level === "base")?.atMs ?? 0)) return undefined;
     const id =
       noted.at(-1)?.manifest ??
       (await listCheckpoints(objects, name, { generation, takenAtMs: nowMs - PARENT_WITHIN_MS })).findLast((it) =>
-        this.#isFit(it.id, level, nowMs),
+        this.#canBeParent(it.id, level, nowMs),
       )?.id;
     if (id === undefined) return undefined;
     if (this.#parent?.id === id) return this.#parent;
-    this.#parent = await ifReadable(objects, name, id);
+    this.#parent = await tryReadManifest(objects, name, id);
     if (this.#parent === undefined) onVanished(id);
     return this.#parent;
   }
 
   get #taker(): Taker {
-    const { store, nodeId: node, authority, version } = this.#options;
-    return { node, origin: store.origin, authority: authority?.(), version };
+    const { database, nodeId: node, authority, version } = this.#options;
+    return { node, origin: database.origin, authority: authority?.(), version };
   }
 
   async #take(path: string, delta: ImageFacts, level: Level, parent: Manifest): Promise<Manifest> {
-    const { objects, store } = this.#options;
+    const { objects, database } = this.#options;
     const facts = factsOfCheckpoint(delta, this.#taker, { level, atMs: await objects.now(), parent });
-    return takeCheckpoint({ objects, cluster: store.cluster.name, path, facts });
+    return takeCheckpoint({ objects, cluster: database.cluster.name, path, facts });
   }
 }
 
 /** Deletes the temporary files of a killed process, which may be as large as the database. No checkpoint may be in progress. */
-export async function removeUntaken(nodeDir: string): Promise<void> {
-  for (const name of [IMAGE_FILE, DELTA_FILE]) await removeTaken(join(nodeDir, name));
+export async function removeCheckpointTempFiles(nodeDir: string): Promise<void> {
+  for (const name of [IMAGE_FILE, DELTA_FILE]) await removeTempFile(join(nodeDir, name));
 }
 
 /** Deletes the file before and after the work, since a killed process may have left one. */
-async function withoutTrace<T>(path: string, work: (path: string) => Promise<T>): Promise<T> {
-  await removeTaken(path);
+async function withTempFile<T>(path: string, work: (path: string) => Promise<T>): Promise<T> {
+  await removeTempFile(path);
   try {
     return await work(path);
   } finally {
-    await removeTaken(path);
+    await removeTempFile(path);
   }
 }
 
 /** Deletes a file together with its SQLite journals. SQLite would otherwise apply an old journal to the next image. */
-async function removeTaken(path: string): Promise<void> {
+async function removeTempFile(path: string): Promise<void> {
   await removeGently(path);
   for (const ending of ["-journal", "-wal", "-shm"]) await rm(path + ending, { force: true });
 }

@@ -22,12 +22,12 @@ import {
   postNotices,
   type Proof,
 } from "@patina/checkpoint";
-import { type CheckpointNote, queryImage, SqliteStore } from "@patina/database";
+import { type CheckpointNote, queryImage, ReplicatedDatabase } from "@patina/database";
 import { newBytes, newDbId } from "@patina/system";
 import { drill } from "../drill/drill.js";
-import { prepareDataDir, type Start } from "../restoring/prepare-data-dir.js";
+import { prepareDataDir, type StartOptions } from "../restoring/prepare-data-dir.js";
 import { LostWritesWatch } from "../lost-writes/lost-writes-watch.js";
-import { confirmByStore } from "../lost-writes/store-witness.js";
+import { checkForOldDisk } from "../lost-writes/old-disk-check.js";
 import { CheckpointMaintenance } from "../schedule/maintenance.js";
 import { Upkeep, type UpkeepOptions } from "../schedule/upkeep.js";
 import { StoreClock } from "../store-clock.js";
@@ -35,7 +35,7 @@ import { takeBase } from "../taking/base.js";
 import type * as Built from "../taking/delta-thread.js";
 import { Divergence } from "../taking/divergence.js";
 import { DueCheckpoints } from "../taking/due-checkpoints.js";
-import { Taking } from "../taking/taking.js";
+import { CheckpointWriter } from "../taking/taking.js";
 
 /** The built file, since it starts a thread from a built file. */
 const { DeltaThread } = (await import(
@@ -107,7 +107,7 @@ export class LoneRegion {
     return new Member(this, await this.open(), { nodeDir: start.nodeDir, node, generation }, {}).confirm();
   }
 
-  async startOf(nodeDir = join(this.dir, `host-${this.#hosts++}`)): Promise<Start> {
+  async startOf(nodeDir = join(this.dir, `host-${this.#hosts++}`)): Promise<StartOptions> {
     return { objects: await this.open(), cluster: CLUSTER, nodeDir, bootstrap: true, claimant: CLAIMANT, say: ignore };
   }
 
@@ -171,9 +171,9 @@ export class Member {
   before: (work: "drill" | "base") => Promise<void> | void = ignore;
   readonly #region: LoneRegion;
   readonly #objects: Opened;
-  readonly store: SqliteStore;
+  readonly database: ReplicatedDatabase;
   readonly #deltas: Built.DeltaThread;
-  readonly #taking: Taking;
+  readonly #taking: CheckpointWriter;
   readonly #due: DueCheckpoints;
   readonly #maintenance: CheckpointMaintenance;
   readonly #clock: StoreClock;
@@ -181,23 +181,23 @@ export class Member {
   constructor(region: LoneRegion, objects: Opened, { nodeDir, node, generation }: Host, more: Partial<UpkeepOptions>) {
     mkdirSync(nodeDir, { recursive: true });
     const [databasePath, cluster] = [join(nodeDir, "state.db"), { name: CLUSTER, generation }];
-    const store = new SqliteStore({ path: databasePath, cluster, node, newDbId, schemaSql: SCHEMA });
+    const database = new ReplicatedDatabase({ path: databasePath, cluster, node, newDbId, schemaSql: SCHEMA });
     const deltas = new DeltaThread(databasePath);
     const clock = new StoreClock(objects, () => region.nowMs);
-    const taking = new Taking({
-      ...{ objects, store, deltas, nodeDir, nodeId: node, version: "0", heartbeatMs: 5 * MINUTE },
+    const taking = new CheckpointWriter({
+      ...{ objects, database, deltas, nodeDir, nodeId: node, version: "0", heartbeatMs: 5 * MINUTE },
       takeBase: async (request) => takeBase(objects, { ...request, databasePath, store: "", keyFile: undefined }),
       divergence: new Divergence(() => region.nowMs),
-      beforeTaking: async () => this.lostWrites.untilLooked(),
-      onVanished: () => this.lostWrites.lookAnew(),
+      beforeTaking: async () => this.lostWrites.ensureChecked(),
+      onVanished: () => this.lostWrites.reset(),
     });
-    [this.#region, this.store, this.#deltas, this.#taking, this.#clock] = [region, store, deltas, taking, clock];
+    [this.#region, this.database, this.#deltas, this.#taking, this.#clock] = [region, database, deltas, taking, clock];
     this.#objects = objects;
-    const notes = (): CheckpointNote[] => store.checkpoints.list();
+    const notes = (): CheckpointNote[] => database.checkpoints.list();
     const work = { objects, cluster, self: node, others: () => [], notes, onFailed: ignore };
     const always = (): boolean => true;
     this.lostWrites = new LostWritesWatch({
-      ...{ ...work, store, clock, nodeDir },
+      ...{ ...work, database, clock, nodeDir },
       ...{ takesTurns: true, hasSynced: always, isEntitled: always },
     });
     this.upkeep = new Upkeep({
@@ -221,13 +221,19 @@ export class Member {
       takerOf: async () => node,
       onPruned: ignore,
     });
-    this.#due = new DueCheckpoints({ ...work, store, taking, clock, onTaken: async (taken) => this.#noteTaken(taken) });
+    this.#due = new DueCheckpoints({
+      ...work,
+      database,
+      taking,
+      clock,
+      onTaken: async (taken) => this.#noteTaken(taken),
+    });
   }
 
   /** Takes a new database id if the store does not confirm the present one, as a starting agent does. */
   async confirm(): Promise<this> {
-    await confirmByStore(this.store, this.#objects);
-    if (this.store.lineage.storeDoubt !== undefined) this.store.renew();
+    await checkForOldDisk(this.database, this.#objects);
+    if (this.database.lineage.storeDoubt !== undefined) this.database.renew();
     return this;
   }
 
@@ -265,7 +271,7 @@ export class Member {
 
   async close(): Promise<void> {
     await this.#deltas.close();
-    this.store.close();
+    this.database.close();
   }
 
   async #drill(which: string, nodeDir: string): Promise<Proof> {
@@ -273,16 +279,16 @@ export class Member {
     await this.before("drill");
     const where = { cluster: CLUSTER, nodeDir, nodeId: NODE, livePath: join(nodeDir, "state.db") };
     const proof = await drill({ ...where, objects: await this.#region.open(), which, monotonicMs: () => 0 });
-    this.commit(this.store.checkpoints.note({ level: "verified", manifest: proof.base, atMs: proof.atMs }));
+    this.commit(this.database.checkpoints.note({ level: "verified", manifest: proof.base, atMs: proof.atMs }));
     return proof;
   }
 
   #noteTaken({ id, level, takenAtMs: atMs }: Manifest): void {
-    this.commit(this.store.checkpoints.note({ level, manifest: id, atMs }));
+    this.commit(this.database.checkpoints.note({ level, manifest: id, atMs }));
   }
 
   commit(row: RowWrite): void {
-    const [outcome] = this.store.commit([{ kind: "rows", rows: [row] }], this.#region.nowMs);
+    const [outcome] = this.database.commit([{ kind: "rows", rows: [row] }], this.#region.nowMs);
     if (outcome?.ok === false) throw outcome.error;
   }
 }

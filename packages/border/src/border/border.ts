@@ -14,7 +14,7 @@ import type { PlacementClass, SummaryInput } from "../summary.js";
 import { AuditRounds } from "./audit-rounds.js";
 import { type BorderConfig, checkBorderConfig } from "./config.js";
 import { Deadlines } from "./deadlines.js";
-import { type Keeping, newKeeping } from "./keeping.js";
+import { type PublisherState, newPublisherState } from "./publisher-state.js";
 import type {
   BorderCounts,
   BorderEffect,
@@ -47,7 +47,7 @@ export class Border {
   readonly #rounds: AuditRounds;
   readonly #deadlines = new Deadlines();
   /** Set only while this agent is the publisher, or among the next in line. */
-  #kept: Keeping | undefined;
+  #state: PublisherState | undefined;
   /** The counters of summaries that have been discarded, so that the totals never decrease. */
   readonly #earlier = { transitions: 0, repaired: 0 };
   #effects: BorderEffect[] = [];
@@ -76,16 +76,16 @@ export class Border {
   }
 
   get keepsSummary(): boolean {
-    return this.#kept !== undefined;
+    return this.#state !== undefined;
   }
 
   /** Touched apps that have not been examined yet. */
   get touchedCount(): number {
-    return this.#kept?.pending.waiting ?? 0;
+    return this.#state?.pending.waiting ?? 0;
   }
 
   get counts(): BorderCounts {
-    const counts = this.#kept?.summary.counts;
+    const counts = this.#state?.summary.counts;
     const transitions = this.#earlier.transitions + (counts?.transitions ?? 0);
     const repaired = this.#earlier.repaired + (counts?.repaired ?? 0);
     const { rowsSent: published, rowsUnanswered: unanswered, size: waiting } = this.#outbox;
@@ -102,7 +102,7 @@ export class Border {
 
   /** The apps that routers would reject, with the reasons. It is empty unless this agent keeps the summary. */
   get unpublishable(): ReadonlyMap<string, string> {
-    return this.#kept?.pending.unpublishable ?? new Map();
+    return this.#state?.pending.unpublishable ?? new Map();
   }
 
   /**
@@ -110,8 +110,8 @@ export class Border {
    * summary, it is read from the region's rows.
    */
   advertised(app: string): PlacementClass | undefined {
-    const known = this.#kept?.summary.advertised(app);
-    if (known !== undefined || this.#kept?.pending.waiting === 0 || appNameProblem(app) !== undefined) return known;
+    const known = this.#state?.summary.advertised(app);
+    if (known !== undefined || this.#state?.pending.waiting === 0 || appNameProblem(app) !== undefined) return known;
     const cls = this.#view.classOf(app);
     return cls === "unreadable" ? undefined : cls;
   }
@@ -130,15 +130,15 @@ export class Border {
     switch (input.kind) {
       case "start":
         this.#reviewedMs = now.monotonicMs;
-        this.#keep(this.#isAmongFirst(), now);
-        this.#look(now);
+        this.#keepSummary(this.#isAmongFirst(), now);
+        this.#examineApps(now);
         return this.#arm("role", roleMs, now);
       case "touched":
-        if (this.#kept === undefined) return;
-        this.#kept.pending.touch(input.apps);
+        if (this.#state === undefined) return;
+        this.#state.pending.touch(input.apps);
         return this.#arm("look", this.#isPublishing ? gatherMs : restingGatherMs, now);
       case "look":
-        return this.#look(now);
+        return this.#examineApps(now);
       case "region-changed":
         return this.#arm("role", Math.max(gatherMs, this.#reviewedMs + roleMs - now.monotonicMs), now);
       case "wake":
@@ -157,12 +157,12 @@ export class Border {
       case "standing-failed":
         return this.#outbox.onUnanswered(input.to);
       case "standing":
-        this.#failover.onStanding(input.standing);
+        this.#failover.onLastHeartbeat(input.standing);
         return this.#reviewRole(now);
       case "globals":
         return this.#useGlobals(input.count, now);
       case "doubts":
-        return this.#onDoubts(input.apps, now);
+        return this.#onWrongRows(input.apps, now);
       case "confirm-withdrawals":
         return this.#step(input, now);
       default:
@@ -175,14 +175,14 @@ export class Border {
     switch (timer.kind) {
       case "look":
         this.#reviewDefinition(now);
-        return this.#look(now);
+        return this.#examineApps(now);
       case "role":
         return this.#reviewRole(now);
       case "heartbeat":
         // Check the role again, because an agent can stop counting as caught up without any event.
         this.#reviewRole(now);
         if (!this.#isPublishing) return;
-        if (this.#failover.isListening()) this.#readStanding();
+        if (this.#failover.isListening()) this.#readLastHeartbeat();
         else this.#heartbeat();
         return this.#arm("heartbeat", this.#config.heartbeatMs, now);
       case "audit":
@@ -195,31 +195,31 @@ export class Border {
   }
 
   /** Examines some of the touched apps. */
-  #look(now: Now): void {
-    if (this.#kept === undefined) return;
-    const { pending, summary } = this.#kept;
-    for (const { app, class: cls } of pending.look(this.#config.appsPerLook)) {
-      const isNews = cls === undefined || cls !== summary.classOf(app);
+  #examineApps(now: Now): void {
+    if (this.#state === undefined) return;
+    const { pending, summary } = this.#state;
+    for (const { app, class: cls } of pending.examine(this.#config.appsPerLook)) {
+      const hasChanged = cls === undefined || cls !== summary.classOf(app);
       if (cls === "unreadable") this.#effects.push({ kind: "unreadable", app });
-      else if (isNews) this.#step({ kind: "observed", app, class: cls, highWater: this.#view.highWater(app) }, now);
+      else if (hasChanged) this.#step({ kind: "observed", app, class: cls, highWater: this.#view.highWater(app) }, now);
     }
     if (pending.waiting > 0) return this.#arm("look", this.#config.lookAgainMs, now);
     if (this.#isCatchingUp) this.#reviewRole(now);
   }
 
   #reviewDefinition(now: Now): void {
-    if (this.#kept === undefined) return;
-    const { pending, summary } = this.#kept;
+    if (this.#state === undefined) return;
+    const { pending, summary } = this.#state;
     if (pending.review(summary.apps(), summary.overflow.apps())) this.#arm("look", this.#config.lookAgainMs, now);
   }
 
   /** Begins to build the summary from the region's data, or drops it. */
-  #keep(isWanted: boolean, now: Now): void {
-    if (isWanted) this.#kept ??= newKeeping(this.#view, this.#generation, this.#config);
+  #keepSummary(isWanted: boolean, now: Now): void {
+    if (isWanted) this.#state ??= newPublisherState(this.#view, this.#generation, this.#config);
     else {
       const { transitions, repaired } = this.counts;
       Object.assign(this.#earlier, { transitions, repaired });
-      this.#kept = undefined;
+      this.#state = undefined;
     }
     this.#reviewDefinition(now);
   }
@@ -234,12 +234,12 @@ export class Border {
     this.#reviewedMs = now.monotonicMs;
     const isAble = hasSynced && definition !== undefined;
     const isItsTurn = isAble && this.#isItsTurn(now);
-    if (!isAble) this.#failover.rest();
-    this.#keep(isItsTurn || this.#failover.isAlarmed || this.#isAmongFirst(), now);
+    if (!isAble) this.#failover.reset();
+    this.#keepSummary(isItsTurn || this.#failover.isAlarmed || this.#isAmongFirst(), now);
     // Poll, because no event announces that an agent without peers now counts as caught up, or that a schema has
     // arrived late.
     if (!isAble) this.#arm("role", hasSynced ? this.#config.auditMs : this.#config.roleMs, now);
-    this.#forward(this.#deadlines.arm("role", this.#failover.nextLookMs, now));
+    this.#forward(this.#deadlines.arm("role", this.#failover.nextCheckMs, now));
     this.#isCatchingUp = isItsTurn && !this.#isPublishing && this.touchedCount > 0;
     if (this.#isCatchingUp) this.#arm("look", this.#config.lookAgainMs, now);
     else if (isItsTurn !== this.#isPublishing) this.#takeRole(isItsTurn, now);
@@ -258,7 +258,7 @@ export class Border {
     this.#isPublishing = publishing;
     this.#effects.push({ kind: "role", publishing });
     this.#step({ kind: "role", publishing }, now);
-    this.#kept?.indexAudit.begin();
+    this.#state?.indexAudit.begin();
     this.#rounds.forget();
     this.#deadlines.cancel("heartbeat");
     this.#deadlines.cancel("audit");
@@ -287,26 +287,26 @@ export class Border {
     const view = this.#view;
     const there = this.#running();
     const place = rendezvous("border", there).indexOf(view.nodeId);
-    const isAmongMost = seesHalf(view.voters(), new Set(there));
-    if (!this.#hasGlobals || (place === 0 && isAmongMost)) {
-      this.#failover.rest();
+    const reachesHalf = seesHalf(view.voters(), new Set(there));
+    if (!this.#hasGlobals || (place === 0 && reachesHalf)) {
+      this.#failover.reset();
       return (this.#wasFirst = place === 0);
     }
     // In a large region, keep publishing while the new first agent examines every app.
-    const isLarge = (this.#kept?.summary.appCount ?? 0) >= this.#config.handOverFromApps;
-    if (this.#isPublishing && this.#wasFirst && isAmongMost && isLarge) this.#failover.handOver();
+    const isLarge = (this.#state?.summary.appCount ?? 0) >= this.#config.handOverFromApps;
+    if (this.#isPublishing && this.#wasFirst && reachesHalf && isLarge) this.#failover.handOver();
     this.#wasFirst = false;
-    if (this.#failover.isLookDue(place, now)) this.#readStanding();
+    if (this.#failover.isCheckDue(place, now)) this.#readLastHeartbeat();
     return this.#failover.isNeeded;
   }
 
-  #readStanding(): void {
+  #readLastHeartbeat(): void {
     this.#effects.push({ kind: "read-standing", to: this.#outbox.preferred });
   }
 
   #heartbeat(): void {
-    if (!this.#isPublishing || !this.#hasGlobals || this.#kept === undefined) return;
-    const { appCount, overflow } = this.#kept.summary;
+    if (!this.#isPublishing || !this.#hasGlobals || this.#state === undefined) return;
+    const { appCount, overflow } = this.#state.summary;
     const alive = this.#view.members().filter(({ state }) => isUpFor("work", state));
     const all = [this.#view.api, ...alive.map(({ api }) => api)];
     const apis = all.flatMap((api) => usableApi(api) ?? []).slice(0, this.#config.apisMax);
@@ -322,27 +322,27 @@ export class Border {
    */
   #audit(now: Now): void {
     this.#isAuditWaiting = this.#isPublishing && this.#hasGlobals;
-    if (!this.#isAuditWaiting || this.#kept === undefined) return;
+    if (!this.#isAuditWaiting || this.#state === undefined) return;
     if (this.#rounds.underWay !== undefined || this.#outbox.isBehind) return;
     this.#isAuditWaiting = false;
     this.#auditedMs = now.monotonicMs;
-    this.#kept.indexAudit.onRequested(this.#outbox.apps());
-    this.#effects.push(this.#rounds.request(this.#outbox.preferred, this.#kept.summary));
+    this.#state.indexAudit.onRequested(this.#outbox.apps());
+    this.#effects.push(this.#rounds.request(this.#outbox.preferred, this.#state.summary));
     this.#arm("audit", this.#config.auditMs, now);
   }
 
   #onSums(sums: IndexSums, now: Now): void {
     if (this.#rounds.underWay?.kind !== "read-sums") return;
-    if (this.#kept === undefined || !this.#isPublishing) return this.#rounds.onFailed();
-    const differing = this.#rounds.onSums(sums, this.#kept.summary);
-    if (differing !== undefined) this.#kept.indexAudit.onDiffering(differing);
+    if (this.#state === undefined || !this.#isPublishing) return this.#rounds.onFailed();
+    const differing = this.#rounds.onSums(sums, this.#state.summary);
+    if (differing !== undefined) this.#state.indexAudit.onDiffering(differing);
     if (differing?.wanted.length !== 0) this.#audit(now);
   }
 
   #onIndex(rows: readonly IndexedRow[], now: Now): void {
     const asked = this.#rounds.underWay;
-    if (asked?.kind !== "read-index" || !this.#rounds.onRows() || this.#kept === undefined) return;
-    const { pending, summary, indexAudit } = this.#kept;
+    if (asked?.kind !== "read-index" || !this.#rounds.onRows() || this.#state === undefined) return;
+    const { pending, summary, indexAudit } = this.#state;
     const unseen = pending.unreadable.filter((app) => summary.advertised(app) === undefined);
     const round = { parts: asked.parts, isLast: !this.#rounds.hasRounds };
     this.#step({ kind: "index", rows: indexAudit.compare(rows, unseen, now, round), parts: asked.parts }, now);
@@ -358,16 +358,16 @@ export class Border {
   }
 
   /** A router has reported wrong rows, so the next audit is brought forward to repair them. */
-  #onDoubts(apps: readonly (string | null)[], now: Now): void {
+  #onWrongRows(apps: readonly (string | null)[], now: Now): void {
     if (!this.#isPublishing || apps.length === 0) return;
     if (apps.includes(null)) this.#heartbeat();
-    const { doubtGatherMs, doubtAuditMs } = this.#config;
-    this.#arm("audit", Math.max(doubtGatherMs, doubtAuditMs - (now.monotonicMs - this.#auditedMs)), now);
+    const { reportGatherMs, reportAuditMs } = this.#config;
+    this.#arm("audit", Math.max(reportGatherMs, reportAuditMs - (now.monotonicMs - this.#auditedMs)), now);
   }
 
   #step(input: SummaryInput, now: Now): void {
-    if (this.#kept === undefined) return;
-    const { summary, indexAudit } = this.#kept;
+    if (this.#state === undefined) return;
+    const { summary, indexAudit } = this.#state;
     for (const effect of summary.handle(input, now)) {
       if (effect.kind === "publish" || effect.kind === "withdraw") {
         const { app, highWater } = effect;

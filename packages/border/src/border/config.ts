@@ -49,9 +49,9 @@ export interface BorderConfig {
    * The shortest time between audits that are triggered by a router's report of a wrong row, because the index may be
    * large.
    */
-  readonly doubtAuditMs: number;
+  readonly reportAuditMs: number;
   /** How long such reports are collected before the audit starts. */
-  readonly doubtGatherMs: number;
+  readonly reportGatherMs: number;
   /** The time within which a change is assumed to reach every agent of the region. */
   readonly settledMs: number;
   /** The most rows in one message to a router. */
@@ -78,8 +78,8 @@ export const defaultBorderConfig: BorderConfig = {
   auditMs: 15_000,
   rowsPerPart: 64,
   rowsPerRound: 10_000,
-  doubtAuditMs: 2000,
-  doubtGatherMs: 300,
+  reportAuditMs: 2000,
+  reportGatherMs: 300,
   settledMs: 30_000,
   rowsPerPublish: 500,
   charsPerPublish: 16_000,
@@ -110,8 +110,8 @@ export const testBorderConfig: BorderConfig = {
   auditMs: 2500,
   rowsPerPart: 1,
   rowsPerRound: 6,
-  doubtAuditMs: 500,
-  doubtGatherMs: 150,
+  reportAuditMs: 500,
+  reportGatherMs: 150,
   settledMs: 3000,
   rowsPerPublish: 4,
   charsPerPublish: 100,

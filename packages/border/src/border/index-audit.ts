@@ -48,7 +48,7 @@ const WHOLE: Round = { parts: { count: 1, wanted: [0] }, isLast: true };
 export class IndexAudit {
   readonly #parts: IndexAuditParts;
   /** Apps published since the index was requested: the index may show their old rows. */
-  #moved = new Set<string>();
+  #justPublished = new Set<string>();
   /** By app, so there is at most one entry per row of the index. */
   #newer = new Map<string, NewerRow>();
   /**
@@ -70,11 +70,11 @@ export class IndexAudit {
    * Call it when the index is requested. The rows of the `unsent` apps are still on their way, and are not compared.
    */
   onRequested(unsent: Iterable<string>): void {
-    this.#moved = new Set(unsent);
+    this.#justPublished = new Set(unsent);
   }
 
   onPublished(app: string): void {
-    this.#moved.add(app);
+    this.#justPublished.add(app);
   }
 
   /** Call it with the parts whose checksums differ. The rows of all other parts are correct. */
@@ -91,7 +91,7 @@ export class IndexAudit {
     const { summary, config } = this.#parts;
     const isWanted = amongParts(parts);
     const isRead = (app: string): boolean => isWanted(partOf(app));
-    const unjudged = new Set([...this.#moved, ...unseen]);
+    const unjudged = new Set([...this.#justPublished, ...unseen]);
     const newer = new Map([...this.#newer].filter(([app]) => !isRead(app)));
     const judged = rows.filter(({ app }) => isRead(app) && !unjudged.has(app));
     const compared = judged.map((row) => this.#compareRow(row, newer, now));

@@ -7,7 +7,7 @@ import { appNameProblem } from "@patina/base";
 import type { PlacementClass } from "../summary.js";
 import type { RegionView } from "./region-view.js";
 
-export interface Seen {
+export interface ExaminedApp {
   readonly app: string;
   readonly class: PlacementClass | "unreadable" | undefined;
 }
@@ -54,8 +54,8 @@ export class PendingApps {
   }
 
   /** Examines up to `appsMax` changed apps. An app that remains unreadable is returned once. */
-  look(appsMax: number): Seen[] {
-    const seen: Seen[] = [];
+  examine(appsMax: number): ExaminedApp[] {
+    const examined: ExaminedApp[] = [];
     let left = appsMax;
     for (const app of this.#touched) {
       if (left-- === 0) break;
@@ -64,12 +64,12 @@ export class PendingApps {
       if (cls !== "unreadable") this.#unreadable.delete(app);
       else if (this.#unreadable.has(app)) continue;
       else this.#unreadable.add(app);
-      seen.push({ app, class: cls });
+      examined.push({ app, class: cls });
     }
-    return seen;
+    return examined;
   }
 
-  #publishableClass(app: string): Seen["class"] {
+  #publishableClass(app: string): ExaminedApp["class"] {
     const cls = this.#view.classOf(app);
     const problem = appNameProblem(app);
     if (problem === undefined) return cls;

@@ -237,12 +237,12 @@ test("an agent without the summary builds it at the first old heartbeat, and sta
 test("a stand-in recognizes its own heartbeat, however its address is written", () => {
   const failover = new PublisherFailover(config, "HTTP://b");
   const old = { ageMs: config.standInAfterMs + 1, by: "http://a" };
-  failover.isLookDue(1, { monotonicMs: 0, wallMs: 0 });
-  failover.onStanding(old);
-  failover.onStanding(old);
-  failover.onStanding({ ageMs: 0, by: "http://b" });
+  failover.isCheckDue(1, { monotonicMs: 0, wallMs: 0 });
+  failover.onLastHeartbeat(old);
+  failover.onLastHeartbeat(old);
+  failover.onLastHeartbeat({ ageMs: 0, by: "http://b" });
   expect(failover.isNeeded).toBe(true);
-  failover.onStanding({ ageMs: 0, by: "http://a" });
+  failover.onLastHeartbeat({ ageMs: 0, by: "http://a" });
   expect(failover.isNeeded).toBe(false);
 });
 

@@ -30,7 +30,7 @@ export class PublisherFailover {
   #isNeeded = false;
   #wasOld = false;
   #isListening = false;
-  #nextLookMs = Infinity;
+  #nextCheckMs = Infinity;
 
   /** `api`: this agent's URL. */
   constructor(config: BorderConfig, api: string) {
@@ -49,13 +49,13 @@ export class PublisherFailover {
   }
 
   /** When the next check is due; Infinity without one. */
-  get nextLookMs(): number {
-    return this.#nextLookMs;
+  get nextCheckMs(): number {
+    return this.#nextCheckMs;
   }
 
   /** Stops the checks, because this agent may not publish, or is first in the order anyway. */
-  rest(): void {
-    [this.#isNeeded, this.#wasOld, this.#nextLookMs] = [false, false, Infinity];
+  reset(): void {
+    [this.#isNeeded, this.#wasOld, this.#nextCheckMs] = [false, false, Infinity];
   }
 
   /**
@@ -67,11 +67,11 @@ export class PublisherFailover {
   }
 
   /** `place`: this agent's place in the order, 0 for the first. Returns true when a check is due. */
-  isLookDue(place: number, { monotonicMs }: Now): boolean {
+  isCheckDue(place: number, { monotonicMs }: Now): boolean {
     const everyMs = this.#config.heartbeatMs * 2 ** Math.min(place, RAREST_PLACE);
-    if (this.#nextLookMs === Infinity) this.#nextLookMs = monotonicMs + everyMs;
-    if (monotonicMs < this.#nextLookMs) return false;
-    this.#nextLookMs = monotonicMs + everyMs;
+    if (this.#nextCheckMs === Infinity) this.#nextCheckMs = monotonicMs + everyMs;
+    if (monotonicMs < this.#nextCheckMs) return false;
+    this.#nextCheckMs = monotonicMs + everyMs;
     return !this.#isNeeded;
   }
 
@@ -85,11 +85,11 @@ export class PublisherFailover {
   }
 
   /** Handles the result of a check. `heartbeat` is undefined if the router does not know the region. */
-  onStanding(standing: PublishedHeartbeat | undefined): void {
-    if (this.#nextLookMs === Infinity) return; // The answer belongs to an earlier check.
-    const isOld = standing === undefined || standing.ageMs > this.#config.standInAfterMs;
+  onLastHeartbeat(heartbeat: PublishedHeartbeat | undefined): void {
+    if (this.#nextCheckMs === Infinity) return; // The answer belongs to an earlier check.
+    const isOld = heartbeat === undefined || heartbeat.ageMs > this.#config.standInAfterMs;
     if (!this.#isNeeded) this.#isNeeded = isOld && this.#wasOld;
-    else if (!isOld && standing.by !== this.#api) this.#isNeeded = false;
+    else if (!isOld && heartbeat.by !== this.#api) this.#isNeeded = false;
     this.#wasOld = isOld;
   }
 }

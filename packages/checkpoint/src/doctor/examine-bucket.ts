@@ -27,26 +27,26 @@ export async function examineBucket(store: S3ObjectStore, key: string): Promise<
       : judgeOldVersions(await lifecycleRules(store), prefix);
   return [
     ...(proxy === undefined ? [] : [{ question: "proxy", ...advice(proxy) }]),
-    await checksContent(store, key),
-    await setting("versioning", () => versioning(store)),
-    await setting("old versions", oldVersions),
-    await setting("object lock", () => objectLock(store)),
-    await setting("stale uploads", async () => staleUploads(await lifecycleRules(store))),
-    await setting("expiry", async () => judgeExpiry(await lifecycleRules(store), prefix)),
+    await probeUploadChecksum(store, key),
+    await probeSetting("versioning", () => versioning(store)),
+    await probeSetting("old versions", oldVersions),
+    await probeSetting("object lock", () => objectLock(store)),
+    await probeSetting("stale uploads", async () => staleUploads(await lifecycleRules(store))),
+    await probeSetting("expiry", async () => judgeExpiry(await lifecycleRules(store), prefix)),
   ];
 }
 
 /**
  * Checks one bucket setting. Credentials for writing may lack permission to read settings, so a failure is only advice.
  */
-async function setting(question: string, ask: () => Promise<Omit<Probe, "question">>): Promise<Probe> {
+async function probeSetting(question: string, ask: () => Promise<Omit<Probe, "question">>): Promise<Probe> {
   const unread = (error: unknown): Omit<Probe, "question"> =>
     advice(`this setting of the bucket cannot be read (${codeOf(error)}), so check it yourself`);
   return { question, ...(await ask().catch(unread)) };
 }
 
 /** Uploads an object with a deliberately wrong MD5 digest, which the server must reject. */
-async function checksContent({ client, place }: S3ObjectStore, key: string): Promise<Probe> {
+async function probeUploadChecksum({ client, place }: S3ObjectStore, key: string): Promise<Probe> {
   const question = "checks Content-MD5";
   const condition = place.isCreateOnly ? { IfNoneMatch: "*" } : {};
   const name = { Bucket: place.bucket, Key: place.prefix + key };
@@ -72,7 +72,7 @@ async function versioning(store: S3ObjectStore): Promise<Omit<Probe, "question">
   const status = await versioningOf(store);
   if (status !== "Enabled") {
     const found = `${status === undefined ? "off" : "suspended"}: deleted objects cannot be recovered`;
-    return advice(mayLoseConditions(store) ? `${found}. ${TRY_FIRST}` : found);
+    return advice(mayVersioningBreakCreateOnly(store) ? `${found}. ${TRY_FIRST}` : found);
   }
   return store.createOnly?.fault === undefined
     ? good("on: deleted objects can be recovered")
@@ -83,7 +83,7 @@ async function versioning(store: S3ObjectStore): Promise<Omit<Probe, "question">
  * Whether enabling versioning could break create-only writes, as it does on Ceph. Amazon (which needs no `endpoint`)
  * respects If-None-Match even with versioning, and a URL with `create_only=0` does not rely on that header.
  */
-function mayLoseConditions({ place }: S3ObjectStore): boolean {
+function mayVersioningBreakCreateOnly({ place }: S3ObjectStore): boolean {
   return place.endpoint !== undefined && place.isCreateOnly;
 }
 
@@ -92,7 +92,7 @@ async function objectLock(store: S3ObjectStore): Promise<Omit<Probe, "question">
   const { ObjectLockEnabled: state, Rule: rule } = await lockOf(store);
   const risk = "credentials that may delete can delete everything";
   if (state !== "Enabled") {
-    const isRisky = mayLoseConditions(store) && (await versioningOf(store)) !== "Enabled";
+    const isRisky = mayVersioningBreakCreateOnly(store) && (await versioningOf(store)) !== "Enabled";
     return advice(`off: ${risk}${isRisky ? ". Object lock turns versioning on, so see that advice first" : ""}`);
   }
   const kept = retentionIn(rule?.DefaultRetention);

@@ -14,7 +14,7 @@ import { advice, bad, type Examination, good, type StoreUsability, type Probe, p
  * S3 itself rejects requests once the difference reaches 15 minutes.
  */
 const SKEW_MS_MAX = 60_000;
-const RACERS = 8;
+const CONCURRENT_WRITERS = 8;
 const PROBE_BYTES = 64 * 1024;
 
 export interface ExamineStore {
@@ -26,11 +26,11 @@ export interface ExamineStore {
 /** Runs all tests, and returns failures as results. It throws only if the store cannot even report its time. */
 export async function examineStore(objects: ObjectStore, { wallMs, nonce }: ExamineStore): Promise<Examination> {
   const folder = `doctor/${nonce}/`;
-  const probes = [await clock(objects, wallMs)];
+  const probes = [await probeClock(objects, wallMs)];
   try {
-    const created = await createOnly(objects, `${folder}race`);
+    const created = await probeCreateOnly(objects, `${folder}race`);
     probes.push(created.probe);
-    if (created.level !== "unusable") probes.push(...(await useStore(objects, folder)));
+    if (created.level !== "unusable") probes.push(...(await probeBasicOperations(objects, folder)));
     if (objects instanceof S3ObjectStore) probes.push(...(await examineBucket(objects, `${folder}md5`)));
     const isBad = probes.some(({ verdict }) => verdict === "bad");
     return { store: objects.url, level: isBad ? "unusable" : created.level, probes };
@@ -39,7 +39,7 @@ export async function examineStore(objects: ObjectStore, { wallMs, nonce }: Exam
   }
 }
 
-async function clock(objects: ObjectStore, wallMs: () => number): Promise<Probe> {
+async function probeClock(objects: ObjectStore, wallMs: () => number): Promise<Probe> {
   const skewMs = wallMs() - (await objects.now());
   const found = `this host is ${(Math.abs(skewMs) / 1000).toFixed(1)} s ${skewMs < 0 ? "behind" : "ahead"}`;
   return { question: "clock", ...(Math.abs(skewMs) <= SKEW_MS_MAX ? good(found) : bad(found)) };
@@ -49,10 +49,10 @@ async function clock(objects: ObjectStore, wallMs: () => number): Promise<Probe>
  * Lets several writers create the same key at once. Exactly one must succeed, and the store must keep that writer's
  * bytes.
  */
-async function createOnly(objects: ObjectStore, key: string): Promise<{ probe: Probe; level: StoreUsability }> {
+async function probeCreateOnly(objects: ObjectStore, key: string): Promise<{ probe: Probe; level: StoreUsability }> {
   const question = "create-only writes";
   try {
-    const writers = Array.from({ length: RACERS }, (_, i) => Buffer.from(`writer ${i}`));
+    const writers = Array.from({ length: CONCURRENT_WRITERS }, (_, i) => Buffer.from(`writer ${i}`));
     const answers = await Promise.all(writers.map((bytes) => objects.putIfAbsent(key, bytes)));
     const winners = writers.filter((_, i) => answers[i] === "created");
     const kept = Buffer.from((await objects.get(key)) ?? []);
@@ -64,7 +64,7 @@ async function createOnly(objects: ObjectStore, key: string): Promise<{ probe: P
         "switched off by create_only=0: agents can share the store, but two simultaneous restores may both report success";
       return { level: "rendezvous-only", probe: { question, ...advice(found) } };
     }
-    const found = `${winners.length} of ${RACERS} concurrent writers created the same object`;
+    const found = `${winners.length} of ${CONCURRENT_WRITERS} concurrent writers created the same object`;
     const isOne = winners.length === 1;
     return { level: isOne ? "create-only" : "unusable", probe: { question, ...(isOne ? good(found) : bad(found)) } };
   } catch (error) {
@@ -73,7 +73,7 @@ async function createOnly(objects: ObjectStore, key: string): Promise<{ probe: P
   }
 }
 
-async function useStore(objects: ObjectStore, folder: string): Promise<Probe[]> {
+async function probeBasicOperations(objects: ObjectStore, folder: string): Promise<Probe[]> {
   const key = `${folder}object`;
   const bytes = Buffer.alloc(PROBE_BYTES, folder);
   return [
@@ -94,12 +94,12 @@ async function useStore(objects: ObjectStore, folder: string): Promise<Probe[]> 
       const got = [await objects.get(`${folder}absent`), await objects.head(`${folder}absent`)];
       return got.every((each) => each === undefined) ? good("is reported as absent") : bad("is reported as present");
     }),
-    await probe("delete", () => deletes(objects, key)),
+    await probe("delete", () => probeDelete(objects, key)),
   ];
 }
 
 /** A denied deletion is only advice, because an operator may deliberately leave pruning to other credentials. */
-async function deletes(objects: ObjectStore, key: string): Promise<Omit<Probe, "question">> {
+async function probeDelete(objects: ObjectStore, key: string): Promise<Omit<Probe, "question">> {
   try {
     await objects.delete(key);
   } catch (error) {

@@ -21,7 +21,7 @@ const ARCHIVES = new Set(["GLACIER", "DEEP_ARCHIVE"]);
  */
 export function judgeExpiry(rules: readonly LifecycleRule[], prefix: string): Omit<Probe, "question"> {
   const [soonest] = rules
-    .filter((rule) => applies(rule, prefix))
+    .filter((rule) => affectsCheckpoints(rule, prefix))
     .flatMap(lossesOf)
     .sort((a, b) => a.days - b.days);
   if (soonest === undefined) return good("no lifecycle rule deletes or archives checkpoints");
@@ -51,20 +51,20 @@ export function judgeOldVersions(rules: readonly LifecycleRule[], prefix: string
     : good(`a lifecycle rule deletes them after ${days} days`);
 }
 
-function applies(rule: LifecycleRule, own: string): boolean {
+function affectsCheckpoints(rule: LifecycleRule, storePrefix: string): boolean {
   const prefix = prefixOf(rule);
   return (
     prefix !== undefined &&
-    FOLDERS.some((folder) => (own + folder).startsWith(prefix) || prefix.startsWith(own + folder))
+    FOLDERS.some((folder) => (storePrefix + folder).startsWith(prefix) || prefix.startsWith(storePrefix + folder))
   );
 }
 
 /** Whether the rule applies to the objects of every cluster, whatever their size. */
-function coversAll(rule: LifecycleRule, own: string): boolean {
+function coversAll(rule: LifecycleRule, storePrefix: string): boolean {
   const [prefix, sizes] = [prefixOf(rule), rule.Filter?.And ?? rule.Filter];
   return (
     prefix !== undefined &&
-    `${own}v1/`.startsWith(prefix) &&
+    `${storePrefix}v1/`.startsWith(prefix) &&
     !sizes?.ObjectSizeGreaterThan &&
     !sizes?.ObjectSizeLessThan
   );

@@ -72,7 +72,7 @@ export class FileObjectStore implements ObjectStore {
 
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
     checkKey(key);
-    return this.#named("write", key, async () =>
+    return this.#withErrorContext("write", key, async () =>
       inFolder(this.#root, key.split("/").slice(0, -1), async (folder) =>
         this.#withTemporary(bytes, accessOf(folder), async (temporary) => {
           await this.#tidyOnce(temporary);
@@ -84,12 +84,12 @@ export class FileObjectStore implements ObjectStore {
 
   async get(key: string): Promise<Uint8Array | undefined> {
     const path = this.#path(key);
-    return this.#named("read", key, () => unlessNoObject(readFile(path)));
+    return this.#withErrorContext("read", key, () => unlessNoObject(readFile(path)));
   }
 
   async head(key: string): Promise<ObjectFacts | undefined> {
     const path = this.#path(key);
-    return this.#named("look up", key, async () => {
+    return this.#withErrorContext("look up", key, async () => {
       const found = await unlessAbsent(stat(path));
       return found?.isFile() === true ? factsOf(found) : undefined;
     });
@@ -98,7 +98,7 @@ export class FileObjectStore implements ObjectStore {
   async list(prefix: string, { after = "", most = Infinity }: ListRange = {}): Promise<StoredObject[]> {
     checkPrefix(prefix);
     const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
-    return this.#named("list", prefix, async () => {
+    return this.#withErrorContext("list", prefix, async () => {
       const keys = (await this.#keysUnder(folder)).filter((key) => key.startsWith(prefix) && key > after);
       const found: StoredObject[] = [];
       for (const key of keys.sort()) {
@@ -112,7 +112,7 @@ export class FileObjectStore implements ObjectStore {
 
   async delete(key: string): Promise<void> {
     const path = this.#path(key);
-    await this.#named("delete", key, async () => {
+    await this.#withErrorContext("delete", key, async () => {
       const removed = await unlessAbsent(unlink(path).then(() => true));
       if (removed === true) await syncPath(dirname(path));
     });
@@ -124,7 +124,7 @@ export class FileObjectStore implements ObjectStore {
    * nothing can be deleted.
    */
   async now(): Promise<number> {
-    return this.#named("get the time for", "", async () => {
+    return this.#withErrorContext("get the time for", "", async () => {
       try {
         return Math.floor(await this.#withTemporary(new Uint8Array(), undefined, modifiedAtMs));
       } catch (error) {
@@ -143,7 +143,7 @@ export class FileObjectStore implements ObjectStore {
    * own.
    */
   async tryWriting(): Promise<void> {
-    await this.#named("write", "", async () => this.#tryFolder(await this.#nearestFolder(TMP)));
+    await this.#withErrorContext("write", "", async () => this.#tryFolder(await this.#nearestFolder(TMP)));
   }
 
   /**
@@ -151,7 +151,7 @@ export class FileObjectStore implements ObjectStore {
    * no files behind.
    */
   async tryObjects(folder: string): Promise<void> {
-    await this.#named("use", folder, async () => {
+    await this.#withErrorContext("use", folder, async () => {
       const nearest = await this.#nearestFolder(folder);
       await (nearest === join(this.#root, folder) ? this.#tryTree(nearest) : this.#tryFolder(nearest));
     });
@@ -240,7 +240,7 @@ export class FileObjectStore implements ObjectStore {
   }
 
   /** Runs `work`, and turns any failure into an `AppError` that names the operation, the key and the store. */
-  async #named<T>(verb: string, key: string, work: () => Promise<T>): Promise<T> {
+  async #withErrorContext<T>(verb: string, key: string, work: () => Promise<T>): Promise<T> {
     try {
       return await work();
     } catch (error) {

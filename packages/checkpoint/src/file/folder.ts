@@ -115,7 +115,8 @@ async function enter(parent: Folder, name: string): Promise<Folder> {
 
 async function create(parent: Folder, name: string): Promise<Folder> {
   const access = accessOf(parent);
-  if (access === undefined || !(await createInChild(parent, name, access))) await createHere(parent, name, access);
+  if (access === undefined || !(await createInChild(parent, name, access)))
+    await createInThisProcess(parent, name, access);
   await syncPath(parent.path);
   return enter(parent, name);
 }
@@ -142,7 +143,7 @@ async function createInChild({ path, handle }: Folder, name: string, access: Acc
   }
 }
 
-async function createHere(parent: Folder, name: string, access: Access | undefined): Promise<void> {
+async function createInThisProcess(parent: Folder, name: string, access: Access | undefined): Promise<void> {
   const path = join(parent.path, name);
   try {
     await mkdir(path, USUAL_FOLDER_MODE);

@@ -22,7 +22,7 @@ const MODE_BITS = 0o7777;
 const NAMED_MAX = 3;
 const SPECIAL = "neither a file nor a directory";
 
-export interface Sharing {
+export interface ShareReport {
   /** The number of files and folders whose group or mode was changed. */
   changed: number;
   readonly skipped: { readonly path: string; readonly reason: string }[];
@@ -32,13 +32,13 @@ export interface Sharing {
  * Shares the directory with the group `gid`. It keeps all owners, and removes the permissions of other users. It is
  * safe to run again after an interruption.
  */
-export async function shareDirectory(root: string, gid: number): Promise<Sharing> {
+export async function shareDirectory(root: string, gid: number): Promise<ShareReport> {
   if (!existsSync(DESCRIPTORS)) {
     throw new AppError("object-store", `cannot share ${root} safely without ${DESCRIPTORS}`, {
       hint: "Run this command on a Linux host that has the directory.",
     });
   }
-  const sharing: Sharing = { changed: 0, skipped: [] };
+  const sharing: ShareReport = { changed: 0, skipped: [] };
   try {
     const handle = await open(root, constants.O_RDONLY | constants.O_DIRECTORY);
     try {
@@ -71,7 +71,7 @@ function refuseOtherContent(root: string, names: readonly string[]): void {
 }
 
 /** A folder is changed before it is listed, so that entries which agents add meanwhile are shared too. */
-async function shareTree(handle: FileHandle, name: string, gid: number, sharing: Sharing): Promise<void> {
+async function shareTree(handle: FileHandle, name: string, gid: number, sharing: ShareReport): Promise<void> {
   const stats = await handle.stat();
   const reason = whySkipped(stats);
   if (reason !== undefined) return void sharing.skipped.push({ path: name, reason });

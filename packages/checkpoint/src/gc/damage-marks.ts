@@ -27,9 +27,9 @@ export async function markDamaged(objects: ObjectStore, cluster: string, finding
  * would seem damaged.
  */
 export async function obsoleteDamageMarks(objects: ObjectStore, cluster: string): Promise<string[]> {
-  const spent: string[] = [];
+  const obsolete: string[] = [];
   for (const { key } of await objects.list(damagedPrefix(cluster))) {
-    if ((await objects.head(objectOfDamagedKey(cluster, key))) === undefined) spent.push(key);
+    if ((await objects.head(objectOfDamagedKey(cluster, key))) === undefined) obsolete.push(key);
   }
-  return spent;
+  return obsolete;
 }

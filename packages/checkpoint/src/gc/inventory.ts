@@ -5,10 +5,10 @@
  */
 import type { AppError } from "@patina/base";
 import { forEachConcurrent } from "../for-each-concurrent.js";
-import { ifReadable, includes } from "../manifest/branches.js";
+import { tryReadManifest, includes } from "../manifest/branches.js";
 import { listCheckpoints } from "../manifest/catalog.js";
 import { latestGeneration } from "../manifest/generation.js";
-import { manifestKey, OPENING, partsOfId } from "../manifest/keys.js";
+import { manifestKey, INITIAL_CHECKPOINT_GENERATION, partsOfId } from "../manifest/keys.js";
 import { readLostWrites } from "../manifest/lost-writes.js";
 import { chunkKeyOf, type Manifest, parseManifest } from "../manifest/manifest.js";
 import type { ObjectStore } from "../object-store.js";
@@ -45,12 +45,12 @@ export async function readInventory(objects: ObjectStore, cluster: string): Prom
   const listed = await listCheckpoints(objects, cluster);
   const opened = await orDamage(latestGeneration(objects, cluster));
   if (opened instanceof Error) {
-    for (const { id } of listed.filter(({ generation }) => generation === OPENING))
+    for (const { id } of listed.filter(({ generation }) => generation === INITIAL_CHECKPOINT_GENERATION))
       pinned.set(id, "the record of the newest generation is damaged, and may name it");
   } else if (opened !== undefined && opened.manifestId !== null) {
     pinned.set(opened.manifestId, `generation ${opened.generation} began with it`);
   }
-  for (const id of await aheadOf(objects, cluster, listed.at(-1)?.id))
+  for (const id of await checkpointsWithMissingWrites(objects, cluster, listed.at(-1)?.id))
     pinned.set(id, "it has writes that the newest checkpoint lacks");
   const stored: StoredCheckpoint[] = [];
   const chunks = new Map<string, readonly string[]>();
@@ -75,11 +75,11 @@ export async function readInventory(objects: ObjectStore, cluster: string): Prom
  * Returns the checkpoints in which members have found writes that they lack, unless the newest checkpoint has those
  * writes by now.
  */
-async function aheadOf(objects: ObjectStore, cluster: string, newestId = ""): Promise<string[]> {
+async function checkpointsWithMissingWrites(objects: ObjectStore, cluster: string, newestId = ""): Promise<string[]> {
   const generation = partsOfId(newestId)?.generation;
   const notes = generation === undefined ? [] : await readLostWrites(objects, cluster, generation);
   if (notes.length === 0) return [];
-  const newest = (await ifReadable(objects, cluster, newestId)) ?? { holdings: {} };
+  const newest = (await tryReadManifest(objects, cluster, newestId)) ?? { holdings: {} };
   return notes.flatMap((note) => (note.cause === "ahead" && !includes(newest, note) ? note.id : []));
 }
 

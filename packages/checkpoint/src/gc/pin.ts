@@ -12,7 +12,7 @@ import type { ObjectStore } from "../object-store.js";
 import { GRACE_MS, PIN_FOR_MS } from "./gc-timing.js";
 import { readTrashLists } from "./trash-list.js";
 
-const RENEWALS = 3;
+const RENEWALS_PER_LIFETIME = 3;
 /**
  * Each renewal writes a new numbered pin. This limit is enough for a thousand nodes that restore one checkpoint for
  * three hours.
@@ -32,13 +32,13 @@ export async function whilePinned<T>(
     if (key !== undefined) pins.push(key);
   };
   await renew();
-  await refuseSwept(objects, cluster, id);
-  const timer = setInterval(() => void renew(), PIN_FOR_MS / RENEWALS);
+  await assertNotBeingDeleted(objects, cluster, id);
+  const timer = setInterval(() => void renew(), PIN_FOR_MS / RENEWALS_PER_LIFETIME);
   try {
     return await work();
   } finally {
     clearInterval(timer);
-    for (const key of pins) await unlessRefused(() => objects.delete(key)); // A pin that cannot be deleted expires.
+    for (const key of pins) await ignoringStoreErrors(() => objects.delete(key)); // A pin that cannot be deleted expires.
   }
 }
 
@@ -54,7 +54,7 @@ export async function readPins(objects: ObjectStore, cluster: string, nowMs: num
 
 /** Returns the pin's key, or undefined if no pin can be written. */
 async function putPin(objects: ObjectStore, cluster: string, id: string): Promise<string | undefined> {
-  return unlessRefused(async () => {
+  return ignoringStoreErrors(async () => {
     const last = (await objects.list(`${pinPrefix(cluster)}${id}/`)).at(-1)?.key;
     const first = last === undefined ? 0 : Number(/(\d+)\.json$/.exec(last)?.[1]) + 1;
     for (let n = first; n < PINS_MAX; n++) {
@@ -66,7 +66,7 @@ async function putPin(objects: ObjectStore, cluster: string, id: string): Promis
 }
 
 /** Throws if the checkpoint is already due for deletion, because a pin cannot stop a sweep that has started. */
-async function refuseSwept(objects: ObjectStore, cluster: string, id: string): Promise<void> {
+async function assertNotBeingDeleted(objects: ObjectStore, cluster: string, id: string): Promise<void> {
   const nowMs = await objects.now();
   const isOld = (atMs: number): boolean => nowMs - atMs >= GRACE_MS - PIN_FOR_MS;
   // Trash lists are large, so do not read them for a checkpoint that is too young to be on a list that is due.
@@ -78,7 +78,7 @@ async function refuseSwept(objects: ObjectStore, cluster: string, id: string): P
   });
 }
 
-async function unlessRefused<T>(write: () => Promise<T>): Promise<T | undefined> {
+async function ignoringStoreErrors<T>(write: () => Promise<T>): Promise<T | undefined> {
   try {
     return await write();
   } catch (thrown) {

@@ -13,7 +13,7 @@ import { mark } from "./mark.js";
 import { readInventory } from "./inventory.js";
 import { sweep, type Swept } from "./sweep.js";
 
-export interface Prune {
+export interface PruneOptions {
   readonly objects: ObjectStore;
   readonly cluster: string;
   readonly policy: RetentionName;
@@ -45,7 +45,7 @@ const NOTHING = { manifests: 0, objects: 0, bytes: 0 };
  * Throws `retention-refused` if a safety check fails, or `checkpoint-damaged` if a manifest is unreadable. In both
  * cases nothing is deleted.
  */
-export async function prune(run: Prune): Promise<PruneReport> {
+export async function prune(run: PruneOptions): Promise<PruneReport> {
   const { objects, cluster, noted, by, isDryRun, force } = run;
   const policy = RETENTION_POLICIES[run.policy];
   const inventory = await readInventory(objects, cluster);

@@ -21,7 +21,7 @@ export interface Swept {
   readonly bytes: number;
 }
 
-const DELETES_A_LOOK = 100;
+const DELETES_PER_CLOCK_CHECK = 100;
 
 export async function sweep(
   objects: ObjectStore,
@@ -84,7 +84,7 @@ async function removeAged(
 function remover(objects: ObjectStore, beganMs: number): (key: string) => Promise<void> {
   let deletes = 0;
   return async (key) => {
-    if (deletes++ % DELETES_A_LOOK === 0 && (await objects.now()) - beganMs > SWEEP_MS_MAX) {
+    if (deletes++ % DELETES_PER_CLOCK_CHECK === 0 && (await objects.now()) - beganMs > SWEEP_MS_MAX) {
       throw new AppError("object-store-timeout", `pruning ${objects.url} took too long and stopped`, {
         hint: "The next run continues it.",
       });

@@ -19,7 +19,7 @@ export const ownerRecordSchema = z.object({
 export type OwnerRecord = z.infer<typeof ownerRecordSchema>;
 
 /** Returns, for each replaced CA, the time since which members have rejected its certificates. */
-export function endedIn(oldestFirst: readonly OwnerRecord[]): Map<string, number> {
+export function replacementTimes(oldestFirst: readonly OwnerRecord[]): Map<string, number> {
   const since = new Map<string, number>();
   for (const { authorities, ended = {}, adopted } of oldestFirst) {
     for (const [authority, atMs] of Object.entries(ended)) since.set(authority, atMs);
@@ -36,7 +36,7 @@ export function endedIn(oldestFirst: readonly OwnerRecord[]): Map<string, number
  */
 export function replacedBy(trusted: readonly string[], oldestFirst: readonly OwnerRecord[]): string[] {
   const first = oldestFirst.findIndex(({ authorities }) => authorities.some((it) => trusted.includes(it)));
-  const ended = endedIn(oldestFirst);
+  const ended = replacementTimes(oldestFirst);
   const isOlder = (authority: string): boolean =>
     oldestFirst.slice(0, first).some((it) => it.authorities.includes(authority));
   return (oldestFirst[first]?.authorities ?? []).filter((it) => isOlder(it) && !ended.has(it));

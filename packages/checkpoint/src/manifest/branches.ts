@@ -11,7 +11,7 @@ import { Ranges } from "@patina/base";
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import type { ObjectStore } from "../object-store.js";
 import { isUnreadable } from "../store-failure.js";
-import { openedBy } from "./generation.js";
+import { initialCheckpointOf } from "./generation.js";
 import { type IdParts, manifestKey } from "./keys.js";
 import { readLostWrites } from "./lost-writes.js";
 import { type Manifest, parseManifest } from "./manifest.js";
@@ -23,7 +23,7 @@ export interface CatalogEntry extends IdParts {
   readonly manifestBytes: number;
 }
 
-type Held = Pick<Manifest, "holdings">;
+type WithHoldings = Pick<Manifest, "holdings">;
 
 /**
  * How many of the newest manifests are compared. This covers three hours of a busy region, or three days of a quiet
@@ -40,7 +40,7 @@ const BASES_MAX = 14;
 const READS_AT_ONCE = 16;
 
 /** Whether `whole` holds every version of `part`. */
-export function includes(whole: Held, part: Held): boolean {
+export function includes(whole: WithHoldings, part: WithHoldings): boolean {
   return Object.entries(part.holdings).every(([origin, versions]) => {
     const held = whole.holdings[origin] ?? "";
     return held === versions || Ranges.parse(versions).subtract(Ranges.parse(held)).isEmpty;
@@ -51,7 +51,7 @@ export function includes(whole: Held, part: Held): boolean {
  * Returns the states that no other state includes, those with the most versions first. Among equal states, it keeps the
  * newest.
  */
-export function tipsOf<State extends Held>(newestFirst: readonly State[]): State[] {
+export function tipsOf<State extends WithHoldings>(newestFirst: readonly State[]): State[] {
   let tips: State[] = [];
   for (const state of newestFirst) {
     if (!tips.some((tip) => includes(tip, state))) tips = [...tips.filter((tip) => !includes(state, tip)), state];
@@ -59,7 +59,7 @@ export function tipsOf<State extends Held>(newestFirst: readonly State[]): State
   return tips.sort((a, b) => versionsIn(b) - versionsIn(a));
 }
 
-function versionsIn({ holdings }: Held): number {
+function versionsIn({ holdings }: WithHoldings): number {
   return Object.values(holdings).reduce((sum, versions) => sum + Ranges.parse(versions).size, 0);
 }
 
@@ -76,30 +76,37 @@ export async function findTips(
   newestFirst: readonly CatalogEntry[],
   isUsable: (id: string) => Promise<boolean> = async () => true,
 ): Promise<string[]> {
-  const ids = (await comparedOf(objects, cluster, newestFirst)).map(({ id }) => id);
+  const ids = (await selectForComparison(objects, cluster, newestFirst)).map(({ id }) => id);
   const generation = newestFirst[0]?.generation ?? 0;
-  const opening = generation > 1 ? await openedBy(objects, cluster, generation) : undefined;
-  if (opening !== undefined && (await isUsable(opening))) ids.push(opening);
+  const initialId = generation > 1 ? await initialCheckpointOf(objects, cluster, generation) : undefined;
+  if (initialId !== undefined && (await isUsable(initialId))) ids.push(initialId);
   if (ids.length <= 1) return ids;
   const read = new Map<string, Manifest | undefined>();
-  await forEachConcurrent(ids, READS_AT_ONCE, async (id) => void read.set(id, await ifReadable(objects, cluster, id)));
+  await forEachConcurrent(
+    ids,
+    READS_AT_ONCE,
+    async (id) => void read.set(id, await tryReadManifest(objects, cluster, id)),
+  );
   const manifests = ids.flatMap((id) => read.get(id) ?? []);
   return manifests[0]?.id === ids[0] ? tipsOf(manifests).map(({ id }) => id) : ids.slice(0, 1);
 }
 
-async function comparedOf(
+async function selectForComparison(
   objects: ObjectStore,
   cluster: string,
   newestFirst: readonly CatalogEntry[],
 ): Promise<CatalogEntry[]> {
-  const own = newestFirst.filter(({ generation }) => generation === newestFirst[0]?.generation);
-  const beforeBases = new Set(own.filter((_, at) => own[at - 1]?.level === "base").slice(0, BASES_MAX));
+  const sameGeneration = newestFirst.filter(({ generation }) => generation === newestFirst[0]?.generation);
+  const beforeBases = new Set(
+    sameGeneration.filter((_, at) => sameGeneration[at - 1]?.level === "base").slice(0, BASES_MAX),
+  );
   // Always include checkpoints that are recorded as having writes which the members lack. A busy region can take a
   // thousand newer checkpoints before an operator reacts to the warning.
-  const notes = own[0] === undefined ? [] : await readLostWrites(objects, cluster, own[0].generation);
+  const notes =
+    sameGeneration[0] === undefined ? [] : await readLostWrites(objects, cluster, sameGeneration[0].generation);
   const noted = new Set(notes.flatMap(({ id, cause }) => (cause === "ahead" ? id : [])));
   let bytes = 0;
-  return own.filter((entry, at) => {
+  return sameGeneration.filter((entry, at) => {
     const isRecent = at < COMPARED_MAX && bytes <= COMPARED_BYTES_MAX;
     bytes += entry.manifestBytes;
     return isRecent || beforeBases.has(entry) || noted.has(entry.id);
@@ -107,7 +114,11 @@ async function comparedOf(
 }
 
 /** Returns undefined if the manifest is missing, damaged, forged or archived. Other store errors are thrown. */
-export async function ifReadable(objects: ObjectStore, cluster: string, id: string): Promise<Manifest | undefined> {
+export async function tryReadManifest(
+  objects: ObjectStore,
+  cluster: string,
+  id: string,
+): Promise<Manifest | undefined> {
   try {
     const bytes = await objects.get(manifestKey(cluster, id));
     return bytes && parseManifest(cluster, id, bytes);

@@ -7,14 +7,14 @@ import { AppError, hlcToMs, readTime, TIME_FORMS } from "@patina/base";
 import { type CatalogEntry, findTips } from "./branches.js";
 import { newestAt } from "./future-dated.js";
 import { damageIn, damaged, missing, damageError } from "./damage.js";
-import { keptGeneration, latestGeneration } from "./generation.js";
+import { recordedOrSpareGeneration, latestGeneration } from "./generation.js";
 import {
   beforeManifests,
   isManifestId,
   manifestIdOf,
   manifestKey,
   manifestPrefix,
-  OPENING,
+  INITIAL_CHECKPOINT_GENERATION,
   partsOfId,
 } from "./keys.js";
 import { type Manifest, parseManifest } from "./manifest.js";
@@ -69,14 +69,14 @@ export async function readManifest(objects: ObjectStore, cluster: string, which:
   const bytes = isManifestId(id) ? await objects.get(manifestKey(cluster, id)) : undefined;
   if (bytes !== undefined) return parseManifest(cluster, id, bytes);
   if (id !== which) throw damageError(missing(manifestKey(cluster, id), "the manifest that was just listed"));
-  throw await unknown(objects, cluster, which);
+  throw await unknownCheckpointError(objects, cluster, which);
 }
 
 /** Resolves `latest` or a time to a checkpoint's id. Any other text is returned unchanged. */
 async function selectCheckpoint(objects: ObjectStore, cluster: string, which: string): Promise<string> {
   const { newest, listed } = await newestByDate(objects, cluster, which);
   const upToNewest = listed.slice(0, listed.findIndex(({ id }) => id === newest) + 1);
-  if (partsOfId(newest)?.generation === OPENING) return newest;
+  if (partsOfId(newest)?.generation === INITIAL_CHECKPOINT_GENERATION) return newest;
   return (await findTips(objects, cluster, upToNewest.reverse()))[0] ?? newest;
 }
 
@@ -93,8 +93,8 @@ export async function newestByDate(
   if (which !== "latest" && atMs === undefined) return { newest: which, listed: [] };
   const all = await listCheckpoints(objects, cluster);
   const listed = atMs === undefined ? all : await withoutLaterWrites(objects, cluster, all, atMs);
-  const newest = await seek(objects, cluster, listed, atMs);
-  if (newest === undefined) throw await unknown(objects, cluster, which);
+  const newest = await newestCheckpointAt(objects, cluster, listed, atMs);
+  if (newest === undefined) throw await unknownCheckpointError(objects, cluster, which);
   return { newest, listed };
 }
 
@@ -111,17 +111,17 @@ export async function timeOf(objects: ObjectStore, which: string): Promise<numbe
  * result is its initial checkpoint. The previous generation's last checkpoints would be wrong, because they hold the
  * data that was rolled back.
  */
-async function seek(
+async function newestCheckpointAt(
   objects: ObjectStore,
   cluster: string,
   listed: readonly CatalogEntry[],
   atMs: number | undefined,
 ): Promise<string | undefined> {
   if (listed.length === 0) return undefined;
-  const taken = listed.filter(({ generation }) => generation !== OPENING);
+  const taken = listed.filter(({ generation }) => generation !== INITIAL_CHECKPOINT_GENERATION);
   const found =
     atMs === undefined ? newestAt(taken, await objects.now()) : taken.findLast(({ takenAtMs }) => takenAtMs <= atMs);
-  if ((await keptGeneration(objects, cluster)) <= (found?.generation ?? 0)) return found?.id;
+  if ((await recordedOrSpareGeneration(objects, cluster)) <= (found?.generation ?? 0)) return found?.id;
   const opened = await latestGeneration(objects, cluster);
   if (opened === undefined || opened.atMs > (atMs ?? Infinity)) return found?.id;
   if (opened.manifestId !== null) return opened.manifestId;
@@ -182,7 +182,7 @@ async function readParent(objects: ObjectStore, cluster: string, id: string, chi
   }
 }
 
-async function unknown(objects: ObjectStore, cluster: string, which: string): Promise<AppError> {
+async function unknownCheckpointError(objects: ObjectStore, cluster: string, which: string): Promise<AppError> {
   const ids = (await listCheckpoints(objects, cluster)).map(({ id }) => id).reverse();
   const named = ids.slice(0, NAMED_MAX);
   const more = ids.length > named.length ? ` and ${ids.length - named.length} older` : "";

@@ -11,11 +11,11 @@ import { forEachConcurrent } from "../for-each-concurrent.js";
 import { DEFAULT_LIMITS } from "../limits.js";
 import type { ObjectStore } from "../object-store.js";
 import { isDamage } from "../store-failure.js";
-import { type CatalogEntry, COMPARED_MAX, findTips, ifReadable } from "./branches.js";
+import { type CatalogEntry, COMPARED_MAX, findTips, tryReadManifest } from "./branches.js";
 import { newestByDate, readChain, readManifest } from "./catalog.js";
 import { damagedCheckpoint, damageError, missing } from "./damage.js";
-import { openedBy } from "./generation.js";
-import { checkpointOfKey, manifestKey, OPENING, partsOfId, proofPrefix } from "./keys.js";
+import { initialCheckpointOf } from "./generation.js";
+import { checkpointOfKey, manifestKey, INITIAL_CHECKPOINT_GENERATION, partsOfId, proofPrefix } from "./keys.js";
 import type { Manifest } from "./manifest.js";
 import { textAt } from "./spare.js";
 import { isSuperseded } from "./superseded.js";
@@ -74,10 +74,10 @@ export class ChainSearch {
    */
   static async from(objects: ObjectStore, cluster: string, which: string): Promise<ChainSearch> {
     const { newest, listed } = await newestByDate(objects, cluster, which);
-    const candidates = newest === which ? which : await notAfter(objects, cluster, listed.toReversed(), newest);
+    const candidates = newest === which ? which : await historyUpTo(objects, cluster, listed.toReversed(), newest);
     const search = new ChainSearch(objects, cluster, candidates);
-    const generation = partsOfId(newest)?.generation ?? OPENING;
-    if (which === "latest" && generation !== OPENING) await search.findVanished(generation);
+    const generation = partsOfId(newest)?.generation ?? INITIAL_CHECKPOINT_GENERATION;
+    if (which === "latest" && generation !== INITIAL_CHECKPOINT_GENERATION) await search.findVanished(generation);
     return search;
   }
 
@@ -115,7 +115,7 @@ export class ChainSearch {
     const lost = new Set<string>();
     this.lostTips = [];
     await forEachConcurrent(last, DEFAULT_LIMITS.concurrency, async (id) => {
-      const manifest = await ifReadable(this.#objects, this.#cluster, id);
+      const manifest = await tryReadManifest(this.#objects, this.#cluster, id);
       const state = manifest ?? partsOfId(id);
       if (state !== undefined && isSuperseded(state, restored)) return;
       if (manifest !== undefined) this.lostTips.push(manifest);
@@ -140,7 +140,7 @@ export class ChainSearch {
     if (typeof candidates === "string") return undefined;
     const refused = new Set<string>();
     await forEachConcurrent(candidates, DEFAULT_LIMITS.concurrency, async ({ id }) => {
-      const manifest = await ifReadable(this.#objects, this.#cluster, id);
+      const manifest = await tryReadManifest(this.#objects, this.#cluster, id);
       if (manifest !== undefined && isRefused(manifest)) refused.add(id);
     });
     return this.#branchesAmong(candidates.filter(({ id }) => !refused.has(id)));
@@ -168,7 +168,7 @@ export class ChainSearch {
   async #tips(candidates: readonly CatalogEntry[] | string): Promise<string[]> {
     if (typeof candidates === "string") return this.damaged.length === 0 ? [candidates] : [];
     const usable = this.damaged.length === 0 ? candidates : await this.#withoutDamage(candidates);
-    const compared = usable[0]?.generation === OPENING ? usable.slice(0, 1) : usable;
+    const compared = usable[0]?.generation === INITIAL_CHECKPOINT_GENERATION ? usable.slice(0, 1) : usable;
     return findTips(this.#objects, this.#cluster, compared, async (id) => this.#isUsable(id));
   }
 
@@ -246,7 +246,7 @@ export class ChainSearch {
  * continues from the checkpoint that the generation was restored from. Checkpoints that a rollback discarded are
  * therefore left out.
  */
-async function notAfter(
+async function historyUpTo(
   objects: ObjectStore,
   cluster: string,
   newestFirst: readonly CatalogEntry[],
@@ -254,10 +254,10 @@ async function notAfter(
 ): Promise<CatalogEntry[]> {
   let found: CatalogEntry[] = [];
   // Each step must reach an earlier generation, so that a wrong record cannot cause an endless loop.
-  for (let id = first, before = Infinity; ; id = (await openedBy(objects, cluster, before)) ?? "") {
-    while (partsOfId(id)?.generation === OPENING) {
+  for (let id = first, before = Infinity; ; id = (await initialCheckpointOf(objects, cluster, before)) ?? "") {
+    while (partsOfId(id)?.generation === INITIAL_CHECKPOINT_GENERATION) {
       found = found.concat(newestFirst.filter((it) => it.id === id));
-      id = (await ifReadable(objects, cluster, id))?.parent ?? "";
+      id = (await tryReadManifest(objects, cluster, id))?.parent ?? "";
     }
     const { generation = Infinity, takenAtMs = 0 } = partsOfId(id) ?? {};
     if (generation >= before) return found;

@@ -7,12 +7,17 @@
  * considers both the records and the generation numbers in the checkpoints' ids.
  */
 import { listCheckpoints, readManifest } from "./catalog.js";
-import { type GenerationRecord, keptGeneration, latestGeneration, recordedGeneration } from "./generation.js";
+import {
+  type GenerationRecord,
+  recordedOrSpareGeneration,
+  latestGeneration,
+  recordedGeneration,
+} from "./generation.js";
 import type { ObjectStore } from "../object-store.js";
 import { isDamage } from "../store-failure.js";
 
 /** How many keys each listing requests. One is not enough, because an unrelated file may lie among the manifests. */
-const LOOKED_AT_MAX = 10;
+const KEYS_PER_LISTING = 10;
 
 export interface CurrentGeneration {
   readonly generation: number;
@@ -25,16 +30,16 @@ export interface CurrentGeneration {
  * than their content, so that a damaged object cannot prevent a restore from starting the next generation.
  */
 export async function newestGeneration(objects: ObjectStore, cluster: string): Promise<number> {
-  return newestFrom(objects, cluster, await keptGeneration(objects, cluster));
+  return highestCheckpointGeneration(objects, cluster, await recordedOrSpareGeneration(objects, cluster));
 }
 
 /**
  * Returns the highest generation that has a checkpoint, or `known` if none is higher. A store lists keys only in
  * ascending order, so the function keeps asking for the first checkpoints of a later generation until there are none.
  */
-async function newestFrom(objects: ObjectStore, cluster: string, known: number): Promise<number> {
-  const next = (await listCheckpoints(objects, cluster, { generation: known + 1 }, LOOKED_AT_MAX)).at(-1);
-  return next === undefined ? known : newestFrom(objects, cluster, next.generation);
+async function highestCheckpointGeneration(objects: ObjectStore, cluster: string, known: number): Promise<number> {
+  const next = (await listCheckpoints(objects, cluster, { generation: known + 1 }, KEYS_PER_LISTING)).at(-1);
+  return next === undefined ? known : highestCheckpointGeneration(objects, cluster, next.generation);
 }
 
 /**
@@ -48,9 +53,9 @@ export async function generationAfter(
   known: number,
 ): Promise<CurrentGeneration | undefined> {
   const recorded = await recordedGeneration(objects, cluster);
-  const generation = await newestFrom(objects, cluster, Math.max(known, recorded));
+  const generation = await highestCheckpointGeneration(objects, cluster, Math.max(known, recorded));
   if (generation <= known) return undefined;
-  const opened = generation === recorded ? await unlessDamaged(objects, cluster) : undefined;
+  const opened = generation === recorded ? await latestRecordUnlessDamaged(objects, cluster) : undefined;
   if (opened !== undefined) return { generation, opened };
   // The record is missing or damaged, so a checkpoint has to confirm that the generation exists.
   const newest = (await listCheckpoints(objects, cluster, { generation })).at(-1);
@@ -59,7 +64,7 @@ export async function generationAfter(
   return { generation: (await readManifest(objects, cluster, newest.id)).generation, opened };
 }
 
-async function unlessDamaged(objects: ObjectStore, cluster: string): Promise<GenerationRecord | undefined> {
+async function latestRecordUnlessDamaged(objects: ObjectStore, cluster: string): Promise<GenerationRecord | undefined> {
   try {
     return await latestGeneration(objects, cluster);
   } catch (thrown) {

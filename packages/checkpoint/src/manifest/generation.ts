@@ -75,7 +75,7 @@ export async function openGeneration(
 
 /** The newest recorded generation, or undefined if the cluster was never restored. */
 export async function latestGeneration(objects: ObjectStore, cluster: string): Promise<GenerationRecord | undefined> {
-  const newest = await keptGeneration(objects, cluster);
+  const newest = await recordedOrSpareGeneration(objects, cluster);
   return newest === 0 ? undefined : readGeneration(objects, cluster, newest);
 }
 
@@ -89,17 +89,21 @@ export async function recordedGeneration(objects: ObjectStore, cluster: string):
  * Like `recordedGeneration`, but also counts a record that survives only as a copy (see `spare.ts`). That costs two
  * more requests.
  */
-export async function keptGeneration(objects: ObjectStore, cluster: string): Promise<number> {
-  return Math.max(await recordedGeneration(objects, cluster), sparedGeneration(await readSpare(objects, cluster)));
+export async function recordedOrSpareGeneration(objects: ObjectStore, cluster: string): Promise<number> {
+  return Math.max(await recordedGeneration(objects, cluster), generationInSpare(await readSpare(objects, cluster)));
 }
 
 /** Returns the newest generation whose record has a copy in the spare, or 0 if there is none. */
-export function sparedGeneration({ copies }: Spare): number {
+export function generationInSpare({ copies }: Spare): number {
   return Math.max(0, ...copies.map(({ key }) => generationOfKey(key) ?? 0));
 }
 
 /** The checkpoint that a generation began with. Undefined if there was none, or if the record cannot be read. */
-export async function openedBy(objects: ObjectStore, cluster: string, generation: number): Promise<string | undefined> {
+export async function initialCheckpointOf(
+  objects: ObjectStore,
+  cluster: string,
+  generation: number,
+): Promise<string | undefined> {
   try {
     return (await readGeneration(objects, cluster, generation)).manifestId ?? undefined;
   } catch (thrown) {
@@ -112,13 +116,13 @@ async function readGeneration(objects: ObjectStore, cluster: string, generation:
   const key = generationKey(cluster, generation);
   const expected = `the record of generation ${generation} of ${cluster}`;
   const text = await textOfRecord(objects, cluster, key);
-  if (text === undefined) throw unreadable(missing(key, expected));
+  if (text === undefined) throw unreadableRecordError(missing(key, expected));
   const parsed = generationSchema.safeParse(checksumOf(text) === "wrong" ? undefined : jsonOf(text));
   if (!parsed.success)
-    throw unreadable(damaged(key, expected, `${Buffer.byteLength(text)} bytes that are not a valid record`));
+    throw unreadableRecordError(damaged(key, expected, `${Buffer.byteLength(text)} bytes that are not a valid record`));
   const { data: record } = parsed;
   if (record.cluster === cluster && record.generation === generation) return record;
-  throw unreadable(damaged(key, expected, `that of generation ${record.generation} of ${record.cluster}`));
+  throw unreadableRecordError(damaged(key, expected, `that of generation ${record.generation} of ${record.cluster}`));
 }
 
 /**
@@ -145,7 +149,7 @@ export function jsonIn(bytes: Uint8Array): unknown {
  * The usual hint, to choose another checkpoint, does not help with a damaged record. Opening the next generation writes
  * a new one.
  */
-function unreadable(finding: Finding): AppError {
+function unreadableRecordError(finding: Finding): AppError {
   const { code, message, details } = damageError(finding);
   return new AppError(code, message, {
     hint: "Put the object's earlier version back, or open the next generation: `patina region rollback --region REGION --to CHECKPOINT`, or `restore`, with a checkpoint's id.",

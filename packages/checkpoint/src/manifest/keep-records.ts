@@ -5,7 +5,7 @@
  * records from it. Nothing is overwritten or deleted.
  */
 import type { ObjectStore } from "../object-store.js";
-import { recordedGeneration, sparedGeneration } from "./generation.js";
+import { recordedGeneration, generationInSpare } from "./generation.js";
 import { generationKey, noticeKey, noticePrefix, ownerPrefix } from "./keys.js";
 import { NOTICE } from "./revocation-notices.js";
 import { type Copy, readSpare, textAt, textsOf, writeSpare } from "./spare.js";
@@ -39,9 +39,10 @@ export async function keepRecords(
 ): Promise<KeptRecords> {
   const spare = await readSpare(objects, cluster);
   const keysAt = async (prefix: string): Promise<string[]> => (await objects.list(prefix)).map(({ key }) => key);
-  const sparedAt = (prefix: string): string[] => spare.copies.flatMap(({ key }) => (key.startsWith(prefix) ? key : []));
-  const generation = Math.max(await recordedGeneration(objects, cluster), sparedGeneration(spare));
-  const owners = [...new Set([...sparedAt(ownerPrefix(cluster)), ...(await keysAt(ownerPrefix(cluster)))])].sort();
+  const copiedKeysAt = (prefix: string): string[] =>
+    spare.copies.flatMap(({ key }) => (key.startsWith(prefix) ? key : []));
+  const generation = Math.max(await recordedGeneration(objects, cluster), generationInSpare(spare));
+  const owners = [...new Set([...copiedKeysAt(ownerPrefix(cluster)), ...(await keysAt(ownerPrefix(cluster)))])].sort();
   const copies: Copy[] = [];
   const present = new Set(await keysAt(noticePrefix(cluster)));
   const damaged: string[] = [];
@@ -52,7 +53,7 @@ export async function keepRecords(
     if (stored !== undefined) present.add(key);
     if (stored !== undefined && !texts.includes(stored)) damaged.push(key);
   }
-  const notices = new Set([...sparedAt(noticePrefix(cluster)), ...revoked.map((node) => noticeKey(cluster, node))]);
+  const notices = new Set([...copiedKeysAt(noticePrefix(cluster)), ...revoked.map((node) => noticeKey(cluster, node))]);
   copies.push(...[...notices].slice(-NOTICES_MAX).map((key) => ({ key, text: NOTICE })));
 
   const isOld = (await objects.now()) - (spare.writtenAtMs ?? -Infinity) >= RENEW_AFTER_MS;

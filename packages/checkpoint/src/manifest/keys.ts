@@ -37,7 +37,7 @@ export type Level = (typeof LEVELS)[number];
  * The generation number in the id of an initial checkpoint, which is the state that a restore prepares for the next
  * generation. No cluster has generation 0, so such a checkpoint has no effect until a generation's record names it.
  */
-export const OPENING = 0;
+export const INITIAL_CHECKPOINT_GENERATION = 0;
 
 /** Work that members take turns at: checkpoints, test restores, pruning, and the check and repair of the backup. */
 export type Work = Level | "drill" | "prune" | "check" | "repair";

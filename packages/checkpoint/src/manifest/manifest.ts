@@ -145,7 +145,7 @@ export function manifestBytes(manifest: Manifest): Uint8Array {
  */
 export function parseManifest(cluster: string, id: string, bytes: Uint8Array): Manifest {
   const key = manifestKey(cluster, id);
-  const content = contentUnder(key, id, bytes);
+  const content = verifiedContent(key, id, bytes);
   const { minReader } = content;
   if (typeof minReader === "number" && minReader > READER) {
     throw new AppError("checkpoint-unknown", `${key} needs a reader of format ${minReader}; this one reads ${READER}`, {
@@ -173,7 +173,7 @@ export function manifestHoldings(manifest: Manifest): Map<OriginId, Holding> {
 }
 
 /** Parses the JSON of a manifest, and throws unless its hash matches `id`. */
-function contentUnder(key: string, id: string, bytes: Uint8Array): Readonly<Record<string, Json>> {
+function verifiedContent(key: string, id: string, bytes: Uint8Array): Readonly<Record<string, Json>> {
   const content = parseObject(key, bytes);
   const { id: written, ...rest } = content;
   if (written !== id) throw damageError(damaged(key, `id ${id}`, `id ${JSON.stringify(written)}`));

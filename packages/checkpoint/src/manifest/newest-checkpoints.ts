@@ -5,12 +5,12 @@
  */
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import type { ObjectStore } from "../object-store.js";
-import { type CatalogEntry, ifReadable } from "./branches.js";
+import { type CatalogEntry, tryReadManifest } from "./branches.js";
 import { listCheckpoints } from "./catalog.js";
 import { isFutureDated } from "./future-dated.js";
 import type { Manifest } from "./manifest.js";
 
-export interface NewestWanted {
+export interface NewestManifestsQuery {
   readonly cluster: { readonly name: string; readonly generation: number };
   /** The search covers the time from `sinceMs` to `nowMs`, both by the store's clock. */
   readonly sinceMs: number;
@@ -41,7 +41,7 @@ const READ_BYTES_MAX = 8 * 2 ** 20;
 const READS_AT_ONCE = 16;
 
 /** Returns the manifests newest first. It skips those that are unreadable or dated in the future. */
-export async function readNewestManifests(objects: ObjectStore, wanted: NewestWanted): Promise<Manifest[]> {
+export async function readNewestManifests(objects: ObjectStore, wanted: NewestManifestsQuery): Promise<Manifest[]> {
   let bytes = 0;
   const entries = (await listNewest(objects, wanted))
     .filter(({ id }, at) => at === 0 || wanted.known?.has(id) !== true)
@@ -53,7 +53,7 @@ export async function readNewestManifests(objects: ObjectStore, wanted: NewestWa
     });
   const read = new Map<string, Manifest | undefined>();
   await forEachConcurrent(entries, READS_AT_ONCE, async ({ id }) => {
-    read.set(id, await ifReadable(objects, wanted.cluster.name, id));
+    read.set(id, await tryReadManifest(objects, wanted.cluster.name, id));
   });
   return entries.flatMap(({ id }) => read.get(id) ?? []);
 }
@@ -63,7 +63,10 @@ export async function readNewestManifests(objects: ObjectStore, wanted: NewestWa
  * hour, which usually has a checkpoint. If the region was down for longer, it does a binary search, in which the newest
  * checkpoint always lies between `earliestMs` and `latestMs`.
  */
-async function listNewest(objects: ObjectStore, { cluster, sinceMs, nowMs }: NewestWanted): Promise<CatalogEntry[]> {
+async function listNewest(
+  objects: ObjectStore,
+  { cluster, sinceMs, nowMs }: NewestManifestsQuery,
+): Promise<CatalogEntry[]> {
   const { name, generation } = cluster;
   let [earliestMs, latestMs, fromMs] = [sinceMs, nowMs, Math.max(sinceMs, nowMs - PAGE_MS)];
   let found: CatalogEntry[] = [];

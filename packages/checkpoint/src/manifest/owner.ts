@@ -6,8 +6,8 @@
  */
 import { AppError, originNode } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
-import { endedIn, type OwnerRecord, ownerRecordSchema, replacedBy } from "./authority-history.js";
-import { ifReadable } from "./branches.js";
+import { replacementTimes, type OwnerRecord, ownerRecordSchema, replacedBy } from "./authority-history.js";
+import { tryReadManifest } from "./branches.js";
 import { listCheckpoints } from "./catalog.js";
 import { ownerKey, ownerPrefix } from "./keys.js";
 import { type Copy, jsonOf, readSpare, type Spare, textAt, textsOf, withChecksum } from "./spare.js";
@@ -26,7 +26,7 @@ export interface Claimant {
  * Whether the checkpoints belong to the claimant's fleet. `unproven` means that an earlier release wrote them without
  * an owner record, and that they contain no writes of the claimant's members.
  */
-export type Standing = "own" | "unproven" | "foreign";
+export type OwnershipVerdict = "own" | "unproven" | "foreign";
 
 /**
  * How many of the newest checkpoints are searched for the claimant's members. A single one might be damaged, or come
@@ -44,7 +44,11 @@ interface Owners {
 }
 
 /** Checks whether the checkpoints belong to the claimant's fleet, without writing anything. */
-export async function standingOf(objects: ObjectStore, cluster: string, claimant: Claimant): Promise<Standing> {
+export async function checkOwnership(
+  objects: ObjectStore,
+  cluster: string,
+  claimant: Claimant,
+): Promise<OwnershipVerdict> {
   return judge(objects, cluster, claimant, await ownersFor(objects, cluster, claimant));
 }
 
@@ -59,7 +63,7 @@ export async function authoritiesOf(
 ): Promise<{ known: ReadonlySet<string>; ended: ReadonlyMap<string, number> }> {
   const { copies } = spare ?? (await readSpare(objects, cluster));
   const { authorities, records } = ownersIn(cluster, await readOwners(objects, cluster), copies);
-  return { known: authorities, ended: endedIn(records) };
+  return { known: authorities, ended: replacementTimes(records) };
 }
 
 /**
@@ -71,19 +75,19 @@ export async function claimStore(
   cluster: string,
   claimant: Claimant,
   isForced = false,
-): Promise<Standing> {
+): Promise<OwnershipVerdict> {
   const { authorities } = claimant;
   for (let tries = 0; tries < CLAIM_TRIES_MAX; tries++) {
     const owners = await ownersFor(objects, cluster, claimant, isForced);
-    const standing = isForced ? "own" : await judge(objects, cluster, claimant, owners);
+    const verdict = isForced ? "own" : await judge(objects, cluster, claimant, owners);
     const replaced = claimant.issuer === undefined ? [] : replacedBy(authorities, owners.records);
-    const adopted = isForced && authorities.some((it) => endedIn(owners.records).has(it));
-    const isNews = adopted || replaced.length > 0 || authorities.some((it) => !owners.authorities.has(it));
-    if (standing !== "own" || !isNews) return standing;
+    const adopted = isForced && authorities.some((it) => replacementTimes(owners.records).has(it));
+    const needsRecord = adopted || replaced.length > 0 || authorities.some((it) => !owners.authorities.has(it));
+    if (verdict !== "own" || !needsRecord) return verdict;
     const nowMs = Math.floor(await objects.now());
     const ended = Object.fromEntries(replaced.map((it) => [it, nowMs]));
     const record = withChecksum({ fmt: 1, authorities: [...authorities], ended, adopted });
-    if ((await objects.putIfAbsent(ownerKey(cluster, owners.next), record)) === "created") return standing;
+    if ((await objects.putIfAbsent(ownerKey(cluster, owners.next), record)) === "created") return verdict;
   }
   throw new AppError(
     "checkpoint-conflict",
@@ -94,12 +98,17 @@ export async function claimStore(
   );
 }
 
-async function judge(objects: ObjectStore, cluster: string, claimant: Claimant, owners: Owners): Promise<Standing> {
+async function judge(
+  objects: ObjectStore,
+  cluster: string,
+  claimant: Claimant,
+  owners: Owners,
+): Promise<OwnershipVerdict> {
   const { authorities, nodes } = claimant;
   if (authorities.some((it) => owners.authorities.has(it))) return "own";
   const newest = (await listCheckpoints(objects, cluster)).slice(-SEARCHED_MAX).reverse();
   for (const { id } of newest) {
-    const writers = Object.keys((await ifReadable(objects, cluster, id))?.holdings ?? {});
+    const writers = Object.keys((await tryReadManifest(objects, cluster, id))?.holdings ?? {});
     if (writers.some((origin) => nodes.includes(originNode(origin)))) return "own";
   }
   if (owners.authorities.size > 0) return "foreign";

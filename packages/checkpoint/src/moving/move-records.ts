@@ -17,7 +17,7 @@ import { jsonIn } from "../manifest/generation.js";
 import type { ObjectStore, StoredObject } from "../object-store.js";
 import { SEALING } from "../sealing/store-key.js";
 
-const MARKS = [`${SEALING}moved-1.json`, `${SEALING}moved-2.json`] as const;
+const MARKER_KEYS = [`${SEALING}moved-1.json`, `${SEALING}moved-2.json`] as const;
 const [BEGUN, DONE] = ["moves/begun.json", "moves/done.json"];
 const URL_LENGTH_MAX = 2000;
 
@@ -31,9 +31,12 @@ export interface MoveMarker {
 /**
  * Returns undefined if the store has not moved. Pass `listed` if the objects under `sealing/` have already been listed.
  */
-export async function markOf(store: ObjectStore, listed?: readonly StoredObject[]): Promise<MoveMarker | undefined> {
+export async function readMoveMarker(
+  store: ObjectStore,
+  listed?: readonly StoredObject[],
+): Promise<MoveMarker | undefined> {
   const keys = new Set((listed ?? (await store.list(SEALING))).map(({ key }) => key));
-  const marks = MARKS.filter((key) => keys.has(key));
+  const marks = MARKER_KEYS.filter((key) => keys.has(key));
   for (const key of marks) {
     const to = await storeNamedIn(store, key);
     if (to !== undefined) return { to };
@@ -46,7 +49,7 @@ export async function markOf(store: ObjectStore, listed?: readonly StoredObject[
  * `object-store-moved`.
  */
 export async function markMoved(former: ObjectStore, to: string): Promise<void> {
-  for (const key of MARKS) {
+  for (const key of MARKER_KEYS) {
     await former.putIfAbsent(key, recordOf(to));
     const named = await storeNamedIn(former, key);
     if (named !== undefined && named !== to) throw movedError(former, { to: named });
@@ -56,30 +59,30 @@ export async function markMoved(former: ObjectStore, to: string): Promise<void> 
 export function movedError({ url }: Pick<ObjectStore, "url">, { to }: MoveMarker): AppError {
   const where = to === undefined ? "another store" : printable(to);
   return new AppError("object-store-moved", `${url} is marked as moved to ${where}, so its checkpoints may be old`, {
-    hint: `If you have moved the fleet, use its current directory with --fleet, and run \`patina fleet move-store URL\` again or join this host with a new join bundle. If not, somebody else has written the move record: delete ${MARKS.join(" and ")}.`,
+    hint: `If you have moved the fleet, use its current directory with --fleet, and run \`patina fleet move-store URL\` again or join this host with a new join bundle. If not, somebody else has written the move record: delete ${MARKER_KEYS.join(" and ")}.`,
     details: { store: url, ...(to === undefined ? {} : { to }) },
   });
 }
 
 /** The progress of a move into a store. */
-export interface Arrival {
+export interface IncomingMove {
   readonly state: "none" | "begun" | "done";
   /** The URL of the old store, or undefined if the record that names it is missing or damaged. */
   readonly from: string | undefined;
 }
 
-export async function arrivalAt(store: ObjectStore): Promise<Arrival> {
+export async function readIncomingMove(store: ObjectStore): Promise<IncomingMove> {
   const isBegun = (await store.head(BEGUN)) !== undefined;
   const from = isBegun ? await storeNamedIn(store, BEGUN) : undefined;
   if ((await store.head(DONE)) !== undefined) return { state: "done", from };
   return { state: isBegun ? "begun" : "none", from };
 }
 
-export async function recordArrival(store: ObjectStore, state: "begun" | "done", from: string): Promise<void> {
+export async function recordIncomingMove(store: ObjectStore, state: "begun" | "done", from: string): Promise<void> {
   await store.putIfAbsent(state === "begun" ? BEGUN : DONE, recordOf(from));
 }
 
-export function unfinishedMove({ url }: Pick<ObjectStore, "url">, { from = "another store" }: Arrival): AppError {
+export function unfinishedMove({ url }: Pick<ObjectStore, "url">, { from = "another store" }: IncomingMove): AppError {
   return new AppError("store-differs", `${url} is an unfinished copy of ${printable(from)}`, {
     hint: `Finish it with \`patina fleet move-store URL\`. If that store is lost, delete ${BEGUN} here to use what has arrived.`,
     details: { store: url },

@@ -17,8 +17,8 @@ import { SealedObjectStore } from "../sealing/sealed-object-store.js";
 import { UnsealedObjectStore } from "../sealing/unsealed-object-store.js";
 import { takeCheckpoint } from "../taking/take.js";
 import { sampleFacts, writeSampleImage } from "../testing/sample.js";
-import { FencedObjectStore } from "./fenced-object-store.js";
-import { markMoved, recordArrival } from "./move-records.js";
+import { MoveCheckingObjectStore } from "./move-checking-object-store.js";
+import { markMoved, recordIncomingMove } from "./move-records.js";
 import { StoreCopy } from "./store-copy.js";
 
 type Mode = KeyRing["mode"] | "plain";
@@ -38,8 +38,8 @@ function storeOf(mode: Mode) {
   const ring = mode === "plain" ? undefined : newKeyRing(mode, randomBytes);
   const open = (inner: ObjectStore = bucket): ObjectStore =>
     ring === undefined
-      ? new UnsealedObjectStore(new FencedObjectStore(inner))
-      : new SealedObjectStore(new FencedObjectStore(inner), { ring, entropy: randomBytes });
+      ? new UnsealedObjectStore(new MoveCheckingObjectStore(inner))
+      : new SealedObjectStore(new MoveCheckingObjectStore(inner), { ring, entropy: randomBytes });
   return { bucket, open };
 }
 
@@ -154,8 +154,8 @@ test("of two moves at once, only one marks the store", async () => {
 
 test("a new store opens no generation until the move is done", async () => {
   const { bucket, open } = storeOf("encrypted");
-  await recordArrival(bucket, "begun", "memory:former");
+  await recordIncomingMove(bucket, "begun", "memory:former");
   await expect(openGeneration(open(), "iad", OPENING)).rejects.toMatchObject({ code: "store-differs" });
-  await recordArrival(bucket, "done", "memory:former");
+  await recordIncomingMove(bucket, "done", "memory:former");
   expect(await openGeneration(open(), "iad", OPENING)).toMatchObject({ generation: 1 });
 });

@@ -26,7 +26,7 @@ const LEFT_BEHIND = /^v1\/[^/]+\/(claims\/|pins\/|trash\/|damaged\/|check\.json$
  * Revocation notices and test restore records are trusted if they pass authentication. One that fails it in the old
  * store may be forged, so it must not be signed with the new key.
  */
-const COUNTS_BY_NAME = /^v1\/[^/]+\/(revoked|v)\//;
+const TRUSTED_IF_SIGNED = /^v1\/[^/]+\/(revoked|v)\//;
 /** The placeholder for any other record that fails authentication in the old store. */
 const UNREADABLE = Buffer.from("This record was damaged in the former store.");
 
@@ -81,7 +81,7 @@ export class StoreCopy {
       return UNREADABLE;
     });
     if (bytes === undefined) return; // It was pruned meanwhile.
-    if (bytes === UNREADABLE && COUNTS_BY_NAME.test(key)) return;
+    if (bytes === UNREADABLE && TRUSTED_IF_SIGNED.test(key)) return;
     const [id, cluster = ""] = [manifestIdOf(key), clusterOfKey(key)];
     if (id !== undefined && bytes !== UNREADABLE) {
       await forEachConcurrent(this.#chunksIn(cluster, id, bytes, key), CHUNKS_AT_ONCE, async (chunk) => {

@@ -38,8 +38,8 @@ export async function fetchContent(
   try {
     let done = 0;
     const present = (await file.stat()).size;
-    await forEachConcurrent(placed(content.chunks), DEFAULT_LIMITS.concurrency, async ({ chunk, position }) => {
-      if (position + chunk.bytes > present || !(await isThere(file, chunk, position))) {
+    await forEachConcurrent(withPositions(content.chunks), DEFAULT_LIMITS.concurrency, async ({ chunk, position }) => {
+      if (position + chunk.bytes > present || !(await isAlreadyDownloaded(file, chunk, position))) {
         await writeAll(file, await fetchChunk(objects, cluster, chunk, unpack), position);
         // Sync each chunk. Otherwise the kernel would flush the whole file at once later, and delay other processes'
         // writes.
@@ -59,7 +59,11 @@ export async function fetchContent(
   throw damageError(damaged(manifestKey(cluster, manifest.id), `content of sha256 ${content.sha256}`, `sha256 ${got}`));
 }
 
-async function isThere(file: FileHandle, { id, bytes }: ChunkDescription, position: number): Promise<boolean> {
+async function isAlreadyDownloaded(
+  file: FileHandle,
+  { id, bytes }: ChunkDescription,
+  position: number,
+): Promise<boolean> {
   const { buffer, bytesRead } = await file.read(Buffer.allocUnsafeSlow(bytes), 0, bytes, position);
   return bytesRead === bytes && sha256Hex(buffer) === id;
 }
@@ -75,7 +79,7 @@ async function fetchChunk(
   throw damageError(must(finding, "what is wrong with the chunk"));
 }
 
-function placed(chunks: readonly ChunkDescription[]): { chunk: ChunkDescription; position: number }[] {
+function withPositions(chunks: readonly ChunkDescription[]): { chunk: ChunkDescription; position: number }[] {
   let end = 0;
   return chunks.map((chunk) => {
     const position = end;

@@ -91,28 +91,28 @@ async function restoreWhole(restore: RestoreDataDir): Promise<Restored> {
   const dataDir = resolve(restore.dataDir);
   const quarantine = `${dataDir}.${restore.quarantineName}`;
   const total = chainBytes(chain);
-  const tell = (phase: "prepare" | "sync" | "quarantine" | "publish" | "done"): void =>
+  const report = (phase: "prepare" | "sync" | "quarantine" | "publish" | "done"): void =>
     onProgress({ phase, done: total, total });
 
   const completed = await completeRestore(dataDir);
   if (completed === manifest.id && isDone(join(dataDir, DATABASE_FILE)))
     return { quarantine: await pathIfThere(quarantine) };
-  await refuseUnlessFree(dataDir, quarantine, replace);
+  await assertReplaceable(dataDir, quarantine, replace);
   const building = `${dataDir}${BUILDING}${manifest.id}`;
   const ready = `${dataDir}${READY}${manifest.id}`;
   await discardLeftovers(dataDir, building);
   await assertDiskSpace(building, total - (await bytesIn(building)));
   await makeDirectory(building);
-  await build(restore, building, tell);
-  await refuseUnlessFree(dataDir, quarantine, replace);
+  await build(restore, building, report);
+  await assertReplaceable(dataDir, quarantine, replace);
   await move(building, ready);
-  tell("quarantine");
-  const isOld = (await namesIn(dataDir)).length > 0;
-  if (isOld) await move(dataDir, quarantine);
-  tell("publish");
+  report("quarantine");
+  const hasOldData = (await namesIn(dataDir)).length > 0;
+  if (hasOldData) await move(dataDir, quarantine);
+  report("publish");
   await move(ready, dataDir);
-  tell("done");
-  return { quarantine: isOld ? quarantine : undefined };
+  report("done");
+  return { quarantine: hasOldData ? quarantine : undefined };
 }
 
 /**
@@ -140,7 +140,7 @@ export async function quarantineDataDir(
 ): Promise<string> {
   const place = resolve(dataDir);
   const quarantine = `${place}.${quarantineName}`;
-  await refuseUnlessFree(place, quarantine, true);
+  await assertReplaceable(place, quarantine, true);
   await removeTree(place + ANEW); // An interrupted call left it.
   await makeDirectory(place + ANEW);
   for (const name of keep) await unlessAbsent(copyFile(join(place, name), join(place + ANEW, name)));
@@ -150,7 +150,7 @@ export async function quarantineDataDir(
   return quarantine;
 }
 
-async function refuseUnlessFree(dataDir: string, quarantine: string, replace: boolean): Promise<void> {
+async function assertReplaceable(dataDir: string, quarantine: string, replace: boolean): Promise<void> {
   const present = (await namesIn(dataDir)).filter((name) => name !== LOCK_FILE);
   if (present.length === 0) return;
   if (!replace) {
@@ -174,7 +174,7 @@ async function refuseUnlessFree(dataDir: string, quarantine: string, replace: bo
 async function build(
   restore: RestoreDataDir,
   building: string,
-  tell: (phase: "prepare" | "sync") => void,
+  report: (phase: "prepare" | "sync") => void,
 ): Promise<void> {
   const { prepare } = restore;
   const image = join(building, DATABASE_FILE);
@@ -184,32 +184,32 @@ async function build(
   }
   try {
     const deltas = await fetchChain(restore, building);
-    tell("prepare");
+    report("prepare");
     await writeFile(join(building, ALTERED), "");
     await syncPath(building); // The marker file must reach the disk before any change to the image does.
     await prepare(image, deltas);
     for (const { path } of deltas) await unlink(path);
     await unlink(join(building, ALTERED));
-    tell("sync");
+    report("sync");
     await syncTree(building);
   } catch (thrown) {
     const error = asAppError(thrown, "store-failed");
-    const isToContinue = !isDamage(error) && !(await exists(join(building, ALTERED)));
-    if (!isToContinue) await removeTree(building);
+    const isResumable = !isDamage(error) && !(await exists(join(building, ALTERED)));
+    if (!isResumable) await removeTree(building);
     throw error;
   }
 }
 
 /** Writes the base as the database, and the deltas beside it. */
 async function fetchChain(restore: RestoreDataDir, building: string): Promise<FetchedDelta[]> {
-  const { objects, chain, unpack, onProgress: tell = ignoreProgress } = restore;
+  const { objects, chain, unpack, onProgress: report = ignoreProgress } = restore;
   const total = chainBytes(chain);
   const deltas: FetchedDelta[] = [];
   let before = 0;
   for (const [index, manifest] of chain.entries()) {
     const path = join(building, index === 0 ? DATABASE_FILE : `delta-${index}`);
     const done = before;
-    const onProgress: OnProgress = (at) => tell({ phase: at.phase, done: done + at.done, total });
+    const onProgress: OnProgress = (at) => report({ phase: at.phase, done: done + at.done, total });
     try {
       await fetchContent(objects, manifest, path, { onProgress, unpack });
     } catch (thrown) {
@@ -226,11 +226,11 @@ export function chainBytes(chain: readonly Manifest[]): number {
   return chain.reduce((sum, { content }) => sum + content.bytes, 0);
 }
 
-async function discardLeftovers(dataDir: string, but: string): Promise<void> {
+async function discardLeftovers(dataDir: string, except: string): Promise<void> {
   for (const infix of [BUILDING, READY]) {
     for (const id of await leftovers(dataDir, infix)) {
       const path = `${dataDir}${infix}${id}`;
-      if (path !== but) await removeTree(path);
+      if (path !== except) await removeTree(path);
     }
   }
 }

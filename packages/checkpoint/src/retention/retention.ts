@@ -63,7 +63,7 @@ export function decideRetention(facts: RetentionFacts, policy: RetentionPolicy):
     if (level !== "base" && asOfMs - takenAtMs <= policy.deltaMs[level])
       keep(id, `a ${level} within its retention period`);
   }
-  keepChains(facts.stored, whyById);
+  keepAncestors(facts.stored, whyById);
   const verdicts = all.map(({ id, level }) => ({ id, why: whyById.get(id), gone: whyGone(level, facts, id) }));
   return {
     asOfMs,
@@ -95,9 +95,9 @@ function keepBases(
   keep(newest?.id, "the newest verified base");
   for (const { id } of bases.slice(0, newest === undefined ? bases.length : bases.indexOf(newest)))
     keep(id, "newer than any verified base");
-  keepFirstOf(verified, policy.daily, dayOf, "daily", keep);
-  keepFirstOf(verified, policy.weekly, weekOf, "weekly", keep);
-  keepFirstOf(verified, policy.monthly, monthOf, "monthly", keep);
+  keepNewestPerPeriod(verified, policy.daily, dayOf, "daily", keep);
+  keepNewestPerPeriod(verified, policy.weekly, weekOf, "weekly", keep);
+  keepNewestPerPeriod(verified, policy.monthly, monthOf, "monthly", keep);
   for (const { id } of verified.slice(0, policy.verifiedMin)) keep(id, `one of ${policy.verifiedMin} verified bases`);
   keep(
     verified.find((it) => newest !== undefined && dayOf(it) !== dayOf(newest))?.id,
@@ -107,7 +107,7 @@ function keepBases(
   for (const { id } of bases) keep(id, `there are fewer than ${policy.verifiedMin} verified bases`);
 }
 
-function keepFirstOf(
+function keepNewestPerPeriod(
   newestFirst: readonly StoredCheckpoint[],
   periods: number,
   periodOf: (it: StoredCheckpoint) => number,
@@ -123,7 +123,7 @@ function keepFirstOf(
   }
 }
 
-function keepChains(stored: readonly StoredCheckpoint[], whyById: Map<string, string>): void {
+function keepAncestors(stored: readonly StoredCheckpoint[], whyById: Map<string, string>): void {
   const byId = new Map(stored.map((it) => [it.id, it]));
   for (const id of [...whyById.keys()]) {
     let parent = byId.get(id)?.parent ?? undefined;

@@ -17,7 +17,7 @@ import { yieldingSlices } from "../yielding-slices.js";
 import type { Attempt } from "./retries.js";
 import { CorruptError, nameOf, NotS3Error, statusOf, TruncatedError } from "./s3-error.js";
 import type { S3Limits } from "./s3-limits.js";
-import type { S3Place } from "./s3-url.js";
+import type { S3Location } from "./s3-url.js";
 import { s3Sdk } from "./sdk.js";
 
 /** One page of a listing. `next` is the token for the following page, if there is one. */
@@ -62,10 +62,10 @@ const ARCHIVES = new Set(["GLACIER", "DEEP_ARCHIVE"]);
 export class S3Bucket {
   readonly #sdk = s3Sdk();
   readonly #client: S3Client;
-  readonly #place: S3Place;
+  readonly #place: S3Location;
   readonly #limits: S3Limits;
 
-  constructor(client: S3Client, place: S3Place, limits: S3Limits) {
+  constructor(client: S3Client, place: S3Location, limits: S3Limits) {
     this.#client = client;
     this.#place = place;
     this.#limits = limits;
@@ -91,7 +91,7 @@ export class S3Bucket {
     for await (const slice of yieldingSlices(body)) hash.update(slice);
     const digest = hash.digest();
     const request = {
-      ...this.#named(key),
+      ...this.#locationOf(key),
       Body: body,
       ContentMD5: digest.toString("base64"),
       ...(this.#place.isCreateOnly && { IfNoneMatch: "*" }),
@@ -123,17 +123,17 @@ export class S3Bucket {
    */
   async head(key: string, send: Send): Promise<ObjectFacts | undefined> {
     const first = await send(async (signal) =>
-      this.#facts(key, signal).catch((error: unknown) => {
+      this.#headObject(key, signal).catch((error: unknown) => {
         if (![400, 403, 404].includes(statusOf(error) ?? 0)) throw error;
         return statusOf(error) === 404 ? "missing" : "refused";
       }),
     );
     if (typeof first !== "string") return first;
-    const listed = await this.#listed(key, send);
+    const listed = await this.#findByListing(key, send);
     if (listed === undefined) return undefined;
     // The object exists. Either another writer has just created it, or access really is denied, and a second HEAD fails
     // too.
-    if (first === "refused") return send(async (signal) => this.#facts(key, signal));
+    if (first === "refused") return send(async (signal) => this.#headObject(key, signal));
     return { bytes: listed.bytes, modifiedAtMs: listed.modifiedAtMs };
   }
 
@@ -157,7 +157,7 @@ export class S3Bucket {
 
   async delete(key: string, abortSignal: AbortSignal): Promise<void> {
     try {
-      await this.#client.send(new this.#sdk.DeleteObjectCommand(this.#named(key)), { abortSignal });
+      await this.#client.send(new this.#sdk.DeleteObjectCommand(this.#locationOf(key)), { abortSignal });
     } catch (error) {
       // Google returns NoSuchKey where S3 reports success, for example on a retry after a lost response.
       if (nameOf(error) !== "NoSuchKey") throw error;
@@ -182,7 +182,7 @@ export class S3Bucket {
       }),
     );
     if (first !== "denied") return first;
-    if ((await this.#listed(key, send)) === undefined) return undefined;
+    if ((await this.#findByListing(key, send)) === undefined) return undefined;
     return send(async (signal) => this.#read(key, signal));
   }
 
@@ -190,7 +190,7 @@ export class S3Bucket {
    * Looks up one key with LIST. The first result is enough, because a key sorts before all longer keys that start with
    * it. An empty page that has a continuation token does not prove that the key is missing.
    */
-  async #listed(key: string, send: Send): Promise<StoredObject | undefined> {
+  async #findByListing(key: string, send: Send): Promise<StoredObject | undefined> {
     for (let from: string | undefined; ;) {
       const range = { from, most: 1 };
       const { objects, next } = await send(async (signal) => this.list(key, range, signal));
@@ -201,7 +201,7 @@ export class S3Bucket {
 
   async #read(key: string, abortSignal: AbortSignal): Promise<ReadObject | undefined> {
     try {
-      const reply = await this.#client.send(new this.#sdk.GetObjectCommand(this.#named(key)), { abortSignal });
+      const reply = await this.#client.send(new this.#sdk.GetObjectCommand(this.#locationOf(key)), { abortSignal });
       return { bytes: await this.#readBody(reply, abortSignal), writeId: reply.Metadata?.[WRITE_ID] };
     } catch (error) {
       if (nameOf(error) === "NoSuchKey") return undefined;
@@ -209,8 +209,8 @@ export class S3Bucket {
     }
   }
 
-  async #facts(key: string, abortSignal: AbortSignal): Promise<ObjectFacts> {
-    const reply = await this.#client.send(new this.#sdk.HeadObjectCommand(this.#named(key)), { abortSignal });
+  async #headObject(key: string, abortSignal: AbortSignal): Promise<ObjectFacts> {
+    const reply = await this.#client.send(new this.#sdk.HeadObjectCommand(this.#locationOf(key)), { abortSignal });
     const { ContentLength: bytes, LastModified, ETag } = reply;
     if (bytes === undefined || LastModified === undefined || ETag === undefined) {
       throw new NotS3Error("the reply has no length, time or tag");
@@ -246,7 +246,7 @@ export class S3Bucket {
     return bytes;
   }
 
-  #named(key: string): { Bucket: string; Key: string } {
+  #locationOf(key: string): { Bucket: string; Key: string } {
     return { Bucket: this.#place.bucket, Key: this.#place.prefix + key };
   }
 }

@@ -5,13 +5,13 @@
 import { AppError } from "@patina/base";
 
 export class ConcurrencyLimit {
-  readonly #width: number;
+  readonly #runningMax: number;
   readonly #waitingMax: number;
   readonly #waiting: (() => void)[] = [];
   #running = 0;
 
-  constructor(width: number, waitingMax: number) {
-    this.#width = width;
+  constructor(runningMax: number, waitingMax: number) {
+    this.#runningMax = runningMax;
     this.#waitingMax = waitingMax;
   }
 
@@ -28,7 +28,7 @@ export class ConcurrencyLimit {
   }
 
   async #enter(): Promise<void> {
-    if (this.#running < this.#width) {
+    if (this.#running < this.#runningMax) {
       this.#running++;
       return;
     }

@@ -48,7 +48,7 @@ export class CreateOnlyCheck {
       this.#result = { fault: undefined };
       return;
     }
-    this.#result = { fault: this.#overwrites(await this.#likelyCause()) };
+    this.#result = { fault: this.#overwriteError(await this.#likelyCause()) };
   }
 
   /**
@@ -62,7 +62,7 @@ export class CreateOnlyCheck {
     return isVersioned ? ". The likely cause is the bucket's versioning, which makes Ceph ignore that header" : "";
   }
 
-  #overwrites(cause: string): AppError {
+  #overwriteError(cause: string): AppError {
     const accepting = withSettings(this.#url, { create_only: "0" });
     return new AppError(
       "object-store-not-create-only",

@@ -12,7 +12,7 @@ import { type HostSettings, isLoopback } from "@patina/system";
  */
 export function proxyFor(host: string, port: number, settings: HostSettings): URL | undefined {
   const proxy = readProxy(variable("https_proxy", settings)?.value ?? "");
-  return typeof proxy === "string" || isExcepted(host, port, settings) ? undefined : proxy;
+  return typeof proxy === "string" || bypassesProxy(host, port, settings) ? undefined : proxy;
 }
 
 /**
@@ -22,10 +22,10 @@ export function proxyFor(host: string, port: number, settings: HostSettings): UR
 export function whyIgnored({ protocol, hostname, port }: URL, settings: HostSettings): string | undefined {
   const isHttps = protocol === "https:";
   const host = hostname.replace(/^\[|\]$/g, "");
-  const own = variable(isHttps ? "https_proxy" : "http_proxy", settings);
-  const named = own ?? variable("all_proxy", settings);
-  if (named === undefined || isExcepted(host, Number(port || (isHttps ? 443 : 80)), settings)) return undefined;
-  const read = own === undefined ? "only HTTPS_PROXY is read. Set that" : readProxy(own.value);
+  const forProtocol = variable(isHttps ? "https_proxy" : "http_proxy", settings);
+  const named = forProtocol ?? variable("all_proxy", settings);
+  if (named === undefined || bypassesProxy(host, Number(port || (isHttps ? 443 : 80)), settings)) return undefined;
+  const read = forProtocol === undefined ? "only HTTPS_PROXY is read. Set that" : readProxy(forProtocol.value);
   const why = isHttps ? read : "an http:// endpoint never uses a proxy. Use https:// and HTTPS_PROXY";
   if (typeof why !== "string") return undefined;
   return `${named.name} is ignored, and the store is dialled directly: ${why}, or add ${host} to NO_PROXY if it needs no proxy`;
@@ -68,7 +68,7 @@ function escaped(part: string): string {
   });
 }
 
-function isExcepted(host: string, port: number, settings: HostSettings): boolean {
+function bypassesProxy(host: string, port: number, settings: HostSettings): boolean {
   const name = host.toLowerCase().replace(/\.$/, "");
   const exceptions = (variable("no_proxy", settings)?.value ?? "").toLowerCase().split(/[\s,]+/);
   return isLoopback(name) || exceptions.some((entry) => covers(entry, name, port));

@@ -8,7 +8,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { AppError } from "@patina/base";
 import { isOutage } from "../store-failure.js";
-import { isClosedConnection, isMishap } from "./s3-error.js";
+import { isClosedConnection, isOneOffFailure } from "./s3-error.js";
 import type { S3Limits } from "./s3-limits.js";
 
 const FIRST_PAUSE_MS = 100;
@@ -37,7 +37,7 @@ export class Retries {
   /** Calls `attempt` until it succeeds or the retries are used up, and then throws the last attempt's error. */
   async run<T>(attempt: Attempt<T>, explain: Explain, attemptMs = this.#limits.attemptMs): Promise<T> {
     const { attempts, outageMs } = this.#limits;
-    let patience: AbortSignal | undefined;
+    let outageDeadline: AbortSignal | undefined;
     let earlier: unknown;
     for (let count = 1; ; count++) {
       try {
@@ -47,13 +47,13 @@ export class Retries {
       } catch (thrown) {
         const error = explain(thrown, earlier);
         earlier = thrown;
-        const isDown = isOutage(error) && !isMishap(thrown);
-        if (!isDown && !isMishap(thrown)) throw error;
+        const isDown = isOutage(error) && !isOneOffFailure(thrown);
+        if (!isDown && !isOneOffFailure(thrown)) throw error;
         // The server may close a keep-alive connection at any time, so allow one retry even if retries are turned off.
         const attemptsMax = this.#hasWorked && isClosedConnection(thrown) ? Math.max(attempts, 2) : attempts;
-        patience ??= AbortSignal.timeout(outageMs);
+        outageDeadline ??= AbortSignal.timeout(outageMs);
         // The outage has lasted too long. Later requests, such as those that clean up, must not each wait for it again.
-        if (isDown && patience.aborted) this.#hasWorked = false;
+        if (isDown && outageDeadline.aborted) this.#hasWorked = false;
         const waitsForRecovery = isDown && this.#hasWorked;
         if (count >= attemptsMax && !waitsForRecovery) throw error;
       }

@@ -6,9 +6,9 @@
 import type { S3Client } from "@aws-sdk/client-s3";
 import { NotS3Error } from "./s3-error.js";
 import type { S3Limits } from "./s3-limits.js";
-import type { S3Place } from "./s3-url.js";
+import type { S3Location } from "./s3-url.js";
 import { s3Sdk } from "./sdk.js";
-import { StoreAgent } from "./store-agent.js";
+import { S3HttpsAgent } from "./s3-https-agent.js";
 
 /** The facts that are extracted from every response. */
 export interface ReplyFacts {
@@ -27,7 +27,7 @@ const READS_FILES_AGAIN = { ignoreCache: true };
  * An `idleMs` of 0 disables the idle timeout. Pass `credentials` to share those of another client for the same store.
  */
 export function createS3Client(
-  place: S3Place,
+  place: S3Location,
   limits: S3Limits,
   onReply: (facts: ReplyFacts) => void,
   credentials?: S3Client["config"]["credentials"],
@@ -49,7 +49,7 @@ export function createS3Client(
       connectionTimeout: limits.connectMs,
       socketTimeout: limits.idleMs,
       httpAgent: { keepAlive: true, maxSockets: limits.concurrency },
-      httpsAgent: new StoreAgent(limits),
+      httpsAgent: new S3HttpsAgent(limits),
     },
   });
   client.middlewareStack.add(
@@ -65,7 +65,7 @@ export function createS3Client(
 }
 
 /** Servers other than AWS rarely have regions, but the signature needs one. For AWS, the SDK finds it in its configuration. */
-function regionOf({ region, endpoint }: S3Place): { region?: string } {
+function regionOf({ region, endpoint }: S3Location): { region?: string } {
   if (region !== undefined) return { region };
   return endpoint === undefined ? {} : { region: "us-east-1" };
 }

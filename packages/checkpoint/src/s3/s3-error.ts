@@ -257,16 +257,16 @@ export function s3Error(
   if (thrown instanceof AppError) return thrown;
   const remedy = remedyOf(thrown);
   const skew = remedy?.code === "object-store-clock" ? skewMs : undefined;
-  const what = remedy === undefined ? messageOf(thrown) : `${remedy.what} (${saidBy(thrown)})`;
+  const what = remedy === undefined ? messageOf(thrown) : `${remedy.what} (${originalMessage(thrown)})`;
   const { Endpoint: host } = (thrown ?? {}) as { Endpoint?: unknown };
   const elsewhere = typeof host === "string" ? `; the store names ${host}` : "";
-  const by = skew === undefined ? elsewhere : `, by ${(skew / 1000).toFixed(0)} s`;
+  const suffix = skew === undefined ? elsewhere : `, by ${(skew / 1000).toFixed(0)} s`;
   const isUnreached = ignoredProxy !== undefined && (remedy === UNREACHABLE || remedy === TIMEOUT);
   const hint = isUnreached ? `${ignoredProxy}.` : (remedy?.hint ?? "Run `patina checkpoint doctor` on the store.");
   const failure = remedy?.failure ?? failureBehind(thrown, remedy, verb === "read" ? earlier : undefined);
   return new AppError(
     remedy?.code ?? "object-store",
-    `cannot ${verb} ${key || "the objects"} in ${url}: ${what}${by}`,
+    `cannot ${verb} ${key || "the objects"} in ${url}: ${what}${suffix}`,
     {
       cause: thrown,
       hint,
@@ -291,7 +291,7 @@ function failureBehind(thrown: unknown, remedy: Remedy | undefined, earlierRead:
 }
 
 /** Whether the error affects only this attempt, so that an immediate retry may succeed. */
-export function isMishap(thrown: unknown): boolean {
+export function isOneOffFailure(thrown: unknown): boolean {
   const [remedy, status] = [remedyOf(thrown), statusOf(thrown)];
   // After a clock error, the SDK signs the next request with the store's time. AWS returns 409 to one of two concurrent
   // writes.
@@ -308,7 +308,7 @@ export function isClosedConnection(thrown: unknown): boolean {
  * Whether fresh credentials might help. That includes a plain denial, which some servers return for a deleted access
  * key.
  */
-export function isAboutKeys(thrown: unknown): boolean {
+export function isCredentialError(thrown: unknown): boolean {
   const remedy = remedyOf(thrown);
   return remedy !== undefined && [KEY_UNKNOWN, SECRET_WRONG, EXPIRED, DENIED].includes(remedy);
 }
@@ -334,7 +334,7 @@ function remedyOf(thrown: unknown): Remedy | undefined {
   return cause === undefined ? undefined : remedyOf(cause);
 }
 
-function saidBy(thrown: unknown): string {
+function originalMessage(thrown: unknown): string {
   const [firstLine = ""] = messageOf(thrown).split("\n");
   const name = nameOf(thrown);
   return firstLine === "" || firstLine === name || firstLine === "UnknownError" ? name : `${name}: ${firstLine}`;

@@ -25,8 +25,8 @@ import { type Attempt, Retries } from "./retries.js";
 import { createS3Client } from "./s3-client.js";
 import { NotS3Error, s3Error } from "./s3-error.js";
 import { DEFAULT_S3_LIMITS, type S3Limits } from "./s3-limits.js";
-import type { S3Place } from "./s3-url.js";
-import { StoreKeys } from "./store-keys.js";
+import type { S3Location } from "./s3-url.js";
+import { CredentialRefresher } from "./credential-refresher.js";
 
 /**
  * From this size on, an upload has a timeout that depends on its size, instead of the idle timeout. The kernel and
@@ -55,13 +55,13 @@ export interface S3Options {
 export class S3ObjectStore implements ObjectStore {
   readonly url: string;
   readonly client: S3Client;
-  readonly place: S3Place;
+  readonly place: S3Location;
   /** The test of If-None-Match. It is undefined if the URL has `create_only=0`. */
   readonly createOnly: CreateOnlyCheck | undefined;
   readonly #limits: S3Limits;
   readonly #bucket: S3Bucket;
   #largeUploads: S3Bucket | undefined;
-  readonly #keys: StoreKeys;
+  readonly #credentials: CredentialRefresher;
   readonly #retries: Retries;
   readonly #concurrency: ConcurrencyLimit;
   readonly #options: S3Options;
@@ -69,7 +69,7 @@ export class S3ObjectStore implements ObjectStore {
   #serverMs: number | undefined;
   #skewMs: number | undefined;
 
-  constructor(place: S3Place, options: S3Options = {}) {
+  constructor(place: S3Location, options: S3Options = {}) {
     this.place = place;
     this.url = place.url;
     this.#limits = { ...DEFAULT_S3_LIMITS, ...options.limits };
@@ -77,7 +77,7 @@ export class S3ObjectStore implements ObjectStore {
     this.#retries = new Retries(this.#limits);
     this.#options = options;
     this.client = createS3Client(place, this.#limits, ({ dateMs }) => this.#onReply(dateMs));
-    this.#keys = new StoreKeys(this.client.config.credentials, place.profile, this.#limits.keysKeptMs);
+    this.#credentials = new CredentialRefresher(this.client.config.credentials, place.profile, this.#limits.keysKeptMs);
     this.#bucket = new S3Bucket(this.client, place, this.#limits);
     const probe: Send = async (request) => this.#request("write", CREATE_ONLY_PROBE, request);
     this.createOnly = place.isCreateOnly ? new CreateOnlyCheck(this.url, this.#bucket, probe) : undefined;
@@ -160,7 +160,7 @@ export class S3ObjectStore implements ObjectStore {
     const { url, bucket } = this.place;
     const explain = (thrown: unknown, earlier: unknown): AppError =>
       s3Error(thrown, { verb, key, url, bucket, skewMs: this.#skewMs, earlier, ignoredProxy: ignoredProxy(url) });
-    const attempt: Attempt<T> = async (signal, isRepeat) => this.#keys.use(async () => work(signal, isRepeat));
+    const attempt: Attempt<T> = async (signal, isRepeat) => this.#credentials.use(async () => work(signal, isRepeat));
     return this.#concurrency.run(async () => this.#retries.run(attempt, explain, attemptMs));
   }
 

@@ -25,7 +25,7 @@ const parameters = z.strictObject({
   create_only: flag.optional(),
 });
 
-export interface S3Place {
+export interface S3Location {
   readonly url: string;
   readonly bucket: string;
   /** The prefix of all keys. It is empty or ends in a slash. */
@@ -41,7 +41,7 @@ export interface S3Place {
 const HINT = "Write s3://bucket/prefix?region=…, with endpoint=https://… for a server other than AWS.";
 
 /** Throws `object-store` with the reason. */
-export function parseS3Url(text: string): S3Place {
+export function parseS3Url(text: string): S3Location {
   const url = parseUrl(text);
   refuseCredentials(url);
   const bucket = url.hostname;

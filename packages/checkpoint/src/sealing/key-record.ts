@@ -21,7 +21,7 @@ const recordSchema = z.strictObject({
 });
 
 /** A record has 188 bytes. Larger objects are not searched for a flipped bit. */
-const MENDED_BYTES_MAX = 256;
+const REPAIRED_BYTES_MAX = 256;
 
 export interface Opened {
   readonly kind: "opened";
@@ -38,7 +38,10 @@ export interface Opened {
  * - `refused`: the ring has a key with that id, but decryption failed.
  * - `junk`: the bytes are not a key record.
  */
-export type Reading = Opened | { readonly kind: "other" | "refused"; readonly by: string } | { readonly kind: "junk" };
+export type UnwrapResult =
+  | Opened
+  | { readonly kind: "other" | "refused"; readonly by: string }
+  | { readonly kind: "junk" };
 
 /** Returns a new record of `key`, encrypted with the ring's current key. */
 export function wrapKey(key: Buffer, ring: KeyRing, entropy: Entropy): Uint8Array {
@@ -50,7 +53,7 @@ export function wrapKey(key: Buffer, ring: KeyRing, entropy: Entropy): Uint8Arra
   return canonicalBytes({ fmt: 1, mode: ring.mode, by: current.id, nonce: nonce.toString("hex"), wrapped });
 }
 
-export function readRecord(bytes: Uint8Array, ring: KeyRing): Reading {
+export function readRecord(bytes: Uint8Array, ring: KeyRing): UnwrapResult {
   const { data: record } = recordSchema.safeParse(parseJson(bytes));
   if (record === undefined) return { kind: "junk" };
   const { mode, by, nonce } = record;
@@ -71,8 +74,8 @@ export function readRecord(bytes: Uint8Array, ring: KeyRing): Reading {
  * Opens a record in which one bit has flipped, by flipping each bit in turn until the authentication tag matches. This
  * can save a store from an earlier release, which wrote only one record.
  */
-export function mendRecord(bytes: Uint8Array, ring: KeyRing): Opened | undefined {
-  if (bytes.length > MENDED_BYTES_MAX) return undefined;
+export function repairFlippedBit(bytes: Uint8Array, ring: KeyRing): Opened | undefined {
+  if (bytes.length > REPAIRED_BYTES_MAX) return undefined;
   for (const [at, byte] of bytes.entries()) {
     for (let bit = 1; bit < 256; bit *= 2) {
       const reading = readRecord(bytes.with(at, byte ^ bit), ring);

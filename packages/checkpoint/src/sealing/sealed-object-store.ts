@@ -14,19 +14,19 @@ import { AppError } from "@patina/base";
 import { damaged, damageError } from "../manifest/damage.js";
 import { CONTENT_NAMED } from "../manifest/keys.js";
 import type { ListRange, ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
-import { HeldSeal, type Sealing } from "./held-seal.js";
+import { SealCache, type SealingOptions } from "./seal-cache.js";
 import type { Seal } from "./seals.js";
 import { type KeptKey, SEALING } from "./store-key.js";
 
 export class SealedObjectStore implements ObjectStore {
   readonly url: string;
   readonly #inner: ObjectStore;
-  readonly #seal: HeldSeal;
+  readonly #seal: SealCache;
 
-  constructor(inner: ObjectStore, sealing: Sealing) {
+  constructor(inner: ObjectStore, sealing: SealingOptions) {
     this.url = inner.url;
     this.#inner = inner;
-    this.#seal = new HeldSeal(inner, sealing);
+    this.#seal = new SealCache(inner, sealing);
   }
 
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
@@ -40,7 +40,7 @@ export class SealedObjectStore implements ObjectStore {
     const seal = await this.#seal.forReading();
     const stored = seal === undefined ? undefined : await this.#inner.get(key);
     if (seal === undefined || stored === undefined || this.#isStoredPlain(key)) return stored;
-    const bytes = (await seal.open(key, stored)) ?? (await (await this.#seal.afresh())?.open(key, stored));
+    const bytes = (await seal.open(key, stored)) ?? (await (await this.#seal.reload())?.open(key, stored));
     if (bytes !== undefined) return bytes;
     // A chunk is requested by a hash from an authentic manifest, so a failure counts as damage. A record may be a
     // forgery.
@@ -83,7 +83,7 @@ export class SealedObjectStore implements ObjectStore {
   }
 
   async keepKey(): Promise<KeptKey | undefined> {
-    return this.#seal.keep();
+    return this.#seal.maintainRecords();
   }
 
   /** A signed store leaves chunks unchanged, because the hashes in the signed manifest already authenticate them. */

@@ -22,7 +22,7 @@ export interface Seal {
   open: (name: string, stored: Uint8Array) => Promise<Uint8Array | undefined>;
 }
 
-const MARK = Buffer.from("\npatina-signed:");
+const SIGNATURE_PREFIX = Buffer.from("\npatina-signed:");
 const MAGIC = Buffer.from("PTN1");
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
@@ -31,9 +31,9 @@ export function signature(storeKey: Uint8Array): Seal {
   const key = derived(storeKey, "sign");
   const sign = (name: string, bytes: Uint8Array): Buffer => {
     const mac = createHmac("sha256", key).update(name).update(Buffer.alloc(1)).update(bytes).digest("hex");
-    return Buffer.concat([MARK, Buffer.from(mac)]);
+    return Buffer.concat([SIGNATURE_PREFIX, Buffer.from(mac)]);
   };
-  const overhead = MARK.length + 64;
+  const overhead = SIGNATURE_PREFIX.length + 64;
   return {
     overhead,
     close: async (name, bytes) => Buffer.concat([bytes, sign(name, bytes)]),
@@ -75,7 +75,7 @@ export function encryption(storeKey: Uint8Array, entropy: Entropy): Seal {
  * Whether the bytes appear to be signed or encrypted. Nothing is verified, so use this only to choose an error message.
  */
 export function looksSealed(stored: Uint8Array): boolean {
-  return MAGIC.equals(stored.subarray(0, MAGIC.length)) || Buffer.from(stored).includes(MARK);
+  return MAGIC.equals(stored.subarray(0, MAGIC.length)) || Buffer.from(stored).includes(SIGNATURE_PREFIX);
 }
 
 function isAuthentic(decipher: ReturnType<typeof createDecipheriv>): boolean {

@@ -10,7 +10,7 @@
 import { AppError } from "@patina/base";
 import { CONTENT_NAMED } from "../manifest/keys.js";
 import type { ObjectStore, StoredObject } from "../object-store.js";
-import { mendRecord, type Opened, type Reading, readRecord, wrapKey } from "./key-record.js";
+import { repairFlippedBit, type Opened, type UnwrapResult, readRecord, wrapKey } from "./key-record.js";
 import type { Entropy, KeyRing } from "./key-ring.js";
 import { looksSealed } from "./seals.js";
 
@@ -24,7 +24,7 @@ const RENEWED_AFTER_MS = 4 * 86_400_000;
 /** The most records to read. Renewals produce about this many in five years. */
 const READ_MAX = 1000;
 /** If no record opens, this many of the newest are searched for a flipped bit. */
-const MENDED_MAX = 4;
+const REPAIR_TRIES_MAX = 4;
 /**
  * How many objects are sampled to tell whether a store without a usable record is sealed. A single object might be
  * damaged.
@@ -42,7 +42,7 @@ interface ReadRecord {
   readonly object: string;
   readonly modifiedAtMs: number;
   readonly bytes: Uint8Array;
-  readonly reading: Reading;
+  readonly reading: UnwrapResult;
 }
 
 export interface KeySearch {
@@ -65,9 +65,9 @@ export async function searchStoreKey(store: ObjectStore, ring: KeyRing): Promise
     if (record.reading.kind === "opened") return foundIn(record, record.reading);
     failed.push(record);
   }
-  for (const record of failed.slice(0, MENDED_MAX)) {
-    const mended = mendRecord(record.bytes, ring);
-    if (mended !== undefined) return foundIn(record, mended);
+  for (const record of failed.slice(0, REPAIR_TRIES_MAX)) {
+    const repaired = repairFlippedBit(record.bytes, ring);
+    if (repaired !== undefined) return foundIn(record, repaired);
   }
   return { found: undefined, failed };
 }
@@ -79,7 +79,7 @@ export async function searchStoreKey(store: ObjectStore, ring: KeyRing): Promise
 export async function findStoreKey(store: ObjectStore, ring: KeyRing): Promise<StoreKey | undefined> {
   const { found, failed } = await searchStoreKey(store, ring);
   if (found !== undefined) return found;
-  if (failed.length > 0) throw unopened(store, failed, ring);
+  if (failed.length > 0) throw noUsableRecordError(store, failed, ring);
   const listed = await store.list("v1/");
   if (listed.length === 0) return undefined;
   // Another process may have begun to fill the store since its records were listed.
@@ -219,7 +219,7 @@ export async function isSealed(store: ObjectStore): Promise<boolean> {
   return (await listRecords(store)).length > 0;
 }
 
-function isCurrent(reading: Reading, ring: KeyRing): boolean {
+function isCurrent(reading: UnwrapResult, ring: KeyRing): boolean {
   return reading.kind === "opened" && reading.by === ring.keys[0]?.id;
 }
 
@@ -256,7 +256,7 @@ const RECORD_LOST =
   "An agent that has run since before the loss writes the record again: do not restart it. Otherwise bring back an earlier version of the object. The key file alone does not open the store.";
 
 /** Returns the error that explains why none of the records opens. */
-export function unopened(store: ObjectStore, failed: KeySearch["failed"], ring: KeyRing): AppError {
+export function noUsableRecordError(store: ObjectStore, failed: KeySearch["failed"], ring: KeyRing): AppError {
   const idsOf = (kind: "other" | "refused"): string[] => [
     ...new Set(failed.flatMap(({ reading }) => (reading.kind === kind ? reading.by : []))),
   ];

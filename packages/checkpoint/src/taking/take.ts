@@ -41,13 +41,13 @@ export async function takeCheckpoint(take: TakeCheckpoint): Promise<Manifest> {
   const beganMs = await objects.now();
   const content = await uploadContent({ objects, cluster, path, beganMs, limits, pack: take.pack, onProgress });
   const manifest = buildManifest(cluster, facts, content);
-  await refuseLate(objects, beganMs);
-  await refuseEmptied(objects, cluster, content);
+  await assertUploadInTime(objects, beganMs);
+  await assertFirstChunkExists(objects, cluster, content);
   onProgress({ phase: "publish", done: content.bytes, total: content.bytes });
   const key = manifestKey(cluster, manifest.id);
   await publish(objects, key, manifestBytes(manifest));
   // The host may have been suspended, even for hours, after the last check of the clock.
-  await refuseLate(objects, beganMs).catch(async (late: unknown) => withdraw(objects, key, asAppError(late)));
+  await assertUploadInTime(objects, beganMs).catch(async (late: unknown) => withdraw(objects, key, asAppError(late)));
   onProgress({ phase: "done", done: content.bytes, total: content.bytes });
   return manifest;
 }
@@ -69,7 +69,7 @@ async function withdraw(objects: ObjectStore, key: string, why: AppError): Promi
  * Throws if the upload has taken too long. Pruning may by now have put its chunks on a trash list, and could delete
  * them without seeing this manifest (see `gc-timing.ts`).
  */
-async function refuseLate(objects: ObjectStore, beganMs: number): Promise<void> {
+async function assertUploadInTime(objects: ObjectStore, beganMs: number): Promise<void> {
   const tookMs = (await objects.now()) - beganMs;
   if (tookMs >= 0 && tookMs < UPLOAD_MS_MAX) return;
   throw new AppError("object-store-timeout", `the upload took ${tookMs / 1000} s by the clock of ${objects.url}`, {
@@ -81,7 +81,11 @@ async function refuseLate(objects: ObjectStore, beganMs: number): Promise<void> 
  * Checks that the first chunk still exists. If the store was emptied during a long upload, it has only the later
  * chunks.
  */
-async function refuseEmptied(objects: ObjectStore, cluster: string, { chunks }: ContentDescription): Promise<void> {
+async function assertFirstChunkExists(
+  objects: ObjectStore,
+  cluster: string,
+  { chunks }: ContentDescription,
+): Promise<void> {
   const [first, second] = chunks;
   if (first === undefined || second === undefined) return;
   const key = chunkKey(cluster, objects.contentName(first.id), first.copy ?? 0);

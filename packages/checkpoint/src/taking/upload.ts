@@ -36,7 +36,7 @@ const COPIES_A_DAY = 100;
  * Chunks up to this size are sent without checking whether they exist, because the check would cost as much as the
  * upload.
  */
-const SENT_UNASKED_BYTES_MAX = 256 << 10;
+const UNCHECKED_PUT_BYTES_MAX = 256 << 10;
 
 /** Existing chunks are reused, so this call resumes an upload that was interrupted on the same day. */
 export async function uploadContent(upload: Upload): Promise<ContentDescription> {
@@ -71,7 +71,7 @@ async function putChunk(
   for (let copy = first; copy < first + COPIES_A_DAY; copy++) {
     const key = chunkKey(cluster, objects.contentName(id), copy);
     const described = { id, bytes, stored: stored.length, codec, ...(copy === 0 ? {} : { copy }) };
-    const mayBeNew = stored.length <= SENT_UNASKED_BYTES_MAX || (await objects.head(key)) === undefined;
+    const mayBeNew = stored.length <= UNCHECKED_PUT_BYTES_MAX || (await objects.head(key)) === undefined;
     if (mayBeNew && (await objects.putIfAbsent(key, stored)) === "created") return described;
     if ((await objects.head(key))?.isArchived === true) continue; // A new checkpoint must be restorable at once.
     const whole = await intactObject(objects, key, described);

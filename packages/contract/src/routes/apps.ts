@@ -8,7 +8,7 @@ import { AFTER, amount, flag, oneOf, text, texts, whole } from "../parameters.js
 import { declare } from "../route.js";
 import { named } from "../schema.js";
 import {
-  circumstances,
+  availabilityFields,
   endpointList,
   instancesFields,
   keepAlive,
@@ -194,7 +194,7 @@ export const appRoutes = declare({
           app: z.string(),
           instances: z.array(row()).optional().describe("Absent for an app that is gone."),
           left_out: z.int().optional(),
-          ...circumstances(),
+          ...availabilityFields(),
         }),
         z.object({ synced: z.literal(true) }).describe("Every app has been sent once."),
         keepAlive(),

@@ -13,7 +13,7 @@ import { emptiedApp, hurtApps, severity } from "../shapes/health.js";
 import { strings } from "../shapes/values.js";
 
 /** The most unhealthy apps that a region lists. Beyond this, counts are shown as "at least". */
-export const HURT_APPS_MAX = 20_000;
+export const UNHEALTHY_APPS_MAX = 20_000;
 export const EMPTIED_APPS_MAX = 20_000;
 export const HEALTH_PAGE_MAX = 1000;
 /** `hurt` is an alias of `unhealthy`. */
@@ -81,7 +81,7 @@ export const healthRoutes = declare({
     query: { own: flag("Counts at this agent, instead of asking the region's coordinator.") },
     answer: named("RegionHurtApps", () =>
       z.object({
-        byCause: z.record(z.string(), strings()).describe(`Up to ${HURT_APPS_MAX} apps in all.`),
+        byCause: z.record(z.string(), strings()).describe(`Up to ${UNHEALTHY_APPS_MAX} apps in all.`),
         isWhole: z.boolean().describe("False if the list was truncated, or if the agent is still counting."),
       }),
     ),

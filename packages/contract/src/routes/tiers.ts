@@ -27,10 +27,10 @@ export const PUBLISHED_ROWS_MAX = 1000;
 /** The most agent URLs in a heartbeat. Routers send their requests for the region to these agents. */
 const APIS_MAX = 64;
 /** The most wrong index rows ("doubts" in the API) that a router may report in one request. */
-const DOUBTS_MAX = 1000;
+const WRONG_ROWS_MAX = 1000;
 const TEXT_MAX = 1024;
 
-const FROM_BORDERS = {
+const FROM_PUBLISHERS = {
   right: "member",
   guestsAt: "global",
   isSigned: true,
@@ -65,7 +65,7 @@ const indexPage = named("IndexPage", () =>
 );
 
 /** For an audit, a region's index rows are divided into parts by a hash of the app's name. */
-const OF_PARTS = {
+const PARTS_QUERY = {
   region: text("The region's name."),
   count: whole("The number of parts into which the rows are divided. It must be a power of two.", 1, INDEX_PARTS_MAX),
 };
@@ -209,8 +209,8 @@ export const tierRoutes = declare({
     guestsAt: "regional",
     isRepeatable: true,
     body: lazy(() => {
-      const doubt = z.object({ app: z.string().max(TEXT_MAX).nullable(), reason: z.string().max(TEXT_MAX) });
-      return z.object({ rows: z.array(doubt).max(DOUBTS_MAX) });
+      const wrongRow = z.object({ app: z.string().max(TEXT_MAX).nullable(), reason: z.string().max(TEXT_MAX) });
+      return z.object({ rows: z.array(wrongRow).max(WRONG_ROWS_MAX) });
     }),
     answer: named("DoubtsTaken", () =>
       z.object({ taken: z.boolean().describe("True if this agent is the publisher, and will repair the rows.") }),
@@ -219,7 +219,7 @@ export const tierRoutes = declare({
   publish: {
     at: "POST /v1/placements",
     summary: "Receives a region's signed index rows.",
-    ...FROM_BORDERS,
+    ...FROM_PUBLISHERS,
     body: lazy(() =>
       z.strictObject({
         region: z.string().regex(REGION_NAME),
@@ -239,7 +239,7 @@ export const tierRoutes = declare({
   heartbeat: {
     at: "POST /v1/regions/:region",
     summary: "Receives a region's signed heartbeat.",
-    ...FROM_BORDERS,
+    ...FROM_PUBLISHERS,
     body: lazy(() =>
       z.strictObject({
         generation: z.int().positive(),
@@ -274,7 +274,7 @@ export const tierRoutes = declare({
     summary: "Returns a checksum for each part of a region's index rows, for its publisher's audit.",
     right: "read",
     guestsAt: "global",
-    query: OF_PARTS,
+    query: PARTS_QUERY,
     answer: named("IndexSums", () =>
       z.object({ rows: z.int(), sums: z.array(z.int().nullable()).describe("Null for a part that must be read.") }),
     ),
@@ -284,7 +284,7 @@ export const tierRoutes = declare({
     summary: "Lists a region's rows and withdrawn rows in some parts of the index, in pages that may be empty.",
     right: "read",
     guestsAt: "global",
-    query: { ...OF_PARTS, wanted: text("The numbers of the parts, from 0, separated by dots."), after: AFTER },
+    query: { ...PARTS_QUERY, wanted: text("The numbers of the parts, from 0, separated by dots."), after: AFTER },
     answer: indexPage,
   },
   getIndex: {

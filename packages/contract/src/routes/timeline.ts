@@ -38,14 +38,14 @@ export const timelineRoutes = declare({
       limit: whole(`The most entries of each kind. Default: ${TIMELINE_PAGE.usual}.`, 1, TIMELINE_PAGE.max),
     },
     answer: named("Timeline", () => {
-      const lacks = z.array(z.object({ cluster: z.string(), reason: z.string() }));
+      const clusterReasons = z.array(z.object({ cluster: z.string(), reason: z.string() }));
       return z.object({
         entries: z.array(entry()),
         more: z
           .partialRecord(z.enum(TIMELINE_KINDS), z.int())
           .describe("For each kind, a lower bound on the number of earlier entries that were omitted."),
-        missing: lacks.describe("Regions that did not respond."),
-        gaps: lacks.describe("Regions whose history of app changes is incomplete for this period."),
+        missing: clusterReasons.describe("Regions that did not respond."),
+        gaps: clusterReasons.describe("Regions whose history of app changes is incomplete for this period."),
       });
     }),
   },

@@ -9,7 +9,7 @@ import { z } from "zod";
 import { amount, flag, text } from "../parameters.js";
 import { declare } from "../route.js";
 import { lazy, named } from "../schema.js";
-import { bar, moveNote, moveNoteFields } from "../shapes/placement.js";
+import { exclusion, moveNote, moveNoteFields } from "../shapes/placement.js";
 import { NEWER, row, strings } from "../shapes/values.js";
 
 export const DRAIN_WAIT_MS_MAX = 20_000;
@@ -55,7 +55,7 @@ const workerFields = () => ({
     .describe("Every host that has had this name, as this agent sees it."),
   drained: z.boolean(),
   out: z
-    .enum([...bar().options, "region-drained", "down"])
+    .enum([...exclusion().options, "region-drained", "down"])
     .nullable()
     .describe("Why its machines get no traffic."),
   avoided: z
@@ -93,11 +93,11 @@ const regionState = named("Region", () =>
 );
 
 const registrarReport = lazy(() => {
-  const words = z.string().max(TEXT_MAX);
+  const shortText = z.string().max(TEXT_MAX);
   const isFew = (failing: object): boolean => Object.keys(failing).length <= FAILING_MAX;
   return z.object({
-    failing: z.record(words, words).refine(isFew, `has more than ${FAILING_MAX} entries`).default({}),
-    problems: z.array(words).max(PROBLEMS_MAX).default([]),
+    failing: z.record(shortText, shortText).refine(isFew, `has more than ${FAILING_MAX} entries`).default({}),
+    problems: z.array(shortText).max(PROBLEMS_MAX).default([]),
   });
 });
 

@@ -12,14 +12,14 @@ import { missingRegion, placementClass, row, strings } from "./values.js";
  * A reason that keeps all of a worker's machines out of endpoint lists. `Bar` is its released name in the OpenAPI
  * document.
  */
-export const bar = named("Bar", () => z.enum(["removed", "drained", "shut-down", "evicted", "left", "renamed"]));
+export const exclusion = named("Bar", () => z.enum(["removed", "drained", "shut-down", "evicted", "left", "renamed"]));
 
 const out = named("Out", () =>
   z
     .object({
       drained: z.literal(true).optional().describe("The whole region is drained."),
       workers: z
-        .record(z.string(), bar())
+        .record(z.string(), exclusion())
         .optional()
         .describe("Workers whose machines are excluded from all endpoint lists."),
       registrars: strings()
@@ -59,7 +59,7 @@ export const moveNoteFields = () => ({
 export const moveNote = named("MoveNote", () => z.object({ ...moveNoteFields(), late: z.literal(true).optional() }));
 
 /** The fields that accompany an app's rows, and determine which of its machines may be used. */
-export const circumstances = () => ({
+export const availabilityFields = () => ({
   hosts: z
     .record(z.string(), z.record(z.string(), z.enum(["dead", "left"])))
     .optional()
@@ -96,7 +96,7 @@ const placedRegion = named("PlacedRegion", () =>
       .describe(
         "The rows lack long values or some columns, since the app is too large. `/instances` at one of its agents has them.",
       ),
-    ...circumstances(),
+    ...availabilityFields(),
     lateWorkers: strings()
       .optional()
       .describe("Workers whose writes arrive late. At `/endpoints`, `max_age` leaves out their machines."),
@@ -183,7 +183,7 @@ export const instancesFields = () => ({
     .describe("This agent has all changes of the app that are older than this. It is 0 if the agent is up to date."),
   machines: z.array(row()).describe("Started machines come first."),
   left_out: z.int().optional(),
-  ...circumstances(),
+  ...availabilityFields(),
 });
 
 export const keepAlive = named("KeepAlive", () => z.strictObject({}).describe("Keeps a quiet stream open."));

@@ -9,7 +9,7 @@ import {
   type AccessPort,
   type Caller,
   Guard,
-  type Kept,
+  type KeptTokens,
   nameIn,
   type StoredToken,
   type TokenRules,
@@ -19,19 +19,26 @@ import { AppError, isUpFor, messageOf, type NodeId, type RowWrite } from "@patin
 import { clusterFlag } from "@patina/health";
 import { type Addressee, authoritiesIn, type Credentials, hostId, portOfUrl, sharedNameOf } from "@patina/security";
 import { TOKENS } from "@patina/database";
-import { everySeconds, everySecondsAlone, isLoopback, parseAddress, type Stop, systemNow } from "@patina/system";
+import {
+  everySeconds,
+  everySecondsWithoutOverlap,
+  isLoopback,
+  parseAddress,
+  type Stop,
+  systemNow,
+} from "@patina/system";
 import type { AgentMetrics, Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.js";
 import type { DaemonConfig } from "../config/config.js";
 import { AuthoritiesWatch } from "./authorities-watch.js";
-import { EndingWatch } from "./ending-watch.js";
+import { ExpiryWatch } from "./expiry-watch.js";
 import { JoinTokens } from "./join-tokens.js";
 import { MemberIdentity } from "./member-identity.js";
 import { Revocations } from "./revocations.js";
 import { Tokens } from "./tokens.js";
 
 /** How often the table of tokens is polled. Polling finds revocations that arrived without a `changed` event. */
-const LOOK_EVERY_SECONDS = 2;
+const CHECK_EVERY_SECONDS = 2;
 /**
  * The most revoked hosts that are accepted from one other cluster. The total number of revocations is limited, so
  * another cluster could otherwise leave no room for this cluster's own.
@@ -41,7 +48,7 @@ const LEARNED_PER_CLUSTER_MAX = 2000;
 export interface AccessParts {
   readonly config: DaemonConfig;
   readonly node: NodeId;
-  readonly driver: Pick<AgentDriver, "store" | "write" | "onEvent" | "shutOut" | "isShutOut" | "members">;
+  readonly driver: Pick<AgentDriver, "database" | "write" | "onEvent" | "shutOut" | "isShutOut" | "members">;
   /** This member's certificate, and a way to subscribe to its renewals. Undefined if the cluster uses plaintext. */
   readonly security:
     | { readonly credentials: Credentials; follow(onRenewed: (credentials: Credentials) => void): void }
@@ -53,7 +60,7 @@ export interface AccessParts {
 export class Access implements AccessPort {
   readonly tokens: Tokens;
   readonly joinTokens: JoinTokens;
-  readonly endings: EndingWatch;
+  readonly endings: ExpiryWatch;
   readonly revocations: Revocations;
   readonly guard: Guard;
   readonly #host: string;
@@ -61,9 +68,9 @@ export class Access implements AccessPort {
   readonly #parts: AccessParts;
   readonly #authorities: AuthoritiesWatch;
   /** Caches this cluster's parsed CA certificates, together with the PEM text that they were parsed from. */
-  #own: { readonly ca: string; readonly certificates: ReturnType<typeof authoritiesIn> } | undefined;
+  #ownCaCache: { readonly ca: string; readonly certificates: ReturnType<typeof authoritiesIn> } | undefined;
 
-  #release = (): void => undefined;
+  #releaseIdentity = (): void => undefined;
 
   private constructor(parts: AccessParts, authorities: AuthoritiesWatch) {
     this.#parts = parts;
@@ -71,8 +78,8 @@ export class Access implements AccessPort {
     const { config, driver, metrics, log } = parts;
     const { access = "open", signed_operators: needsGrants } = config.api;
     const { name: cluster } = config.cluster;
-    const { store } = driver;
-    const revocations = (this.revocations = new Revocations(store));
+    const { database } = driver;
+    const revocations = (this.revocations = new Revocations(database));
     const rules: TokenRules = {
       cluster,
       needsGrants,
@@ -82,15 +89,15 @@ export class Access implements AccessPort {
     };
     this.#host = hostId(cluster, parts.node);
     const host = { id: this.#host, name: parts.node.slice(0, 8) };
-    const table = { store, rules, commit: async (rows: readonly RowWrite[]) => this.#commit(rows) };
+    const table = { database, rules, commit: async (rows: readonly RowWrite[]) => this.#commit(rows) };
     const joinTokens = (this.joinTokens = new JoinTokens(table));
     const isJoinToken = (id: string): boolean => joinTokens.list().some((it) => it.id === id);
     const tokens = (this.tokens = new Tokens({ ...table, revocations, host, isJoinToken }));
     const members = (): number => driver.members().filter(({ state }) => isUpFor("work", state)).length;
-    const endings = (this.endings = new EndingWatch({ ...table, tokens, joinTokens, members }));
+    const endings = (this.endings = new ExpiryWatch({ ...table, tokens, joinTokens, members }));
     const onError = (err: unknown): void => log.debug({ err }, "cannot record which credentials are in use");
-    this.#stops.push(everySecondsAlone(LOOK_EVERY_SECONDS, async () => endings.look().catch(onError)));
-    this.#followRevocations();
+    this.#stops.push(everySecondsWithoutOverlap(CHECK_EVERY_SECONDS, async () => endings.update().catch(onError)));
+    this.#watchRevocations();
     this.guard = new Guard({
       ...rules,
       mode: access,
@@ -148,8 +155,8 @@ export class Access implements AccessPort {
     );
   }
 
-  async revoke(id: string, by: Caller, kept?: Kept): Promise<readonly StoredToken[]> {
-    return this.tokens.end(id, by, kept);
+  async revoke(id: string, by: Caller, kept?: KeptTokens): Promise<readonly StoredToken[]> {
+    return this.tokens.revokeCredential(id, by, kept);
   }
 
   /** Records the hosts that another cluster has revoked. Throws `too-many` if that cluster exceeds its limit. */
@@ -163,7 +170,7 @@ export class Access implements AccessPort {
         },
       );
     }
-    const rows = this.revocations.adding(
+    const rows = this.revocations.rowsToRevoke(
       nodes.map((node) => hostId(cluster, node)),
       by,
     );
@@ -175,17 +182,17 @@ export class Access implements AccessPort {
     const { security } = this.#parts;
     if (security === undefined) return;
     const others = (): string => this.#authorities.texts;
-    this.#release = useIdentity(new MemberIdentity(() => security.credentials, others));
+    this.#releaseIdentity = useIdentity(new MemberIdentity(() => security.credentials, others));
   }
 
   close(): void {
-    this.#release();
+    this.#releaseIdentity();
     this.#authorities.close();
     for (const stop of this.#stops) stop();
   }
 
   /** Keeps revoked hosts disconnected, and refreshes the cached tokens and revocations when their table changes. */
-  #followRevocations(): void {
+  #watchRevocations(): void {
     const { config, driver, log } = this.#parts;
     const { revocations } = this;
     const shutOut = (): void => driver.shutOut(revocations.hostsOf(config.cluster.name));
@@ -193,18 +200,21 @@ export class Access implements AccessPort {
     shutOut();
     driver.onEvent((event) => {
       if (event.kind !== "changed" || !event.rows.some(({ table }) => table === TOKENS.table)) return;
-      this.tokens.outdate();
-      this.endings.outdate();
+      this.tokens.invalidate();
+      this.endings.invalidate();
       revocations.reload();
     });
     // A revoked host no longer receives changes, so it writes its own revocation once a peer has rejected it as
     // revoked.
-    const look = async (): Promise<void> => {
-      const missing = [...revocations.look(), ...revocations.adding(driver.isShutOut ? [this.#host] : [], "a peer")];
+    const writeMissing = async (): Promise<void> => {
+      const missing = [
+        ...revocations.findMissingRows(),
+        ...revocations.rowsToRevoke(driver.isShutOut ? [this.#host] : [], "a peer"),
+      ];
       if (missing.length > 0) await this.#commit(missing);
     };
     const onError = (thrown: unknown): void => log.warn({ error: messageOf(thrown) }, "cannot save the revocations");
-    this.#stops.push(everySeconds(LOOK_EVERY_SECONDS, () => void look().catch(onError)));
+    this.#stops.push(everySeconds(CHECK_EVERY_SECONDS, () => void writeMissing().catch(onError)));
   }
 
   async #commit(rows: readonly RowWrite[]): Promise<void> {
@@ -215,8 +225,8 @@ export class Access implements AccessPort {
   #ownAuthorities(): ReturnType<typeof authoritiesIn> {
     const { ca } = this.#parts.security?.credentials ?? {};
     if (ca === undefined) return [];
-    if (this.#own?.ca !== ca) this.#own = { ca, certificates: authoritiesIn({ ca }) };
-    return this.#own.certificates;
+    if (this.#ownCaCache?.ca !== ca) this.#ownCaCache = { ca, certificates: authoritiesIn({ ca }) };
+    return this.#ownCaCache.certificates;
   }
 }
 

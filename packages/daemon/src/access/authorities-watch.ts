@@ -8,10 +8,10 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "@patina/base";
 import { type Authorities, readAuthorities } from "@patina/security";
-import { everySecondsAlone, fileMark, type Stop } from "@patina/system";
+import { everySecondsWithoutOverlap, fileFingerprint, type Stop } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 
-const LOOK_EVERY_SECONDS = 2;
+const CHECK_EVERY_SECONDS = 2;
 
 export class AuthoritiesWatch {
   readonly #dir: string | undefined;
@@ -20,8 +20,8 @@ export class AuthoritiesWatch {
   #texts = "";
   #fault: string | undefined;
   /** The directory's fingerprint at the last read. It is undefined after a failed read, so that the read is retried. */
-  #mark: string | undefined;
-  #stopLooking: Stop | undefined;
+  #fingerprint: string | undefined;
+  #stopChecking: Stop | undefined;
 
   private constructor(dir: string | undefined, log: Logger) {
     this.#dir = dir;
@@ -33,8 +33,9 @@ export class AuthoritiesWatch {
    */
   static async open(dir: string | undefined, log: Logger): Promise<AuthoritiesWatch> {
     const watch = new AuthoritiesWatch(dir, log);
-    await watch.#look();
-    if (dir !== undefined) watch.#stopLooking = everySecondsAlone(LOOK_EVERY_SECONDS, async () => watch.#look());
+    await watch.#reloadIfChanged();
+    if (dir !== undefined)
+      watch.#stopChecking = everySecondsWithoutOverlap(CHECK_EVERY_SECONDS, async () => watch.#reloadIfChanged());
     return watch;
   }
 
@@ -53,26 +54,26 @@ export class AuthoritiesWatch {
   }
 
   close(): void {
-    this.#stopLooking?.();
+    this.#stopChecking?.();
   }
 
-  async #look(): Promise<void> {
+  async #reloadIfChanged(): Promise<void> {
     if (this.#dir === undefined) return;
-    const mark = markOf(this.#dir);
-    if (mark !== undefined && mark === this.#mark) return;
+    const fingerprint = fingerprintOf(this.#dir);
+    if (fingerprint !== undefined && fingerprint === this.#fingerprint) return;
     try {
       const { authorities, problems } = await readAuthorities(this.#dir, this.#authorities);
       this.#authorities = authorities;
       this.#texts = [...authorities.values()].flat().map(String).join("");
       const [problem] = problems.values();
-      this.#tell(problem);
+      this.#setFault(problem);
     } catch (thrown) {
-      this.#tell(messageOf(thrown));
+      this.#setFault(messageOf(thrown));
     }
-    this.#mark = this.#fault === undefined ? mark : undefined;
+    this.#fingerprint = this.#fault === undefined ? fingerprint : undefined;
   }
 
-  #tell(problem: string | undefined): void {
+  #setFault(problem: string | undefined): void {
     if (problem !== undefined && problem !== this.#fault) this.#log.warn({ problem }, "cannot read api.authorities");
     this.#fault = problem;
   }
@@ -82,10 +83,10 @@ export class AuthoritiesWatch {
  * Returns a text that changes whenever a file in the directory changes. Returns undefined if a file is inaccessible;
  * the caller then tries to read the files, which produces the error message.
  */
-function markOf(dir: string): string | undefined {
+function fingerprintOf(dir: string): string | undefined {
   try {
     return readdirSync(dir)
-      .map((name) => `${name}:${fileMark(join(dir, name))}`)
+      .map((name) => `${name}:${fileFingerprint(join(dir, name))}`)
       .join();
   } catch {
     return undefined;

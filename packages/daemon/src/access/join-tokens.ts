@@ -12,7 +12,7 @@ import {
   recordDeletion,
   recordRow,
   recordsById,
-  type SqliteStore,
+  type ReplicatedDatabase,
 } from "@patina/database";
 import { extensionFor, type WantedExtension } from "./extending.js";
 import { extensionDeletions, extensionRows, readExtension } from "./token-rows.js";
@@ -26,7 +26,7 @@ const RECORDS_MAX = 1000;
 type JoinRecord = DetailsOf<typeof JOIN>;
 
 export interface JoinTokensParts {
-  readonly store: Pick<SqliteStore, "read">;
+  readonly database: Pick<ReplicatedDatabase, "read">;
   readonly commit: (rows: readonly RowWrite[]) => Promise<void>;
   readonly rules: TokenRules;
 }
@@ -65,22 +65,23 @@ export class JoinTokens implements JoinTokensPort {
     const { commit, rules } = this.#parts;
     const records = this.#records();
     const details = records.get(id) ?? { expiresMs, networks, authority, at: Math.floor(rules.wallMs()) };
-    if (!records.has(id)) await commit([...this.#makingRoom([...records.keys()]), recordRow(JOIN, [id], details)]);
+    if (!records.has(id))
+      await commit([...this.#deletionsToMakeRoom([...records.keys()]), recordRow(JOIN, [id], details)]);
     return this.#listed(id, details, this.#authorities());
   }
 
   async extend(id: string, wanted: WantedExtension): Promise<ListedJoinToken | undefined> {
-    const { store, commit, rules } = this.#parts;
+    const { database, commit, rules } = this.#parts;
     const details = this.#records().get(id);
     if (details === undefined) return undefined;
     const authorities = this.#authorities();
     const extension = extensionFor({ ...this.#listed(id, details, authorities), needsSignature: true }, wanted, rules);
-    await commit(extensionRows(store, id, extension));
+    await commit(extensionRows(database, id, extension));
     return this.#listed(id, details, authorities);
   }
 
   #records(): Map<string, JoinRecord> {
-    return recordsById(this.#parts.store, JOIN);
+    return recordsById(this.#parts.database, JOIN);
   }
 
   /** The ids of the region's current CAs, in the form in which a record names the CA that signed its token. */
@@ -89,7 +90,7 @@ export class JoinTokens implements JoinTokensPort {
     return new Set(authoritiesOf(cluster).map(({ publicKey }) => nodeOfKey(publicKey)));
   }
 
-  #makingRoom(ids: readonly string[]): RowWrite[] {
+  #deletionsToMakeRoom(ids: readonly string[]): RowWrite[] {
     if (ids.length < RECORDS_MAX) return [];
     const staying = new Set(
       this.list()
@@ -97,7 +98,7 @@ export class JoinTokens implements JoinTokensPort {
         .map(({ id }) => id),
     );
     return ids.flatMap((id) =>
-      staying.has(id) ? [] : [recordDeletion(JOIN, [id]), ...extensionDeletions(this.#parts.store, id)],
+      staying.has(id) ? [] : [recordDeletion(JOIN, [id]), ...extensionDeletions(this.#parts.database, id)],
     );
   }
 
@@ -106,8 +107,8 @@ export class JoinTokens implements JoinTokensPort {
     id: string,
     expiresMs: number,
   ): Pick<ListedJoinToken, "endMs" | "signers"> & { readonly at?: number | undefined } {
-    const { store, rules } = this.#parts;
-    const extension = readExtension(store, id);
+    const { database, rules } = this.#parts;
+    const extension = readExtension(database, id);
     const term = termOf(id, expiresMs, extension, true, rules);
     const holds = term.signers.length > 0 && !term.signers.some(rules.isRevoked);
     return holds ? { ...term, at: extension?.at } : { endMs: expiresMs, signers: [] };

@@ -6,7 +6,7 @@
 import type { Revocation } from "@patina/api";
 import { AppError, type RowWrite } from "@patina/base";
 import { hostOf } from "@patina/security";
-import type { SqliteStore } from "@patina/database";
+import type { ReplicatedDatabase } from "@patina/database";
 import { systemNow } from "@patina/system";
 import { countRevocations, readRevocations, revocationRow } from "./token-rows.js";
 
@@ -17,15 +17,15 @@ import { countRevocations, readRevocations, revocationRow } from "./token-rows.j
 const REVOCATIONS_MAX = 20_000;
 
 export class Revocations {
-  readonly #store: Pick<SqliteStore, "read">;
+  readonly #database: Pick<ReplicatedDatabase, "read">;
   readonly #byId = new Map<string, Revocation>();
   readonly #listeners: (() => void)[] = [];
   /** The revocations that are known in memory, but no longer have a row. */
   #missing: readonly Revocation[] = [];
-  #stored = 0;
+  #storedCount = 0;
 
-  constructor(store: Pick<SqliteStore, "read">) {
-    this.#store = store;
+  constructor(database: Pick<ReplicatedDatabase, "read">) {
+    this.#database = database;
     this.reload();
   }
 
@@ -51,7 +51,7 @@ export class Revocations {
   /**
    * Returns the rows to commit in order to revoke these credentials, skipping those already revoked. Throws `too-many`.
    */
-  adding(ids: readonly string[], by: string): RowWrite[] {
+  rowsToRevoke(ids: readonly string[], by: string): RowWrite[] {
     const fresh = [...new Set(ids)].filter((id) => !this.#byId.has(id));
     if (fresh.length > 0 && this.#byId.size + fresh.length > REVOCATIONS_MAX) {
       throw new AppError(
@@ -69,18 +69,18 @@ export class Revocations {
    * Returns the rows that have disappeared and must be written again. It first reloads if the number of rows has
    * changed, because rows can arrive without an event, for example when two replicas are merged.
    */
-  look(): RowWrite[] {
-    if (countRevocations(this.#store) !== this.#stored) this.reload();
+  findMissingRows(): RowWrite[] {
+    if (countRevocations(this.#database) !== this.#storedCount) this.reload();
     return this.#missing.map(revocationRow);
   }
 
   /** Reads the revocations from the database. Call it when the table of tokens has changed. */
   reload(): void {
-    const stored = new Map(readRevocations(this.#store).map((it) => [it.id, it]));
+    const stored = new Map(readRevocations(this.#database).map((it) => [it.id, it]));
     const { size } = this.#byId;
     for (const [id, revocation] of stored) this.#byId.set(id, revocation);
     this.#missing = [...this.#byId.values()].filter(({ id }) => !stored.has(id));
-    this.#stored = stored.size;
+    this.#storedCount = stored.size;
     if (this.#byId.size > size) for (const listener of this.#listeners) listener();
   }
 }

@@ -11,34 +11,34 @@ import {
   readRecords,
   recordDeletion,
   recordRow,
-  type SqliteStore,
+  type ReplicatedDatabase,
   TIME_MS_MAX,
   TOKENS,
 } from "@patina/database";
 
-type Store = Pick<SqliteStore, "read">;
+type ReadableDatabase = Pick<ReplicatedDatabase, "read">;
 
 const { token: TOKEN, origin: ORIGIN, revocation: REVOCATION, extension: EXTENSION } = ACCESS_RECORDS;
 const ALL_TOKENS = `SELECT id, name, scope, hash, expires FROM ${TOKENS.rows} WHERE ${TOKEN.key.sql}`;
 
-export function readToken(store: Store, id: string): StoredToken | undefined {
-  return store.read(`${ALL_TOKENS} AND id = ?`, [id]).map((row) => tokenIn(store, row))[0];
+export function readToken(database: ReadableDatabase, id: string): StoredToken | undefined {
+  return database.read(`${ALL_TOKENS} AND id = ?`, [id]).map((row) => tokenIn(database, row))[0];
 }
 
 /** Reads all tokens, sorted by their original expiry time, latest first. Extensions do not affect the order. */
-export function readTokens(store: Store): StoredToken[] {
-  return store.read(`${ALL_TOKENS} ORDER BY expires DESC, id`).map((row) => tokenIn(store, row));
+export function readTokens(database: ReadableDatabase): StoredToken[] {
+  return database.read(`${ALL_TOKENS} ORDER BY expires DESC, id`).map((row) => tokenIn(database, row));
 }
 
 /** Reads all revocations. A record with invalid details still counts, so that its credential stays revoked. */
-export function readRevocations(store: Store): Revocation[] {
-  return readRecords(store, REVOCATION).map(({ parts: [id = ""], details }) => {
+export function readRevocations(database: ReadableDatabase): Revocation[] {
+  return readRecords(database, REVOCATION).map(({ parts: [id = ""], details }) => {
     return { id, by: details?.by ?? "", atMs: details?.at ?? 0 };
   });
 }
 
-export function countRevocations(store: Store): number {
-  return Number(store.read(`SELECT count(*) FROM ${TOKENS.rows} WHERE ${REVOCATION.key.sql}`)[0]?.[0]);
+export function countRevocations(database: ReadableDatabase): number {
+  return Number(database.read(`SELECT count(*) FROM ${TOKENS.rows} WHERE ${REVOCATION.key.sql}`)[0]?.[0]);
 }
 
 export function tokenRows({ id, name, right, hash, expiresMs, origin: made }: StoredToken): RowWrite[] {
@@ -50,33 +50,33 @@ export function originRow(id: string, made: TokenOrigin): RowWrite {
   return recordRow(ORIGIN, [id], made);
 }
 
-export function tokenDeletions(store: Store, { id, origin: made }: StoredToken): RowWrite[] {
+export function tokenDeletions(database: ReadableDatabase, { id, origin: made }: StoredToken): RowWrite[] {
   const kinds = made === undefined ? [TOKEN] : [TOKEN, ORIGIN];
-  return [...kinds.map((kind) => recordDeletion(kind, [id])), ...extensionDeletions(store, id)];
+  return [...kinds.map((kind) => recordDeletion(kind, [id])), ...extensionDeletions(database, id)];
 }
 
 /** Returns the token's extension with the latest expiry. There can be several if two agents extended it at once. */
-export function readExtension(store: Store, id: string): Extension | undefined {
-  const all = readRecords(store, EXTENSION, id).flatMap(({ details }) => details ?? []);
+export function readExtension(database: ReadableDatabase, id: string): Extension | undefined {
+  const all = readRecords(database, EXTENSION, id).flatMap(({ details }) => details ?? []);
   return all.toSorted((a, b) => b.expiresMs - a.expiresMs)[0];
 }
 
 /** Returns the rows that store a new extension, and delete the token's other extensions that this agent knows. */
-export function extensionRows(store: Store, id: string, next: Extension): RowWrite[] {
+export function extensionRows(database: ReadableDatabase, id: string, next: Extension): RowWrite[] {
   const row = recordRow(EXTENSION, [id, String(next.expiresMs)], next);
-  return [...extensionDeletions(store, id).filter(({ values }) => values["id"] !== row.values["id"]), row];
+  return [...extensionDeletions(database, id).filter(({ values }) => values["id"] !== row.values["id"]), row];
 }
 
-export function extensionDeletions(store: Store, id: string): RowWrite[] {
-  return readRecords(store, EXTENSION, id).map(({ parts }) => recordDeletion(EXTENSION, parts));
+export function extensionDeletions(database: ReadableDatabase, id: string): RowWrite[] {
+  return readRecords(database, EXTENSION, id).map(({ parts }) => recordDeletion(EXTENSION, parts));
 }
 
 export function revocationRow({ id, by, atMs }: Revocation): RowWrite {
   return recordRow(REVOCATION, [id], { by, at: Math.floor(atMs) });
 }
 
-function tokenIn(store: Store, [id, name, right, hash, expires]: readonly unknown[]): StoredToken {
+function tokenIn(database: ReadableDatabase, [id, name, right, hash, expires]: readonly unknown[]): StoredToken {
   const expiresMs = Math.min(Math.max(Number(expires), 0), TIME_MS_MAX);
   const token = { id: String(id), name: String(name), right: String(right), hash: String(hash), expiresMs };
-  return { ...token, origin: readRecord(store, ORIGIN, token.id), extension: readExtension(store, token.id) };
+  return { ...token, origin: readRecord(database, ORIGIN, token.id), extension: readExtension(database, token.id) };
 }

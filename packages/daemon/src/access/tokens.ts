@@ -7,7 +7,7 @@ import {
   type Caller,
   checkToken,
   hashOf,
-  type Kept,
+  type KeptTokens,
   needsGrant,
   newTokenText,
   scopeText,
@@ -18,14 +18,14 @@ import {
 import { AppError, type RowWrite } from "@patina/base";
 import { clusterFlag } from "@patina/health";
 import { grantedBy, tokenId } from "@patina/security";
-import type { SqliteStore } from "@patina/database";
+import type { ReplicatedDatabase } from "@patina/database";
 import { monotonicMs, newBytes } from "@patina/system";
 import type { Revocations } from "./revocations.js";
 import { extensionFor, SIGNING_HINT, type WantedExtension } from "./extending.js";
 import { extensionRows, originRow, readToken, readTokens, tokenDeletions, tokenRows } from "./token-rows.js";
 
 /** A cached token is read again after this time, even if no change of the table was reported. */
-const FOUND_FOR_MS = 1000;
+const CACHE_FOR_MS = 1000;
 /**
  * The most issuers that a token records. A longer chain keeps its original issuer (a person or a host) and the most
  * recent ones.
@@ -33,7 +33,7 @@ const FOUND_FOR_MS = 1000;
 const ISSUERS_MAX = 32;
 
 export interface TokensParts {
-  readonly store: Pick<SqliteStore, "read">;
+  readonly database: Pick<ReplicatedDatabase, "read">;
   readonly commit: (rows: readonly RowWrite[]) => Promise<void>;
   readonly rules: TokenRules;
   readonly revocations: Revocations;
@@ -47,31 +47,31 @@ type Wanted = Parameters<TokensPort["create"]>[0];
 export class Tokens implements TokensPort {
   readonly #parts: TokensParts;
   /** Only existing tokens are cached, so requests with invented ids cannot make the cache grow. */
-  readonly #found = new Map<string, StoredToken>();
-  #foundSinceMs = -Infinity;
+  readonly #cache = new Map<string, StoredToken>();
+  #cachedSinceMs = -Infinity;
 
   constructor(parts: TokensParts) {
     this.#parts = parts;
   }
 
   find(id: string): StoredToken | undefined {
-    if (monotonicMs() - this.#foundSinceMs > FOUND_FOR_MS) this.outdate();
-    const known = this.#found.get(id);
+    if (monotonicMs() - this.#cachedSinceMs > CACHE_FOR_MS) this.invalidate();
+    const known = this.#cache.get(id);
     if (known !== undefined) return known;
-    const found = readToken(this.#parts.store, id);
-    if (found !== undefined) this.#found.set(id, found);
+    const found = readToken(this.#parts.database, id);
+    if (found !== undefined) this.#cache.set(id, found);
     return found;
   }
 
   /** Empties the cache. Call it when the table of tokens has changed. */
-  outdate(): void {
-    this.#found.clear();
-    this.#foundSinceMs = monotonicMs();
+  invalidate(): void {
+    this.#cache.clear();
+    this.#cachedSinceMs = monotonicMs();
   }
 
   /** Lists all tokens. Expired tokens stay in the list until they are revoked. */
   list(): readonly StoredToken[] {
-    return readTokens(this.#parts.store);
+    return readTokens(this.#parts.database);
   }
 
   check(token: StoredToken): ReturnType<TokensPort["check"]> {
@@ -86,7 +86,7 @@ export class Tokens implements TokensPort {
     const { ids = [host.id], name: by = `a caller without a credential at ${host.name}` } = caller;
     const grant = signed && { certificate: signed.certificate, signature: signed.signature, at };
     const hash = signed?.hash ?? hashOf(token ?? "");
-    const origin = { by, issuers: limited(ids), at, grant };
+    const origin = { by, issuers: limitIssuers(ids), at, grant };
     const stored = { id, name, right: scopeText(right, apps), hash, expiresMs: at + seconds * 1000, origin };
     this.#checkSignature(stored);
     await commit(tokenRows(stored));
@@ -95,18 +95,19 @@ export class Tokens implements TokensPort {
 
   async revoke(id: string, caller: Caller, keepsIssued: boolean): ReturnType<TokensPort["revoke"]> {
     const token = this.find(id);
-    if (token === undefined) return this.#parts.isJoinToken(id) ? this.end(tokenId(id), caller) : undefined;
+    if (token === undefined)
+      return this.#parts.isJoinToken(id) ? this.revokeCredential(tokenId(id), caller) : undefined;
     // Only an operator's token can have created other tokens. Some of those may not have been replicated to this agent
     // yet, so deleting rows is not enough, and a permanent revocation is recorded.
     if (token.right === "operate" && !keepsIssued)
-      return (await this.end(tokenId(id), caller)).filter((it) => it.id !== id);
-    await this.#parts.commit(tokenDeletions(this.#parts.store, token));
+      return (await this.revokeCredential(tokenId(id), caller)).filter((it) => it.id !== id);
+    await this.#parts.commit(tokenDeletions(this.#parts.database, token));
     return [];
   }
 
   async extend(id: string, wanted: WantedExtension): Promise<StoredToken | undefined> {
-    const { store, rules, commit } = this.#parts;
-    const token = readToken(store, id);
+    const { database, rules, commit } = this.#parts;
+    const token = readToken(database, id);
     if (token === undefined) return undefined;
     const { endMs, defect } = this.check(token);
     const extension = extensionFor(
@@ -114,7 +115,7 @@ export class Tokens implements TokensPort {
       wanted,
       rules,
     );
-    await commit(extensionRows(store, id, extension));
+    await commit(extensionRows(database, id, extension));
     return { ...token, extension };
   }
 
@@ -123,17 +124,17 @@ export class Tokens implements TokensPort {
    * deleted too, because agents of earlier releases do not know revocation records. The tokens in `kept` are
    * transferred to the caller in the same transaction, so that no agent rejects them in between.
    */
-  async end(id: string, caller: Caller, kept: Kept = []): Promise<readonly StoredToken[]> {
-    const { store, revocations, commit } = this.#parts;
+  async revokeCredential(id: string, caller: Caller, kept: KeptTokens = []): Promise<readonly StoredToken[]> {
+    const { database, revocations, commit } = this.#parts;
     const keptById = new Map(kept.map((it) => [it.id, it]));
     const issued = this.list().filter((token) => this.check(token).ids.includes(id));
     const ended = issued.filter((token) => !keptById.has(token.id) || tokenId(token.id) === id);
     // If the credential was already revoked, nothing is transferred, because that would make its tokens valid again.
     const taken = revocations.has(id) ? [] : issued.filter((token) => !ended.includes(token));
     await commit([
-      ...taken.map((token) => this.#takingOver(token, id, caller, keptById.get(token.id)?.signed)),
-      ...revocations.adding([id], caller.name ?? "anonymous"),
-      ...ended.flatMap((token) => tokenDeletions(store, token)),
+      ...taken.map((token) => this.#transferRow(token, id, caller, keptById.get(token.id)?.signed)),
+      ...revocations.rowsToRevoke([id], caller.name ?? "anonymous"),
+      ...ended.flatMap((token) => tokenDeletions(database, token)),
     ]);
     return ended;
   }
@@ -142,7 +143,7 @@ export class Tokens implements TokensPort {
    * Returns the row that replaces the token's issuer `from` with the caller. Throws `bad-request` if the token would
    * not stay valid for as long as before.
    */
-  #takingOver(token: StoredToken, from: string, caller: Caller, signed: Kept[number]["signed"]): RowWrite {
+  #transferRow(token: StoredToken, from: string, caller: Caller, signed: KeptTokens[number]["signed"]): RowWrite {
     const { rules, host } = this.#parts;
     const { ids = [host.id] } = caller;
     const { by = "", at = 0, issuers = [], grant } = token.origin ?? {};
@@ -155,7 +156,7 @@ export class Tokens implements TokensPort {
     const others = [...new Set([...issuers.filter((it) => it !== from), ...ids])];
     // `keeper` is the new operator's signature, and `grant` is the original one. Earlier releases ignore `keeper`, and
     // reject a token whose `grant` comes from a revoked certificate, so both are omitted unless they are required.
-    const origin = { by, at, issuers: limited(others), ...(needsGrant(token, rules) ? { grant, keeper } : {}) };
+    const origin = { by, at, issuers: limitIssuers(others), ...(needsGrant(token, rules) ? { grant, keeper } : {}) };
     const [before, after] = [this.check(token), this.check({ ...token, origin })];
     if (!after.ids.includes(from) && after.endMs >= before.endMs && after.defect() === before.defect())
       return originRow(token.id, origin);
@@ -186,6 +187,6 @@ export class Tokens implements TokensPort {
   }
 }
 
-function limited(ids: readonly string[]): readonly string[] {
+function limitIssuers(ids: readonly string[]): readonly string[] {
   return ids.length > ISSUERS_MAX ? ids.toSpliced(ISSUERS_MAX - 1, ids.length - ISSUERS_MAX) : ids;
 }

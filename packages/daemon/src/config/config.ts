@@ -25,7 +25,7 @@ const url = z
 
 const file = z.string().min(1);
 
-const openGossip = z.strictObject({
+const gossipKeys = z.strictObject({
   address: addressSchema.describe("Listens for members at this `HOST:PORT`, with UDP and TCP."),
   advertise: reachable
     .optional()
@@ -61,12 +61,13 @@ const openGossip = z.strictObject({
     .describe("Allows plaintext on addresses other than loopback. Use it only if something else protects the network."),
 });
 
-const gossip = openGossip.superRefine(({ address: listening, advertise, tls, keyring, insecure }, context) => {
+const gossip = gossipKeys.superRefine(({ address: listening, advertise, tls, keyring, insecure }, context) => {
   const complain = (key: string, message: string): void => {
     context.addIssue({ code: "custom", path: [key], message });
   };
-  const isTold = advertise === undefined && !WILDCARD.test(listening);
-  if (isTold && !isAddress(listening)) complain("advertise", `must be set: others cannot reach ${listening}`);
+  const advertisesListenAddress = advertise === undefined && !WILDCARD.test(listening);
+  if (advertisesListenAddress && !isAddress(listening))
+    complain("advertise", `must be set: others cannot reach ${listening}`);
   if (advertise === undefined && WILDCARD.test(listening)) complain("advertise", TO_ADVERTISE);
   if (tls !== undefined && keyring === undefined)
     complain("keyring", "must be set with gossip.tls, or else streams are secured and datagrams are not");
@@ -78,7 +79,7 @@ const gossip = openGossip.superRefine(({ address: listening, advertise, tls, key
 
 const LOOPBACK = /^(127\.[\d.]+|\[::1\]|localhost):\d{1,5}$/;
 
-const openApi = z.strictObject({
+const apiKeys = z.strictObject({
   address: addressSchema.describe("Serves HTTP and HTTPS at this `HOST:PORT`."),
   advertise: url
     .optional()
@@ -122,7 +123,7 @@ const openApi = z.strictObject({
     .describe("A second listener, for clients on this host."),
 });
 
-const api = openApi.superRefine(({ address: listening, advertise, anonymous }, context) => {
+const api = apiKeys.superRefine(({ address: listening, advertise, anonymous }, context) => {
   if (advertise === undefined && WILDCARD.test(listening)) {
     context.addIssue({ code: "custom", path: ["advertise"], message: TO_ADVERTISE });
   }

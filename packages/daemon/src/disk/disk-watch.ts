@@ -9,12 +9,12 @@
  */
 import { AppError } from "@patina/base";
 import { type DataDir, looksWritable, whyUnwritable } from "@patina/data-dir";
-import type { SqliteStore } from "@patina/database";
-import { everySecondsAlone, type Stop } from "@patina/system";
+import type { ReplicatedDatabase } from "@patina/database";
+import { everySecondsWithoutOverlap, type Stop } from "@patina/system";
 
 export interface DiskWatchOptions {
   readonly dataDir: Pick<DataDir, "path" | "whyUnsaved" | "saveAgain">;
-  readonly store: Pick<SqliteStore, "disk" | "resume">;
+  readonly database: Pick<ReplicatedDatabase, "disk" | "resume">;
   readonly onFatal: (error: AppError) => void;
 }
 
@@ -22,7 +22,7 @@ export interface DiskWatchOptions {
  * How often a healthy disk's free space is checked. An agent that writes nothing would not notice a full disk
  * otherwise.
  */
-const GLANCE_EVERY_SECONDS = 5;
+const CHECK_SPACE_EVERY_SECONDS = 5;
 /** A restart interrupts lookups, so the disk must first pass this many probes in a row, one per second. */
 const PROBES_BEFORE_RESTART = 5;
 
@@ -30,7 +30,7 @@ const REMEDY = "Free space on that disk, or make it writable";
 
 export class DiskWatch {
   readonly #options: DiskWatchOptions;
-  readonly #stopLooking: Stop;
+  readonly #stopChecking: Stop;
   /** The error of the last probe. */
   #reason: string | undefined;
   #passedProbes = 0;
@@ -39,13 +39,13 @@ export class DiskWatch {
 
   constructor(options: DiskWatchOptions) {
     this.#options = options;
-    this.#stopLooking = everySecondsAlone(1, async () => this.#look());
+    this.#stopChecking = everySecondsWithoutOverlap(1, async () => this.#check());
   }
 
   /** The text of the finding `unwritable-disk`, or undefined while the disk works. */
   get fault(): string | undefined {
-    const { dataDir, store } = this.#options;
-    const { trouble, failure } = store.disk;
+    const { dataDir, database } = this.#options;
+    const { trouble, failure } = database.disk;
     const reason = this.#reason ?? (trouble === undefined ? dataDir.whyUnsaved : failure?.message);
     if (reason === undefined) return undefined;
     const effect =
@@ -57,21 +57,21 @@ export class DiskWatch {
 
   close(): void {
     this.#isClosed = true;
-    this.#stopLooking();
+    this.#stopChecking();
   }
 
-  async #look(): Promise<void> {
-    const { dataDir, store, onFatal } = this.#options;
+  async #check(): Promise<void> {
+    const { dataDir, database, onFatal } = this.#options;
     if (this.fault === undefined) {
-      if (++this.#seconds % GLANCE_EVERY_SECONDS !== 0 || (await looksWritable(dataDir.path))) return;
+      if (++this.#seconds % CHECK_SPACE_EVERY_SECONDS !== 0 || (await looksWritable(dataDir.path))) return;
     }
     this.#reason = await whyUnwritable(dataDir.path);
     if (this.#isClosed) return;
-    const isRestartDue = this.#reason === undefined && store.disk.trouble === "doubtful";
+    const isRestartDue = this.#reason === undefined && database.disk.trouble === "doubtful";
     this.#passedProbes = isRestartDue ? this.#passedProbes + 1 : 0;
     if (this.#reason !== undefined) return;
     dataDir.saveAgain();
-    store.resume();
+    database.resume();
     if (this.#passedProbes === PROBES_BEFORE_RESTART) onFatal(recoveredError(dataDir.path));
   }
 }
@@ -80,7 +80,7 @@ export class DiskWatch {
  * Returns the error for a write that was certainly not applied because of the disk, or undefined if the disk works. The
  * code must be `not-ready`, because released clients retry such a write at another agent only for that code.
  */
-export function diskRefusal(dir: string, { trouble, failure }: SqliteStore["disk"]): AppError | undefined {
+export function diskRefusal(dir: string, { trouble, failure }: ReplicatedDatabase["disk"]): AppError | undefined {
   if (trouble === undefined) return undefined;
   const what = trouble === "full" ? "is full" : `has failed (${failure?.message})`;
   return new AppError("not-ready", `the disk of ${dir} ${what}, so this agent cannot accept writes`, {

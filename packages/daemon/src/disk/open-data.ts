@@ -5,17 +5,23 @@
  * serve reads.
  */
 import { AppError } from "@patina/base";
-import { DataDir, StandIn } from "@patina/data-dir";
-import { AgentStore, refuseForeignDatabase, removeLeftovers, removeUntaken, restoreIfNecessary } from "@patina/backup";
+import { DataDir, FallbackCopy } from "@patina/data-dir";
+import {
+  AgentStore,
+  refuseForeignDatabase,
+  removeLeftovers,
+  removeCheckpointTempFiles,
+  restoreIfNecessary,
+} from "@patina/backup";
 import type { Security } from "@patina/security";
-import { generationIn, type SqliteStore } from "@patina/database";
-import { type Closing, systemNow } from "@patina/system";
+import { generationIn, type ReplicatedDatabase } from "@patina/database";
+import { type CleanupStack, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import type { DaemonConfig } from "../config/config.js";
 import { askGeneration } from "../io/generation-question.js";
 
 export async function openData(
-  { config, log, closing }: { readonly config: DaemonConfig; readonly log: Logger; readonly closing: Closing },
+  { config, log, closing }: { readonly config: DaemonConfig; readonly log: Logger; readonly closing: CleanupStack },
   security: Security | undefined,
 ) {
   const credentials = security?.credentials;
@@ -23,7 +29,7 @@ export async function openData(
   const agentStore = checkpoint && (await AgentStore.open({ ...config, checkpoint }, log));
   closing.add(() => agentStore?.close());
   const objects = agentStore?.objects;
-  const copy = await StandIn.ifNecessary(config.node_dir);
+  const copy = await FallbackCopy.ifNecessary(config.node_dir);
   closing.add(async () => copy?.remove());
   const { store = "", keyFile } = agentStore?.location ?? {};
   const present = { ...config, checkpoint: checkpoint && { ...checkpoint, store, key_file: keyFile } };
@@ -36,7 +42,7 @@ export async function openData(
   await refuseForeignDatabase(config, credentials, objects, standIn?.databasePath);
   const dataDir = new DataDir(config.node_dir, systemNow().wallMs, credentials?.self.node, standIn?.databasePath);
   closing.add(() => dataDir.close());
-  await Promise.all([removeLeftovers(dataDir.path), removeUntaken(dataDir.path)]).catch((err: unknown) =>
+  await Promise.all([removeLeftovers(dataDir.path), removeCheckpointTempFiles(dataDir.path)]).catch((err: unknown) =>
     log.warn({ err }, "cannot remove the files of an interrupted checkpoint"),
   );
   return { agentStore, objects, generation, atStart, dataDir, standIn };
@@ -46,11 +52,11 @@ export async function openData(
  * Call this before the first write. It normally moves the write-ahead log into the database file. For a temporary copy
  * it disables writes instead, because the real database would later issue the same version numbers again.
  */
-export function prepareForWrites(store: SqliteStore, standIn: StandIn | undefined): void {
-  if (standIn !== undefined) return store.disk.giveUp(new AppError("store-failed", standIn.reason));
+export function prepareForWrites(database: ReplicatedDatabase, standIn: FallbackCopy | undefined): void {
+  if (standIn !== undefined) return database.disk.giveUp(new AppError("store-failed", standIn.reason));
   try {
-    store.emptyLog();
+    database.emptyLog();
   } catch (thrown) {
-    if (!(thrown instanceof AppError && (thrown.code === "store-busy" || store.disk.isOfDisk(thrown)))) throw thrown;
+    if (!(thrown instanceof AppError && (thrown.code === "store-busy" || database.disk.isOfDisk(thrown)))) throw thrown;
   }
 }

@@ -4,7 +4,7 @@
  * never keeps an operator from acting. `EventsPort` documents the methods that routes call.
  */
 import { createHash } from "node:crypto";
-import type { Actor, Deed, DeedEnd, EventsPort } from "@patina/api";
+import type { Actor, RecordedAction, ActionOutcome, EventsPort } from "@patina/api";
 import { messageOf, type RowWrite } from "@patina/base";
 import {
   eventEndRow,
@@ -45,12 +45,12 @@ interface Count {
 }
 
 export class EventRecord implements EventsPort {
-  readonly #driver: Pick<AgentDriver, "store" | "write">;
+  readonly #driver: Pick<AgentDriver, "database" | "write">;
   readonly #agent: string;
   readonly #log: Pick<Logger, "warn">;
   readonly #counts = new Map<string, Count>();
 
-  constructor(driver: Pick<AgentDriver, "store" | "write">, agent: string, log: Pick<Logger, "warn">) {
+  constructor(driver: Pick<AgentDriver, "database" | "write">, agent: string, log: Pick<Logger, "warn">) {
     this.#driver = driver;
     this.#agent = agent;
     this.#log = log;
@@ -60,43 +60,48 @@ export class EventRecord implements EventsPort {
     return readEvents(this.#read, filter).map(documentOf);
   }
 
-  async during<T>(actor: Actor, deed: Deed, work: () => Promise<T> | T, detailOf?: (result: T) => string): Promise<T> {
-    const start = this.#startOf(actor, deed);
-    await this.#try(start, undefined);
+  async during<T>(
+    actor: Actor,
+    recorded: RecordedAction,
+    work: () => Promise<T> | T,
+    detailOf?: (result: T) => string,
+  ): Promise<T> {
+    const start = this.#startOf(actor, recorded);
+    await this.#tryWrite(start, undefined);
     let result: T;
     try {
       result = await work();
     } catch (thrown) {
-      await this.#try(start, { outcome: "failed", detail: messageOf(thrown) });
+      await this.#tryWrite(start, { outcome: "failed", detail: messageOf(thrown) });
       throw thrown;
     }
-    await this.#try(start, { outcome: "done", detail: detailOf?.(result) });
+    await this.#tryWrite(start, { outcome: "done", detail: detailOf?.(result) });
     return result;
   }
 
-  async report(actor: Actor, deed: Deed, end: DeedEnd | undefined): Promise<string> {
-    const start = this.#startOf(actor, deed);
+  async report(actor: Actor, recorded: RecordedAction, end: ActionOutcome | undefined): Promise<string> {
+    const start = this.#startOf(actor, recorded);
     await this.#write(start, end);
     return start.key;
   }
 
-  async done(actor: Actor, deed: Deed, detail?: string): Promise<void> {
-    await this.#try(this.#startOf(actor, deed), { outcome: "done", detail });
+  async done(actor: Actor, recorded: RecordedAction, detail?: string): Promise<void> {
+    await this.#tryWrite(this.#startOf(actor, recorded), { outcome: "done", detail });
   }
 
-  async count(actor: Actor, deed: Deed, rows: number): Promise<void> {
+  async count(actor: Actor, recorded: RecordedAction, rows: number): Promise<void> {
     const { monotonicMs: nowMs } = systemNow();
-    const name = JSON.stringify([actor.caller?.name, actor.from, actor.operation, deed.action, deed.subject]);
+    const name = JSON.stringify([actor.caller?.name, actor.from, actor.operation, recorded.action, recorded.subject]);
     for (const [other, { sinceMs }] of this.#counts)
       if (nowMs - sinceMs > COUNTED_FOR_MS || this.#counts.size >= COUNTS_MAX) this.#counts.delete(other);
     const count = this.#counts.get(name) ?? {
-      start: { ...this.#startOf(actor, deed), key: newDbId() },
+      start: { ...this.#startOf(actor, recorded), key: newDbId() },
       sinceMs: nowMs,
       rows: 0,
     };
     this.#counts.set(name, count);
     count.rows += rows;
-    await this.#try(count.start, { outcome: "done", detail: `${count.rows} rows` }, true);
+    await this.#tryWrite(count.start, { outcome: "done", detail: `${count.rows} rows` }, true);
   }
 
   /**
@@ -104,26 +109,26 @@ export class EventRecord implements EventsPort {
    * throws.
    */
   async keep(start: Omit<EventStart, "agent">, detail: string): Promise<void> {
-    await this.#try({ ...start, agent: this.#agent }, { outcome: "done", detail });
+    await this.#tryWrite({ ...start, agent: this.#agent }, { outcome: "done", detail });
   }
 
-  readonly #read: Parameters<typeof readEvents>[0] = (sql, params) => this.#driver.store.read(sql, params);
+  readonly #read: Parameters<typeof readEvents>[0] = (sql, params) => this.#driver.database.read(sql, params);
 
   /**
    * Builds the start of an event. Requests of one operation get the same key, and so share the event. The key includes
    * the caller's name, so that no caller can finish or replace another caller's event.
    */
-  #startOf({ caller, from, operation }: Actor, { action, subject }: Deed): EventStart {
-    const told = new URLSearchParams(operation);
+  #startOf({ caller, from, operation }: Actor, { action, subject }: RecordedAction): EventStart {
+    const operationFields = new URLSearchParams(operation);
     const [by, atMs] = [caller?.name ?? "anonymous", systemNow().wallMs];
-    const [id, user, reason] = ["id", "user", "reason"].map((name) => told.get(name) ?? undefined);
-    const shared = id === undefined ? undefined : hashOf([by, id, action, subject]);
-    const beganMs = shared === undefined ? undefined : readEvent(this.#read, shared)?.atMs;
-    const key = shared === undefined || atMs - (beganMs ?? atMs) > OPERATION_MS_MAX ? newDbId() : shared;
+    const [id, user, reason] = ["id", "user", "reason"].map((name) => operationFields.get(name) ?? undefined);
+    const sharedKey = id === undefined ? undefined : hashOf([by, id, action, subject]);
+    const beganMs = sharedKey === undefined ? undefined : readEvent(this.#read, sharedKey)?.atMs;
+    const key = sharedKey === undefined || atMs - (beganMs ?? atMs) > OPERATION_MS_MAX ? newDbId() : sharedKey;
     return { key, atMs, action, subject, by, user, from, agent: this.#agent, reason };
   }
 
-  async #try(start: EventStart, end: DeedEnd | undefined, replacesEnd = false): Promise<void> {
+  async #tryWrite(start: EventStart, end: ActionOutcome | undefined, replacesEnd = false): Promise<void> {
     const written = this.#write(start, end, replacesEnd).catch((thrown: unknown) =>
       this.#log.warn({ event: { ...start, ...end }, error: messageOf(thrown) }, "cannot record an event"),
     );
@@ -132,7 +137,7 @@ export class EventRecord implements EventsPort {
     clearTimeout(timer);
   }
 
-  async #write(start: EventStart, end: DeedEnd | undefined, replacesEnd = false): Promise<void> {
+  async #write(start: EventStart, end: ActionOutcome | undefined, replacesEnd = false): Promise<void> {
     const known = readEvent(this.#read, start.key);
     const rows: RowWrite[] = known === undefined ? [...surplusEvents(this.#read), eventStartRow(start)] : [];
     // A failure can be replaced by the outcome of a retry. A success is final, unless a running total is updated.

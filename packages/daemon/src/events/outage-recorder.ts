@@ -4,20 +4,20 @@
  * the agent observes now, so a later check makes up for a failed write.
  */
 import { messageOf } from "@patina/base";
-import { type Outage, OutagePace, outageWrites, type Sight } from "@patina/endpoints";
+import { type Outage, OutageRateLimit, outageWrites, type OutageObservation } from "@patina/endpoints";
 import { MEMBERS_TABLE_NAME, outageDeletion, type OutageKind, outageRow, readOutages } from "@patina/database";
-import { everySecondsAlone, newDbId } from "@patina/system";
+import { everySecondsWithoutOverlap, newDbId } from "@patina/system";
 import type { Daemon } from "../daemon.js";
 
 /** The interval between checks. Workers or regions that fail within one interval are noticed together. */
-const LOOK_EVERY_SECONDS = 2;
+const CHECK_EVERY_SECONDS = 2;
 
 /**
  * Records outages until the agent stops. `observe` returns what is currently down, or undefined if this agent is not
  * the coordinator.
  */
-export function recordOutages(daemon: Daemon, kind: OutageKind, look: () => Sight | undefined): void {
-  const pace = new OutagePace();
+export function recordOutages(daemon: Daemon, kind: OutageKind, observe: () => OutageObservation | undefined): void {
+  const pace = new OutageRateLimit();
   // The stored records are cached until their table changes.
   let records: Outage[] | undefined;
   daemon.onEvent((event) => {
@@ -25,10 +25,10 @@ export function recordOutages(daemon: Daemon, kind: OutageKind, look: () => Sigh
   });
   const record = async (): Promise<void> => {
     const { monotonicMs, wallMs } = daemon.now();
-    const sight = pace.allows(monotonicMs) ? look() : undefined;
-    if (sight === undefined) return;
-    records ??= readOutages((sql, params) => daemon.store.read(sql, params), kind);
-    const { written, dropped } = outageWrites(records, sight, Math.floor(wallMs), newDbId);
+    const observed = pace.allows(monotonicMs) ? observe() : undefined;
+    if (observed === undefined) return;
+    records ??= readOutages((sql, params) => daemon.database.read(sql, params), kind);
+    const { written, dropped } = outageWrites(records, observed, Math.floor(wallMs), newDbId);
     if (written.length === 0) return;
     pace.spend(monotonicMs);
     const rows = [...dropped.map((key) => outageDeletion(kind, key)), ...written.map((it) => outageRow(kind, it))];
@@ -37,5 +37,5 @@ export function recordOutages(daemon: Daemon, kind: OutageKind, look: () => Sigh
     if (!outcome.ok) throw outcome.error;
   };
   const warn = (thrown: unknown): void => daemon.log.warn({ error: messageOf(thrown) }, "cannot record an outage yet");
-  daemon.onStop(everySecondsAlone(LOOK_EVERY_SECONDS, async () => record().catch(warn)));
+  daemon.onStop(everySecondsWithoutOverlap(CHECK_EVERY_SECONDS, async () => record().catch(warn)));
 }

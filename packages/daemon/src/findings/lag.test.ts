@@ -2,12 +2,12 @@
 import { FRESH } from "@patina/replication";
 import type { Member } from "@patina/membership";
 import { expect, test } from "vitest";
-import { datagramFault, stalledFault, type Ways, whyCutOff, whyUnbelieved } from "./lag.js";
+import { datagramFault, stalledFault, type Connectivity, whyCutOff, whyStartRejected } from "./lag.js";
 
 const member = (nodeId: string, state: Member["state"] = "alive"): Member => {
   return { nodeId, boot: 1, incarnation: 0, state, address: `${nodeId}.internal:1`, meta: { api: "" } };
 };
-const WELL: Ways = {
+const WELL: Connectivity = {
   self: "b",
   freshness: FRESH,
   members: [member("a"), member("c"), member("d", "dead")],
@@ -18,7 +18,7 @@ const WELL: Ways = {
   now: { monotonicMs: 40_000, wallMs: 0 },
 };
 const stalled = ["a", "c", "d"];
-const STUCK: Ways = {
+const STUCK: Connectivity = {
   ...WELL,
   reachable: [],
   freshness: { ...FRESH, staleSinceMs: 0, late: new Map(stalled.map((it) => [it, 0])), stalled, isStuck: true },
@@ -52,7 +52,7 @@ test("a start number ahead of the clock is reported until the clock catches up",
     { ...WELL, members: [] },
     { boot: 3_600_000, hasSeeds: true },
   ];
-  expect(whyUnbelieved(alone, start)).toEqual([expect.stringContaining("3600 s ahead of the clock")]);
-  expect([whyUnbelieved(WELL, start), whyUnbelieved(alone, { ...start, hasSeeds: false })]).toEqual([[], []]);
-  expect(whyUnbelieved({ ...alone, now: { monotonicMs: 0, wallMs: 3_540_000 } }, start)).toEqual([]);
+  expect(whyStartRejected(alone, start)).toEqual([expect.stringContaining("3600 s ahead of the clock")]);
+  expect([whyStartRejected(WELL, start), whyStartRejected(alone, { ...start, hasSeeds: false })]).toEqual([[], []]);
+  expect(whyStartRejected({ ...alone, now: { monotonicMs: 0, wallMs: 3_540_000 } }, start)).toEqual([]);
 });

@@ -9,7 +9,7 @@ import { isUpFor, type NodeId, type Now } from "@patina/base";
 import { defaultMembershipConfig, type Member } from "@patina/membership";
 
 /** What an agent currently knows about its connections to the other members. */
-export interface Ways {
+export interface Connectivity {
   readonly self: NodeId;
   readonly freshness: Freshness;
   readonly members: readonly Member[];
@@ -37,8 +37,8 @@ const CAUSES = {
  * The finding `stalled-replication`. It names the members whose changes have stopped arriving, grouped by the likely
  * cause.
  */
-export function stalledFault(ways: Ways): string | undefined {
-  const { freshness, members, reachable, unheard, accepts, now } = ways;
+export function stalledFault(connectivity: Connectivity): string | undefined {
+  const { freshness, members, reachable, unheard, accepts, now } = connectivity;
   if (freshness.stalled.length === 0) return undefined;
   const causeOf = (node: NodeId): keyof typeof CAUSES => {
     const member = members.find(({ nodeId }) => nodeId === node);
@@ -48,7 +48,7 @@ export function stalledFault(ways: Ways): string | undefined {
   };
   const parts = Object.entries(CAUSES).flatMap(([cause, text]) => {
     const nodes = freshness.stalled.filter((node) => causeOf(node) === cause);
-    return nodes.length === 0 ? [] : `From ${namesOf(nodes, ways)}, ${text}`;
+    return nodes.length === 0 ? [] : `From ${namesOf(nodes, connectivity)}, ${text}`;
   });
   const sinceMs = Math.min(...freshness.stalled.map((node) => freshness.late.get(node) ?? now.monotonicMs));
   const what = freshness.staleSinceMs === undefined ? "the rows that they write" : "this agent's answers";
@@ -59,17 +59,19 @@ export function stalledFault(ways: Ways): string | undefined {
  * The finding `blocked-datagrams`. These members count as alive only because of their streams, and would be declared
  * dead as soon as a stream broke.
  */
-export function datagramFault(ways: Ways): string | undefined {
-  const nodes = ways.unheard.filter((node) => ways.reachable.includes(node) && !ways.freshness.late.has(node));
+export function datagramFault(connectivity: Connectivity): string | undefined {
+  const nodes = connectivity.unheard.filter(
+    (node) => connectivity.reachable.includes(node) && !connectivity.freshness.late.has(node),
+  );
   if (nodes.length === 0) return undefined;
-  return `no UDP packets are arriving from ${namesOf(nodes, ways)}, although changes are: check that the gossip port is open for UDP in both directions`;
+  return `no UDP packets are arriving from ${namesOf(nodes, connectivity)}, although changes are: check that the gossip port is open for UDP in both directions`;
 }
 
 /**
  * An agent that has no stream to any live member is not ready, so that a load balancer prefers other agents. The same
  * fault may affect every agent, so the agent with the lowest node id stays ready, and clients still have one to use.
  */
-export function whyCutOff({ self, freshness, members, reachable, now }: Ways): string[] {
+export function whyCutOff({ self, freshness, members, reachable, now }: Connectivity): string[] {
   if (!freshness.isStuck || reachable.length > 0) return [];
   const up = members.filter(({ state }) => isUpFor("work", state));
   if (up.every(({ nodeId }) => nodeId > self)) return [];
@@ -77,7 +79,7 @@ export function whyCutOff({ self, freshness, members, reachable, now }: Ways): s
   return [`cut off for ${seconds} s: ${up.length} members are up, and none is connected`];
 }
 
-export interface Start {
+export interface AgentStart {
   /** The number of this start: the time in milliseconds, or one more than the last number if the clock was ahead before. */
   readonly boot: number;
   /** Seeds are configured, so other members should exist. */
@@ -85,7 +87,10 @@ export interface Start {
 }
 
 /** If an agent's start number is ahead of the other members' clocks, they ignore its datagrams, and it cannot join. */
-export function whyUnbelieved({ members, now }: Pick<Ways, "members" | "now">, { boot, hasSeeds }: Start): string[] {
+export function whyStartRejected(
+  { members, now }: Pick<Connectivity, "members" | "now">,
+  { boot, hasSeeds }: AgentStart,
+): string[] {
   const aheadMs = boot - now.wallMs;
   if (!hasSeeds || aheadMs <= defaultMembershipConfig.bootAheadMs) return [];
   if (members.some(({ state }) => isUpFor("work", state))) return [];
@@ -95,15 +100,15 @@ export function whyUnbelieved({ members, now }: Pick<Ways, "members" | "now">, {
   ];
 }
 
-export function whyUnready(ways: Ways, start: Start): string[] {
-  return [...whyCutOff(ways), ...whyUnbelieved(ways, start)];
+export function whyUnready(connectivity: Connectivity, start: AgentStart): string[] {
+  return [...whyCutOff(connectivity), ...whyStartRejected(connectivity, start)];
 }
 
 function secondsSince(atMs: number, { monotonicMs }: Now): number {
   return Math.round((monotonicMs - atMs) / 1000);
 }
 
-function namesOf(nodes: readonly NodeId[], { members, workerOf }: Ways): string {
+function namesOf(nodes: readonly NodeId[], { members, workerOf }: Connectivity): string {
   const names = nodes.slice(0, NAMED_MAX).map((node) => {
     const address = members.find(({ nodeId }) => nodeId === node)?.address;
     return `${workerOf(node) ?? node}${address === undefined ? "" : ` (${address})`}`;

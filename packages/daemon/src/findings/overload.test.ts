@@ -17,8 +17,8 @@ test("an overload that lasts is a finding, and a short one is none", async () =>
   const faults = watchFindings({ gossip: { address: region.addressOf(0) }, api: {} }, driver, undefined, log);
   faults.close(); // The test counts the seconds.
   await vi.waitFor(() => expect(driver.slowdown).toBeGreaterThan(1), { timeout: 30_000 });
-  for (let second = 1; second <= 30; second++) faults.look();
+  for (let second = 1; second <= 30; second++) faults.checkAll();
   expect([...faults.found.keys()]).toEqual([]);
-  faults.look();
+  faults.checkAll();
   expect(faults.found.get("overloaded-host")).toContain(`up to ${driver.slowdown} times as long`);
 });

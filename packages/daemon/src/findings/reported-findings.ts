@@ -13,7 +13,7 @@ import type { Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.js";
 import type { DaemonConfig } from "../config/config.js";
 import { datagramFault, stalledFault } from "./lag.js";
-import { waysOf } from "./ways.js";
+import { connectivityOf } from "./connectivity.js";
 import { SharedAddress } from "./shared-address.js";
 
 /** Checks for one finding. Returns its message, or undefined if the problem does not exist. */
@@ -42,7 +42,7 @@ export class ReportedFindings {
   readonly #options: ReportedFindingsOptions;
   readonly #monotonicMs: () => number;
   readonly #beganMs: number;
-  readonly #stopLooking: Stop;
+  readonly #stopChecking: Stop;
   readonly #sharedAddress = new SharedAddress();
   readonly #texts: Map<FindingName, FindingText>;
   #found: ReadonlyMap<FindingName, string> = new Map();
@@ -52,11 +52,11 @@ export class ReportedFindings {
   constructor(options: ReportedFindingsOptions) {
     this.#options = options;
     this.#texts = new Map(Object.entries(options.others) as [FindingName, FindingText][]);
-    this.watch("shared-address", () => this.#sharing());
-    this.watch("silent-seeds", () => this.#silence());
+    this.watch("shared-address", () => this.#sharedAddressText());
+    this.watch("silent-seeds", () => this.#silentSeedsText());
     this.#monotonicMs = options.monotonicMs ?? ((): number => systemNow().monotonicMs);
     this.#beganMs = this.#monotonicMs();
-    this.#stopLooking = everySeconds(1, () => this.look());
+    this.#stopChecking = everySeconds(1, () => this.checkAll());
   }
 
   /** The messages of the current findings, by name. */
@@ -70,16 +70,16 @@ export class ReportedFindings {
    * count.
    */
   watch(fault: FindingName, text: FindingText, afterSeconds = 0): void {
-    let looks = 0;
+    let checksInARow = 0;
     this.#texts.set(fault, () => {
       const found = text();
-      looks = found === undefined ? 0 : looks + 1;
-      return looks > afterSeconds ? found : undefined;
+      checksInARow = found === undefined ? 0 : checksInARow + 1;
+      return checksInARow > afterSeconds ? found : undefined;
     });
   }
 
   /** Runs all checks, and logs the findings that have appeared or cleared. It is called every second. */
-  look(): void {
+  checkAll(): void {
     const { log } = this.#options;
     const found = new Map<FindingName, string>();
     for (const [fault, textOf] of this.#texts) {
@@ -92,23 +92,23 @@ export class ReportedFindings {
   }
 
   /** Runs one check immediately, for a finding that must be visible without delay. The next `checkAll` logs it. */
-  lookAt(fault: FindingName): void {
+  checkOne(fault: FindingName): void {
     const text = this.#texts.get(fault)?.();
     if (text !== undefined) this.#early = new Map([...this.found, [fault, text]]);
   }
 
   close(): void {
-    this.#stopLooking();
+    this.#stopChecking();
   }
 
-  #sharing(): string | undefined {
+  #sharedAddressText(): string | undefined {
     const { self, members } = this.#options;
-    const [other] = this.#sharedAddress.look(self, members(), this.#monotonicMs());
+    const [other] = this.#sharedAddress.check(self, members(), this.#monotonicMs());
     if (other === undefined) return undefined;
     return `another agent, node ${other.nodeId} (${other.meta.api}), advertises this agent's address ${self}: set gossip.advertise to each host's own address`;
   }
 
-  #silence(): string | undefined {
+  #silentSeedsText(): string | undefined {
     if (this.#monotonicMs() - this.#beganMs < SEEDS_SILENT_AFTER_MS) return undefined;
     const { members, silentSeeds } = this.#options;
     const silent = silentSeeds().filter((seed) => !members().some(({ address }) => address === seed));
@@ -123,7 +123,7 @@ export function watchFindings(
     gossip,
     api,
   }: { gossip: Pick<DaemonConfig["gossip"], "address" | "advertise">; api: { advertise?: string | undefined } },
-  driver: Pick<AgentDriver, "accepts" | "agent" | "members" | "membership" | "slowdown" | "store">,
+  driver: Pick<AgentDriver, "accepts" | "agent" | "members" | "membership" | "slowdown" | "database">,
   checkpoints:
     | Pick<
         CheckpointService,
@@ -142,7 +142,7 @@ export function watchFindings(
       "foreign-store": () => checkpoints?.ownership.fault,
       "shut-out": () => checkpoints?.shutOut.fault,
       "future-stamps": () =>
-        futureStampsFault(driver.store, Math.max(systemNow().wallMs, checkpoints?.clock.estimateMs() ?? 0)),
+        futureStampsFault(driver.database, Math.max(systemNow().wallMs, checkpoints?.clock.estimateMs() ?? 0)),
       "unreadable-store": () => checkpoints?.generations.fault ?? agentStore?.watch.fault,
       "failing-checkpoints": () => checkpoints?.status.fault,
       "refused-checkpoint": () => checkpoints?.status.refusal,
@@ -151,14 +151,14 @@ export function watchFindings(
       "ignored-proxy": () => agentStore?.ignoredProxy,
       "unrestorable-backup": () => checkpoints?.lostWrites.fault ?? checkpoints?.upkeep.fault,
       "unusable-api": () => apiFault(api.advertise),
-      "stalled-replication": () => stalledFault(waysOf(driver)),
+      "stalled-replication": () => stalledFault(connectivityOf(driver)),
       "overdue-changes": () => overdueFault(driver.agent.overdue(systemNow())),
-      "quarantined-changes": () => quarantineFault(driver.store.quarantinedCount()),
+      "quarantined-changes": () => quarantineFault(driver.database.quarantinedCount()),
     },
     log,
   });
   findings.watch("overloaded-host", () => overloadFault(driver.slowdown), OVERLOADED_AFTER_SECONDS);
-  findings.watch("blocked-datagrams", () => datagramFault(waysOf(driver)), NO_DATAGRAMS_AFTER_SECONDS);
+  findings.watch("blocked-datagrams", () => datagramFault(connectivityOf(driver)), NO_DATAGRAMS_AFTER_SECONDS);
   return findings;
 }
 

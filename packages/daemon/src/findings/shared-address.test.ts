@@ -10,7 +10,7 @@ const member = (more: Partial<Member>): Member => {
 
 test("only a running agent shares the address, and not the record of a node that was replaced on this machine", () => {
   const address = new SharedAddress();
-  const look = (nowMs: number, more: Partial<Member>): number => address.look(HERE, [member(more)], nowMs).length;
+  const look = (nowMs: number, more: Partial<Member>): number => address.check(HERE, [member(more)], nowMs).length;
   expect(look(0, {})).toBe(0);
   expect([look(5000, { state: "suspect" }), look(9000, { state: "dead" })]).toEqual([0, 0]);
   expect(look(10_000, { incarnation: 1 })).toBe(1); // It has refuted that it is dead.
@@ -22,6 +22,6 @@ test("only a running agent shares the address, and not the record of a node that
 
 test("a member that is suspected all the time, but never dead, runs", () => {
   const address = new SharedAddress();
-  const found = [0, 170_000, 181_000].map((nowMs) => address.look(HERE, [member({ state: "suspect" })], nowMs).length);
+  const found = [0, 170_000, 181_000].map((nowMs) => address.check(HERE, [member({ state: "suspect" })], nowMs).length);
   expect(found).toEqual([0, 0, 1]);
 });

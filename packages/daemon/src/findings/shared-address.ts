@@ -7,7 +7,7 @@ import { isUpFor } from "@patina/base";
 import type { Member } from "@patina/membership";
 
 /** What this agent has observed about one other member that advertises the same address. */
-interface Sharing {
+interface Observation {
   /**
    * The member's incarnation and start number (`boot`) when it was first seen. Only a running agent raises them: the
    * incarnation to refute a claim that it is dead, and the start number when it restarts.
@@ -29,28 +29,29 @@ const PRESENT_FOR_MS = 180_000;
 const GONE_AFTER_MS = 60_000;
 
 export class SharedAddress {
-  readonly #sharing = new Map<string, Sharing>();
+  readonly #observations = new Map<string, Observation>();
 
   /**
    * Returns the running members that advertise the address `self`. An equal address is not enough: an agent that was
    * replaced on the same host leaves an old entry behind, which is soon declared dead permanently. A running agent
    * refutes that, or sends enough signs of life to remain merely suspected.
    */
-  look(self: string, members: readonly Member[], nowMs: number): readonly Member[] {
+  check(self: string, members: readonly Member[], nowMs: number): readonly Member[] {
     const same = members.filter(({ address }) => address === self);
-    for (const id of this.#sharing.keys()) if (!same.some(({ nodeId }) => nodeId === id)) this.#sharing.delete(id);
+    for (const id of this.#observations.keys())
+      if (!same.some(({ nodeId }) => nodeId === id)) this.#observations.delete(id);
     return same.filter((member) => this.#isShared(member, nowMs));
   }
 
   #isShared({ nodeId, incarnation, boot, state }: Member, nowMs: number): boolean {
-    const known = this.#sharing.get(nodeId) ?? {
+    const known = this.#observations.get(nodeId) ?? {
       incarnation,
       boot,
       presentSinceMs: undefined,
       lastPresentMs: nowMs,
       isRunning: false,
     };
-    this.#sharing.set(nodeId, known);
+    this.#observations.set(nodeId, known);
     const isPresent = isUpFor("presence", state);
     known.presentSinceMs = isPresent ? (known.presentSinceMs ?? nowMs) : undefined;
     if (isPresent) known.lastPresentMs = nowMs;

@@ -81,7 +81,7 @@ export class Datagrams {
 
   /** Rejects all further datagrams of these revoked members. */
   shutOut(nodes: readonly string[]): void {
-    this.#sealer?.shutOut(nodes);
+    this.#sealer?.setRevoked(nodes);
   }
 
   /**

@@ -26,7 +26,7 @@ export interface DnsCacheOptions {
   readonly lookup?: Lookup;
 }
 
-interface Known {
+interface CacheEntry {
   addresses: readonly string[];
   /** When the last lookup finished. */
   askedMs: number;
@@ -45,7 +45,7 @@ const WAITING_MAX = 64;
 export class DnsCache {
   readonly #options: DnsCacheOptions;
   readonly #lookup: Lookup;
-  readonly #known = new Map<string, Known>();
+  readonly #known = new Map<string, CacheEntry>();
   /** When a datagram last came from these addresses. */
   readonly #heardMs = new Map<string, number>();
   #lookups = 0;
@@ -74,7 +74,7 @@ export class DnsCache {
   }
 
   /** Returns the address from which a datagram has arrived recently, or else all the name's addresses. */
-  #chosen({ addresses }: Known): readonly string[] {
+  #chosen({ addresses }: CacheEntry): readonly string[] {
     if (addresses.length < 2) return addresses;
     const sinceMs = this.#options.monotonicMs() - FRESH_MS;
     const heard = addresses.find((address) => (this.#heardMs.get(address) ?? -Infinity) > sinceMs);
@@ -85,17 +85,17 @@ export class DnsCache {
     return isIP(ip) === 4 && this.#options.family !== 4 ? `::ffff:${ip}` : ip;
   }
 
-  #entry(host: string): Known {
+  #entry(host: string): CacheEntry {
     const found = this.#known.get(host);
     if (found !== undefined) return found;
     const [oldest] = this.#known.keys();
     if (this.#known.size >= NAMES_MAX && oldest !== undefined) this.#known.delete(oldest);
-    const known: Known = { addresses: [], askedMs: -Infinity, isAsked: false, waiting: [] };
+    const known: CacheEntry = { addresses: [], askedMs: -Infinity, isAsked: false, waiting: [] };
     this.#known.set(host, known);
     return known;
   }
 
-  #ask(host: string, known: Known): void {
+  #ask(host: string, known: CacheEntry): void {
     this.#lookups++;
     known.isAsked = true;
     this.#lookup(host, this.#options.family, (...addresses) => {

@@ -44,8 +44,8 @@ export async function askGeneration(
     // Errors are ignored here, because the finding `silent-seeds` reports unusable seeds.
     return generationAt({ cluster, dial, signal }).catch(() => undefined);
   });
-  const told = (await Promise.all(asking)).filter((generation) => generation !== undefined);
-  return told.length === 0 ? undefined : Math.max(...told);
+  const generations = (await Promise.all(asking)).filter((generation) => generation !== undefined);
+  return generations.length === 0 ? undefined : Math.max(...generations);
 }
 
 async function generationAt(question: Question): Promise<number | undefined> {

@@ -3,7 +3,7 @@
  * commit, and are then passed to it as a group. Each write gets a number, its _ticket_, by which `AgentDriver` later
  * returns the outcome to the right caller.
  */
-import type { Ticketed } from "@patina/replication";
+import type { TicketedWrite } from "@patina/replication";
 import { AppError, type Write, type WriteOutcome } from "@patina/base";
 
 /** The most writes that can wait. If clients write faster than the disk can commit, further writes are rejected. */
@@ -12,9 +12,9 @@ const WRITES_QUEUED_MAX = 4096;
 const WRITES_PER_GROUP = 256;
 
 export class GroupCommit {
-  readonly #commit: (writes: readonly Ticketed[]) => void;
+  readonly #commit: (writes: readonly TicketedWrite[]) => void;
   readonly #inTurn: (step: () => void) => void;
-  readonly #queued: Ticketed[] = [];
+  readonly #queued: TicketedWrite[] = [];
   readonly #waiting = new Map<number, (outcome: WriteOutcome) => void>();
   #tickets = 0;
   #isCommitScheduled = false;
@@ -24,7 +24,7 @@ export class GroupCommit {
    * behind the agent's other inputs. The group is formed only when that step runs, so that writes which arrive during
    * the wait do not each need their own sync.
    */
-  constructor(commit: (writes: readonly Ticketed[]) => void, inTurn: (step: () => void) => void) {
+  constructor(commit: (writes: readonly TicketedWrite[]) => void, inTurn: (step: () => void) => void) {
     this.#inTurn = inTurn;
     this.#commit = commit;
   }

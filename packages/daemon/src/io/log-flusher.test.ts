@@ -3,10 +3,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { newDbId, newNodeId } from "@patina/system";
 import { expect, onTestFinished, test } from "vitest";
-import { Inlet } from "./inlet.js";
+import { InputQueue } from "./input-queue.js";
 import { LogFlusher } from "./log-flusher.js";
 
 function start(flushedPath?: string) {
@@ -16,26 +16,27 @@ function start(flushedPath?: string) {
     newDbId,
     schemaSql: "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY)",
   };
-  const open = (name: string): SqliteStore => new SqliteStore({ ...common, path: join(dir, name), node: newNodeId() });
-  const [writer, store] = [open("writer.db"), open("state.db")];
-  const flusher = new LogFlusher(flushedPath ?? join(dir, "state.db-wal"), store);
+  const open = (name: string): ReplicatedDatabase =>
+    new ReplicatedDatabase({ ...common, path: join(dir, name), node: newNodeId() });
+  const [writer, database] = [open("writer.db"), open("state.db")];
+  const flusher = new LogFlusher(flushedPath ?? join(dir, "state.db-wal"), database);
   onTestFinished(async () => {
     await flusher.close();
-    for (const each of [writer, store]) each.close();
+    for (const each of [writer, database]) each.close();
     rmSync(dir, { recursive: true });
   });
   let written = 0;
   const receive = (): void => {
     const [outcome] = writer.commit([{ kind: "rows", rows: [{ table: "t", values: { id: `${++written}` } }] }], 1000);
-    expect(store.apply(outcome?.ok === true && outcome.change ? [outcome.change] : []).applied).toBe(1);
+    expect(database.apply(outcome?.ok === true && outcome.change ? [outcome.change] : []).applied).toBe(1);
   };
   const rounds: { isDurable: boolean; ownSyncs: number }[] = [];
   const sync = (): void => {
-    store.makeDurable();
-    const [[count] = []] = store.read("SELECT value FROM _patina_meta WHERE key = 'syncs'");
-    rounds.push({ isDurable: store.isDurable, ownSyncs: Number(count ?? 0) });
+    database.makeDurable();
+    const [[count] = []] = database.read("SELECT value FROM _patina_meta WHERE key = 'syncs'");
+    rounds.push({ isDurable: database.isDurable, ownSyncs: Number(count ?? 0) });
   };
-  const inlet = new Inlet(() => 0);
+  const inlet = new InputQueue(() => 0);
   receive();
   return { flusher, inlet, receive, sync, rounds };
 }
@@ -45,7 +46,7 @@ test("changes that keep arriving wait for the second pass, and this thread syncs
   const flushed = flusher.flushBefore(sync, inlet);
   // Only a few wait, since a full queue would end the second pass.
   for (let waiting = 0; rounds.length === 0; await setImmediate()) {
-    if (!inlet.isHeld || waiting++ < 3) inlet.give(receive);
+    if (!inlet.isHeld || waiting++ < 3) inlet.enqueue(receive);
   }
   await flushed;
   expect([rounds, inlet.isHeld]).toEqual([[{ isDurable: true, ownSyncs: 0 }], false]);

@@ -4,14 +4,14 @@
  * from memory. If the background sync fails, the database syncs the log itself, and so detects and reports the fault.
  */
 import { type FileHandle, open } from "node:fs/promises";
-import type { SqliteStore } from "@patina/database";
-import { type Inlet, untilFull } from "./inlet.js";
+import type { ReplicatedDatabase } from "@patina/database";
+import { type InputQueue, untilFull } from "./input-queue.js";
 
 /** The database's side of a flush: it tells how far it has written, and is told how much of that is on disk. */
-type Flushed = Pick<SqliteStore, "writeMark" | "noteFlushed">;
+type FlushableDatabase = Pick<ReplicatedDatabase, "writeMark" | "noteFlushed">;
 
 export class LogFlusher {
-  readonly #store: Flushed;
+  readonly #database: FlushableDatabase;
   /** The log stays open, because Linux reports a failed write once to each descriptor that was open at the time. */
   readonly #file: Promise<FileHandle | undefined>;
   /**
@@ -19,10 +19,10 @@ export class LogFlusher {
    * disk.
    */
   #isUsable = true;
-  #flushedMark: number | undefined;
+  #flushedPosition: number | undefined;
 
-  constructor(walPath: string, store: Flushed) {
-    this.#store = store;
+  constructor(walPath: string, database: FlushableDatabase) {
+    this.#database = database;
     this.#file = open(walPath).catch(() => undefined);
   }
 
@@ -30,10 +30,10 @@ export class LogFlusher {
    * Runs `step` once the log is on disk. Other steps keep running during a first sync. If they have written anything, a
    * second sync follows, during which they wait.
    */
-  async flushBefore(step: () => void, inlet: Inlet): Promise<void> {
+  async flushBefore(step: () => void, queue: InputQueue): Promise<void> {
     await this.#flush();
-    await inlet.alone(async (full) => {
-      if (this.#isUsable && this.#flushedMark !== this.#store.writeMark) await untilFull(this.#flush(), full);
+    await queue.runExclusively(async (full) => {
+      if (this.#isUsable && this.#flushedPosition !== this.#database.writeMark) await untilFull(this.#flush(), full);
       step();
     });
   }
@@ -49,9 +49,9 @@ export class LogFlusher {
       const file = await this.#file;
       if (file === undefined) this.#isUsable = false;
       if (file === undefined || !this.#isUsable) return;
-      const mark = this.#store.writeMark;
+      const position = this.#database.writeMark;
       await file.datasync();
-      this.#store.noteFlushed((this.#flushedMark = mark));
+      this.#database.noteFlushed((this.#flushedPosition = position));
     } catch {
       this.#isUsable = false;
     }

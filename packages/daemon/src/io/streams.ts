@@ -15,7 +15,7 @@ import { type Credentials, dialRefusalOf, MemberTls, refusalOf } from "@patina/s
 import { type ClientOptions, type RawData, WebSocket, WebSocketServer } from "ws";
 import { everySeconds, listenError, parseAddress, type Stop, unmapped } from "@patina/system";
 import { GENERATION_HEADER, GENERATION_PATH, generationHeaderOf } from "./generation-question.js";
-import { Silence, type SilenceLimits } from "./silence.js";
+import { KeepAlive, type KeepAliveLimits } from "./keep-alive.js";
 import { TIME_HEADER } from "./time-question.js";
 
 /**
@@ -30,13 +30,13 @@ const CONNECT_TIMEOUT_MS = 3000;
 const HANDSHAKE_TIMEOUT_MS = 20_000;
 /** The HTTP status that tells a connecting member that it has been revoked. */
 const REVOKED = 410;
-export interface PingLimits extends SilenceLimits {
+export interface PingLimits extends KeepAliveLimits {
   /** Calls `tick` once per unit of time, until it is stopped. */
-  readonly eachUnit: (look: () => void) => Stop;
+  readonly eachUnit: (tick: () => void) => Stop;
 }
 
 const defaultPings: PingLimits = {
-  eachUnit: (look) => everySeconds(1, look),
+  eachUnit: (tick) => everySeconds(1, tick),
   silentUnits: 3,
   unansweredMax: 3,
   idlePingsPerUnit: 1,
@@ -82,7 +82,7 @@ export class Streams {
   readonly #memberTls: MemberTls | undefined;
   readonly #events: StreamEvents;
   readonly #sockets = new Map<string, WebSocket>();
-  readonly #silences = new Map<WebSocket, Silence>();
+  readonly #keepAlives = new Map<WebSocket, KeepAlive>();
   /** The other ends' certificates. */
   readonly #certificates = new Map<WebSocket, X509Certificate>();
   /** Addresses whose last connection was accepted. Beyond `CONNECTIONS_MAX`, the oldest is forgotten. */
@@ -209,7 +209,7 @@ export class Streams {
    * frames.
    */
   shutOut(nodes: readonly NodeId[]): void {
-    this.#memberTls?.shutOut(nodes);
+    this.#memberTls?.setRevoked(nodes);
     for (const [socket, certificate] of this.#certificates)
       if (this.#memberTls?.isRevoked(certificate)) socket.terminate();
   }
@@ -232,7 +232,7 @@ export class Streams {
     }
     this.#upgrades.handleUpgrade(request, socket, head, (accepted) => {
       const stream = `in-${++this.#accepted}`;
-      this.#silences.set(accepted, new Silence(request.socket));
+      this.#keepAlives.set(accepted, new KeepAlive(request.socket));
       this.#adopt(stream, accepted, () => admitted.node);
       this.#noteCertificate(accepted, socket);
       this.#events.onOpened(stream, "in", admitted.node);
@@ -246,24 +246,24 @@ export class Streams {
     if (this.#memberTls?.isRevoked(certificate)) socket.terminate(); // The revocation arrived after the handshake.
   }
 
-  #pingSilent(limits: SilenceLimits): void {
+  #pingSilent(limits: KeepAliveLimits): void {
     if (++this.#units < this.slowdown) return;
     this.#units = 0;
-    for (const [socket, silence] of this.#silences) {
+    for (const [socket, keepAlive] of this.#keepAlives) {
       if (socket.readyState !== WebSocket.OPEN) continue;
-      const due = silence.look(limits, this.#silences.size);
+      const due = keepAlive.tick(limits, this.#keepAlives.size);
       if (due === "close") socket.terminate();
       else if (due === "ping") socket.ping();
     }
   }
 
-  #adopt(stream: string, socket: WebSocket, proven: () => NodeId | undefined): void {
+  #adopt(stream: string, socket: WebSocket, authenticatedNode: () => NodeId | undefined): void {
     this.#sockets.set(stream, socket);
     let reason = "closed";
     let isRefused = false;
     // Does not fire for an accepted stream, which is already open.
-    socket.on("open", () => this.#events.onOpened(stream, "out", proven()));
-    socket.on("upgrade", (response) => this.#silences.set(socket, new Silence(response.socket)));
+    socket.on("open", () => this.#events.onOpened(stream, "out", authenticatedNode()));
+    socket.on("upgrade", (response) => this.#keepAlives.set(socket, new KeepAlive(response.socket)));
     socket.on("message", (data: RawData) => this.#events.onFrame(stream, data as Buffer));
     socket.on("error", (thrown: NodeJS.ErrnoException) => {
       reason = messageOf(thrown); // The "close" event follows and reports the reason.
@@ -271,7 +271,7 @@ export class Streams {
     });
     socket.on("close", () => {
       this.#sockets.delete(stream);
-      this.#silences.delete(socket);
+      this.#keepAlives.delete(socket);
       this.#certificates.delete(socket);
       this.#events.onClosed(stream, reason, isRefused);
     });

@@ -5,7 +5,7 @@
  */
 import { request } from "node:http";
 import { connect } from "node:net";
-import type { TimeWitness } from "@patina/base";
+import type { ClockReport } from "@patina/base";
 import type { MemberTls } from "@patina/security";
 import { monotonicMs, parseAddress } from "@patina/system";
 
@@ -15,12 +15,12 @@ import { monotonicMs, parseAddress } from "@patina/system";
  */
 export const TIME_HEADER = "patina-time";
 
-type TimeAnswer = (TimeWitness & { readonly process: string }) | undefined;
+type TimeAnswer = (ClockReport & { readonly process: string }) | undefined;
 
 /** A slower response is ignored, because its time would be too imprecise. */
 const ROUND_TRIP_MAX_MS = 2000;
 
-export function timeHeaderOf(process: string, { clockOffsetMs, trustedOffsetMs }: TimeWitness): string {
+export function timeHeaderOf(process: string, { clockOffsetMs, trustedOffsetMs }: ClockReport): string {
   const times = [clockOffsetMs, trustedOffsetMs ?? []].flat().map((offsetMs) => Math.round(monotonicMs() + offsetMs));
   return [process, ...times].join(" ");
 }

@@ -4,7 +4,15 @@
  * fixed token from the configuration. The code calls a permission a `right`.
  */
 import { timingSafeEqual } from "node:crypto";
-import { type ApiRequest, type Asked, type Guard, hashOf, type Lease, type Level, mayCall } from "@patina/api";
+import {
+  type ApiRequest,
+  type RequestedAccess,
+  type Guard,
+  hashOf,
+  type Lease,
+  type Level,
+  mayCall,
+} from "@patina/api";
 import { AppError } from "@patina/base";
 import { addressIn, isLoopback } from "@patina/system";
 import type { DaemonConfig } from "../config/config.js";
@@ -87,19 +95,19 @@ export class ListenerAuth {
   }
 
   /** Checks a request's credential and permission. Throws like `Guard.admit`. */
-  async admit(request: Omit<ApiRequest, "anonymous">, asked: Asked): Promise<Lease> {
+  async admit(request: Omit<ApiRequest, "anonymous">, asked: RequestedAccess): Promise<Lease> {
     const { right } = asked;
     // The guard does not know the listener's token, so its holder is passed on as an anonymous caller that may write.
-    const shown = this.#hasToken(request.authorization)
+    const presented = this.#hasToken(request.authorization)
       ? { authorization: undefined, anonymous: "write" as const }
       : { anonymous: this.anonymous };
     const isStrict = this.#tokenHash !== undefined;
-    const lease = await this.#parts.guard.admit({ ...request, ...shown }, { ...asked, isStrict });
+    const lease = await this.#parts.guard.admit({ ...request, ...presented }, { ...asked, isStrict });
     const { level, name } = lease.caller;
     if (!isStrict || (level !== undefined && mayCall(lease.caller, asked))) return lease;
     // The guard admits everybody unless `api.access` is enforced, so a listener with a token rejects the caller itself.
-    const unknown = request.authorization === undefined ? "credential-missing" : "credential-refused";
-    const code = name === undefined ? unknown : "right-missing";
+    const unidentifiedCode = request.authorization === undefined ? "credential-missing" : "credential-refused";
+    const code = name === undefined ? unidentifiedCode : "right-missing";
     this.#parts.onRefused(code);
     throw new AppError(code, `this request needs a token with the ${right} permission`, {
       hint: `Send \`Authorization: Bearer TOKEN\` with ${this.#access.token?.key}, or with a token from \`patina token create --region REGION --right read\`.`,

@@ -5,7 +5,7 @@
  */
 import { type Certificate, type Guard, openPort, type Protocol } from "@patina/api";
 import type { Credentials } from "@patina/security";
-import { type Closing, listenError, parseAddress } from "@patina/system";
+import { type CleanupStack, listenError, parseAddress } from "@patina/system";
 import type { AccessParts } from "../access/access.js";
 import { type ListenerAccess, ListenerAuth } from "./listener-auth.js";
 
@@ -20,7 +20,7 @@ export interface Listener extends ListenerAccess {
 
 interface ListenersParts extends Omit<AccessParts, "driver" | "node"> {
   readonly guard: Guard;
-  readonly closing: Closing;
+  readonly closing: CleanupStack;
 }
 
 export class Listeners {

@@ -30,7 +30,7 @@ export class Integrity implements IntegrityPort {
   }
 
   quarantined(...page: Parameters<IntegrityPort["quarantined"]>): ReturnType<IntegrityPort["quarantined"]> {
-    return this.#driver.store.quarantined(...page);
+    return this.#driver.database.quarantined(...page);
   }
 
   async retryQuarantined(): ReturnType<IntegrityPort["retryQuarantined"]> {
@@ -62,7 +62,7 @@ export class Integrity implements IntegrityPort {
 
   async repair(table: string, bucket: number): Promise<RepairReport> {
     // Throws `table-unknown` for a wrong name, which would otherwise be reported as a failure of every peer.
-    this.#driver.store.bucketDigests(table);
+    this.#driver.database.bucketDigests(table);
     const { from, rows: theirs } = await this.#fetch(table, bucket);
     const mine = await this.#maintenance.readBucket(table, bucket);
     const { rows, unresolved } = this.#driver.repair(table, mine.rows, theirs);
@@ -78,7 +78,7 @@ export class Integrity implements IntegrityPort {
     for (let tries = 0; tries < REBASES_MAX; tries++) {
       const after = await this.#maintenance.readBucket(table, bucket);
       if (after.expected === after.found) return true;
-      if (this.#driver.store.repairs.rebase(table, bucket, after)) return true;
+      if (this.#driver.database.repairs.rebase(table, bucket, after)) return true;
     }
     return false;
   }

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { AppError, type SqlValue } from "@patina/base";
-import { defaultStoreLimits, SqliteStore } from "@patina/database";
+import { defaultDatabaseLimits, ReplicatedDatabase } from "@patina/database";
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, test, vi } from "vitest";
 import type { Maintenance } from "./maintenance.js";
@@ -21,23 +21,23 @@ afterAll(() => rmSync(dir, { recursive: true }));
 const path = join(dir, "state.db");
 const walBytes = (): number => statSync(`${path}-wal`).size;
 
-function open(at = path): SqliteStore {
-  return new SqliteStore({
+function open(at = path): ReplicatedDatabase {
+  return new ReplicatedDatabase({
     path: at,
     cluster: { name: "iad", generation: 1 },
     node: "1".repeat(32),
     newDbId: () => "a".repeat(16),
     schemaSql: "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v BLOB);",
-    limits: { ...defaultStoreLimits, walBytesMax: at === path ? WAL_MAX : defaultStoreLimits.walBytesMax },
+    limits: { ...defaultDatabaseLimits, walBytesMax: at === path ? WAL_MAX : defaultDatabaseLimits.walBytesMax },
     walAutocheckpointPages: 0,
   });
 }
 
 /** "ok", or "refused". */
-function put(store: SqliteStore, n: number): string {
+function put(database: ReplicatedDatabase, n: number): string {
   const values: Record<string, SqlValue> = { id: `k${n % 7}`, v: new Uint8Array(WRITE_BYTES).fill(n) };
   try {
-    return store.commit([{ kind: "rows", rows: [{ table: "t", values }] }], 1_790_000_000_000)[0]?.ok === true
+    return database.commit([{ kind: "rows", rows: [{ table: "t", values }] }], 1_790_000_000_000)[0]?.ok === true
       ? "ok"
       : "refused";
   } catch (thrown) {
@@ -50,26 +50,26 @@ test(
   "a stuck reader cannot grow the log beyond its limit, and writes resume when it is gone",
   { timeout: 30_000 },
   async () => {
-    const store = open();
+    const database = open();
     const maintenance = new Built(path, { walLongBytes: WAL_MAX / 4 });
     const reader = new Database(path, { readonly: true });
     try {
-      put(store, 0);
+      put(database, 0);
       reader.exec("BEGIN");
       reader.prepare("SELECT count(*) FROM t").get();
       let written = 0;
-      while (put(store, ++written) === "ok") expect(written).toBeLessThan(1000);
-      expect(put(store, written)).toBe("store-busy");
-      expect(() => store.apply([])).toThrow(expect.objectContaining({ code: "store-busy" }));
+      while (put(database, ++written) === "ok") expect(written).toBeLessThan(1000);
+      expect(put(database, written)).toBe("store-busy");
+      expect(() => database.apply([])).toThrow(expect.objectContaining({ code: "store-busy" }));
       expect(walBytes()).toBeLessThan(WAL_MAX + 10 * WRITE_BYTES);
       reader.exec("COMMIT");
-      await vi.waitFor(() => expect(put(store, written)).toBe("ok"), { timeout: 20_000 });
+      await vi.waitFor(() => expect(put(database, written)).toBe("ok"), { timeout: 20_000 });
       expect(walBytes()).toBeLessThan(WAL_MAX);
-      expect(store.read("SELECT count(*) FROM t")).toEqual([[7n]]);
+      expect(database.read("SELECT count(*) FROM t")).toEqual([[7n]]);
     } finally {
       reader.close();
       await maintenance.close();
-      store.close();
+      database.close();
     }
   },
 );
@@ -79,7 +79,7 @@ test(
   { timeout: 60_000 },
   async () => {
     const own = join(dir, "flooded.db");
-    const store = open(own);
+    const database = open(own);
     let [holds, isHeld, written] = [0, false, 0];
     const holdWrites = async (during: () => Promise<unknown>): Promise<void> => {
       [holds, isHeld] = [holds + 1, true];
@@ -91,7 +91,7 @@ test(
     try {
       while (holds < 4 || isHeld) {
         if (!isHeld) {
-          expect(put(store, ++written)).toBe("ok");
+          expect(put(database, ++written)).toBe("ok");
           seen.add(salts.toString("hex", 0, readSync(log, salts, 0, 8, 16)));
         }
         await new Promise((resolve) => setImmediate(resolve));
@@ -100,14 +100,14 @@ test(
     } finally {
       closeSync(log);
       await maintenance.close();
-      store.close();
+      database.close();
     }
   },
 );
 
 test("a single write-back makes the log start over, though writes go on meanwhile", { timeout: 60_000 }, async () => {
   const own = join(dir, "steady.db");
-  const store = open(own);
+  const database = open(own);
   let [isHeld, written, passSecond] = [false, 0, (): void => undefined];
   const maintenance = new Built(own, {
     holdWrites: async (during) => {
@@ -122,32 +122,32 @@ test("a single write-back makes the log start over, though writes go on meanwhil
   const reader = new Database(own);
   const pages = (): number => (reader.pragma("wal_checkpoint(NOOP)") as [{ log: number }])[0].log;
   try {
-    while (statSync(`${own}-wal`).size < 33 << 20) put(store, ++written);
+    while (statSync(`${own}-wal`).size < 33 << 20) put(database, ++written);
     const before = pages();
     passSecond();
     const pagesMax = 16 * before; // Ends the test if the log only grows.
     while (pages() >= before && pages() < pagesMax) {
-      if (!isHeld) expect(put(store, ++written)).toBe("ok");
+      if (!isHeld) expect(put(database, ++written)).toBe("ok");
       await new Promise((resolve) => setImmediate(resolve));
     }
     expect(pages()).toBeLessThan(before);
   } finally {
     reader.close();
     await maintenance.close();
-    store.close();
+    database.close();
   }
 });
 
 test("a long log is cut once writes have stopped for a minute", { timeout: 60_000 }, async () => {
   const own = join(dir, "quiet.db");
-  const store = open(own);
+  const database = open(own);
   const rows = Array.from({ length: 3 }, (_, i) => ({
     table: "t",
     values: { id: `k${i}`, v: new Uint8Array(1_000_000) },
   }));
   for (let n = 0; statSync(`${own}-wal`).size < 20 << 20; n++) {
     for (const { values } of rows) values.v.fill(n + 1);
-    expect(store.commit([{ kind: "rows", rows }], 1_790_000_000_000)[0]?.ok).toBe(true);
+    expect(database.commit([{ kind: "rows", rows }], 1_790_000_000_000)[0]?.ok).toBe(true);
   }
   let passSecond = (): void => undefined;
   const maintenance = new Built(own, {
@@ -164,7 +164,7 @@ test("a long log is cut once writes have stopped for a minute", { timeout: 60_00
     await vi.waitFor(isCut, { timeout: 50_000, interval: 5 });
   } finally {
     await maintenance.close();
-    store.close();
+    database.close();
   }
 });
 
@@ -174,22 +174,22 @@ test("a thread that dies fails its callers, and another one starts", async () =>
   const outcome = (): Promise<unknown> => maintenance.scrub().catch((thrown: unknown) => (thrown as AppError).code);
   expect(await outcome()).toBe("internal");
   expect(await outcome()).toBe("internal");
-  const store = open();
+  const database = open();
   symlinkSync(path, nowhere);
   expect(await outcome()).toEqual([]);
-  store.close();
+  database.close();
   await maintenance.close();
   expect(await outcome()).toBe("not-ready");
 });
 
 test("repeated integrity checks do not keep the log from being written back", { timeout: 60_000 }, async () => {
   const own = join(dir, "scrubbed.db");
-  const store = open(own);
+  const database = open(own);
   const rows = Array.from({ length: 5000 }, (_, i) => ({
     table: "t",
     values: { id: `k${i}`, v: new Uint8Array(750) },
   }));
-  expect(store.commit([{ kind: "rows", rows }], 1_790_000_000_000)[0]?.ok).toBe(true);
+  expect(database.commit([{ kind: "rows", rows }], 1_790_000_000_000)[0]?.ok).toBe(true);
   const before = statSync(own).size;
   const maintenance = new Built(own);
   try {
@@ -206,6 +206,6 @@ test("repeated integrity checks do not keep the log from being written back", { 
     expect(await Promise.all(scrubs)).toContain("cut off");
   } finally {
     await maintenance.close();
-    store.close();
+    database.close();
   }
 });

@@ -7,7 +7,7 @@
 import { statSync } from "node:fs";
 import { Database } from "@patina/sqlite";
 import type { Bucket, ScrubFinding } from "@patina/database";
-import { type everySeconds, everySecondsAlone, RpcWorker, type Stop } from "@patina/system";
+import { type everySeconds, everySecondsWithoutOverlap, RpcWorker, type Stop } from "@patina/system";
 import type { MaintenanceData, MaintenanceRequest, WrittenBack } from "./protocol.js";
 
 /** When no writes are arriving, the log is written back if at least this many bytes are pending. */
@@ -49,7 +49,7 @@ export class Maintenance {
   readonly #isPaused: () => boolean;
   readonly #path: string;
   readonly #walLongBytes: number;
-  readonly #stopLooking: Stop;
+  readonly #stopTicking: Stop;
   /**
    * A connection with which the main thread reads the log's length, so that it wakes the other thread only if there is
    * work.
@@ -71,8 +71,9 @@ export class Maintenance {
     this.#path = path;
     this.#walLongBytes = walLongBytes;
     // Errors are ignored. If the database was busy, the next tick does the work.
-    const look = async (): Promise<void> => (this.#isPaused() ? undefined : this.#look().catch(() => undefined));
-    this.#stopLooking = everySecondsAlone(1, look, repeat);
+    const tick = async (): Promise<void> =>
+      this.#isPaused() ? undefined : this.#shortenLogIfDue().catch(() => undefined);
+    this.#stopTicking = everySecondsWithoutOverlap(1, tick, repeat);
   }
 
   /** Recomputes every row's hash. No findings means that the file matches its digest. */
@@ -95,7 +96,7 @@ export class Maintenance {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#stopLooking();
+    this.#stopTicking();
     this.#db?.close();
     await Promise.all([this.#thread.close(), this.#checks?.close()]);
   }
@@ -105,13 +106,13 @@ export class Maintenance {
     return (this.#checks ??= this.#startChecks()).ask(request);
   }
 
-  async #look(): Promise<void> {
+  async #shortenLogIfDue(): Promise<void> {
     const isDue = this.#isDue();
-    const isWasted = this.#quietSeconds >= SHRINK.afterSeconds && this.#fileBytes() > SHRINK.fromBytes;
-    if (!isDue && !isWasted) return;
-    if (isWasted) this.#quietSeconds = 0;
+    const shouldShrink = this.#quietSeconds >= SHRINK.afterSeconds && this.#fileBytes() > SHRINK.fromBytes;
+    if (!isDue && !shouldShrink) return;
+    if (shouldShrink) this.#quietSeconds = 0;
     const { mustStartOver } = (await this.#thread.ask({ kind: "write-back" })) as WrittenBack;
-    const truncates = isWasted || this.#fileBytes() > this.#walLongBytes;
+    const truncates = shouldShrink || this.#fileBytes() > this.#walLongBytes;
     // Check `isPaused` again, because a sync may have failed while this call waited for writes to pause.
     const startOver = async (): Promise<unknown> =>
       this.#isPaused() || this.#thread.ask({ kind: "start-over", truncates });

@@ -8,7 +8,7 @@
 import { workerData } from "node:worker_threads";
 import { must } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { answer } from "@patina/system";
+import { serveRequests } from "@patina/system";
 import type { MaintenanceData, MaintenanceRequest, WrittenBack } from "./protocol.js";
 
 const { path } = workerData as MaintenanceData;
@@ -80,15 +80,15 @@ function unpin(): void {
  * Writes back the last pages while writers are paused, and makes the first commit, which changes nothing. A log that is not truncated is
  * used again from its start: such a commit is synced in 0.17 ms on the reference host, and in 0.28 ms when the file has to grow.
  */
-function startOver(of: Database, truncates: boolean): void {
+function startOver(connection: Database, truncates: boolean): void {
   const rewriteHeader = (): unknown =>
-    of.pragma(`user_version = ${Number(of.pragma("user_version", { simple: true }))}`);
-  of.pragma(`busy_timeout = ${TURN_WAIT_MS}`);
+    connection.pragma(`user_version = ${Number(connection.pragma("user_version", { simple: true }))}`);
+  connection.pragma(`busy_timeout = ${TURN_WAIT_MS}`);
   try {
-    checkpoint(of, truncates ? "TRUNCATE" : "RESTART");
-    of.transaction(rewriteHeader).immediate();
+    checkpoint(connection, truncates ? "TRUNCATE" : "RESTART");
+    connection.transaction(rewriteHeader).immediate();
   } finally {
-    of.pragma("busy_timeout = 0");
+    connection.pragma("busy_timeout = 0");
   }
 }
 
@@ -107,8 +107,8 @@ interface LogState {
   readonly checkpointed: number;
 }
 
-function checkpoint(of: Database, mode: "NOOP" | "PASSIVE" | "RESTART" | "TRUNCATE"): LogState {
-  const [state] = of.pragma(`wal_checkpoint(${mode})`) as LogState[];
+function checkpoint(connection: Database, mode: "NOOP" | "PASSIVE" | "RESTART" | "TRUNCATE"): LogState {
+  const [state] = connection.pragma(`wal_checkpoint(${mode})`) as LogState[];
   return must(state, "the result of a WAL checkpoint");
 }
 
@@ -132,4 +132,4 @@ async function perform(request: MaintenanceRequest): Promise<unknown> {
   }
 }
 
-answer(perform);
+serveRequests(perform);

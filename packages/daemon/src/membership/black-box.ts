@@ -23,7 +23,7 @@ const SIZE = KEY_AT + 4 + KEY_BYTES_MAX;
 
 const NOTHING: Uint8Array = new Uint8Array();
 
-export interface LastAct {
+export interface LastActivity {
   /** The kind of the last input, with its stream. */
   readonly step: string;
   /** The first kilobytes of the input. */
@@ -66,7 +66,7 @@ export class BlackBox {
     this.#put(KEY_AT, key, KEY_BYTES_MAX);
   }
 
-  read(): LastAct {
+  read(): LastActivity {
     return {
       step: this.#get(STEP_AT).toString("utf8"),
       input: this.#get(INPUT_AT),

@@ -31,19 +31,19 @@ const membership = new Membership({ cluster, self, seeds, remembered, config, rn
 const blackBox = new BlackBox(data.blackBox);
 const noticeBoard = new NoticeBoard(data.noticeBoard);
 const watchdog = new Watchdog({ ...data.watchdog, everyMs: config.reconnectIntervalMs });
-const refusals = new Refusals((inputs) => tell({ kind: "inputs", inputs }));
+const refusals = new Refusals((inputs) => postToMain({ kind: "inputs", inputs }));
 let datagrams: Datagrams | undefined;
 const silentSeeds = new SilentSeeds({
   seeds,
   self: self.address,
   resolve: (seed, use) => datagrams?.resolve(seed, use),
-  onOwn: (seed) => tell({ kind: "inputs", inputs: [{ kind: "own-seed", seed }] }),
+  onOwn: (seed) => postToMain({ kind: "inputs", inputs: [{ kind: "own-seed", seed }] }),
 });
 let received = 0;
 let isWatching = true;
-let toldStatus = "";
+let postedStatus = "";
 
-function tell(message: FromMembership): void {
+function postToMain(message: FromMembership): void {
   port.postMessage(message);
 }
 
@@ -61,32 +61,32 @@ function perform(effects: readonly MembershipEffect[]): void {
         datagrams?.send(effect.to, effect.bytes);
         break;
       case "wake":
-        setTimeout(() => whenDry(() => onTimer(effect.timer)), effect.afterMs);
+        setTimeout(() => whenSocketEmpty(() => onTimer(effect.timer)), effect.afterMs);
         break;
       case "refused":
         refusals.note(effect.from, effect.reason);
         break;
       case "outlived":
-        tell({ kind: "event", event: effect });
+        postToMain({ kind: "event", event: effect });
         break;
       default:
         inputs.push(effect);
     }
   }
-  if (inputs.length > 0) tell({ kind: "inputs", inputs });
+  if (inputs.length > 0) postToMain({ kind: "inputs", inputs });
 }
 
 /**
  * Runs `work` once the datagrams that have already arrived are handled. Node runs timers before it reads sockets, so a
  * probe could otherwise time out although its reply is waiting in the socket.
  */
-function whenDry(work: () => void, turns = DRAIN_TURNS_MAX): void {
+function whenSocketEmpty(work: () => void, turns = DRAIN_TURNS_MAX): void {
   const before = received;
-  setImmediate(() => (received === before || turns === 0 ? work() : whenDry(work, turns - 1)));
+  setImmediate(() => (received === before || turns === 0 ? work() : whenSocketEmpty(work, turns - 1)));
 }
 
-function tellStatus(): void {
-  silentSeeds.look();
+function postStatusIfChanged(): void {
+  silentSeeds.resolveAll();
   const { list } = silentSeeds;
   const status = {
     self: membership.self(),
@@ -95,21 +95,21 @@ function tellStatus(): void {
     unheard: membership.unheard(),
   };
   const text = JSON.stringify(status);
-  if (text === toldStatus) return;
-  toldStatus = text;
-  tell({ kind: "status", ...status });
+  if (text === postedStatus) return;
+  postedStatus = text;
+  postToMain({ kind: "status", ...status });
 }
 
 /** The `reconnect` timer fires every second, so the watchdog uses it too, and needs no wake-up of its own. */
 function onTimer(timer: MembershipTimer): void {
   step({ kind: "wake", timer });
-  if (timer.kind === "reconnect" && isWatching) watch();
+  if (timer.kind === "reconnect" && isWatching) checkMainThread();
 }
 
-function watch(): void {
+function checkMainThread(): void {
   const { lagMs, isWedged } = watchdog.round(systemNow().monotonicMs, blackBox.silentMs);
   step({ kind: "lag", lagMs });
-  tellStatus();
+  postStatusIfChanged();
   if (!isWedged) return;
   isWatching = false;
   void recordWedge(data.recordDir, lagMs, blackBox.read()).finally(() => process.kill(process.pid, "SIGABRT"));
@@ -119,7 +119,7 @@ async function leave(): Promise<void> {
   isWatching = false;
   step({ kind: "leave" });
   await datagrams?.close();
-  tell({ kind: "left" });
+  postToMain({ kind: "left" });
   process.exit();
 }
 
@@ -127,7 +127,7 @@ port.on("message", (message: ToMembership) => {
   if (message.kind === "unreachable" || message.kind === "call") step(message);
   else if (message.kind === "keys") datagrams?.replaceKeys(message.keyring);
   else if (message.kind === "revoked") datagrams?.shutOut(message.nodes);
-  else if (message.kind === "round-trips") tell({ kind: "round-trips", byNode: membership.roundTripsMs() });
+  else if (message.kind === "round-trips") postToMain({ kind: "round-trips", byNode: membership.roundTripsMs() });
   else void leave();
 });
 
@@ -143,10 +143,10 @@ try {
     refusals.note(from, reason);
   };
   datagrams = await Datagrams.open(data.address, { onDatagram, onRefused }, data.seal);
-  tell({ kind: "ready" });
+  postToMain({ kind: "ready" });
   step({ kind: "start" });
-  tellStatus();
+  postStatusIfChanged();
 } catch (thrown) {
   const { code, message, hint } = asAppError(thrown);
-  tell({ kind: "cannot-listen", code, message, hint });
+  postToMain({ kind: "cannot-listen", code, message, hint });
 }

@@ -53,12 +53,12 @@ export type FromMembership =
   | { readonly kind: "inputs"; readonly inputs: readonly (MemberInput | RefusedInput)[] }
   /** The cluster has seen a later start of this node, and ignores this process. */
   | { readonly kind: "event"; readonly event: Extract<AgentEvent, { kind: "outlived" }> }
-  | ({ readonly kind: "status" } & ToldStatus)
+  | ({ readonly kind: "status" } & PostedStatus)
   | { readonly kind: "round-trips"; readonly byNode: ReadonlyMap<NodeId, number> }
   | { readonly kind: "left" };
 
 /** The part of the status that is sent as a message whenever it changes. The byte counts are in shared memory. */
-export type ToldStatus = Omit<MembershipStatus, "sentBytes" | "receivedBytes">;
+export type PostedStatus = Omit<MembershipStatus, "sentBytes" | "receivedBytes">;
 
 export interface MembershipStatus {
   readonly self: Member;

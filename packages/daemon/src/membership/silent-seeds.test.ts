@@ -19,7 +19,7 @@ test("a seed is silent until a member sends from its address, unless it is this 
       if (address !== undefined) use(address);
     },
   });
-  seeds.look();
+  seeds.resolveAll();
   expect(own).toEqual(["me:1"]);
   expect(seeds.list).toEqual(["one:1", "two:1", "unknown:1"]);
   for (const from of ["10.0.0.1:1", "10.0.0.9:1"]) seeds.onHeard(from);

@@ -32,7 +32,7 @@ export class SilentSeeds {
    * Resolves the silent seeds, and drops any that is this agent. Call it regularly, because a name's address can
    * change.
    */
-  look(): void {
+  resolveAll(): void {
     const { self, resolve, onOwn } = this.#options;
     for (const seed of this.#silent) {
       const found: string[] = [];

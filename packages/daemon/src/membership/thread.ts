@@ -10,7 +10,7 @@ import type { Keyring } from "@patina/security";
 import { everySeconds, type Stop } from "@patina/system";
 import type { BlackBox } from "./black-box.js";
 import { NoticeBoard } from "./notice-board.js";
-import type { FromMembership, MembershipStatus, MembershipThreadData, ToldStatus, ToMembership } from "./protocol.js";
+import type { FromMembership, MembershipStatus, MembershipThreadData, PostedStatus, ToMembership } from "./protocol.js";
 
 export type MembershipSetup = Omit<MembershipThreadData, "blackBox" | "noticeBoard">;
 
@@ -23,7 +23,7 @@ export class MembershipThread {
   readonly #worker: Worker;
   readonly #stopBeating: Stop;
   readonly #noticeBoard = new NoticeBoard();
-  #status: ToldStatus;
+  #status: PostedStatus;
 
   private constructor(data: MembershipSetup, blackBox: BlackBox, listener: MembershipListener) {
     this.#status = {
@@ -52,9 +52,9 @@ export class MembershipThread {
   ): Promise<MembershipThread> {
     const thread = new MembershipThread(data, blackBox, listener);
     try {
-      await thread.#heard("ready");
+      await thread.#nextMessage("ready");
     } catch (thrown) {
-      await thread.#end();
+      await thread.#terminate();
       throw thrown;
     }
     return thread;
@@ -94,27 +94,29 @@ export class MembershipThread {
    */
   async roundTripsMs(): Promise<ReadonlyMap<NodeId, number>> {
     this.#post({ kind: "round-trips" });
-    return (await this.#heard("round-trips")).byNode;
+    return (await this.#nextMessage("round-trips")).byNode;
   }
 
   /** Leaves the cluster and ends the thread. */
   async leave(): Promise<void> {
-    const left = this.#heard("left");
+    const left = this.#nextMessage("left");
     this.#post({ kind: "leave" });
     await left;
-    await this.#end();
+    await this.#terminate();
   }
 
   #post(message: ToMembership): void {
     this.#worker.postMessage(message);
   }
 
-  async #end(): Promise<void> {
+  async #terminate(): Promise<void> {
     this.#stopBeating();
     await this.#worker.terminate();
   }
 
-  async #heard<Kind extends FromMembership["kind"]>(kind: Kind): Promise<Extract<FromMembership, { kind: Kind }>> {
+  async #nextMessage<Kind extends FromMembership["kind"]>(
+    kind: Kind,
+  ): Promise<Extract<FromMembership, { kind: Kind }>> {
     return new Promise((resolve, reject) => {
       const onMessage = (message: FromMembership): void => {
         if (message.kind !== kind && message.kind !== "cannot-listen") return;

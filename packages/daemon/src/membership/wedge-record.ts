@@ -10,7 +10,7 @@ import { decodeFrame, defaultGossipConfig } from "@patina/gossip";
 import { messageOf } from "@patina/base";
 import { decodeKey } from "@patina/database/threads";
 import { systemNow } from "@patina/system";
-import type { LastAct } from "./black-box.js";
+import type { LastActivity } from "./black-box.js";
 
 const RECORDS_KEPT = 8;
 const STACK_FRAMES_MAX = 64;
@@ -24,7 +24,7 @@ interface CallFrame {
 }
 
 /** Writes `wedged-TIME.json` into `dir`, prints its path to standard error, and returns it. */
-export async function recordWedge(dir: string, wedgedMs: number, act: LastAct): Promise<string> {
+export async function recordWedge(dir: string, wedgedMs: number, act: LastActivity): Promise<string> {
   const record = {
     at: new Date(systemNow().wallMs).toISOString(),
     wedgedMs: Math.round(wedgedMs),

@@ -24,12 +24,12 @@ const { BlackBox } = await import(new URL("membership/black-box.js", daemon));
 const { defaultWatchdogConfig } = await import(new URL("membership/watchdog.js", daemon));
 const { DataDir } = await import(dirs);
 const { newDbId } = await import(system);
-const { SqliteStore } = await import(store);
+const { ReplicatedDatabase } = await import(store);
 const { defaultAgentConfig } = await import(agent);
 mkdirSync(path, { recursive: true });
 const dataDir = new DataDir(path, Date.now());
 const blackBox = new BlackBox();
-const db = new SqliteStore({
+const db = new ReplicatedDatabase({
   path: dataDir.databasePath, cluster: { name: "iad", generation: 1 }, node: dataDir.identity.nodeId, newDbId,
   schemaSql: "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v TEXT);", onRow: (table, key) => blackBox.noteRow(table, key),
 });

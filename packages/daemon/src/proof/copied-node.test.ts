@@ -8,7 +8,7 @@ import { must } from "@patina/base";
 import { DataDir } from "@patina/data-dir";
 import { newKeyring } from "@patina/security";
 import { freePorts, HOUR_MS, Issuer } from "@patina/security/testing";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { systemNow, newDbId } from "@patina/system";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type * as Built from "../agent-driver.js";
@@ -56,7 +56,7 @@ afterEach(async () => {
 async function start(node: number, place = node): Promise<Member> {
   const security = { keyring, credentials: await issuer.credentials(iad, { node: idOf(node), forMs: HOUR_MS }) };
   const dataDir = new DataDir(join(dir, String(place)), systemNow().wallMs, idOf(node));
-  const store = new SqliteStore({
+  const database = new ReplicatedDatabase({
     path: dataDir.databasePath,
     cluster: CLUSTER,
     node: idOf(node),
@@ -65,13 +65,13 @@ async function start(node: number, place = node): Promise<Member> {
   });
   const address = must(addresses[place], "an address");
   const gossip = { address, advertise: address, seeds: addresses.slice(1, 3) };
-  const driver = await AgentDriver.start({ dataDir, store, gossip, api: "", config: CONFIG, security });
+  const driver = await AgentDriver.start({ dataDir, database, gossip, api: "", config: CONFIG, security });
   const events: AgentEvent[] = [];
   driver.onEvent((event) => events.push(event));
   const stop = async (): Promise<void> => {
     running.delete(member);
     await driver.stop();
-    store.close();
+    database.close();
     dataDir.close();
   };
   const member = { driver, boot: dataDir.identity.boot, events, stop };

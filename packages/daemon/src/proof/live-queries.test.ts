@@ -28,7 +28,7 @@ function follow(
   onTestFinished(() => void asking.destroy());
   return () => {
     expect([follower.error, typeof follower.changeId], sql).toEqual([undefined, "number"]);
-    expect(follower.rows(isRanked), sql).toEqual(resultOf(daemon.store.read(sql, params), isRanked));
+    expect(follower.rows(isRanked), sql).toEqual(resultOf(daemon.database.read(sql, params), isRanked));
   };
 }
 
@@ -48,7 +48,7 @@ test.each(Array.from({ length: SCHEMAS }, (_, i) => 1_000_000 + i))("seed %i", {
   };
   for (let pause = 0; pause < PAUSES; pause++) {
     await Promise.all(agents.map(writeSome));
-    await eventually(() => expect(new Set(agents.map(({ daemon }) => daemon.store.digest())).size).toBe(1));
+    await eventually(() => expect(new Set(agents.map(({ daemon }) => daemon.database.digest())).size).toBe(1));
     for (const check of checks) await eventually(check);
   }
 });

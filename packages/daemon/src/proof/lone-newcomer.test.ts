@@ -25,19 +25,19 @@ async function writeAndDelete(member: Member): Promise<void> {
   await write(member, ["gone"], true);
 }
 
-async function giveChanceToForget({ driver, store }: Member): Promise<void> {
+async function giveChanceToForget({ driver, database }: Member): Promise<void> {
   let rounds = 0;
   driver.observe((input) => (rounds += Number(input.kind === "wake" && input.timer.kind === "sync")));
   await vi.waitUntil(() => rounds >= ROUNDS, 30_000);
-  await vi.waitUntil(() => !store.maintain(1000), 30_000);
+  await vi.waitUntil(() => !database.maintain(1000), 30_000);
 }
 
 async function untilCurrent({ driver }: Member): Promise<void> {
   await vi.waitUntil(() => driver.agent.hasSynced, 30_000);
 }
 
-async function untilForgotten({ store }: Member): Promise<void> {
-  await vi.waitUntil(() => store.deletions.forgotten().size > 0, 30_000);
+async function untilForgotten({ database }: Member): Promise<void> {
+  await vi.waitUntil(() => database.deletions.forgotten().size > 0, 30_000);
 }
 
 test("a newcomer with a wrong seed keeps its deletions over a restart, and forgets them once it has joined", async () => {
@@ -51,7 +51,7 @@ test("a newcomer with a wrong seed keeps its deletions over a restart, and forge
     const alone = await region.start(2, FORGETFUL, [region.addressOf(3)]);
     await writeAndDelete(alone);
     await giveChanceToForget(alone);
-    expect(alone.store.deletions.forgotten().size).toBe(0);
+    expect(alone.database.deletions.forgotten().size).toBe(0);
     await region.stop(2);
   }
   const joined = await region.start(2, FORGETFUL, seeds);
@@ -76,7 +76,7 @@ test("the last member of a region forgets deletions, though its seeds are gone",
   await expectEverywhere(region, ["kept"]);
   await untilCurrent(first); // Until then it is a newcomer, which forgets nothing.
   await region.stop(1);
-  const rows = first.driver.members().flatMap(({ nodeId }) => first.store.members.eviction(nodeId) ?? []);
+  const rows = first.driver.members().flatMap(({ nodeId }) => first.database.members.eviction(nodeId) ?? []);
   expect(await first.driver.write({ kind: "rows", rows })).toMatchObject({ ok: true });
   await region.stop(0);
   const last = await region.start(0);

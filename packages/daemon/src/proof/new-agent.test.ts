@@ -35,7 +35,7 @@ test(`a new agent gets the remaining rows of ${ROWS} written in bulk, and no del
     );
   await expectEverywhere(region, left);
   const remembered = (): number[] =>
-    region.members.map(({ store }) => Number(store.read("SELECT count(*) FROM _patina_tombstones")[0]?.[0]));
+    region.members.map(({ database }) => Number(database.read("SELECT count(*) FROM _patina_tombstones")[0]?.[0]));
   await vi.waitFor(() => expect(Math.max(...remembered())).toBe(0), { timeout: 40_000, interval: 100 });
   await region.start(2);
   await expectEverywhere(region, left);

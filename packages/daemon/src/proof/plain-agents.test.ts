@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { defaultAgentConfig, type RefusedInput } from "@patina/replication";
 import { DataDir } from "@patina/data-dir";
 import { freePorts } from "@patina/security/testing";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { systemNow, newDbId } from "@patina/system";
 import { expect, test, vi } from "vitest";
 import type * as Built from "../agent-driver.js";
@@ -25,11 +25,11 @@ test(
     const node = dataDir.identity.nodeId;
     const schemaSql = "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY);";
     const cluster = { name: "iad", generation: 1 };
-    const store = new SqliteStore({ path: dataDir.databasePath, cluster, node, newDbId, schemaSql });
+    const database = new ReplicatedDatabase({ path: dataDir.databasePath, cluster, node, newDbId, schemaSql });
     const port = await freePorts();
     const address = `127.0.0.1:${port}`;
     const gossip = { address, advertise: address, seeds: [] };
-    const driver = await AgentDriver.start({ dataDir, store, gossip, api: "", config: defaultAgentConfig });
+    const driver = await AgentDriver.start({ dataDir, database, gossip, api: "", config: defaultAgentConfig });
     const socket = createSocket("udp4");
     try {
       const refused: RefusedInput[] = [];
@@ -47,7 +47,7 @@ test(
     } finally {
       socket.close();
       await driver.stop();
-      store.close();
+      database.close();
       dataDir.close();
       rmSync(dir, { recursive: true });
     }

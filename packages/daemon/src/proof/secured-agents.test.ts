@@ -21,7 +21,7 @@ import {
   useNewestKey,
 } from "@patina/security";
 import { freePorts, HOUR_MS, Issuer } from "@patina/security/testing";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { systemNow, newDbId } from "@patina/system";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type * as Built from "../agent-driver.js";
@@ -57,14 +57,14 @@ const CONFIG: AgentConfig = {
 
 class Member {
   readonly driver: Built.AgentDriver;
-  readonly store: SqliteStore;
+  readonly database: ReplicatedDatabase;
   readonly inputs: Input[] = [];
   readonly events: AgentEvent[] = [];
   readonly #dataDir: DataDir;
 
-  constructor(driver: Built.AgentDriver, store: SqliteStore, dataDir: DataDir) {
+  constructor(driver: Built.AgentDriver, database: ReplicatedDatabase, dataDir: DataDir) {
     this.driver = driver;
-    this.store = store;
+    this.database = database;
     this.#dataDir = dataDir;
     driver.observe((input) => this.inputs.push(input));
     driver.onEvent((event) => this.events.push(event));
@@ -95,7 +95,7 @@ class Member {
 
   /** State that a stranger must not change. */
   state(): unknown {
-    return { members: this.driver.members(), digest: this.store.digest(), reachable: this.driver.agent.reachable() };
+    return { members: this.driver.members(), digest: this.database.digest(), reachable: this.driver.agent.reachable() };
   }
 
   async write(id: string): Promise<void> {
@@ -105,7 +105,7 @@ class Member {
   }
 
   has(id: string): boolean {
-    return this.store.read("SELECT 1 FROM notes WHERE id = ?", [id]).length === 1;
+    return this.database.read("SELECT 1 FROM notes WHERE id = ?", [id]).length === 1;
   }
 
   /** What the process does before it ends when a newer start of its node has been seen. */
@@ -117,7 +117,7 @@ class Member {
     try {
       await this.driver.stop();
     } finally {
-      this.store.close();
+      this.database.close();
       this.#dataDir.close();
     }
   }
@@ -152,10 +152,10 @@ async function start(
   const security = await securityOf(n);
   const dataDir = new DataDir(join(dir, String(n)), wallMs, security.credentials.self.node);
   const node = dataDir.identity.nodeId;
-  const store = new SqliteStore({ path: dataDir.databasePath, cluster, node, newDbId, schemaSql: SCHEMA });
+  const database = new ReplicatedDatabase({ path: dataDir.databasePath, cluster, node, newDbId, schemaSql: SCHEMA });
   const gossip = { address: addressOf(n), advertise: addressOf(n), seeds };
-  const driver = await AgentDriver.start({ dataDir, store, gossip, api: "", config: CONFIG, security });
-  const member = new Member(driver, store, dataDir);
+  const driver = await AgentDriver.start({ dataDir, database, gossip, api: "", config: CONFIG, security });
+  const member = new Member(driver, database, dataDir);
   running.add(member);
   return member;
 }
@@ -350,7 +350,7 @@ test("an expired certificate prevents only new streams: open streams, writes and
   const [alice, bob, carol] = await startThree();
   const expired = await securityOf(3, -HOUR_MS);
   carol.driver.replaceSecurity(expired);
-  const heads = carol.store.holdings().get(carol.store.origin)?.head ?? 0;
+  const heads = carol.database.holdings().get(carol.database.origin)?.head ?? 0;
 
   running.delete(alice);
   await alice.stop();
@@ -364,7 +364,7 @@ test("an expired certificate prevents only new streams: open streams, writes and
     [bob.node],
     [again.node, carol.node],
   ]);
-  expect(carol.store.holdings().get(carol.store.origin)?.head ?? 0).toBe(heads); // Carol has written nothing meanwhile.
+  expect(carol.database.holdings().get(carol.database.origin)?.head ?? 0).toBe(heads); // Carol has written nothing meanwhile.
   await carol.write("alone");
   await again.write("apart");
   // The write arrives through bob.

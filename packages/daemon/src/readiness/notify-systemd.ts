@@ -12,20 +12,20 @@ import type { Logger } from "@patina/telemetry";
  * not joined yet, and must not hold up the boot of its host.
  */
 const READY_WITHIN_MS = 30_000;
-const LOOK_EVERY_MS = 100;
+const POLL_EVERY_MS = 100;
 
 /** Notifies systemd as soon as the agent is ready. The returned function cancels the wait. */
 export function notifySystemd(readiness: () => Readiness, log: Logger): () => void {
   const untilMs = monotonicMs() + READY_WITHIN_MS;
-  const looking = setInterval(() => {
+  const polling = setInterval(() => {
     const { ready, reasons } = readiness();
     if (!ready && monotonicMs() < untilMs) return;
-    clearInterval(looking);
+    clearInterval(polling);
     if (!ready) log.warn({ reasons }, "the agent is serving requests, but is not ready yet");
     // An external program sends the notification, because Node does not support Unix datagram sockets.
     execFile("systemd-notify", ["--ready"], (error) => {
       if (error !== null) log.error({ error: error.message }, "cannot tell systemd that the agent has started");
     });
-  }, LOOK_EVERY_MS);
-  return () => clearInterval(looking);
+  }, POLL_EVERY_MS);
+  return () => clearInterval(polling);
 }

@@ -6,7 +6,7 @@
 import type { Readiness } from "@patina/api";
 import type { AppError } from "@patina/base";
 import { adviceOf, runbookIn, severityOf } from "@patina/health";
-import type { SqliteStore } from "@patina/database";
+import type { ReplicatedDatabase } from "@patina/database";
 import type { AgentDriver } from "../agent-driver.js";
 import type { ReportedFindings } from "../findings/reported-findings.js";
 
@@ -18,7 +18,7 @@ export function readinessOf(
   store: {
     readonly cluster: { readonly name: string };
     readonly owners: { readonly self: { readonly worker: string } };
-    readonly schemas: Pick<SqliteStore["schemas"], "unadopted">;
+    readonly schemas: Pick<ReplicatedDatabase["schemas"], "unadopted">;
   },
   otherReasons: readonly string[],
   reported: Pick<ReportedFindings, "found">,

@@ -14,7 +14,7 @@ export function withoutDroppedIndexes(sql: string): string {
   if (!/\bDROP\b/i.test(sql)) return sql;
   const tokens = tokenize(sql);
   const isAt = (at: number, ...words: string[]): boolean => words.every((word, i) => isWord(tokens[at + i], word));
-  const isBorder = (at: number): boolean => (tokens[at]?.text ?? ";") === ";";
+  const isStatementBoundary = (at: number): boolean => (tokens[at]?.text ?? ";") === ";";
   const nameAt = (at: number): string | undefined => nameOf(tokens[at])?.toLowerCase();
   // The name follows either `CREATE INDEX` or `CREATE INDEX IF NOT EXISTS`.
   const created = new Set(
@@ -22,7 +22,8 @@ export function withoutDroppedIndexes(sql: string): string {
   );
   let [kept, from] = ["", 0];
   for (const [at, { start }] of tokens.entries()) {
-    if (!isAt(at, "DROP", "INDEX", "IF", "EXISTS") || !isBorder(at - 1) || !isBorder(at + 5)) continue;
+    if (!isAt(at, "DROP", "INDEX", "IF", "EXISTS") || !isStatementBoundary(at - 1) || !isStatementBoundary(at + 5))
+      continue;
     const name = nameAt(at + 4);
     if (name === undefined) continue;
     if (created.has(name)) {

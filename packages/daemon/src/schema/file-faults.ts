@@ -42,7 +42,7 @@ export function fileFaults({ paths, sql, error }: FilesNow, inUse: SchemaInUse):
       differs: `${files} cannot be read, so this agent uses the schema of its database: ${error ?? ""}. Correct the files, since a new host cannot start with them`,
     };
   }
-  if (sql === inUse.sql || meaningOf(sql) === meaningOf(inUse.sql)) return unplacedFault(inUse);
+  if (sql === inUse.sql || normalise(sql) === normalise(inUse.sql)) return unplacedFault(inUse);
 
   const difference = compareFiles(parseSchema(inUse.sql), parseSchema(sql));
   const other = version === undefined ? "this agent's database" : `version ${version} of the cluster's schema`;
@@ -83,7 +83,7 @@ function unplacedFault({ cluster, version, unplaced }: SchemaInUse): FileFaults 
  * Returns the same text for schemas that differ only in layout, the order of statements, or comments other than
  * annotations.
  */
-function meaningOf(sql: string): string {
+function normalise(sql: string): string {
   const words = tokenize(sql).map(({ text, kind, value }) =>
     text === ";" ? "\0" : ` ${kind === "word" ? value : text}`,
   );

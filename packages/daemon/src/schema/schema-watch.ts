@@ -4,7 +4,7 @@
  * the findings for configured schema files that differ from the schema in use.
  */
 import { type ChangedRow, originNode } from "@patina/base";
-import { type SchemaVersion, SCHEMAS_TABLE_NAME, type SqliteStore } from "@patina/database";
+import { type SchemaVersion, SCHEMAS_TABLE_NAME, type ReplicatedDatabase } from "@patina/database";
 import { systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import { type FileFaults, fileFaults } from "./file-faults.js";
@@ -13,7 +13,7 @@ import type { SchemaFiles } from "./schema-files.js";
 const READ_FILES_EVERY_MS = 2500;
 
 export class SchemaWatch {
-  readonly #store: SqliteStore;
+  readonly #database: ReplicatedDatabase;
   readonly #log: Logger;
   readonly #files: SchemaFiles;
   #readMs = -Infinity;
@@ -22,21 +22,21 @@ export class SchemaWatch {
   #faults: FileFaults = {};
   #latest: SchemaVersion | undefined;
 
-  constructor(store: SqliteStore, log: Logger, files: SchemaFiles) {
+  constructor(database: ReplicatedDatabase, log: Logger, files: SchemaFiles) {
     this.#files = files;
-    this.#store = store;
+    this.#database = database;
     this.#log = log;
-    this.#latest = store.schemas.current().history[0];
+    this.#latest = database.schemas.current().history[0];
   }
 
   onChanged(rows: readonly ChangedRow[]): void {
     if (!rows.some(({ table }) => table === SCHEMAS_TABLE_NAME)) return;
     [this.#compared, this.#readMs] = [undefined, -Infinity];
     const before = this.#latest;
-    const { history, hash } = this.#store.schemas.current();
+    const { history, hash } = this.#database.schemas.current();
     const same = history.find(({ version }) => version === before?.version);
     this.#latest = history[0];
-    const self = originNode(this.#store.origin);
+    const self = originNode(this.#database.origin);
     if (before !== undefined && before.author === self && same !== undefined && same.sql !== before.sql) {
       const fields = { version: before.version, by: same.author };
       this.#log.warn(
@@ -52,7 +52,7 @@ export class SchemaWatch {
     const { monotonicMs } = systemNow();
     if (monotonicMs - this.#readMs < READ_FILES_EVERY_MS) return this.#faults;
     this.#readMs = monotonicMs;
-    const { cluster, schemas } = this.#store;
+    const { cluster, schemas } = this.#database;
     const version = this.#latest?.version;
     const [files, unplaced] = [this.#files.now(), version === undefined ? schemas.unplacedTables() : []];
     const compared = JSON.stringify([files, unplaced]);

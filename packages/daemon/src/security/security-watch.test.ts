@@ -65,7 +65,7 @@ async function start(with_: KeyPair = good): Promise<void> {
 /** The warnings logged so far. */
 async function after(ms: number, wallMs = now.wallMs + ms): Promise<string[]> {
   now = { monotonicMs: now.monotonicMs + ms, wallMs };
-  await watch.look();
+  await watch.check();
   return told.splice(0);
 }
 

@@ -16,7 +16,7 @@ import {
   type SecurityPaths,
   validityProblem,
 } from "@patina/security";
-import { everySecondsAlone, type Stop } from "@patina/system";
+import { everySecondsWithoutOverlap, type Stop } from "@patina/system";
 import type { Logger, SecurityStatus } from "@patina/telemetry";
 
 export interface SecurityWatchOptions {
@@ -31,7 +31,7 @@ export interface SecurityWatchOptions {
 }
 
 /** The files are polled, because checking four small files is cheap, and also works for symbolic links. */
-const LOOK_EVERY_SECONDS = 2;
+const CHECK_EVERY_SECONDS = 2;
 const WARN_BEFORE_MS = 30 * 86_400_000;
 /**
  * An enrolled host warns later, because its certificate lasts at most 30 days, and is renewed automatically with 20
@@ -55,19 +55,19 @@ export class SecurityWatch {
   readonly #options: SecurityWatchOptions;
   #security: Security;
   /** Identifies the files that `#security` was read from, because reading them at every check would take milliseconds. */
-  #mark: string | undefined;
+  #fingerprint: string | undefined;
   #problem: string | undefined;
   /** The last warning about each certificate. Its time is monotonic, since the wall clock may be wrong. */
-  readonly #told = new Map<string, { readonly stage: Stage; readonly atMs: number }>();
-  readonly #stopLooking: Stop;
+  readonly #lastWarnings = new Map<string, { readonly stage: Stage; readonly atMs: number }>();
+  readonly #stopChecking: Stop;
   #isClosed = false;
-  readonly #followers: ((credentials: Credentials) => void)[] = [];
+  readonly #renewalListeners: ((credentials: Credentials) => void)[] = [];
 
   constructor(options: SecurityWatchOptions) {
     this.#options = options;
     this.#security = options.security;
     this.#warnOfExpiry();
-    this.#stopLooking = everySecondsAlone(LOOK_EVERY_SECONDS, async () => this.look());
+    this.#stopChecking = everySecondsWithoutOverlap(CHECK_EVERY_SECONDS, async () => this.check());
   }
 
   /** The current certificate and key. */
@@ -76,8 +76,8 @@ export class SecurityWatch {
   }
 
   /** Calls back with each new certificate. */
-  follow(follower: (credentials: Credentials) => void): void {
-    this.#followers.push(follower);
+  follow(listener: (credentials: Credentials) => void): void {
+    this.#renewalListeners.push(listener);
   }
 
   status(): SecurityStatus {
@@ -98,15 +98,15 @@ export class SecurityWatch {
   get fault(): string | undefined {
     const { validFromMs, expiresMs, authorityExpiresMs, isEnrolled } = this.#security.credentials;
     const { wallMs } = this.#options.now();
-    const ending = (atMs: number): string =>
+    const expiryText = (atMs: number): string =>
       `${atMs < wallMs ? "expired" : "expires"} at ${new Date(atMs).toISOString()}`;
     if (authorityExpiresMs - wallMs < URGENT_MS)
-      return `a CA of this cluster ${ending(authorityExpiresMs)}: replace it with \`patina fleet rotate ${clusterFlag(this.#options.cluster)}\``;
+      return `a CA of this cluster ${expiryText(authorityExpiresMs)}: replace it with \`patina fleet rotate ${clusterFlag(this.#options.cluster)}\``;
     if (expiresMs - wallMs >= Math.min(URGENT_MS, (expiresMs - validFromMs) * URGENT_SHARE)) return undefined;
     const remedy = isEnrolled
       ? "it renews itself once a signer is reachable and accepts this host"
       : "renew it with `patina fleet renew`";
-    return `this agent's certificate ${ending(expiresMs)}: ${remedy}`;
+    return `this agent's certificate ${expiryText(expiresMs)}: ${remedy}`;
   }
 
   /**
@@ -121,27 +121,27 @@ export class SecurityWatch {
   }
 
   /** The time at which the certificate expired, in ISO 8601. Undefined if it has not expired. */
-  get ended(): string | undefined {
+  get expiredAt(): string | undefined {
     const { expiresMs } = this.#security.credentials;
     return this.#options.now().wallMs < expiresMs ? undefined : new Date(expiresMs).toISOString();
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#stopLooking();
+    this.#stopChecking();
   }
 
   /** Reloads the files if they have changed, and logs any due warnings. It is called every two seconds. */
-  async look(): Promise<void> {
+  async check(): Promise<void> {
     const { paths, cluster, role, log } = this.#options;
     try {
-      const mark = await securityFingerprint(paths);
-      if (mark !== this.#mark) {
+      const fingerprint = await securityFingerprint(paths);
+      if (fingerprint !== this.#fingerprint) {
         const security = await readSecurity(paths, cluster, role);
         if (this.#isClosed) return;
         if (!isDeepStrictEqual(security, this.#security)) this.#replace(security);
         // The fingerprint was taken before the read, so the next check notices a change during the read.
-        this.#mark = mark;
+        this.#fingerprint = fingerprint;
       }
       this.#problem = undefined;
     } catch (thrown) {
@@ -169,8 +169,8 @@ export class SecurityWatch {
     }
     onReplaced(security);
     this.#security = security;
-    for (const follower of this.#followers) follower(credentials);
-    this.#told.clear();
+    for (const listener of this.#renewalListeners) listener(credentials);
+    this.#lastWarnings.clear();
     const expires = new Date(credentials.expiresMs).toISOString();
     log.info({ expires, sealingEpoch: keyring.primary, newestEpoch: newestEpoch(keyring) }, "security files replaced");
   }
@@ -180,18 +180,18 @@ export class SecurityWatch {
     const { credentials } = this.#security;
     const early = wallMs < credentials.validFromMs;
     const warnMs = credentials.isEnrolled ? WARN_ENROLLED_BEFORE_MS : WARN_BEFORE_MS;
-    if (early) this.#tell("the certificate", "early", credentials.validFromMs);
-    else this.#tell("the certificate", stageOf(credentials.expiresMs - wallMs, warnMs), credentials.expiresMs);
-    this.#tell("a CA", stageOf(credentials.authorityExpiresMs - wallMs), credentials.authorityExpiresMs);
+    if (early) this.#warn("the certificate", "early", credentials.validFromMs);
+    else this.#warn("the certificate", stageOf(credentials.expiresMs - wallMs, warnMs), credentials.expiresMs);
+    this.#warn("a CA", stageOf(credentials.authorityExpiresMs - wallMs), credentials.authorityExpiresMs);
   }
 
   /** Warns when the stage changes, and then once a day. */
-  #tell(what: string, stage: Stage, atMs: number): void {
+  #warn(what: string, stage: Stage, atMs: number): void {
     const { log, now } = this.#options;
     const { monotonicMs } = now();
-    const before = this.#told.get(what);
+    const before = this.#lastWarnings.get(what);
     if (stage === before?.stage && monotonicMs < before.atMs + WARN_EVERY_MS) return;
-    this.#told.set(what, { stage, atMs: monotonicMs });
+    this.#lastWarnings.set(what, { stage, atMs: monotonicMs });
     const at = new Date(atMs).toISOString();
     if (stage === "soon")
       log.warn({ expires: at }, `${what} expires soon: other members will refuse new connections after that`);

@@ -11,7 +11,7 @@ import { connect, type TLSSocket } from "node:tls";
 import { errorOf } from "@patina/api";
 import { AppError, asAppError, messageOf, must, type NodeId } from "@patina/base";
 import { formatAddress } from "@patina/endpoints";
-import { canonicalHost, expiryOf, hasSignerMark, hostNamesOf, type KeyPair, memberNameOf } from "@patina/security";
+import { canonicalHost, expiryOf, hasSignerUri, hostNamesOf, type KeyPair, memberNameOf } from "@patina/security";
 import { systemNow } from "@patina/system";
 import { signerUrls } from "./enrolled-files.js";
 
@@ -38,7 +38,7 @@ export interface SignerCall {
  * Returns the signer's response. Throws the error that the signer returned, `signer-untrusted`, or `agent-unreachable`.
  */
 export async function callSigner(call: SignerCall): Promise<unknown> {
-  return exchange(call, (leaf) => signerOf(leaf, call));
+  return exchange(call, (leaf) => verifySigner(leaf, call));
 }
 
 /**
@@ -88,7 +88,7 @@ async function exchange(
 }
 
 /** Returns the certificate if it belongs to a valid signer of the region. Otherwise throws `signer-untrusted`. */
-function signerOf(
+function verifySigner(
   leaf: X509Certificate | undefined,
   { url, region, authorityKeys, isRevoked }: SignerCall,
 ): X509Certificate {
@@ -97,7 +97,7 @@ function signerOf(
   const name = leaf && memberNameOf(leaf);
   const elsewhere = `Name a signer of ${region}: \`patina fleet list\` shows them.`;
   if (leaf === undefined || name?.cluster !== region) throw refuse(`is not an agent of ${region}`, elsewhere);
-  if (!hasSignerMark(leaf)) throw refuse("is not a signer", elsewhere);
+  if (!hasSignerUri(leaf)) throw refuse("is not a signer", elsewhere);
   if (!authorityKeys.some((key) => leaf.verify(key))) {
     const hint = `Check the URL. After \`patina fleet rotate --region ${region}\`, join with a new token.`;
     throw refuse("has a certificate from another CA", hint);

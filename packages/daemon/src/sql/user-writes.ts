@@ -7,7 +7,7 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { asAppError, type Statement, type WriteOutcome } from "@patina/base";
-import type { Asker, ReaderPool, Rehearse } from "@patina/queries";
+import type { Requester, ReaderPool, Rehearse } from "@patina/queries";
 import { monotonicMs } from "@patina/system";
 import type { AgentDriver } from "../agent-driver.js";
 
@@ -43,9 +43,9 @@ export class UserWrites {
   }
 
   /** Like `AgentDriver.write`. The outcome may also be `sql-deadline` or `sql-memory`. */
-  async write(statements: readonly Statement[], asker: Asker | undefined): Promise<WriteOutcome> {
+  async write(statements: readonly Statement[], asker: Requester | undefined): Promise<WriteOutcome> {
     const driver = this.#driver;
-    if (driver.store.isCountable(statements)) {
+    if (driver.database.isCountable(statements)) {
       const outcome = await driver.write({ kind: "statements", statements, isLate: this.#isLate });
       if (outcome.ok || outcome.error.code !== "sql-deadline") return outcome;
     }

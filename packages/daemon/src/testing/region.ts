@@ -6,7 +6,7 @@ import { type AgentConfig, type AgentEvent, defaultAgentConfig } from "@patina/r
 import { must, type RowWrite } from "@patina/base";
 import { DataDir } from "@patina/data-dir";
 import { freePorts } from "@patina/security/testing";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { systemNow, newDbId } from "@patina/system";
 import { expect, vi } from "vitest";
 import type * as Built from "../agent-driver.js";
@@ -23,7 +23,7 @@ export const QUICK_ROUNDS = { ...defaultAgentConfig.gossip, syncIntervalMinMs: 5
 
 export interface Member {
   readonly driver: Built.AgentDriver;
-  readonly store: SqliteStore;
+  readonly database: ReplicatedDatabase;
   readonly events: AgentEvent[];
 }
 
@@ -57,7 +57,7 @@ export class Region {
   async start(node: number, config = this.#config, seeds = this.#addresses): Promise<Member> {
     const dataDir = new DataDir(this.#dirOf(node), systemNow().wallMs);
     const { nodeId } = dataDir.identity;
-    const store = new SqliteStore({
+    const database = new ReplicatedDatabase({
       path: dataDir.databasePath,
       cluster: CLUSTER,
       node: nodeId,
@@ -66,15 +66,15 @@ export class Region {
     });
     const address = this.addressOf(node);
     const gossip = { address, advertise: address, seeds };
-    const driver = await AgentDriver.start({ dataDir, store, gossip, api: "", config });
+    const driver = await AgentDriver.start({ dataDir, database, gossip, api: "", config });
     const events: AgentEvent[] = [];
     driver.onEvent((event) => events.push(event));
     const stop = async (): Promise<void> => {
       await driver.stop();
-      store.close();
+      database.close();
       dataDir.close();
     };
-    const member = { driver, store, events, stop };
+    const member = { driver, database, events, stop };
     this.#running.set(node, member);
     return member;
   }
@@ -108,7 +108,7 @@ export async function expectEverywhere({ members }: Region, ids: readonly string
   const expected = [...ids].sort();
   const check = (): void => {
     for (const member of members) expect(idsIn(member)).toEqual(expected);
-    const digests = new Set(members.map(({ store }) => store.comparableDigest()));
+    const digests = new Set(members.map(({ database }) => database.comparableDigest()));
     expect([digests.size, digests.has(undefined)]).toEqual([1, false]);
   };
   await vi.waitFor(check, { timeout: 40_000, interval: 50 });
@@ -122,8 +122,8 @@ export async function write({ driver }: Member, ids: readonly string[], deleted 
   if (!outcome.ok) throw outcome.error;
 }
 
-function idsIn({ store }: Member): string[] {
-  return store
+function idsIn({ database }: Member): string[] {
+  return database
     .read("SELECT id FROM notes")
     .map(([id]) => String(id))
     .sort();

@@ -22,7 +22,7 @@ export interface RunningParts {
 }
 
 /** The most members that are asked in one round. Including its own, an agent then compares five clocks. */
-const WITNESSES_MAX = 4;
+const PEERS_ASKED_MAX = 4;
 /** How long a starting agent waits for members to respond. */
 const START_WITHIN_MS = 1500;
 const ANSWER_WITHIN_MS = 5000;
@@ -32,7 +32,7 @@ const PAUSE_MS = { min: 1000, max: 16_000, settled: 600_000 } as const;
  * Until its time is confirmed, a restarted agent's timestamps may begin at most this far after its last timestamp. The
  * margin is large enough not to affect an ordinary restart.
  */
-const UNWITNESSED_MS = 30_000;
+const UNCONFIRMED_ADVANCE_MS = 30_000;
 
 export class Timekeeper {
   readonly #clock = new TrustedClock(hostNow());
@@ -50,7 +50,7 @@ export class Timekeeper {
   /**
    * While a host is paused, both its wall clock and its monotonic clock stop, so only other members can tell the time.
    */
-  #wasMissed = false;
+  #mayHaveBeenPaused = false;
   #incarnation: number | undefined;
   #lastFault: ClockFault["kind"] | undefined;
 
@@ -67,7 +67,7 @@ export class Timekeeper {
   }
 
   /** Returns the header value with which this agent responds when a member asks for the time. */
-  readonly header = (): string => timeHeaderOf(this.#process, this.#clock.testimony(hostNow()));
+  readonly header = (): string => timeHeaderOf(this.#process, this.#clock.report(hostNow()));
 
   /** Marks the time as confirmed. Call it when the other tier and this agent have agreed on the time of a signature. */
   confirm(): void {
@@ -79,28 +79,29 @@ export class Timekeeper {
    * last timestamp, or the start of the certificate's validity (`certifiedMs`). Call it before the first write. A host
    * that has never had other members gets no limit, because nobody could confirm its clock.
    */
-  guard(store: AgentDriver["store"], isJoining: boolean, certifiedMs: number): void {
-    const knownMs = Math.max(hlcToMs(store.highWater()), certifiedMs);
-    if (knownMs > 0 && (isJoining || hasOthers(store))) this.#clock.limitTo(knownMs + UNWITNESSED_MS, hostNow());
+  limitTimestamps(database: AgentDriver["database"], isJoining: boolean, certifiedMs: number): void {
+    const knownMs = Math.max(hlcToMs(database.highWater()), certifiedMs);
+    if (knownMs > 0 && (isJoining || hasOthers(database)))
+      this.#clock.limitTo(knownMs + UNCONFIRMED_ADVANCE_MS, hostNow());
   }
 
   run(parts: RunningParts): void {
     parts.driver.onEvent((event) => {
       // Changes with future timestamps can reveal a pause that was so long that the members have forgotten this host.
-      if (event.kind === "clock-ahead") this.#wasMissed = true;
+      if (event.kind === "clock-ahead") this.#mayHaveBeenPaused = true;
       else if (event.kind !== "synced" && !(event.kind === "member" && isUpFor("work", event.member.state))) return;
       this.#pauseMs = 0;
-      this.#look(parts);
+      this.#askIfDue(parts);
     });
-    this.#stops.push(everySeconds(1, () => this.#look(parts)));
+    this.#stops.push(everySeconds(1, () => this.#askIfDue(parts)));
     // If no member has confirmed the time, the object store's clock shows how long this agent was down. Errors are
     // ignored here, because another finding reports a failing store.
-    if (systemNow().witnessedMs !== undefined) this.#askStore(parts).catch(() => undefined);
+    if (systemNow().safeWallMs !== undefined) this.#askStore(parts).catch(() => undefined);
   }
 
   async #askStore({ objects }: RunningParts): Promise<void> {
     const storeMs = (await objects?.now()) ?? 0;
-    if (storeMs > (systemNow().witnessedMs ?? Infinity)) this.#clock.limitTo(storeMs, hostNow());
+    if (storeMs > (systemNow().safeWallMs ?? Infinity)) this.#clock.limitTo(storeMs, hostNow());
   }
 
   /** Returns the text of a finding if the clock has a fault of one of these kinds. */
@@ -119,18 +120,18 @@ export class Timekeeper {
     for (const stop of this.#stops.splice(0)) stop();
   }
 
-  #look({ driver, dataDir, credentials, onFatal }: RunningParts): void {
+  #askIfDue({ driver, dataDir, credentials, onFatal }: RunningParts): void {
     const host = hostNow();
     const isAhead = dataDir.identity.boot > systemNow().wallMs + defaultMembershipConfig.bootAheadMs;
-    if (isAhead && this.#clock.isConfirmed) return onFatal(startAnew(dataDir));
-    if (!driver.agent.isJoining && !hasOthers(driver.store)) this.#clock.limitTo(undefined, host);
+    if (isAhead && this.#clock.isConfirmed) return onFatal(resetStartNumber(dataDir));
+    if (!driver.agent.isJoining && !hasOthers(driver.database)) this.#clock.limitTo(undefined, host);
     const fault = this.#clock.fault(host)?.kind;
     if (fault !== this.#lastFault) [this.#lastFault, this.#pauseMs] = [fault, 0];
     // A member raises its incarnation number when it learns that the others had lost contact with it.
     const { incarnation } = driver.membership.self;
-    if (incarnation !== (this.#incarnation ?? incarnation)) [this.#wasMissed, this.#pauseMs] = [true, 0];
+    if (incarnation !== (this.#incarnation ?? incarnation)) [this.#mayHaveBeenPaused, this.#pauseMs] = [true, 0];
     this.#incarnation = incarnation;
-    const isSettled = this.#clock.isConfirmed && fault === undefined && !this.#wasMissed;
+    const isSettled = this.#clock.isConfirmed && fault === undefined && !this.#mayHaveBeenPaused;
     if (this.#isAsking || host.monotonicMs - this.#askedMs < (isSettled ? PAUSE_MS.settled : this.#pauseMs)) return;
     this.#pauseMs = Math.min(PAUSE_MS.max, Math.max(PAUSE_MS.min, 2 * this.#pauseMs));
     const alive = driver.members().flatMap(({ state, address }) => (isUpFor("work", state) ? address : []));
@@ -139,32 +140,32 @@ export class Timekeeper {
   }
 
   async #ask(alive: readonly string[], credentials: Credentials | undefined, withinMs: number): Promise<void> {
-    const addresses = this.#rng.shuffle([...(alive.length > 0 ? alive : this.#known)]).slice(0, WITNESSES_MAX);
+    const addresses = this.#rng.shuffle([...(alive.length > 0 ? alive : this.#known)]).slice(0, PEERS_ASKED_MAX);
     const [tls, signal] = [credentials && new MemberTls(credentials), AbortSignal.timeout(withinMs)];
     // Errors are ignored here, because the finding `silent-seeds` reports unusable seeds.
     const answers = await Promise.all(
       addresses.map(async (address) => askTime(address, tls, signal).catch(() => undefined)),
     );
-    const witnesses = new Map(answers.flatMap((it) => (it === undefined ? [] : [[it.process, it] as const])));
-    witnesses.delete(this.#process);
+    const peerTimes = new Map(answers.flatMap((it) => (it === undefined ? [] : [[it.process, it] as const])));
+    peerTimes.delete(this.#process);
     const host = hostNow();
     this.#askedMs = host.monotonicMs;
-    this.#wasMissed &&= witnesses.size === 0;
+    this.#mayHaveBeenPaused &&= peerTimes.size === 0;
     // The host's clock is accepted only if there is nobody to ask. If live members cannot be asked, the clock may be
     // wrong, because TLS uses it to check their certificates.
-    if (witnesses.size === 0 && alive.length === 0) this.#clock.followHost(host);
-    else this.#clock.hear([...witnesses.values()], host);
+    if (peerTimes.size === 0 && alive.length === 0) this.#clock.followHost(host);
+    else this.#clock.onReports([...peerTimes.values()], host);
   }
 }
 
-function hasOthers({ members, owners }: AgentDriver["store"]): boolean {
+function hasOthers({ members, owners }: AgentDriver["database"]): boolean {
   return members.roster().some((node) => node !== owners.self.node);
 }
 
 /**
  * Discards a start number that came from a clock that was ahead, and returns the error with which the process exits.
  */
-function startAnew(dataDir: DataDir): AppError {
+function resetStartNumber(dataDir: DataDir): AppError {
   try {
     dataDir.forgetStart();
   } catch (thrown) {

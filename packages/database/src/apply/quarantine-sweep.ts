@@ -28,7 +28,7 @@ export class QuarantineSweep {
    * The change counter of the version vector when the last pass began. Until the database holds new versions, no row
    * can have been overwritten, so no new pass is needed.
    */
-  #seen: number | undefined;
+  #counterAtLastPass: number | undefined;
 
   constructor(parts: QuarantineSweepParts) {
     this.#parts = parts;
@@ -36,13 +36,13 @@ export class QuarantineSweep {
 
   get isDue(): boolean {
     const { quarantine, origins } = this.#parts;
-    return quarantine.count > 0 && (this.#after !== undefined || this.#seen !== origins.held.mark);
+    return quarantine.count > 0 && (this.#after !== undefined || this.#counterAtLastPass !== origins.held.revision);
   }
 
   /** Checks the next few changes. Call it inside a transaction of its connection. */
   sweep(): void {
     const { quarantine, origins, db } = this.#parts;
-    if (this.#after === undefined) this.#seen = origins.held.mark;
+    if (this.#after === undefined) this.#counterAtLastPass = origins.held.revision;
     const changes = quarantine.next(this.#after, SLICE_CHANGES);
     for (const change of changes) {
       if (this.#parts.supersededRows.removeFrom(change) === undefined)

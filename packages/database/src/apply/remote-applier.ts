@@ -52,12 +52,12 @@ interface Effects {
  * How a change is being applied: `whole` for a complete version, `part` for those of its rows that a snapshot brought,
  * and `again` for a retry from the quarantine.
  */
-type Extent = "whole" | "part" | "again";
+type ApplyMode = "whole" | "part" | "again";
 
 interface Refusal {
   readonly reason: string;
   /** The quarantine had no room: the version is not held, and will be fetched again. */
-  readonly isLeft: boolean;
+  readonly isDeferred: boolean;
 }
 
 export class RemoteApplier {
@@ -90,9 +90,9 @@ export class RemoteApplier {
       for (const change of changes) {
         if (holds(origins.holding(change.origin), change.version)) continue;
         if (stopped.has(change.origin)) continue;
-        const refusal = this.#inSavepoint(change, effects);
+        const refusal = this.#tryApply(change, effects);
         if (refusal !== undefined) quarantined.push({ change, reason: refusal.reason });
-        if (refusal?.isLeft === true) {
+        if (refusal?.isDeferred === true) {
           stopped.add(change.origin);
           continue;
         }
@@ -122,7 +122,7 @@ export class RemoteApplier {
       const quarantined: { change: Change; reason: string }[] = [];
       for (const [origin, head] of dependencies) origins.dependOn(origin, head, db);
       for (const change of changes) {
-        const refusal = this.#inSavepoint(change, effects, "part");
+        const refusal = this.#tryApply(change, effects, "part");
         if (refusal !== undefined) {
           quarantined.push({ change, reason: refusal.reason });
           continue;
@@ -143,7 +143,7 @@ export class RemoteApplier {
       let applied = 0;
       for (const change of changes) {
         quarantine.drop(origins.indexOf(change.origin, db), change.version);
-        const refusal = this.#inSavepoint(change, effects, "again");
+        const refusal = this.#tryApply(change, effects, "again");
         if (refusal === undefined) applied++;
         else quarantined.push({ change, reason: refusal.reason });
       }
@@ -166,15 +166,15 @@ export class RemoteApplier {
   }
 
   /** Applies one change atomically. Returns undefined on success, or the reason why the change was rejected. */
-  #inSavepoint(change: Change, out: Effects, extent: Extent = "whole"): Refusal | undefined {
+  #tryApply(change: Change, out: Effects, mode: ApplyMode = "whole"): Refusal | undefined {
     const { db, digest, origins, clock, transactions, fence, log } = this.#parts;
     // The origin's index is assigned outside the savepoint, so that rolling the change back does not undo it.
     const origin = origins.indexOf(change.origin, db);
     const refusal = fence.refusal(change);
-    if (refusal !== undefined) return this.#refuse(change, origin, refusal, extent);
+    if (refusal !== undefined) return this.#refuse(change, origin, refusal, mode);
     try {
       const effects: Effects = { rows: [], conflicts: [] };
-      const merged = transactions.inSavepoint(() => this.#applyRows(change, origin, effects, extent));
+      const merged = transactions.inSavepoint(() => this.#applyRows(change, origin, effects, mode));
       for (const { table, key, observed, difference, growth } of merged) {
         log.noteGrowth(growth);
         clock.observe(observed);
@@ -184,24 +184,24 @@ export class RemoteApplier {
       for (const conflict of effects.conflicts) out.conflicts.push(conflict);
       return undefined;
     } catch (thrown) {
-      if (transactions.isOverWith(thrown)) throw thrown;
-      return this.#refuse(change, origin, messageOf(thrown), extent);
+      if (transactions.isAbortedBy(thrown)) throw thrown;
+      return this.#refuse(change, origin, messageOf(thrown), mode);
     }
   }
 
-  #refuse(change: Change, origin: number, reason: string, extent: Extent): Refusal {
+  #refuse(change: Change, origin: number, reason: string, mode: ApplyMode): Refusal {
     const { quarantine, limits } = this.#parts;
-    if (extent === "part") return { reason, isLeft: false };
+    if (mode === "part") return { reason, isDeferred: false };
     const most = limits.quarantineBytesMax;
     // The size limit does not apply to a retried change, which was already in the quarantine.
-    if (extent === "whole" && quarantine.bytes + change.body.length > most) {
-      return { reason: `${reason}; it was dropped, because the quarantine is full (${most} bytes)`, isLeft: true };
+    if (mode === "whole" && quarantine.bytes + change.body.length > most) {
+      return { reason: `${reason}; it was dropped, because the quarantine is full (${most} bytes)`, isDeferred: true };
     }
     quarantine.put(origin, change, reason);
-    return { reason, isLeft: false };
+    return { reason, isDeferred: false };
   }
 
-  #applyRows(change: Change, origin: number, effects: Effects, extent: Extent): MergedRow[] {
+  #applyRows(change: Change, origin: number, effects: Effects, mode: ApplyMode): MergedRow[] {
     const { log, db, limits, onRow } = this.#parts;
     const written: MergedRow[] = [];
     for (const row of decodeBody(change.body, change.hlc, limits.transactionRowsMax)) {
@@ -213,7 +213,7 @@ export class RemoteApplier {
       if (merged.visible !== undefined) effects.rows.push(merged.visible);
     }
     const keys = written.map(({ table, key }) => ({ table, key }));
-    if (extent !== "part") log.append(db, origin, change.version, keys);
+    if (mode !== "part") log.append(db, origin, change.version, keys);
     else log.appendMore(db, origin, change.version, keys);
     return written;
   }

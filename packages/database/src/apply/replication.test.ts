@@ -14,7 +14,7 @@ import { tableOf } from "../tables/layout.js";
 import { decodeBody, decodeKey, decodeState } from "../rows/row-codec.js";
 import { parseSchema } from "../tables/schema.js";
 import { scrub } from "../check/scrub.js";
-import { SqliteStore } from "../replicated-database.js";
+import { ReplicatedDatabase } from "../replicated-database.js";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '', n INTEGER);";
 const TABLE = tableOf(must(parseSchema(SCHEMA).tables[0], "a table"));
@@ -65,10 +65,10 @@ function isGreater(a: Stamp, b: Stamp): boolean {
 }
 
 /** The expected rows: for each key, the held row with the greatest stamp, unless that is a deletion. */
-function expected(store: SqliteStore, pool: readonly Change[]): SqlValue[][] {
+function expected(database: ReplicatedDatabase, pool: readonly Change[]): SqlValue[][] {
   const best = new Map<string, { stamp: Stamp; row: SqlValue[] | undefined }>();
   for (const change of pool) {
-    if (!holds(store.holdings().get(change.origin), change.version)) continue;
+    if (!holds(database.holdings().get(change.origin), change.version)) continue;
     for (const it of decodeBody(change.body, change.hlc, 100)) {
       const [id = null] = decodeKey(it.key, 100);
       const stamp: Stamp = [it.epoch, it.hlc, change.origin, change.version];
@@ -82,8 +82,8 @@ function expected(store: SqliteStore, pool: readonly Change[]): SqlValue[][] {
   return rows.sort((a, b) => (String(a[0]) < String(b[0]) ? -1 : 1));
 }
 
-function open(dir: string, n: number): SqliteStore {
-  return new SqliteStore({
+function open(dir: string, n: number): ReplicatedDatabase {
+  return new ReplicatedDatabase({
     path: join(dir, `${n}.db`),
     cluster: { name: "iad", generation: 1 },
     node: (n + 1).toString(16).padStart(32, "0"),
@@ -92,9 +92,9 @@ function open(dir: string, n: number): SqliteStore {
   });
 }
 
-const heldText = (store: SqliteStore): string[] =>
-  [...store.holdings()].map(([origin, holding]) => `${origin} ${heldVersions(holding).toString()}`).sort();
-const all = (store: SqliteStore): SqlValue[][] => store.read("SELECT * FROM t ORDER BY id");
+const heldText = (database: ReplicatedDatabase): string[] =>
+  [...database.holdings()].map(([origin, holding]) => `${origin} ${heldVersions(holding).toString()}`).sort();
+const all = (database: ReplicatedDatabase): SqlValue[][] => database.read("SELECT * FROM t ORDER BY id");
 
 test("every store always shows the rows with the greatest stamps it holds, and stores with all changes are equal", () => {
   const dir = mkdtempSync(join(tmpdir(), "patina-replication-"));
@@ -115,18 +115,19 @@ test("every store always shows the rows with the greatest stamps it holds, and s
             const given = it.picks.map((pick) => must(pool[pick % pool.length], "a change"));
             to?.apply(given.filter(({ origin }) => origin !== to.origin));
           }
-          for (const store of stores) expect(all(store)).toEqual(expected(store, pool));
+          for (const database of stores) expect(all(database)).toEqual(expected(database, pool));
         }
-        const [first, ...others] = stores as [SqliteStore, ...SqliteStore[]];
-        for (const store of stores) store.apply(pool.toReversed().filter(({ origin }) => origin !== store.origin));
+        const [first, ...others] = stores as [ReplicatedDatabase, ...ReplicatedDatabase[]];
+        for (const database of stores)
+          database.apply(pool.toReversed().filter(({ origin }) => origin !== database.origin));
         for (const [origin, holding] of first.holdings()) {
           const { changes, empty } = first.extract(origin, heldVersions(holding), 1 << 30);
           late.apply(changes, [{ origin, versions: empty }]);
         }
-        for (const store of [...others, late]) {
-          expect(all(store)).toEqual(all(first));
-          expect(store.digest()).toBe(first.digest());
-          expect(heldText(store)).toEqual(heldText(first));
+        for (const database of [...others, late]) {
+          expect(all(database)).toEqual(all(first));
+          expect(database.digest()).toBe(first.digest());
+          expect(heldText(database)).toEqual(heldText(first));
         }
         for (let n = 0; n <= NODES; n++) {
           const db = new Database(join(home, `${n}.db`));
@@ -135,7 +136,7 @@ test("every store always shows the rows with the greatest stamps it holds, and s
         }
         expect([...first.holdings().values()].every(({ gaps }) => gaps.equals(Ranges.empty))).toBe(true);
       } finally {
-        for (const store of [...stores, late]) store.close();
+        for (const database of [...stores, late]) database.close();
       }
     }),
     { numRuns: sized(10, 40) },

@@ -32,7 +32,7 @@ import {
 import type { Clock, HashedClock, StoredRow, TableRows } from "../rows/rows.js";
 import { dropTombstone, putTombstone, readTombstone, type Tombstone } from "../rows/tombstones.js";
 import type { UnknownRow, UnknownRows } from "../rows/unknown-rows.js";
-import type { StoreLimits } from "../sqlite/limits.js";
+import type { DatabaseLimits } from "../sqlite/limits.js";
 
 export interface RowMergerParts {
   readonly db: Database;
@@ -41,7 +41,7 @@ export interface RowMergerParts {
   readonly dropped: DroppedNames;
   readonly origins: Origins;
   readonly owners: Owners;
-  readonly limits: StoreLimits;
+  readonly limits: DatabaseLimits;
 }
 
 export interface MergedRow {
@@ -119,7 +119,7 @@ export class RowMerger {
     // has.
     const shape = rows?.table ?? NO_TABLE;
     const sent = row.state && decodeState(shape, row.state, limits.rowBytesMax);
-    if (dropped.hasRow(row.table, row.hlc)) return undefined;
+    if (dropped.isRowDropped(row.table, row.hlc)) return undefined;
     const stamp = { epoch: row.epoch, hlc: row.hlc, origin, version };
     return { row, stamp, originIndex, key, rows, ...dropped.strip(row, shape, sent) };
   }
@@ -177,7 +177,7 @@ export class RowMerger {
       rows.noteAppLeft(appBefore ?? tombstone?.app, app, clock.hlc);
     };
     // If another node deletes or overwrites one of this worker's rows, save the row so that it can be rewritten.
-    if (decoded === undefined || this.#isRival(rows, stored?.clock, clock))
+    if (decoded === undefined || this.#overwritesOwnRow(rows, stored?.clock, clock))
       keepIfOwn(this.#parts.db, this.#parts.owners.self.worker, { rows, key, keyBytes: row.key, stored });
     if (decoded === undefined) {
       noteAppLeft(row.app);
@@ -194,7 +194,7 @@ export class RowMerger {
   }
 
   /** Whether another node is overwriting an owned row that this node wrote, without a claim or a hand-over. */
-  #isRival({ table }: TableRows, before: Clock | undefined, after: Clock): boolean {
+  #overwritesOwnRow({ table }: TableRows, before: Clock | undefined, after: Clock): boolean {
     if (table.ownerIndex === -1 || before?.epoch !== after.epoch || before.origin === after.origin) return false;
     const { origins, owners } = this.#parts;
     const isOwn = ({ origin }: Clock): boolean => origins.originOf(origin).startsWith(owners.self.node);

@@ -23,9 +23,9 @@ import { afterAll, describe, expect, test } from "vitest";
 import { tableOf } from "../tables/layout.js";
 import { decodeBody, decodeKey, decodeState, encodeKey, encodeState } from "../rows/row-codec.js";
 import { parseSchema } from "../tables/schema.js";
-import type { SqliteStore } from "../replicated-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
 import { Oracle } from "../testing/oracle.js";
-import { openStore, Scratch, scrubbed } from "../testing/scratch-database.js";
+import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.js";
 import { Twin } from "../testing/twin.js";
 
 const SCHEMA = `
@@ -39,7 +39,7 @@ const scratch = new Scratch("decoders");
 afterAll(() => scratch.remove());
 
 /** Changes of every kind, written by a store. */
-function validChanges(store: SqliteStore): Change[] {
+function validChanges(database: ReplicatedDatabase): Change[] {
   const put = (table: string, values: object, more: object = {}) => ({ table, values: { ...values }, ...more });
   const writes = [
     [put("t", { id: "a", n: 5n, v: "text", b: new Uint8Array([1, 2, 3]), r: 1.5 }), put("u", { a: 1n, b: "x", c: 2n })],
@@ -48,12 +48,12 @@ function validChanges(store: SqliteStore): Change[] {
     [put("t", { id: "b", v: "stamped" }, { stamp: { epoch: 3, hlc: BigInt(WALL_MS) << 16n } })],
   ];
   return writes.flatMap((rows) => {
-    const [outcome] = store.commit([{ kind: "rows", rows }], WALL_MS);
+    const [outcome] = database.commit([{ kind: "rows", rows }], WALL_MS);
     return outcome?.ok === true && outcome.change !== undefined ? [outcome.change] : [];
   });
 }
 
-const source = openStore(scratch.newPath(), 1, SCHEMA);
+const source = openTestDatabase(scratch.newPath(), 1, SCHEMA);
 const changes = validChanges(source);
 source.close();
 
@@ -160,7 +160,7 @@ describe(`${CASES} damaged inputs`, () => {
     { timeout: 120_000 },
     () => {
       const path = scratch.newPath();
-      const store = openStore(path, 2, SCHEMA);
+      const database = openTestDatabase(path, 2, SCHEMA);
       const [oracle, twin, rng] = [new Oracle(), new Twin(SCHEMA), new Rng(12)];
       const counts = { applied: 0, quarantined: 0 };
       for (let version = 1; version <= CASES / 5; version++) {
@@ -168,23 +168,23 @@ describe(`${CASES} damaged inputs`, () => {
         const hlc = valid.hlc + BigInt(version);
         const body = rng.chance(0.1) ? randomBytes(40, rng) : mutateBytes(valid.body, rng);
         const change = { ...valid, version, hlc, body };
-        const before = [twin.rowsText((sql) => store.read(sql)), store.digest()];
-        const { quarantined, applied } = store.apply([change]);
-        expect([applied, store.holdings().get(valid.origin)]).toEqual([1, { head: version, gaps: Ranges.empty }]);
+        const before = [twin.rowsText((sql) => database.read(sql)), database.digest()];
+        const { quarantined, applied } = database.apply([change]);
+        expect([applied, database.holdings().get(valid.origin)]).toEqual([1, { head: version, gaps: Ranges.empty }]);
         if (quarantined.length > 0) {
           counts.quarantined++;
           expect(quarantined).toEqual([{ change, reason: expect.any(String) }]);
-          expect([twin.rowsText((sql) => store.read(sql)), store.digest()]).toEqual(before);
-          expect(store.comparableDigest()).toBeUndefined();
+          expect([twin.rowsText((sql) => database.read(sql)), database.digest()]).toEqual(before);
+          expect(database.comparableDigest()).toBeUndefined();
         } else {
           counts.applied++;
           for (const row of oracle.apply(change)) if (twin.has(row)) twin.set(row);
-          expect(twin.rowsText((sql) => store.read(sql))).toBe(twin.rowsText());
+          expect(twin.rowsText((sql) => database.read(sql))).toBe(twin.rowsText());
         }
       }
-      expect(store.quarantinedCount()).toBe(counts.quarantined);
+      expect(database.quarantinedCount()).toBe(counts.quarantined);
       expect(Math.min(counts.applied, counts.quarantined)).toBeGreaterThan(50);
-      store.close();
+      database.close();
       expect(scrubbed(path)).toBe("");
       process.stdout.write(`decoders: ${JSON.stringify(counts)}\n`);
     },
@@ -212,7 +212,7 @@ test.each([
 
 function applied(write: (state: ByteWriter) => unknown): { quarantined: number; rows: unknown } {
   const path = scratch.newPath();
-  const store = openStore(path, 2, SCHEMA);
+  const database = openTestDatabase(path, 2, SCHEMA);
   const state = written(write);
   const body = written((writer) =>
     writer
@@ -224,11 +224,11 @@ function applied(write: (state: ByteWriter) => unknown): { quarantined: number; 
       .bytes(state),
   );
   const change = { origin: "0a".repeat(24), version: 1, hlc: BigInt(WALL_MS) << 16n, body };
-  const { quarantined } = store.apply([change]);
-  const again = store.extract(change.origin, Ranges.of(1, 1), 1000).changes;
+  const { quarantined } = database.apply([change]);
+  const again = database.extract(change.origin, Ranges.of(1, 1), 1000).changes;
   expect(again.map((it) => ({ ...it, body: new Uint8Array(it.body) }))).toEqual([change]);
-  const rows = store.read("SELECT id, n FROM t");
-  store.close();
+  const rows = database.read("SELECT id, n FROM t");
+  database.close();
   expect(scrubbed(path)).toBe("");
   return { quarantined: quarantined.length, rows };
 }

@@ -3,8 +3,8 @@ import { must, type Write } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
 import { takeImage } from "../files/image.js";
-import type { SqliteStore } from "../replicated-database.js";
-import { openStore, Scratch } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
 import { compareSample } from "./sample.js";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '');";
@@ -14,13 +14,13 @@ afterAll(() => scratch.remove());
 
 const put = (id: string, v: string): Write => ({ kind: "rows", rows: [{ table: "t", values: { id, v } }] });
 
-function write(store: SqliteStore, wallMs: number, ...writes: readonly Write[]): void {
-  for (const outcome of store.commit(writes, wallMs)) if (!outcome.ok) throw outcome.error;
+function write(database: ReplicatedDatabase, wallMs: number, ...writes: readonly Write[]): void {
+  for (const outcome of database.commit(writes, wallMs)) if (!outcome.ok) throw outcome.error;
 }
 
 test("skips a table with a column that was dropped since", async () => {
   const path = scratch.newPath();
-  const live = openStore(path, 1, SCHEMA);
+  const live = openTestDatabase(path, 1, SCHEMA);
   write(live, WALL_MS, put("a", "1"), put("b", "1"));
   const image = scratch.newPath();
   await takeImage(path, image);
@@ -38,7 +38,7 @@ test("skips a table with a column that was dropped since", async () => {
 
 test("names a table whose rows differ in the same version", async () => {
   const path = scratch.newPath();
-  const live = openStore(path, 1, SCHEMA);
+  const live = openTestDatabase(path, 1, SCHEMA);
   write(live, WALL_MS, put("a", "1"), put("b", "1"), put("c", "1"));
   live.makeDurable();
   const image = scratch.newPath();

@@ -1,7 +1,7 @@
 /** A scrub reads table by table, and between two tables the write-ahead log can be reset. */
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
-import { openStore, Scratch } from "../testing/scratch-database.js";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
 import { scrubTables } from "./scrub.js";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY); CREATE TABLE u (id TEXT NOT NULL PRIMARY KEY);";
@@ -10,9 +10,9 @@ afterAll(() => scratch.remove());
 
 test("reads each table in a snapshot of its own", () => {
   const path = scratch.newPath();
-  const store = openStore(path, 1, SCHEMA);
+  const database = openTestDatabase(path, 1, SCHEMA);
   const put = (table: string, id: string): void => {
-    expect(store.commit([{ kind: "rows", rows: [{ table, values: { id } }] }], 1_790_000_000_000)[0]?.ok).toBe(true);
+    expect(database.commit([{ kind: "rows", rows: [{ table, values: { id } }] }], 1_790_000_000_000)[0]?.ok).toBe(true);
   };
   for (const table of ["t", "u"]) put(table, "before");
   const [db, other] = [new Database(path), new Database(path)];
@@ -26,5 +26,5 @@ test("reads each table in a snapshot of its own", () => {
   expect([rounds >= 2, findings]).toEqual([true, []]);
   other.exec("INSERT INTO _patina_rows_u (id) VALUES ('around the engine')");
   expect([...scrubTables(db)].flat().map(({ table }) => table)).toEqual(["u"]);
-  for (const each of [store, db, other]) each.close();
+  for (const each of [database, db, other]) each.close();
 });

@@ -45,7 +45,7 @@ import { parseSchema } from "../tables/schema.js";
 import { readDrops } from "../tables/schema-history.js";
 import { type ImageFacts, readFacts } from "./image.js";
 import { readMeta, type Table } from "../tables/layout.js";
-import { defaultStoreLimits } from "../sqlite/limits.js";
+import { defaultDatabaseLimits } from "../sqlite/limits.js";
 
 export interface DeltaLimits {
   /** The most changes in one delta. Beyond this number, a full image is faster to restore. */
@@ -140,7 +140,7 @@ export function extractorOf(
     unknownRows,
     dropped,
     origins,
-    rowsMax: defaultStoreLimits.transactionRowsMax,
+    rowsMax: defaultDatabaseLimits.transactionRowsMax,
   });
   const fence = new GenerationFence(db, origins);
   const extractor = new Extractor(reader, origins, new Quarantine(db, origins), fence, supersededRows);

@@ -6,8 +6,8 @@ import { closeSync, openSync, statSync, writeSync } from "node:fs";
 import type { RowWrite, Write } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
-import type { SqliteStore } from "../replicated-database.js";
-import { openStore, Scratch, scrubbed } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
+import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.js";
 import { takeImage } from "./image.js";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '');";
@@ -19,52 +19,52 @@ afterAll(() => scratch.remove());
 
 const row = (n: number, v: string): RowWrite => ({ table: "t", values: { id: `k${n}`, v: v.repeat(1000) } });
 
-function write(store: SqliteStore, ...writes: readonly Write[]): void {
-  for (const outcome of store.commit(writes, WALL_MS)) if (!outcome.ok) throw outcome.error;
+function write(database: ReplicatedDatabase, ...writes: readonly Write[]): void {
+  for (const outcome of database.commit(writes, WALL_MS)) if (!outcome.ok) throw outcome.error;
 }
 
-function filled(path: string): SqliteStore {
-  const store = openStore(path, 1, SCHEMA);
-  for (let n = 0; n < ROWS; n++) write(store, { kind: "rows", rows: [row(n, "a")] });
-  store.makeDurable();
-  return store;
+function filled(path: string): ReplicatedDatabase {
+  const database = openTestDatabase(path, 1, SCHEMA);
+  for (let n = 0; n < ROWS; n++) write(database, { kind: "rows", rows: [row(n, "a")] });
+  database.makeDurable();
+  return database;
 }
 
 test("leaves out rows written during the copy", async () => {
   const [path, image] = [scratch.newPath(), scratch.newPath()];
-  const store = filled(path);
-  const digest = store.digest();
+  const database = filled(path);
+  const digest = database.digest();
   let slices = 0;
   const facts = await takeImage(path, image, () => {
-    write(store, { kind: "rows", rows: [row(slices, "b"), row(ROWS - 1 - slices, "b")] });
+    write(database, { kind: "rows", rows: [row(slices, "b"), row(ROWS - 1 - slices, "b")] });
     slices++;
   });
   expect(slices).toBeGreaterThan(3);
-  expect(store.digest()).not.toBe(digest);
+  expect(database.digest()).not.toBe(digest);
   expect(facts.digest).toBe(digest);
   expect(scrubbed(image)).toBe("");
-  store.close();
+  database.close();
 });
 
 test("leaves out the space of deleted rows", async () => {
   const [path, image] = [scratch.newPath(), scratch.newPath()];
-  const store = filled(path);
-  write(store, { kind: "statements", statements: [{ sql: "DELETE FROM t WHERE id > 'k1'", params: [] }] });
-  store.close();
+  const database = filled(path);
+  write(database, { kind: "statements", statements: [{ sql: "DELETE FROM t WHERE id > 'k1'", params: [] }] });
+  database.close();
   await takeImage(path, image);
   expect(statSync(image).size).toBeLessThan(statSync(path).size / 2);
 });
 
 test("the guide's VACUUM shrinks a stopped database, which keeps its identity and its rows", () => {
   const path = scratch.newPath();
-  const store = filled(path);
-  write(store, { kind: "statements", statements: [{ sql: "DELETE FROM t WHERE id > 'k1'", params: [] }] });
-  const before = [store.origin, store.digest(), store.holdings()];
-  store.close();
+  const database = filled(path);
+  write(database, { kind: "statements", statements: [{ sql: "DELETE FROM t WHERE id > 'k1'", params: [] }] });
+  const before = [database.origin, database.digest(), database.holdings()];
+  database.close();
   const fullBytes = statSync(path).size;
   new Database(path).exec("VACUUM").close();
   expect(statSync(path).size).toBeLessThan(fullBytes / 2);
-  const shrunk = openStore(path, 1, SCHEMA);
+  const shrunk = openTestDatabase(path, 1, SCHEMA);
   expect([shrunk.origin, shrunk.digest(), shrunk.holdings()]).toEqual(before);
   shrunk.close();
   expect(scrubbed(path)).toBe("");

@@ -56,7 +56,7 @@ export async function takeImage(
   roomBytes = Infinity,
 ): Promise<ImageFacts> {
   await copyDatabase(path, imagePath, afterSlice, roomBytes);
-  return becomeImage(imagePath);
+  return convertToImage(imagePath);
 }
 
 /** The minimum disk space for an image: the size of all pages in use, including those still in the write-ahead log. */
@@ -68,7 +68,7 @@ export function leastImageBytes(store: { read(sql: string): unknown[][] }): numb
 }
 
 /** Turns an existing copy of a database into an image. */
-export function becomeImage(imagePath: string): ImageFacts {
+export function convertToImage(imagePath: string): ImageFacts {
   const image = new Database(imagePath, { fileMustExist: true });
   try {
     image.pragma("journal_mode = DELETE"); // An image must be a single file, without a write-ahead log.

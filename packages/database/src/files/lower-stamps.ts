@@ -87,7 +87,7 @@ function rehash(db: Database, now: Hlc, lowered: Lowered): void {
  */
 export function beatenDeletions(db: Database, sound: Database, now: Hlc): RowWrite[] {
   const origins = new Origins(db);
-  const lastRight = sound
+  const lastCorrectTimestamp = sound
     .prepare("SELECT max(hlc) FROM _patina_origins WHERE origin LIKE ? || '%'")
     .pluck()
     .safeIntegers(true);
@@ -96,8 +96,8 @@ export function beatenDeletions(db: Database, sound: Database, now: Hlc): RowWri
     for (const { key, keyBytes, clock } of rowsAfter(db, table, now)) {
       const deleted = readTombstone(sound, table.name, keyBytes);
       if (deleted?.epoch !== clock.epoch) continue;
-      const rightUntil = lastRight.get(originNode(origins.originOf(clock.origin))) as Hlc | null;
-      if (rightUntil === null || deleted.hlc <= rightUntil) continue;
+      const correctUntil = lastCorrectTimestamp.get(originNode(origins.originOf(clock.origin))) as Hlc | null;
+      if (correctUntil === null || deleted.hlc <= correctUntil) continue;
       const values = Object.fromEntries(table.key.map((name, at) => [name, key[at] ?? null]));
       deletions.push({ table: table.name, values, deleted: true, asOwner: true });
     }

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import type { SqlValue } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
-import { SqliteStore } from "../replicated-database.js";
+import { ReplicatedDatabase } from "../replicated-database.js";
 import { salvage, type SalvagedRow } from "./salvage.js";
 
 const dir = mkdtempSync(join(tmpdir(), "patina-salvage-"));
@@ -16,17 +16,23 @@ afterAll(() => rmSync(dir, { recursive: true }));
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, r REAL, n NUMERIC);";
 
-function open(path: string): SqliteStore {
+function open(path: string): ReplicatedDatabase {
   const cluster = { name: "iad", generation: 1 };
-  return new SqliteStore({ path, cluster, node: "1".repeat(32), newDbId: () => "a".repeat(16), schemaSql: SCHEMA });
+  return new ReplicatedDatabase({
+    path,
+    cluster,
+    node: "1".repeat(32),
+    newDbId: () => "a".repeat(16),
+    schemaSql: SCHEMA,
+  });
 }
 
 test("ignores the incomplete file of a killed attempt", () => {
   const path = join(dir, "state.db");
-  const store = open(path);
+  const database = open(path);
   const rows = Array.from({ length: 100 }, (_, n) => ({ table: "t", values: { id: `k${n}` } }));
-  store.commit([{ kind: "rows", rows }], 1_790_000_000_000);
-  store.close();
+  database.commit([{ kind: "rows", rows }], 1_790_000_000_000);
+  database.close();
   const target = join(dir, "salvage.ndjson");
   writeFileSync(target, '{"table":"t","val');
   writeFileSync(`${target}.part`, '{"table":"t"');
@@ -38,9 +44,9 @@ test("ignores the incomplete file of a killed attempt", () => {
 
 test("writes an empty column as null", () => {
   const [path, target] = [join(dir, "nulls.db"), join(dir, "nulls.ndjson")];
-  const store = open(path);
-  store.commit([{ kind: "rows", rows: [{ table: "t", values: { id: "k", n: 5n } }] }], 1_790_000_000_000);
-  store.close();
+  const database = open(path);
+  database.commit([{ kind: "rows", rows: [{ table: "t", values: { id: "k", n: 5n } }] }], 1_790_000_000_000);
+  database.close();
   expect(salvage(path, new Map(), target)).toBe(1);
   const { values } = JSON.parse(readFileSync(target, "utf8")) as SalvagedRow;
   expect(values).toEqual({ id: "k", r: null, n: 5 });
@@ -48,9 +54,9 @@ test("writes an empty column as null", () => {
 
 test("writes an infinity as a value that can be read back", () => {
   const [path, target] = [join(dir, "infinite.db"), join(dir, "infinite.ndjson")];
-  const store = open(path);
+  const database = open(path);
   const put = (values: Record<string, SqlValue>): void => {
-    expect(store.commit([{ kind: "rows", rows: [{ table: "t", values }] }], 1_790_000_000_000)[0]).toMatchObject({
+    expect(database.commit([{ kind: "rows", rows: [{ table: "t", values }] }], 1_790_000_000_000)[0]).toMatchObject({
       ok: true,
     });
   };
@@ -59,11 +65,11 @@ test("writes an infinity as a value that can be read back", () => {
   const { values } = JSON.parse(readFileSync(target, "utf8")) as SalvagedRow;
   expect(values).toEqual({ id: "k", r: "9e999", n: "-9e999" });
   put({ ...values, id: "again" });
-  expect(store.read("SELECT r, n FROM t")).toEqual([
+  expect(database.read("SELECT r, n FROM t")).toEqual([
     [Infinity, -Infinity],
     [Infinity, -Infinity],
   ]);
-  store.close();
+  database.close();
 });
 
 test("reads a database of the first release that no later one has opened", () => {

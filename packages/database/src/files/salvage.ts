@@ -27,7 +27,7 @@ import { quoteName } from "../sql/tokens.js";
 import { RESERVED_PREFIX } from "../sql/reserved.js";
 import { extractorOf } from "./delta.js";
 import type { Table } from "../tables/layout.js";
-import { defaultStoreLimits } from "../sqlite/limits.js";
+import { defaultDatabaseLimits } from "../sqlite/limits.js";
 
 /** A line of a salvage file. */
 export interface SalvagedRow {
@@ -88,7 +88,7 @@ function writeBeyond(path: string, since: Holdings, file: number, { restored, ex
       rows += lines.length;
     };
     forEachBeyond(path, since, take, successor && isMissingIn(successor));
-    if (restored !== undefined) forEachForgotten(path, restored, take);
+    if (restored !== undefined) forEachPurgedDeletion(path, restored, take);
     fsyncSync(file);
     return rows;
   } finally {
@@ -109,7 +109,7 @@ function isMissingIn(db: Database): IsLost {
   return (table, { key, hlc, state }) => {
     if (state === undefined) return readTombstone(db, table.name, key)?.hlc !== hlc;
     if (!lookups.has(table)) lookups.set(table, prepare(table));
-    return lookups.get(table)?.get(...decodeKey(key, defaultStoreLimits.rowBytesMax), hlc) === undefined;
+    return lookups.get(table)?.get(...decodeKey(key, defaultDatabaseLimits.rowBytesMax), hlc) === undefined;
   };
 }
 
@@ -150,7 +150,7 @@ function forEachBeyond(
  * Finds the deletions whose tombstones `path` has purged. These are the rows of `restored` that `path` once received,
  * but for which it now has neither a row nor a tombstone.
  */
-function forEachForgotten(path: string, restored: string, take: (lines: readonly SalvagedRow[]) => void): void {
+function forEachPurgedDeletion(path: string, restored: string, take: (lines: readonly SalvagedRow[]) => void): void {
   const db = new Database(path, { readonly: true, fileMustExist: true });
   try {
     const [origins, horizon] = [new Origins(db), horizonOf(db)];
@@ -161,8 +161,9 @@ function forEachForgotten(path: string, restored: string, take: (lines: readonly
     db.prepare("ATTACH ? AS restored").run(restored);
     const isAside = db.prepare("SELECT 1 FROM main._patina_aside WHERE tbl = ? AND key = ?");
     for (const { name, rowsTable, key: columns, isHidden } of tables.values()) {
-      const there = db.prepare("SELECT name FROM pragma_table_info(?, 'restored')").pluck().all(rowsTable);
-      if (isHidden || name.startsWith(RESERVED_PREFIX) || !columns.every((it) => there.includes(it))) continue;
+      const restoredColumns = db.prepare("SELECT name FROM pragma_table_info(?, 'restored')").pluck().all(rowsTable);
+      if (isHidden || name.startsWith(RESERVED_PREFIX) || !columns.every((it) => restoredColumns.includes(it)))
+        continue;
       const rows = quoteName(rowsTable);
       const keyOf = (alias: string): string => columns.map((it) => `${alias}.${quoteName(it)}`).join();
       const sql = `SELECT known.origin, old._patina_version, old._patina_epoch, ${keyOf("old")} FROM restored.${rows} AS old
@@ -191,7 +192,7 @@ function linesOf(
   tables: ReadonlyMap<string, Table>,
   isLost: IsLost,
 ): SalvagedRow[] {
-  const { transactionRowsMax, rowBytesMax } = defaultStoreLimits;
+  const { transactionRowsMax, rowBytesMax } = defaultDatabaseLimits;
   return decodeBody(body, hlc, transactionRowsMax).flatMap((row): SalvagedRow[] => {
     const table = tables.get(row.table);
     if (table === undefined || row.table.startsWith(RESERVED_PREFIX) || !isLost(table, row)) return [];

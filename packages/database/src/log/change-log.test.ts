@@ -4,8 +4,8 @@
  */
 import { type Change, must, Ranges, type RowWrite } from "@patina/base";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import type { SqliteStore } from "../replicated-database.js";
-import { openStore, Scratch } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, n INTEGER NOT NULL DEFAULT 0);";
 const WALL = 1_790_000_000_000;
@@ -13,16 +13,16 @@ const WALL = 1_790_000_000_000;
 const ROWS = 1000;
 let scratch: Scratch;
 let path: string;
-let store: SqliteStore;
+let database: ReplicatedDatabase;
 
 beforeEach(() => {
   scratch = new Scratch("log");
   path = scratch.newPath();
-  store = openStore(path, 1, SCHEMA);
+  database = openTestDatabase(path, 1, SCHEMA);
 });
 
 afterEach(() => {
-  store.close();
+  database.close();
   scratch.remove();
 });
 
@@ -31,19 +31,19 @@ function write(n: number, count = ROWS): Change {
     table: "t",
     values: { id: `row ${i}`, n: BigInt(n) },
   }));
-  const [outcome] = store.commit([{ kind: "rows", rows }], WALL + n);
+  const [outcome] = database.commit([{ kind: "rows", rows }], WALL + n);
   if (outcome?.ok !== true) throw must(outcome, "an outcome").error;
   return must(outcome.change, "a change");
 }
 
 /** Applies all versions, as they are read back, to an empty peer. */
 function expectWholeAtPeer(versions: number): void {
-  store.close();
-  store = openStore(path, 1, SCHEMA); // A store that was just opened has no recent changes in memory.
-  const { changes, empty } = store.extract(store.origin, Ranges.of(1, versions), Infinity);
-  const peer = openStore(scratch.newPath(), 2, SCHEMA);
-  peer.apply(changes, [{ origin: store.origin, versions: empty }]);
-  expect([peer.digest(), peer.holdings()]).toEqual([store.digest(), store.holdings()]);
+  database.close();
+  database = openTestDatabase(path, 1, SCHEMA); // A store that was just opened has no recent changes in memory.
+  const { changes, empty } = database.extract(database.origin, Ranges.of(1, versions), Infinity);
+  const peer = openTestDatabase(scratch.newPath(), 2, SCHEMA);
+  peer.apply(changes, [{ origin: database.origin, versions: empty }]);
+  expect([peer.digest(), peer.holdings()]).toEqual([database.digest(), database.holdings()]);
   peer.close();
 }
 
@@ -55,8 +55,8 @@ test("a version of many rows is read back complete", () => {
 test("a sweep drops overwritten keys and no others", () => {
   for (let n = 1; n <= 20; n++) write(n);
   const { version } = write(21, ROWS / 2 + 7); // Half of version 20 is overwritten.
-  expect(store.maintain(10)).toBe(true);
-  while (store.maintain(10)); // Less than one entry per slice.
-  expect(store.read("SELECT sum(count) FROM _patina_log")).toEqual([[BigInt(ROWS)]]);
+  expect(database.maintain(10)).toBe(true);
+  while (database.maintain(10)); // Less than one entry per slice.
+  expect(database.read("SELECT sum(count) FROM _patina_log")).toEqual([[BigInt(ROWS)]]);
   expectWholeAtPeer(version);
 });

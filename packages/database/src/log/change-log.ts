@@ -18,8 +18,8 @@ import { SharedStatement } from "../sqlite/shared-statement.js";
 import { decodeKeys, type LoggedKey, type LogReader } from "./log-reader.js";
 import type { Origins } from "./origins.js";
 
-type Place = readonly [origin: number, version: number, part: number];
-type Entry = [...Place, count: number, keys: Buffer];
+type LogPosition = readonly [origin: number, version: number, part: number];
+type Entry = [...LogPosition, count: number, keys: Buffer];
 
 /** A sweep starts when the dead keys may exceed this share of the live keys, plus `DEAD_MIN`. */
 const DEAD_SHARE = 0.25;
@@ -28,7 +28,7 @@ const DEAD_MIN = 2000;
 const ENTRY_BYTES_MAX = 400;
 
 /** Part numbers from here upwards are used by `appendMore`, for rows that arrive without the rest of their version. */
-const MORE_FROM = 1 << 20;
+const FIRST_EXTRA_PART = 1 << 20;
 
 const APPEND = new SharedStatement("INSERT OR REPLACE INTO _patina_log VALUES (?, ?, ?, ?, ?)");
 const writer = new ByteWriter(4096);
@@ -40,12 +40,12 @@ export class ChangeLog {
   readonly #next: PreparedStatement;
   readonly #drop: PreparedStatement;
   readonly #lastPart: PreparedStatement;
-  #keys: number;
+  #keyCount: number;
   /**
    * The live keys at the end of the last sweep, plus the rows added since. Before the first sweep, it is an estimate.
    */
-  #alive: number;
-  #swept: { readonly after: Place; readonly kept: number } | undefined;
+  #liveKeyCount: number;
+  #sweepProgress: { readonly after: LogPosition; readonly kept: number } | undefined;
 
   /** `db` is the connection that sweeps, and `reader` must read on it. `append` takes the connection that writes. */
   constructor(db: Database, reader: LogReader, origins: Origins) {
@@ -65,8 +65,8 @@ export class ChangeLog {
     this.#lastPart = db
       .prepare("SELECT coalesce(max(part), -1) FROM _patina_log WHERE origin = ? AND version = ?")
       .pluck();
-    this.#keys = Number(db.prepare("SELECT coalesce(sum(count), 0) FROM _patina_log").pluck().get());
-    this.#alive = this.#keys / (1 + DEAD_SHARE);
+    this.#keyCount = Number(db.prepare("SELECT coalesce(sum(count), 0) FROM _patina_log").pluck().get());
+    this.#liveKeyCount = this.#keyCount / (1 + DEAD_SHARE);
   }
 
   /** Logs which rows a version wrote. Call it inside the transaction that wrote them. */
@@ -80,7 +80,7 @@ export class ChangeLog {
    */
   appendMore(db: Database, origin: number, version: number, keys: readonly LoggedKey[]): void {
     if (keys.length === 0) return;
-    const part = Math.max(MORE_FROM, Number(this.#lastPart.get(origin, version)) + 1);
+    const part = Math.max(FIRST_EXTRA_PART, Number(this.#lastPart.get(origin, version)) + 1);
     this.#appendFrom(part, db, origin, version, keys);
   }
 
@@ -91,14 +91,14 @@ export class ChangeLog {
       append.run(origin, version, part, end - at, encodeKeys(keys.slice(at, end)));
       at = end;
     }
-    this.#keys += keys.length; // After a rollback this counts too many keys, which only starts a sweep earlier.
+    this.#keyCount += keys.length; // After a rollback this counts too many keys, which only starts a sweep earlier.
   }
 
   /**
    * Records how many rows the tables have gained or lost, so that inserts, which leave no dead keys, start no sweep.
    */
   noteGrowth(rows: number): void {
-    this.#alive = Math.max(0, this.#alive + rows);
+    this.#liveKeyCount = Math.max(0, this.#liveKeyCount + rows);
   }
 
   /**
@@ -113,7 +113,7 @@ export class ChangeLog {
 
   /** Whether there may be enough dead keys for a sweep. */
   get isDue(): boolean {
-    return this.#swept !== undefined || this.#keys > this.#alive * (1 + DEAD_SHARE) + DEAD_MIN;
+    return this.#sweepProgress !== undefined || this.#keyCount > this.#liveKeyCount * (1 + DEAD_SHARE) + DEAD_MIN;
   }
 
   /**
@@ -124,23 +124,23 @@ export class ChangeLog {
    * their pages nearly empty, because SQLite merges pages only when almost nothing is left on them.
    */
   sweep(keysMax: number): void {
-    const { after, kept } = this.#swept ?? { after: [-1, 0, 0], kept: 0 };
+    const { after, kept } = this.#sweepProgress ?? { after: [-1, 0, 0], kept: 0 };
     const entries = this.#entriesAfter(after, keysMax);
     const living = entries.map(([origin, version, , , bytes]) => {
       // `unheld` needs all keys of a version that is not held yet, even the dead ones.
       if (version > this.#origins.holding(this.#origins.originOf(origin)).head) return decodeKeys(bytes);
       return decodeKeys(bytes).filter((key) => this.#reader.isCurrent(origin, version, key));
     });
-    const lookedAt = entries.reduce((total, [, , , count]) => total + count, 0);
+    const checked = entries.reduce((total, [, , , count]) => total + count, 0);
     const alive = living.reduce((total, { length }) => total + length, 0);
     const [origin, version, part] = entries.at(-1) ?? after;
-    if (alive < lookedAt) {
+    if (alive < checked) {
       this.#drop.run(...after, origin, version, part);
       entries.forEach((entry, i) => this.#putBack(entry, living[i] ?? []));
     }
-    this.#keys -= lookedAt - alive;
-    this.#swept = { after: [origin, version, part], kept: kept + alive };
-    if (lookedAt < keysMax) this.#endSweep(this.#swept.kept);
+    this.#keyCount -= checked - alive;
+    this.#sweepProgress = { after: [origin, version, part], kept: kept + alive };
+    if (checked < keysMax) this.#endSweep(this.#sweepProgress.kept);
   }
 
   #putBack([origin, version, part]: Entry, keys: readonly LoggedKey[]): void {
@@ -148,12 +148,12 @@ export class ChangeLog {
   }
 
   #endSweep(alive: number): void {
-    this.#alive = alive;
-    this.#keys = alive;
-    this.#swept = undefined;
+    this.#liveKeyCount = alive;
+    this.#keyCount = alive;
+    this.#sweepProgress = undefined;
   }
 
-  #entriesAfter(after: Place, keysMax: number): Entry[] {
+  #entriesAfter(after: LogPosition, keysMax: number): Entry[] {
     const entries: Entry[] = [];
     let keys = 0;
     for (const entry of this.#next.iterate(...after) as Iterable<Entry>) {

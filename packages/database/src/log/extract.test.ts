@@ -2,7 +2,7 @@
 import { Ranges, type RowWrite } from "@patina/base";
 import { Database, type PreparedStatement } from "@patina/sqlite";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { openStore, Scratch } from "../testing/scratch-database.js";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, n INTEGER NOT NULL DEFAULT 0);";
 const [LOOKUPS, LARGE] = [100, 300];
@@ -33,26 +33,29 @@ function countStatements(): () => number {
 
 test.each(Object.keys(LOGS))("a copy of %s is read in short steps, and is whole", (name) => {
   const [scratch, versions] = [new Scratch("extract"), LOGS[name] ?? []];
-  const [store, peer] = [openStore(scratch.newPath(), 1, SCHEMA), openStore(scratch.newPath(), 2, SCHEMA)];
+  const [database, peer] = [
+    openTestDatabase(scratch.newPath(), 1, SCHEMA),
+    openTestDatabase(scratch.newPath(), 2, SCHEMA),
+  ];
   onTestFinished(() => {
-    for (const each of [store, peer]) each.close();
+    for (const each of [database, peer]) each.close();
     scratch.remove();
   });
   const rowsOf = ([first, length]: Version, n: number): RowWrite[] =>
     Array.from({ length }, (_, i) => ({ table: "t", values: { id: `${first + i}`, n: BigInt(n) } }));
-  store.commit(
+  database.commit(
     versions.map((it, n) => ({ kind: "rows", rows: rowsOf(it, n) })),
     1_790_000_000_000,
   );
   const [statementsSinceLast, steps] = [countStatements(), [] as number[]];
   for (let wanted = Ranges.of(1, versions.length); !wanted.isEmpty;) {
     statementsSinceLast();
-    const { changes, empty } = store.extract(store.origin, wanted, 256 << 10, { left: LOOKUPS });
+    const { changes, empty } = database.extract(database.origin, wanted, 256 << 10, { left: LOOKUPS });
     steps.push(statementsSinceLast());
-    peer.apply(changes, [{ origin: store.origin, versions: empty }], store.dependencies());
+    peer.apply(changes, [{ origin: database.origin, versions: empty }], database.dependencies());
     wanted = wanted.subtract(empty).subtract(Ranges.from(changes.map(({ version }) => [version, version])));
   }
   expect(Math.max(...steps)).toBeGreaterThanOrEqual(LOOKUPS);
   expect(Math.max(...steps)).toBeLessThanOrEqual((LOOKUPS + LARGE) * STATEMENTS_PER_ROW);
-  expect([peer.digest(), peer.holdings()]).toEqual([store.digest(), store.holdings()]);
+  expect([peer.digest(), peer.holdings()]).toEqual([database.digest(), database.holdings()]);
 });

@@ -7,7 +7,7 @@
  * still contained the row would bring it back at a new peer. A change's original bytes are therefore reused only while
  * all its rows are current.
  */
-import { type Change, heldVersions, type Lookups, type OriginId, type Range, Ranges } from "@patina/base";
+import { type Change, heldVersions, type LookupBudget, type OriginId, type Range, Ranges } from "@patina/base";
 import type { GenerationFence } from "./generation-fence.js";
 import type { LogReader } from "./log-reader.js";
 import type { Origins } from "./origins.js";
@@ -18,7 +18,7 @@ import { bodyRowCount, encodeBody } from "../rows/row-codec.js";
 const ROW_BYTES_USUAL = 400;
 
 /** A rebuilt version. `change` is undefined if later versions have overwritten all its rows. */
-interface ReadBack {
+interface RebuiltVersion {
   readonly version: number;
   readonly change: Change | undefined;
   readonly lookups: number;
@@ -64,12 +64,12 @@ export class Extractor {
     wanted: Ranges,
     bytesMax: number,
     recent: Recent,
-    lookups: Lookups = { left: Infinity },
+    lookups: LookupBudget = { left: Infinity },
   ): Extract {
     const held = wanted.intersect(heldVersions(this.#origins.holding(origin)));
     const changes: Change[] = [];
     let [bytes, last] = [0, Number.MAX_SAFE_INTEGER];
-    for (const read of this.#readBack(origin, held, recent)) {
+    for (const read of this.#rebuildVersions(origin, held, recent)) {
       if (read.change !== undefined) changes.push(read.change);
       bytes += read.change?.body.length ?? 0;
       lookups.left -= read.lookups;
@@ -82,13 +82,13 @@ export class Extractor {
   }
 
   /** Yields versions in order. Versions without keys in the log are skipped, except for the last one of each range. */
-  *#readBack(origin: OriginId, held: Ranges, recent: Recent): Generator<ReadBack, void, void> {
+  *#rebuildVersions(origin: OriginId, held: Ranges, recent: Recent): Generator<RebuiltVersion, void, void> {
     const index = this.#origins.knownIndex(origin);
     if (index === undefined) return;
-    const refused = this.#quarantine.count > 0 ? this.#quarantine.versions(origin) : Ranges.empty;
+    const quarantined = this.#quarantine.count > 0 ? this.#quarantine.versions(origin) : Ranges.empty;
     for (const [first, last] of held.spans) {
       let low = first;
-      for (const [from, to] of refused.isEmpty ? [] : refused.intersect(Ranges.of(first, last)).spans) {
+      for (const [from, to] of quarantined.isEmpty ? [] : quarantined.intersect(Ranges.of(first, last)).spans) {
         yield* this.#fromLog(origin, index, [low, from - 1], recent);
         // The log may list some rows of a quarantined version, if a snapshot brought them. Each version is sent only
         // once, so the quarantined change is sent instead of those rows.
@@ -99,21 +99,30 @@ export class Extractor {
     }
   }
 
-  *#fromLog(origin: OriginId, index: number, [low, high]: Range, recent: Recent): Generator<ReadBack, void, void> {
+  *#fromLog(
+    origin: OriginId,
+    index: number,
+    [low, high]: Range,
+    recent: Recent,
+  ): Generator<RebuiltVersion, void, void> {
     for (const { version, keys } of this.#log.versions(index, low, high)) {
       const rows = keys.flatMap((key) => this.#log.readIfCurrent(index, version, key) ?? []);
       const rebuild = (): Change => {
         const hlc = this.#fence.stampOf(index, rows);
         return { origin, version, hlc, body: encodeBody(rows, hlc) };
       };
-      const whole = (change: Change | undefined): Change =>
+      const originalOrRebuilt = (change: Change | undefined): Change =>
         change !== undefined && bodyRowCount(change.body) === rows.length ? change : rebuild();
-      yield { version, change: rows.length === 0 ? undefined : whole(recent(version)), lookups: keys.length };
+      yield {
+        version,
+        change: rows.length === 0 ? undefined : originalOrRebuilt(recent(version)),
+        lookups: keys.length,
+      };
     }
   }
 
   /** A quarantined change may be malformed, so its cost is estimated from its size instead of its number of rows. */
-  #fromQuarantine(origin: OriginId, index: number, version: number): ReadBack {
+  #fromQuarantine(origin: OriginId, index: number, version: number): RebuiltVersion {
     const change = this.#quarantine.read(origin, index, version);
     const lookups = 1 + (change?.body.length ?? 0) / ROW_BYTES_USUAL;
     return { version, change: change && this.#supersededRows.removeFrom(change), lookups };

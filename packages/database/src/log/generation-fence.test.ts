@@ -3,8 +3,8 @@ import { hlcFromMs, must, Ranges, type Write } from "@patina/base";
 import { afterAll, expect, test } from "vitest";
 import { adoptImage } from "../adopt-image.js";
 import { takeImage } from "../files/image.js";
-import type { SqliteStore } from "../replicated-database.js";
-import { openStore, Scratch } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '');";
 const WALL_MS = 1_790_000_000_000;
@@ -13,39 +13,42 @@ afterAll(() => scratch.remove());
 
 const put = (id: string, v: string): Write => ({ kind: "rows", rows: [{ table: "t", values: { id, v } }] });
 
-function write(store: SqliteStore, wallMs: number, ...writes: readonly Write[]): void {
-  for (const outcome of store.commit(writes, wallMs)) if (!outcome.ok) throw outcome.error;
+function write(database: ReplicatedDatabase, wallMs: number, ...writes: readonly Write[]): void {
+  for (const outcome of database.commit(writes, wallMs)) if (!outcome.ok) throw outcome.error;
 }
 
 /** A new generation that starts from the database at `path`, a minute later. */
-async function restored(path: string, node = 9, image = scratch.newPath()): Promise<SqliteStore> {
+async function restored(path: string, node = 9, image = scratch.newPath()): Promise<ReplicatedDatabase> {
   const { digest } = await takeImage(path, image);
   adoptImage(image, { cluster: "iad", digest, generation: 1, floor: hlcFromMs(WALL_MS + 60_000) });
-  return openStore(image, node, SCHEMA);
+  return openTestDatabase(image, node, SCHEMA);
 }
 
-const changesOf = (from: SqliteStore) =>
+const changesOf = (from: ReplicatedDatabase) =>
   from.extract(from.origin, Ranges.of(1, must(from.holdings().get(from.origin), "its own").head), Infinity).changes;
 
 test("refuses versions of a known origin after the one in the checkpoint", async () => {
   const path = scratch.newPath();
-  const old = openStore(path, 1, SCHEMA);
+  const old = openTestDatabase(path, 1, SCHEMA);
   write(old, WALL_MS, put("a", "good"));
   old.makeDurable();
   const begun = await restored(path);
   write(old, WALL_MS + 120_000, put("a", "poison"), put("b", "poison"));
   begun.apply(changesOf(old));
   expect(begun.read("SELECT id, v FROM t")).toEqual([["a", "good"]]);
-  for (const store of [old, begun]) store.close();
+  for (const database of [old, begun]) database.close();
 });
 
 test("accepts an unknown origin's changes only if they are stamped above the floor", async () => {
   const path = scratch.newPath();
-  const old = openStore(path, 1, SCHEMA);
+  const old = openTestDatabase(path, 1, SCHEMA);
   write(old, WALL_MS, put("a", "good"));
   old.makeDurable();
   const begun = await restored(path);
-  const [straggler, newcomer] = [openStore(scratch.newPath(), 2, SCHEMA), openStore(scratch.newPath(), 3, SCHEMA)];
+  const [straggler, newcomer] = [
+    openTestDatabase(scratch.newPath(), 2, SCHEMA),
+    openTestDatabase(scratch.newPath(), 3, SCHEMA),
+  ];
   write(straggler, WALL_MS + 1, put("a", "poison"));
   write(newcomer, WALL_MS + 120_000, put("c", "new"));
   begun.apply([...changesOf(straggler), ...changesOf(newcomer)]);
@@ -53,12 +56,12 @@ test("accepts an unknown origin's changes only if they are stamped above the flo
     ["a", "good"],
     ["c", "new"],
   ]);
-  for (const store of [old, begun, straggler, newcomer]) store.close();
+  for (const database of [old, begun, straggler, newcomer]) database.close();
 });
 
 test("accepts versions of this generation whose rows have older stamps, even when they are read back from rows", async () => {
   const path = scratch.newPath();
-  const old = openStore(path, 1, SCHEMA);
+  const old = openTestDatabase(path, 1, SCHEMA);
   write(old, WALL_MS, put("a", "good"));
   old.makeDurable();
   const home = scratch.newPath();
@@ -68,11 +71,11 @@ test("accepts versions of this generation whose rows have older stamps, even whe
   const image = scratch.newPath();
   begun.makeDurable();
   await takeImage(home, image);
-  const peer = openStore(image, 10, SCHEMA); // A copy with the rows, but without the original bytes of any change.
+  const peer = openTestDatabase(image, 10, SCHEMA); // A copy with the rows, but without the original bytes of any change.
   newcomer.apply(peer.extract(begun.origin, Ranges.of(1, 1), Infinity).changes);
   expect(newcomer.quarantinedCount()).toBe(0);
   expect(newcomer.digest()).toBe(begun.digest());
   joiner.join(peer.snapshot(undefined, 1 << 20).changes, new Map());
   expect([joiner.quarantinedCount(), joiner.digest()]).toEqual([0, begun.digest()]);
-  for (const store of [old, begun, peer, newcomer, joiner]) store.close();
+  for (const database of [old, begun, peer, newcomer, joiner]) database.close();
 });

@@ -2,32 +2,32 @@
 import { ByteReader, ByteWriter, type Change, must, Ranges, readChange, type Write, writeChange } from "@patina/base";
 import { copyFileSync } from "node:fs";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import type { SqliteStore } from "../replicated-database.js";
-import { openStore, Scratch } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v TEXT);";
 const WALL = 1_790_000_000_000;
 let scratch: Scratch;
-const opened: SqliteStore[] = [];
+const opened: ReplicatedDatabase[] = [];
 
 beforeEach(() => {
   scratch = new Scratch("chain");
 });
 
 afterEach(() => {
-  for (const store of opened.splice(0)) store.close();
+  for (const database of opened.splice(0)) database.close();
   scratch.remove();
 });
 
-function open(path: string, node: number): SqliteStore {
-  const store = openStore(path, node, SCHEMA);
-  opened.push(store);
-  return store;
+function open(path: string, node: number): ReplicatedDatabase {
+  const database = openTestDatabase(path, node, SCHEMA);
+  opened.push(database);
+  return database;
 }
 
-function write(store: SqliteStore, id: string, v: string): Change {
+function write(database: ReplicatedDatabase, id: string, v: string): Change {
   const put: Write = { kind: "rows", rows: [{ table: "t", values: { id, v } }] };
-  const [outcome] = store.commit([put], WALL);
+  const [outcome] = database.commit([put], WALL);
   if (outcome?.ok !== true) throw must(outcome, "an outcome").error;
   return must(outcome.change, "a change");
 }
@@ -39,11 +39,11 @@ test("the chain continues over restarts and the wire, and versions read back fro
     const writer = new ByteWriter();
     writeChange(writer, write(a, "k", v));
     expect(b.apply([readChange(new ByteReader(writer.done()), 1 << 20)]).forked).toEqual([]);
-    [a, b] = [a, b].map((store, i) => {
-      store.close();
-      opened.splice(opened.indexOf(store), 1);
+    [a, b] = [a, b].map((database, i) => {
+      database.close();
+      opened.splice(opened.indexOf(database), 1);
       return open(i === 0 ? from : to, i + 1);
-    }) as [SqliteStore, SqliteStore];
+    }) as [ReplicatedDatabase, ReplicatedDatabase];
   }
   const late = open(scratch.newPath(), 3);
   const { changes, empty } = b.extract(a.origin, Ranges.of(1, 3), 1 << 20);

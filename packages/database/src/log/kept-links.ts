@@ -25,16 +25,16 @@ export function forgetLinks(db: Database): void {
   FORGET.on(db).run();
 }
 
-interface ChainsOf {
+interface ChainsParts {
   readonly plain: Database;
   readonly origins: Pick<Origins, "link">;
   readonly self: OriginId;
 }
 
 export class Chains {
-  readonly #parts: ChainsOf;
+  readonly #parts: ChainsParts;
 
-  constructor(parts: ChainsOf) {
+  constructor(parts: ChainsParts) {
     this.#parts = parts;
   }
 

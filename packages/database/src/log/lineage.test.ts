@@ -3,15 +3,15 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { SqliteStore } from "../replicated-database.js";
+import { ReplicatedDatabase } from "../replicated-database.js";
 
 let dir: string;
 let ids = 0;
 beforeEach(() => void (dir = mkdtempSync(join(tmpdir(), "patina-lineage-"))));
 afterEach(() => rmSync(dir, { recursive: true }));
 
-function startAt<T>(place: string | undefined, work: (store: SqliteStore) => T, node = "1"): T {
-  const store = new SqliteStore({
+function startAt<T>(place: string | undefined, work: (database: ReplicatedDatabase) => T, node = "1"): T {
+  const database = new ReplicatedDatabase({
     path: join(dir, "state.db"),
     cluster: { name: "iad", generation: 1 },
     node: node.repeat(32),
@@ -20,9 +20,9 @@ function startAt<T>(place: string | undefined, work: (store: SqliteStore) => T, 
     ...(place !== undefined && { place }),
   });
   try {
-    return work(store);
+    return work(database);
   } finally {
-    store.close();
+    database.close();
   }
 }
 
@@ -31,7 +31,7 @@ const hasMovedAt = (place?: string, node?: string): boolean => startAt(place, ({
 test("a database in another place has moved, until it has a new id", () => {
   expect([hasMovedAt(), hasMovedAt("a"), hasMovedAt("a")]).toEqual([false, false, false]);
   expect([hasMovedAt("b"), hasMovedAt("b")]).toEqual([true, true]);
-  startAt("b", (store) => store.renew());
+  startAt("b", (database) => database.renew());
   expect([hasMovedAt("b"), hasMovedAt("a"), hasMovedAt("c", "2")]).toEqual([false, true, false]);
 });
 

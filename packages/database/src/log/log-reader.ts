@@ -64,8 +64,9 @@ export class LogReader {
   /** Whether `readIfCurrent` would find the row. */
   isCurrent(origin: number, version: number, logged: LoggedKey): boolean {
     const [rows, columns] = [this.#rows.get(logged.table), decodeKey(logged.key, logged.key.length)];
-    const isIt = rows?.table.key.length === columns.length ? rows.isWrittenBy(columns, origin, version) : undefined;
-    return isIt ?? this.#readRow(origin, version, logged) !== undefined;
+    const isWrittenByVersion =
+      rows?.table.key.length === columns.length ? rows.isWrittenBy(columns, origin, version) : undefined;
+    return isWrittenByVersion ?? this.#readRow(origin, version, logged) !== undefined;
   }
 
   #readRow(origin: number, version: number, { table, key }: LoggedKey): RowChange | undefined {

@@ -11,7 +11,7 @@ import {
   HeldTable,
   type HeldVersions,
   type Hlc,
-  holdAlso,
+  withVersions,
   type Holding,
   originNode,
   type Holdings,
@@ -39,7 +39,7 @@ const READ = new SharedStatement(`SELECT ${COLUMNS} FROM _patina_origins WHERE o
 
 type Stored = [bigint, string, bigint, string, bigint, bigint, linked: bigint | null, chain: bigint];
 
-interface Known {
+interface OriginState {
   readonly index: number;
   readonly origin: OriginId;
   holding: Holding;
@@ -56,19 +56,19 @@ interface Known {
 
 export class Origins {
   readonly #db: Database;
-  readonly #byOrigin = new Map<OriginId, Known>();
-  readonly #byIndex = new Map<number, Known>();
-  readonly #changed = new Set<Known>();
+  readonly #byOrigin = new Map<OriginId, OriginState>();
+  readonly #byIndex = new Map<number, OriginState>();
+  readonly #changed = new Set<OriginState>();
   /** The origins of the last `flush`, whose commit may still have failed. */
-  #flushed: readonly Known[] = [];
+  #flushed: readonly OriginState[] = [];
   readonly #held = new HeldTable();
   /** Origins with a dependency that is not held. */
-  readonly #incomplete = new Set<Known>();
+  readonly #incomplete = new Set<OriginState>();
 
   constructor(db: Database) {
     this.#db = db;
     const statement = db.prepare(`SELECT ${COLUMNS} FROM _patina_origins ORDER BY idx`);
-    for (const row of statement.raw().safeIntegers(true).all() as Stored[]) this.#remember(knownOf(row));
+    for (const row of statement.raw().safeIntegers(true).all() as Stored[]) this.#remember(originStateOf(row));
   }
 
   /** Reloads the origins that a rolled-back transaction may have changed. */
@@ -84,7 +84,7 @@ export class Origins {
     for (const { origin } of suspects) {
       const row = READ.on(this.#db).get(origin) as Stored | undefined;
       if (row === undefined) this.#held.set(origin, NO_HOLDING);
-      else this.#remember(knownOf(row));
+      else this.#remember(originStateOf(row));
     }
   }
 
@@ -139,10 +139,10 @@ export class Origins {
   hold(origin: OriginId, versions: Ranges, hlc: Hlc, db: Database): void {
     this.indexOf(origin, db);
     const known = must(this.#byOrigin.get(origin), "an origin just numbered");
-    known.holding = holdAlso(known.holding, versions);
+    known.holding = withVersions(known.holding, versions);
     if (hlc > known.hlc) known.hlc = hlc;
     this.#changed.add(known);
-    this.#follow(known);
+    this.#updateDerivedState(known);
   }
 
   /** Records the timestamp of a row that was merged from a snapshot, without marking its version as held. */
@@ -173,7 +173,7 @@ export class Origins {
     if (head <= known.dependsOn || holdsUpTo(known.holding, head)) return;
     known.dependsOn = head;
     this.#changed.add(known);
-    this.#follow(known);
+    this.#updateDerivedState(known);
   }
 
   /** Whether the database holds every version that its rows depend on. */
@@ -186,7 +186,7 @@ export class Origins {
     const known = must(this.#byOrigin.get(origin), "an origin with a dependency");
     known.dependsOn = 0;
     this.#changed.add(known);
-    this.#follow(known);
+    this.#updateDerivedState(known);
   }
 
   /** Returns each origin's latest version that the database either holds or depends on. */
@@ -205,21 +205,21 @@ export class Origins {
     this.#changed.clear();
   }
 
-  #follow(known: Known): void {
+  #updateDerivedState(known: OriginState): void {
     this.#held.set(known.origin, known.holding);
     if (holdsUpTo(known.holding, known.dependsOn)) this.#incomplete.delete(known);
     else this.#incomplete.add(known);
   }
 
-  #remember(known: Known): Known {
+  #remember(known: OriginState): OriginState {
     this.#byOrigin.set(known.origin, known);
     this.#byIndex.set(known.index, known);
-    this.#follow(known);
+    this.#updateDerivedState(known);
     return known;
   }
 }
 
-function knownOf([index, origin, head, gaps, dependsOn, hlc, linked, chain]: Stored): Known {
+function originStateOf([index, origin, head, gaps, dependsOn, hlc, linked, chain]: Stored): OriginState {
   const holding = { head: Number(head), gaps: Ranges.parse(gaps) };
   const link = linked === null ? undefined : { version: Number(linked), chain: BigInt.asUintN(64, chain) };
   return { index: Number(index), origin, holding, dependsOn: Number(dependsOn), hlc, link };

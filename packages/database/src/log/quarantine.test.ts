@@ -6,45 +6,51 @@ import { type Change, hlcFromMs, must, Ranges, type RowWrite } from "@patina/bas
 import { Database } from "@patina/sqlite";
 import { afterEach, describe, expect, test } from "vitest";
 import type { QuarantineCursor } from "./quarantine.js";
-import { defaultStoreLimits } from "../sqlite/limits.js";
-import { SqliteStore } from "../replicated-database.js";
+import { defaultDatabaseLimits } from "../sqlite/limits.js";
+import { ReplicatedDatabase } from "../replicated-database.js";
 
 const WALL = 1_790_000_000_000;
 const LOOSE = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, n INTEGER);";
 const STRICT = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, n INTEGER CHECK (n < 10));";
-const opened: { store: SqliteStore; dir: string }[] = [];
+const opened: { database: ReplicatedDatabase; dir: string }[] = [];
 
-function node(schemaSql: string, limits = defaultStoreLimits): { store: SqliteStore; path: string } {
+function node(schemaSql: string, limits = defaultDatabaseLimits): { database: ReplicatedDatabase; path: string } {
   const dir = mkdtempSync(join(tmpdir(), "patina-quarantine-"));
   const id = opened.length + 1;
   const names = { node: id.toString(16).padStart(32, "0"), newDbId: () => id.toString(16).padStart(16, "a") };
   const path = join(dir, "state.db");
-  const store = new SqliteStore({ path, cluster: { name: "iad", generation: 1 }, ...names, schemaSql, limits });
-  opened.push({ store, dir });
-  return { store, path };
+  const database = new ReplicatedDatabase({
+    path,
+    cluster: { name: "iad", generation: 1 },
+    ...names,
+    schemaSql,
+    limits,
+  });
+  opened.push({ database, dir });
+  return { database, path };
 }
 
 afterEach(() => {
-  for (const { store, dir } of opened.splice(0)) {
-    store.close();
+  for (const { database, dir } of opened.splice(0)) {
+    database.close();
     rmSync(dir, { recursive: true });
   }
 });
 
-function put(store: SqliteStore, id: string, n: bigint): Change {
-  return write(store, { table: "t", values: { id, n } });
+function put(database: ReplicatedDatabase, id: string, n: bigint): Change {
+  return write(database, { table: "t", values: { id, n } });
 }
 
-function write(store: SqliteStore, ...rows: RowWrite[]): Change {
-  const outcome = must(store.commit([{ kind: "rows", rows }], WALL)[0], "one");
+function write(database: ReplicatedDatabase, ...rows: RowWrite[]): Change {
+  const outcome = must(database.commit([{ kind: "rows", rows }], WALL)[0], "one");
   return must(outcome.ok ? outcome.change : undefined, "a change");
 }
 
-function listed(store: SqliteStore, limit: number): number[] {
+function listed(database: ReplicatedDatabase, limit: number): number[] {
   const versions: number[] = [];
   let after: QuarantineCursor | undefined;
   do {
-    const page = store.quarantined(after, limit);
+    const page = database.quarantined(after, limit);
     expect(page.length).toBeLessThanOrEqual(limit);
     versions.push(...page.map(({ version }) => version));
     after = page.at(-1);
@@ -54,7 +60,7 @@ function listed(store: SqliteStore, limit: number): number[] {
 
 describe("quarantine", () => {
   test("lists change, reason and tables in pages, without gaps", () => {
-    const [writer, reader] = [node(LOOSE).store, node(STRICT).store];
+    const [writer, reader] = [node(LOOSE).database, node(STRICT).database];
     const changes = [5n, 50n, 60n, 7n, 70n].map((n, i) => put(writer, `r${i}`, n));
     const { quarantined } = reader.apply(changes);
     expect(quarantined.length).toBe(3);
@@ -65,7 +71,7 @@ describe("quarantine", () => {
   });
 
   test("lists the tables of unreadable bytes as far as they can be read", () => {
-    const [writer, reader] = [node(LOOSE).store, node(LOOSE).store];
+    const [writer, reader] = [node(LOOSE).database, node(LOOSE).database];
     const { body } = put(writer, "a", 1n);
     const change = (version: number, bytes: Uint8Array): Change => {
       return { origin: writer.origin, version, hlc: hlcFromMs(WALL), body: bytes };
@@ -82,7 +88,7 @@ describe("quarantine", () => {
   });
 
   test("keeps a change whose retry fails, and releases one that applies as if it had just arrived", () => {
-    const [writer, good, { store: reader, path }] = [node(LOOSE).store, node(LOOSE).store, node(STRICT)];
+    const [writer, good, { database: reader, path }] = [node(LOOSE).database, node(LOOSE).database, node(STRICT)];
     reader.apply([50n, 51n, 52n, 53n, 54n, 55n].map((n, i) => put(writer, `bad${i}`, n)));
     const change = put(good, "good", 1n);
     // A valid change, quarantined as if for a reason that no longer exists.
@@ -104,7 +110,7 @@ describe("quarantine", () => {
   });
 
   test("keeps the tombstones that a quarantined change must lose to, so that a late retry brings no deleted row back", () => {
-    const [writer, { store: reader, path }] = [node(LOOSE).store, node(LOOSE)];
+    const [writer, { database: reader, path }] = [node(LOOSE).database, node(LOOSE)];
     const before = [put(writer, "old", 1n), write(writer, { table: "t", values: { id: "old" }, deleted: true })];
     const late = write(writer, { table: "t", values: { id: "gone" } }, { table: "t", values: { id: "kept" } });
     const last = write(writer, { table: "t", values: { id: "gone" }, deleted: true });
@@ -129,7 +135,7 @@ describe("quarantine", () => {
   });
 
   test("sends a quarantined version complete, even if a snapshot brought some of its rows", () => {
-    const [writer, reader, late] = [node(LOOSE).store, node(STRICT).store, node(LOOSE).store];
+    const [writer, reader, late] = [node(LOOSE).database, node(STRICT).database, node(LOOSE).database];
     const rows = [1n, 50n, 2n].map((n) => ({ table: "t", values: { id: `r${n}`, n } }));
     const both = must(writer.commit([{ kind: "rows", rows }], WALL)[0], "one");
     reader.apply([must(both.ok ? both.change : undefined, "a change")]);
@@ -145,13 +151,13 @@ describe("quarantine", () => {
   });
 
   describe("releases changes without effect, so that digests are compared again", () => {
-    const settled = (store: SqliteStore): number => {
-      while (store.maintain(1));
-      return store.quarantinedCount();
+    const settled = (database: ReplicatedDatabase): number => {
+      while (database.maintain(1));
+      return database.quarantinedCount();
     };
 
     test("if others overwrote all their rows", () => {
-      const [writer, reader] = [node(LOOSE).store, node(STRICT).store];
+      const [writer, reader] = [node(LOOSE).database, node(STRICT).database];
       const bad = must(
         writer.commit(
           [{ kind: "rows", rows: ["a", "b"].map((id) => ({ table: "t", values: { id, n: 99n } })) }],
@@ -170,7 +176,7 @@ describe("quarantine", () => {
     });
 
     test("if their row was written or deleted here", () => {
-      const [writer, reader] = [node(LOOSE).store, node(STRICT).store];
+      const [writer, reader] = [node(LOOSE).database, node(STRICT).database];
       reader.apply([put(writer, "a", 1n), put(writer, "b", 1n), put(writer, "a", 99n), put(writer, "b", 99n)]);
       const own = [put(reader, "a", 3n)];
       const gone = must(
@@ -185,7 +191,7 @@ describe("quarantine", () => {
     });
 
     test("while other housekeeping goes on, however much is written meanwhile", () => {
-      const [writer, reader] = [node(LOOSE).store, node(STRICT).store];
+      const [writer, reader] = [node(LOOSE).database, node(STRICT).database];
       reader.apply([put(writer, "a", 99n)]);
       const writes = 40;
       for (let n = 0; n < writes; n++) {
@@ -198,7 +204,7 @@ describe("quarantine", () => {
     });
 
     test("but keeps changes that are newer than the local row, and unreadable ones", () => {
-      const [writer, older, reader] = [node(LOOSE).store, node(LOOSE).store, node(STRICT).store];
+      const [writer, older, reader] = [node(LOOSE).database, node(LOOSE).database, node(STRICT).database];
       const before = put(older, "a", 1n);
       const bad = must(
         writer.commit([{ kind: "rows", rows: [{ table: "t", values: { id: "a", n: 99n } }] }], WALL + 1000)[0],
@@ -211,11 +217,11 @@ describe("quarantine", () => {
   });
 
   test("refuses changes when it is full: they are not held, and are fetched again with the later versions of their origin", () => {
-    const [writer, good] = [node(LOOSE).store, node(LOOSE).store];
+    const [writer, good] = [node(LOOSE).database, node(LOOSE).database];
     const bad = [50n, 51n, 52n].map((n, i) => put(writer, `bad${i}`, n));
     const after = put(writer, "after", 1n);
     const { body } = must(bad[0], "a change");
-    const { store: reader } = node(STRICT, { ...defaultStoreLimits, quarantineBytesMax: body.length * 2 });
+    const { database: reader } = node(STRICT, { ...defaultDatabaseLimits, quarantineBytesMax: body.length * 2 });
     const outcome = reader.apply([...bad, after, put(good, "good", 2n)]);
     expect([outcome.applied, outcome.quarantined.map(({ change }) => change.version)]).toEqual([3, [1, 2, 3]]);
     expect(outcome.quarantined[2]?.reason).toContain("the quarantine is full");
@@ -234,7 +240,7 @@ describe("quarantine", () => {
   });
 
   test("discards a change on request: its version is held as empty, and members that applied it are seen to differ", () => {
-    const [writer, reader] = [node(LOOSE).store, node(STRICT).store];
+    const [writer, reader] = [node(LOOSE).database, node(STRICT).database];
     const bad = put(writer, "a", 99n);
     reader.apply([bad]);
     expect(reader.discardQuarantined({ origin: writer.origin, version: 2 })).toBe(false);

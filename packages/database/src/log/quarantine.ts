@@ -30,7 +30,7 @@ export interface QuarantineCursor {
 }
 
 /** Only this many bytes of each change are searched for table names, so that listing the quarantine stays cheap. */
-const LOOK_BYTES = 16 << 10;
+const SEARCHED_BYTES_MAX = 16 << 10;
 
 export class Quarantine implements Mirror {
   readonly #origins: Origins;
@@ -54,7 +54,7 @@ export class Quarantine implements Mirror {
     this.#drop = db.prepare("DELETE FROM _patina_quarantine WHERE origin = ? AND version = ?");
     this.#read = raw("SELECT hlc, body FROM _patina_quarantine WHERE origin = ? AND version = ?");
     this.#list = raw(
-      `SELECT origin, version, hlc, reason, length(body), coalesce(substr(body, 1, ${LOOK_BYTES}), x'') ${after}`,
+      `SELECT origin, version, hlc, reason, length(body), coalesce(substr(body, 1, ${SEARCHED_BYTES_MAX}), x'') ${after}`,
     );
     this.#next = raw(`SELECT origin, version, hlc, body ${after}`);
     this.#versions = db.prepare("SELECT version FROM _patina_quarantine WHERE origin = ?").pluck();
@@ -133,7 +133,7 @@ export class Quarantine implements Mirror {
   /** A page of quarantined changes without their bytes, by origin and version. */
   list(after: QuarantineCursor | undefined, limit: number): QuarantinedChange[] {
     type Row = [bigint, bigint, bigint, string, bigint, Buffer];
-    return (this.#list.all(...this.#place(after), limit) as Row[]).map(
+    return (this.#list.all(...this.#cursorParams(after), limit) as Row[]).map(
       ([origin, version, hlc, reason, bytes, start]) => ({
         origin: this.#origins.originOf(Number(origin)),
         version: Number(version),
@@ -147,13 +147,13 @@ export class Quarantine implements Mirror {
 
   /** The next changes with their bytes, at most `changesMax`. */
   next(after: QuarantineCursor | undefined, changesMax: number): Change[] {
-    const rows = this.#next.all(...this.#place(after), changesMax) as [bigint, bigint, bigint, Buffer][];
+    const rows = this.#next.all(...this.#cursorParams(after), changesMax) as [bigint, bigint, bigint, Buffer][];
     return rows.map(([origin, version, hlc, body]) => {
       return { origin: this.#origins.originOf(Number(origin)), version: Number(version), hlc, body };
     });
   }
 
-  #place(after: QuarantineCursor | undefined): [number, number] {
+  #cursorParams(after: QuarantineCursor | undefined): [number, number] {
     if (after === undefined) return [-1, 0];
     return [this.#origins.knownIndex(after.origin) ?? -1, after.version];
   }

@@ -50,7 +50,7 @@ interface Cursor {
   readonly key: Uint8Array;
 }
 
-interface Read {
+interface SnapshotRow {
   readonly row: RowChange;
   /** Undefined for a row that was inserted directly into the SQLite file. Such a row is skipped. */
   readonly clock: Clock | undefined;
@@ -63,12 +63,12 @@ const START: Cursor = { phase: TABLES, table: "", key: new Uint8Array() };
 
 export class SnapshotReader {
   readonly #parts: SnapshotParts;
-  readonly #schema: number;
+  readonly #schemaHash: number;
   readonly #statements = new Map<string, PreparedStatement>();
 
   constructor(parts: SnapshotParts) {
     this.#parts = parts;
-    this.#schema = hash32(parts.schemaSql);
+    this.#schemaHash = hash32(parts.schemaSql);
   }
 
   /** Reads about `bytesMax` bytes of rows, starting after the cursor or at the beginning. */
@@ -112,10 +112,10 @@ export class SnapshotReader {
   }
 
   /** The rows of the cursor's table or phase, from its key on. The caller must not write until it has read them all. */
-  *#read(cursor: Cursor): Generator<Read, void, void> {
+  *#read(cursor: Cursor): Generator<SnapshotRow, void, void> {
     const { rows, marks, db } = this.#parts;
     const table = rows.get(cursor.table)?.table;
-    let read: Iterable<Read>;
+    let read: Iterable<SnapshotRow>;
     if (cursor.phase === TABLES) read = table === undefined ? [] : this.#knownRows(table, cursor.key);
     else if (cursor.phase === UNKNOWN_ROWS) read = this.#unknownRows(cursor);
     else read = this.#tombstones(cursor);
@@ -125,7 +125,7 @@ export class SnapshotReader {
     }
   }
 
-  *#knownRows(table: Table, after: Uint8Array): Generator<Read, void, void> {
+  *#knownRows(table: Table, after: Uint8Array): Generator<SnapshotRow, void, void> {
     const { db, unknownData } = this.#parts;
     const key = table.key.map(quoteName).join(", ");
     const columns = [key, ...table.values.map(({ column }) => quoteName(column)), ...CLOCK_COLUMNS].join(", ");
@@ -141,14 +141,14 @@ export class SnapshotReader {
     }
   }
 
-  *#unknownRows({ table, key }: Cursor): Generator<Read, void, void> {
+  *#unknownRows({ table, key }: Cursor): Generator<SnapshotRow, void, void> {
     const columns = "tbl, key, epoch, hlc, origin, version, state";
     for (const { row, last, clock } of this.#engineRows(`SELECT ${columns} FROM _patina_aside`, table, key)) {
       yield { row: { ...row, state: last as Uint8Array }, clock };
     }
   }
 
-  *#tombstones({ table, key }: Cursor): Generator<Read, void, void> {
+  *#tombstones({ table, key }: Cursor): Generator<SnapshotRow, void, void> {
     const columns = "tbl, key, epoch, hlc, origin, version, app";
     for (const { row, last, clock } of this.#engineRows(`SELECT ${columns} FROM _patina_tombstones`, table, key)) {
       yield { row: { ...row, state: undefined, app: typeof last === "string" ? last : undefined }, clock };
@@ -178,7 +178,7 @@ export class SnapshotReader {
   }
 
   #encode({ phase, table, key }: Cursor): Uint8Array {
-    return new ByteWriter().u32(this.#schema).u8(phase).text(table).bytes(key).done();
+    return new ByteWriter().u32(this.#schemaHash).u8(phase).text(table).bytes(key).done();
   }
 
   /** Returns the start position if the cursor belongs to another schema, or has another release's format. */
@@ -187,7 +187,7 @@ export class SnapshotReader {
       const reader = new ByteReader(bytes);
       const schema = reader.u32();
       const cursor = { phase: reader.u8(), table: reader.text(CURSOR_BYTES_MAX), key: reader.bytes(CURSOR_BYTES_MAX) };
-      return schema === this.#schema && reader.isAtEnd && this.#isValid(cursor) ? cursor : START;
+      return schema === this.#schemaHash && reader.isAtEnd && this.#isValid(cursor) ? cursor : START;
     } catch (thrown) {
       if (thrown instanceof MalformedError) return START;
       throw thrown;

@@ -49,11 +49,11 @@ export class SupersededRows {
 
   /** Negative if the local state wins, 0 if it is this very row, positive if the row would win. */
   #compare({ origin, version }: Change, { table, key, epoch, hlc }: RowChange): number {
-    if (this.#parts.dropped.hasRow(table, hlc)) return -1;
+    if (this.#parts.dropped.isRowDropped(table, hlc)) return -1;
     const here = this.#clockOf(table, key);
     if (here === undefined) return 1;
-    const supersededRows = { ...here, origin: this.#parts.origins.originOf(here.origin) };
-    return compareStamps({ epoch, hlc, origin, version }, supersededRows);
+    const localStamp = { ...here, origin: this.#parts.origins.originOf(here.origin) };
+    return compareStamps({ epoch, hlc, origin, version }, localStamp);
   }
 
   #clockOf(table: string, keyBytes: Uint8Array): Clock | undefined {

@@ -20,7 +20,7 @@ import { dropMark } from "../rows/ownership-marks.js";
 import { dropTombstone } from "../rows/tombstones.js";
 
 /** Counts the tombstones that one pass has kept. */
-interface Kept {
+interface PassCounts {
   count: number;
   /** Tombstones that are never purged. They are not included in `count`. */
   forEver: number;
@@ -30,7 +30,7 @@ interface Kept {
   oldest: Hlc;
 }
 
-const noneKept = (): Kept => ({ count: 0, forEver: 0, unneeded: 0, oldest: 1n << 63n });
+const noneKept = (): PassCounts => ({ count: 0, forEver: 0, unneeded: 0, oldest: 1n << 63n });
 
 /** Key in `_patina_meta`: see `TombstoneCollector.horizon`. */
 const HORIZON = "horizon";
@@ -38,7 +38,7 @@ const HORIZON = "horizon";
  * Fills in the horizon for a file from the first release, which purged tombstones without recording their timestamps.
  * None of them can be later than the latest timestamp that the database has seen.
  */
-const UNNOTED = `
+const BACKFILL_HORIZON = `
   INSERT INTO _patina_meta SELECT '${HORIZON}', coalesce(max(hlc), 0) FROM _patina_origins
   WHERE EXISTS (SELECT 1 FROM _patina_collected) AND NOT EXISTS (SELECT 1 FROM _patina_meta WHERE key = '${HORIZON}')
   HAVING count(*) > 0`;
@@ -49,10 +49,10 @@ const SETTLED = "settled";
  * Fills in the settled versions for a file from a release that did not record them. It uses the versions that the
  * database holds now, which include all that it held when it purged.
  */
-const UNSETTLED = `
+const BACKFILL_SETTLED = `
   INSERT OR REPLACE INTO _patina_meta SELECT '${SETTLED}', json_group_object(origin, head) FROM _patina_origins
   HAVING count(*) > 0`;
-const FORGOTTEN =
+const PURGED_VERSIONS =
   "SELECT known.origin, gone.version FROM _patina_collected AS gone JOIN _patina_origins AS known ON known.idx = gone.origin";
 
 /** The versions that the replica holds when a pass begins. */
@@ -77,7 +77,7 @@ export class TombstoneCollector {
   #beforeIfMany: Hlc = 0n;
   readonly #keptMax: number;
   /** How much older than `#beforeIfMany` a tombstone may be without being purged. Undefined if all tombstones fit. */
-  #room: Hlc | undefined;
+  #retention: Hlc | undefined;
   /** What the current pass has kept so far. */
   #kept = noneKept();
   /** The number of tombstones that are never purged, as counted by the last pass. */
@@ -85,7 +85,7 @@ export class TombstoneCollector {
   /** Where the current pass continues; undefined between passes. */
   #after: readonly [tbl: string, key: Uint8Array] | undefined;
   /** The latest timestamp among the tombstones that the current batch has purged. */
-  #dropped: Hlc = 0n;
+  #latestPurged: Hlc = 0n;
   /** Increases whenever more may have been purged, so that callers can invalidate their caches. */
   revision = 0;
 
@@ -93,9 +93,9 @@ export class TombstoneCollector {
   constructor(db: Database, keptMax: number) {
     this.#db = db;
     this.#keptMax = keptMax;
-    db.exec(UNNOTED);
-    const forgotten = new Map(db.prepare(FORGOTTEN).raw().all() as [OriginId, number][]);
-    if (!coversHeads(this.settled(), forgotten)) db.exec(UNSETTLED);
+    db.exec(BACKFILL_HORIZON);
+    const purged = new Map(db.prepare(PURGED_VERSIONS).raw().all() as [OriginId, number][]);
+    if (!coversHeads(this.settled(), purged)) db.exec(BACKFILL_SETTLED);
     this.#next = db
       .prepare(
         `SELECT tbl, key, hlc, origin, version, app, EXISTS (
@@ -142,32 +142,32 @@ export class TombstoneCollector {
   sweep(rowsMax: number): void {
     if (this.#after === undefined) return;
     const rows = this.#next.all(...this.#after, rowsMax) as Row[];
-    this.#dropped = 0n;
+    this.#latestPurged = 0n;
     for (const row of rows) {
       const isUnneeded = this.#isUnneeded(row);
       if (isUnneeded && this.#isOld(row)) this.#drop(row);
       else this.#keep(row, isUnneeded);
     }
-    if (this.#dropped > 0n) this.raise(this.#dropped, this.#held.heads);
+    if (this.#latestPurged > 0n) this.raiseHorizon(this.#latestPurged, this.#held.heads);
     const last = rows.at(-1);
     this.#after = last === undefined || rows.length < rowsMax ? undefined : [last[0], last[1]];
-    if (this.#after === undefined) this.#makeRoom();
+    if (this.#after === undefined) this.#updateRetention();
   }
 
   #isOld([, , hlc]: Row): boolean {
-    return hlc < this.#before || (this.#room !== undefined && hlc < this.#beforeIfMany - this.#room);
+    return hlc < this.#before || (this.#retention !== undefined && hlc < this.#beforeIfMany - this.#retention);
   }
 
   /** Whether no member needs the tombstone. It may still be kept for replicas that start from a checkpoint. */
-  #isUnneeded([tbl, key, hlc, origin, version, , hasCut]: Row): boolean {
-    if (hasCut !== 0n || hlc >= this.#beforeIfMany) return false;
+  #isUnneeded([tbl, key, hlc, origin, version, , hasChangedOwner]: Row): boolean {
+    if (hasChangedOwner !== 0n || hlc >= this.#beforeIfMany) return false;
     if (this.#held.unheld.size > 0 && this.#held.unheld.has(rowId(tbl, key))) return false;
     return Number(version) <= (this.#stable.get(Number(origin)) ?? 0);
   }
 
   /** Counts a kept tombstone. Permanent ones do not count towards the limit, or they would crowd out all others. */
-  #keep([, , hlc, , , , hasCut]: Row, isUnneeded: boolean): void {
-    if (hasCut !== 0n) return void this.#kept.forEver++;
+  #keep([, , hlc, , , , hasChangedOwner]: Row, isUnneeded: boolean): void {
+    if (hasChangedOwner !== 0n) return void this.#kept.forEver++;
     this.#kept.count++;
     if (!isUnneeded) return;
     this.#kept.unneeded++;
@@ -175,16 +175,16 @@ export class TombstoneCollector {
   }
 
   /** Estimates from the last pass how long tombstones can be kept within the limit, assuming a steady deletion rate. */
-  #makeRoom(): void {
+  #updateRetention(): void {
     const { count, unneeded, oldest, forEver } = this.#kept;
     this.#keptForEver = forEver;
     this.#kept = noneKept();
     const left = Math.max(0, this.#keptMax - (count - unneeded));
-    this.#room = unneeded <= left ? undefined : ((this.#beforeIfMany - oldest) * BigInt(left)) / BigInt(unneeded);
+    this.#retention = unneeded <= left ? undefined : ((this.#beforeIfMany - oldest) * BigInt(left)) / BigInt(unneeded);
   }
 
   /** Records that a tombstone of this version has been purged. Call it inside a transaction. */
-  note(origin: number | bigint, version: number | bigint): void {
+  recordPurged(origin: number | bigint, version: number | bigint): void {
     this.revision++;
     this.#noteCollected.run(origin, version);
   }
@@ -200,7 +200,7 @@ export class TombstoneCollector {
   }
 
   /** Advances the horizon and the settled versions after a purge. Call it inside a transaction. */
-  raise(horizon: Hlc, settled: Heads): void {
+  raiseHorizon(horizon: Hlc, settled: Heads): void {
     this.revision++;
     const before = this.settled();
     if (!coversHeads(before, settled))
@@ -209,8 +209,8 @@ export class TombstoneCollector {
   }
 
   #drop([tbl, key, hlc, origin, version, app]: Row): void {
-    if (hlc > this.#dropped) this.#dropped = hlc;
-    this.note(origin, version);
+    if (hlc > this.#latestPurged) this.#latestPurged = hlc;
+    this.recordPurged(origin, version);
     if (app !== null) raiseAppHigh(this.#db, tbl, app, hlc);
     dropTombstone(this.#db, tbl, key);
     dropMark(this.#db, tbl, key);

@@ -9,7 +9,7 @@
 import {
   type Change,
   type ChangedRow,
-  type Forgetting,
+  type PurgeRecord,
   heldVersions,
   type Hlc,
   MalformedError,
@@ -17,22 +17,26 @@ import {
   type Ranges,
 } from "@patina/base";
 import { storedHashesAddUp } from "../check/scrub.js";
-import type { StoreContext } from "../engine.js";
+import type { DatabaseContext } from "../engine.js";
 import type { TombstoneCollector } from "../log/tombstone-collector.js";
 import { decodeBody } from "../rows/row-codec.js";
-import { RowMarks } from "./row-marks.js";
+import { ReceivedRows } from "./received-rows.js";
 import { RowSweep } from "./row-sweep.js";
 
 export class Merges {
-  readonly #context: StoreContext;
+  readonly #context: DatabaseContext;
   readonly #collector: TombstoneCollector;
   readonly #onRemoved: (rows: readonly ChangedRow[]) => void;
-  #marks = new RowMarks();
+  #received = new ReceivedRows();
   /** The versions whose changes could not be decoded. Their rows are unknown, so the sweep removes none of them. */
-  readonly #unread = new Set<string>();
+  readonly #undecodable = new Set<string>();
   #sweep: RowSweep | undefined;
 
-  constructor(context: StoreContext, collector: TombstoneCollector, onRemoved: (rows: readonly ChangedRow[]) => void) {
+  constructor(
+    context: DatabaseContext,
+    collector: TombstoneCollector,
+    onRemoved: (rows: readonly ChangedRow[]) => void,
+  ) {
     this.#context = context;
     this.#collector = collector;
     this.#onRemoved = onRemoved;
@@ -45,8 +49,8 @@ export class Merges {
   }
 
   reset(): void {
-    this.#marks = new RowMarks();
-    this.#unread.clear();
+    this.#received = new ReceivedRows();
+    this.#undecodable.clear();
     this.#sweep = undefined;
   }
 
@@ -55,10 +59,10 @@ export class Merges {
     for (const { origin, version, body, hlc } of changes) {
       try {
         for (const { table, key } of decodeBody(body, hlc, this.#context.limits.transactionRowsMax))
-          this.#marks.add(table, key, origin, version);
+          this.#received.add(table, key, origin, version);
       } catch (thrown) {
         if (!(thrown instanceof MalformedError)) throw thrown;
-        this.#unread.add(`${origin}:${version}`);
+        this.#undecodable.add(`${origin}:${version}`);
       }
     }
   }
@@ -77,21 +81,22 @@ export class Merges {
     const rows = this.#sweep.next(rowsMax, ({ table, key, clock: { hlc, version, origin: index } }) => {
       const origin = origins.originOf(index);
       if (hlc > horizon || versions.get(origin)?.has(version) !== true) return false;
-      return !this.#marks.has(table, key, origin, version) && !this.#unread.has(`${origin}:${version}`);
+      return !this.#received.has(table, key, origin, version) && !this.#undecodable.has(`${origin}:${version}`);
     });
     this.#onRemoved(rows);
     return { rows, isDone: this.#sweep.isDone };
   }
 
   /** Ends the merge in one transaction: records the peer's versions as held, and adopts its record of purges. */
-  finish(held: ReadonlyMap<OriginId, Ranges>, forgetting: Forgetting | undefined): void {
+  finish(held: ReadonlyMap<OriginId, Ranges>, forgetting: PurgeRecord | undefined): void {
     const { origins, plain, clock } = this.#context;
     this.#write("NORMAL", () => {
       for (const [origin, versions] of held)
         this.#hold(origin, versions.subtract(heldVersions(origins.holding(origin))));
       if (forgetting === undefined) return;
-      for (const [origin, version] of forgetting.heads) this.#collector.note(origins.indexOf(origin, plain), version);
-      this.#collector.raise(forgetting.horizon, forgetting.settled);
+      for (const [origin, version] of forgetting.heads)
+        this.#collector.recordPurged(origins.indexOf(origin, plain), version);
+      this.#collector.raiseHorizon(forgetting.horizon, forgetting.settled);
       for (const [origin, versions] of held) this.#releaseQuarantined(origin, versions);
     });
     clock.observe(forgetting?.horizon ?? 0n); // A recreated row must get a later timestamp than its deletion.

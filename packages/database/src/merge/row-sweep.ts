@@ -4,7 +4,7 @@
  * leave no tombstones here either.
  */
 import type { ChangedRow, SqlValue } from "@patina/base";
-import type { Engine, StoreContext } from "../engine.js";
+import type { Engine, DatabaseContext } from "../engine.js";
 import { keepIfOwn } from "../rows/kept-rows.js";
 import { dropMark } from "../rows/ownership-marks.js";
 import { decodeKey, encodeKey } from "../rows/row-codec.js";
@@ -21,19 +21,19 @@ export interface LiveRow {
 export class RowSweep {
   /** The engine for which the sweep was started. A schema change moves rows between tables, and needs a new sweep. */
   readonly engine: Engine;
-  readonly #context: StoreContext;
+  readonly #context: DatabaseContext;
   /** The tables that remain to be scanned. Undefined stands for the rows of unknown tables. */
-  readonly #left: (string | undefined)[];
+  readonly #remainingTables: (string | undefined)[];
   #after: readonly SqlValue[] = [];
 
-  constructor(context: StoreContext) {
+  constructor(context: DatabaseContext) {
     this.#context = context;
     this.engine = context.engine;
-    this.#left = [...this.engine.rows.keys(), undefined];
+    this.#remainingTables = [...this.engine.rows.keys(), undefined];
   }
 
   get isDone(): boolean {
-    return this.#left.length === 0;
+    return this.#remainingTables.length === 0;
   }
 
   /**
@@ -42,7 +42,7 @@ export class RowSweep {
   next(rowsMax: number, isDeleted: (row: LiveRow) => boolean): ChangedRow[] {
     if (this.isDone) return [];
     const { plain, guard } = this.#context;
-    const table = this.engine.rows.get(this.#left[0] ?? "")?.table;
+    const table = this.engine.rows.get(this.#remainingTables[0] ?? "")?.table;
     const key = table?.key.map(quoteName) ?? ["tbl", "key"];
     const from =
       table === undefined
@@ -71,7 +71,7 @@ export class RowSweep {
     const remove = (): ChangedRow[] => deleted.flatMap((row) => this.#remove(row, table !== undefined));
     const changed = deleted.length === 0 ? [] : guard.write(() => this.engine.transactions.run("NORMAL", remove));
     this.#after = read[rowsMax - 1]?.slice(0, key.length) ?? [];
-    if (this.#after.length === 0) this.#left.shift();
+    if (this.#after.length === 0) this.#remainingTables.shift();
     return changed;
   }
 
@@ -79,7 +79,7 @@ export class RowSweep {
     const { plain, digest, unknownData, owners } = this.#context;
     digest.add(table, keyBytes, -clock.hash);
     dropMark(plain, table, keyBytes);
-    owners.conflictLog.endDoubt(plain, table, keyBytes);
+    owners.conflictLog.clearContested(plain, table, keyBytes);
     const rows = isKnown ? this.engine.rows.get(table) : undefined;
     if (rows === undefined) {
       unknownData.rows.drop(plain, table, keyBytes);

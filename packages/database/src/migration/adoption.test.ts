@@ -1,9 +1,9 @@
 /** Schemas that pass the engine's rules but not SQLite: refused where they are applied, harmless where they arrive. */
 import { afterAll, expect, test } from "vitest";
 import { Ranges, type Write } from "@patina/base";
-import type { SqliteStore } from "../replicated-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
 import { schemaWrite } from "../tables/schema-history.js";
-import { openStore, Scratch } from "../testing/scratch-database.js";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
 
 const FIRST =
   "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a INTEGER NOT NULL DEFAULT 1, b INTEGER NOT NULL DEFAULT 2);";
@@ -13,18 +13,18 @@ afterAll(() => scratch.remove());
 
 const put = (values: Record<string, string | number>): Write => ({ kind: "rows", rows: [{ table: "t", values }] });
 
-function write(store: SqliteStore, ...writes: Write[]): void {
-  for (const outcome of store.commit(writes, 1_790_000_000_000)) if (!outcome.ok) throw outcome.error;
+function write(database: ReplicatedDatabase, ...writes: Write[]): void {
+  for (const outcome of database.commit(writes, 1_790_000_000_000)) if (!outcome.ok) throw outcome.error;
 }
 
 /** Applies a schema without a trial, like a member with other rows. */
-function apply(store: SqliteStore, sql: string, ignored: string[] = []): void {
-  const { write: row } = store.schemas.plan(sql, ignored);
+function apply(database: ReplicatedDatabase, sql: string, ignored: string[] = []): void {
+  const { write: row } = database.schemas.plan(sql, ignored);
   if (row === undefined) throw new Error("nothing to apply");
-  write(store, { kind: "rows", rows: [row] });
+  write(database, { kind: "rows", rows: [row] });
 }
 
-function send(from: SqliteStore, to: SqliteStore): void {
+function send(from: ReplicatedDatabase, to: ReplicatedDatabase): void {
   for (const [origin, { head }] of from.holdings()) {
     const had = to.holdings().get(origin)?.head ?? 0;
     const { changes, empty } = from.extract(origin, Ranges.of(had + 1, head), Infinity);
@@ -42,12 +42,15 @@ test.each<[what: string, sql: string, ignored?: string[]]>([
   ["a column by the same name in another case", FIRST.replace(" a INTEGER", " A INTEGER"), ["t.a"]],
 ])("refuses %s if there are rows, and changes nothing", (_, sql, ignored = []) => {
   const path = scratch.newPath();
-  const store = openStore(path, 1, FIRST);
-  write(store, put({ id: "k", a: 5 }));
-  expect(() => store.schemas.plan(sql, ignored)).toThrow(expect.objectContaining({ code: "schema-invalid" }));
-  write(store, put({ id: "l", a: 6 }), { kind: "statements", statements: [{ sql: "UPDATE t SET a = 7", params: [] }] });
-  store.close();
-  const again = openStore(path, 1, FIRST);
+  const database = openTestDatabase(path, 1, FIRST);
+  write(database, put({ id: "k", a: 5 }));
+  expect(() => database.schemas.plan(sql, ignored)).toThrow(expect.objectContaining({ code: "schema-invalid" }));
+  write(database, put({ id: "l", a: 6 }), {
+    kind: "statements",
+    statements: [{ sql: "UPDATE t SET a = 7", params: [] }],
+  });
+  database.close();
+  const again = openTestDatabase(path, 1, FIRST);
   expect(again.read("SELECT id, a FROM t ORDER BY id")).toEqual([
     ["k", 7n],
     ["l", 7n],
@@ -58,14 +61,14 @@ test.each<[what: string, sql: string, ignored?: string[]]>([
 
 test("keeps the old schema if the rows violate the new one, also after a restart, until a later schema fits", () => {
   const path = scratch.newPath();
-  const [empty, full] = [openStore(scratch.newPath(), 1, FIRST), openStore(path, 2, FIRST)];
+  const [empty, full] = [openTestDatabase(scratch.newPath(), 1, FIRST), openTestDatabase(path, 2, FIRST)];
   write(full, put({ id: "k" }));
   apply(empty, table("c INTEGER NOT NULL DEFAULT (1 + 1)")); // This member has no rows yet.
   send(empty, full);
   expect(full.schemas.unadopted).toMatchObject({ code: "schema-invalid" });
   write(full, put({ id: "l" }), { kind: "statements", statements: [{ sql: "UPDATE t SET a = 7", params: [] }] });
   full.close();
-  const again = openStore(path, 2, FIRST);
+  const again = openTestDatabase(path, 2, FIRST);
   expect(again.schemas.unadopted).toMatchObject({ code: "schema-invalid" });
   expect(again.columns("t")).toEqual(["id", "a", "b"]);
   write(again, put({ id: "m" }));
@@ -75,12 +78,15 @@ test("keeps the old schema if the rows violate the new one, also after a restart
   send(empty, again);
   expect(again.schemas.unadopted).toBeUndefined();
   expect(again.digest()).toBe(empty.digest());
-  for (const store of [again, empty]) store.close();
+  for (const database of [again, empty]) database.close();
 });
 
 test("keeps a dropped table while the schema that hides it cannot be adopted", () => {
   const [path, other] = [scratch.newPath(), "CREATE TABLE u (id TEXT NOT NULL PRIMARY KEY);"];
-  const [empty, full] = [openStore(scratch.newPath(), 1, FIRST + other), openStore(path, 2, FIRST + other)];
+  const [empty, full] = [
+    openTestDatabase(scratch.newPath(), 1, FIRST + other),
+    openTestDatabase(path, 2, FIRST + other),
+  ];
   write(full, put({ id: "k" }), { kind: "rows", rows: [{ table: "u", values: { id: "k" } }] });
   apply(empty, table("c INTEGER NOT NULL DEFAULT (1 + 1)"), ["u"]);
   write(empty, { kind: "rows", rows: [empty.schemas.drop(["u"])] });
@@ -88,42 +94,42 @@ test("keeps a dropped table while the schema that hides it cannot be adopted", (
   while (full.maintain(9));
   expect(full.comparableDigest()).toBeUndefined();
   full.close();
-  const again = openStore(path, 2, FIRST);
+  const again = openTestDatabase(path, 2, FIRST);
   expect(again.read("SELECT * FROM u")).toEqual([["k"]]);
   send(again, empty);
   apply(empty, FIRST, ["t.c"]);
   send(empty, again);
-  for (const store of [again, empty]) while (store.maintain(9));
+  for (const database of [again, empty]) while (database.maintain(9));
   expect(again.comparableDigest()).toBe(empty.comparableDigest());
-  for (const store of [again, empty]) store.close();
+  for (const database of [again, empty]) database.close();
 });
 
 test("a trial leaves the rows of unknown tables where they are", () => {
-  const store = openStore(scratch.newPath(), 1, FIRST);
-  const newer = openStore(scratch.newPath(), 2, FIRST);
+  const database = openTestDatabase(scratch.newPath(), 1, FIRST);
+  const newer = openTestDatabase(scratch.newPath(), 2, FIRST);
   apply(newer, table("c TEXT NOT NULL DEFAULT ''"));
   write(newer, put({ id: "k", c: "new" }));
   const { changes } = newer.extract(newer.origin, Ranges.of(2, 2), Infinity);
-  store.apply(changes);
-  store.schemas.plan(table("c TEXT NOT NULL DEFAULT '', d TEXT"));
-  write(store, put({ id: "k", a: 9 }));
-  write(store, put({ id: "k", a: 1 }));
-  apply(store, table("c TEXT NOT NULL DEFAULT ''"));
-  expect(store.read("SELECT c FROM t")).toEqual([["new"]]);
-  for (const each of [store, newer]) each.close();
+  database.apply(changes);
+  database.schemas.plan(table("c TEXT NOT NULL DEFAULT '', d TEXT"));
+  write(database, put({ id: "k", a: 9 }));
+  write(database, put({ id: "k", a: 1 }));
+  apply(database, table("c TEXT NOT NULL DEFAULT ''"));
+  expect(database.read("SELECT c FROM t")).toEqual([["new"]]);
+  for (const each of [database, newer]) each.close();
 });
 
 test("holds a schema version that this release cannot read, and goes on", () => {
   const path = scratch.newPath();
-  const store = openStore(path, 1, FIRST);
-  write(store, put({ id: "k" }), {
+  const database = openTestDatabase(path, 1, FIRST);
+  write(database, put({ id: "k" }), {
     kind: "rows",
     rows: [schemaWrite({ version: 1, sql: "CREATE TABULATION t", author: "a".repeat(32), dropped: [] })],
   });
-  expect(store.schemas.unadopted).toMatchObject({ code: "schema-invalid" });
-  write(store, put({ id: "l" }));
-  store.close();
-  const again = openStore(path, 1, FIRST);
+  expect(database.schemas.unadopted).toMatchObject({ code: "schema-invalid" });
+  write(database, put({ id: "l" }));
+  database.close();
+  const again = openTestDatabase(path, 1, FIRST);
   expect([again.schemas.unadopted?.code, again.read("SELECT count(*) FROM t")]).toEqual(["schema-invalid", [[2n]]]);
   again.close();
 });

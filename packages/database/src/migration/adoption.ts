@@ -9,7 +9,7 @@
  */
 import { AppError, messageOf } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { forgetTemporary } from "../sqlite/forget-temporary.js";
+import { dropTemporaryObjects } from "../sqlite/temporary-objects.js";
 import { readMeta } from "../tables/layout.js";
 import { isFatal, transactionError } from "../sqlite/sqlite-error.js";
 import type { UnknownData } from "../rows/rows.js";
@@ -63,7 +63,7 @@ export class Adoption {
     const here = readMeta(this.#db, "schema");
     const own = here === undefined ? undefined : parseSchema(here);
     const [latest] = schemaHistory(this.#db);
-    if (latest !== undefined) return this.#take(() => parseSchema(latest.sql), own);
+    if (latest !== undefined) return this.#tryMigrate(() => parseSchema(latest.sql), own);
     const first = own ?? readFiles();
     if (own === undefined) assertUsable(first);
     migrate(this.#db, first, this.#unknownData);
@@ -87,15 +87,15 @@ export class Adoption {
 
   /** Adopts a schema version that arrives while the database is open. The caller must rebuild the engine afterwards. */
   adopt(sql: string, current: Schema): Schema {
-    forgetTemporary(this.#db); // A renamed column would break the engine's triggers.
-    return this.#take(() => (sql === current.sql ? current : parseSchema(sql)), current);
+    dropTemporaryObjects(this.#db); // A renamed column would break the engine's triggers.
+    return this.#tryMigrate(() => (sql === current.sql ? current : parseSchema(sql)), current);
   }
 
   /**
    * Migrates to the schema that `read` returns, or records the problem and returns `otherwise`. `read` itself may
    * throw, because this release may be unable to parse a schema from another release.
    */
-  #take(read: () => Schema, otherwise: Schema | undefined): Schema {
+  #tryMigrate(read: () => Schema, otherwise: Schema | undefined): Schema {
     try {
       const wanted = read();
       migrate(this.#db, wanted, this.#unknownData);

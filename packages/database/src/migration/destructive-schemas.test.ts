@@ -1,15 +1,16 @@
 /** Schemas that remove or redefine tables and columns, across several stores. */
 import { type Change, must } from "@patina/base";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
-import type { SqliteStore } from "../replicated-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
 import { ScratchNodes } from "../testing/scratch-database.js";
 
 const BASE = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT NOT NULL DEFAULT '');";
 const WIDER =
   "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT NOT NULL DEFAULT '', zone TEXT DEFAULT 'z', n INTEGER);";
 const nodes = new ScratchNodes("schema");
-const node = (schemaSql = BASE): SqliteStore => nodes.open(schemaSql);
-const reopened = (store: SqliteStore, schemaSql?: string): SqliteStore => nodes.reopened(store, schemaSql);
+const node = (schemaSql = BASE): ReplicatedDatabase => nodes.open(schemaSql);
+const reopened = (database: ReplicatedDatabase, schemaSql?: string): ReplicatedDatabase =>
+  nodes.reopened(database, schemaSql);
 
 afterEach(() => nodes.end());
 afterAll(() => nodes.remove());
@@ -32,8 +33,8 @@ describe("a destructive schema", () => {
     for (const it of [hiding, change, object]) b.apply([it]);
     const back = apply(b, WIDER);
     a.apply([back]);
-    for (const store of [a, b])
-      expect(all(store)).toEqual([
+    for (const database of [a, b])
+      expect(all(database)).toEqual([
         ["1", "new", "ams", 7n],
         ["2", "y2", "z", 8n],
       ]);
@@ -177,10 +178,10 @@ describe("a destructive schema", () => {
       [hiding, dropping, ...back, ...old],
     ];
     for (const [i, order] of orders.entries()) {
-      const store = must(others[i], "a store");
-      for (const change of order) store.apply([change]);
-      while (store.maintain(2));
-      const again = (others[i] = reopened(store));
+      const database = must(others[i], "a store");
+      for (const change of order) database.apply([change]);
+      while (database.maintain(2));
+      const again = (others[i] = reopened(database));
       expect([i, all(again, "u"), all(again)]).toEqual([i, all(a, "u"), all(a)]);
       expect([i, again.comparableDigest(), again.quarantinedCount()]).toEqual([i, a.comparableDigest(), 0]);
     }
@@ -199,21 +200,21 @@ describe("a destructive schema", () => {
     const hiding = apply(a, BASE, ["t.n", "t.zone", "u"]);
     const [outcome] = a.commit([{ kind: "rows", rows: [a.schemas.drop(["t.n", "u"])] }], nextWallMs());
     const before = [row, hiding, must(outcome?.ok === true ? outcome.change : undefined, "a change")];
-    for (const store of [b, swept, late]) store.apply(before);
+    for (const database of [b, swept, late]) database.apply(before);
     while (swept.maintain(2));
     const back = apply(a, `${BASE.slice(0, -2)}, n TEXT); CREATE TABLE u (id TEXT NOT NULL PRIMARY KEY, v TEXT);`);
     b.apply([back]);
     const written = [sql(b, "INSERT INTO t VALUES ('1', 'x', 'new')"), sql(b, "INSERT INTO u VALUES ('1', 'new')")];
     a.apply(written);
-    for (const store of [swept, late]) {
-      store.apply(written);
-      while (store.maintain(2));
-      store.apply([back]);
+    for (const database of [swept, late]) {
+      database.apply(written);
+      while (database.maintain(2));
+      database.apply([back]);
     }
-    for (const store of [a, b, swept, late]) {
-      while (store.maintain(2));
-      expect([all(store), all(store, "u")]).toEqual([[["1", "x", "new"]], [["1", "new"]]]);
-      expect(store.comparableDigest()).toBe(a.comparableDigest());
+    for (const database of [a, b, swept, late]) {
+      while (database.maintain(2));
+      expect([all(database), all(database, "u")]).toEqual([[["1", "x", "new"]], [["1", "new"]]]);
+      expect(database.comparableDigest()).toBe(a.comparableDigest());
     }
   });
 

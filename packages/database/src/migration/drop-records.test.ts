@@ -4,8 +4,8 @@ import { Database } from "@patina/sqlite";
 import { afterAll, afterEach, expect, test } from "vitest";
 import { tableOf } from "../tables/layout.js";
 import { decodeBody, decodeKey, decodeState, encodeBody, encodeState } from "../rows/row-codec.js";
-import type { SqliteStore } from "../replicated-database.js";
-import { openStore, ScratchNodes } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
+import { openTestDatabase, ScratchNodes } from "../testing/scratch-database.js";
 import { SCHEMAS_TABLE } from "../tables/schema-history.js";
 
 const BASE = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);";
@@ -18,22 +18,22 @@ let tick = 0;
 afterEach(() => nodes.end());
 afterAll(() => nodes.remove());
 
-function commit(store: SqliteStore, write: Write): Change {
-  const [outcome] = store.commit([write], 1_790_000_000_000 + ++tick);
+function commit(database: ReplicatedDatabase, write: Write): Change {
+  const [outcome] = database.commit([write], 1_790_000_000_000 + ++tick);
   if (outcome?.ok !== true) throw must(outcome, "an outcome").error;
   return must(outcome.change, "a change");
 }
 
-const sql = (store: SqliteStore, text: string): Change => {
-  return commit(store, { kind: "statements", statements: [{ sql: text, params: [] }] });
+const sql = (database: ReplicatedDatabase, text: string): Change => {
+  return commit(database, { kind: "statements", statements: [{ sql: text, params: [] }] });
 };
-const apply = (store: SqliteStore, schema: string, ignored: string[] = []): Change => {
-  return commit(store, { kind: "rows", rows: [must(store.schemas.plan(schema, ignored).write, "a write")] });
+const apply = (database: ReplicatedDatabase, schema: string, ignored: string[] = []): Change => {
+  return commit(database, { kind: "rows", rows: [must(database.schemas.plan(schema, ignored).write, "a write")] });
 };
-const drop = (store: SqliteStore, ...names: string[]): Change => {
-  return commit(store, { kind: "rows", rows: [store.schemas.drop(names)] });
+const drop = (database: ReplicatedDatabase, ...names: string[]): Change => {
+  return commit(database, { kind: "rows", rows: [database.schemas.drop(names)] });
 };
-const all = (store: SqliteStore): SqlValue[][] => store.read("SELECT * FROM t ORDER BY id");
+const all = (database: ReplicatedDatabase): SqlValue[][] => database.read("SELECT * FROM t ORDER BY id");
 
 /** A schema version as the first release wrote it: without records, and with each dropped name once. */
 function offRecord({ origin, version, hlc, body }: Change): Change {
@@ -58,10 +58,10 @@ test("erases both names when two members drop one each at the same time", () => 
   a.apply([second]);
   b.apply([first]);
   late.apply([...before, second, first]);
-  for (const store of [a, b, late]) while (store.maintain(9));
-  for (const store of [b, late]) expect(store.comparableDigest()).toBe(a.comparableDigest());
+  for (const database of [a, b, late]) while (database.maintain(9));
+  for (const database of [b, late]) expect(database.comparableDigest()).toBe(a.comparableDigest());
   late.apply([apply(a, WIDER)]);
-  for (const store of [a, late]) expect(all(store)).toEqual([["1", null, null]]);
+  for (const database of [a, late]) expect(all(database)).toEqual([["1", null, null]]);
 });
 
 test("a column that returned after its drop keeps later values, also when it is hidden and returns again", () => {
@@ -69,19 +69,19 @@ test("a column that returned after its drop keeps later values, also when it is 
   const changes = [apply(a, NARROWER, ["t.n"]), drop(a, "t.n"), apply(a, WIDER)];
   changes.push(sql(a, "INSERT INTO t VALUES ('1', 'm1', 'n1')"), apply(a, NARROWER, ["t.n"]), apply(a, WIDER));
   b.apply(changes.toReversed());
-  for (const store of [a, b]) {
-    while (store.maintain(9));
-    expect(all(store)).toEqual([["1", "m1", "n1"]]);
+  for (const database of [a, b]) {
+    while (database.maintain(9));
+    expect(all(database)).toEqual([["1", "m1", "n1"]]);
   }
   expect(b.comparableDigest()).toBe(a.comparableDigest());
 });
 
 test("the history shows only versions, and each dropped name once", () => {
-  const store = nodes.open(WIDER);
-  apply(store, BASE, ["t.m", "t.n"]);
-  drop(store, "t.n");
-  drop(store, "t.n", "t.m");
-  const { history } = store.schemas.current();
+  const database = nodes.open(WIDER);
+  apply(database, BASE, ["t.m", "t.n"]);
+  drop(database, "t.n");
+  drop(database, "t.n", "t.m");
+  const { history } = database.schemas.current();
   expect(history.map(({ version, dropped }) => [version, ...dropped])).toEqual([[3, "t.n", "t.m"], [2, "t.n"], [1]]);
 });
 
@@ -94,9 +94,9 @@ test("a drop and a return by a release without records erase the values stamped 
   const returned = offRecord(apply(old, WIDER));
   b.apply([dropped, returned]);
   late.apply([returned, unaware, dropped, ...before]);
-  for (const store of [b, late]) {
-    while (store.maintain(1));
-    expect(all(store)).toEqual([
+  for (const database of [b, late]) {
+    while (database.maintain(1));
+    expect(all(database)).toEqual([
       ["1", "m1", null],
       ["2", "new", null],
     ]);
@@ -106,15 +106,15 @@ test("a drop and a return by a release without records erase the values stamped 
 
 test("a value that the first release left among the unknown columns is shown once the file is opened", () => {
   const path = nodes.newPath();
-  const store = openStore(path, 9, WIDER);
-  sql(store, "INSERT INTO t VALUES ('1', 'm1', 'n1')");
-  const digest = store.comparableDigest();
-  store.close();
+  const database = openTestDatabase(path, 9, WIDER);
+  sql(database, "INSERT INTO t VALUES ('1', 'm1', 'n1')");
+  const digest = database.comparableDigest();
+  database.close();
   const file = new Database(path);
   file.exec(`UPDATE _patina_rows_t SET n = NULL; DELETE FROM _patina_meta WHERE key = 'past';
     INSERT INTO _patina_extras VALUES ('t', x'040131', x'016e04026e31')`);
   file.close();
-  const again = openStore(path, 9, WIDER);
+  const again = openTestDatabase(path, 9, WIDER);
   expect([all(again), again.comparableDigest()]).toEqual([[["1", "m1", "n1"]], digest]);
   again.close();
 });

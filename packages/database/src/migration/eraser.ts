@@ -32,12 +32,12 @@ export interface EraserParts {
 const ERASED = "erased";
 
 /** Identifies a drop in the list of finished drops. The timestamp distinguishes two drops of the same name. */
-function markOf({ name, before }: Drop): string {
+function dropId({ name, before }: Drop): string {
   return `${name}@${before}`;
 }
 
 function erasedIn(db: Database): string[] {
-  return (readMeta(db, ERASED) ?? "").split(",").filter((mark) => mark !== "");
+  return (readMeta(db, ERASED) ?? "").split(",").filter((id) => id !== "");
 }
 
 /**
@@ -46,7 +46,7 @@ function erasedIn(db: Database): string[] {
  */
 export function erasedSince(earlier: Database, later: Database): string[] {
   const done = erasedIn(earlier);
-  return readDrops(later).names.flatMap((drop) => (done.includes(markOf(drop)) ? [] : splitName(drop.name)[0]));
+  return readDrops(later).names.flatMap((drop) => (done.includes(dropId(drop)) ? [] : splitName(drop.name)[0]));
 }
 
 /** Whether dropped data is still being erased. Until that is finished, the rows match those of no other member. */
@@ -63,13 +63,13 @@ function isShown(tables: ReadonlyMap<string, TableRows>, name: string): boolean 
 
 /** The internal tables with per-row data, which is deleted together with a dropped table's rows. */
 const ROW_DATA = ["_patina_extras", "_patina_marks", "_patina_doubtful"];
-const LEFT =
+const REMAINING_KEYS =
   "SELECT key FROM _patina_aside WHERE tbl = @table UNION ALL SELECT key FROM _patina_tombstones WHERE tbl = @table";
 
 export class Eraser {
   readonly #parts: EraserParts;
   /** Drops whose data is not erased yet. */
-  readonly #left: Drop[];
+  readonly #pending: Drop[];
   /** The schema here still shows a dropped name, because this member could not adopt the schema that hides it. */
   readonly #isHeldUp: boolean;
   #after: Uint8Array | undefined;
@@ -81,15 +81,15 @@ export class Eraser {
   constructor(parts: EraserParts, drops: Drops) {
     this.#parts = parts;
     const done = erasedIn(parts.db);
-    const left = drops.names.filter((it) => !done.includes(markOf(it)));
-    this.#left = left.filter(({ name }) => drops.isAdopted || !isShown(parts.rows, name));
-    this.#isHeldUp = this.#left.length < left.length;
-    const known = done.filter((mark) => drops.names.some((it) => markOf(it) === mark));
+    const left = drops.names.filter((it) => !done.includes(dropId(it)));
+    this.#pending = left.filter(({ name }) => drops.isAdopted || !isShown(parts.rows, name));
+    this.#isHeldUp = this.#pending.length < left.length;
+    const known = done.filter((id) => drops.names.some((it) => dropId(it) === id));
     if (known.length < done.length) writeMeta(parts.db, ERASED, known.join(","));
   }
 
   get isDue(): boolean {
-    return this.#left.length > 0;
+    return this.#pending.length > 0;
   }
 
   /** Whether all dropped data is erased. */
@@ -99,7 +99,7 @@ export class Eraser {
 
   /** Erases up to `rowsMax` rows. Call it inside a transaction of its connection. */
   sweep(rowsMax: number): void {
-    const [drop] = this.#left;
+    const [drop] = this.#pending;
     if (drop === undefined) return;
     const rows = this.#parts.rows.get(splitName(drop.name)[0]);
     const keys = this.#isAtUnknownRows ? this.#sweepUnknownRows(drop, rowsMax) : this.#sweepRows(rows, drop, rowsMax);
@@ -144,8 +144,8 @@ export class Eraser {
   #next({ table }: TableRows, before: Hlc, rowsMax: number): Uint8Array[] {
     const key = table.key.map(quoteName).join(", ");
     const after = this.#after && decodeKey(this.#after, this.#after.length);
-    const marks = table.key.map(() => "?").join(", ");
-    const further = after === undefined ? "" : `AND (${key}) > (${marks})`;
+    const placeholders = table.key.map(() => "?").join(", ");
+    const further = after === undefined ? "" : `AND (${key}) > (${placeholders})`;
     const where = `WHERE ${CLOCK_COLUMNS[1]} < ? ${further}`;
     const sql = `SELECT ${key} FROM ${quoteName(table.rowsTable)} ${where} ORDER BY ${key} LIMIT ?`;
     const keys = this.#parts.db.prepare(sql).raw().safeIntegers(true);
@@ -187,11 +187,11 @@ export class Eraser {
     if (column === undefined && drop.isDropped) {
       if (rows !== undefined) moveTableOut(db, rows.table, unknownData); // Rows that are left belong to a later table of the same name.
       for (const of of ROW_DATA)
-        db.prepare(`DELETE FROM ${of} WHERE tbl = @table AND key NOT IN (${LEFT})`).run({ table });
+        db.prepare(`DELETE FROM ${of} WHERE tbl = @table AND key NOT IN (${REMAINING_KEYS})`).run({ table });
       db.prepare("DELETE FROM _patina_hidden WHERE tbl = ?").run(table);
       this.hasErasedTable = true;
     }
-    writeMeta(db, ERASED, [...erasedIn(db), markOf(drop)].join(","));
-    this.#left.shift();
+    writeMeta(db, ERASED, [...erasedIn(db), dropId(drop)].join(","));
+    this.#pending.shift();
   }
 }

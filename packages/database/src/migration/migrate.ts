@@ -32,14 +32,16 @@ import { isWord, nameOf, quoteName, type Token, tokenize } from "../sql/tokens.j
  * dropped before, since a renamed column would break them.
  */
 export function migrate(db: Database, schema: Schema, unknownData: UnknownData): void {
-  const missing = SYSTEM_TABLES.filter((table) => !isThere(db, table));
+  const missing = SYSTEM_TABLES.filter((table) => !tableExists(db, table));
   for (const table of missing) createTable(db, table);
   const before = readMeta(db, "schema");
   const drops = readDrops(db);
-  const past = drops.names.map(({ name, before: drop, shownFrom }) => `${name}@${drop}@${shownFrom}`).join(",");
+  const dropsFingerprint = drops.names
+    .map(({ name, before: drop, shownFrom }) => `${name}@${drop}@${shownFrom}`)
+    .join(",");
   // A newly created system table always needs the migration below, because a member with a later release may already
   // have sent rows for it.
-  if (missing.length === 0 && before === schema.sql && past === readMeta(db, "past")) return;
+  if (missing.length === 0 && before === schema.sql && dropsFingerprint === readMeta(db, "past")) return;
   const old = before === undefined ? undefined : parseSchema(before);
   const change = db.transaction(() => {
     for (const { name } of old?.views ?? []) db.exec(`DROP VIEW IF EXISTS ${quoteName(name)}`);
@@ -48,7 +50,7 @@ export function migrate(db: Database, schema: Schema, unknownData: UnknownData):
     const tables = rowsOf(db, tablesOf(db, schema), unknownData);
     moveStaleDataOut(db, tables, unknownData, drops.names);
     moveDataIn(db, tables, unknownData, new DroppedNames(drops));
-    writeMeta(db, "past", past);
+    writeMeta(db, "past", dropsFingerprint);
     writeMeta(db, "schema", schema.sql);
   });
   change.immediate();
@@ -77,15 +79,15 @@ export function changeTables(db: Database, old: Tables, wanted: Tables, unknownD
     });
     createView(db, table);
   }
-  const there = namesOf(db, "index"); // A table that was created again has lost its indexes.
-  for (const { name, sql, table } of wanted.indexes) if (!there.has(name)) db.exec(indexOnRows(sql, table));
+  const existing = namesOf(db, "index"); // A table that was created again has lost its indexes.
+  for (const { name, sql, table } of wanted.indexes) if (!existing.has(name)) db.exec(indexOnRows(sql, table));
 }
 
 function namesOf(db: Database, type: "index" | "view"): Set<unknown> {
   return new Set(db.prepare("SELECT name FROM sqlite_schema WHERE type = ?").pluck().all(type));
 }
 
-function isThere(db: Database, { name }: TableSchema): boolean {
+function tableExists(db: Database, { name }: TableSchema): boolean {
   return db.prepare("SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?").get(rowsTable(name)) !== undefined;
 }
 
@@ -112,12 +114,12 @@ function migrateTable(
   const isKept = (column: Column | undefined, known: Column): boolean => column?.signature === known.signature;
   const known = [...before.columns, ...hidden];
   const wantedOf = ({ name }: Column): Column | undefined => wanted.columns.find((column) => column.name === name);
-  const goes = before.columns.filter((column) => wantedOf(column) === undefined && !column.isGenerated);
+  const removed = before.columns.filter((column) => wantedOf(column) === undefined && !column.isGenerated);
   const redefined = known.filter((it) => wantedOf(it) !== undefined && !it.isGenerated && !isKept(wantedOf(it), it));
   // SQLite cannot drop a column from which a generated column is computed. Virtual generated columns store nothing, so
   // they are dropped and recreated whenever another column is redefined.
-  const stays = known.filter((it) => isKept(wantedOf(it), it) && !(isVirtual(it) && redefined.length > 0));
-  const generated = before.columns.filter((it) => it.isGenerated && !stays.includes(it));
+  const unchanged = known.filter((it) => isKept(wantedOf(it), it) && !(isVirtual(it) && redefined.length > 0));
+  const generated = before.columns.filter((it) => it.isGenerated && !unchanged.includes(it));
   // Columns are dropped before any are renamed, while the names in `before` are still valid.
   if ([...redefined, ...generated].some((it) => wantedOf(it) !== undefined)) {
     for (const { name, table } of indexes)
@@ -126,23 +128,23 @@ function migrateTable(
   for (const { name } of generated.toReversed()) alter(db, wanted, `DROP COLUMN ${quoteName(name)}`);
   // A removed column with a CHECK is moved out of the table. If it were only hidden, its CHECK could still reject the
   // writes of members that no longer have the column.
-  const movedOut = [...redefined, ...goes.filter(hasCheck)];
+  const movedOut = [...redefined, ...removed.filter(hasCheck)];
   moveColumnsOut(db, tableOf(before, hidden), movedOut, unknownData);
   for (const column of wanted.columns) {
-    const there = stays.find(({ name }) => name === column.name);
-    if (there === undefined) addColumn(db, wanted, column);
-    else if (hidden.includes(there)) alter(db, wanted, renaming(hiddenName(column.name), column.name));
+    const existing = unchanged.find(({ name }) => name === column.name);
+    if (existing === undefined) addColumn(db, wanted, column);
+    else if (hidden.includes(existing)) alter(db, wanted, renaming(hiddenName(column.name), column.name));
     unhide(db, wanted.name, column.name);
   }
-  for (const column of goes) hideColumn(db, wanted, column);
+  for (const column of removed) hideColumn(db, wanted, column);
 }
 
 /** Moves the columns' values to the unknown columns of their rows. */
 function moveColumnsOut(db: Database, table: Table, columns: readonly Column[], unknownData: UnknownData): void {
-  let there = table;
+  let existing = table;
   for (const { name } of columns) {
-    moveColumnOut(db, there, name, unknownData);
-    there = { ...there, values: there.values.filter((column) => column.name !== name) };
+    moveColumnOut(db, existing, name, unknownData);
+    existing = { ...existing, values: existing.values.filter((column) => column.name !== name) };
   }
 }
 

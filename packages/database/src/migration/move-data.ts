@@ -88,7 +88,7 @@ function moveValuesOut(
 ): void {
   const column = table.values.find((it) => it.name === name && !it.isHidden);
   if (column === undefined) return;
-  const cells = cellsOf(db, table, column);
+  const cells = prepareColumnStatements(db, table, column);
   for (const key of keysBefore(db, table, before, column)) {
     const keyBytes = encodeKey(key);
     const value = cells.read.get(...key) as SqlValue;
@@ -128,7 +128,7 @@ export function moveDataIn(
     const { name } = rows.table;
     const all = unknownColumns.all(db, name);
     if (all.length === 0) continue;
-    const columns = new Map(rows.table.values.map((it) => [it.name, cellsOf(db, rows.table, it)]));
+    const columns = new Map(rows.table.values.map((it) => [it.name, prepareColumnStatements(db, rows.table, it)]));
     for (const { key, unknownColumns: values } of all) {
       const keyValues = decodeKey(key, key.length);
       const hlc = rows.read(keyValues, key)?.clock?.hlc ?? 0n;
@@ -145,7 +145,7 @@ function moveRowsIn(db: Database, rows: TableRows, unknownRows: UnknownRows, dro
   for (const { key, row } of unknownRows.rows(db, table.name)) {
     const columns = decodeKey(key, key.length);
     if (columns.length !== table.key.length) continue; // The row belongs to a table of this name with another key.
-    if (dropped.hasRow(table.name, row.clock.hlc)) continue; // The row will be erased.
+    if (dropped.isRowDropped(table.name, row.clock.hlc)) continue; // The row will be erased.
     db.exec("SAVEPOINT take_in");
     try {
       rows.putState(columns, key, decodeState(table, row.state, row.state.length), row.clock);
@@ -158,13 +158,13 @@ function moveRowsIn(db: Database, rows: TableRows, unknownRows: UnknownRows, dro
 }
 
 /** The statements that read and write one column by key. They are prepared once, since every row may need them. */
-interface Cells {
+interface ColumnStatements {
   readonly defaultValue: SqlValue;
   readonly read: PreparedStatement;
   readonly write: PreparedStatement;
 }
 
-function cellsOf(db: Database, table: Table, { column, defaultValue }: ValueColumn): Cells {
+function prepareColumnStatements(db: Database, table: Table, { column, defaultValue }: ValueColumn): ColumnStatements {
   const where = table.key.map((part) => `${quoteName(part)} = ?`).join(" AND ");
   const rows = quoteName(table.rowsTable);
   return {
@@ -182,7 +182,12 @@ function cellsOf(db: Database, table: Table, { column, defaultValue }: ValueColu
  * that equals the column's default is not moved either: defaults are omitted when a row is encoded, so moving the value
  * would change the row's hash.
  */
-function moveValueIn(db: Database, cells: Cells | undefined, key: readonly SqlValue[], value: SqlValue): boolean {
+function moveValueIn(
+  db: Database,
+  cells: ColumnStatements | undefined,
+  key: readonly SqlValue[],
+  value: SqlValue,
+): boolean {
   if (cells === undefined || isSameValue(value, cells.defaultValue)) return false;
   const before = cells.read.get(...key);
   try {

@@ -4,32 +4,34 @@
  */
 import { AppError, type Change, must, type SqlValue } from "@patina/base";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
-import type { SqliteStore } from "../replicated-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
 import { ScratchNodes } from "../testing/scratch-database.js";
 
 const WALL = 1_790_000_000_000;
 const BASE = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT NOT NULL DEFAULT '');";
 const nodes = new ScratchNodes("anew");
-const node = (): SqliteStore => nodes.open(BASE);
+const node = (): ReplicatedDatabase => nodes.open(BASE);
 let tick = 0;
 
 afterEach(() => nodes.end());
 afterAll(() => nodes.remove());
 
-function commit(store: SqliteStore, write: Parameters<SqliteStore["commit"]>[0][number]): Change {
-  const [outcome] = store.commit([write], WALL + ++tick);
+function commit(database: ReplicatedDatabase, write: Parameters<ReplicatedDatabase["commit"]>[0][number]): Change {
+  const [outcome] = database.commit([write], WALL + ++tick);
   if (outcome?.ok !== true) throw must(outcome, "an outcome").error;
   return must(outcome.change, "a change");
 }
 
-const sql = (store: SqliteStore, text: string): Change => {
-  return commit(store, { kind: "statements", statements: [{ sql: text, params: [] }] });
+const sql = (database: ReplicatedDatabase, text: string): Change => {
+  return commit(database, { kind: "statements", statements: [{ sql: text, params: [] }] });
 };
-const apply = (store: SqliteStore, schema: string): Change => {
-  return commit(store, { kind: "rows", rows: [must(store.schemas.plan(schema).write, "something to apply")] });
+const apply = (database: ReplicatedDatabase, schema: string): Change => {
+  return commit(database, { kind: "rows", rows: [must(database.schemas.plan(schema).write, "something to apply")] });
 };
-const all = (store: SqliteStore, table: string): SqlValue[][] => store.read(`SELECT * FROM ${table} ORDER BY 1`);
-const planOf = (store: SqliteStore, query: string): unknown => store.read(`EXPLAIN QUERY PLAN ${query}`)[0]?.[3];
+const all = (database: ReplicatedDatabase, table: string): SqlValue[][] =>
+  database.read(`SELECT * FROM ${table} ORDER BY 1`);
+const planOf = (database: ReplicatedDatabase, query: string): unknown =>
+  database.read(`EXPLAIN QUERY PLAN ${query}`)[0]?.[3];
 
 /** Both members apply a schema and write rows before they receive the other's. The winner's schema is the later one. */
 function atOnce(loser: readonly [schema: string, ...rows: string[]], winner: readonly [schema: string, row: string]) {
@@ -39,7 +41,7 @@ function atOnce(loser: readonly [schema: string, ...rows: string[]], winner: rea
   const second = [apply(b, winner[0]), sql(b, winner[1])];
   a.apply(second);
   b.apply(first);
-  for (const store of [a, b]) expect(store.schemas.unadopted).toBeUndefined();
+  for (const database of [a, b]) expect(database.schemas.unadopted).toBeUndefined();
   return { a, b };
 }
 
@@ -51,9 +53,9 @@ describe("members that applied two schemas at the same time agree on the later o
       [schema("n < m"), "INSERT INTO u VALUES ('lost', 1, 2)", "INSERT INTO u VALUES ('both', NULL, 2)"],
       [schema("n > m"), "INSERT INTO u VALUES ('kept', 2, 1)"],
     );
-    for (const store of [a, b]) {
-      expect(() => sql(store, "INSERT INTO u VALUES ('x', 1, 2)")).toThrow(AppError);
-      expect(all(store, "u")).toEqual([
+    for (const database of [a, b]) {
+      expect(() => sql(database, "INSERT INTO u VALUES ('x', 1, 2)")).toThrow(AppError);
+      expect(all(database, "u")).toEqual([
         ["both", null, 2n],
         ["kept", 2n, 1n],
       ]);
@@ -68,9 +70,9 @@ describe("members that applied two schemas at the same time agree on the later o
       [schema("k"), "INSERT INTO u VALUES (1, 'lost', 7)"],
       [schema("k, l"), "INSERT INTO u VALUES (1, 'kept', 8)"],
     );
-    for (const store of [a, b]) {
-      expect(all(store, "u")).toEqual([[1n, "kept", 8n]]);
-      expect(planOf(store, "SELECT l FROM u WHERE n = 8")).toContain("u_n");
+    for (const database of [a, b]) {
+      expect(all(database, "u")).toEqual([[1n, "kept", 8n]]);
+      expect(planOf(database, "SELECT l FROM u WHERE n = 8")).toContain("u_n");
     }
     expect(a.digest()).toBe(b.digest());
   });
@@ -81,12 +83,12 @@ describe("members that applied two schemas at the same time agree on the later o
       [schema("TEXT"), "INSERT INTO t (id, x) VALUES ('1', 'word')"],
       [schema("INTEGER"), "INSERT INTO t (id, x) VALUES ('2', 5)"],
     );
-    for (const store of [a, b]) {
-      expect(all(store, "t")).toEqual([
+    for (const database of [a, b]) {
+      expect(all(database, "t")).toEqual([
         ["1", "", "word"],
         ["2", "", 5n],
       ]);
-      expect(planOf(store, "SELECT id FROM t WHERE x = 5")).toContain("t_x");
+      expect(planOf(database, "SELECT id FROM t WHERE x = 5")).toContain("t_x");
     }
     expect(a.digest()).toBe(b.digest());
   });
@@ -98,12 +100,12 @@ describe("members that applied two schemas at the same time agree on the later o
       [schema("TEXT"), "INSERT INTO t (id, x) VALUES ('1', 'word')"],
       [schema("INTEGER"), "INSERT INTO t (id, x) VALUES ('2', 5)"],
     );
-    for (const store of [a, b]) {
-      expect(all(store, "t")).toEqual([
+    for (const database of [a, b]) {
+      expect(all(database, "t")).toEqual([
         ["1", "", "word", "word!"],
         ["2", "", 5n, "5!"],
       ]);
-      expect(planOf(store, "SELECT id FROM t WHERE y = '5!'")).toContain("t_y");
+      expect(planOf(database, "SELECT id FROM t WHERE y = '5!'")).toContain("t_y");
     }
     expect(a.digest()).toBe(b.digest());
   });

@@ -2,8 +2,8 @@
 import { existsSync } from "node:fs";
 import { afterAll, expect, test } from "vitest";
 import { AppError, Ranges } from "@patina/base";
-import type { SqliteStore } from "../replicated-database.js";
-import { openStore, Scratch, scrubbed } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
+import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.js";
 
 const NOTES = "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY, body TEXT, old TEXT);";
 const TAGS = "CREATE TABLE tags (id TEXT NOT NULL PRIMARY KEY);";
@@ -19,14 +19,14 @@ function unreadable(): never {
   throw new AppError("schema-invalid", "there is no such file");
 }
 
-function withRows(path: string): SqliteStore {
-  const store = openStore(path, 1, OWN);
+function withRows(path: string): ReplicatedDatabase {
+  const database = openTestDatabase(path, 1, OWN);
   const rows = [
     { table: "notes", values: { id: "n", body: "kept", old: "too" } },
     { table: "tags", values: { id: "t" } },
   ];
-  expect(store.commit([{ kind: "rows", rows }], 1_790_000_000_000)).toMatchObject([{ ok: true }]);
-  return store;
+  expect(database.commit([{ kind: "rows", rows }], 1_790_000_000_000)).toMatchObject([{ ok: true }]);
+  return database;
 }
 
 test.each<[what: string, files: string | (() => string), isTaken: boolean]>([
@@ -46,12 +46,12 @@ test.each<[what: string, files: string | (() => string), isTaken: boolean]>([
   const digest = first.digest();
   first.close();
   for (let start = 0; start < 2; start++) {
-    const store = openStore(path, 1, "", { schemaSql: files });
-    expect(store.schemas.sql).toBe(isTaken ? files : OWN);
-    expect(store.read("SELECT * FROM notes, tags")).toEqual([["n", "kept", "too", "t"]]);
-    expect([store.digest(), store.schemas.unadopted]).toEqual([digest, undefined]);
-    expect(store.schemas.refusedFiles?.sql).toBe(files === VIOLATED + MORE ? files : undefined);
-    store.close();
+    const database = openTestDatabase(path, 1, "", { schemaSql: files });
+    expect(database.schemas.sql).toBe(isTaken ? files : OWN);
+    expect(database.read("SELECT * FROM notes, tags")).toEqual([["n", "kept", "too", "t"]]);
+    expect([database.digest(), database.schemas.unadopted]).toEqual([digest, undefined]);
+    expect(database.schemas.refusedFiles?.sql).toBe(files === VIOLATED + MORE ? files : undefined);
+    database.close();
   }
   expect(scrubbed(path)).toBe("");
 });
@@ -60,19 +60,21 @@ test.each([unreadable, "CREATE TABLE notes (", `-- @machines\n${NOTES}`])(
   "a new database needs usable files, and leaves nothing behind without them: %s",
   (schemaSql) => {
     const path = scratch.newPath();
-    expect(() => openStore(path, 1, "", { schemaSql })).toThrow(expect.objectContaining({ code: "schema-invalid" }));
+    expect(() => openTestDatabase(path, 1, "", { schemaSql })).toThrow(
+      expect.objectContaining({ code: "schema-invalid" }),
+    );
     expect(existsSync(path)).toBe(false);
   },
 );
 
 test("a new member with narrower files names the tables whose data it cannot show, until its files have them", () => {
   const [peer, path] = [withRows(scratch.newPath()), scratch.newPath()];
-  const narrow = openStore(path, 2, NOTES.replace(", old TEXT", ""));
+  const narrow = openTestDatabase(path, 2, NOTES.replace(", old TEXT", ""));
   narrow.apply(peer.extract(peer.origin, Ranges.of(1, 1), Infinity).changes);
   expect(narrow.schemas.unplacedTables().sort()).toEqual(["notes", "tags"]);
   narrow.close();
-  const wide = openStore(path, 2, OWN);
+  const wide = openTestDatabase(path, 2, OWN);
   expect(wide.schemas.unplacedTables()).toEqual([]);
   expect(wide.read("SELECT * FROM notes, tags")).toEqual([["n", "kept", "too", "t"]]);
-  for (const store of [peer, wide]) store.close();
+  for (const database of [peer, wide]) database.close();
 });

@@ -1,6 +1,6 @@
 /** A schema that is applied once is adopted everywhere, rewrites no row, and loses no value in any mix of schemas. */
 import { afterAll, afterEach, describe, expect, test } from "vitest";
-import type { SqliteStore } from "../replicated-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
 import { ScratchNodes } from "../testing/scratch-database.js";
 
 const WALL = 1_790_000_000_000;
@@ -8,8 +8,9 @@ const BASE = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT NOT NULL DEFA
 const WIDER =
   "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT NOT NULL DEFAULT '', zone TEXT DEFAULT 'z', n INTEGER);";
 const nodes = new ScratchNodes("schema");
-const node = (schemaSql = BASE): SqliteStore => nodes.open(schemaSql);
-const reopened = (store: SqliteStore, schemaSql?: string): SqliteStore => nodes.reopened(store, schemaSql);
+const node = (schemaSql = BASE): ReplicatedDatabase => nodes.open(schemaSql);
+const reopened = (database: ReplicatedDatabase, schemaSql?: string): ReplicatedDatabase =>
+  nodes.reopened(database, schemaSql);
 
 afterEach(() => nodes.end());
 afterAll(() => nodes.remove());
@@ -78,9 +79,9 @@ describe("rows of a schema that has not arrived yet", () => {
     pull(c, again);
     c.apply([schema]);
     again.apply([schema]);
-    for (const store of [again, c]) {
-      expect([all(store), all(store, "u")]).toEqual([all(a), all(a, "u")]);
-      expect(store.digest()).toBe(a.digest());
+    for (const database of [again, c]) {
+      expect([all(database), all(database, "u")]).toEqual([all(a), all(a, "u")]);
+      expect(database.digest()).toBe(a.digest());
     }
   });
 
@@ -108,17 +109,17 @@ describe("two schemas applied at the same time", () => {
       sql(a, "INSERT INTO t VALUES ('1', 'a', 'word'), ('2', 'a', '5')"),
       sql(b, "INSERT INTO t VALUES ('3', 'b', 6, 'why')"),
     ];
-    for (const store of [a, b, c]) {
-      const mine = [...schemas, ...rows].filter(({ origin }) => origin !== store.origin);
-      for (const change of store === c ? mine.toReversed() : mine) store.apply([change]);
+    for (const database of [a, b, c]) {
+      const mine = [...schemas, ...rows].filter(({ origin }) => origin !== database.origin);
+      for (const change of database === c ? mine.toReversed() : mine) database.apply([change]);
     }
-    for (const store of [a, b, c]) {
-      expect(store.schemas.current().history.map(({ version, author }) => [version, author])).toEqual([
+    for (const database of [a, b, c]) {
+      expect(database.schemas.current().history.map(({ version, author }) => [version, author])).toEqual([
         [1, b.origin.slice(0, 32)],
       ]);
-      expect(store.digest()).toBe(b.digest());
-      expect(store.quarantinedCount()).toBe(0);
-      expect(all(store)).toEqual(all(b));
+      expect(database.digest()).toBe(b.digest());
+      expect(database.quarantinedCount()).toBe(0);
+      expect(all(database)).toEqual(all(b));
     }
     expect(all(c)).toEqual([
       ["1", "a", "word", null],
@@ -126,8 +127,9 @@ describe("two schemas applied at the same time", () => {
       ["3", "b", 6n, "why"],
     ]);
     const write = sql(c, "UPDATE t SET x = 9 WHERE id = '2'");
-    for (const store of [a, b]) store.apply([write]);
-    for (const store of [a, b, c]) expect([all(store)[1], store.digest()]).toEqual([["2", "a", 9n, null], a.digest()]);
+    for (const database of [a, b]) database.apply([write]);
+    for (const database of [a, b, c])
+      expect([all(database)[1], database.digest()]).toEqual([["2", "a", 9n, null], a.digest()]);
   });
 
   test("show the winner's rows and keep the loser's, if both created a table with different keys", () => {
@@ -157,7 +159,7 @@ test("rows of a table that has another key here cause no ownership conflict", ()
 });
 
 test("schema files written for Corrosion load unchanged", () => {
-  const store = node(`
+  const database = node(`
     CREATE TABLE consul_services (
         node TEXT NOT NULL,
         id TEXT NOT NULL,
@@ -174,10 +176,14 @@ test("schema files written for Corrosion load unchanged", () => {
     CREATE INDEX consul_services_app_id ON consul_services (app_id);
     CREATE TABLE kv (k BLOB NOT NULL PRIMARY KEY, v ANY, n INTEGER CHECK (n IS NULL OR n >= 0), j TEXT CHECK (json_valid(j)));
     CREATE TABLE strict_kv (k TEXT PRIMARY KEY NOT NULL, v ANY) STRICT;`);
-  sql(store, "INSERT INTO consul_services (node, id, meta) VALUES ('n', 'i', ?)", '{"app_id": 5, "machine_id": "m"}');
-  expect(store.read("SELECT app_id, instance_id FROM consul_services WHERE app_id = 5")).toEqual([[5n, "m"]]);
-  sql(store, "INSERT INTO kv VALUES (x'01', '5', 1, '{}')");
-  const [put] = store.commit(
+  sql(
+    database,
+    "INSERT INTO consul_services (node, id, meta) VALUES ('n', 'i', ?)",
+    '{"app_id": 5, "machine_id": "m"}',
+  );
+  expect(database.read("SELECT app_id, instance_id FROM consul_services WHERE app_id = 5")).toEqual([[5n, "m"]]);
+  sql(database, "INSERT INTO kv VALUES (x'01', '5', 1, '{}')");
+  const [put] = database.commit(
     [
       {
         kind: "rows",
@@ -190,7 +196,7 @@ test("schema files written for Corrosion load unchanged", () => {
     WALL,
   );
   expect(put?.ok).toBe(true);
-  expect(store.read("SELECT v FROM kv ORDER BY k")).toEqual([[5n], [6n]]);
-  expect(store.read("SELECT v FROM strict_kv")).toEqual([["6"]]);
-  expect(codeOf(() => sql(store, "INSERT INTO kv (k, n) VALUES (x'03', -1)"))).toBe("sql-error");
+  expect(database.read("SELECT v FROM kv ORDER BY k")).toEqual([[5n], [6n]]);
+  expect(database.read("SELECT v FROM strict_kv")).toEqual([["6"]]);
+  expect(codeOf(() => sql(database, "INSERT INTO kv (k, n) VALUES (x'03', -1)"))).toBe("sql-error");
 });

@@ -2,7 +2,7 @@
 import { must, type Write } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, onTestFinished, test } from "vitest";
-import { openStore, Scratch } from "../testing/scratch-database.js";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
 import { planChange } from "./trial.js";
 
 const scratch = new Scratch("trial");
@@ -19,16 +19,18 @@ const run = (...texts: string[]): Write => ({
 
 function open(schema = tables(1)) {
   const path = scratch.newPath();
-  const store = openStore(path, 1, schema);
+  const database = openTestDatabase(path, 1, schema);
   const reader = new Database(path, { readonly: true });
-  onTestFinished(() => [reader, store].forEach((it) => it.close()));
-  return { store, plan: (sql: string) => planChange(reader, { sql, ignored: [], author: "a".repeat(32) }) };
+  onTestFinished(() => [reader, database].forEach((it) => it.close()));
+  return { database, plan: (sql: string) => planChange(reader, { sql, ignored: [], author: "a".repeat(32) }) };
 }
 
 test("a thousand tables are applied, and larger schemas and changes are refused", () => {
-  const { store, plan } = open();
-  store.commit([{ kind: "rows", rows: [must(plan(tables(1000)).write, "a write")] }], 1);
-  expect(store.commit([run("INSERT INTO t999 VALUES ('a', 'b')")], 2)).toMatchObject([{ rows: [{ table: "t999" }] }]);
+  const { database, plan } = open();
+  database.commit([{ kind: "rows", rows: [must(plan(tables(1000)).write, "a write")] }], 1);
+  expect(database.commit([run("INSERT INTO t999 VALUES ('a', 'b')")], 2)).toMatchObject([
+    { rows: [{ table: "t999" }] },
+  ]);
   const views = Array.from({ length: 2049 }, (_, i) => `CREATE VIEW v${i} AS SELECT 1;`).join("");
   for (const sql of [tables(1025), tables(1000) + views, tables(1000, ", w TEXT"), `-- ${"x".repeat(1 << 20)}`]) {
     expect(() => plan(sql)).toThrow(expect.objectContaining({ code: "schema-too-large" }));
@@ -40,30 +42,30 @@ test.each([
   ["a generated column", tables(1, ", w TEXT NOT NULL AS (nullif(v, 'odd'))")],
   ["an index", `${tables(1)} CREATE INDEX i ON t0 (v ->> 'a')`],
 ])("%s that only the last row fails is refused", (_, sql) => {
-  const { store, plan } = open();
-  store.commit([run("INSERT INTO t0 VALUES ('a', '{}')")], 1);
+  const { database, plan } = open();
+  database.commit([run("INSERT INTO t0 VALUES ('a', '{}')")], 1);
   expect(plan(sql).write).toBeDefined();
-  store.commit([run("INSERT INTO t0 VALUES ('z', 'odd')")], 2);
+  database.commit([run("INSERT INTO t0 VALUES ('z', 'odd')")], 2);
   expect(() => plan(sql)).toThrow(expect.objectContaining({ code: "schema-invalid" }));
 });
 
 test("writes are captured after the first write to their table was rolled back", () => {
-  const { store } = open(tables(2));
+  const { database } = open(tables(2));
   const insert = (table: string): string => `INSERT INTO ${table} VALUES ('a', 'b')`;
   const twice = (table: string): Write => run(insert(table), insert(table));
   const captured = { rows: [{ key: ["a"] }] };
-  expect(store.commit([twice("t0"), run(insert("t0")), twice("t1")], 1)).toMatchObject([
+  expect(database.commit([twice("t0"), run(insert("t0")), twice("t1")], 1)).toMatchObject([
     { ok: false },
     captured,
     { ok: false },
   ]);
-  expect(store.commit([run(insert("t1"))], 2)).toMatchObject([captured]);
+  expect(database.commit([run(insert("t1"))], 2)).toMatchObject([captured]);
 });
 
 test("a table may name itself in a check, and have comments, constraints and options", () => {
-  const { store } = open(`CREATE TABLE IF NOT EXISTS "a (b" (id TEXT NOT NULL, n INT CHECK ("A (b".n > 0) -- a, b)
+  const { database } = open(`CREATE TABLE IF NOT EXISTS "a (b" (id TEXT NOT NULL, n INT CHECK ("A (b".n > 0) -- a, b)
     , CONSTRAINT k PRIMARY KEY (id), CHECK (main.[a (b].n < 9)) strict, without rowid`);
-  const outcomes = store.commit(
+  const outcomes = database.commit(
     [0, 9, 5].map((n) => run(`INSERT INTO "a (b" VALUES ('a', ${n})`)),
     1,
   );

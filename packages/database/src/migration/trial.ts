@@ -82,8 +82,8 @@ function touchedTables(current: Schema, wanted: Schema): Map<string, boolean> {
   }
   const generating = byName(wanted.tables.filter(({ columns }) => columns.some(({ isGenerated }) => isGenerated)));
   for (const { name, sql, table } of wanted.indexes) {
-    const isOfColumns = /^[^(]*\([\w\s,"]*\)$/.test(sql) && !generating.has(table);
-    if (indexes.get(name)?.sql !== sql) touch(table, !isOfColumns);
+    const hasOnlyPlainColumns = /^[^(]*\([\w\s,"]*\)$/.test(sql) && !generating.has(table);
+    if (indexes.get(name)?.sql !== sql) touch(table, !hasOnlyPlainColumns);
   }
   return touched;
 }
@@ -98,15 +98,15 @@ function tryOut(db: Database, touched: ReadonlyMap<string, boolean>, current: Sc
     copy.exec("BEGIN");
     createEngineTables(copy);
     copyRows(db, copy, "_patina_hidden", true);
-    const needsAll = new Map([...touched].map(([name, isWhole]) => [rowsTable(name), isWhole]));
+    const needsAll = new Map([...touched].map(([name, needsAllRows]) => [rowsTable(name), needsAllRows]));
     const objects = db.prepare(
       "SELECT type, tbl_name, sql FROM sqlite_schema WHERE sql NOTNULL ORDER BY type <> 'table'",
     );
     for (const [type, table, sql] of objects.raw().all() as [string, string, string][]) {
-      const isWhole = needsAll.get(table.toLowerCase());
-      if (isWhole === undefined || type === "trigger") continue;
+      const needsAllRows = needsAll.get(table.toLowerCase());
+      if (needsAllRows === undefined || type === "trigger") continue;
       copy.exec(sql);
-      if (type === "table") copyRows(db, copy, table, isWhole);
+      if (type === "table") copyRows(db, copy, table, needsAllRows);
     }
     changeTables(copy, partOf(current), partOf(wanted), {
       columns: new UnknownColumns(copy),
@@ -123,10 +123,10 @@ function tryOut(db: Database, touched: ReadonlyMap<string, boolean>, current: Sc
   }
 }
 
-function copyRows(from: Database, to: Database, table: string, isWhole: boolean): void {
+function copyRows(from: Database, to: Database, table: string, needsAllRows: boolean): void {
   const stored = to.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(table) as string[];
   const [name, columns] = [quoteName(table), stored.map(quoteName).join(", ")];
   const insert = to.prepare(`INSERT INTO ${name} (${columns}) VALUES (${stored.map(() => "?").join(", ")})`);
-  const rows = from.prepare(`SELECT ${columns} FROM ${name} ${isWhole ? "" : "LIMIT 1"}`);
+  const rows = from.prepare(`SELECT ${columns} FROM ${name} ${needsAllRows ? "" : "LIMIT 1"}`);
   for (const row of rows.raw().safeIntegers(true).iterate()) insert.run(row);
 }

@@ -6,27 +6,27 @@
  *
  * Only the latest `recordsMax` records of each kind are kept, which is safe because they never decide which write wins.
  */
-import type { DoubtfulRow, FencedWrite } from "@patina/base";
+import type { ContestedRow, FencedWrite } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import { decodeKey } from "../rows/row-codec.js";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 
-const FENCE = new SharedStatement(
+const INSERT_FENCED = new SharedStatement(
   "INSERT OR IGNORE INTO _patina_fenced (tbl, key, origin, version, owner, epoch) VALUES (?, ?, ?, ?, ?, ?)",
 );
 const TRIM_FENCED = new SharedStatement(
   "DELETE FROM _patina_fenced WHERE seq <= (SELECT max(seq) FROM _patina_fenced) - ?",
 );
-const DOUBT = new SharedStatement(
+const INSERT_CONTESTED = new SharedStatement(
   "INSERT OR REPLACE INTO _patina_doubtful (tbl, key, epoch, owner, other) VALUES (?, ?, ?, ?, ?)",
 );
-const TRIM_DOUBTFUL = new SharedStatement(
+const TRIM_CONTESTED = new SharedStatement(
   "DELETE FROM _patina_doubtful WHERE seq <= (SELECT max(seq) FROM _patina_doubtful) - ?",
 );
-const READ_DOUBT = new SharedStatement(
+const READ_CONTESTED = new SharedStatement(
   "SELECT tbl, key, epoch, owner, other FROM _patina_doubtful WHERE tbl = ? AND key = ?",
 );
-const END_DOUBT = new SharedStatement("DELETE FROM _patina_doubtful WHERE tbl = ? AND key = ?");
+const DELETE_CONTESTED = new SharedStatement("DELETE FROM _patina_doubtful WHERE tbl = ? AND key = ?");
 
 interface Stored {
   readonly tbl: string;
@@ -34,54 +34,54 @@ interface Stored {
   readonly epoch: number;
   readonly owner: string | null;
 }
-type StoredDoubt = Stored & { readonly other: string | null };
-type StoredFence = Stored & { readonly origin: string; readonly version: number };
+type StoredContestedRow = Stored & { readonly other: string | null };
+type StoredFencedWrite = Stored & { readonly origin: string; readonly version: number };
 
 export class ConflictLog {
   readonly #recordsMax: number;
   /** Contested rows are very rare. While this is false, writes skip the lookup for them. */
-  #mayDoubt: boolean;
+  #mayHaveContestedRows: boolean;
 
   constructor(db: Database, recordsMax: number) {
     this.#recordsMax = recordsMax;
-    this.#mayDoubt = db.prepare("SELECT 1 FROM _patina_doubtful LIMIT 1").get() !== undefined;
+    this.#mayHaveContestedRows = db.prepare("SELECT 1 FROM _patina_doubtful LIMIT 1").get() !== undefined;
   }
 
   /** Records a fenced write of this member. */
   recordFenced(db: Database, key: Uint8Array, { table, origin, version, owner, epoch }: FencedWrite): void {
-    FENCE.on(db).run(table, key, origin, version, owner ?? null, epoch);
+    INSERT_FENCED.on(db).run(table, key, origin, version, owner ?? null, epoch);
     TRIM_FENCED.on(db).run(this.#recordsMax);
   }
 
   /** Records a contested row. Returns false if the same two claims in the same epoch were already on record. */
-  recordDoubtful(db: Database, key: Uint8Array, { table, epoch, owner, other }: DoubtfulRow): boolean {
-    const known = READ_DOUBT.on(db).get(table, key) as StoredDoubt | undefined;
+  recordContested(db: Database, key: Uint8Array, { table, epoch, owner, other }: ContestedRow): boolean {
+    const known = READ_CONTESTED.on(db).get(table, key) as StoredContestedRow | undefined;
     const pair = [owner ?? null, other ?? null];
     const isNew = known?.epoch !== epoch || !pair.includes(known.owner) || !pair.includes(known.other);
-    this.#mayDoubt = true;
-    DOUBT.on(db).run(table, key, epoch, ...pair);
-    if (isNew) TRIM_DOUBTFUL.on(db).run(this.#recordsMax);
+    this.#mayHaveContestedRows = true;
+    INSERT_CONTESTED.on(db).run(table, key, epoch, ...pair);
+    if (isNew) TRIM_CONTESTED.on(db).run(this.#recordsMax);
     return isNew;
   }
 
-  isDoubtful(db: Database, table: string, key: Uint8Array, epoch: number): boolean {
-    if (!this.#mayDoubt) return false;
-    return (READ_DOUBT.on(db).get(table, key) as StoredDoubt | undefined)?.epoch === epoch;
+  isContested(db: Database, table: string, key: Uint8Array, epoch: number): boolean {
+    if (!this.#mayHaveContestedRows) return false;
+    return (READ_CONTESTED.on(db).get(table, key) as StoredContestedRow | undefined)?.epoch === epoch;
   }
 
   /** Removes the record of a contested row, after the row has changed its owner or has been deleted. */
-  endDoubt(db: Database, table: string, key: Uint8Array): void {
-    if (this.#mayDoubt) END_DOUBT.on(db).run(table, key);
+  clearContested(db: Database, table: string, key: Uint8Array): void {
+    if (this.#mayHaveContestedRows) DELETE_CONTESTED.on(db).run(table, key);
   }
 
   doubtfulCount(db: Database): number {
-    return this.#mayDoubt ? Number(db.prepare("SELECT count(*) FROM _patina_doubtful").pluck().get()) : 0;
+    return this.#mayHaveContestedRows ? Number(db.prepare("SELECT count(*) FROM _patina_doubtful").pluck().get()) : 0;
   }
 
   /** Lists the contested rows, oldest first. */
-  doubtful(db: Database): DoubtfulRow[] {
+  doubtful(db: Database): ContestedRow[] {
     const rows = db.prepare("SELECT tbl, key, epoch, owner, other FROM _patina_doubtful ORDER BY seq").all();
-    return (rows as StoredDoubt[]).map(({ other, ...row }) => {
+    return (rows as StoredContestedRow[]).map(({ other, ...row }) => {
       return { kind: "doubtful", ...recordOf(row), other: other ?? undefined };
     });
   }
@@ -89,7 +89,7 @@ export class ConflictLog {
   /** Lists this member's fenced writes, oldest first. */
   fenced(db: Database): FencedWrite[] {
     const sql = "SELECT tbl, key, origin, version, owner, epoch FROM _patina_fenced ORDER BY seq";
-    return (db.prepare(sql).all() as StoredFence[]).map(({ origin, version, ...row }) => {
+    return (db.prepare(sql).all() as StoredFencedWrite[]).map(({ origin, version, ...row }) => {
       return { kind: "fenced", ...recordOf(row), origin, version, isOurs: true };
     });
   }

@@ -3,8 +3,8 @@ import { type Handoff, must, type SqlValue, type Write } from "@patina/base";
 import { afterEach, describe, expect, test } from "vitest";
 import { adoptImage } from "../adopt-image.js";
 import { takeImage } from "../files/image.js";
-import { defaultStoreLimits, type StoreLimits } from "../sqlite/limits.js";
-import type { SqliteStore } from "../replicated-database.js";
+import { defaultDatabaseLimits, type DatabaseLimits } from "../sqlite/limits.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
 import {
   commit,
   put,
@@ -19,7 +19,7 @@ import {
   row,
   pull,
 } from "../testing/owner-steps.js";
-import { dbIdOf, openStore, Scratch, scrubbed } from "../testing/scratch-database.js";
+import { dbIdOf, openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.js";
 
 const SCHEMA = `
 -- @app app
@@ -30,36 +30,36 @@ CREATE TABLE pairs (a INTEGER NOT NULL, b TEXT NOT NULL, worker TEXT NOT NULL DE
 CREATE TABLE free (id TEXT NOT NULL PRIMARY KEY, worker TEXT);
 `;
 const scratch = new Scratch("owner");
-const opened = new Map<SqliteStore, { path: string; index: number }>();
+const opened = new Map<ReplicatedDatabase, { path: string; index: number }>();
 
 /** A store for the worker with that letter. */
-function storeOf(worker: string, path = scratch.newPath(), schemaSql = SCHEMA, db = 0): SqliteStore {
+function storeOf(worker: string, path = scratch.newPath(), schemaSql = SCHEMA, db = 0): ReplicatedDatabase {
   const index = worker.charCodeAt(0);
-  const store = openStore(path, index, schemaSql, { worker, newDbId: () => dbIdOf(index * 100 + db) });
-  opened.set(store, { path, index });
-  return store;
+  const database = openTestDatabase(path, index, schemaSql, { worker, newDbId: () => dbIdOf(index * 100 + db) });
+  opened.set(database, { path, index });
+  return database;
 }
 
-function reopened(store: SqliteStore, schemaSql = SCHEMA): SqliteStore {
-  const { path } = must(opened.get(store), "an open store");
-  const { worker } = store.owners.self;
-  store.close();
-  opened.delete(store);
+function reopened(database: ReplicatedDatabase, schemaSql = SCHEMA): ReplicatedDatabase {
+  const { path } = must(opened.get(database), "an open store");
+  const { worker } = database.owners.self;
+  database.close();
+  opened.delete(database);
   return storeOf(worker, path, schemaSql);
 }
 
 afterEach(() => {
-  for (const store of opened.keys()) store.close();
+  for (const database of opened.keys()) database.close();
   const clean = [...opened.values()].map(({ path }) => scrubbed(path)).join("");
   opened.clear();
   if (clean !== "") throw new Error(`scrub found ${clean}`);
 });
 
-const limited = (conflictsKeptMax: number): StoreLimits => ({ ...defaultStoreLimits, conflictsKeptMax });
+const limited = (conflictsKeptMax: number): DatabaseLimits => ({ ...defaultDatabaseLimits, conflictsKeptMax });
 
-function expectEqual(...stores: SqliteStore[]): void {
+function expectEqual(...stores: ReplicatedDatabase[]): void {
   for (const a of stores) for (const b of stores) if (a !== b) pull(a, b);
-  expect(new Set(stores.map((store) => store.digest())).size).toBe(1);
+  expect(new Set(stores.map((database) => database.digest())).size).toBe(1);
 }
 
 describe("a local write", () => {
@@ -177,7 +177,7 @@ describe("a change of owner", () => {
     expect(c.apply([taken]).conflicts).toEqual([{ ...fenced, isOurs: false }]);
     expect(b.apply([late]).conflicts).toEqual([{ ...fenced, isOurs: false }]);
     expect(a.apply([taken]).conflicts).toEqual([{ ...fenced, isOurs: true }]);
-    for (const store of [a, b, c]) expect(row(store, "m")).toEqual(["b", 1n]);
+    for (const database of [a, b, c]) expect(row(database, "m")).toEqual(["b", 1n]);
     expect(reopened(a).owners.conflicts().fenced).toEqual([{ ...fenced, isOurs: true }]);
     expect(b.owners.conflicts().fenced).toEqual([]);
     expectEqual(b, c);
@@ -206,7 +206,7 @@ describe("a change of owner", () => {
     adoptImage(image, { cluster: "iad", digest: facts.digest, generation: 1 });
     pull(d, storeOf("e", image));
     expect(d.apply([late]).conflicts).toMatchObject([{ kind: "fenced", owner: "b" }]);
-    const [gone] = [...opened.keys()].filter((store) => store.owners.self.worker === "b");
+    const [gone] = [...opened.keys()].filter((database) => database.owners.self.worker === "b");
     drop(must(gone, "b"), "m");
     expect(pull(a, must(gone, "b"))).toMatchObject([{ kind: "fenced", owner: "b", isOurs: true }]);
     expect(row(a, "m")).toBeUndefined();
@@ -303,15 +303,15 @@ describe("two owners of one epoch", () => {
     ]);
     expect(c.apply([first]).conflicts).toEqual([doubt]);
     expect(a.apply([second, first]).conflicts).toEqual([doubt]);
-    for (const store of [a, b, c]) {
-      expect(row(store, "m")).toEqual(["c", 0n]);
-      expect(store.owners.conflicts().doubtful).toEqual([doubt]);
-      expect(store.owners.doubtfulCount()).toBe(1);
+    for (const database of [a, b, c]) {
+      expect(row(database, "m")).toEqual(["c", 0n]);
+      expect(database.owners.conflicts().doubtful).toEqual([doubt]);
+      expect(database.owners.doubtfulCount()).toBe(1);
     }
     // The winner claims the row again, which ends the doubt everywhere.
     expect(epochOf(changeOf(claim(c, "m")))).toBe(2);
     expectEqual(a, b, c);
-    for (const store of [a, b, c]) expect(store.owners.conflicts().doubtful).toEqual([]);
+    for (const database of [a, b, c]) expect(database.owners.conflicts().doubtful).toEqual([]);
   });
 
   test("include a claim at the same time as the old owner's release", () => {
@@ -329,7 +329,7 @@ describe("two owners of one epoch", () => {
 
 describe("records", () => {
   test("are limited: the oldest go first", () => {
-    const [a, b] = [openStore(scratch.newPath(), 1, SCHEMA, { worker: "a", limits: limited(3) }), storeOf("b")];
+    const [a, b] = [openTestDatabase(scratch.newPath(), 1, SCHEMA, { worker: "a", limits: limited(3) }), storeOf("b")];
     for (let i = 0; i < 5; i++) put(a, { id: `m${i}`, worker: "a" });
     for (let i = 0; i < 5; i++) put(b, { id: `m${i}`, worker: "b" });
     pull(a, b);

@@ -14,7 +14,7 @@
  */
 import {
   AppError,
-  type DoubtfulRow,
+  type ContestedRow,
   type FencedWrite,
   type Ownership,
   type OwnershipConflict,
@@ -59,7 +59,7 @@ export class Owners {
   }
 
   /** Returns the rows that two workers have claimed (`doubtful`), and this node's writes that lost to a new owner. */
-  conflicts(): { readonly doubtful: readonly DoubtfulRow[]; readonly fenced: readonly FencedWrite[] } {
+  conflicts(): { readonly doubtful: readonly ContestedRow[]; readonly fenced: readonly FencedWrite[] } {
     return { doubtful: this.conflictLog.doubtful(this.#db), fenced: this.conflictLog.fenced(this.#db) };
   }
 
@@ -71,22 +71,23 @@ export class Owners {
   authorize(db: Database, row: PendingRow): PendingRow {
     const { table } = row.rows;
     if (table.ownerIndex === -1) return withMark(row, this.marks.read(db, table.name, row.keyBytes, row.epoch));
-    if (row.hlc !== undefined) throw ordered(table.name);
-    const isThere = row.before !== undefined;
+    if (row.hlc !== undefined) throw explicitTimestampError(table.name);
+    const exists = row.before !== undefined;
     const tombstone = row.hasTombstone ? row.rows.tombstone(row.keyBytes) : undefined;
     const last = row.before ?? tombstone;
     const mark = last && this.marks.read(db, table.name, row.keyBytes, last.epoch);
-    const owner = isThere ? row.ownerBefore : mark?.owner;
+    const owner = exists ? row.ownerBefore : mark?.owner;
     const claimant = row.isClaim === true ? this.self.worker : owner;
-    const next = row.state === undefined ? claimant : row.rows.ownerOf(row.values);
+    const nextOwner = row.state === undefined ? claimant : row.rows.ownerOf(row.values);
     // Patina itself may delete a row on its owner's behalf, for example when it removes the worker.
-    if (row.asOwner === true && isThere && row.state === undefined) return withMark(row, mark);
-    if (isThere) this.#assertMayWrite(row, owner);
+    if (row.asOwner === true && exists && row.state === undefined) return withMark(row, mark);
+    if (exists) this.#assertMayWrite(row, owner);
     // Only the current owner may assign a row to another worker.
-    const isOwnRow = isThere && owner === this.self.worker;
-    if (next !== undefined && next !== this.self.worker && !isOwnRow) throw notOwner(row, next, "would be");
+    const isOwnRow = exists && owner === this.self.worker;
+    if (nextOwner !== undefined && nextOwner !== this.self.worker && !isOwnRow)
+      throw notOwner(row, nextOwner, "would be");
     if (last === undefined) return row;
-    if (next === owner && row.isClaim !== true) return withMark({ ...row, epoch: last.epoch }, mark);
+    if (nextOwner === owner && row.isClaim !== true) return withMark({ ...row, epoch: last.epoch }, mark);
     const cut = { hlc: last.hlc, origin: this.#origins.originOf(last.origin), version: last.version };
     return withMark({ ...row, epoch: last.epoch + 1, beginsEpoch: true }, { cut, owner: undefined });
   }
@@ -95,26 +96,26 @@ export class Owners {
   noteWritten(db: Database, { rows, keyBytes, epoch, mark, beginsEpoch, state }: PendingRow): void {
     const { name } = rows.table;
     this.marks.put(db, name, keyBytes, epoch, mark ?? NO_MARK);
-    if (beginsEpoch === true || state === undefined) this.conflictLog.endDoubt(db, name, keyBytes);
+    if (beginsEpoch === true || state === undefined) this.conflictLog.clearContested(db, name, keyBytes);
   }
 
   /** Like `noteWritten`, for a replicated row that has replaced the local state. */
   noteMerged(db: Database, row: RowChange, epochBefore: number | undefined): void {
     const { table, key, epoch, cut, owner, state } = row;
     this.marks.put(db, table, key, epoch, { cut, owner });
-    if (epoch !== epochBefore || state === undefined) this.conflictLog.endDoubt(db, table, key);
+    if (epoch !== epochBefore || state === undefined) this.conflictLog.clearContested(db, table, key);
   }
 
   /** Records a conflict between two states of a row, and returns what is new about it for callers to report. */
   record(db: Database, place: RowAddress, conflict: StateConflict): OwnershipConflict[] {
     const { table, key, keyBytes } = place;
-    const { winner, loser, isFenced, isDoubtful } = conflict;
+    const { winner, loser, isFenced, isContested } = conflict;
     const { owner } = winner;
     const { epoch } = winner.stamp;
     const conflicts: OwnershipConflict[] = [];
-    if (isDoubtful) {
+    if (isContested) {
       const found = { kind: "doubtful", table, key, epoch, owner, other: loser.owner } as const;
-      if (this.conflictLog.recordDoubtful(db, keyBytes, found)) conflicts.push(found);
+      if (this.conflictLog.recordContested(db, keyBytes, found)) conflicts.push(found);
     }
     if (isFenced) {
       const { origin, version } = loser.stamp;
@@ -153,7 +154,7 @@ function notOwner({ rows, key }: PendingRow, owner: string, verb: "is" | "would 
   });
 }
 
-function ordered(table: string): AppError {
+function explicitTimestampError(table: string): AppError {
   return new AppError("bad-request", `rows of ${table} have owners, so a write cannot set its own timestamp`, {
     hint: "Leave the timestamp out.",
   });

@@ -20,7 +20,7 @@ function cutAt(hlc: bigint, writer: "a" | "b"): Pick<RowState, "cut"> {
 
 function outcome(local: RowState | undefined, incoming: RowState): string {
   const { incomingWins, conflict } = resolve(local, incoming, self);
-  const found = [conflict?.isFenced === true ? "fenced" : "", conflict?.isDoubtful === true ? "doubtful" : ""];
+  const found = [conflict?.isFenced === true ? "fenced" : "", conflict?.isContested === true ? "doubtful" : ""];
   return [incomingWins ? "incoming" : "local", ...found].filter((it) => it !== "").join(" ");
 }
 

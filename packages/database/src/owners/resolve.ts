@@ -8,13 +8,13 @@
  *   fenced      a write that lost to a new owner who had not seen it
  *   contested   a row that two workers claimed in the same epoch, without knowing of each other
  */
-import { compareStamps, type Cut, type NodeId, originNode, type Stamp } from "@patina/base";
+import { compareStamps, type HandoverStamp, type NodeId, originNode, type Stamp } from "@patina/base";
 
 export interface RowState {
   readonly stamp: Stamp;
   /** The row's owner, or its last owner if the row is deleted. Undefined if it has none. */
   readonly owner: string | undefined;
-  readonly cut: Cut | undefined;
+  readonly cut: HandoverStamp | undefined;
   readonly isDeleted: boolean;
 }
 
@@ -29,7 +29,7 @@ export interface StateConflict {
   readonly winner: RowState;
   readonly loser: RowState;
   readonly isFenced: boolean;
-  readonly isDoubtful: boolean;
+  readonly isContested: boolean;
 }
 
 export interface Resolution {
@@ -41,12 +41,12 @@ export function resolve(local: RowState | undefined, incoming: RowState, self: S
   if (local === undefined) return { incomingWins: true, conflict: undefined };
   const incomingWins = compareStamps(incoming.stamp, local.stamp) > 0;
   const [winner, loser] = incomingWins ? [incoming, local] : [local, incoming];
-  const [isFenced, isDoubtful] = [wasFenced(winner, loser, self), areRivals(winner, loser)];
-  return { incomingWins, conflict: isFenced || isDoubtful ? { winner, loser, isFenced, isDoubtful } : undefined };
+  const [isFenced, isContested] = [wasFenced(winner, loser, self), areCompetingClaims(winner, loser)];
+  return { incomingWins, conflict: isFenced || isContested ? { winner, loser, isFenced, isContested } : undefined };
 }
 
 /** An epoch should have one owner, so two live states with the same epoch and different owners are competing claims. */
-function areRivals(a: RowState, b: RowState): boolean {
+function areCompetingClaims(a: RowState, b: RowState): boolean {
   return a.stamp.epoch === b.stamp.epoch && a.owner !== b.owner && !a.isDeleted && !b.isDeleted;
 }
 

@@ -5,8 +5,8 @@ import { afterAll, expect, test } from "vitest";
 import { adoptImage } from "../adopt-image.js";
 import { takeDelta } from "../files/delta.js";
 import { takeImage } from "../files/image.js";
-import type { SqliteStore } from "../replicated-database.js";
-import { openStore, Scratch } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
 
 const WALL_MS = 1_790_000_000_000;
 const LOOSE = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, n INTEGER);";
@@ -35,15 +35,15 @@ const item: fc.Arbitrary<Item> = fc.record({
 });
 const items = fc.array(item, { minLength: 1, maxLength: 25 });
 
-const rows = (store: SqliteStore): SqlValue[][] => store.read("SELECT id, n FROM t ORDER BY id");
+const rows = (database: ReplicatedDatabase): SqlValue[][] => database.read("SELECT id, n FROM t ORDER BY id");
 
-function put(store: SqliteStore, id: string, n: bigint): Change {
-  const [outcome] = store.commit([{ kind: "rows", rows: [{ table: "t", values: { id, n } }] }], WALL_MS);
+function put(database: ReplicatedDatabase, id: string, n: bigint): Change {
+  const [outcome] = database.commit([{ kind: "rows", rows: [{ table: "t", values: { id, n } }] }], WALL_MS);
   return must(outcome?.ok === true ? outcome.change : undefined, "a change");
 }
 
 /** Each item writes a row of its own. Returns the changes as they arrive, and the rows that a reader can have. */
-function write(writers: readonly SqliteStore[], list: readonly Item[], prefix = "") {
+function write(writers: readonly ReplicatedDatabase[], list: readonly Item[], prefix = "") {
   const changes: Change[] = [];
   const good: SqlValue[][] = [];
   list.forEach(({ writer, n, damage: damaged }, i) => {
@@ -55,12 +55,12 @@ function write(writers: readonly SqliteStore[], list: readonly Item[], prefix = 
   return { changes, good };
 }
 
-function withStores(schemas: readonly string[], use: (stores: readonly SqliteStore[]) => void): void {
-  const stores = schemas.map((schema, i) => openStore(scratch.newPath(), i + 1, schema));
+function withStores(schemas: readonly string[], use: (stores: readonly ReplicatedDatabase[]) => void): void {
+  const stores = schemas.map((schema, i) => openTestDatabase(scratch.newPath(), i + 1, schema));
   try {
     use(stores);
   } finally {
-    for (const store of stores) store.close();
+    for (const database of stores) database.close();
   }
 }
 
@@ -108,7 +108,9 @@ test("a snapshot brings every row that this schema accepts", () => {
 test("a checkpoint of an agent with quarantined changes restores every other row", async () => {
   const property = fc.asyncProperty(items, items, async (before, later) => {
     const path = scratch.newPath();
-    const stores = WITH_READER.map((schema, i) => openStore(i === WRITERS ? path : scratch.newPath(), i + 1, schema));
+    const stores = WITH_READER.map((schema, i) =>
+      openTestDatabase(i === WRITERS ? path : scratch.newPath(), i + 1, schema),
+    );
     const reader = must(stores.at(-1), "the reader");
     try {
       reader.apply(write(stores, before).changes);
@@ -121,11 +123,11 @@ test("a checkpoint of an agent with quarantined changes restores every other row
       if (delta.kind !== "delta") throw new Error(delta.kind);
       const deltas = [{ path: `${image}-delta`, digest: delta.facts.digest }];
       adoptImage(image, { cluster: "iad", digest: base.digest, deltas, generation: 1 });
-      const restored = openStore(image, 9, STRICT);
+      const restored = openTestDatabase(image, 9, STRICT);
       expect([rows(restored), restored.quarantinedCount()]).toEqual([rows(reader), reader.quarantinedCount()]);
       restored.close();
     } finally {
-      for (const store of stores) store.close();
+      for (const database of stores) database.close();
     }
   });
   await fc.assert(property, { numRuns: 12 });

@@ -60,29 +60,29 @@ test(
     for (let kill = 0; kill < KILLS; kill++) {
       const { said } = await killedWriter(path, kill, 2 + rng.below(LINES_MAX));
       all.push(...said);
-      const store = openCrashStore(path, 1, 0);
+      const database = openCrashStore(path, 1, 0);
       try {
-        const ledger = new Set(store.read("SELECT id FROM ledger").map(([id]) => id));
+        const ledger = new Set(database.read("SELECT id FROM ledger").map(([id]) => id));
         const lost = all.filter(
-          ({ name, origin, version }) => !ledger.has(name) || !holds(store.holdings().get(origin), version),
+          ({ name, origin, version }) => !ledger.has(name) || !holds(database.holdings().get(origin), version),
         );
         expect(lost).toEqual([]);
-        expect(tornGroups(store)).toEqual([]);
+        expect(tornGroups(database)).toEqual([]);
         expect(scrubbed(path)).toBe("");
-        expect(store.quarantinedCount()).toBe(0);
-        expect(await onDisk(path)).toBe(heldText(store));
-        const own = store.holdings().get(store.origin);
+        expect(database.quarantinedCount()).toBe(0);
+        expect(await onDisk(path)).toBe(heldText(database));
+        const own = database.holdings().get(database.origin);
         expect(own?.gaps.isEmpty).toBe(true);
         // Each of its own versions has one entry in the ledger, so none is incomplete or issued twice.
-        const others = [...store.holdings()].reduce((sum, [, { head, gaps }]) => sum + head - gaps.size, 0);
+        const others = [...database.holdings()].reduce((sum, [, { head, gaps }]) => sum + head - gaps.size, 0);
         expect(ledger.size).toBe(others);
-        const [outcome] = store.commit([groupWrite(`parent-${kill}`, rng)], CRASH_WALL_MS);
+        const [outcome] = database.commit([groupWrite(`parent-${kill}`, rng)], CRASH_WALL_MS);
         const version = outcome?.ok === true ? (outcome.change?.version ?? 0) : 0;
         expect(version).toBe((own?.head ?? 0) + 1);
         expect(version).toBeGreaterThan(versionsLast);
         versionsLast = version;
       } finally {
-        store.close();
+        database.close();
       }
     }
     expect(all.length).toBeGreaterThan(KILLS * 10);

@@ -7,8 +7,8 @@ import { afterAll, describe, expect, test } from "vitest";
 import { adoptImage } from "../adopt-image.js";
 import { takeDelta } from "../files/delta.js";
 import { takeImage } from "../files/image.js";
-import type { SqliteStore } from "../replicated-database.js";
-import { openStore, Scratch, scrubbed } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
+import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.js";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '');";
 const WALL_MS = 1_790_000_000_000;
@@ -21,12 +21,12 @@ const remove = (id: string): Write => ({
   statements: [{ sql: "DELETE FROM t WHERE id = ?", params: [id] }],
 });
 
-function write(store: SqliteStore, writes: readonly Write[], wallMs = WALL_MS): void {
-  for (const outcome of store.commit(writes, wallMs)) if (!outcome.ok) throw outcome.error;
+function write(database: ReplicatedDatabase, writes: readonly Write[], wallMs = WALL_MS): void {
+  for (const outcome of database.commit(writes, wallMs)) if (!outcome.ok) throw outcome.error;
 }
 
 /** Sends everything that `from` holds and `to` lacks. */
-function catchUp(from: SqliteStore, to: SqliteStore): void {
+function catchUp(from: ReplicatedDatabase, to: ReplicatedDatabase): void {
   for (const [origin, { head }] of from.holdings()) {
     const had = to.holdings().get(origin)?.head ?? 0;
     if (head <= had) continue;
@@ -35,8 +35,8 @@ function catchUp(from: SqliteStore, to: SqliteStore): void {
   }
 }
 
-function taken(store: SqliteStore, path: string, since: Holdings) {
-  store.makeDurable();
+function taken(database: ReplicatedDatabase, path: string, since: Holdings) {
+  database.makeDurable();
   const deltaPath = scratch.newPath();
   const delta = takeDelta(path, since, deltaPath);
   return { deltaPath, delta };
@@ -64,7 +64,7 @@ describe("deltas", () => {
     await fc.assert(
       fc.asyncProperty(history, async (steps) => {
         const paths = [scratch.newPath(), scratch.newPath()] as const;
-        const stores = [openStore(paths[0], 1, SCHEMA), openStore(paths[1], 2, SCHEMA)] as const;
+        const stores = [openTestDatabase(paths[0], 1, SCHEMA), openTestDatabase(paths[1], 2, SCHEMA)] as const;
         write(stores[0], [put("first", "x")]);
         const image = scratch.newPath();
         const base = await takeImage(paths[0], image);
@@ -86,13 +86,13 @@ describe("deltas", () => {
           points.push(stores[0].holdings());
         }
         adoptImage(image, { cluster: "iad", digest: base.digest, deltas: chain, generation: 1 });
-        const restored = openStore(image, 3, SCHEMA);
+        const restored = openTestDatabase(image, 3, SCHEMA);
         expect(restored.digest()).toBe(stores[0].digest());
         expect(holdingsHash(restored.holdings())).toBe(holdingsHash(stores[0].holdings()));
         expect(restored.read("SELECT id, v FROM t ORDER BY id")).toEqual(
           stores[0].read("SELECT id, v FROM t ORDER BY id"),
         );
-        for (const store of [...stores, restored]) store.close();
+        for (const database of [...stores, restored]) database.close();
         expect(scrubbed(image)).toBe("");
       }),
       { numRuns: sized(15, 60) },
@@ -101,66 +101,70 @@ describe("deltas", () => {
 
   test("refuses a delta since a later state, since a state with forgotten deletions, and with too many changes", () => {
     const [path, otherPath] = [scratch.newPath(), scratch.newPath()];
-    const [store, other] = [openStore(path, 1, SCHEMA), openStore(otherPath, 2, SCHEMA)];
+    const [database, other] = [openTestDatabase(path, 1, SCHEMA), openTestDatabase(otherPath, 2, SCHEMA)];
     write(other, [put("theirs", "x")]);
-    expect(taken(store, path, other.holdings()).delta.kind).toBe("behind");
+    expect(taken(database, path, other.holdings()).delta.kind).toBe("behind");
 
-    write(store, [put("a", "1"), put("b", "2")]);
-    const before = store.holdings();
-    write(store, [remove("a")], WALL_MS + 1);
-    expect(taken(store, path, before).delta).toMatchObject({ kind: "delta", changes: 1 });
-    store.deletions.noteStable(new Map([[store.origin, 3]]), store.highWater() + 1n, store.highWater() + 1n);
-    while (store.maintain(100));
-    expect(taken(store, path, before).delta.kind).toBe("collected");
-    expect(taken(store, path, store.holdings()).delta).toMatchObject({ kind: "delta", changes: 0 });
+    write(database, [put("a", "1"), put("b", "2")]);
+    const before = database.holdings();
+    write(database, [remove("a")], WALL_MS + 1);
+    expect(taken(database, path, before).delta).toMatchObject({ kind: "delta", changes: 1 });
+    database.deletions.noteStable(
+      new Map([[database.origin, 3]]),
+      database.highWater() + 1n,
+      database.highWater() + 1n,
+    );
+    while (database.maintain(100));
+    expect(taken(database, path, before).delta.kind).toBe("collected");
+    expect(taken(database, path, database.holdings()).delta).toMatchObject({ kind: "delta", changes: 0 });
 
     write(
-      store,
+      database,
       Array.from({ length: 10 }, (_, i) => put(`k${i}`, "x")),
     );
-    store.makeDurable();
+    database.makeDurable();
     expect(takeDelta(path, before, scratch.newPath(), { changesMax: 9 }).kind).toBe("collected");
-    const since = new Map([[store.origin, { head: 3, gaps: Ranges.empty }]]);
+    const since = new Map([[database.origin, { head: 3, gaps: Ranges.empty }]]);
     expect(takeDelta(path, since, scratch.newPath(), { changesMax: 9 }).kind).toBe("too-long");
-    for (const open of [store, other]) open.close();
+    for (const open of [database, other]) open.close();
   });
 
   test("data dropped since the base is erased in the copy too, and no delta shows a half-erased state", async () => {
     const path = scratch.newPath();
-    const store = openStore(path, 1, SCHEMA);
+    const database = openTestDatabase(path, 1, SCHEMA);
     const narrow = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);";
-    write(store, [put("a", "1"), put("b", "2"), put("c", "3")]);
-    write(store, [{ kind: "rows", rows: [must(store.schemas.plan(narrow, ["t.v"]).write, "a schema")] }]);
+    write(database, [put("a", "1"), put("b", "2"), put("c", "3")]);
+    write(database, [{ kind: "rows", rows: [must(database.schemas.plan(narrow, ["t.v"]).write, "a schema")] }]);
     const image = scratch.newPath();
     const base = await takeImage(path, image);
-    const since = store.holdings();
-    write(store, [{ kind: "rows", rows: [store.schemas.drop(["t.v"])] }]);
-    store.maintain(1);
-    expect(taken(store, path, since).delta.kind).toBe("behind");
-    while (store.maintain(1));
-    const { deltaPath, delta } = taken(store, path, since);
+    const since = database.holdings();
+    write(database, [{ kind: "rows", rows: [database.schemas.drop(["t.v"])] }]);
+    database.maintain(1);
+    expect(taken(database, path, since).delta.kind).toBe("behind");
+    while (database.maintain(1));
+    const { deltaPath, delta } = taken(database, path, since);
     if (delta.kind !== "delta") throw new Error(delta.kind);
     const adopt = { cluster: "iad", digest: base.digest, generation: 1 };
     adoptImage(image, { ...adopt, deltas: [{ path: deltaPath, digest: delta.facts.digest }] });
-    const restored = openStore(image, 3, SCHEMA);
+    const restored = openTestDatabase(image, 3, SCHEMA);
     expect([restored.digest(), restored.read("SELECT * FROM t")]).toEqual([
-      store.digest(),
-      store.read("SELECT * FROM t"),
+      database.digest(),
+      database.read("SELECT * FROM t"),
     ]);
-    for (const each of [store, restored]) each.close();
+    for (const each of [database, restored]) each.close();
   });
 
   test("refuses a damaged delta, whichever byte is wrong", async () => {
     const path = scratch.newPath();
-    const store = openStore(path, 1, SCHEMA);
-    write(store, [put("a", "1")]);
+    const database = openTestDatabase(path, 1, SCHEMA);
+    write(database, [put("a", "1")]);
     const image = scratch.newPath();
     const base = await takeImage(path, image);
-    const since = store.holdings();
-    write(store, [put("b", "some value"), put("a", "other")]);
-    const { deltaPath, delta } = taken(store, path, since);
+    const since = database.holdings();
+    write(database, [put("b", "some value"), put("a", "other")]);
+    const { deltaPath, delta } = taken(database, path, since);
     if (delta.kind !== "delta") throw new Error(delta.kind);
-    store.close();
+    database.close();
     const sound = readFileSync(deltaPath);
     const rng = new Rng(7);
     for (let round = 0; round < 60; round++) {
@@ -180,7 +184,7 @@ describe("deltas", () => {
         expect(thrown).toMatchObject({ code: "checkpoint-damaged" });
         continue;
       }
-      const restored = openStore(copy, 3, SCHEMA);
+      const restored = openTestDatabase(copy, 3, SCHEMA);
       expect(restored.digest()).toBe(delta.facts.digest);
       restored.close();
     }

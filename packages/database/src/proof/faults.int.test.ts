@@ -11,7 +11,7 @@ import { createInterface } from "node:readline";
 import { AppError, type Holdings, Ranges, Rng, type SqlValue } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, describe, expect, test } from "vitest";
-import type { SqliteStore } from "../replicated-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
 import { CRASH_WALL_MS, groupWrite, openCrashStore, tornGroups } from "../testing/crash-workload.js";
 import { Scratch, scrubbed } from "../testing/scratch-database.js";
 
@@ -69,15 +69,15 @@ function expectFatal({ failure, again, remote, isUnchanged }: Line, message: Reg
 
 /** Opens the file on a good disk: acknowledged writes are there, no version is incomplete, and it takes writes. */
 function expectRecovered(path: string, done: readonly string[]): void {
-  const store = openCrashStore(path, 1);
+  const database = openCrashStore(path, 1);
   try {
-    const ledger = new Set(store.read("SELECT id FROM ledger").map(([id]) => id));
+    const ledger = new Set(database.read("SELECT id FROM ledger").map(([id]) => id));
     expect(done.filter((name) => !ledger.has(name))).toEqual([]);
-    expect(tornGroups(store)).toEqual([]);
-    const [outcome] = store.commit([groupWrite("after", new Rng(1))], CRASH_WALL_MS);
+    expect(tornGroups(database)).toEqual([]);
+    const [outcome] = database.commit([groupWrite("after", new Rng(1))], CRASH_WALL_MS);
     expect(outcome?.ok).toBe(true);
   } finally {
-    store.close();
+    database.close();
   }
   expect(scrubbed(path)).toBe("");
 }
@@ -123,9 +123,9 @@ function fill(path: string): void {
 
 test.skipIf(!canMount)("a read-only disk, until it is writable again", () => {
   const [at, path] = [mountSmall("read-only", "3m"), join(scratch.dir, "read-only", "state.db")];
-  const store = openCrashStore(path, 1);
-  store.commit([groupWrite("kept", new Rng(2))], CRASH_WALL_MS);
-  store.close();
+  const database = openCrashStore(path, 1);
+  database.commit([groupWrite("kept", new Rng(2))], CRASH_WALL_MS);
+  database.close();
   expect(spawnSync("mount", ["-o", "remount,ro", at]).status).toBe(0);
   expect(codeOf(() => openCrashStore(path, 1))).toBe("store-failed");
   expect(spawnSync("mount", ["-o", "remount,rw", at]).status).toBe(0);
@@ -194,34 +194,34 @@ describe("a damaged file", () => {
 });
 
 /** The rows that users see, and the holdings. */
-function contentOf(store: SqliteStore): string {
+function contentOf(database: ReplicatedDatabase): string {
   const cell = (value: SqlValue): string =>
     value instanceof Uint8Array ? Buffer.from(value).toString("hex") : String(value);
-  const tables = ["groups", "ledger"].map((table) => store.read(`SELECT * FROM ${table} ORDER BY id`));
+  const tables = ["groups", "ledger"].map((table) => database.read(`SELECT * FROM ${table} ORDER BY id`));
   const held = (holdings: Holdings): string[] =>
     [...holdings].map(([of, { head, gaps }]) => `${of}:${head}!${gaps.toString()}`);
-  return JSON.stringify([tables.map((rows) => rows.map((row) => row.map(cell).join("|"))), held(store.holdings())]);
+  return JSON.stringify([tables.map((rows) => rows.map((row) => row.map(cell).join("|"))), held(database.holdings())]);
 }
 
 /** Opens, reads and writes a damaged file. Every error must be a documented one, and checks must find wrong rows. */
 function verdict(path: string, expected: string): "failed" | "checked" | "harmless" {
   let content: string | undefined;
   let isNoticed = false;
-  let store: SqliteStore | undefined;
+  let database: ReplicatedDatabase | undefined;
   try {
-    store = openCrashStore(path, 1);
-    content = contentOf(store);
+    database = openCrashStore(path, 1);
+    content = contentOf(database);
     isNoticed = content !== expected && !isSound(path); // Before the write, which may replace the damaged row.
-    for (const [origin, { head }] of store.holdings())
-      store.extract(origin, Ranges.of(1, Math.min(head, 1000)), 1 << 20);
-    const [outcome] = store.commit([groupWrite("more", new Rng(5))], CRASH_WALL_MS);
+    for (const [origin, { head }] of database.holdings())
+      database.extract(origin, Ranges.of(1, Math.min(head, 1000)), 1 << 20);
+    const [outcome] = database.commit([groupWrite("more", new Rng(5))], CRASH_WALL_MS);
     if (outcome?.ok === false) throw outcome.error;
   } catch (thrown) {
     const isRead = thrown instanceof Database.SqliteError && content === undefined; // Internal reads throw SQLite's own errors.
     if (!isRead && !(thrown instanceof AppError)) throw thrown;
     return "failed";
   } finally {
-    store?.close();
+    database?.close();
   }
   if (content === expected) return "harmless";
   if (isNoticed) return "checked";

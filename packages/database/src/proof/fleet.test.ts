@@ -32,7 +32,7 @@ test(
           }
           for (const node of fleet.nodes) fleet.deliver(node, fleet.log.toReversed());
           fleet.check(fleet.nodes);
-          expect(new Set(fleet.nodes.map(({ store }) => store.digest())).size).toBe(1);
+          expect(new Set(fleet.nodes.map(({ database }) => database.digest())).size).toBe(1);
         } finally {
           fleet.close();
         }

@@ -8,8 +8,8 @@ import { Database } from "@patina/sqlite";
 import { afterAll, beforeEach, describe, expect, test } from "vitest";
 import { adoptImage } from "../adopt-image.js";
 import { type ImageFacts, takeImage } from "../files/image.js";
-import type { SqliteStore } from "../replicated-database.js";
-import { openStore, Scratch } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '');";
 const MEMBERS = 5;
@@ -23,7 +23,7 @@ afterAll(() => scratch.remove());
 /** A member: its file, and the store on it. */
 interface Member {
   path: string;
-  store: SqliteStore;
+  database: ReplicatedDatabase;
 }
 
 let members: Member[] = [];
@@ -39,10 +39,10 @@ function write(at: number, id: string, v: string): void {
   if (outcome?.ok !== true) throw outcome?.error ?? new Error("no outcome");
 }
 
-function storeOf(at: number): SqliteStore {
+function storeOf(at: number): ReplicatedDatabase {
   const member = members[at];
   if (member === undefined) throw new Error(`no member ${at}`);
-  return member.store;
+  return member.database;
 }
 
 /** Members of one generation exchange changes in random order until all are equal. */
@@ -54,7 +54,7 @@ function gossip(among: readonly number[], rng: Rng): void {
   }
 }
 
-function send(from: SqliteStore, to: SqliteStore): void {
+function send(from: ReplicatedDatabase, to: ReplicatedDatabase): void {
   if (from.cluster.generation !== to.cluster.generation) return; // The greeting is refused.
   for (const [origin, { head }] of from.holdings()) {
     const had = to.holdings().get(origin)?.head ?? 0;
@@ -66,8 +66,11 @@ function send(from: SqliteStore, to: SqliteStore): void {
 
 const all = [0, 1, 2, 3, 4];
 const poisonRows = (): number =>
-  members.reduce((sum, { store }) => sum + Number(store.read("SELECT count(*) FROM t WHERE v = 'poison'")[0]?.[0]), 0);
-const areEqual = (): boolean => new Set(members.map(({ store }) => store.digest())).size === 1;
+  members.reduce(
+    (sum, { database }) => sum + Number(database.read("SELECT count(*) FROM t WHERE v = 'poison'")[0]?.[0]),
+    0,
+  );
+const areEqual = (): boolean => new Set(members.map(({ database }) => database.digest())).size === 1;
 
 /** Replaces a member by a copy of the image, prepared by `adopt`, with a new id by default. */
 function restore(at: number, adopt: (path: string) => void, ids: "old" | "new" = "new"): void {
@@ -77,7 +80,7 @@ function restore(at: number, adopt: (path: string) => void, ids: "old" | "new" =
   copyFileSync(image, path);
   adopt(path);
   const db = ids === "old" ? origin.slice(32) : (databases++).toString(16).padStart(16, "e");
-  members[at] = { path, store: openStore(path, at + 1, SCHEMA, { newDbId: () => db }) };
+  members[at] = { path, database: openTestDatabase(path, at + 1, SCHEMA, { newDbId: () => db }) };
 }
 
 const rewind = (path: string): void => adoptImage(path, { cluster: "iad", digest: facts.digest, generation: 1 });
@@ -92,7 +95,7 @@ function adoptGenerationOnly(at: number): void {
   const db = new Database(path);
   db.prepare("UPDATE _patina_meta SET value = '2' WHERE key = 'generation'").run();
   db.close();
-  members[at] = { path, store: openStore(path, at + 1, SCHEMA) };
+  members[at] = { path, database: openTestDatabase(path, at + 1, SCHEMA) };
 }
 
 beforeEach(async () => {
@@ -100,7 +103,7 @@ beforeEach(async () => {
   wallMs = WALL_MS;
   members = all.map((at) => {
     const path = scratch.newPath();
-    return { path, store: openStore(path, at + 1, SCHEMA) };
+    return { path, database: openTestDatabase(path, at + 1, SCHEMA) };
   });
   for (let i = 0; i < 50; i++) write(i % MEMBERS, `k${i}`, "good");
   gossip(all, rng);
@@ -109,7 +112,7 @@ beforeEach(async () => {
   for (let i = 0; i < POISON; i++) write(i % 2, `k${i}`, "poison");
   gossip(all, rng); // The poison has spread everywhere, also to the straggler before it is cut off.
   return () => {
-    for (const { store } of members) store.close();
+    for (const { database } of members) database.close();
   };
 });
 
@@ -170,12 +173,12 @@ describe("a generation with a fence", () => {
     expect(poisonRows()).toBe(0);
     expect(areEqual()).toBe(true);
     expect(storeOf(STRAGGLER).read("SELECT count(*) FROM t")).toEqual([[54n]]);
-    for (const { store } of members) expect(store.quarantinedCount()).toBe(0);
+    for (const { database } of members) expect(database.quarantinedCount()).toBe(0);
   });
 
   test("refuses a writer that the checkpoint does not know, because of the floor alone", () => {
     const path = scratch.newPath();
-    const late = openStore(path, 9, SCHEMA);
+    const late = openTestDatabase(path, 9, SCHEMA);
     late.commit([put("late", "poison")], WALL_MS + 500);
     wallMs = WALL_MS + 1000;
     for (const at of all) restore(at, opened);

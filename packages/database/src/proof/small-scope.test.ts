@@ -4,9 +4,9 @@ import type { Change } from "@patina/base";
 import { must } from "@patina/base";
 import { sized } from "@patina/base/testing";
 import { afterAll, expect, test } from "vitest";
-import type { SqliteStore } from "../replicated-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
 import { Oracle } from "../testing/oracle.js";
-import { openStore, Scratch, scrubbed } from "../testing/scratch-database.js";
+import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.js";
 import {
   ARRIVALS,
   checkRows,
@@ -31,16 +31,16 @@ const sample = <T>(all: Iterable<T>): T[] => [...all].filter((_, i) => i % STRID
 /** Runs `work` with three stores, and scrubs them at the end. */
 function inWorld(work: (world: SmallWorld) => void): number {
   const paths = REPLICAS.map(() => scratch.newPath());
-  const stores = paths.map((path, i) => openStore(path, i + 1, WORLD_SCHEMA));
-  const reopen = (i: number): SqliteStore => {
+  const stores = paths.map((path, i) => openTestDatabase(path, i + 1, WORLD_SCHEMA));
+  const reopen = (i: number): ReplicatedDatabase => {
     stores[i]?.close();
-    return (stores[i] = openStore(must(paths[i], "a path"), i + 1, WORLD_SCHEMA));
+    return (stores[i] = openTestDatabase(must(paths[i], "a path"), i + 1, WORLD_SCHEMA));
   };
   const world = new SmallWorld(stores, reopen);
   try {
     work(world);
   } finally {
-    for (const store of stores) store.close();
+    for (const database of stores) database.close();
   }
   for (const path of paths) expect(scrubbed(path)).toBe("");
   return world.cases;
@@ -79,7 +79,7 @@ test(
   () => {
     let cases = 0;
     const template = scratch.newPath();
-    openStore(template, 9, WORLD_SCHEMA).close();
+    openTestDatabase(template, 9, WORLD_SCHEMA).close();
     for (const [i, scenario] of ARRIVALS.entries()) {
       const changes = makeArrivals(scenario);
       const whole = arrive(template, changes, undefined);
@@ -105,15 +105,15 @@ function duplicates(history: History): History[] {
 
 /** The scenario's changes. Each writer has received all earlier ones. */
 function makeArrivals({ makers, writes }: Scenario): Change[] {
-  const stores = REPLICAS.map((i) => openStore(scratch.newPath(), i + 1, WORLD_SCHEMA));
+  const stores = REPLICAS.map((i) => openTestDatabase(scratch.newPath(), i + 1, WORLD_SCHEMA));
   const wallMs = 1_790_000_000_000;
   const changes = writes.flatMap((write, i) => {
     const [outcome] = stores[makers[i] ?? 0]?.commit([write("", BigInt(wallMs) << 16n)], wallMs) ?? [];
     const change = outcome?.ok === true ? outcome.change : undefined;
-    for (const store of i % 2 === 0 ? stores : []) if (change !== undefined) store.apply([change]);
+    for (const database of i % 2 === 0 ? stores : []) if (change !== undefined) database.apply([change]);
     return change === undefined ? [] : [change];
   });
-  for (const store of stores) store.close();
+  for (const database of stores) database.close();
   expect(changes.length).toBe(4);
   return changes;
 }
@@ -126,32 +126,32 @@ function arrive(
 ): string {
   let path = scratch.newPath();
   copyFileSync(template, path);
-  const open = (): SqliteStore => openStore(path, 9, WORLD_SCHEMA, { walAutocheckpointPages: 0 });
-  let store = open();
+  const open = (): ReplicatedDatabase => openTestDatabase(path, 9, WORLD_SCHEMA, { walAutocheckpointPages: 0 });
+  let database = open();
   const synced = walBytes(path);
   let oracle = new Oracle();
   const receive = (change: Change): void => {
-    store.apply([change]);
+    database.apply([change]);
     oracle.apply(change);
-    checkRows(store, oracle, "");
+    checkRows(database, oracle, "");
   };
   try {
     arrivals.forEach((change, i) => {
       receive(change);
       if (crash?.after !== i) return;
       const after = crashed(path, crash.kept === 0 ? synced : undefined);
-      store.close();
+      database.close();
       rmSync(path);
       path = after;
-      store = open();
+      database = open();
       if (crash.kept === 0) oracle = new Oracle(); // Remote changes are not synced, so all are lost together with their holdings.
-      checkRows(store, oracle, "");
-      if (crash.kept === 0) expect(store.holdings().size).toBe(0);
+      checkRows(database, oracle, "");
+      if (crash.kept === 0) expect(database.holdings().size).toBe(0);
     });
     for (const change of arrivals) if (!oracle.holds(change.origin, change.version)) receive(change);
-    return store.digest();
+    return database.digest();
   } finally {
-    store.close();
+    database.close();
     rmSync(path);
   }
 }

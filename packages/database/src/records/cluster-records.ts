@@ -121,7 +121,7 @@ const ofOrders = (form: string) => ({
   key: new KeyForm("kind", form),
   restore: "present" as const,
 });
-const alone = (table: string, column: string) => ({ table, key: new KeyForm(column, "<any...>") });
+const inOwnTable = (table: string, column: string) => ({ table, key: new KeyForm(column, "<any...>") });
 
 /**
  * The records in the members table, whose details are in the column `db`. Earlier releases treat a kind that they do
@@ -179,15 +179,19 @@ export const ORDER_RECORDS = {
 
 /** The kinds of records that each have a table of their own. */
 export const OTHER_RECORDS = {
-  schema: { ...alone(RECORD_TABLES.schemas, "version"), lifetime: "for ever", restore: "as-checkpointed" },
+  schema: { ...inOwnTable(RECORD_TABLES.schemas, "version"), lifetime: "for ever", restore: "as-checkpointed" },
   checkpoint: {
-    ...alone(RECORD_TABLES.checkpoints, "level"),
+    ...inOwnTable(RECORD_TABLES.checkpoints, "level"),
     lifetime: "the latest of each level",
     restore: "in-same-store",
   },
-  move: { ...alone(RECORD_TABLES.moves, "id"), lifetime: "until the move has expired", restore: "as-checkpointed" },
+  move: {
+    ...inOwnTable(RECORD_TABLES.moves, "id"),
+    lifetime: "until the move has expired",
+    restore: "as-checkpointed",
+  },
   lease: {
-    ...alone(RECORD_TABLES.registrars, "source"),
+    ...inOwnTable(RECORD_TABLES.registrars, "source"),
     lifetime: "until its registrar leaves, or its scheduler releases it",
     restore: "as-checkpointed",
   },

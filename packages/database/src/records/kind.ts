@@ -6,7 +6,7 @@
 import { assert } from "@patina/base";
 
 /** What a restore or a rollback does with a record. */
-export type Fate =
+export type RestorePolicy =
   /** The record is restored from the checkpoint, like user data. */
   | "as-checkpointed"
   /** Like `as-checkpointed`, but the record is deleted if the data is copied to another object store. */
@@ -35,7 +35,7 @@ export interface RecordKind<T = unknown> {
   readonly details?: Details<T>;
   /** Describes how long the record is kept. This is documentation only. */
   readonly lifetime: string;
-  readonly restore: Fate;
+  readonly restore: RestorePolicy;
 }
 
 /**

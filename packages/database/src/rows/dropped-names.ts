@@ -31,13 +31,13 @@ export class DroppedNames {
   }
 
   /** Whether a row with this timestamp was written before its table was dropped. */
-  hasRow(table: string, hlc: Hlc): boolean {
+  isRowDropped(table: string, hlc: Hlc): boolean {
     const drop = this.#tables.get(table);
     return drop !== undefined && hlc < drop.before;
   }
 
   /** Whether a value with this timestamp was written before its column was dropped, and must be erased. */
-  hasValue(table: string, column: string, hlc: Hlc): boolean {
+  isValueDropped(table: string, column: string, hlc: Hlc): boolean {
     const drop = this.#columns.get(table)?.get(column);
     return drop !== undefined && hlc < drop.before;
   }
@@ -82,7 +82,7 @@ export class DroppedNames {
       values[i] = defaultValue;
     });
     const all = [...decoded.unknownColumns, ...past].sort((a, b) => (a[0] < b[0] ? -1 : 1));
-    const unknownColumns = all.filter(([name]) => !this.hasValue(table, name, hlc));
+    const unknownColumns = all.filter(([name]) => !this.isValueDropped(table, name, hlc));
     return { decoded: { values, unknownColumns }, state: encodeState(shape, values, unknownColumns) };
   }
 }

@@ -6,13 +6,13 @@
  * A mark is valid for one epoch, that is, until the row next changes its owner. It is not part of the row's hash,
  * because the same state of a row always has the same mark.
  */
-import type { Cut, Hlc } from "@patina/base";
+import type { HandoverStamp, Hlc } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 
 export interface OwnershipMark {
   /** The hand-over timestamp: that of the last state which the current owner had seen when it took the row. */
-  readonly cut: Cut | undefined;
+  readonly cut: HandoverStamp | undefined;
   /** Set for tombstones only, since a live row has an owner column. */
   readonly owner: string | undefined;
 }

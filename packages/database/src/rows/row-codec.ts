@@ -13,7 +13,7 @@
 import {
   ByteReader,
   ByteWriter,
-  type Cut,
+  type HandoverStamp,
   type Hlc,
   MalformedError,
   must,
@@ -42,7 +42,7 @@ export interface RowChange {
   /** For a deletion: the last owner. */
   readonly owner?: string | undefined;
   /** If the row has changed its owner, the timestamp of the state that the latest change of owner replaced. */
-  readonly cut?: Cut | undefined;
+  readonly cut?: HandoverStamp | undefined;
 }
 
 const TOMBSTONE = 1;
@@ -208,7 +208,7 @@ function readRow(reader: ByteReader, changeHlc: Hlc, bytesMax: number): RowChang
   return { table, key, epoch, hlc, state, app, owner, cut };
 }
 
-function readCut(reader: ByteReader): Cut {
+function readCut(reader: ByteReader): HandoverStamp {
   const hlc = readHlc(reader);
   const origin = reader.hex(ORIGIN_ID_LENGTH);
   const version = reader.varint();

@@ -115,8 +115,8 @@ export class TableRows {
 
   /** Whether this version wrote the row, or undefined if there is no row with a timestamp. Much faster than `read`. */
   isWrittenBy(key: readonly SqlValue[], origin: number, version: number): boolean | undefined {
-    const isIt = this.#readWriter.on(this.#db).get(origin, version, ...key) as number | undefined;
-    return isIt === undefined ? undefined : isIt === 1;
+    const matches = this.#readWriter.on(this.#db).get(origin, version, ...key) as number | undefined;
+    return matches === undefined ? undefined : matches === 1;
   }
 
   /** Reads the row from the side table, where it is kept if it does not fit this table's definition. */

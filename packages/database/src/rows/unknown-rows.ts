@@ -20,7 +20,7 @@ interface PageOptions {
 }
 
 /** SQLite's greatest integer. */
-const LAST = (1n << 63n) - 1n;
+const INTEGER_MAX = (1n << 63n) - 1n;
 
 interface KeyedRow {
   readonly key: Uint8Array;
@@ -75,7 +75,7 @@ export class UnknownRows {
     if (!this.#tables.has(table)) return [];
     const rows = PAGE.on(db)
       .safeIntegers(true)
-      .all(table, after ?? Buffer.alloc(0), before ?? LAST, rowsMax) as Stored[];
+      .all(table, after ?? Buffer.alloc(0), before ?? INTEGER_MAX, rowsMax) as Stored[];
     return rows.map((row) => ({ key: row.key, row: unknownRow(row) }));
   }
 

@@ -40,13 +40,13 @@ export class CheapWrites {
 
   /** Whether the whole transaction may begin in this thread. */
   includes(statements: readonly Statement[]): boolean {
-    const judged = new Set<string>();
+    const analysed = new Set<string>();
     let [chars, bytes] = [0, 0];
     for (const statement of statements) {
       const { sql } = statement;
-      if (!judged.has(sql)) chars += sql.length;
+      if (!analysed.has(sql)) chars += sql.length;
       if (sql.length > STATEMENT_CHARS_MAX || chars > TRANSACTION_CHARS_MAX) return false;
-      if (this.#copiesByText(sql) !== Infinity) judged.add(sql);
+      if (this.#copiesByText(sql) !== Infinity) analysed.add(sql);
       if ((bytes += this.copiesOf(statement) * sizeOf(statement)) > COPIED_BYTES_MAX) return false;
     }
     return true;
@@ -58,7 +58,7 @@ export class CheapWrites {
   copiesOf(statement: Statement): number {
     const copies = this.#copiesByText(statement.sql);
     // A search such as `LIKE ?` is cheap if its pattern is short, so try again with the actual parameters.
-    return copies === Infinity ? this.#judge(statement.sql, (tokens) => textsOf(tokens, statement)) : copies;
+    return copies === Infinity ? this.#analyse(statement.sql, (tokens) => textsOf(tokens, statement)) : copies;
   }
 
   #copiesByText(sql: string): number {
@@ -68,12 +68,12 @@ export class CheapWrites {
       this.#copies.clear();
       this.#rememberedChars = sql.length;
     }
-    const copies = this.#judge(sql, () => literalText);
+    const copies = this.#analyse(sql, () => literalText);
     this.#copies.set(sql, copies);
     return copies;
   }
 
-  #judge(sql: string, textsIn: (tokens: Tokens) => TextOf): number {
+  #analyse(sql: string, textsIn: (tokens: Tokens) => TextOf): number {
     try {
       const tokens = tokenize(sql);
       while (tokens.at(-1)?.text === ";") tokens.pop();

@@ -19,7 +19,7 @@ const DEPTH_MAX = 32;
 /** Limits search patterns, because a search takes time proportional to the text's length times the pattern's. */
 const PATTERN_CHARS_MAX = 256;
 /** The result of a function that escapes or encodes is about this many times as long as its arguments. */
-const ESCAPED = 4;
+const ESCAPING_GROWTH = 4;
 
 const setOf = (names: string): ReadonlySet<string> => new Set(names.split(/\s+/));
 
@@ -82,7 +82,7 @@ function isShort(text: string | undefined): boolean {
 function growthOfCall(tokens: Tokens, open: number, textOf: TextOf): number {
   const name = foldName(nameOf(tokens[open - 1]) ?? "");
   if (name === "" || KEYWORDS.has(name) || PLAIN.has(name)) return 1;
-  if (ESCAPING.has(name)) return ESCAPED;
+  if (ESCAPING.has(name)) return ESCAPING_GROWTH;
   const items = itemsOf(inside(tokens, open));
   const [first, ...others] = items.map((item) => (item.length === 1 ? textOf(item[0]) : undefined));
   if (name === "json_extract" || name === "concat_ws") return Math.max(1, others.length);
@@ -94,7 +94,7 @@ function growthOfCall(tokens: Tokens, open: number, textOf: TextOf): number {
     return isSmallConstant ? 1 : Infinity;
   }
   // A format with a large or variable width, such as %1000000d, can produce a result of any length.
-  if (name === "printf" || name === "format") return /\*|\d{3}/.test(first ?? "*") ? Infinity : ESCAPED;
+  if (name === "printf" || name === "format") return /\*|\d{3}/.test(first ?? "*") ? Infinity : ESCAPING_GROWTH;
   if (!SEARCHING.has(name) || !others.every(isShort)) return Infinity;
   return name === "replace" ? Math.max(1, others[1]?.length ?? 1) : 1;
 }

@@ -15,12 +15,12 @@ export function isReserved(name: string): boolean {
 
 /** Throws `sql-not-allowed` if a statement mentions a reserved name anywhere, whether quoted or not. */
 export function refuseReserved(tokens: readonly Token[]): void {
-  const places = new Places();
+  const positions = new ValuePositions();
   tokens.forEach((token, at) => {
-    places.pass(token, tokens[at - 1]);
+    positions.advance(token, tokens[at - 1]);
     const named = token.kind === "word" ? token.text : token.value;
     if (token.kind === "punctuation" || token.kind === "blob" || !isReserved(named)) return;
-    if (token.kind === "string" && places.isValue(tokens[at - 1], tokens[at + 1])) return;
+    if (token.kind === "string" && positions.isValue(tokens[at - 1], tokens[at + 1])) return;
     throw new AppError("sql-not-allowed", `${named} belongs to the engine and cannot be written`, {
       hint: `Names that begin with ${RESERVED_PREFIX} or sqlite_ are reserved; write your own tables only. Pass such text as a parameter.`,
     });
@@ -31,13 +31,13 @@ export function refuseReserved(tokens: readonly Token[]): void {
  * Tells string values from strings that may be names. SQLite accepts a string in place of a name, as in `INSERT INTO
  * 'sqlite_master'`. A string is certainly a value if it follows an equals sign, or is a whole item in a VALUES row.
  */
-class Places {
+class ValuePositions {
   /** For each open parenthesis, whether it holds a row of VALUES. */
   readonly #open: boolean[] = [];
   /** The last closed parenthesis held a row of VALUES, and at most a comma has followed. */
   #isAfterRow = false;
 
-  pass(token: Token, before: Token | undefined): void {
+  advance(token: Token, before: Token | undefined): void {
     if (token.text === "(") {
       this.#open.push(isWord(before, "VALUES") || (this.#isAfterRow && before?.text === ","));
       this.#isAfterRow = false;

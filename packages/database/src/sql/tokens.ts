@@ -3,7 +3,7 @@
  * statement's verb, target table and clauses, without being misled by the contents of strings or comments. This is not
  * a parser: SQLite still compiles and validates every statement.
  */
-import { AppError, placeOf } from "@patina/base";
+import { AppError, textPositionOf } from "@patina/base";
 
 export type TokenKind = "word" | "quoted" | "string" | "number" | "blob" | "parameter" | "punctuation";
 
@@ -36,7 +36,7 @@ export function* eachToken(sql: string): Generator<Token, void> {
   if (sql.includes("\0")) {
     throw new AppError("sql-error", "the SQL has a NUL character", {
       hint: "Remove it.",
-      details: placeOf(sql, sql.indexOf("\0")),
+      details: textPositionOf(sql, sql.indexOf("\0")),
     });
   }
   let at = 0;
@@ -130,7 +130,7 @@ function quotedEnd(sql: string, start: number): number {
   }
   throw new AppError("sql-error", `unclosed ${sql.charAt(start)} in the SQL text`, {
     hint: "Close the quote.",
-    details: placeOf(sql, start),
+    details: textPositionOf(sql, start),
   });
 }
 

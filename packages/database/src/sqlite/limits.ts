@@ -2,7 +2,7 @@
  * The size limits of an agent's database, and their defaults. They bound the memory, the disk space and the time that
  * writes can use. A write that exceeds a limit is rejected with a specific error, before anything is committed.
  */
-export interface StoreLimits {
+export interface DatabaseLimits {
   /** Rows per transaction. Larger loads must be split, because peers apply a version in one go and must not stall. */
   readonly transactionRowsMax: number;
   /** How often a transaction's SQL may touch rows. Each time takes memory until the transaction ends. */
@@ -38,7 +38,7 @@ export interface StoreLimits {
   readonly conflictsKeptMax: number;
 }
 
-export const defaultStoreLimits: StoreLimits = {
+export const defaultDatabaseLimits: DatabaseLimits = {
   transactionRowsMax: 10_000,
   touchesMax: 50_000,
   transactionBytesMax: 4 << 20,

@@ -6,7 +6,7 @@
 import { chmodSync, statSync } from "node:fs";
 import { AppError, messageOf } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import type { StoreLimits } from "./limits.js";
+import type { DatabaseLimits } from "./limits.js";
 
 /**
  * The page size of a new file. An existing file keeps its page size, and every release can read any size. Even the
@@ -17,11 +17,11 @@ const PAGE_BYTES = 2048;
 const CACHE_KIB = 64 << 10;
 
 /** Throws `store-failed` if the file cannot be opened or is not SQLite's. */
-function openDatabase(path: string, { pagesMax }: StoreLimits, walAutocheckpointPages: number): Database {
+function openDatabase(path: string, { pagesMax }: DatabaseLimits, walAutocheckpointPages: number): Database {
   let db: Database | undefined;
   try {
     db = new Database(path);
-    closeToOthers(path);
+    restrictFileModes(path);
     db.pragma(`page_size = ${PAGE_BYTES}`);
     db.pragma("journal_mode = WAL");
     db.pragma(`wal_autocheckpoint = ${walAutocheckpointPages}`);
@@ -42,7 +42,7 @@ function openDatabase(path: string, { pagesMax }: StoreLimits, walAutocheckpoint
  * Removes other users' access, because earlier releases created world-readable files. A write-ahead log that SQLite
  * creates later inherits the database's mode.
  */
-function closeToOthers(path: string): void {
+function restrictFileModes(path: string): void {
   for (const file of [path, `${path}-wal`, `${path}-shm`]) {
     const stats = statSync(file, { throwIfNoEntry: false });
     const isOpen = stats !== undefined && (stats.mode & 0o007) !== 0;
@@ -61,7 +61,7 @@ export function cannotOpen(path: string, cause: unknown): AppError {
 /** Opens two connections to the file, or none. */
 export function openBoth(
   path: string,
-  limits: StoreLimits,
+  limits: DatabaseLimits,
   walAutocheckpointPages: number,
 ): [sql: Database, plain: Database] {
   const sql = openDatabase(path, limits, walAutocheckpointPages);

@@ -2,7 +2,7 @@
 import { type Change, must, type SqlValue, type WriteOutcome } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
-import { openStore, Scratch, scrubbed } from "../testing/scratch-database.js";
+import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.js";
 
 const WALL = 1_790_000_000_000;
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT);";
@@ -19,8 +19,8 @@ test("refuses writes and changes as busy while there is no memory, keeps none of
   const use = (): void => {
     if (isOut) throw new Database.SqliteError("out of memory", "SQLITE_NOMEM");
   };
-  const writer = openStore(must(paths[0], "a path"), 1, SCHEMA);
-  const reader = openStore(must(paths[1], "a path"), 2, SCHEMA, { onRow: use });
+  const writer = openTestDatabase(must(paths[0], "a path"), 1, SCHEMA);
+  const reader = openTestDatabase(must(paths[1], "a path"), 2, SCHEMA, { onRow: use });
   const row = (id: string): Record<string, SqlValue> => ({
     id,
     get a() {
@@ -45,6 +45,6 @@ test("refuses writes and changes as busy while there is no memory, keeps none of
   reader.apply([first, ...more]);
   expect(reader.read("SELECT id FROM t ORDER BY id")).toEqual([["first"], ["large"], ["small"]]);
   expect(reader.digest()).toBe(writer.digest());
-  for (const store of [writer, reader]) store.close();
+  for (const database of [writer, reader]) database.close();
   expect(paths.map(scrubbed)).toEqual(["", ""]);
 });

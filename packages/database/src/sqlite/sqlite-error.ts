@@ -9,7 +9,7 @@ import { RESERVED_PREFIX } from "../sql/reserved.js";
 
 const FATAL = /^SQLITE_(FULL|IOERR|CORRUPT|NOTADB|READONLY|CANTOPEN|NOMEM)/;
 const NO_MEMORY = /^SQLITE_(NOMEM|IOERR_NOMEM)/;
-const OF_DISK = /^SQLITE_(FULL|IOERR|READONLY|CANTOPEN)/;
+const DISK_ERROR = /^SQLITE_(FULL|IOERR|READONLY|CANTOPEN)/;
 
 /**
  * How the disk has failed:
@@ -21,7 +21,7 @@ export type DiskTrouble = "full" | "doubtful";
 
 /** Classifies a disk failure. Returns undefined for errors that fixing the disk would not cure, such as corruption. */
 export function troubleOf({ cause }: AppError): DiskTrouble | undefined {
-  if (!(cause instanceof Database.SqliteError) || !OF_DISK.test(cause.code)) return undefined;
+  if (!(cause instanceof Database.SqliteError) || !DISK_ERROR.test(cause.code)) return undefined;
   return cause.code === "SQLITE_FULL" ? "full" : "doubtful";
 }
 

@@ -3,10 +3,10 @@
  * because each of these takes many times the memory of the text itself.
  */
 import { AppError } from "@patina/base";
-import { defaultStoreLimits } from "./limits.js";
+import { defaultDatabaseLimits } from "./limits.js";
 
 /** Throws `bad-request` if the text is longer than `bytesMax` bytes. */
-export function assertShortSql(sql: string, bytesMax = defaultStoreLimits.sqlBytesMax): void {
+export function assertShortSql(sql: string, bytesMax = defaultDatabaseLimits.sqlBytesMax): void {
   const bytes = Buffer.byteLength(sql);
   if (bytes <= bytesMax) return;
   const message = `the SQL text has ${bytes} bytes; at most ${bytesMax} are allowed`;

@@ -51,7 +51,7 @@ test("undoes only the failed part: the work runs again with a savepoint for each
         return "ok";
       });
     } catch (thrown) {
-      if (transactions.isOverWith(thrown)) throw thrown;
+      if (transactions.isAbortedBy(thrown)) throw thrown;
       return "refused";
     }
   };

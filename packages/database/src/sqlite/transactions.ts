@@ -57,7 +57,7 @@ export class Transactions {
   }
 
   /** Whether this error ends the whole transaction, not just the part that threw it. */
-  isOverWith(thrown: unknown): boolean {
+  isAbortedBy(thrown: unknown): boolean {
     return isFatal(thrown) || thrown instanceof PartFailed || !this.#db.inTransaction;
   }
 
@@ -71,9 +71,9 @@ export class Transactions {
       const changesBefore = this.#sync.isDurable === isDurable ? undefined : totalChanges(this.#db);
       const result = work(this.#db);
       for (const mirror of this.#mirrors) mirror.flush(this.#db);
-      const hasTurned = changesBefore !== undefined && totalChanges(this.#db) > changesBefore;
+      const changesDurability = changesBefore !== undefined && totalChanges(this.#db) > changesBefore;
       this.#commit.run();
-      if (hasTurned) this.#sync.isDurable = isDurable;
+      if (changesDurability) this.#sync.isDurable = isDurable;
       return result;
     } catch (thrown) {
       if (this.#db.inTransaction) this.#db.exec("ROLLBACK");
@@ -130,7 +130,7 @@ export class Transactions {
     try {
       return work(this.#db);
     } catch (cause) {
-      throw this.isOverWith(cause) ? cause : new PartFailed("a part of a transaction failed", { cause });
+      throw this.isAbortedBy(cause) ? cause : new PartFailed("a part of a transaction failed", { cause });
     }
   }
 

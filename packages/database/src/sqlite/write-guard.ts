@@ -11,13 +11,13 @@ import { type DiskTrouble, transactionError, troubleOf } from "./sqlite-error.js
  * While the write-ahead log is far below its limit, its size is checked only once per this many writes. A check costs a
  * tenth of the time of a small replicated change.
  */
-const WRITES_PER_LOOK = 16;
+const WRITES_PER_CHECK = 16;
 
 export class WriteGuard {
   readonly #walPath: string;
   readonly #walBytesMax: number;
   #failure: { readonly error: AppError; readonly trouble: DiskTrouble | undefined } | undefined;
-  #writesToLook = 0;
+  #writesUntilCheck = 0;
 
   constructor(path: string, walBytesMax: number) {
     this.#walPath = `${path}-wal`;
@@ -69,17 +69,17 @@ export class WriteGuard {
     } catch (thrown) {
       const error = transactionError(thrown);
       // The first failure is kept, except that a full disk can be superseded by a more serious failure.
-      const isNews = this.#failure === undefined || this.trouble === "full";
-      if (error.code === "store-failed" && isNews) this.#failure = { error, trouble: troubleOf(error) };
+      const shouldRecord = this.#failure === undefined || this.trouble === "full";
+      if (error.code === "store-failed" && shouldRecord) this.#failure = { error, trouble: troubleOf(error) };
       throw error;
     }
   }
 
   /** A read transaction that stays open prevents SQLite from resetting the log, which would then fill the disk. */
   #checkWal(): void {
-    if (this.#writesToLook-- > 0) return;
+    if (this.#writesUntilCheck-- > 0) return;
     const bytes = statSync(this.#walPath, { throwIfNoEntry: false })?.size ?? 0;
-    this.#writesToLook = bytes <= this.#walBytesMax / 4 ? WRITES_PER_LOOK - 1 : 0;
+    this.#writesUntilCheck = bytes <= this.#walBytesMax / 4 ? WRITES_PER_CHECK - 1 : 0;
     if (bytes <= this.#walBytesMax) return;
     const message = `the write-ahead log has ${bytes} bytes; at most ${this.#walBytesMax} are allowed`;
     throw new AppError("store-busy", message, {

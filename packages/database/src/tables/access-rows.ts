@@ -15,21 +15,24 @@ interface Reader {
 
 /** Returns a record's details, or undefined if the record is missing or malformed. */
 export function readRecord<T>(
-  store: Reader,
+  database: Reader,
   { table, key, details }: AccessKind<T>,
   ...parts: readonly string[]
 ): T | undefined {
-  const [row] = store.read(`SELECT hash FROM ${rowsTable(table)} WHERE id = ?`, [key.of(...parts)]);
+  const [row] = database.read(`SELECT hash FROM ${rowsTable(table)} WHERE id = ?`, [key.of(...parts)]);
   return row && details.decode(String(row[0]));
 }
 
 /** Lists the records whose keys begin with the parts `first`. `details` is undefined for a malformed record. */
 export function readRecords<T>(
-  store: Reader,
+  database: Reader,
   { table, key, details }: AccessKind<T>,
   ...first: readonly string[]
 ): { readonly parts: readonly string[]; readonly details: T | undefined }[] {
-  const rows = store.read(`SELECT id, hash FROM ${rowsTable(table)} WHERE id > ? AND id < ?`, key.boundsOf(...first));
+  const rows = database.read(
+    `SELECT id, hash FROM ${rowsTable(table)} WHERE id > ? AND id < ?`,
+    key.boundsOf(...first),
+  );
   return rows.flatMap(([id, text]) => {
     const parts = key.partsIn(String(id));
     return parts === undefined ? [] : { parts, details: details.decode(String(text)) };
@@ -37,8 +40,8 @@ export function readRecords<T>(
 }
 
 /** Returns all valid records of a kind whose key has a single part, keyed by that part. */
-export function recordsById<T>(store: Reader, kind: AccessKind<T>): Map<string, T> {
-  const all = readRecords(store, kind);
+export function recordsById<T>(database: Reader, kind: AccessKind<T>): Map<string, T> {
+  const all = readRecords(database, kind);
   return new Map(
     all.flatMap(({ parts: [id = ""], details }) => (details === undefined ? [] : [[id, details] as const])),
   );

@@ -2,8 +2,8 @@
 import { afterAll, beforeEach, expect, test } from "vitest";
 import type { RowWrite } from "@patina/base";
 import { EVENT_TEXT_CHARS_MAX } from "../records/cluster-records.js";
-import type { SqliteStore } from "../replicated-database.js";
-import { openStore, Scratch } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
 import {
   EVENT_ROWS,
   eventEndRow,
@@ -21,29 +21,29 @@ const ALL = { sinceMs: 0, action: undefined, limit: 2 * EVENTS_MAX };
 const scratch = new Scratch("events");
 afterAll(() => scratch.remove());
 
-let store: SqliteStore;
-beforeEach(() => (store = openStore(scratch.newPath(), 1, "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);")));
+let database: ReplicatedDatabase;
+beforeEach(() => (database = openTestDatabase(scratch.newPath(), 1, "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);")));
 
-const read: Parameters<typeof readEvents>[0] = (sql, params) => store.read(sql, params);
+const read: Parameters<typeof readEvents>[0] = (sql, params) => database.read(sql, params);
 const write = (rows: readonly RowWrite[]): void =>
-  expect(store.commit([{ kind: "rows", rows }], NOW)[0]?.ok).toBe(true);
+  expect(database.commit([{ kind: "rows", rows }], NOW)[0]?.ok).toBe(true);
 const finished = (n: number, by: string, action: string): RowWrite[] => [
   eventStartRow({ key: `k${n}`, atMs: NOW + n, action, subject: "s", by }),
   eventEndRow(`k${n}`, { outcome: "done", atMs: NOW + n }),
 ];
 
 test("events change neither the data's digest nor the members", () => {
-  const before = [store.digest(), store.members.roster(), store.members.evicted()];
+  const before = [database.digest(), database.members.roster(), database.members.evicted()];
   write(finished(1, "ann", "drain"));
-  expect([store.digest(), store.members.roster(), store.members.evicted()]).toEqual(before);
+  expect([database.digest(), database.members.roster(), database.members.evicted()]).toEqual(before);
   expect(readEvents(read, ALL)).toMatchObject([{ by: "ann", end: { outcome: "done" } }]);
 });
 
 test("an outage is no event and no member, and goes through a restore with the events", () => {
   const outage = { key: "k", names: ["a"], away: [], isStopped: false, times: 1, firstMs: 1, downMs: 1, lastMs: 2 };
-  const before = [store.digest(), store.members.roster(), store.members.evicted()];
+  const before = [database.digest(), database.members.roster(), database.members.evicted()];
   write([outageRow("worker", outage), eventRow("event/outage/worker/bad", '{"names":7}')]);
-  expect([store.digest(), store.members.roster(), store.members.evicted()]).toEqual(before);
+  expect([database.digest(), database.members.roster(), database.members.evicted()]).toEqual(before);
   expect([readEvents(read, ALL), readOutages(read, "worker"), readOutages(read, "region")]).toEqual([[], [outage], []]);
   expect(read(EVENT_ROWS)).toHaveLength(2);
 });

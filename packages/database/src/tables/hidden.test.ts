@@ -1,33 +1,36 @@
 /** Hidden tables and columns keep their data and restrict no write. Which names a schema may use, hide and drop. */
 import { AppError, type Change, must, Ranges, type SqlValue } from "@patina/base";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
-import type { SqliteStore } from "../replicated-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
 import { decodeBody } from "../rows/row-codec.js";
-import { openStore, ScratchNodes } from "../testing/scratch-database.js";
+import { openTestDatabase, ScratchNodes } from "../testing/scratch-database.js";
 
 const WALL = 1_790_000_000_000;
 const BASE = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT, m INTEGER);";
 const wider = (column: string): string => `${BASE.slice(0, -2)}, ${column});`;
 const nodes = new ScratchNodes("hidden");
-const node = (schema: string): SqliteStore => nodes.open(schema);
+const node = (schema: string): ReplicatedDatabase => nodes.open(schema);
 let tick = 0;
 
 afterEach(() => nodes.end());
 afterAll(() => nodes.remove());
 
-function commit(store: SqliteStore, write: Parameters<SqliteStore["commit"]>[0][number]): Change {
-  const [outcome] = store.commit([write], WALL + ++tick);
+function commit(database: ReplicatedDatabase, write: Parameters<ReplicatedDatabase["commit"]>[0][number]): Change {
+  const [outcome] = database.commit([write], WALL + ++tick);
   if (outcome?.ok !== true) throw must(outcome, "an outcome").error;
   return must(outcome.change, "a change");
 }
 
-const sql = (store: SqliteStore, ...texts: string[]): Change => {
-  return commit(store, { kind: "statements", statements: texts.map((text) => ({ sql: text, params: [] })) });
+const sql = (database: ReplicatedDatabase, ...texts: string[]): Change => {
+  return commit(database, { kind: "statements", statements: texts.map((text) => ({ sql: text, params: [] })) });
 };
-const apply = (store: SqliteStore, schema: string, ignored: string[] = []): Change => {
-  return commit(store, { kind: "rows", rows: [must(store.schemas.plan(schema, ignored).write, "something to apply")] });
+const apply = (database: ReplicatedDatabase, schema: string, ignored: string[] = []): Change => {
+  return commit(database, {
+    kind: "rows",
+    rows: [must(database.schemas.plan(schema, ignored).write, "something to apply")],
+  });
 };
-const all = (store: SqliteStore): SqlValue[][] => store.read("SELECT * FROM t ORDER BY 1");
+const all = (database: ReplicatedDatabase): SqlValue[][] => database.read("SELECT * FROM t ORDER BY 1");
 
 describe("a hidden column", () => {
   test.each([
@@ -113,9 +116,9 @@ describe("a hidden column", () => {
         sql(b, "INSERT INTO t VALUES ('3', 'z', 100)"),
       ];
       writes.push(sql(b, "UPDATE t SET m = 100 WHERE id = '1'"));
-      for (const store of [a, b, late]) {
-        store.apply([rows, ...writes]);
-        expect(store.quarantinedCount()).toBe(0);
+      for (const database of [a, b, late]) {
+        database.apply([rows, ...writes]);
+        expect(database.quarantinedCount()).toBe(0);
       }
       expect([a.comparableDigest(), all(a)]).toEqual([late.comparableDigest(), all(late)]);
       expect(nodes.reopened(a).comparableDigest()).toBe(b.comparableDigest());
@@ -131,7 +134,7 @@ describe("a hidden column", () => {
     expect(() => a.schemas.drop(["t.g"])).toThrow("not hidden");
     a.apply([sql(b, "UPDATE t SET m = 2")]);
     b.apply([apply(a, both)]);
-    for (const store of [a, b]) expect(store.read("SELECT m, n, g, h FROM t")).toEqual([[2n, 7n, 27n, 8n]]);
+    for (const database of [a, b]) expect(database.read("SELECT m, n, g, h FROM t")).toEqual([[2n, 7n, 27n, 8n]]);
   });
 
   test("with a CHECK returns with its values, and can be dropped", () => {
@@ -201,7 +204,7 @@ test.each([
   }) as Error;
   const a = node(BASE);
   expect(() => a.schemas.plan(`${BASE}\n${text}`)).toThrow(refused);
-  expect(() => openStore(nodes.newPath(), 9, text)).toThrow(refused);
+  expect(() => openTestDatabase(nodes.newPath(), 9, text)).toThrow(refused);
 });
 
 test("drops tables with their hidden columns, and readers see the rest all the while", () => {

@@ -26,10 +26,10 @@ export const MEMBERS_TABLE: TableSchema = must(
 
 export const MEMBERS_TABLE_NAME = MEMBERS_TABLE.name;
 
-const { member: MEMBER, departure: DEPARTURE, absentAtRestore: DROPPED } = MEMBER_RECORDS;
+const { member: MEMBER, departure: DEPARTURE, absentAtRestore: ABSENT_AT_RESTORE } = MEMBER_RECORDS;
 const EVENT_KEYS = [MEMBER_RECORDS.event.key, MEMBER_RECORDS.eventEnd.key, MEMBER_RECORDS.outage.key];
 
-interface Enlisted {
+interface MemberEntry {
   readonly db: DbId;
   readonly isEvicted: boolean;
   /** When this row was written. */
@@ -49,8 +49,8 @@ interface Lists {
 export class Members {
   readonly #read: PreparedStatement;
   readonly #self: { readonly node: NodeId; db: DbId };
-  readonly #byNode = new Map<NodeId, Enlisted>();
-  readonly #enlisted = new Map<NodeId, Enlisted>();
+  readonly #byNode = new Map<NodeId, MemberEntry>();
+  readonly #enlisted = new Map<NodeId, MemberEntry>();
   #lists: Lists | undefined;
 
   constructor(db: Database, self: { readonly node: NodeId; readonly db: DbId }) {
@@ -132,7 +132,7 @@ export class Members {
    * Whether the last restore removed the node from the roster because it was not running. It may have rejoined since.
    */
   wasDropped(node: NodeId): boolean {
-    return this.#byNode.has(DROPPED.key.of(node));
+    return this.#byNode.has(ABSENT_AT_RESTORE.key.of(node));
   }
 
   /** Returns the timestamp of the oldest entry on the roster, or undefined if the roster is empty. */
@@ -176,7 +176,7 @@ export class Members {
 
   /** The write that records that a node was not running during a restore (see `wasDropped`). */
   dropping(node: NodeId): RowWrite {
-    return { table: MEMBERS_TABLE.name, values: { node: DROPPED.key.of(node), db: "", evicted: 1n } };
+    return { table: MEMBERS_TABLE.name, values: { node: ABSENT_AT_RESTORE.key.of(node), db: "", evicted: 1n } };
   }
 
   /** The write that records a node's departure, or its return if `how` is undefined. */

@@ -3,11 +3,11 @@ import { afterAll, beforeEach, expect, test } from "vitest";
 import type { WriteOutcome } from "@patina/base";
 import { MOVE_NOTES_FOR_MS } from "@patina/moves";
 import { Database } from "@patina/sqlite";
-import type { SqliteStore } from "../replicated-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
 import { moveTableOut } from "../migration/move-data.js";
 import { UnknownColumns } from "../rows/unknown-columns.js";
 import { UnknownRows } from "../rows/unknown-rows.js";
-import { openStore, Scratch, scrubbed } from "../testing/scratch-database.js";
+import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.js";
 import { tableOf } from "./layout.js";
 import { WORKERS_TABLE } from "./workers.js";
 
@@ -17,14 +17,14 @@ const SCHEMA = `-- @app app
 const scratch = new Scratch("moves");
 afterAll(() => scratch.remove());
 
-let store: SqliteStore;
+let database: ReplicatedDatabase;
 let tick = 0;
-beforeEach(() => (store = openStore(scratch.newPath(), 1, SCHEMA)));
+beforeEach(() => (database = openTestDatabase(scratch.newPath(), 1, SCHEMA)));
 
 const sql = (text: string): WriteOutcome | undefined =>
-  store.commit([{ kind: "statements", statements: [{ sql: text, params: [] }] }], 1_800_000_000_000 + ++tick)[0];
-const move = (state: "gone" | "here"): ReturnType<SqliteStore["moves"]["writing"]> =>
-  store.moves.writing({
+  database.commit([{ kind: "statements", statements: [{ sql: text, params: [] }] }], 1_800_000_000_000 + ++tick)[0];
+const move = (state: "gone" | "here"): ReturnType<ReplicatedDatabase["moves"]["writing"]> =>
+  database.moves.writing({
     table: "machines",
     id: "m-1",
     app: "web",
@@ -33,11 +33,11 @@ const move = (state: "gone" | "here"): ReturnType<SqliteStore["moves"]["writing"
   });
 
 test("a machine that moved away can only be created again by a claim", () => {
-  const self = store.owners.self.worker;
+  const self = database.owners.self.worker;
   const create = `INSERT INTO machines VALUES ('m-1', 'web', '${self}')`;
   expect(sql(create)?.ok).toBe(true);
   const departure = { table: "machines", values: { id: "m-1" }, deleted: true, claim: true } as const;
-  expect(store.commit([{ kind: "rows", rows: [departure, move("gone")] }], 1_800_000_001_000)[0]?.ok).toBe(true);
+  expect(database.commit([{ kind: "rows", rows: [departure, move("gone")] }], 1_800_000_001_000)[0]?.ok).toBe(true);
   expect(sql(create)).toMatchObject({
     ok: false,
     error: { code: "not-owner", message: "machines (m-1) has moved to region lhr" },
@@ -45,49 +45,51 @@ test("a machine that moved away can only be created again by a claim", () => {
   expect(sql(create.replace("m-1", "m-2"))?.ok).toBe(true);
   const values = { id: "m-1", app: "web", worker: self };
   const arrival = { table: "machines", values, claim: true } as const;
-  expect(store.commit([{ kind: "rows", rows: [arrival, move("here")] }], 1_800_000_002_000)[0]?.ok).toBe(true);
-  expect(store.moves.of("web")).toMatchObject([{ id: "m-1", note: { state: "here" } }]);
+  expect(database.commit([{ kind: "rows", rows: [arrival, move("here")] }], 1_800_000_002_000)[0]?.ok).toBe(true);
+  expect(database.moves.of("web")).toMatchObject([{ id: "m-1", note: { state: "here" } }]);
   expect(sql("DELETE FROM machines WHERE id = 'm-1'")?.ok).toBe(true);
   expect(sql(create)?.ok).toBe(true);
 });
 
 test("a note keeps out only its own app, and for a week", () => {
-  store.commit([{ kind: "rows", rows: [move("gone")] }], 1_800_000_000_000);
+  database.commit([{ kind: "rows", rows: [move("gone")] }], 1_800_000_000_000);
   const create = (app: string): string =>
-    `INSERT INTO machines VALUES ('m-1', '${app}', '${store.owners.self.worker}')`;
+    `INSERT INTO machines VALUES ('m-1', '${app}', '${database.owners.self.worker}')`;
   expect([sql(create("db"))?.ok, sql("DELETE FROM machines")?.ok, sql(create("web"))?.ok]).toEqual([true, true, false]);
   const statements = [{ sql: create("web"), params: [] }];
-  expect(store.commit([{ kind: "statements", statements }], 1_800_000_000_000 + MOVE_NOTES_FOR_MS)[0]?.ok).toBe(true);
+  expect(database.commit([{ kind: "statements", statements }], 1_800_000_000_000 + MOVE_NOTES_FOR_MS)[0]?.ok).toBe(
+    true,
+  );
 });
 
 test("a claim deletes another worker's row, and that worker's late writes lose", () => {
-  const other = openStore(scratch.newPath(), 2, SCHEMA);
+  const other = openTestDatabase(scratch.newPath(), 2, SCHEMA);
   const row = { table: "machines", values: { id: "m-1", app: "web", worker: other.owners.self.worker } };
   const [created] = other.commit([{ kind: "rows", rows: [row] }], 1_800_000_000_000);
   if (created?.ok !== true || created.change === undefined) throw new Error("the row was not written");
-  store.apply([created.change]);
+  database.apply([created.change]);
   const deletion = { table: "machines", values: { id: "m-1" }, deleted: true } as const;
-  expect(store.commit([{ kind: "rows", rows: [deletion] }], 1_800_000_000_100)[0]).toMatchObject({ ok: false });
-  const [claimed] = store.commit([{ kind: "rows", rows: [{ ...deletion, claim: true }] }], 1_800_000_000_200);
+  expect(database.commit([{ kind: "rows", rows: [deletion] }], 1_800_000_000_100)[0]).toMatchObject({ ok: false });
+  const [claimed] = database.commit([{ kind: "rows", rows: [{ ...deletion, claim: true }] }], 1_800_000_000_200);
   if (claimed?.ok !== true || claimed.change === undefined) throw new Error("the row was not deleted");
   const late = { table: "machines", values: { ...row.values, app: "late" } };
   const [lost] = other.commit([{ kind: "rows", rows: [late] }], 1_800_000_009_000);
   if (lost?.ok !== true || lost.change === undefined) throw new Error("the late write was refused");
-  expect(store.apply([lost.change]).conflicts).toMatchObject([{ kind: "fenced" }]);
+  expect(database.apply([lost.change]).conflicts).toMatchObject([{ kind: "fenced" }]);
   other.apply([claimed.change]);
-  for (const each of [store, other]) expect(each.read("SELECT * FROM machines")).toEqual([]);
+  for (const each of [database, other]) expect(each.read("SELECT * FROM machines")).toEqual([]);
 });
 
 test("a database of a release without these tables has their rows after the upgrade", () => {
   const path = scratch.newPath();
-  const before = openStore(path, 1, SCHEMA);
+  const before = openTestDatabase(path, 1, SCHEMA);
   before.commit([{ kind: "rows", rows: before.workers.naming("a", "w-1") }], 1_800_000_000_000);
   const digest = before.digest();
   before.close();
   const db = new Database(path); // That release keeps rows of unknown tables as they came.
   moveTableOut(db, tableOf(WORKERS_TABLE), { columns: new UnknownColumns(db), rows: new UnknownRows(db) });
   db.close();
-  const after = openStore(path, 1, SCHEMA);
+  const after = openTestDatabase(path, 1, SCHEMA);
   expect([...after.workers.all()]).toEqual([["a", "w-1"]]);
   expect(after.digest()).toBe(digest);
   after.close();

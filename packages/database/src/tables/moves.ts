@@ -5,7 +5,7 @@
  */
 import { AppError, must, type RowWrite, type SqlValue } from "@patina/base";
 import type { MoveNote } from "@patina/endpoints";
-import { keepsOut, type KeptNote } from "@patina/moves";
+import { blocksNewRow, type StoredNote } from "@patina/moves";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { rowsTable } from "./layout.js";
 import { parseSchema, type TableSchema } from "./schema.js";
@@ -25,7 +25,7 @@ export const MOVES_TABLE: TableSchema = must(
   "a table",
 );
 
-export interface StoredMove extends KeptNote {
+export interface StoredMove extends StoredNote {
   readonly table: string;
   /** The machine's key as text. */
   readonly id: string;
@@ -104,7 +104,7 @@ export class MoveNotes {
   assertHere(table: string, key: readonly SqlValue[], app: string, nowMs: number): void {
     if (this.#byName.size === 0) return;
     const move = this.#byName.get(nameOf(table, String(key[0])));
-    if (move === undefined || key.length > 1 || !keepsOut(move, app, nowMs)) return;
+    if (move === undefined || key.length > 1 || !blocksNewRow(move, app, nowMs)) return;
     const { state, region } = move.note;
     const has = state === "gone" ? "has moved" : "is moving";
     throw new AppError("not-owner", `${table} (${move.id}) ${has} to region ${region}`, {

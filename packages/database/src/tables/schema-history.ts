@@ -110,8 +110,11 @@ export function readDrops(db: Database): Drops {
     if (kind === "dropped" && hlc > (before.get(name) ?? 0n)) before.set(name, hlc);
   }
   const names = [...before].map(([name, drop]): Drop => {
-    const returns = events.filter((it) => it.kind === "added" && it.name === name && it.hlc > drop);
-    const shownFrom = returns.reduce((first, { hlc }) => (hlc < first ? hlc : first), returns[0]?.hlc ?? drop);
+    const laterAdditions = events.filter((it) => it.kind === "added" && it.name === name && it.hlc > drop);
+    const shownFrom = laterAdditions.reduce(
+      (first, { hlc }) => (hlc < first ? hlc : first),
+      laterAdditions[0]?.hlc ?? drop,
+    );
     return { name, before: drop, shownFrom, isDropped: latest?.listed.has(name) === true };
   });
   return { names, isAdopted: readMeta(db, "schema") === latest?.sql };
@@ -202,15 +205,15 @@ export function dropVersion(
   author: NodeId,
 ): SchemaVersion {
   const [latest] = history;
-  const stray = names.find((wanted) => !hidden.some(({ name }) => name === wanted));
-  if (latest === undefined || names.length === 0 || stray !== undefined) {
-    throw new AppError("bad-request", `${stray ?? "nothing"} is not hidden, so it cannot be dropped`, {
+  const notHidden = names.find((wanted) => !hidden.some(({ name }) => name === wanted));
+  if (latest === undefined || names.length === 0 || notHidden !== undefined) {
+    throw new AppError("bad-request", `${notHidden ?? "nothing"} is not hidden, so it cannot be dropped`, {
       hint: `Apply a schema without it first, with --ignore. Hidden are: ${hidden.map(({ name }) => name).join(", ") || "none"}.`,
     });
   }
-  const odd = hidden.find(({ name, isDroppable }) => !isDroppable && names.includes(name));
-  if (odd !== undefined) {
-    throw new AppError("bad-request", `${odd.name} cannot be dropped: a name in it has a comma or a point`, {
+  const undroppable = hidden.find(({ name, isDroppable }) => !isDroppable && names.includes(name));
+  if (undroppable !== undefined) {
+    throw new AppError("bad-request", `${undroppable.name} cannot be dropped: a name in it has a comma or a point`, {
       hint: "Leave it hidden: it only takes disk space.",
     });
   }

@@ -5,7 +5,7 @@
  */
 import { AppError } from "@patina/base";
 import { isWord, statementsOf, tokenize } from "../sql/tokens.js";
-import { defaultStoreLimits, NAME_BYTES_MAX } from "../sqlite/limits.js";
+import { defaultDatabaseLimits, NAME_BYTES_MAX } from "../sqlite/limits.js";
 import type { Schema } from "./schema.js";
 import { isAnnotation, type SchemaPlan } from "./schema-plan.js";
 
@@ -18,7 +18,7 @@ export const schemaLimits = {
    */
   columnChangesTimesTablesMax: 50_000,
   /** A schema is replicated as one row. */
-  textBytesMax: defaultStoreLimits.rowBytesMax,
+  textBytesMax: defaultDatabaseLimits.rowBytesMax,
   nameBytesMax: NAME_BYTES_MAX,
 } as const;
 

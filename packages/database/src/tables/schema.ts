@@ -19,7 +19,7 @@ import { createHash } from "node:crypto";
 import { AppError, messageOf, type SqlValue } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { type Affinity, affinityOf, isStoredAsIs } from "./affinity.js";
-import { located } from "../sql/located.js";
+import { withErrorPosition } from "../sql/error-position.js";
 import { isReserved } from "../sql/reserved.js";
 import { isWord, nameOf, quoteName, statementsOf, type Token, tokenize } from "../sql/tokens.js";
 
@@ -97,10 +97,10 @@ function compileSchema(sql: string, isInternal: boolean): Schema {
   const defaults = new Map<string, SqlValue>();
   try {
     const statements = statementsOf(tokenize(sql)).map((tokens) =>
-      located(sql, tokens, () => classify(sql, tokens, isInternal)),
+      withErrorPosition(sql, tokens, () => classify(sql, tokens, isInternal)),
     );
     const tables = statements.flatMap((statement) =>
-      located(sql, statement.tokens, () => {
+      withErrorPosition(sql, statement.tokens, () => {
         execute(scratch, statement.sql);
         return statement.kind === "TABLE" ? [readTable(scratch, defaults, statement, sql)] : [];
       }),

@@ -23,7 +23,7 @@ export const SHARED_NAMES = `SELECT worker FROM ${rowsTable(WORKERS_TABLE_NAME)}
 
 export class Workers {
   readonly #read: PreparedStatement;
-  readonly #present = new Map<NodeId, string>();
+  readonly #currentNames = new Map<NodeId, string>();
   readonly #nodesByName = new Map<string, readonly NodeId[]>();
   /** The nodes' former names, keyed by the primary key of their rows. */
   readonly #former = new Map<string, { readonly node: NodeId; readonly worker: string }>();
@@ -38,20 +38,20 @@ export class Workers {
   /** Refreshes the cache. Call it after the row with this key has changed. */
   reload(key: string): void {
     const worker = this.#read.get(key) as string | undefined;
-    const before = this.#present.get(key);
+    const before = this.#currentNames.get(key);
     if (before !== undefined)
       this.#nodesByName.set(
         before,
         this.nodesNamed(before).filter((node) => node !== key),
       );
-    this.#present.delete(key);
+    this.#currentNames.delete(key);
     this.#former.delete(key);
     if (worker !== undefined) this.#put(key, worker);
   }
 
   /** Returns each node's current worker name. The map is live, so it reflects later changes. */
   all(): ReadonlyMap<NodeId, string> {
-    return this.#present;
+    return this.#currentNames;
   }
 
   /** Returns the nodes whose current worker name is `worker`. */
@@ -75,7 +75,7 @@ export class Workers {
   #put(key: string, worker: string): void {
     const [node] = NAME_RECORDS.formerName.key.partsIn(key) ?? [];
     if (node !== undefined) return void this.#former.set(key, { node, worker });
-    this.#present.set(key, worker);
+    this.#currentNames.set(key, worker);
     this.#nodesByName.set(worker, this.nodesNamed(worker).concat(key).sort());
   }
 }

@@ -1,6 +1,6 @@
 /** The writes of the crash tests, shared by the child that is killed and the parent that checks the result. */
 import { heldVersions, Ranges, type Rng, type SqlValue, type Write } from "@patina/base";
-import { SqliteStore } from "../replicated-database.js";
+import { ReplicatedDatabase } from "../replicated-database.js";
 
 const CRASH_SCHEMA = `
 CREATE TABLE groups (id TEXT NOT NULL PRIMARY KEY, grp INTEGER NOT NULL DEFAULT 0, v TEXT NOT NULL DEFAULT '', pad BLOB);
@@ -11,8 +11,8 @@ const GROUP_ROWS = 4;
 const GROUPS = 6;
 export const CRASH_WALL_MS = 1_790_000_000_000;
 
-export function openCrashStore(path: string, node: number, walAutocheckpointPages = 20): SqliteStore {
-  return new SqliteStore({
+export function openCrashStore(path: string, node: number, walAutocheckpointPages = 20): ReplicatedDatabase {
+  return new ReplicatedDatabase({
     path,
     cluster: { name: "iad", generation: 1 },
     node: node.toString(16).padStart(32, "0"),
@@ -46,13 +46,13 @@ export function groupWrite(name: string, rng: Rng): Write {
 }
 
 /** Groups whose rows are only partly there, or come from different writes. */
-export function tornGroups(store: SqliteStore): string[] {
-  const rows = store.read("SELECT grp, count(*), min(v), max(v) FROM groups GROUP BY grp");
+export function tornGroups(database: ReplicatedDatabase): string[] {
+  const rows = database.read("SELECT grp, count(*), min(v), max(v) FROM groups GROUP BY grp");
   return rows.filter(([, count, min, max]) => count !== BigInt(GROUP_ROWS) || min !== max).map((row) => row.join(" "));
 }
 
 /** Sends the versions that `to` lacks, as read back from the rows of `from`. */
-export function pull(from: SqliteStore, to: SqliteStore): void {
+export function pull(from: ReplicatedDatabase, to: ReplicatedDatabase): void {
   for (const [origin, holding] of from.holdings()) {
     const have = to.holdings().get(origin);
     const missing = heldVersions(holding).subtract(have === undefined ? Ranges.empty : heldVersions(have));
@@ -61,7 +61,7 @@ export function pull(from: SqliteStore, to: SqliteStore): void {
   }
 }
 
-export function heldText(store: SqliteStore): string {
-  const texts = [...store.holdings()].map(([origin, holding]) => `${origin}=${heldVersions(holding).toString()}`);
+export function heldText(database: ReplicatedDatabase): string {
+  const texts = [...database.holdings()].map(([origin, holding]) => `${origin}=${heldVersions(holding).toString()}`);
   return texts.sort().join(";");
 }

@@ -11,29 +11,29 @@
  */
 import { writeSync } from "node:fs";
 import { Rng } from "@patina/base";
-import type { SqliteStore } from "../replicated-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
 import { CRASH_WALL_MS, groupWrite, heldText, openCrashStore, pull } from "./crash-workload.js";
 
 const say = (line: string): void => void writeSync(1, `${line}\n`);
 
 /** Some local writes share one commit. */
-function writeLocally(store: SqliteStore, name: string, rng: Rng): void {
+function writeLocally(database: ReplicatedDatabase, name: string, rng: Rng): void {
   const names = rng.chance(0.3) ? [name, `${name}b`, `${name}c`] : [name];
   const writes = names.map((it) => groupWrite(it, rng));
-  store.commit(writes, CRASH_WALL_MS).forEach((outcome, i) => {
+  database.commit(writes, CRASH_WALL_MS).forEach((outcome, i) => {
     if (!outcome.ok) throw outcome.error;
     say(`ack ${names[i]} ${outcome.change?.origin} ${outcome.change?.version}`);
   });
 }
 
-function receive(store: SqliteStore, other: SqliteStore, name: string, rng: Rng): void {
+function receive(database: ReplicatedDatabase, other: ReplicatedDatabase, name: string, rng: Rng): void {
   const names = [name, `${name}b`];
   const writes = names.map((it) => groupWrite(it, rng));
   const changes = other.commit(writes, CRASH_WALL_MS).flatMap((it) => (it.ok && it.change ? [it.change] : []));
-  store.apply(rng.chance(0.5) ? changes.toReversed() : changes);
+  database.apply(rng.chance(0.5) ? changes.toReversed() : changes);
   changes.forEach(({ origin, version }, i) => say(`got ${names[i]} ${origin} ${version}`));
   if (!rng.chance(0.3)) return;
-  store.makeDurable();
+  database.makeDurable();
   say("kept");
 }
 

@@ -27,7 +27,7 @@ function failureOf(work: () => unknown): { code: string; message: string } | und
 
 const [path = "", otherPath = "", seed = "", share = ""] = process.argv.slice(2);
 const draws = new Rng(Number(seed));
-const store = openCrashStore(path, 1);
+const database = openCrashStore(path, 1);
 const other = openCrashStore(otherPath, 2);
 /** Written beforehand, since a fault may hit the whole process. */
 const arrivals = Array.from({ length: ARRIVALS }, (_, i) => {
@@ -40,19 +40,19 @@ say({ kind: "open" });
 function step(number: number): void {
   const arrival = draws.chance(Number(share)) ? arrivals.pop() : undefined;
   const name = arrival?.name ?? `${seed}-${number}`;
-  const before = { held: heldText(store), digest: store.digest() };
+  const before = { held: heldText(database), digest: database.digest() };
   const failure = failureOf(() => {
-    if (arrival?.change !== undefined) store.apply([arrival.change]);
-    else store.commit([groupWrite(name, draws)], CRASH_WALL_MS);
+    if (arrival?.change !== undefined) database.apply([arrival.change]);
+    else database.commit([groupWrite(name, draws)], CRASH_WALL_MS);
   });
   if (failure === undefined) {
     say({ kind: "done", name });
     setImmediate(step, number + 1);
     return;
   }
-  const again = failureOf(() => store.commit([groupWrite(`${name}-again`, draws)], CRASH_WALL_MS));
-  const remote = failureOf(() => store.apply([], [], new Map([["0a".repeat(24), 5]])));
-  const after = { held: heldText(store), digest: store.digest() };
+  const again = failureOf(() => database.commit([groupWrite(`${name}-again`, draws)], CRASH_WALL_MS));
+  const remote = failureOf(() => database.apply([], [], new Map([["0a".repeat(24), 5]])));
+  const after = { held: heldText(database), digest: database.digest() };
   say({ kind: "failed", failure, again, remote, isUnchanged: JSON.stringify(before) === JSON.stringify(after) });
 }
 

@@ -18,15 +18,15 @@ import {
 } from "@patina/base";
 import { adoptImage } from "../adopt-image.js";
 import { takeImage } from "../files/image.js";
-import type { SqliteStore } from "../replicated-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
 import { Oracle, type OracleRow, idOf, readBody } from "./oracle.js";
-import { dbIdOf, openStore, type Scratch, scrubbed } from "./scratch-database.js";
+import { dbIdOf, openTestDatabase, type Scratch, scrubbed } from "./scratch-database.js";
 import { Twin } from "./twin.js";
 
 export interface Node {
   readonly index: number;
   path: string;
-  store: SqliteStore;
+  database: ReplicatedDatabase;
   oracle: Oracle;
   twin: Twin;
   wallMs: number;
@@ -55,17 +55,17 @@ export class Fleet {
     this.#schemaSql = schemaSql;
     this.nodes = Array.from({ length: size }, (_, index) => {
       const path = scratch.newPath();
-      const store = this.#open(path, index);
+      const database = this.#open(path, index);
       const twin = new Twin(schemaSql);
       const clock = { wallMs, rate: 1 };
-      return { index, path, store, oracle: new Oracle(), twin, ...clock, syncedBytes: 0, survivors: [] };
+      return { index, path, database, oracle: new Oracle(), twin, ...clock, syncedBytes: 0, survivors: [] };
     });
     for (const node of this.nodes) this.#markSynced(node);
   }
 
   close(): void {
-    for (const { store, twin } of this.nodes) {
-      store.close();
+    for (const { database, twin } of this.nodes) {
+      database.close();
       twin.close();
     }
   }
@@ -73,22 +73,22 @@ export class Fleet {
   /** A local write. It must have the same effect as on the twin. */
   write(node: Node, write: Write): void {
     this.writes.push(write);
-    const { store, oracle, twin } = node;
-    const [before, digest, held] = [twin.states(), store.digest(), oracle.heldText()];
+    const { database, oracle, twin } = node;
+    const [before, digest, held] = [twin.states(), database.digest(), oracle.heldText()];
     const isStamped = write.kind === "rows" && write.rows.some(({ stamp }) => stamp !== undefined);
     const isVoid = isStamped && this.#isOutranked(node, write.rows[0]);
     const affected = isVoid ? [0] : twin.run(write);
-    const outcome = must(store.commit([write], node.wallMs)[0], "an outcome");
+    const outcome = must(database.commit([write], node.wallMs)[0], "an outcome");
     equal(outcome.ok, affected !== undefined, outcome.ok ? "it should have failed" : outcome.error.message);
     if (!outcome.ok || affected === undefined)
-      return equal(store.digest(), digest, "a failed write changed the digest");
+      return equal(database.digest(), digest, "a failed write changed the digest");
     if (write.kind === "statements") equal(String(outcome.rowsAffected), String(affected), "rows affected");
     const moved = differences(before, twin.states());
     const { change } = outcome;
     if (change === undefined) {
       equal([...moved].join(), "", "rows changed and no version was made");
-      equal(store.digest(), digest, "a write that did nothing changed the digest");
-      return equal(heldTextOf(store.holdings()), held, "a write that did nothing changed the holdings");
+      equal(database.digest(), digest, "a write that did nothing changed the digest");
+      return equal(heldTextOf(database.holdings()), held, "a write that did nothing changed the holdings");
     }
     this.#checkNew(node, change, write, moved);
     oracle.apply(change);
@@ -100,7 +100,7 @@ export class Fleet {
   /** Changes arrive with their original bytes, perhaps not for the first time. */
   deliver(node: Node, changes: readonly Change[]): void {
     const fresh = new Set(changes.filter((it) => !node.oracle.holds(it.origin, it.version)).map(versionId));
-    const outcome = node.store.apply(changes);
+    const outcome = node.database.apply(changes);
     equal(outcome.applied, fresh.size, "changes applied");
     equal(outcome.quarantined.length, 0, outcome.quarantined[0]?.reason);
     for (const change of changes) for (const row of node.oracle.apply(change)) node.twin.set(row);
@@ -110,15 +110,15 @@ export class Fleet {
   /** A round of anti-entropy: `from` sends about `bytesMax` of what `to` lacks, read back from its rows. */
   repair(to: Node, from: Node, bytesMax: number): void {
     for (const [origin, versions] of from.oracle.held) {
-      if (origin === to.store.origin) continue;
+      if (origin === to.database.origin) continue;
       const missing = [...versions].filter((version) => !to.oracle.holds(origin, version));
       if (missing.length === 0) continue;
       const wanted = Ranges.from(missing.map((version): Range => [version, version]));
-      const { changes, empty } = from.store.extract(origin, wanted, bytesMax);
+      const { changes, empty } = from.database.extract(origin, wanted, bytesMax);
       this.#checkExtract(from, origin, wanted, changes, empty);
-      equal(mapText(from.store.dependencies()), mapText(from.oracle.dependencies()), "dependencies");
-      const dependencies = new Map([...from.oracle.dependencies()].filter(([of]) => of !== to.store.origin));
-      to.store.apply(changes, [{ origin, versions: empty }], dependencies);
+      equal(mapText(from.database.dependencies()), mapText(from.oracle.dependencies()), "dependencies");
+      const dependencies = new Map([...from.oracle.dependencies()].filter(([of]) => of !== to.database.origin));
+      to.database.apply(changes, [{ origin, versions: empty }], dependencies);
       for (const change of changes) for (const row of to.oracle.apply(change)) to.twin.set(row);
       for (const [low, high] of empty.spans) for (let v = low; v <= high; v++) to.oracle.hold(origin, v);
       for (const [of, head] of dependencies) to.oracle.dependOn(of, head);
@@ -127,8 +127,8 @@ export class Fleet {
   }
 
   reopen(node: Node): void {
-    node.store.close();
-    node.store = this.#open(node.path, node.index);
+    node.database.close();
+    node.database = this.#open(node.path, node.index);
     this.#markSynced(node);
   }
 
@@ -141,10 +141,10 @@ export class Fleet {
       copyFileSync(`${node.path}-wal`, `${after}-wal`);
       truncateSync(`${after}-wal`, node.syncedBytes + Math.floor((written - node.syncedBytes) * keptShare));
     }
-    node.store.close();
+    node.database.close();
     node.path = after;
-    node.store = this.#open(after, node.index);
-    const left = heldTextOf(node.store.holdings());
+    node.database = this.#open(after, node.index);
+    const left = heldTextOf(node.database.holdings());
     const survivor = node.survivors.findLast((oracle) => oracle.heldText() === left);
     ok(survivor !== undefined, `power loss left what never was a state: ${left}`);
     node.oracle = survivor.clone();
@@ -156,13 +156,13 @@ export class Fleet {
   async adopt(node: Node, from: Node): Promise<void> {
     const image = this.#scratch.newPath();
     const facts = await takeImage(from.path, image);
-    equal(facts.digest, from.store.digest(), "the image's digest");
+    equal(facts.digest, from.database.digest(), "the image's digest");
     equal(facts.isWhole, from.oracle.isComplete, "whether the image is whole");
     adoptImage(image, { cluster: facts.cluster, digest: facts.digest, generation: 1 });
-    node.store.close();
+    node.database.close();
     node.path = image;
-    node.store = this.#open(image, node.index, ++this.#databases);
-    ok(!this.log.some(({ origin }) => origin === node.store.origin), "an adopted image is a new origin");
+    node.database = this.#open(image, node.index, ++this.#databases);
+    ok(!this.log.some(({ origin }) => origin === node.database.origin), "an adopted image is a new origin");
     node.oracle = from.oracle.clone();
     this.#rewriteTwin(node);
     this.#markSynced(node);
@@ -180,9 +180,9 @@ export class Fleet {
     for (const { path } of scrubs) equal(scrubbed(path), "", "scrub found");
   }
 
-  #open(path: string, index: number, database = 0): SqliteStore {
+  #open(path: string, index: number, database = 0): ReplicatedDatabase {
     const newDbId = (): string => dbIdOf(index * 1000 + database);
-    return openStore(path, index + 1, this.#schemaSql, { newDbId, walAutocheckpointPages: 0 });
+    return openTestDatabase(path, index + 1, this.#schemaSql, { newDbId, walAutocheckpointPages: 0 });
   }
 
   #markSynced(node: Node): void {
@@ -208,9 +208,9 @@ export class Fleet {
   }
 
   /** A new change has the twin's values for the changed rows, and a stamp that was never used before. */
-  #checkNew({ store, oracle, twin }: Node, change: Change, write: Write, moved: ReadonlySet<string>): void {
+  #checkNew({ database, oracle, twin }: Node, change: Change, write: Write, moved: ReadonlySet<string>): void {
     const { origin, version, hlc } = change;
-    equal(origin, store.origin);
+    equal(origin, database.origin);
     equal(version, Math.max(0, ...(oracle.held.get(origin) ?? [])) + 1, "versions have no gaps and never repeat");
     ok(hlc > oracle.high, `the stamp ${hlc} does not follow ${oracle.high}`);
     const rows = readBody(change);
@@ -264,30 +264,30 @@ export class Fleet {
   }
 }
 
-function checkNode({ index, store, oracle, twin }: Node): void {
-  const found = twin.rowsText((sql) => store.read(sql));
+function checkNode({ index, database, oracle, twin }: Node): void {
+  const found = twin.rowsText((sql) => database.read(sql));
   equal(found, twin.rowsText(), `rows of node ${index}`);
   const winners = [...oracle.winners.values()].filter(({ cells }) => cells !== undefined);
   const states = twin.states();
   equal(states.size, winners.length, `how many rows node ${index} has`);
   for (const row of winners)
     equal(states.get(idOf(row)), twin.fill(row), `the row of the greatest stamp: ${idOf(row)}`);
-  equal(heldTextOf(store.holdings()), oracle.heldText(), `holdings of node ${index}`);
-  equal(store.isComplete, oracle.isComplete, `whether node ${index} is whole`);
-  equal(store.comparableDigest(), oracle.isComplete ? store.digest() : undefined);
-  equal(store.highWater() >= oracle.high, true, `the clock of node ${index} fell behind what it has seen`);
+  equal(heldTextOf(database.holdings()), oracle.heldText(), `holdings of node ${index}`);
+  equal(database.isComplete, oracle.isComplete, `whether node ${index} is whole`);
+  equal(database.comparableDigest(), oracle.isComplete ? database.digest() : undefined);
+  equal(database.highWater() >= oracle.high, true, `the clock of node ${index} fell behind what it has seen`);
 }
 
 /** Digests are equal exactly if the states are, and complete states with equal holdings have equal digests. */
 function checkPair(a: Node, b: Node): void {
   const isEqual = a.oracle.stateText((row) => a.twin.fill(row)) === b.oracle.stateText((row) => b.twin.fill(row));
   equal(
-    a.store.digest() === b.store.digest(),
+    a.database.digest() === b.database.digest(),
     isEqual,
     `digests of nodes ${a.index} and ${b.index}, states equal: ${isEqual}`,
   );
   if (a.oracle.heldText() !== b.oracle.heldText()) return;
-  const digests = [a.store.comparableDigest(), b.store.comparableDigest()];
+  const digests = [a.database.comparableDigest(), b.database.comparableDigest()];
   if (!digests.includes(undefined)) equal(digests[0], digests[1], "equal holdings with unequal digests");
 }
 

@@ -14,9 +14,9 @@ import {
   type SqlValue,
   type Write,
 } from "@patina/base";
-import type { SqliteStore } from "../replicated-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
 import { Oracle, type OracleRow, idOf, isGreater, readBody } from "./oracle.js";
-import { openStore, type Scratch, scrubbed } from "./scratch-database.js";
+import { openTestDatabase, type Scratch, scrubbed } from "./scratch-database.js";
 
 const SCHEMA = `
 -- @owner worker
@@ -67,7 +67,7 @@ export interface Worker {
   readonly name: string;
   readonly index: number;
   path: string;
-  store: SqliteStore;
+  database: ReplicatedDatabase;
   seen: Seen;
   syncedBytes: number;
   /** The states that a power loss may leave. */
@@ -96,19 +96,19 @@ export class OwnersWorld {
     this.#scratch = scratch;
     this.workers = names.map((name, index) => {
       const path = scratch.newPath();
-      const store = open(path, index, name);
+      const database = open(path, index, name);
       const synced = { syncedBytes: walBytes(path), survivors: [new Seen()] };
-      return { name, index, path, store, seen: new Seen(), ...synced, told: new Set<string>() };
+      return { name, index, path, database, seen: new Seen(), ...synced, told: new Set<string>() };
     });
   }
 
   close(): void {
-    for (const { store } of this.workers) store.close();
+    for (const { database } of this.workers) database.close();
   }
 
   /** A local write. It must be refused exactly if another worker owns the row, and have the oracle's epoch and cut. */
   write(worker: Worker, wish: Wish, write: Write, skewMs: number): void {
-    const { store, seen, name } = worker;
+    const { database, seen, name } = worker;
     const last = seen.oracle.winners.get(idOf({ table: "machines", key: [wish.id] }));
     const isThere = last?.cells !== undefined;
     const owner = last === undefined ? "" : ownerIn(last);
@@ -119,7 +119,7 @@ export class OwnersWorld {
     const isOthers = isThere && owner !== "" && owner !== name && wish.isClaim !== true;
     const isForOthers = next !== "" && next !== name && !(isThere && owner === name) && wish.isEnd !== true;
     this.#wallMs += 3;
-    const outcome = must(store.commit([write], this.#wallMs + skewMs)[0], "an outcome");
+    const outcome = must(database.commit([write], this.#wallMs + skewMs)[0], "an outcome");
     const isMissing = !isThere && write.kind === "handoffs";
     const hasNothing = !isThere && (wish.isEnd === true || write.kind === "statements");
     if (isMissing || (!hasNothing && !(isSame && !isForced) && (isOthers || isForOthers))) {
@@ -139,7 +139,7 @@ export class OwnersWorld {
   }
 
   deliver(worker: Worker, changes: readonly Change[]): void {
-    const { conflicts } = worker.store.apply(changes);
+    const { conflicts } = worker.database.apply(changes);
     for (const change of changes) worker.seen.apply(change);
     this.#noteTold(worker, conflicts);
   }
@@ -148,10 +148,10 @@ export class OwnersWorld {
   repair(worker: Worker, from: Worker): void {
     for (const [origin, versions] of from.seen.oracle.held) {
       const missing = [...versions].filter((version) => !worker.seen.oracle.holds(origin, version));
-      if (origin === worker.store.origin || missing.length === 0) continue;
+      if (origin === worker.database.origin || missing.length === 0) continue;
       const wanted = Ranges.from(missing.map((version): Range => [version, version]));
-      const { changes, empty } = from.store.extract(origin, wanted, 1 << 20);
-      const { conflicts } = worker.store.apply(changes, [{ origin, versions: empty }]);
+      const { changes, empty } = from.database.extract(origin, wanted, 1 << 20);
+      const { conflicts } = worker.database.apply(changes, [{ origin, versions: empty }]);
       for (const change of changes) worker.seen.apply(change);
       for (const version of missing) if (empty.has(version)) worker.seen.oracle.hold(origin, version);
       this.#noteTold(worker, conflicts);
@@ -168,22 +168,22 @@ export class OwnersWorld {
       const kept = worker.syncedBytes + Math.floor((written - worker.syncedBytes) * keptShare);
       truncateSync(`${after}-wal`, Math.max(0, kept));
     }
-    worker.store.close();
+    worker.database.close();
     worker.path = after;
-    worker.store = open(after, worker.index, worker.name);
-    const held = [...worker.store.holdings()].map(([origin, holding]) => `${origin}:${heldText(holding)}`);
+    worker.database = open(after, worker.index, worker.name);
+    const held = [...worker.database.holdings()].map(([origin, holding]) => `${origin}:${heldText(holding)}`);
     const survivor = worker.survivors.findLast(({ oracle }) => oracle.heldText() === held.sort().join(" "));
     worker.seen = must(survivor, "a state that was once").clone();
     this.#markSynced(worker);
   }
 
   /** Rows, epochs and doubtful rows must be those of the greatest stamps applied. */
-  check({ store, seen, name }: Worker): void {
+  check({ database, seen, name }: Worker): void {
     const live = [...seen.oracle.winners.values()].filter(({ cells }) => cells !== undefined);
     const expected = live.map((row) => [row.key[0], ownerIn(row), row.cells?.get("n") ?? 0n, BigInt(row.stamp[0])]);
     const sql = "SELECT id, coalesce(worker, ''), n, _patina_epoch FROM _patina_rows_machines ORDER BY id";
     deepEqual(
-      store.read(sql),
+      database.read(sql),
       expected.sort(([a], [b]) => (String(a) < String(b) ? -1 : 1)),
       `rows of ${name}`,
     );
@@ -192,7 +192,7 @@ export class OwnersWorld {
       ok(shown >= epoch, `a state of ${id} shows that is of an epoch before ${epoch}`);
     }
     deepEqual(
-      store.owners.conflicts().doubtful.map(idOf).sort(),
+      database.owners.conflicts().doubtful.map(idOf).sort(),
       [...seen.doubtful].sort(),
       `doubtful rows of ${name}`,
     );
@@ -203,11 +203,11 @@ export class OwnersWorld {
     for (const worker of this.workers) this.deliver(worker, this.log.toReversed());
     for (const worker of this.workers) this.check(worker);
     const [first, ...others] = this.workers;
-    for (const { store, path } of this.workers) {
-      equal(store.digest(), first?.store.digest(), "digests");
+    for (const { database, path } of this.workers) {
+      equal(database.digest(), first?.database.digest(), "digests");
       equal(scrubbed(path), "", "scrub found");
     }
-    for (const { store } of others) deepEqual(owners(store), first && owners(store), "owners");
+    for (const { database } of others) deepEqual(owners(database), first && owners(database), "owners");
     this.#checkTold();
   }
 
@@ -227,7 +227,7 @@ export class OwnersWorld {
       const last = rows.reduce((a, b) => (isGreater(a.stamp, b.stamp) ? a : b));
       const next = states.get(epoch.replace(/@.*/, `@${last.stamp[0] + 1}`)) ?? [];
       const writer = must(
-        this.workers.find(({ store }) => store.origin === last.stamp[2]),
+        this.workers.find(({ database }) => database.origin === last.stamp[2]),
         "a writer",
       );
       const isUnseen = next.every(({ cut }) => isGreater(last.stamp, [last.stamp[0], ...must(cut, "a cut")]));
@@ -237,8 +237,8 @@ export class OwnersWorld {
         `${writer.name} was not told of ${idOf(last)}@${last.stamp.join("/")}`,
       );
     }
-    for (const { store, told, name } of this.workers) {
-      for (const fenced of store.owners.conflicts().fenced) {
+    for (const { database, told, name } of this.workers) {
+      for (const fenced of database.owners.conflicts().fenced) {
         const id = idOf(fenced);
         ok(told.has(`${id}:${fenced.version}`), "what is recorded was told");
         ok(wasFenced(states, id, fenced, name), `${name} was told in error of ${id}, version ${fenced.version}`);
@@ -279,12 +279,12 @@ function wasFenced(
   return isUnseen || hasRival;
 }
 
-function owners(store: SqliteStore): SqlValue[][] {
-  return store.read("SELECT id, worker FROM machines ORDER BY id");
+function owners(database: ReplicatedDatabase): SqlValue[][] {
+  return database.read("SELECT id, worker FROM machines ORDER BY id");
 }
 
-function open(path: string, index: number, worker: string): SqliteStore {
-  return openStore(path, index + 1, SCHEMA, { worker, walAutocheckpointPages: 0 });
+function open(path: string, index: number, worker: string): ReplicatedDatabase {
+  return openTestDatabase(path, index + 1, SCHEMA, { worker, walAutocheckpointPages: 0 });
 }
 
 function heldText(holding: Parameters<typeof heldVersions>[0]): string {

@@ -1,34 +1,34 @@
 /** Steps of tests that change schemas in several stores. */
 import { AppError, type Change, heldVersions, must, type SqlValue } from "@patina/base";
 import { expect } from "vitest";
-import type { SqliteStore } from "../replicated-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
 
 const WALL = 1_790_000_000_000;
 let tick = 0;
 
 export const nextWallMs = (): number => WALL + ++tick;
 
-export function sql(store: SqliteStore, text: string, ...params: SqlValue[]): Change {
-  const [outcome] = store.commit([{ kind: "statements", statements: [{ sql: text, params }] }], nextWallMs());
+export function sql(database: ReplicatedDatabase, text: string, ...params: SqlValue[]): Change {
+  const [outcome] = database.commit([{ kind: "statements", statements: [{ sql: text, params }] }], nextWallMs());
   if (outcome?.ok !== true) throw must(outcome, "an outcome").error;
   return must(outcome.change, "a change");
 }
 
-export function put(store: SqliteStore, values: Record<string, SqlValue>): Change {
-  const [outcome] = store.commit([{ kind: "rows", rows: [{ table: "t", values }] }], nextWallMs());
+export function put(database: ReplicatedDatabase, values: Record<string, SqlValue>): Change {
+  const [outcome] = database.commit([{ kind: "rows", rows: [{ table: "t", values }] }], nextWallMs());
   if (outcome?.ok !== true) throw must(outcome, "an outcome").error;
   return must(outcome.change, "a change");
 }
 
-export function apply(store: SqliteStore, schema: string, ignored: string[] = []): Change {
-  const { write } = store.schemas.plan(schema, ignored);
-  const [outcome] = store.commit([{ kind: "rows", rows: [must(write, "something to apply")] }], nextWallMs());
+export function apply(database: ReplicatedDatabase, schema: string, ignored: string[] = []): Change {
+  const { write } = database.schemas.plan(schema, ignored);
+  const [outcome] = database.commit([{ kind: "rows", rows: [must(write, "something to apply")] }], nextWallMs());
   if (outcome?.ok !== true) throw must(outcome, "an outcome").error;
   return must(outcome.change, "a change");
 }
 
 /** Sends all versions of `from`, as read back from its rows. */
-export function pull(to: SqliteStore, from: SqliteStore): void {
+export function pull(to: ReplicatedDatabase, from: ReplicatedDatabase): void {
   for (const [origin, holding] of from.holdings()) {
     const wanted = heldVersions(holding).subtract(
       heldVersions(
@@ -40,7 +40,8 @@ export function pull(to: SqliteStore, from: SqliteStore): void {
   }
 }
 
-export const all = (store: SqliteStore, table = "t"): SqlValue[][] => store.read(`SELECT * FROM ${table} ORDER BY 1`);
+export const all = (database: ReplicatedDatabase, table = "t"): SqlValue[][] =>
+  database.read(`SELECT * FROM ${table} ORDER BY 1`);
 export const codeOf = (work: () => unknown): string => {
   try {
     work();

@@ -9,9 +9,9 @@
 import { deepEqual, equal, notEqual } from "node:assert/strict";
 import { copyFileSync } from "node:fs";
 import { heldVersions, type Hlc, must, NO_HOLDING, type RowWrite, type SqlValue, type Write } from "@patina/base";
-import type { SqliteStore } from "../replicated-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
 import { Oracle, idOf, textOf } from "./oracle.js";
-import { openStore, type Scratch, scrubbed } from "./scratch-database.js";
+import { openTestDatabase, type Scratch, scrubbed } from "./scratch-database.js";
 
 type Type = "text" | "number" | "plain";
 
@@ -61,7 +61,7 @@ const BYTES_MAX = 1 << 30;
 export class SchemaWorld {
   readonly #subject: Subject;
   readonly #paths: string[];
-  readonly #stores: SqliteStore[];
+  readonly #stores: ReplicatedDatabase[];
   readonly #oracle: Oracle;
   readonly #drops: Hlc[];
   readonly #returns: Hlc[];
@@ -72,7 +72,7 @@ export class SchemaWorld {
     this.#subject = subject;
     this.#paths = Array.from({ length: members }, () => scratch.newPath());
     beginning?.paths.forEach((path, i) => copyFileSync(path, must(this.#paths[i], "a path")));
-    this.#stores = this.#paths.map((path, i) => openStore(path, i + 1, subject.schemas.plain));
+    this.#stores = this.#paths.map((path, i) => openTestDatabase(path, i + 1, subject.schemas.plain));
     this.#oracle = beginning?.oracle.clone() ?? new Oracle();
     this.#drops = [...(beginning?.drops ?? [])];
     this.#returns = [...(beginning?.returns ?? [])];
@@ -85,13 +85,13 @@ export class SchemaWorld {
 
   /** Every step that would change something. */
   choices(): string[] {
-    return this.#stores.flatMap((store, i) => {
-      const isShown = this.#typeAt(store) !== "plain";
-      const schemas = isShown ? ["plain"] : ["text", "number", ...(this.#isHidden(store) ? ["drop"] : [])];
+    return this.#stores.flatMap((database, i) => {
+      const isShown = this.#typeAt(database) !== "plain";
+      const schemas = isShown ? ["plain"] : ["text", "number", ...(this.#isHidden(database) ? ["drop"] : [])];
       const writes = isShown || this.#subject === COLUMN ? ["write", "update", "delete"] : [];
-      const behind = this.#stores.flatMap((to, j) => (i !== j && lacks(to, store) ? [j] : []));
+      const behind = this.#stores.flatMap((to, j) => (i !== j && lacks(to, database) ? [j] : []));
       const news = behind.flatMap((j) => [`deliver ${i} ${j}`, `tell ${i} ${j}`, `snapshot ${i} ${j}`]);
-      const rest = store.schemas.isErasing ? ["sweep", "restart"] : ["restart"];
+      const rest = database.schemas.isErasing ? ["sweep", "restart"] : ["restart"];
       return [...[...schemas, ...writes, ...rest].map((step) => `${step} ${i}`), ...news];
     });
   }
@@ -104,16 +104,16 @@ export class SchemaWorld {
         for (const to of this.#stores) isNews = (from !== to && deliver(from, to)) || isNews;
       }
     }
-    for (const store of this.#stores) sweep(store);
+    for (const database of this.#stores) sweep(database);
   }
 
   /** Throws unless all members show the expected rows and have the same digest. */
   check(): void {
-    const schemas = this.#stores.map((store) => store.schemas.current().sql);
+    const schemas = this.#stores.map((database) => database.schemas.current().sql);
     equal(new Set(schemas).size, 1, "members have different schemas");
-    const shown = this.#stores.map((store) => this.#shown(store));
+    const shown = this.#stores.map((database) => this.#shown(database));
     equal(new Set(shown).size, 1, `members show different rows: ${shown.join(" / ")}`);
-    const digests = this.#stores.map((store) => store.comparableDigest());
+    const digests = this.#stores.map((database) => database.comparableDigest());
     notEqual(digests[0], undefined, "digests cannot be compared");
     equal(new Set(digests).size, 1, "members have different digests");
     equal(shown[0], this.#expected(), "members do not show the latest write, less what was dropped");
@@ -125,88 +125,92 @@ export class SchemaWorld {
   }
 
   close(): Beginning {
-    for (const store of this.#stores) store.close();
+    for (const database of this.#stores) database.close();
     return { paths: this.#paths, oracle: this.#oracle, drops: this.#drops, returns: this.#returns, ticks: this.#ticks };
   }
 
   #do(step: string): void {
     const [what = "", at, to] = step.split(" ");
     const { table, name, schemas } = this.#subject;
-    const store = this.#store(at);
+    const database = this.#database(at);
     switch (what) {
       case "text":
       case "number":
-        this.#put(store, must(store.schemas.plan(schemas[what]).write, "a change"));
-        return void this.#returns.push(store.highWater());
+        this.#put(database, must(database.schemas.plan(schemas[what]).write, "a change"));
+        return void this.#returns.push(database.highWater());
       case "plain":
-        return this.#put(store, must(store.schemas.plan(schemas.plain, [name]).write, "a change"));
+        return this.#put(database, must(database.schemas.plan(schemas.plain, [name]).write, "a change"));
       case "drop":
-        this.#put(store, store.schemas.drop([name]));
-        return void this.#drops.push(store.highWater());
+        this.#put(database, database.schemas.drop([name]));
+        return void this.#drops.push(database.highWater());
       case "write": // All columns that the member shows.
-        return this.#put(store, { table, values: { id: KEY, ...this.#newValues(store) } });
+        return this.#put(database, { table, values: { id: KEY, ...this.#newValues(database) } });
       case "update": // One column, while the others stay.
-        return this.#commit(store, {
+        return this.#commit(database, {
           kind: "statements",
           statements: [{ sql: `UPDATE ${table} SET v = ?`, params: [`v${this.#ticks}`] }],
         });
       case "delete":
-        return this.#put(store, { table, values: { id: KEY }, deleted: true });
+        return this.#put(database, { table, values: { id: KEY }, deleted: true });
       case "deliver":
-        return void deliver(store, this.#store(to));
+        return void deliver(database, this.#database(to));
       case "tell": // Only its own changes. Of others' changes, the receiver may know more.
-        return void deliver(store, this.#store(to), [store.origin]);
+        return void deliver(database, this.#database(to), [database.origin]);
       case "snapshot":
-        return snapshot(store, this.#store(to));
+        return snapshot(database, this.#database(to));
       case "sweep":
-        return sweep(store);
+        return sweep(database);
       case "restart":
-        store.close();
-        this.#stores[Number(at)] = openStore(must(this.#paths[Number(at)], "a path"), Number(at) + 1, schemas.plain);
+        database.close();
+        this.#stores[Number(at)] = openTestDatabase(
+          must(this.#paths[Number(at)], "a path"),
+          Number(at) + 1,
+          schemas.plain,
+        );
         return;
       default:
         throw new Error(`no such step: ${step}`);
     }
   }
 
-  #store(at: string | undefined): SqliteStore {
+  #database(at: string | undefined): ReplicatedDatabase {
     return must(this.#stores[Number(at)], `member ${at}`);
   }
 
-  #put(store: SqliteStore, row: RowWrite): void {
-    this.#commit(store, { kind: "rows", rows: [row] });
+  #put(database: ReplicatedDatabase, row: RowWrite): void {
+    this.#commit(database, { kind: "rows", rows: [row] });
   }
 
-  #commit(store: SqliteStore, write: Write): void {
-    const outcome = must(store.commit([write], WALL_MS + ++this.#ticks)[0], "an outcome");
+  #commit(database: ReplicatedDatabase, write: Write): void {
+    const outcome = must(database.commit([write], WALL_MS + ++this.#ticks)[0], "an outcome");
     if (!outcome.ok) throw outcome.error;
     if (outcome.change !== undefined) this.#oracle.apply(outcome.change);
   }
 
-  #newValues(store: SqliteStore): Record<string, SqlValue> {
+  #newValues(database: ReplicatedDatabase): Record<string, SqlValue> {
     const n = this.#ticks;
-    const zone = { text: { zone: `x${n}` }, number: { zone: BigInt(100 + n) }, plain: {} }[this.#typeAt(store)];
+    const zone = { text: { zone: `x${n}` }, number: { zone: BigInt(100 + n) }, plain: {} }[this.#typeAt(database)];
     return { v: `v${n}`, ...zone };
   }
 
-  #typeAt(store: SqliteStore): Type {
-    const { sql } = store.schemas.current();
+  #typeAt(database: ReplicatedDatabase): Type {
+    const { sql } = database.schemas.current();
     const { text, number } = this.#subject.schemas;
     return sql === text ? "text" : sql === number ? "number" : "plain";
   }
 
-  #isHidden(store: SqliteStore): boolean {
+  #isHidden(database: ReplicatedDatabase): boolean {
     try {
-      return store.schemas.drop([this.#subject.name]).table !== "";
+      return database.schemas.drop([this.#subject.name]).table !== "";
     } catch {
       return false;
     }
   }
 
-  #shown(store: SqliteStore): string {
-    const type = this.#typeAt(store);
+  #shown(database: ReplicatedDatabase): string {
+    const type = this.#typeAt(database);
     if (type === "plain" && this.#subject === TABLE) return "no table";
-    const rows = store.read(`SELECT v ${type === "plain" ? "" : ", zone"} FROM t WHERE id = ?`, [KEY]);
+    const rows = database.read(`SELECT v ${type === "plain" ? "" : ", zone"} FROM t WHERE id = ?`, [KEY]);
     return rows[0]?.map(textOf).join("|") ?? "no row";
   }
 
@@ -231,18 +235,18 @@ function sorted(stamps: readonly Hlc[]): Hlc[] {
   return stamps.toSorted((a, b) => (a < b ? -1 : 1));
 }
 
-function sweep(store: SqliteStore): void {
-  while (store.maintain(100));
+function sweep(database: ReplicatedDatabase): void {
+  while (database.maintain(100));
 }
 
-function lacks(to: SqliteStore, from: SqliteStore): boolean {
+function lacks(to: ReplicatedDatabase, from: ReplicatedDatabase): boolean {
   return [...from.holdings()].some(([origin, holding]) => {
     return !heldVersions(holding).subtract(heldVersions(to.holdings().get(origin) ?? NO_HOLDING)).isEmpty;
   });
 }
 
 /** Sends a member what it lacks of these origins. False if it lacks nothing. */
-function deliver(from: SqliteStore, to: SqliteStore, origins = [...from.holdings().keys()]): boolean {
+function deliver(from: ReplicatedDatabase, to: ReplicatedDatabase, origins = [...from.holdings().keys()]): boolean {
   let isNews = false;
   for (const origin of origins) {
     const held = heldVersions(from.holdings().get(origin) ?? NO_HOLDING);
@@ -256,7 +260,7 @@ function deliver(from: SqliteStore, to: SqliteStore, origins = [...from.holdings
 }
 
 /** Sends all rows of one member to another, one by one. The receiver erases dropped data in between. */
-function snapshot(from: SqliteStore, to: SqliteStore): void {
+function snapshot(from: ReplicatedDatabase, to: ReplicatedDatabase): void {
   const held = [...from.holdings()].map(([origin, holding]) => ({ origin, versions: heldVersions(holding) }));
   let after: Uint8Array | undefined;
   do {

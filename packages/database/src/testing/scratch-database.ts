@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { must } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { scrub } from "../check/scrub.js";
-import { SqliteStore } from "../replicated-database.js";
-import type { StoreOptions } from "../database-options.js";
+import { ReplicatedDatabase } from "../replicated-database.js";
+import type { DatabaseOptions } from "../database-options.js";
 
 /** tmpfs is ten times faster here, and the same to SQLite. Its files need not survive a crash. */
 const MEMORY = "/dev/shm";
@@ -36,13 +36,13 @@ export class Scratch {
 const nodeIdOf = (n: number): string => n.toString(16).padStart(32, "0");
 export const dbIdOf = (n: number): string => n.toString(16).padStart(16, "d");
 
-export function openStore(
+export function openTestDatabase(
   path: string,
   node: number,
   schemaSql: string,
-  more: Partial<StoreOptions> = {},
-): SqliteStore {
-  return new SqliteStore({
+  more: Partial<DatabaseOptions> = {},
+): ReplicatedDatabase {
+  return new ReplicatedDatabase({
     path,
     cluster: { name: "iad", generation: 1 },
     node: nodeIdOf(node),
@@ -67,27 +67,27 @@ export function scrubbed(path: string): string {
 /** The nodes of a test, each with a file of its own, numbered from 1. */
 export class ScratchNodes {
   readonly #scratch: Scratch;
-  #open: { readonly store: SqliteStore; readonly path: string; readonly schemaSql: string }[] = [];
+  #open: { readonly database: ReplicatedDatabase; readonly path: string; readonly schemaSql: string }[] = [];
 
   constructor(name: string) {
     this.#scratch = new Scratch(name);
   }
 
-  open(schemaSql: string): SqliteStore {
+  open(schemaSql: string): ReplicatedDatabase {
     const path = this.#scratch.newPath();
-    const store = openStore(path, this.#open.length + 1, schemaSql);
-    this.#open.push({ store, path, schemaSql });
-    return store;
+    const database = openTestDatabase(path, this.#open.length + 1, schemaSql);
+    this.#open.push({ database, path, schemaSql });
+    return database;
   }
 
   /** Closes the node and opens it again, with another schema if one is given. */
-  reopened(store: SqliteStore, schemaSql?: string): SqliteStore {
-    const at = this.#open.findIndex((it) => it.store === store);
+  reopened(database: ReplicatedDatabase, schemaSql?: string): ReplicatedDatabase {
+    const at = this.#open.findIndex((it) => it.database === database);
     const before = must(this.#open[at], "an open store");
-    store.close();
+    database.close();
     const shipped = schemaSql ?? before.schemaSql;
-    const again = openStore(before.path, at + 1, shipped);
-    this.#open[at] = { store: again, path: before.path, schemaSql: shipped };
+    const again = openTestDatabase(before.path, at + 1, shipped);
+    this.#open[at] = { database: again, path: before.path, schemaSql: shipped };
     return again;
   }
 
@@ -99,7 +99,7 @@ export class ScratchNodes {
   /** Call it after each test. Throws the findings of a scrub, so no test can leave damaged rows. */
   end(): void {
     const findings = this.#open.map(({ path }) => scrubbed(path)).join("");
-    for (const { store } of this.#open) store.close();
+    for (const { database } of this.#open) database.close();
     this.#open = [];
     if (findings !== "") throw new Error(`scrub found ${findings}`);
   }

@@ -6,7 +6,7 @@
  */
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { type Change, holds, must, type SqlValue, type Write } from "@patina/base";
-import type { SqliteStore } from "../replicated-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
 import { Oracle, idOf, textOf } from "./oracle.js";
 
 export const WORLD_SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT 'd', n INTEGER);";
@@ -108,11 +108,11 @@ function schedule(history: History, makers: readonly number[]): [number, number]
 
 /** Runs histories one after another on the same three stores, each with keys of its own, and checks every step. */
 export class SmallWorld {
-  readonly #stores: SqliteStore[];
-  readonly #reopen: (replica: number) => SqliteStore;
+  readonly #stores: ReplicatedDatabase[];
+  readonly #reopen: (replica: number) => ReplicatedDatabase;
   #cases = 0;
 
-  constructor(stores: readonly SqliteStore[], reopen: (replica: number) => SqliteStore) {
+  constructor(stores: readonly ReplicatedDatabase[], reopen: (replica: number) => ReplicatedDatabase) {
     this.#stores = [...stores];
     this.#reopen = reopen;
   }
@@ -141,7 +141,7 @@ export class SmallWorld {
       if (crash?.replica === replica && crash.place === place) this.#stores[replica] = this.#reopen(replica);
       this.#check(replica, oracle, prefix, changes);
     }
-    const digests = this.#stores.map((store) => store.digest());
+    const digests = this.#stores.map((database) => database.digest());
     equal(new Set(digests).size, 1, `digests differ after ${scenario.name}: ${JSON.stringify(history)}`);
   }
 
@@ -159,9 +159,9 @@ export class SmallWorld {
   }
 
   #check(replica: number, oracle: Oracle, prefix: string, changes: ReadonlyMap<number, Change>): void {
-    const store = must(this.#stores[replica], "a store");
-    checkRows(store, oracle, prefix);
-    const holdings = store.holdings();
+    const database = must(this.#stores[replica], "a store");
+    checkRows(database, oracle, prefix);
+    const holdings = database.holdings();
     for (const { origin, version } of changes.values()) {
       equal(holds(holdings.get(origin), version), oracle.holds(origin, version), "holdings");
     }
@@ -169,8 +169,8 @@ export class SmallWorld {
 }
 
 /** The rows under `prefix` must be those with the greatest stamps. */
-export function checkRows(store: SqliteStore, oracle: Oracle, prefix: string): void {
-  const rows = store.read("SELECT * FROM t WHERE id >= ? AND id < ? ORDER BY id", [prefix, `${prefix}~`]);
+export function checkRows(database: ReplicatedDatabase, oracle: Oracle, prefix: string): void {
+  const rows = database.read("SELECT * FROM t WHERE id >= ? AND id < ? ORDER BY id", [prefix, `${prefix}~`]);
   const live = [...oracle.winners.values()].filter(({ cells }) => cells !== undefined);
   const expected = live.map(({ key: [id], cells }) => [id, cells?.get("v") ?? "d", cells?.get("n") ?? null]);
   const text = (it: readonly (readonly (SqlValue | undefined)[])[]): string[] =>

@@ -2,9 +2,9 @@
 import { type Change, hlcFromMs, must, type RowWrite } from "@patina/base";
 import { afterAll, afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { Database } from "@patina/sqlite";
-import { defaultStoreLimits } from "../sqlite/limits.js";
-import type { SqliteStore } from "../replicated-database.js";
-import { openStore, Scratch } from "../testing/scratch-database.js";
+import { defaultDatabaseLimits } from "../sqlite/limits.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
 import { deletionOf } from "./worker-rows.js";
 
 const SCHEMA = `-- @app app
@@ -14,33 +14,33 @@ CREATE TABLE owned (id TEXT NOT NULL PRIMARY KEY, worker TEXT);`;
 const IDS = Array.from({ length: 30 }, (_, n) => String(n));
 const scratch = new Scratch("dropped");
 let hostPath: string;
-let host: SqliteStore;
-let other: SqliteStore;
+let host: ReplicatedDatabase;
+let other: ReplicatedDatabase;
 
 beforeEach(() => {
   hostPath = scratch.newPath();
-  host = openStore(hostPath, 1, SCHEMA, { worker: "w" });
-  other = openStore(scratch.newPath(), 2, SCHEMA, {
+  host = openTestDatabase(hostPath, 1, SCHEMA, { worker: "w" });
+  other = openTestDatabase(scratch.newPath(), 2, SCHEMA, {
     worker: "x",
-    limits: { ...defaultStoreLimits, deletionsKeptMax: 10 },
+    limits: { ...defaultDatabaseLimits, deletionsKeptMax: 10 },
   });
   write(host, host.workers.naming(host.owners.self.node, "w"));
 });
-afterEach(() => [host, other].forEach((store) => store.close()));
+afterEach(() => [host, other].forEach((database) => database.close()));
 afterAll(() => scratch.remove());
 
 /** Both stores get it. */
-function write(at: SqliteStore, rows: readonly RowWrite[], wallMs = 1000): void {
+function write(at: ReplicatedDatabase, rows: readonly RowWrite[], wallMs = 1000): void {
   (at === host ? other : host).apply([writeAlone(at, rows, wallMs)]);
 }
 
-function writeAlone(at: SqliteStore, rows: readonly RowWrite[], wallMs: number): Change {
+function writeAlone(at: ReplicatedDatabase, rows: readonly RowWrite[], wallMs: number): Change {
   const outcome = must(at.commit([{ kind: "rows", rows }], wallMs)[0], "an outcome");
   if (!outcome.ok) throw outcome.error;
   return must(outcome.change, "a change");
 }
 
-const rescues = (): RowWrite[] => host.droppedRows.nextRescues(100).rescues.map((it) => it.write);
+const rescues = (): RowWrite[] => host.droppedRows.nextRewrites(100).rewrites.map((it) => it.write);
 
 /** Returns the tombstones that are left. */
 function forget(beforeMs: number): number {
@@ -118,10 +118,12 @@ test.each([false, true])("a late write of a removed host costs its successor no 
 test("a host takes back a drop that it gets with a restore", () => {
   write(host, ownedBy("w"));
   writeAlone(other, other.droppedRows.dropping("w", other.workerRows.of("w")), 2000);
-  const [former, restored] = [new Database(hostPath), openStore(scratch.newPath(), 1, SCHEMA, { worker: "w" })];
+  const [former, restored] = [new Database(hostPath), openTestDatabase(scratch.newPath(), 1, SCHEMA, { worker: "w" })];
   onTestFinished(() => [former, restored].forEach((it) => it.close()));
   restored.renew();
   restored.join(other.snapshot(undefined, 1 << 20).changes, new Map());
   restored.droppedRows.keepFrom(former);
-  expect(restored.droppedRows.nextRescues(9).rescues).toMatchObject([{ write: { values: { id: "m", worker: "w" } } }]);
+  expect(restored.droppedRows.nextRewrites(9).rewrites).toMatchObject([
+    { write: { values: { id: "m", worker: "w" } } },
+  ]);
 });

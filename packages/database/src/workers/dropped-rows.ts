@@ -8,7 +8,7 @@
  */
 import { type Hlc, holds, originNode, type RowWrite, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { StoreContext } from "../engine.js";
+import type { DatabaseContext } from "../engine.js";
 import { DROP_HASH_CHARS, ORDER_RECORDS } from "../records/cluster-records.js";
 import { forgetKept, keep, type KeptRow, keptRows } from "../rows/kept-rows.js";
 import { decodeKey, decodeState, encodeKey, encodeState, hashOf, rowId } from "../rows/row-codec.js";
@@ -27,7 +27,7 @@ interface DropRecord {
 }
 
 /** A saved row, and the write that brings it back. */
-export interface Rescue {
+export interface RowRewrite {
   readonly kept: KeptRow;
   readonly write: RowWrite;
 }
@@ -43,7 +43,7 @@ const REMOVED_BETWEEN = `SELECT 1 FROM ${ORDERS.rows} AS removal JOIN ${ORDERS.r
     AND clearing.kind = @clearing AND (clearing.active OR clearing._patina_hlc > @written)`;
 
 export class DroppedRows {
-  readonly #context: StoreContext;
+  readonly #context: DatabaseContext;
   readonly #workerRows: WorkerRows;
   readonly #names: Workers;
   /**
@@ -51,7 +51,7 @@ export class DroppedRows {
    */
   #afterId = "";
 
-  constructor(context: StoreContext, workerRows: WorkerRows, names: Workers) {
+  constructor(context: DatabaseContext, workerRows: WorkerRows, names: Workers) {
     this.#context = context;
     this.#workerRows = workerRows;
     this.#names = names;
@@ -78,17 +78,17 @@ export class DroppedRows {
    * rows which were removed wrongly, and discards the saved copies of rows which were removed rightly. `hasMore` is
    * false after the last batch. Throws `store-busy` or `store-failed`.
    */
-  nextRescues(rowsMax: number): { readonly rescues: Rescue[]; readonly hasMore: boolean } {
+  nextRewrites(rowsMax: number): { readonly rewrites: RowRewrite[]; readonly hasMore: boolean } {
     const { plain, guard } = this.#context;
     const all = guard.read(() => keptRows(plain, this.#afterId, rowsMax));
     this.#afterId = all[rowsMax - 1]?.id ?? "";
     const oldest = all.reduce((least, { hlc }) => (hlc < least ? hlc : least), all[0]?.hlc ?? 0n);
     // A drop can have exactly the same time as the write that it replaces, because ties are broken by origin.
     const records = all.length === 0 ? [] : this.#records("_patina_hlc >= ?", oldest);
-    const judged = all.map((kept) => ({ kept, write: this.#judge(kept, records) }));
-    this.forget(judged.flatMap(({ kept, write }) => (write === "forget" ? kept : [])));
-    const rescues = judged.flatMap(({ kept, write }) => (typeof write === "string" ? [] : { kept, write }));
-    return { rescues, hasMore: this.#afterId !== "" };
+    const decisions = all.map((kept) => ({ kept, write: this.#decide(kept, records) }));
+    this.forget(decisions.flatMap(({ kept, write }) => (write === "forget" ? kept : [])));
+    const rewrites = decisions.flatMap(({ kept, write }) => (typeof write === "string" ? [] : { kept, write }));
+    return { rewrites, hasMore: this.#afterId !== "" };
   }
 
   /**
@@ -140,7 +140,7 @@ export class DroppedRows {
   }
 
   /** Decides whether to rewrite a saved row, to wait for more changes, or to discard the row. */
-  #judge(kept: KeptRow, records: readonly DropRecord[]): RowWrite | "wait" | "forget" {
+  #decide(kept: KeptRow, records: readonly DropRecord[]): RowWrite | "wait" | "forget" {
     const { engine, origins, owners } = this.#context;
     const [rows, key] = [engine.rows.get(kept.table), decodeKey(kept.key, kept.key.length)];
     if (rows?.table.key.length !== key.length) return "forget";
@@ -149,26 +149,26 @@ export class DroppedRows {
     const isOwn = origin !== null && this.#workerRows.isOwn({ hlc: keptHlc, origin });
     const present = rows.read(key, kept.key);
     const last = present?.clock ?? tombstone;
-    if (isOwn && last !== undefined && this.#isOfPredecessor(kept, rows, last))
+    if (isOwn && last !== undefined && this.#isLateWriteOfRemovedHost(kept, rows, last))
       return { table: kept.table, values: valuesOf(rows, kept), claim: true, unlessAfter: last.hlc };
     if (present !== undefined) return "forget";
     // The record need not name this host: during a network partition, a member may drop a key without knowing that it
     // now belongs to this host. But if the tombstone has a later epoch, another worker had claimed the row, and it was
     // that worker's row that was dropped.
     const isUnclaimed = isOwn && (tombstone?.epoch ?? 0) <= kept.epoch;
-    const isMeant = ({ nodes }: DropRecord): boolean => isUnclaimed || nodes.includes(owners.self.node);
-    const isBehindIt = ({ hlc }: DropRecord): boolean =>
+    const concernsThisHost = ({ nodes }: DropRecord): boolean => isUnclaimed || nodes.includes(owners.self.node);
+    const causedDeletion = ({ hlc }: DropRecord): boolean =>
       tombstone === undefined ? hlc >= kept.hlc : hlc === tombstone.hlc;
-    if (records.some((record) => isMeant(record) && isBehindIt(record) && record.hashes.has(hash)))
+    if (records.some((record) => concernsThisHost(record) && causedDeletion(record) && record.hashes.has(hash)))
       return { table: kept.table, values: valuesOf(rows, kept), asOwner: true, unlessAfter: tombstone?.hlc ?? 0n };
     // A merge can deliver the rows of one transaction in different pieces, so the drop record may still arrive.
-    const isWhole =
+    const hasWholeTransaction =
       tombstone === undefined || holds(origins.holding(origins.originOf(tombstone.origin)), tombstone.version);
-    return isWhole ? "forget" : "wait";
+    return hasWholeTransaction ? "forget" : "wait";
   }
 
   /** Whether the row was replaced by a late write from a host that had already lost the key through its removal. */
-  #isOfPredecessor(kept: KeptRow, rows: TableRows, last: Clock): boolean {
+  #isLateWriteOfRemovedHost(kept: KeptRow, rows: TableRows, last: Clock): boolean {
     const { plain, origins, owners } = this.#context;
     const node = originNode(origins.originOf(last.origin));
     const worker = this.#names.all().get(node);

@@ -5,7 +5,7 @@
  */
 import { type Hlc, hlcToMs, originNode, type RowWrite, type SqlValue } from "@patina/base";
 import { claimantsOfRow, hostOfRow, hostsOf, type NamedHost } from "@patina/endpoints";
-import type { StoreContext } from "../engine.js";
+import type { DatabaseContext } from "../engine.js";
 import { encodeKey } from "../rows/row-codec.js";
 import type { Clock, StoredRow, TableRows } from "../rows/rows.js";
 import { quoteName } from "../sql/tokens.js";
@@ -25,11 +25,11 @@ export interface WorkerRow {
 }
 
 export class WorkerRows {
-  readonly #context: StoreContext;
+  readonly #context: DatabaseContext;
   readonly #names: Workers;
   readonly #orders: WorkerOrders;
 
-  constructor(context: StoreContext, names: Workers, orders: WorkerOrders) {
+  constructor(context: DatabaseContext, names: Workers, orders: WorkerOrders) {
     this.#context = context;
     this.#names = names;
     this.#orders = orders;
@@ -73,7 +73,7 @@ export class WorkerRows {
    * Whether a row has this worker's name but came from another host. Writing such a row gives it a new timestamp even
    * if no value changes, so that it becomes this host's row.
    */
-  isOfNamesake(
+  isFromOtherHost(
     rows: TableRows,
     key: readonly SqlValue[],
     { values, clock }: Pick<StoredRow, "values" | "clock">,

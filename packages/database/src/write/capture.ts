@@ -52,7 +52,7 @@ export class Capture {
   readonly #hasTrigger: PreparedStatement;
   /** The tables whose triggers are committed. `#uncommitted` has those whose triggers a rollback may have removed. */
   readonly #watched = new Set<Table>();
-  readonly #unsettled = new Set<Table>();
+  readonly #uncommitted = new Set<Table>();
   readonly #tables: readonly Table[];
   readonly #eventsMax: number;
   /** The row that is being inserted seems to have no key. */
@@ -66,7 +66,9 @@ export class Capture {
     this.#eventsMax = eventsMax;
     // Without this, REPLACE deletes rows without firing triggers.
     db.pragma("recursive_triggers = ON");
-    db.function(TOUCH, { varargs: true, safeIntegers: true }, (...event: unknown[]) => this.#note(event as SqlValue[]));
+    db.function(TOUCH, { varargs: true, safeIntegers: true }, (...event: unknown[]) =>
+      this.#onTrigger(event as SqlValue[]),
+    );
     this.#db = db;
     this.#hasTrigger = db.prepare("SELECT 1 FROM sqlite_temp_schema WHERE name = '_patina_insert_' || ?");
   }
@@ -77,20 +79,20 @@ export class Capture {
    */
   watch(table: Table): void {
     if (this.#watched.has(table)) return;
-    this.#unsettled.add(table);
+    this.#uncommitted.add(table);
     if (this.#hasTrigger.get(table.name) === undefined) createTriggers(this.#db, table, this.#tables.indexOf(table));
   }
 
   /** Records which of the new triggers have been committed. Call it between transactions. */
-  settle(): void {
-    for (const table of this.#unsettled) if (this.#hasTrigger.get(table.name) !== undefined) this.#watched.add(table);
-    this.#unsettled.clear();
+  confirmTriggers(): void {
+    for (const table of this.#uncommitted) if (this.#hasTrigger.get(table.name) !== undefined) this.#watched.add(table);
+    this.#uncommitted.clear();
   }
 
   /** Recreates the triggers that a rollback has removed, so that later transactions can reuse them. */
   restore(): void {
-    for (const table of this.#unsettled) this.watch(table);
-    this.settle();
+    for (const table of this.#uncommitted) this.watch(table);
+    this.confirmTriggers();
   }
 
   /** Starts to capture, and forgets earlier events. */
@@ -103,11 +105,11 @@ export class Capture {
     const touched = new Map<string, TouchedRow>();
     const events = this.#events ?? [];
     this.#events = undefined;
-    for (const event of events) this.#play(event, touched);
+    for (const event of events) this.#applyEvent(event, touched);
     return [...touched.values()];
   }
 
-  #note(event: SqlValue[]): null {
+  #onTrigger(event: SqlValue[]): null {
     if (this.#events === undefined) return null;
     const [what, index, key] = event;
     if (what === EVENT.inserting) {
@@ -130,7 +132,7 @@ export class Capture {
    * Merges one trigger event into `touched`. An event consists of its kind, the table's index and the key. For a row
    * that is gone, the clock, the app, the owner and the hidden columns follow.
    */
-  #play(event: readonly SqlValue[], touched: Map<string, TouchedRow>): void {
+  #applyEvent(event: readonly SqlValue[], touched: Map<string, TouchedRow>): void {
     const table = must(this.#tables[Number(event[1])], "a captured table");
     const rest = 2 + table.key.length;
     const row = touch(touched, table, event.slice(2, rest));

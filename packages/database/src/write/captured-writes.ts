@@ -50,7 +50,7 @@ export class CapturedWrites {
 
   /** Call it before a transaction begins. */
   prepare(): void {
-    this.#capture.settle();
+    this.#capture.confirmTriggers();
   }
 
   /**
@@ -114,8 +114,8 @@ export class CapturedWrites {
     const owner = ownerWas === undefined ? storedOwner : ownerWas.owner;
     const ownerBefore = before === undefined ? undefined : owner;
     if (row === undefined && before === undefined) return undefined;
-    const left = row && this.#leftBy(row, rows, key);
-    const isSame = row && left && before && isUnchanged(this.#origins, table, keyBytes, before, left.state);
+    const after = row && this.#encodeResult(row, rows, key);
+    const isSame = row && after && before && isUnchanged(this.#origins, table, keyBytes, before, after.state);
     if (isSame === true && row && before && !this.#needsStamp(rows, key, { values: row.values, clock: before })) {
       // The values are unchanged. Restore the old clock if a REPLACE cleared it, or if the row came from another key.
       if (row.clock?.hash !== before.hash) rows.stamp(key, before);
@@ -127,9 +127,9 @@ export class CapturedWrites {
       key,
       keyBytes,
       before,
-      state: left?.state,
+      state: after?.state,
       values: row?.values,
-      unknownColumns: left?.unknownColumns ?? [],
+      unknownColumns: after?.unknownColumns ?? [],
       todo: "stamp",
       hlc: undefined,
       epoch: before?.epoch ?? tombstone?.epoch ?? 0,
@@ -139,7 +139,7 @@ export class CapturedWrites {
     };
   }
 
-  #leftBy(
+  #encodeResult(
     row: StoredRow,
     rows: TableRows,
     key: readonly SqlValue[],

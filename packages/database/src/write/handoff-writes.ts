@@ -58,8 +58,8 @@ export class HandoffWrites {
     const update = changedColumns(current.values, values);
     const isClaim = to === undefined;
     // Claiming a row that this worker already owns has an effect only if another worker contests it.
-    const isDoubtful = isClaim && this.#owners.conflictLog.isDoubtful(db, table.name, keyBytes, before.epoch);
-    if (update.length === 0 && !isDoubtful) return undefined;
+    const isContested = isClaim && this.#owners.conflictLog.isContested(db, table.name, keyBytes, before.epoch);
+    if (update.length === 0 && !isContested) return undefined;
     const unknownColumns = unknownColumnsLeft(table, values, current.unknownColumns);
     const app = rows.appOf(key, current.values);
     return {

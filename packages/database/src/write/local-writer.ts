@@ -20,7 +20,7 @@ import type { CapturedWrites } from "./captured-writes.js";
 import { nextLink } from "../log/hash-chain.js";
 import type { ChangeLog } from "../log/change-log.js";
 import type { Digest } from "../log/digest.js";
-import type { StoreLimits } from "../sqlite/limits.js";
+import type { DatabaseLimits } from "../sqlite/limits.js";
 import type { HandoffWrites } from "./handoff-writes.js";
 import { versionTag } from "./object.js";
 import type { ObjectWrites } from "./object-writes.js";
@@ -59,7 +59,7 @@ export interface LocalWriterParts {
   readonly digest: Digest;
   readonly clock: HlcClock;
   readonly self: OriginId;
-  readonly limits: StoreLimits;
+  readonly limits: DatabaseLimits;
 }
 
 export class LocalWriter {
@@ -91,7 +91,7 @@ export class LocalWriter {
     try {
       return connection.transactions.inSavepoint((db) => this.#run(connection, db, write, wallMs));
     } catch (thrown) {
-      if (connection.transactions.isOverWith(thrown)) throw thrown;
+      if (connection.transactions.isAbortedBy(thrown)) throw thrown;
       return { ok: false, error: thrown instanceof AppError ? thrown : sqlError(thrown) };
     }
   }
@@ -101,15 +101,15 @@ export class LocalWriter {
     if (write.kind === "statements") {
       const { isLate } = write;
       const { pending, rowsAffected } = statements.run(write.statements, isLate && { isLate, counter });
-      return this.#finish(db, pending, rowsAffected, wallMs);
+      return this.#createVersion(db, pending, rowsAffected, wallMs);
     }
     if (write.kind === "handoffs") {
       const pending = withinLimits(handoffs.pending(db, write.handoffs, connection.rows), limits);
-      return this.#finish(db, pending, [pending.length], wallMs);
+      return this.#createVersion(db, pending, [pending.length], wallMs);
     }
     const pending = withinLimits(objects.pending(write.rows, connection.rows), limits);
     if (write.apps !== undefined) checkApps(pending, write.apps);
-    const outcome = this.#finish(db, pending, [pending.length], wallMs);
+    const outcome = this.#createVersion(db, pending, [pending.length], wallMs);
     // A write of exactly one object also returns the object's version tag, for later conditional writes.
     const [only, more] = write.rows;
     if (!outcome.ok || only === undefined || more !== undefined || only.deleted === true) return outcome;
@@ -119,7 +119,7 @@ export class LocalWriter {
   }
 
   /** Authorises the changed rows, stores them under a new version, and encodes the change for peers. */
-  #finish(db: Database, wanted: readonly PendingRow[], rowsAffected: number[], wallMs: number): WriteOutcome {
+  #createVersion(db: Database, wanted: readonly PendingRow[], rowsAffected: number[], wallMs: number): WriteOutcome {
     const { owners, moves, dropped } = this.#parts;
     const { worker } = owners.self;
     const pending = wanted.map((row) => {
@@ -135,12 +135,12 @@ export class LocalWriter {
     const version = origins.holding(self).head + 1;
     const hlc = clock.tick(wallMs);
     const origin = origins.indexOf(self, db);
-    const hashes = pending.map((row) => this.#stamp(row, row.hlc ?? hlc, origin, version));
+    const hashes = pending.map((row) => this.#writeRow(row, row.hlc ?? hlc, origin, version));
     for (const row of pending) owners.noteWritten(db, row);
     const keys = pending.map(({ rows, keyBytes }) => ({ table: rows.table.name, key: keyBytes }));
     log.append(db, origin, version, keys);
     // From here on, only the commit itself can fail, so it is safe to update the in-memory state.
-    this.#remember(pending, hashes);
+    this.#updateDigestAndRowCount(pending, hashes);
     origins.hold(self, Ranges.of(version, version), hlc, db);
     const changes = pending.map(({ rows, keyBytes, epoch, hlc: own, state, appBefore: app, mark }) => {
       return { table: rows.table.name, key: keyBytes, epoch, hlc: own ?? hlc, state, app, ...mark };
@@ -155,7 +155,7 @@ export class LocalWriter {
   }
 
   /** Writes the row with its clock. Returns the new hash; undefined for a deletion. */
-  #stamp(row: PendingRow, hlc: Hlc, origin: number, version: number): bigint | undefined {
+  #writeRow(row: PendingRow, hlc: Hlc, origin: number, version: number): bigint | undefined {
     const { rows, key, keyBytes, epoch, state, values, todo } = row;
     if (state === undefined || values === undefined) {
       if (todo === "delete") rows.delete(key);
@@ -169,14 +169,14 @@ export class LocalWriter {
     else if (typeof todo === "object") rows.update(key, todo.update, values, clock);
     else rows.stamp(key, clock);
     rows.clearUnknown(keyBytes, row.unknownColumns);
-    const isReturn = row.hasTombstone && rows.table.appColumn !== undefined;
-    const appBefore = isReturn ? rows.tombstone(keyBytes)?.app : row.appBefore;
+    const isRecreated = row.hasTombstone && rows.table.appColumn !== undefined;
+    const appBefore = isRecreated ? rows.tombstone(keyBytes)?.app : row.appBefore;
     rows.noteAppLeft(appBefore, rows.appOf(key, values), hlc);
     if (row.hasTombstone) rows.dropTombstone(keyBytes);
     return hash;
   }
 
-  #remember(pending: readonly PendingRow[], hashes: readonly (bigint | undefined)[]): void {
+  #updateDigestAndRowCount(pending: readonly PendingRow[], hashes: readonly (bigint | undefined)[]): void {
     const { digest, log } = this.#parts;
     pending.forEach(({ rows, keyBytes, before, state }, i) => {
       log.noteGrowth(Number(state !== undefined) - Number(before !== undefined));
@@ -196,7 +196,7 @@ function claimForOther(owners: Owners, db: Database, row: PendingRow): PendingRo
  * Whether a write is worth trying without a savepoint. Users' SQL can fail, conditions are meant to fail at times, and
  * a long list may change too many rows. Other writes of objects hardly ever fail.
  */
-function hardlyEverFails(write: Write, { transactionRowsMax }: StoreLimits): boolean {
+function hardlyEverFails(write: Write, { transactionRowsMax }: DatabaseLimits): boolean {
   if (write.kind !== "rows" || write.rows.length > transactionRowsMax) return false;
   return write.rows.every(({ condition }) => condition === undefined);
 }
@@ -224,7 +224,7 @@ function tooLarge(what: string): AppError {
  * Collects the changed rows, and stops at the first row that exceeds a limit, so that no work is spent on the rest.
  * Throws `transaction-too-large` or `row-too-large`.
  */
-function withinLimits(changed: Iterable<PendingRow>, limits: StoreLimits): PendingRow[] {
+function withinLimits(changed: Iterable<PendingRow>, limits: DatabaseLimits): PendingRow[] {
   const { transactionRowsMax, transactionBytesMax, rowBytesMax } = limits;
   const pending: PendingRow[] = [];
   let bytes = 0;
@@ -237,7 +237,7 @@ function withinLimits(changed: Iterable<PendingRow>, limits: StoreLimits): Pendi
 }
 
 /** Throws `transaction-too-large` and `row-too-large`. */
-export function checkLimits(pending: readonly PendingRow[], limits: StoreLimits): void {
+export function checkLimits(pending: readonly PendingRow[], limits: DatabaseLimits): void {
   const { transactionRowsMax, transactionBytesMax, rowBytesMax } = limits;
   if (pending.length > transactionRowsMax)
     throw tooLarge(`changes ${pending.length} rows; at most ${transactionRowsMax} are allowed`);

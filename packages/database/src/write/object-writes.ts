@@ -74,11 +74,12 @@ export class ObjectWrites {
     // so that older writes which arrive later lose.
     if (deleted === true && before === undefined && (stamp === undefined || isRepeated)) return undefined;
     // The row takes a later explicit timestamp even if its values stay the same, so that delayed older writes lose.
-    const isRaised =
+    const needsNewTimestamp =
       (stamp !== undefined && !isRepeated) || (current !== undefined && this.#needsStamp(rows, key, current));
-    const made = deleted === true ? deletionOf(current) : this.#newState(target, current, before, isRaised);
-    if (made === undefined) return undefined;
-    const { state, values, unknownColumns, todo } = made;
+    const newState =
+      deleted === true ? deletionOf(current) : this.#newState(target, current, before, needsNewTimestamp);
+    if (newState === undefined) return undefined;
+    const { state, values, unknownColumns, todo } = newState;
     return {
       rows,
       key,
@@ -111,24 +112,24 @@ export class ObjectWrites {
     { write, rows, key, keyBytes }: Target,
     current: StoredRow | undefined,
     before: HashedClock | undefined,
-    isRaised: boolean,
+    needsNewTimestamp: boolean,
   ): NewState | undefined {
     const { table } = rows;
     const given = write.values;
     const next: SqlValue[] = [];
-    let isSteady = true;
+    let needsNoConversion = true;
     for (let i = 0; i < table.values.length; i++) {
       const { name, defaultValue, affinity, isHidden } = must(table.values[i], "a column");
       const value = isHidden ? (current?.values[i] ?? defaultValue) : valueIn(given, name, defaultValue);
       if (typeof value === "string" && !value.isWellFormed()) throw notUnicode(`${table.name}.${name}`, name);
-      isSteady &&= isStoredAsIs(value, affinity);
+      needsNoConversion &&= isStoredAsIs(value, affinity);
       next.push(value);
     }
-    if (isSteady) {
+    if (needsNoConversion) {
       if (current === undefined)
         return { state: encodeState(table, next), values: next, unknownColumns: [], todo: "insert" };
       const update = changedColumns(current.values, next);
-      if (update.length === 0 && !isRaised) return undefined;
+      if (update.length === 0 && !needsNewTimestamp) return undefined;
       const unknownColumns = unknownColumnsLeft(table, next, current.unknownColumns);
       return { state: encodeState(table, next, unknownColumns), values: next, unknownColumns, todo: { update } };
     }
@@ -138,7 +139,7 @@ export class ObjectWrites {
     const unknownColumns = unknownColumnsLeft(table, values, there);
     const state = encodeState(table, values, unknownColumns);
     const isSame = before !== undefined && isUnchanged(this.#origins, rows.table, keyBytes, before, state);
-    return isSame && !isRaised ? undefined : { state, values, unknownColumns, todo: "stamp" };
+    return isSame && !needsNewTimestamp ? undefined : { state, values, unknownColumns, todo: "stamp" };
   }
 }
 

@@ -4,55 +4,61 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must, type RowCondition, type RowWrite, type SqlValue, type Write, type WriteOutcome } from "@patina/base";
 import { afterEach, describe, expect, test } from "vitest";
-import { SqliteStore } from "../replicated-database.js";
+import { ReplicatedDatabase } from "../replicated-database.js";
 
 const WALL = 1_790_000_000_000;
 const SCHEMA = `
   CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT DEFAULT 'd', n INTEGER);
   CREATE TABLE pairs (x INTEGER NOT NULL, y TEXT NOT NULL, v REAL, w REAL AS (v * 2), PRIMARY KEY (y, x));`;
-const opened: { store: SqliteStore; dir: string }[] = [];
+const opened: { database: ReplicatedDatabase; dir: string }[] = [];
 
-function node(): SqliteStore {
+function node(): ReplicatedDatabase {
   const dir = mkdtempSync(join(tmpdir(), "patina-object-"));
   const id = opened.length + 1;
   const names = { node: id.toString(16).padStart(32, "0"), newDbId: () => id.toString(16).padStart(16, "a") };
   const path = join(dir, "state.db");
-  const store = new SqliteStore({ path, cluster: { name: "iad", generation: 1 }, ...names, schemaSql: SCHEMA });
-  opened.push({ store, dir });
-  return store;
+  const database = new ReplicatedDatabase({
+    path,
+    cluster: { name: "iad", generation: 1 },
+    ...names,
+    schemaSql: SCHEMA,
+  });
+  opened.push({ database, dir });
+  return database;
 }
 
 afterEach(() => {
-  for (const { store, dir } of opened.splice(0)) {
-    store.close();
+  for (const { database, dir } of opened.splice(0)) {
+    database.close();
     rmSync(dir, { recursive: true });
   }
 });
 
-function write(store: SqliteStore, ...rows: Partial<RowWrite>[]): WriteOutcome {
+function write(database: ReplicatedDatabase, ...rows: Partial<RowWrite>[]): WriteOutcome {
   const full = rows.map((row): RowWrite => ({ table: "t", values: {}, ...row }));
-  return must(store.commit([{ kind: "rows", rows: full }], WALL)[0], "an outcome");
+  return must(database.commit([{ kind: "rows", rows: full }], WALL)[0], "an outcome");
 }
 
-const put = (store: SqliteStore, id: string, n: bigint, condition?: RowCondition): WriteOutcome =>
-  write(store, { values: { id, n }, ...(condition && { condition }) });
-const drop = (store: SqliteStore, id: string, condition: RowCondition): WriteOutcome =>
-  write(store, { values: { id }, deleted: true, condition });
+const put = (database: ReplicatedDatabase, id: string, n: bigint, condition?: RowCondition): WriteOutcome =>
+  write(database, { values: { id, n }, ...(condition && { condition }) });
+const drop = (database: ReplicatedDatabase, id: string, condition: RowCondition): WriteOutcome =>
+  write(database, { values: { id }, deleted: true, condition });
 const tagOf = (outcome: WriteOutcome): string => must(outcome.ok ? outcome.tag : undefined, "a tag");
 const codeOf = (outcome: WriteOutcome): string => (outcome.ok ? "ok" : outcome.error.code);
 const at = (...tags: string[]): RowCondition => ({ kind: "at", tags });
-const valueOf = (store: SqliteStore, id: string): SqlValue | undefined => store.readObject("t", { id })?.values["n"];
+const valueOf = (database: ReplicatedDatabase, id: string): SqlValue | undefined =>
+  database.readObject("t", { id })?.values["n"];
 
 describe("a version tag", () => {
   test("changes with every change of the object, and only then", () => {
-    const store = node();
-    const first = tagOf(put(store, "a", 1n));
-    expect(tagOf(put(store, "a", 1n))).toBe(first);
-    put(store, "b", 1n);
-    expect(store.readObject("t", { id: "a" })?.tag).toBe(first);
-    const second = tagOf(put(store, "a", 2n));
+    const database = node();
+    const first = tagOf(put(database, "a", 1n));
+    expect(tagOf(put(database, "a", 1n))).toBe(first);
+    put(database, "b", 1n);
+    expect(database.readObject("t", { id: "a" })?.tag).toBe(first);
+    const second = tagOf(put(database, "a", 2n));
     expect(second).not.toBe(first);
-    expect(tagOf(put(store, "a", 1n))).not.toBe(first);
+    expect(tagOf(put(database, "a", 1n))).not.toBe(first);
   });
 
   test("is the same on every node with the same state", () => {
@@ -66,46 +72,46 @@ describe("a version tag", () => {
   });
 
   test("is not returned for a deleted object, nor for several objects", () => {
-    const store = node();
-    const both = write(store, { values: { id: "a" } }, { values: { id: "b" } });
+    const database = node();
+    const both = write(database, { values: { id: "a" } }, { values: { id: "b" } });
     expect(both).not.toHaveProperty("tag");
-    expect(drop(store, "a", { kind: "exists" })).not.toHaveProperty("tag");
+    expect(drop(database, "a", { kind: "exists" })).not.toHaveProperty("tag");
   });
 });
 
 describe("a condition", () => {
   test("on a tag holds only for that version, also for a delete", () => {
-    const store = node();
-    const old = tagOf(put(store, "a", 1n));
-    const now = tagOf(put(store, "a", 2n, at(old)));
-    const refused = put(store, "a", 3n, at(old));
+    const database = node();
+    const old = tagOf(put(database, "a", 1n));
+    const now = tagOf(put(database, "a", 2n, at(old)));
+    const refused = put(database, "a", 3n, at(old));
     expect(refused).toMatchObject({ ok: false, error: { code: "version-mismatch", details: { tag: now } } });
-    expect(codeOf(drop(store, "a", at(old)))).toBe("version-mismatch");
-    expect(valueOf(store, "a")).toBe(2n);
-    expect(codeOf(put(store, "a", 3n, at("x:1", now)))).toBe("ok");
-    expect(codeOf(drop(store, "a", at(must(store.readObject("t", { id: "a" })?.tag, "a tag"))))).toBe("ok");
-    expect(codeOf(put(store, "a", 4n, at(now)))).toBe("version-mismatch");
+    expect(codeOf(drop(database, "a", at(old)))).toBe("version-mismatch");
+    expect(valueOf(database, "a")).toBe(2n);
+    expect(codeOf(put(database, "a", 3n, at("x:1", now)))).toBe("ok");
+    expect(codeOf(drop(database, "a", at(must(database.readObject("t", { id: "a" })?.tag, "a tag"))))).toBe("ok");
+    expect(codeOf(put(database, "a", 4n, at(now)))).toBe("version-mismatch");
   });
 
   test("on existence looks at the row as it is now", () => {
-    const store = node();
-    expect(codeOf(put(store, "a", 1n, { kind: "exists" }))).toBe("version-mismatch");
-    expect(codeOf(put(store, "a", 1n, { kind: "absent" }))).toBe("ok");
-    expect(codeOf(put(store, "a", 1n, { kind: "absent" }))).toBe("version-mismatch");
-    expect(codeOf(drop(store, "a", { kind: "exists" }))).toBe("ok");
-    expect(codeOf(put(store, "a", 2n, { kind: "absent" }))).toBe("ok");
+    const database = node();
+    expect(codeOf(put(database, "a", 1n, { kind: "exists" }))).toBe("version-mismatch");
+    expect(codeOf(put(database, "a", 1n, { kind: "absent" }))).toBe("ok");
+    expect(codeOf(put(database, "a", 1n, { kind: "absent" }))).toBe("version-mismatch");
+    expect(codeOf(drop(database, "a", { kind: "exists" }))).toBe("ok");
+    expect(codeOf(put(database, "a", 2n, { kind: "absent" }))).toBe("ok");
   });
 
   test("is checked for each of several writes of one object, after the one before it", () => {
-    const store = node();
-    const tag = tagOf(put(store, "a", 0n));
+    const database = node();
+    const tag = tagOf(put(database, "a", 0n));
     const [absent, exists] = [{ kind: "absent" }, { kind: "exists" }] as const;
     const several = (id: string, ...writes: [n: bigint | "delete", condition?: RowCondition][]): string => {
       const rows = writes.map(([n, condition]): Partial<RowWrite> => {
         const what = n === "delete" ? { values: { id }, deleted: true } : { values: { id, n } };
         return { ...what, ...(condition && { condition }) };
       });
-      return codeOf(write(store, ...rows));
+      return codeOf(write(database, ...rows));
     };
     const mismatch = "version-mismatch";
     expect(several("a", [1n, at("x:1")], [2n])).toBe(mismatch); // The later write counts, and the earlier one fails.
@@ -113,53 +119,53 @@ describe("a condition", () => {
     expect(several("a", [1n, at(tag)], [2n, at(tag)])).toBe(mismatch); // The first write has changed the version.
     expect(several("a", ["delete", exists], [1n, exists])).toBe(mismatch);
     expect(several("b", [1n, absent], [2n, absent])).toBe(mismatch);
-    expect([valueOf(store, "a"), valueOf(store, "b")]).toEqual([0n, undefined]);
+    expect([valueOf(database, "a"), valueOf(database, "b")]).toEqual([0n, undefined]);
     expect(several("a", [1n, at(tag)], [2n], [3n, exists])).toBe("ok");
     expect(several("b", [1n, absent], [2n, exists])).toBe("ok");
-    expect([valueOf(store, "a"), valueOf(store, "b")]).toEqual([3n, 2n]);
+    expect([valueOf(database, "a"), valueOf(database, "b")]).toEqual([3n, 2n]);
     expect(several("a", ["delete", exists], [4n, absent])).toBe("ok");
-    expect(valueOf(store, "a")).toBe(4n);
+    expect(valueOf(database, "a")).toBe(4n);
   });
 
   test("is checked even for a write that loses to another of the same object by an older stamp", () => {
-    const store = node();
+    const database = node();
     const stamped = (hlc: bigint, n: bigint, condition?: RowCondition): Partial<RowWrite> => {
       return { values: { id: "a", n }, stamp: { epoch: 1, hlc }, ...(condition && { condition }) };
     };
-    expect(codeOf(write(store, stamped(9n, 1n), stamped(5n, 2n, { kind: "absent" })))).toBe("version-mismatch");
-    expect(codeOf(write(store, stamped(9n, 1n), stamped(5n, 2n, { kind: "exists" })))).toBe("ok");
-    expect(valueOf(store, "a")).toBe(1n);
+    expect(codeOf(write(database, stamped(9n, 1n), stamped(5n, 2n, { kind: "absent" })))).toBe("version-mismatch");
+    expect(codeOf(write(database, stamped(9n, 1n), stamped(5n, 2n, { kind: "exists" })))).toBe("ok");
+    expect(valueOf(database, "a")).toBe(1n);
   });
 
   test("sees earlier writes of the same commit", () => {
-    const store = node();
-    const tag = tagOf(put(store, "a", 0n));
+    const database = node();
+    const tag = tagOf(put(database, "a", 0n));
     const row = (n: bigint): Write => ({
       kind: "rows",
       rows: [{ table: "t", values: { id: "a", n }, condition: at(tag) }],
     });
     const sql: Write = { kind: "statements", statements: [{ sql: "UPDATE t SET n = 9", params: [] }] };
-    expect(store.commit([row(1n), row(2n), row(3n)], WALL).map(codeOf)).toEqual([
+    expect(database.commit([row(1n), row(2n), row(3n)], WALL).map(codeOf)).toEqual([
       "ok",
       "version-mismatch",
       "version-mismatch",
     ]);
-    expect(valueOf(store, "a")).toBe(1n);
-    const next = tagOf(put(store, "b", 0n));
+    expect(valueOf(database, "a")).toBe(1n);
+    const next = tagOf(put(database, "b", 0n));
     const b: Write = { kind: "rows", rows: [{ table: "t", values: { id: "b", n: 1n }, condition: at(next) }] };
-    expect(store.commit([sql, b], WALL).map(codeOf)).toEqual(["ok", "version-mismatch"]);
-    expect(valueOf(store, "b")).toBe(9n);
+    expect(database.commit([sql, b], WALL).map(codeOf)).toEqual(["ok", "version-mismatch"]);
+    expect(valueOf(database, "b")).toBe(9n);
   });
 
   test("that fails for one object undoes the other writes of its transaction and creates no version", () => {
-    const store = node();
-    put(store, "a", 1n);
-    const before = store.holdings().get(store.origin)?.head;
+    const database = node();
+    put(database, "a", 1n);
+    const before = database.holdings().get(database.origin)?.head;
     const condition: RowCondition = { kind: "absent" };
-    const both = write(store, { values: { id: "b" }, condition }, { values: { id: "a" }, condition });
+    const both = write(database, { values: { id: "b" }, condition }, { values: { id: "a" }, condition });
     expect(codeOf(both)).toBe("version-mismatch");
-    expect(store.readObject("t", { id: "b" })).toBeUndefined();
-    expect(store.holdings().get(store.origin)?.head).toBe(before);
+    expect(database.readObject("t", { id: "b" })).toBeUndefined();
+    expect(database.holdings().get(database.origin)?.head).toBe(before);
   });
 });
 
@@ -172,10 +178,10 @@ describe("reading an object", () => {
   });
 
   test("finds it by any spelling of its key that the columns accept, and returns all writable columns", () => {
-    const store = node();
-    write(store, { table: "pairs", values: { x: 5n, y: "k", v: 1.5 } });
-    expect(store.readObject("pairs", { y: "k", x: "5" })?.values).toEqual({ x: 5n, y: "k", v: 1.5 });
-    expect(store.readObject("pairs", { y: "k", x: "6" })).toBeUndefined();
+    const database = node();
+    write(database, { table: "pairs", values: { x: 5n, y: "k", v: 1.5 } });
+    expect(database.readObject("pairs", { y: "k", x: "5" })?.values).toEqual({ x: 5n, y: "k", v: 1.5 });
+    expect(database.readObject("pairs", { y: "k", x: "6" })).toBeUndefined();
   });
 
   test.each([

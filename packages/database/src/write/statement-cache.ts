@@ -5,7 +5,7 @@
  */
 import { AppError, must, type Statement } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import type { StoreLimits } from "../sqlite/limits.js";
+import type { DatabaseLimits } from "../sqlite/limits.js";
 import { assertShortSql } from "../sqlite/text-limit.js";
 import { rewriteWrite } from "../sql/write-statement.js";
 import { assertUnicode } from "../rows/unicode.js";
@@ -34,12 +34,12 @@ const CACHED_CHARS_MAX = 1 << 20;
 export class StatementCache {
   readonly #db: Database;
   readonly #find: FindTable;
-  readonly #limits: StoreLimits;
+  readonly #limits: DatabaseLimits;
   readonly #typed: TypedStatements;
   readonly #statements = new Map<string, CompiledWrite>();
   #chars = 0;
 
-  constructor(db: Database, find: FindTable, limits: StoreLimits) {
+  constructor(db: Database, find: FindTable, limits: DatabaseLimits) {
     this.#db = db;
     this.#typed = new TypedStatements(db);
     this.#find = find;

@@ -3,17 +3,17 @@ import type { SqlValue, Write } from "@patina/base";
 import fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import { columnValue } from "../tables/column-value.js";
-import { openStore, Scratch } from "../testing/scratch-database.js";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
 
 const scratch = new Scratch("typed");
-const store = openStore(
+const database = openTestDatabase(
   scratch.newPath(),
   1,
   `CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, name TEXT, ok BOOLEAN, n INTEGER,
   price REAL, amount DECIMAL(10,2), code STRING, day DATE, doc JSON, spot POINT, loose);`,
 );
 afterAll(() => {
-  store.close();
+  database.close();
   scratch.remove();
 });
 
@@ -23,7 +23,7 @@ const statement = (sql: string, ...params: SqlValue[]): Write => ({
 });
 
 function waysToWrite(column: string, value: SqlValue): Write[] {
-  const all = store.columns("t").map((name) => (name === "id" ? "'a'" : name === column ? "?" : "NULL"));
+  const all = database.columns("t").map((name) => (name === "id" ? "'a'" : name === column ? "?" : "NULL"));
   const statements = [
     `REPLACE INTO t (id, ${column}) VALUES ('b', NULL), ('a', ?);`,
     `REPLACE INTO main.t AS x VALUES (${all.join()})`,
@@ -42,8 +42,8 @@ function waysToWrite(column: string, value: SqlValue): Write[] {
 
 /** The stored value, and the error's message if there is one. */
 function resultOf(column: string, write: Write): unknown[] {
-  const [, outcome] = store.commit([statement("REPLACE INTO t (id) VALUES ('a')"), write], 1);
-  const [row = []] = store.read(`SELECT ${column} FROM t WHERE id = 'a'`);
+  const [, outcome] = database.commit([statement("REPLACE INTO t (id) VALUES ('a')"), write], 1);
+  const [row = []] = database.read(`SELECT ${column} FROM t WHERE id = 'a'`);
   return outcome?.ok === false ? [...row, outcome.error.message] : row;
 }
 

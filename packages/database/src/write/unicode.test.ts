@@ -1,19 +1,19 @@
 /** Text that is not valid Unicode is never stored, because the rows of other members would have different bytes. */
 import { AppError, type Change, must, type SqlValue, type Write, type WriteOutcome } from "@patina/base";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
-import type { SqliteStore } from "../replicated-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
 import { ScratchNodes } from "../testing/scratch-database.js";
 
 const WALL = 1_790_000_000_000;
 const T = `CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT, n INTEGER, b BLOB, o TEXT);`;
 const LONE = "x\ud800y";
 const nodes = new ScratchNodes("unicode");
-const node = (schema = T): SqliteStore => nodes.open(schema);
+const node = (schema = T): ReplicatedDatabase => nodes.open(schema);
 
 afterEach(() => nodes.end());
 afterAll(() => nodes.remove());
 
-const commit = (store: SqliteStore, ...writes: Write[]): WriteOutcome[] => store.commit(writes, WALL);
+const commit = (database: ReplicatedDatabase, ...writes: Write[]): WriteOutcome[] => database.commit(writes, WALL);
 const sql = (text: string, ...params: SqlValue[]): Write => {
   return { kind: "statements", statements: [{ sql: text, params }] };
 };
@@ -40,20 +40,20 @@ describe("text that is not valid Unicode", () => {
       sql("INSERT INTO t (id, b) VALUES ('k', char(0xd800)) ON CONFLICT DO UPDATE SET b = excluded.b"),
     ],
   ])("%s is refused, while other writes of its group are kept", (_, write) => {
-    const store = node();
-    commit(store, put({ id: "k", a: "before" }));
-    const digest = store.digest();
-    expect(codes(commit(store, write))).toEqual(["bad-request"]);
-    expect([store.digest(), store.read("SELECT id, a FROM t")]).toEqual([digest, [["k", "before"]]]);
-    expect(codes(commit(store, put({ id: "x" }), write, put({ id: "y" })))).toEqual(["ok", "bad-request", "ok"]);
-    expect(store.read("SELECT id FROM t ORDER BY id")).toEqual([["k"], ["x"], ["y"]]);
+    const database = node();
+    commit(database, put({ id: "k", a: "before" }));
+    const digest = database.digest();
+    expect(codes(commit(database, write))).toEqual(["bad-request"]);
+    expect([database.digest(), database.read("SELECT id, a FROM t")]).toEqual([digest, [["k", "before"]]]);
+    expect(codes(commit(database, put({ id: "x" }), write, put({ id: "y" })))).toEqual(["ok", "bad-request", "ok"]);
+    expect(database.read("SELECT id FROM t ORDER BY id")).toEqual([["k"], ["x"], ["y"]]);
   });
 
   test("is reported with its column", () => {
-    const store = node();
-    commit(store, put({ id: "k" }));
+    const database = node();
+    commit(database, put({ id: "k" }));
     for (const write of [put({ id: "k", a: LONE }), sql("UPDATE t SET a = CAST(x'ff' AS TEXT)")]) {
-      const outcome = must(commit(store, write)[0], "an outcome");
+      const outcome = must(commit(database, write)[0], "an outcome");
       const error = outcome.ok ? undefined : outcome.error;
       expect(error).toBeInstanceOf(AppError);
       expect([error?.message, error?.details]).toEqual(["t.a is not valid Unicode", { field: "a" }]);
@@ -74,12 +74,12 @@ describe("text that is not valid Unicode", () => {
   });
 
   test("cannot be the new owner of a row", () => {
-    const store = node("-- @owner o\nCREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, o TEXT);");
-    const self = store.owners.self.worker;
-    expect(codes(commit(store, put({ id: "k", o: self })))).toEqual(["ok"]);
-    expect(codes(commit(store, { kind: "handoffs", handoffs: [{ table: "t", key: ["k"], to: LONE }] }))).toEqual([
+    const database = node("-- @owner o\nCREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, o TEXT);");
+    const self = database.owners.self.worker;
+    expect(codes(commit(database, put({ id: "k", o: self })))).toEqual(["ok"]);
+    expect(codes(commit(database, { kind: "handoffs", handoffs: [{ table: "t", key: ["k"], to: LONE }] }))).toEqual([
       "bad-request",
     ]);
-    expect(store.read("SELECT o FROM t")).toEqual([[self]]);
+    expect(database.read("SELECT o FROM t")).toEqual([[self]]);
   });
 });

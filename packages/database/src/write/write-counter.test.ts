@@ -1,9 +1,9 @@
 /** Which writes finish in the agent's thread, and that every write leaves the rows that its SQL leaves without a counter. */
 import type { Statement, WriteOutcome } from "@patina/base";
 import { afterAll, afterEach, expect, test } from "vitest";
-import type { SqliteStore } from "../replicated-database.js";
-import { openStore, Scratch } from "../testing/scratch-database.js";
-import { Rehearsals } from "./rehearsals.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
+import { TrialRunner } from "./trial-runner.js";
 import { VISITS_MAX } from "./write-counter.js";
 
 const SCHEMA = `CREATE TABLE m (id TEXT NOT NULL PRIMARY KEY, app TEXT, worker TEXT, at INTEGER, n INTEGER NOT NULL DEFAULT 0,
@@ -13,30 +13,30 @@ const SCHEMA = `CREATE TABLE m (id TEXT NOT NULL PRIMARY KEY, app TEXT, worker T
 const ROWS = VISITS_MAX + 100;
 const NUMBERS = `WITH RECURSIVE c(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM c WHERE i < ${ROWS - 1})`;
 const scratch = new Scratch("counter");
-const opened: SqliteStore[] = [];
-afterEach(() => opened.splice(0).forEach((store) => store.close()));
+const opened: ReplicatedDatabase[] = [];
+afterEach(() => opened.splice(0).forEach((database) => database.close()));
 afterAll(() => scratch.remove());
 
 const of = (sql: string, ...params: (string | bigint)[]): Statement => ({ sql, params, typed: true });
 const times = (count: number, statement: Statement): Statement[] => Array<Statement>(count).fill(statement);
 const list = (count: number): string => Array.from({ length: count }, (_, i) => `'m${i}'`).join();
-const commit = (store: SqliteStore, statements: readonly Statement[], more = {}): WriteOutcome | undefined =>
-  store.commit([{ kind: "statements", statements, ...more }], 1000)[0];
+const commit = (database: ReplicatedDatabase, statements: readonly Statement[], more = {}): WriteOutcome | undefined =>
+  database.commit([{ kind: "statements", statements, ...more }], 1000)[0];
 
-function open(path = scratch.newPath()): SqliteStore {
-  const store = openStore(path, 1, SCHEMA);
-  opened.push(store);
-  const filled = commit(store, [
+function open(path = scratch.newPath()): ReplicatedDatabase {
+  const database = openTestDatabase(path, 1, SCHEMA);
+  opened.push(database);
+  const filled = commit(database, [
     of(`${NUMBERS} INSERT INTO m (id, app, worker, at) SELECT 'm' || i, 'a' || (i / 3), 'w' || (i % 100), i FROM c`),
     of("INSERT INTO pairs (node, id) VALUES ('x', 1), ('x', 2), ('y', 1)"),
   ]);
   expect(filled).toMatchObject({ ok: true });
-  return store;
+  return database;
 }
 
 /** Undefined if the transaction has to run in a process. */
-function counted(store: SqliteStore, statements: readonly Statement[]): WriteOutcome | undefined {
-  const outcome = store.isCountable(statements) ? commit(store, statements, { isLate: () => false }) : undefined;
+function counted(database: ReplicatedDatabase, statements: readonly Statement[]): WriteOutcome | undefined {
+  const outcome = database.isCountable(statements) ? commit(database, statements, { isLate: () => false }) : undefined;
   return outcome?.ok === false && outcome.error.code === "sql-deadline" ? undefined : outcome;
 }
 
@@ -98,23 +98,23 @@ test.each<[where: "thread" | "process", first: Statement, ...more: Statement[]]>
   ["process", of("DELETE FROM m ORDER BY -at LIMIT 1")],
 ])("in the %s, once: form %#", (where, ...statements) => {
   const path = scratch.newPath();
-  const [store, direct] = [open(path), open()];
-  const digest = store.digest();
-  let outcome = counted(store, statements);
+  const [database, direct] = [open(path), open()];
+  const digest = database.digest();
+  let outcome = counted(database, statements);
   expect(outcome === undefined ? "process" : "thread").toBe(where);
   if (outcome === undefined) {
-    expect(store.digest()).toBe(digest);
-    const { statements: byKey, rowsAffected } = new Rehearsals(path).run(statements);
-    outcome = { ...commit(store, byKey), rowsAffected } as WriteOutcome;
+    expect(database.digest()).toBe(digest);
+    const { statements: byKey, rowsAffected } = new TrialRunner(path).run(statements);
+    outcome = { ...commit(database, byKey), rowsAffected } as WriteOutcome;
   }
   expect(outcome).toEqual(commit(direct, statements));
-  expect(store.digest()).toBe(direct.digest());
-  expect(store.digest()).not.toBe(digest);
+  expect(database.digest()).toBe(direct.digest());
+  expect(database.digest()).not.toBe(digest);
 });
 
 test("runaway statements never finish in the thread", () => {
-  const store = open();
-  const digest = store.digest();
+  const database = open();
+  const digest = database.digest();
   const one = "WHERE id = 'm1'";
   const runaways = [
     [of("DELETE FROM m WHERE at < (SELECT max(at) FROM m o WHERE o.tags = m.tags)")],
@@ -141,15 +141,19 @@ test("runaway statements never finish in the thread", () => {
     times(40, of(`UPDATE m SET tags = twice ${one}`)),
     times(40, of(`UPDATE m SET (tags, meta) = (meta || meta, tags || tags) ${one}`)),
   ];
-  expect(runaways.filter((statements) => counted(store, statements) !== undefined).map(([it]) => it?.sql)).toEqual([]);
-  expect(store.digest()).toBe(digest);
+  expect(runaways.filter((statements) => counted(database, statements) !== undefined).map(([it]) => it?.sql)).toEqual(
+    [],
+  );
+  expect(database.digest()).toBe(digest);
 });
 
 test("large stored values count in an index, and in a row that an update only writes again", () => {
-  const store = open();
+  const database = open();
   const large = "x".repeat(400_000);
-  expect(commit(store, [of("UPDATE m SET worker = ?1, meta = ?1 WHERE id = 'm1'", large)])).toMatchObject({ ok: true });
-  const where = (statement: Statement): string => (counted(store, times(100, statement)) ? "thread" : "process");
+  expect(commit(database, [of("UPDATE m SET worker = ?1, meta = ?1 WHERE id = 'm1'", large)])).toMatchObject({
+    ok: true,
+  });
+  const where = (statement: Statement): string => (counted(database, times(100, statement)) ? "thread" : "process");
   expect([
     where(of(`${ADD} WHERE worker >= 'x' AND lower(worker) = ''`)),
     where(of(`${ADD} WHERE id = 'm1'`)),
@@ -159,7 +163,7 @@ test("large stored values count in an index, and in a row that an update only wr
 });
 
 test("a wrong statement gets the error that it gets without a counter", () => {
-  const store = open();
+  const database = open();
   for (const sql of [
     `${ADD} WHERE`,
     `${ADD} WHERE none = 1`,
@@ -167,8 +171,8 @@ test("a wrong statement gets the error that it gets without a counter", () => {
     `${ADD} WHERE id = ?`,
     `${ADD}; ${ADD}`,
   ]) {
-    const outcome = counted(store, [of(sql)]);
+    const outcome = counted(database, [of(sql)]);
     expect(outcome, sql).toMatchObject({ ok: false });
-    expect(outcome, sql).toEqual(commit(store, [of(sql)]));
+    expect(outcome, sql).toEqual(commit(database, [of(sql)]));
   }
 });

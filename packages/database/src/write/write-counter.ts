@@ -91,14 +91,14 @@ export class WriteCounter {
     // checked before every run.
     const mayChange = tokens.some((token) => isWord(token, "OR"));
     let plan: PreparedStatement<unknown[], { detail: string }> | undefined;
-    let isSettled = false;
+    let isPlanVerified = false;
     const checkPlan = (values: readonly unknown[]): void => {
-      if (isSettled) return;
+      if (isPlanVerified) return;
       const steps = plan ?? this.#db.prepare<unknown[], { detail: string }>(`EXPLAIN QUERY PLAN ${counted}`);
       if (mayChange) plan = steps;
       if (!steps.all(...values).every(({ detail }) => COUNTED_STEP.test(detail)))
         throw tooCostly("has a plan that cannot be counted");
-      isSettled = !mayChange;
+      isPlanVerified = !mayChange;
     };
     return { sql: counted, checkPlan };
   }

@@ -10,44 +10,44 @@ import {
   type WriteOutcome,
 } from "@patina/base";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
-import type { SqliteStore } from "../replicated-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.js";
 import { ScratchNodes } from "../testing/scratch-database.js";
 
 const WALL = 1_790_000_000_000;
 const T = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT DEFAULT 'd', n INTEGER);";
 const nodes = new ScratchNodes("writes");
-const node = (schemaSql = T): SqliteStore => nodes.open(schemaSql);
+const node = (schemaSql = T): ReplicatedDatabase => nodes.open(schemaSql);
 
 afterEach(() => nodes.end());
 afterAll(() => nodes.remove());
 
-function sql(store: SqliteStore, ...statements: [sql: string, ...params: SqlValue[]][]): WriteOutcome {
+function sql(database: ReplicatedDatabase, ...statements: [sql: string, ...params: SqlValue[]][]): WriteOutcome {
   const write = {
     kind: "statements",
     statements: statements.map(([text, ...params]) => ({ sql: text, params })),
   } as const;
-  return must(store.commit([write], WALL)[0], "an outcome");
+  return must(database.commit([write], WALL)[0], "an outcome");
 }
 
-function put(store: SqliteStore, ...rows: RowWrite[]): WriteOutcome {
-  return must(store.commit([{ kind: "rows", rows }], WALL)[0], "an outcome");
+function put(database: ReplicatedDatabase, ...rows: RowWrite[]): WriteOutcome {
+  return must(database.commit([{ kind: "rows", rows }], WALL)[0], "an outcome");
 }
 
 const row = (values: RowWrite["values"], more: Partial<RowWrite> = {}): RowWrite => ({ table: "t", values, ...more });
 const changeOf = (it: WriteOutcome): Change | undefined => (it.ok ? it.change : undefined);
 const codeOf = (it: WriteOutcome): string => (it.ok ? "ok" : it.error.code);
-const all = (store: SqliteStore): SqlValue[][] => store.read("SELECT * FROM t ORDER BY 1");
+const all = (database: ReplicatedDatabase): SqlValue[][] => database.read("SELECT * FROM t ORDER BY 1");
 
 /** A new member that received everything as read back from the rows. */
-function joiner(from: SqliteStore, schemaSql = T): SqliteStore {
-  const store = node(schemaSql);
+function joiner(from: ReplicatedDatabase, schemaSql = T): ReplicatedDatabase {
+  const database = node(schemaSql);
   for (const [origin, holding] of from.holdings()) {
     const { changes, empty } = from.extract(origin, heldVersions(holding), 1 << 30);
-    store.apply(changes, [{ origin, versions: empty }]);
+    database.apply(changes, [{ origin, versions: empty }]);
   }
-  expect(all(store)).toEqual(all(from));
-  expect(store.digest()).toBe(from.digest());
-  return store;
+  expect(all(database)).toEqual(all(from));
+  expect(database.digest()).toBe(from.digest());
+  return database;
 }
 
 describe("a table whose keys SQLite would generate", () => {
@@ -90,10 +90,10 @@ describe("a table whose keys SQLite would generate", () => {
 
 describe("whole objects", () => {
   test("are found again if the column converts their key, even after a write with such a key failed", () => {
-    const store = node("CREATE TABLE k (id INTEGER NOT NULL PRIMARY KEY, n INTEGER CHECK (n < 9));");
+    const database = node("CREATE TABLE k (id INTEGER NOT NULL PRIMARY KEY, n INTEGER CHECK (n < 9));");
     const of = (n: bigint): RowWrite => ({ table: "k", values: { id: "5", n } });
-    expect([codeOf(put(store, of(10n))), codeOf(put(store, of(1n)))]).toEqual(["sql-error", "ok"]);
-    expect(store.read("SELECT * FROM k")).toEqual([[5n, 1n]]);
+    expect([codeOf(put(database, of(10n))), codeOf(put(database, of(1n)))]).toEqual(["sql-error", "ok"]);
+    expect(database.read("SELECT * FROM k")).toEqual([[5n, 1n]]);
   });
 
   test("keep the later of two writes to one row, here and everywhere", () => {

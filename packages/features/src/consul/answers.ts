@@ -8,7 +8,7 @@
  */
 import { EventEmitter, once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
-import { Shares } from "@patina/base";
+import { FairShares } from "@patina/base";
 import type { Catalog } from "@patina/view";
 import { ConsulError } from "@patina/consul-protocol";
 import { LRUCache } from "lru-cache";
@@ -34,10 +34,10 @@ export const defaultConsulLimits = {
  * A response that took `SLOW_MS` or more to compute is reused for this multiple of its computation time, even if the
  * catalog changes. Otherwise, a large list that keeps changing would take up most of the agent's time.
  */
-const REST_FACTOR = 10;
+const REUSE_FACTOR = 10;
 const SLOW_MS = 20;
 /** Caps the reuse, so that a process that froze for a minute while computing does not reuse the result for ten. */
-const REST_MAX_MS = 10_000;
+const REUSE_MAX_MS = 10_000;
 /** Changes are collected for this long, so that a deploy does not wake clients for each machine. */
 const GATHER_MS = 10;
 /** How many apps `expire` remembers. An app that it has forgotten may get an outdated slow response again. */
@@ -72,23 +72,23 @@ export interface Answer {
   readonly app: string | undefined;
 }
 
-interface Kept extends Answer {
+interface CachedAnswer extends Answer {
   /** The catalog's version when the response was last computed. */
   readonly version: number;
-  readonly restsUntilMs: number;
+  readonly reuseUntilMs: number;
 }
 
 export class Answers {
   readonly #catalog: Catalog;
   readonly #monotonicMs: () => number;
   readonly #changes = new EventEmitter().setMaxListeners(0);
-  readonly #kept = new LRUCache<string, Kept>({
+  readonly #cache = new LRUCache<string, CachedAnswer>({
     maxSize: defaultConsulLimits.cacheBytesMax,
     sizeCalculation: ({ bytes }, key) => bytes + key.length + 200,
   });
   /** For each app passed to `expire`, the oldest catalog version from which a response may still be reused. */
   readonly #leastVersions = new LRUCache<string, number>({ max: EXPIRED_APPS_MAX });
-  readonly #waiting = new Shares<AbortController>();
+  readonly #waiting = new FairShares<AbortController>();
   #waits = 0;
 
   constructor(catalog: Catalog, monotonicMs: () => number) {
@@ -128,7 +128,7 @@ export class Answers {
     await this.#waitFor(waitMs, waiter, async (over) => {
       while (answer.index === first && !over.aborted) {
         // The wait has timed out, or the client has disconnected.
-        await this.#outdated(question, answer, over).catch(() => undefined);
+        await this.#untilOutdated(question, answer, over).catch(() => undefined);
         answer = this.#current(question);
       }
     });
@@ -147,7 +147,7 @@ export class Answers {
   ): Promise<void> {
     if (gone.aborted) return;
     if (this.#waiting.size >= defaultConsulLimits.waitingMax) {
-      const loser = this.#waiting.loserFor(share);
+      const loser = this.#waiting.itemToEvictFor(share);
       if (loser === undefined)
         throw new ConsulError(429, `${this.#waiting.size} queries are waiting: ask another agent`);
       this.#waiting.delete(loser);
@@ -166,20 +166,24 @@ export class Answers {
     }
   }
 
-  async #outdated({ service }: Question, { app, version, restsUntilMs }: Kept, signal: AbortSignal): Promise<void> {
+  async #untilOutdated(
+    { service }: Question,
+    { app, version, reuseUntilMs }: CachedAnswer,
+    signal: AbortSignal,
+  ): Promise<void> {
     if (version === this.#catalog.version(app))
       await once(this.#changes, service === undefined ? ANY_APP : eventOf(service), { signal });
-    await delay(Math.max(GATHER_MS, restsUntilMs - this.#monotonicMs()), undefined, { signal });
+    await delay(Math.max(GATHER_MS, reuseUntilMs - this.#monotonicMs()), undefined, { signal });
   }
 
-  #current(question: Question): Kept {
+  #current(question: Question): CachedAnswer {
     const app = this.appOf(question);
     question.check(app);
-    const [version, before] = [this.#catalog.version(app), this.#kept.get(question.key)];
+    const [version, before] = [this.#catalog.version(app), this.#cache.get(question.key)];
     if (before?.version === version && before.app === app) return before;
     const beganMs = this.#monotonicMs();
     const leastVersion = app === undefined ? 0 : (this.#leastVersions.peek(app) ?? 0);
-    if (before !== undefined && beganMs < before.restsUntilMs && before.version >= leastVersion) return before;
+    if (before !== undefined && beganMs < before.reuseUntilMs && before.version >= leastVersion) return before;
     const bare = JSON.stringify(question.compute(app));
     const withIndex = (index: number): Answer => {
       const text = bare.replaceAll('"ModifyIndex":0', `"ModifyIndex":${index}`);
@@ -192,9 +196,9 @@ export class Answers {
       ? before
       : withIndex(before === undefined || before.app === app ? version : this.#catalog.version());
     const tookMs = this.#monotonicMs() - beganMs;
-    const restMs = tookMs < SLOW_MS ? -Infinity : Math.min(REST_MAX_MS, tookMs * REST_FACTOR);
-    const kept = { ...answer, app, version, restsUntilMs: beganMs + restMs };
-    this.#kept.set(question.key, kept);
+    const reuseMs = tookMs < SLOW_MS ? -Infinity : Math.min(REUSE_MAX_MS, tookMs * REUSE_FACTOR);
+    const kept = { ...answer, app, version, reuseUntilMs: beganMs + reuseMs };
+    this.#cache.set(question.key, kept);
     return kept;
   }
 }

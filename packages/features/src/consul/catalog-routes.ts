@@ -12,13 +12,13 @@ import { registrationOf } from "./documents.js";
 import { addEmptyRoutes } from "./empty-routes.js";
 import { parseQuery } from "./query.js";
 import {
-  appBehind,
+  appToAuthorise,
   byId,
   type CatalogApi,
   filtered,
   headersOf,
-  OF_ALL_APPS,
-  OF_ONE_APP,
+  ALL_APPS_VIEWS,
+  SINGLE_APP_VIEWS,
   questionOf,
   select,
   type View,
@@ -46,7 +46,7 @@ export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<Ad
     // caller's token does not cover.
     const { caller } = admittedOf(c);
     if (caller.apps !== undefined && service !== undefined && !matchesApp(caller.apps, found))
-      assertOwnApp(caller, text === "[]" ? appBehind(catalog, service) : found);
+      assertOwnApp(caller, text === "[]" ? appToAuthorise(catalog, service) : found);
     return jsonText(c, text, headersOf(query, index, catalog.ageMs(answers.appOf(question))));
   };
   addIdentityRoutes(app, self);
@@ -58,8 +58,8 @@ export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<Ad
     const services = own.map((it) => ({ ...registered(registrationOf(it)), Datacenter: it.region }));
     return json(c, byId(filtered(services, query)));
   });
-  for (const [path, view] of Object.entries(OF_ALL_APPS)) route(app, "GET", path, async (c) => answer(c, view));
-  for (const [path, view] of Object.entries(OF_ONE_APP)) {
+  for (const [path, view] of Object.entries(ALL_APPS_VIEWS)) route(app, "GET", path, async (c) => answer(c, view));
+  for (const [path, view] of Object.entries(SINGLE_APP_VIEWS)) {
     route(app, "GET", `${path}:name{.+}`, async (c) => answer(c, view, c.req.param("name")));
     route(app, "GET", path, () => {
       throw new ConsulError(400, "Missing service name");

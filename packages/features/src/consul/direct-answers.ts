@@ -8,7 +8,7 @@ import { SCOPES, USUAL_HEADERS } from "@patina/consul-protocol";
 import { LRUCache } from "lru-cache";
 import { defaultConsulLimits, type Question } from "./answers.js";
 import { parseQuery, type Query } from "./query.js";
-import { type CatalogApi, headersOf, OF_ONE_APP, questionOf } from "./questions.js";
+import { type CatalogApi, headersOf, SINGLE_APP_VIEWS, questionOf } from "./questions.js";
 
 /** Matches a path that ends in a service name that needs no URL decoding. */
 const PLAIN = /^(\/v1\/\w+\/\w+\/)(\w[\w.-]*)(?:\?|$)/;
@@ -18,7 +18,7 @@ const NOT_DIRECT = ["index", "pretty", "token", ...Object.values(SCOPES).flatMap
 const REQUEST_BYTES = 1000;
 const BYTES_PER_CHARACTER = 20;
 
-interface Read {
+interface ParsedRequest {
   readonly query: Query;
   readonly question: Question;
   /** The headers of the last response. They are reused until the index or the age changes. */
@@ -27,7 +27,7 @@ interface Read {
 
 export class DirectAnswers {
   readonly #api: CatalogApi;
-  readonly #reads = new LRUCache<string, Read>({
+  readonly #parsedRequests = new LRUCache<string, ParsedRequest>({
     maxSize: defaultConsulLimits.requestsBytesMax,
     sizeCalculation: (_read, url) => REQUEST_BYTES + url.length * BYTES_PER_CHARACTER,
   });
@@ -38,7 +38,7 @@ export class DirectAnswers {
 
   /** Returns undefined if the request needs the normal routes. Throws the same errors as those routes would. */
   answer(url: string): DirectAnswer | undefined {
-    const read = this.#reads.get(url) ?? this.#read(url);
+    const read = this.#parsedRequests.get(url) ?? this.#parse(url);
     if (read === undefined || this.#api.follow(read.question) !== undefined) return undefined;
     const { answers, catalog } = this.#api;
     const { text, bytes, index } = answers.now(read.question);
@@ -50,15 +50,15 @@ export class DirectAnswers {
     return { status: 200, json: text, bytes, headers: read.head.headers };
   }
 
-  #read(url: string): Read | undefined {
+  #parse(url: string): ParsedRequest | undefined {
     const [, path = "", name = ""] = PLAIN.exec(url) ?? [];
-    const view = OF_ONE_APP[path];
+    const view = SINGLE_APP_VIEWS[path];
     if (view === undefined) return undefined;
     const whole = new URL(url, "http://localhost");
     if (NOT_DIRECT.some((parameter) => whole.searchParams.has(parameter))) return undefined;
     const query = parseQuery(whole);
     const read = { query, question: questionOf(this.#api, view, query, name, name) };
-    this.#reads.set(url, read);
+    this.#parsedRequests.set(url, read);
     return read;
   }
 }

@@ -62,7 +62,7 @@ export function serviceOf(instance: Instance) {
 }
 
 /** An element of `/v1/catalog/service/:name`: node and service in one object. */
-export function flatOf(instance: Instance): object {
+export function catalogEntryOf(instance: Instance): object {
   const { Meta: NodeMeta, ...node } = nodeOf(instance);
   const {
     Service: Name,
@@ -79,7 +79,7 @@ export function flatOf(instance: Instance): object {
  * An element of `/v1/health/service/:name`. If Patina fails open to a machine on an unreachable worker, the node's
  * check is `warning` instead of `critical`, so that proxies still use the machine.
  */
-export function entryOf(instance: Instance): object {
+export function healthEntryOf(instance: Instance): object {
   const [worker, state] = [workerCheck(instance), stateCheck(instance)];
   const Checks =
     instance.isUsed && instance.reason === "worker-down"
@@ -89,7 +89,7 @@ export function entryOf(instance: Instance): object {
 }
 
 /** These reasons fail the service's check and not the node's, since another app of that node may still get traffic. */
-function isOfService(
+function failsServiceCheck(
   reason: Instance["reason"],
 ): reason is "registrar-down" | "region-lost" | "former-host" | "unconfirmed" {
   return (
@@ -100,7 +100,7 @@ function isOfService(
 /** Builds the node's `serfHealth` check, which says whether the worker is in service. */
 export function workerCheck(instance: NodeFacts) {
   const { reason } = instance;
-  const isUp = reason === undefined || isOfService(reason);
+  const isUp = reason === undefined || failsServiceCheck(reason);
   const down = isUp || reason === "worker-down" ? "Agent not live or unreachable" : `Out: ${REASON_TEXTS[reason]}`;
   const check = checkOf(nodeName(instance), "serfHealth", isUp ? "passing" : "critical");
   return { ...check, Name: "Serf Health Status", Output: isUp ? "Agent alive and reachable" : down };
@@ -110,16 +110,16 @@ export function workerCheck(instance: NodeFacts) {
 export function stateCheck(instance: Instance) {
   const { isStarted, isUsed, reason } = instance;
   const service = { id: serviceId(instance), app: instance.app, tags: tagsOf(instance.row) };
-  const isSilent = isOfService(reason);
+  const hasServiceFailure = failsServiceCheck(reason);
   const check = checkOf(
     nodeName(instance),
     `service:${service.id}`,
-    isStarted && !isSilent ? "passing" : "critical",
+    isStarted && !hasServiceFailure ? "passing" : "critical",
     service,
   );
-  const why = instance.check ?? (isSilent ? REASON_TEXTS[reason] : undefined);
+  const why = instance.check ?? (hasServiceFailure ? REASON_TEXTS[reason] : undefined);
   const Output = outputOf(instance) + (why === undefined ? "" : `: ${why}`);
-  return { ...check, ...(isSilent && isUsed ? { Status: "warning" } : {}), Output };
+  return { ...check, ...(hasServiceFailure && isUsed ? { Status: "warning" } : {}), Output };
 }
 
 /**

@@ -74,8 +74,8 @@ function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
     catalog,
     untilLoaded,
     follow: ({ service }) => {
-      const borrowing = service === undefined ? undefined : source.follow?.(catalog.appNamed(service));
-      return registrations.pending(service)?.then(async () => borrowing) ?? borrowing;
+      const routerFallback = service === undefined ? undefined : source.follow?.(catalog.appNamed(service));
+      return registrations.pending(service)?.then(async () => routerFallback) ?? routerFallback;
     },
     answers,
     self,

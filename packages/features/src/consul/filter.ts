@@ -48,37 +48,37 @@ export function parseFilter(text: string): Filter {
   if (matches.length > TOKENS_MAX) throw invalid(`more than ${TOKENS_MAX} words`);
   const tokens = matches.map(([, token = ""]) => token);
   if (tokens.length === 0) return () => true;
-  const filter = either(tokens);
+  const filter = parseOr(tokens);
   if (tokens.length > 0) throw invalid(`unexpected ${tokens[0]}`);
   return filter;
 }
 
-function either(tokens: string[]): Filter {
-  const parts = [both(tokens)];
-  while (take(tokens, "or")) parts.push(both(tokens));
+function parseOr(tokens: string[]): Filter {
+  const parts = [parseAnd(tokens)];
+  while (take(tokens, "or")) parts.push(parseAnd(tokens));
   return (item) => parts.some((part) => part(item));
 }
 
-function both(tokens: string[]): Filter {
-  const parts = [single(tokens)];
-  while (take(tokens, "and")) parts.push(single(tokens));
+function parseAnd(tokens: string[]): Filter {
+  const parts = [parseUnary(tokens)];
+  while (take(tokens, "and")) parts.push(parseUnary(tokens));
   return (item) => parts.every((part) => part(item));
 }
 
-function single(tokens: string[]): Filter {
+function parseUnary(tokens: string[]): Filter {
   if (take(tokens, "not")) {
-    const inner = single(tokens);
+    const inner = parseUnary(tokens);
     return (item) => !inner(item);
   }
-  if (!take(tokens, "(")) return comparison(tokens);
-  const inner = either(tokens);
+  if (!take(tokens, "(")) return parseComparison(tokens);
+  const inner = parseOr(tokens);
   if (!take(tokens, ")")) throw invalid("a parenthesis is not closed");
   return inner;
 }
 
-function comparison(tokens: string[]): Filter {
+function parseComparison(tokens: string[]): Filter {
   const left = next(tokens);
-  const isState = take(tokens, "is");
+  const hasIsKeyword = take(tokens, "is");
   const isNegated = take(tokens, "not");
   const operator = next(tokens);
   // If a selector yields several values, such as the statuses of all checks, one match is enough.
@@ -86,9 +86,9 @@ function comparison(tokens: string[]): Filter {
     const path = [...selector.matchAll(/\["([^"]*)"\]|([^.[]+)/g)].map(([, quoted = "", name]) => name ?? quoted);
     return (item) => select(item, path, "").some((value) => holds(value) !== isInverse);
   };
-  if (isState && operator === "empty") return some(left, (found) => Object.keys(found ?? "").length === 0);
+  if (hasIsKeyword && operator === "empty") return some(left, (found) => Object.keys(found ?? "").length === 0);
   // `matches` is left out: a caller's regular expression could block the agent for minutes.
-  if (isState || !["in", "contains", ...(isNegated ? [] : ["==", "!="])].includes(operator)) {
+  if (hasIsKeyword || !["in", "contains", ...(isNegated ? [] : ["==", "!="])].includes(operator)) {
     throw invalid(`${operator} is not supported: use ==, !=, in, contains or is empty`);
   }
   const [selector, value] = operator === "in" ? [next(tokens), literal(left)] : [left, literal(next(tokens))];
@@ -109,13 +109,13 @@ function contains(whole: unknown, part: string): boolean {
  * Returns the values at `path`, descending into every element of a list. Only maps such as `Meta` may lack a key. Any
  * other unknown field is an error, because a typo would otherwise match nothing and leave a proxy without servers.
  */
-function select(at: unknown, path: readonly string[], holder: string): unknown[] {
+function select(at: unknown, path: readonly string[], parentField: string): unknown[] {
   const [name, ...rest] = path;
   if (name === undefined) return [at];
-  if (Array.isArray(at)) return at.flatMap((each) => select(each, path, holder));
-  const found = fieldOf(at, name) ?? fieldOf(LEFT_OUT.get(holder), name);
+  if (Array.isArray(at)) return at.flatMap((each) => select(each, path, parentField));
+  const found = fieldOf(at, name) ?? fieldOf(LEFT_OUT.get(parentField), name);
   if (found !== undefined) return select(found, rest, name);
-  if (/(Meta|TaggedAddresses)$/.test(holder)) return [undefined];
+  if (/(Meta|TaggedAddresses)$/.test(parentField)) return [undefined];
   throw invalid(`there is no field ${name}`);
 }
 

@@ -10,12 +10,12 @@ import type { ListenerAuth } from "@patina/daemon";
 import type { Context } from "hono";
 import { catalogRoutes } from "./catalog-routes.js";
 import { DirectAnswers } from "./direct-answers.js";
-import { appBehind, type CatalogApi, OF_ONE_APP } from "./questions.js";
+import { appToAuthorise, type CatalogApi, SINGLE_APP_VIEWS } from "./questions.js";
 
 const TOKEN_HEADER = "x-consul-token";
 const SCOPE_HEADERS = Object.values(SCOPES).flatMap(({ header }) => header?.toLowerCase() ?? []);
 /** Clients request these paths before they look up a service, so even a token limited to some apps may use them. */
-const OF_NO_APP = /^\/v1\/(status\/\w+|agent\/self|catalog\/datacenters)$/;
+const APP_INDEPENDENT_PATHS = /^\/v1\/(status\/\w+|agent\/self|catalog\/datacenters)$/;
 
 export function consulListener(api: CatalogApi, auth: ListenerAuth): Protocol {
   const prepared = new DirectAnswers(api);
@@ -50,8 +50,11 @@ async function admit({ catalog }: CatalogApi, auth: ListenerAuth, c: Context): P
   const request = apiRequestOf(incoming, auth.anonymous, outgoing);
   const token = c.req.header(TOKEN_HEADER) || c.req.query("token");
   const { path } = c.req;
-  const ofOneApp = Object.keys(OF_ONE_APP).find((start) => path.startsWith(start));
-  const about = { app: ofOneApp && appBehind(catalog, path.slice(ofOneApp.length)), checksApps: OF_NO_APP.test(path) };
+  const ofOneApp = Object.keys(SINGLE_APP_VIEWS).find((start) => path.startsWith(start));
+  const about = {
+    app: ofOneApp && appToAuthorise(catalog, path.slice(ofOneApp.length)),
+    checksApps: APP_INDEPENDENT_PATHS.test(path),
+  };
   const asked = { right: "discover", route: "Consul's API", ...about } as const;
   return auth.admit(token ? { ...request, authorization: `Bearer ${token}` } : request, asked);
 }

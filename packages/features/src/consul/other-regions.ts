@@ -20,23 +20,23 @@ const ADVICE = "For other regions, the routers must be of this release, and have
 /** Returns a router's response, or undefined if the worker should serve the request itself. */
 export async function fromRouters(
   routers: readonly string[],
-  own: string,
+  ownRegion: string,
   request: string,
   signal: AbortSignal,
 ): Promise<RelayedAnswer | undefined> {
   const { pathname, searchParams } = new URL(request, "http://localhost");
-  const dc = datacenterIn(searchParams) ?? own;
-  const isFar = /^\/v1\/(catalog|health)\//.test(pathname) && dc !== own;
-  if (routers.length === 0 || !(isFar || pathname === DATACENTERS)) return undefined;
-  const farMs = searchParams.has("index") ? BLOCKING_WITHIN_MS : ANSWER_WITHIN_MS;
-  const timeoutMs = isFar ? farMs : DATACENTERS_WITHIN_MS;
+  const dc = datacenterIn(searchParams) ?? ownRegion;
+  const isOtherRegion = /^\/v1\/(catalog|health)\//.test(pathname) && dc !== ownRegion;
+  if (routers.length === 0 || !(isOtherRegion || pathname === DATACENTERS)) return undefined;
+  const otherRegionTimeoutMs = searchParams.has("index") ? BLOCKING_WITHIN_MS : ANSWER_WITHIN_MS;
+  const timeoutMs = isOtherRegion ? otherRegionTimeoutMs : DATACENTERS_WITHIN_MS;
   searchParams.set("dc", dc); // A router of 0.4.0 ignores `datacenter`.
   const query = { request: `${pathname}?${searchParams.toString()}` };
   try {
     const answer = await new PatinaClient(routers).call(API.relayConsul, { query, signal, timeoutMs });
     if (pathname !== DATACENTERS) return answer;
     // Clients assume that the first datacenter in the list is their own.
-    return { ...answer, body: JSON.stringify([...new Set([own, ...(JSON.parse(answer.body) as string[])])]) };
+    return { ...answer, body: JSON.stringify([...new Set([ownRegion, ...(JSON.parse(answer.body) as string[])])]) };
   } catch (thrown) {
     if (pathname === DATACENTERS) return undefined; // Without routers, the worker lists only its own region.
     const body = `No path to datacenter: ${asAppError(thrown).message}. ${ADVICE}`;

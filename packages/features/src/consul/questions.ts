@@ -9,8 +9,8 @@ import type { Catalog } from "@patina/view";
 import { ConsulError, type Self } from "@patina/consul-protocol";
 import { type Answers, defaultConsulLimits, type Question } from "./answers.js";
 import {
-  entryOf,
-  flatOf,
+  healthEntryOf,
+  catalogEntryOf,
   type Instance,
   type NodeFacts,
   nodeName,
@@ -43,14 +43,14 @@ export interface CatalogApi {
  */
 export type View = (instances: readonly Instance[], query: Query, name: string, own: readonly NodeFacts[]) => unknown;
 
-export const OF_ONE_APP: Readonly<Record<string, View>> = {
-  "/v1/catalog/service/": (instances, query) => filtered(instances.map(flatOf), query),
+export const SINGLE_APP_VIEWS: Readonly<Record<string, View>> = {
+  "/v1/catalog/service/": (instances, query) => filtered(instances.map(catalogEntryOf), query),
   "/v1/health/service/": (instances, query) =>
-    filtered((query.isPassing ? passing(instances) : instances).map(entryOf), query),
+    filtered((query.isPassing ? passing(instances) : instances).map(healthEntryOf), query),
   "/v1/health/checks/": (instances, query) => filtered(instances.map(stateCheck), query),
 };
 
-export const OF_ALL_APPS: Readonly<Record<string, View>> = {
+export const ALL_APPS_VIEWS: Readonly<Record<string, View>> = {
   "/v1/catalog/services": servicesOf,
   "/v1/catalog/nodes": (instances, query, _name, own) =>
     filtered(onePerNode([...instances, ...own]).map(nodeOf), query),
@@ -93,7 +93,7 @@ function selectsRegion({ dc, nodeMeta }: Query, region: string): boolean {
  * Returns the app for which a caller needs permission to look up `name`. Consul's names ignore case, so `web` may mean
  * the app `Web`. If that app has no machines, the name is used as given.
  */
-export function appBehind(catalog: Catalog, name: string): string {
+export function appToAuthorise(catalog: Catalog, name: string): string {
   const found = catalog.appNamed(name);
   return found === name || catalog.machines(found).length > 0 ? found : name;
 }
@@ -159,7 +159,7 @@ function passing(instances: readonly Instance[]): Instance[] {
 function servicesOf(instances: readonly Instance[], { filter }: Query): Record<string, string[]> {
   const services = new Map<string, Set<string>>();
   for (const instance of instances) {
-    if (filter?.(flatOf(instance)) === false) continue;
+    if (filter?.(catalogEntryOf(instance)) === false) continue;
     const tags = services.get(instance.app) ?? new Set();
     services.set(instance.app, tags);
     for (const tag of tagsOf(instance.row)) tags.add(tag);

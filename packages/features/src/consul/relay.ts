@@ -17,7 +17,7 @@ export function relayTo(api: CatalogApi, routers: () => readonly string[] = () =
   return async (request, admitted, signal) => {
     if (request?.startsWith("/v1/") !== true)
       throw new AppError("bad-request", "request must be a path of Consul's API, such as /v1/catalog/services");
-    const far = await fromRouters(routers(), api.self.datacenter, request, signal);
-    return far ?? relayed(await routes.fetch(new Request(`http://localhost${request}`, { signal }), admitted));
+    const routerAnswer = await fromRouters(routers(), api.self.datacenter, request, signal);
+    return routerAnswer ?? relayed(await routes.fetch(new Request(`http://localhost${request}`, { signal }), admitted));
   };
 }

@@ -4,25 +4,25 @@
  * includes any clock skew.
  */
 import { hlcToMs } from "@patina/base";
-import type { SqliteStore } from "@patina/database";
+import type { ReplicatedDatabase } from "@patina/database";
 import { systemNow } from "@patina/system";
 
 const SAMPLE_EVERY_MS = 200;
 const WINDOW_MS = 120_000;
 
 export class ApplyLag {
-  readonly #store: SqliteStore;
+  readonly #database: ReplicatedDatabase;
   #samples: { readonly atMs: number; readonly lagMs: number }[] = [];
 
-  constructor(store: SqliteStore) {
-    this.#store = store;
+  constructor(database: ReplicatedDatabase) {
+    this.#database = database;
   }
 
   onApplied(): void {
     const { monotonicMs: atMs, wallMs } = systemNow();
     if (atMs - (this.#samples.at(-1)?.atMs ?? -Infinity) < SAMPLE_EVERY_MS) return;
-    const [[newest] = []] = this.#store.read("SELECT max(hlc) FROM _patina_origins WHERE origin <> ?", [
-      this.#store.origin,
+    const [[newest] = []] = this.#database.read("SELECT max(hlc) FROM _patina_origins WHERE origin <> ?", [
+      this.#database.origin,
     ]);
     if (typeof newest !== "bigint" || newest === 0n) return;
     this.#samples = [

@@ -100,7 +100,7 @@ function headersOf(headers: Readonly<Record<string, unknown>>): string[] {
 
 async function expectAcquainted({ daemon }: WholeAgent, client: CorrosionClient): Promise<void> {
   await eventually(async () => {
-    expect([...daemon.store.holdings().values()].filter(({ head }) => head > 0)).toHaveLength(2);
+    expect([...daemon.database.holdings().values()].filter(({ head }) => head > 0)).toHaveLength(2);
     expect(JSON.stringify(await client.admin({ Cluster: "Members" }))).toContain('"rtts":[');
   });
 }

@@ -117,7 +117,7 @@ test("sorted and joined subscriptions follow the writes of another agent", async
     "DELETE FROM hosts WHERE id = 'h1'",
   ]) {
     await there.write(sql);
-    const expected = queries.map((query) => resultOf(there.daemon.store.read(query)));
+    const expected = queries.map((query) => resultOf(there.daemon.database.read(query)));
     await eventually(() => expect(streams.map(({ follower }) => follower.rows())).toEqual(expected));
   }
   const spaced = await client.open(subscription("SELECT id,   info\nFROM hosts ORDER BY name"));
@@ -201,7 +201,7 @@ test("an edited schema directory is reported until a reload applies it to the cl
   expect(await client.admin("Reload")).toMatchObject([{ Log: { msg: "added table later" } }, "Success"]);
   await eventually(async () => expect(await warnings(there)).toContain("differs from version 1"));
   await eventually(async () => expect(await warnings(here)).not.toContain("is not in use"));
-  expect(there.daemon.store.read("SELECT name FROM sqlite_schema WHERE name IN ('later', 'by_host')")).toEqual([
+  expect(there.daemon.database.read("SELECT name FROM sqlite_schema WHERE name IN ('later', 'by_host')")).toEqual([
     ["later"],
   ]);
 });

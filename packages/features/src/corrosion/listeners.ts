@@ -22,14 +22,14 @@ const ADMIN_CONNECTIONS_MAX = 64;
  */
 const LAST_ANSWERS_MS = 200;
 
-interface Wanted {
+interface ListenerSettings {
   readonly address: string | undefined;
   readonly adminSocket: string | undefined;
   readonly token: string | undefined;
 }
 
-export async function startListeners(daemon: Daemon, { address, adminSocket, token }: Wanted): Promise<void> {
-  const lag = new ApplyLag(daemon.store);
+export async function startListeners(daemon: Daemon, { address, adminSocket, token }: ListenerSettings): Promise<void> {
+  const lag = new ApplyLag(daemon.database);
   const readers = daemon.openReaders(new URL("./corrosion-reader.worker.js", import.meta.url));
   if (adminSocket !== undefined) {
     await daemon.listen({
@@ -70,11 +70,11 @@ function httpApi(daemon: Daemon, agent: CorrosionAgent, lag: ApplyLag): Protocol
 }
 
 function agentOf(daemon: Daemon, auth: ListenerAuth, readers: ReaderPool, lag: ApplyLag): CorrosionAgent {
-  const { agent, store, liveQueries } = daemon;
+  const { agent, database, liveQueries } = daemon;
   return {
     limits,
     now: systemNow,
-    origin: () => store.origin,
+    origin: () => database.origin,
     hasCaughtUp: () => daemon.hasSynced,
     admit: async (caller, right, route) => auth.admit({ ...caller, certificate: undefined }, { right, route }),
     write: async (statements, asker) => agent.write({ kind: "statements", statements }, asker),
@@ -87,8 +87,8 @@ function agentOf(daemon: Daemon, auth: ListenerAuth, readers: ReaderPool, lag: A
     },
     subscriptions: async () => liveQueries.list(),
     tables: () => parseSchema(agent.schema().sql).tables.map(({ name }) => name),
-    holdings: () => store.holdings(),
-    health: () => ({ problems: agent.readiness().reasons, lagP99: lag.p99(), unapplied: store.quarantinedCount() }),
+    holdings: () => database.holdings(),
+    health: () => ({ problems: agent.readiness().reasons, lagP99: lag.p99(), unapplied: database.quarantinedCount() }),
     peers: () => daemon.members(),
     roundTripsMs: async () => daemon.roundTripsMs(),
     reloadSchema: async () => reloadSchema(daemon),

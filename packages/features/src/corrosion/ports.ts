@@ -2,7 +2,7 @@
  * Declares `CorrosionAgent`, the interface through which the Corrosion-compatible HTTP API and admin socket use the
  * agent. `listeners.ts` implements it. This file also defines the listeners' resource limits and their defaults.
  */
-import type { ApiRequest, Asker, Lease } from "@patina/api";
+import type { ApiRequest, Requester, Lease } from "@patina/api";
 import {
   type Holdings,
   type MemberState,
@@ -81,12 +81,12 @@ export interface CorrosionAgent {
   hasCaughtUp(): boolean;
   /** Authenticates a request, and throws if the caller lacks the permission. */
   admit(caller: Caller, right: "read" | "write", route: string): Promise<Lease>;
-  write(statements: readonly Statement[], asker: Asker): Promise<WriteOutcome>;
+  write(statements: readonly Statement[], asker: Requester): Promise<WriteOutcome>;
   /** Runs a query with `corrosionDialect`. */
   query(
     statement: Statement,
     deadlineMs: number,
-    asker: Asker,
+    asker: Requester,
   ): Promise<{ columns: readonly string[]; batches: Lines }>;
   /** Subscribes to a query. If `query` is a string, it is the id of an existing subscription to resume. */
   subscribe(

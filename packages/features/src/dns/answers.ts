@@ -10,17 +10,17 @@ import { LRUCache } from "lru-cache";
 import { type AddressSet, type Service, type ServiceSet, SRV_TARGET_AT, withSrvWeight } from "./records.js";
 import { CODE, fitting, type Reply } from "./reply.js";
 import { Rotation, select, stableOrder } from "./selection.js";
-import { recordsBySeats, srvWeights, standIns } from "./weights.js";
+import { recordsBySeats, srvWeights, pickRepresentatives } from "./weights.js";
 import { type Bytes, pointerTo } from "./wire.js";
 
 /**
  * How many SRV subsets are cached, one per client and name. The least recently used is evicted and later recomputed.
  */
-const SHARES_MAX = 10_000;
+const SUBSETS_MAX = 10_000;
 const POINTER_BYTES = 2;
 
 /** Describes the response that is being built. */
-export interface Slot {
+export interface ReplyLayout {
   /** A counter that increases with each response, and decides which record comes first. */
   readonly turn: number;
   /** The byte offset in the message at which the records begin. */
@@ -33,7 +33,7 @@ export class Answers {
   readonly #recordsMax: number;
   readonly #onLeftOut: (machines: number) => void;
   readonly #rng = new Rng(newSeed());
-  readonly #shares = new LRUCache<string, readonly Service[]>({ max: SHARES_MAX });
+  readonly #subsets = new LRUCache<string, readonly Service[]>({ max: SUBSETS_MAX });
 
   constructor(recordsMax: number, onLeftOut: (machines: number) => void) {
     this.#recordsMax = recordsMax;
@@ -49,8 +49,8 @@ export class Answers {
    * Builds a response of A or AAAA records. These have no weights, and resolvers reorder them. To split traffic between
    * regions, each response therefore contains a single region, drawn at random in proportion to its capacity slots.
    */
-  addresses({ byRegion, seats, count }: AddressSet, { turn, room }: Slot): Reply {
-    const rotations = seats === undefined ? byRegion : [must(byRegion[this.#draw(seats)], "a region")];
+  addresses({ byRegion, seats, count }: AddressSet, { turn, room }: ReplyLayout): Reply {
+    const rotations = seats === undefined ? byRegion : [must(byRegion[this.#drawRegion(seats)], "a region")];
     const ordered = rotations.map((rotation) => rotation.take(this.#recordsMax, turn, this.#rng));
     const selected = select(ordered, this.#recordsMax);
     const wanted = seats === undefined ? count : (rotations[0]?.size ?? 0);
@@ -63,32 +63,32 @@ export class Answers {
    * Builds an SRV response. It is truncated before it is shuffled, so even a small datagram always has the same
    * machines.
    */
-  services(set: ServiceSet, client: string, slot: Slot): Reply {
-    const subset = this.#shareOf(set, client);
+  services(set: ServiceSet, client: string, layout: ReplyLayout): Reply {
+    const subset = this.#subsetFor(set, client);
     if (subset.length < set.count) this.#onLeftOut(set.count - subset.length);
-    const sent = fitting(subset, slot.room, ({ record }) => record.length);
-    const ordered = new Rotation(sent).take(sent.length, slot.turn, this.#rng);
+    const sent = fitting(subset, layout.room, ({ record }) => record.length);
+    const ordered = new Rotation(sent).take(sent.length, layout.turn, this.#rng);
     if (set.byRegion.length > 1) ordered.sort((a, b) => a.priority - b.priority);
     return {
       code: CODE.NOERROR,
       answers: ordered.map(({ record }) => record),
-      additionals: addressesOfTargets(ordered, slot),
+      additionals: addressesOfTargets(ordered, layout),
       isTruncated: sent.length < subset.length,
     };
   }
 
-  #draw(seats: readonly number[]): number {
+  #drawRegion(seats: readonly number[]): number {
     let seat = this.#rng.below(seats.reduce((sum, it) => sum + it, 0));
     return seats.findIndex((own) => (seat -= own) < 0);
   }
 
-  #shareOf(set: ServiceSet, client: string): readonly Service[] {
+  #subsetFor(set: ServiceSet, client: string): readonly Service[] {
     const key = `${set.id} ${client}`;
-    const known = this.#shares.get(key);
+    const known = this.#subsets.get(key);
     if (known !== undefined) return known;
     const ordered = set.byRegion.map((services) => stableOrder(services, client));
     const subset = set.isWeighted || set.seats ? this.#weighted(ordered, set.seats) : select(ordered, this.#recordsMax);
-    this.#shares.set(key, subset);
+    this.#subsets.set(key, subset);
     return subset;
   }
 
@@ -107,7 +107,7 @@ export class Answers {
             ordered.map((services) => new Set(services.map(({ weight }) => weight)).size),
           );
     const parts = ordered.map((services, at) =>
-      standIns(services, counts[at] ?? 0).map(([service, part]) => ({
+      pickRepresentatives(services, counts[at] ?? 0).map(([service, part]) => ({
         service,
         share: part * (seats?.[at] ?? counts[at] ?? 1),
       })),
@@ -122,7 +122,7 @@ export class Answers {
  * Builds the additional section, which saves clients an address query for each SRV target. A target is included only if
  * all its addresses fit.
  */
-function addressesOfTargets(services: readonly Service[], { offset, room }: Slot): Bytes[] {
+function addressesOfTargets(services: readonly Service[], { offset, room }: ReplyLayout): Bytes[] {
   let left = services.reduce((bytes, { record }) => bytes - record.length, room);
   let at = offset;
   const additionals: Bytes[] = [];

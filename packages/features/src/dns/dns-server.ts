@@ -46,7 +46,7 @@ interface Caller extends Arrival {
   countWaiting?(change: 1 | -1): void;
 }
 
-interface Asked {
+interface PendingQuery {
   readonly query: Query;
   readonly caller: Caller;
   readonly waits: number;
@@ -58,7 +58,7 @@ export class DnsServer {
   readonly #datagrams = new UdpSockets((message, from, socket) => this.#onDatagram(message, from, socket));
   #streams: Port | undefined;
   /** The held queries, keyed by consecutive ticket numbers. */
-  readonly #waiting = new Map<number, Asked>();
+  readonly #waiting = new Map<number, PendingQuery>();
   #lastTicket = 0;
   #isClosed = false;
 
@@ -130,7 +130,7 @@ export class DnsServer {
   }
 
   /** Replies to a query or holds it. On a retry, `awaited` is the main thread's result, or null if the wait failed. */
-  #answer(asked: Asked, awaited?: NameAnswer): void {
+  #answer(asked: PendingQuery, awaited?: NameAnswer): void {
     const { query, caller, waits } = asked;
     // Send nothing during a stall, because even an error would stop some resolvers from trying their next server.
     if (this.#responder.names.isStalled()) {
@@ -145,7 +145,7 @@ export class DnsServer {
   }
 
   /** Holds a query and returns its ticket. Fails the query that is `WAITING_MAX` tickets older, if it is still held. */
-  #hold(asked: Asked): number {
+  #hold(asked: PendingQuery): number {
     const ticket = ++this.#lastTicket;
     this.#waiting.set(ticket, asked);
     asked.caller.countWaiting?.(1);

@@ -6,10 +6,11 @@
 import { once } from "node:events";
 import { MessageChannel, Worker } from "node:worker_threads";
 import { AppError } from "@patina/base";
-import { type MainEndOptions, serveNames } from "./main-end.js";
+import { type MainThreadChannelOptions, serveNames } from "./main-thread-channel.js";
 import type { DnsThreadData, DnsThreadEvent } from "./protocol.js";
 
-export interface DnsThreadOptions extends Omit<MainEndOptions, "rules">, Pick<DnsThreadData, "address" | "config"> {
+export interface DnsThreadOptions
+  extends Omit<MainThreadChannelOptions, "rules">, Pick<DnsThreadData, "address" | "config"> {
   /** Whether an operator has switched DNS off. */
   readonly isOff: () => boolean;
   /** Overrides the path of the thread's compiled entry point, for callers that run from the TypeScript sources. */

@@ -8,9 +8,9 @@
  * them even while the main thread waits for the disk.
  */
 import { AppError } from "@patina/base";
-import { defaultViewConfig, type Seen, type View } from "@patina/view";
+import { defaultViewConfig, type AppSnapshot, type View } from "@patina/view";
 import { LRUCache } from "lru-cache";
-import { type Meaning, type NameOptions, Reading } from "./names.js";
+import { type Meaning, type NameOptions, NameResolution } from "./names.js";
 import { exactKey, type NameQuestion, type NameState, type SentMeaning, type ToDnsThread } from "./protocol.js";
 import { RefreshQueue } from "./refresh-queue.js";
 import type { Bytes } from "./wire.js";
@@ -55,11 +55,11 @@ const PENDING_RETRY_MS = 250;
 
 type Pending = Extract<Meaning, { kind: "pending" }>;
 
-interface Published {
+interface PublishedName {
   readonly key: Bytes;
   readonly question: NameQuestion;
   /** The app states from which the name's meaning was derived. */
-  readonly grounds: readonly Seen[];
+  readonly dependencies: readonly AppSnapshot[];
   /** The regions that were known when the name was resolved. */
   readonly regions: View["regions"];
   readonly machines: number;
@@ -71,12 +71,12 @@ interface Published {
 
 export class NamePublisher {
   readonly #options: PublisherOptions;
-  readonly #existing: LRUCache<Bytes, Published>;
-  readonly #absent: LRUCache<Bytes, Published>;
-  readonly #small: RefreshQueue<Published>;
-  readonly #large: RefreshQueue<Published>;
+  readonly #existing: LRUCache<Bytes, PublishedName>;
+  readonly #absent: LRUCache<Bytes, PublishedName>;
+  readonly #small: RefreshQueue<PublishedName>;
+  readonly #large: RefreshQueue<PublishedName>;
   /** Names that must be resolved again at a given time, even if nothing changes. */
-  readonly #expiring = new Map<Published, number>();
+  readonly #expiring = new Map<PublishedName, number>();
   #nextExpiryMs = Infinity;
   #regions: View["regions"];
   /** The updates that the next flush will send, together with `#answers`. */
@@ -94,8 +94,9 @@ export class NamePublisher {
     this.#regions = options.view.regions;
     this.#small = new RefreshQueue(SMALL_BUDGET, options.nowMs);
     this.#large = new RefreshQueue(LARGE_BUDGET, options.nowMs);
-    const dispose = (name: Published): void => this.#release(name);
-    const sizeCalculation = ({ machines }: Published): number => Math.min(MACHINES_MAX, machines + MACHINES_PER_NAME);
+    const dispose = (name: PublishedName): void => this.#release(name);
+    const sizeCalculation = ({ machines }: PublishedName): number =>
+      Math.min(MACHINES_MAX, machines + MACHINES_PER_NAME);
     this.#existing = new LRUCache({ maxSize: MACHINES_MAX, sizeCalculation, dispose });
     this.#absent = new LRUCache({ max: ABSENT_NAMES_MAX, dispose });
   }
@@ -135,7 +136,7 @@ export class NamePublisher {
     const nowMs = this.#options.nowMs();
     for (const name of keys.flatMap((key) => this.#find(key) ?? [])) {
       name.askedMs = nowMs;
-      for (const seen of name.grounds) seen.noteAsked(nowMs);
+      for (const seen of name.dependencies) seen.noteAsked(nowMs);
     }
   }
 
@@ -177,26 +178,26 @@ export class NamePublisher {
     this.#timer = { handle: setTimeout(step, Math.ceil(afterMs)), dueMs };
   }
 
-  #find(key: Bytes): Published | undefined {
+  #find(key: Bytes): PublishedName | undefined {
     return this.#existing.get(key) ?? this.#absent.get(key);
   }
 
-  #readForQuery(question: NameQuestion): Published | Pending {
+  #readForQuery(question: NameQuestion): PublishedName | Pending {
     const nowMs = this.#options.nowMs();
     const known = this.#find(question.lowerName) ?? this.#find(exactKey(question.name));
-    if (known?.regions !== this.#options.view.regions || !known.grounds.every((seen) => seen.isCurrent(nowMs)))
+    if (known?.regions !== this.#options.view.regions || !known.dependencies.every((seen) => seen.isCurrent(nowMs)))
       return this.#read(question, known, nowMs);
     known.askedMs = nowMs;
     this.#confirm(known);
     return known;
   }
 
-  readonly #refresh = (name: Published): void => {
+  readonly #refresh = (name: PublishedName): void => {
     const { view, nowMs } = this.#options;
     // Drop an idle name here. The view may never drop its app, because other interfaces may still be using it.
     if (nowMs() - name.askedMs > defaultViewConfig.idleMs) return this.#drop(name);
     try {
-      if (name.regions === view.regions && name.grounds.every((seen) => seen.recheck(nowMs())))
+      if (name.regions === view.regions && name.dependencies.every((seen) => seen.recheck(nowMs())))
         return this.#confirm(name);
       const found = view.inBackground(() => this.#read(name.question, name, name.askedMs));
       const isKept = this.#existing.peek(name.key) === name || this.#absent.peek(name.key) === name;
@@ -208,27 +209,29 @@ export class NamePublisher {
   };
 
   /** Resolves a name, and caches the result in place of `before`. Throws `too-many` if the view is full. */
-  #read(question: NameQuestion, before: Published | undefined, askedMs: number): Published | Pending {
-    const { meaning, grounds, dependsOnCase } = new Reading(question.labels, this.#options);
+  #read(question: NameQuestion, before: PublishedName | undefined, askedMs: number): PublishedName | Pending {
+    const { meaning, dependencies, dependsOnCase } = new NameResolution(question.labels, this.#options);
     if (meaning.kind === "pending") return meaning;
-    const app = grounds.findLast(({ placement }) => placement.regions.length > 0)?.placement.app ?? "";
+    const app = dependencies.findLast(({ placement }) => placement.regions.length > 0)?.placement.app ?? "";
     const sent: SentMeaning =
       meaning.kind === "exists" ? { ...meaning, app, isConsulName: question.labels.own === undefined } : meaning;
-    const name: Published = {
+    const name: PublishedName = {
       // Cache an unknown name case-sensitively: while routers are down, `web` may be unknown although `Web` is known.
       key: dependsOnCase || meaning.kind === "unknown" ? exactKey(question.name) : question.lowerName,
       question,
-      grounds,
+      dependencies,
       regions: this.#options.view.regions,
-      machines: grounds.flatMap(({ placement }) => placement.regions).reduce((sum, it) => sum + it.instances.length, 0),
-      listener: (isDropped) => (isDropped ? this.#drop(name) : this.#outdate(name)),
+      machines: dependencies
+        .flatMap(({ placement }) => placement.regions)
+        .reduce((sum, it) => sum + it.instances.length, 0),
+      listener: (isDropped) => (isDropped ? this.#drop(name) : this.#invalidate(name)),
       askedMs,
       isCurrent: false,
     };
     if (before !== undefined) this.#drop(before);
     this.#drop(name);
     (meaning.kind === "exists" ? this.#existing : this.#absent).set(name.key, name);
-    for (const seen of grounds) seen.dependents.add(name.listener);
+    for (const seen of dependencies) seen.dependents.add(name.listener);
     this.#states.set(name.key, { meaning: JSON.stringify(sent), isCurrent: false });
     this.#confirm(name);
     return name;
@@ -238,29 +241,29 @@ export class NamePublisher {
    * Marks a name as current if it was derived from the latest state of its apps. For a moment after a very large app
    * changes, the view keeps returning the previous state. A meaning derived from that state serves only one question.
    */
-  #confirm(name: Published): void {
+  #confirm(name: PublishedName): void {
     const nowMs = this.#options.nowMs();
-    if (!name.grounds.every((seen) => seen.isLatest(nowMs))) return this.#outdate(name);
+    if (!name.dependencies.every((seen) => seen.isLatest(nowMs))) return this.#invalidate(name);
     this.#queueOf(name).delete(name);
-    this.#expireAt(name, Math.min(...name.grounds.map(({ expiresAtMs }) => expiresAtMs)));
-    this.#mark(name, true);
+    this.#expireAt(name, Math.min(...name.dependencies.map(({ expiresAtMs }) => expiresAtMs)));
+    this.#setCurrent(name, true);
   }
 
   /** Queues a name for a refresh. It does not resolve the name now, because the change may be only half applied. */
-  #outdate(name: Published): void {
+  #invalidate(name: PublishedName): void {
     this.#queueOf(name).add(name);
     this.#expiring.delete(name);
-    this.#mark(name, false);
+    this.#setCurrent(name, false);
   }
 
-  #mark(name: Published, isCurrent: boolean): void {
+  #setCurrent(name: PublishedName, isCurrent: boolean): void {
     if (name.isCurrent !== isCurrent)
       this.#states.set(name.key, { meaning: this.#states.get(name.key)?.meaning, isCurrent });
     name.isCurrent = isCurrent;
     this.#flushSoon();
   }
 
-  #expireAt(name: Published, atMs: number): void {
+  #expireAt(name: PublishedName, atMs: number): void {
     if (atMs !== Infinity) this.#expiring.set(name, atMs);
     this.#nextExpiryMs = Math.min(this.#nextExpiryMs, atMs);
   }
@@ -272,28 +275,28 @@ export class NamePublisher {
   #expire(): void {
     const [{ regions }, nowMs] = [this.#options.view, this.#options.nowMs()];
     if (regions !== this.#regions)
-      for (const name of [...this.#existing.values(), ...this.#absent.values()]) this.#outdate(name);
+      for (const name of [...this.#existing.values(), ...this.#absent.values()]) this.#invalidate(name);
     this.#regions = regions;
     if (nowMs < this.#nextExpiryMs) return;
     let nextMs = Infinity;
     for (const [name, atMs] of this.#expiring) {
-      if (atMs <= nowMs) this.#outdate(name);
+      if (atMs <= nowMs) this.#invalidate(name);
       else nextMs = Math.min(nextMs, atMs);
     }
     this.#nextExpiryMs = Math.max(nextMs, nowMs + EXPIRY_STEP_MS);
   }
 
-  #queueOf({ machines }: Published): Set<Published> {
+  #queueOf({ machines }: PublishedName): Set<PublishedName> {
     return (machines > SMALL_MACHINES_MAX ? this.#large : this.#small).items;
   }
 
-  #drop({ key }: Published): void {
+  #drop({ key }: PublishedName): void {
     this.#existing.delete(key);
     this.#absent.delete(key);
   }
 
-  #release(name: Published): void {
-    for (const seen of name.grounds) seen.dependents.delete(name.listener);
+  #release(name: PublishedName): void {
+    for (const seen of name.dependencies) seen.dependents.delete(name.listener);
     this.#queueOf(name).delete(name);
     this.#expiring.delete(name);
     this.#states.set(name.key, null);

@@ -14,7 +14,7 @@
 import { appNameProblem } from "@patina/base";
 import { type EndpointRules, readConsulName, WEIGHTS } from "@patina/endpoints";
 import { type CallerList, callerList, type Question } from "@patina/placement";
-import type { Need, Seen, View } from "@patina/view";
+import type { Need, AppSnapshot, View } from "@patina/view";
 import type { RegionTargets } from "./records.js";
 
 interface RegionPlace extends RegionTargets {
@@ -60,10 +60,10 @@ const UNKNOWN: Meaning = { kind: "unknown" };
 type Scope = "shared" | "nearest" | "everywhere" | { readonly region: string };
 
 /** Resolves one name, and records what the result depends on. The constructor throws `too-many` if the view is full. */
-export class Reading {
+export class NameResolution {
   readonly meaning: Meaning;
   /** The app states that were consulted. The meaning is valid while they are current and the regions stay the same. */
-  readonly grounds: Seen[] = [];
+  readonly dependencies: AppSnapshot[] = [];
   /** Whether a different capitalisation of the name might refer to a different app. */
   dependsOnCase = false;
   readonly #options: NameOptions;
@@ -76,7 +76,8 @@ export class Reading {
     const ownMeaning = own && (own.includes("") ? ABSENT : this.#read(own));
     // While a region is unreachable, an app called `primary.db` cannot be ruled out. That must not break Consul's
     // interpretation of the same name, as the app `db` with the tag `primary`.
-    const isUndecided = ownMeaning === UNKNOWN && this.grounds.every(({ placement }) => placement.regions.length === 0);
+    const isUndecided =
+      ownMeaning === UNKNOWN && this.dependencies.every(({ placement }) => placement.regions.length === 0);
     const mayBeConsulName = ownMeaning === undefined || ownMeaning === ABSENT || isUndecided;
     const consulMeaning = consul && mayBeConsulName ? this.#readConsul(consul) : undefined;
     if (isUndecided && consulMeaning === ABSENT) this.meaning = UNKNOWN;
@@ -116,7 +117,7 @@ export class Reading {
     if (scope !== undefined && labels.length === 1) return EMPTY;
     // A worker in `iad` knows that `web` is absent there, but without the full index it cannot rule out an app called
     // `web.iad` elsewhere.
-    if (inScope === ABSENT && this.grounds.some(({ hasPartialMap }) => hasPartialMap)) return UNKNOWN;
+    if (inScope === ABSENT && this.dependencies.some(({ hasPartialMap }) => hasPartialMap)) return UNKNOWN;
     return inScope ?? whole;
   }
 
@@ -139,12 +140,12 @@ export class Reading {
     const app = view.appNamed(name, need);
     if (app === undefined) return { kind: "pending", app: lower, need };
     const seen = app === lower ? inLowerCase : view.poll(app, need);
-    this.grounds.push(...new Set([inLowerCase, seen]));
+    this.dependencies.push(...new Set([inLowerCase, seen]));
     const spellings = (inLowerCase.names?.others?.length ?? 0) + Math.min(1, inLowerCase.placement.regions.length);
     this.dependsOnCase ||= inLowerCase.isPending || spellings > 1 || (spellings === 0 && app !== lower);
     const list = callerList(seen, { tags, regions: regionsOf(scope) }, { rules, ownRegion, places: view.regions });
     const places = placesOf(list, scope);
-    if (seen.isPending && !this.#isOwn(places, scope, tags)) return { kind: "pending", app, need };
+    if (seen.isPending && !this.#isDecidedLocally(places, scope, tags)) return { kind: "pending", app, need };
     if (places.length > 0) return { kind: "exists", places };
     const meaning = withoutEndpoints(list);
     return meaning === ABSENT && inLowerCase.names?.isAbove === true ? EMPTY : meaning;
@@ -153,7 +154,7 @@ export class Reading {
   /**
    * Whether the worker's own region decides the result. No region is nearer, so there is no need to wait for a router.
    */
-  #isOwn([first]: readonly RegionPlace[], scope: Scope, tags: readonly string[]): boolean {
+  #isDecidedLocally([first]: readonly RegionPlace[], scope: Scope, tags: readonly string[]): boolean {
     if (scope === "everywhere" || first === undefined) return false;
     return first.region === this.#options.ownRegion && (first.isPassing || tags.length === 0);
   }

@@ -68,7 +68,7 @@ export class Records {
   readonly #zone: Zone;
   readonly #hosts: HostNames;
   /** The addresses that the records currently use for each host name. Undefined if no machine has a host name. */
-  readonly #named: Map<string, readonly Bytes[]> | undefined;
+  readonly #hostAddresses: Map<string, readonly Bytes[]> | undefined;
   #hostsEdition = -1;
   #hostsCheckMs = -Infinity;
   #lookingUp: Promise<unknown> | undefined;
@@ -82,7 +82,7 @@ export class Records {
     this.#hosts = hosts;
     const names = places.flatMap(({ machines }) => machines.flatMap(({ host }) => (isIP(host) === 0 ? [host] : [])));
     if (names.length === 0) return;
-    this.#named = new Map(names.map((name) => [name, hosts.addressesOf(name, app)]));
+    this.#hostAddresses = new Map(names.map((name) => [name, hosts.addressesOf(name, app)]));
     this.#lookingUp = hosts.firstLookups(names)?.then(() => (this.#lookingUp = undefined));
   }
 
@@ -93,20 +93,20 @@ export class Records {
 
   /** Whether there are machines, but none has an address at the moment. */
   get isUnresolved(): boolean {
-    return this.#named !== undefined && this.addresses(TYPE.ANY).count === 0;
+    return this.#hostAddresses !== undefined && this.addresses(TYPE.ANY).count === 0;
   }
 
   /** Picks up new lookup results, and discards the encoded records if any address has changed. */
   refresh(clock: () => number): void {
-    if (this.#named === undefined) return;
+    if (this.#hostAddresses === undefined) return;
     const nowMs = clock();
     if (this.#hostsEdition === this.#hosts.edition && nowMs < this.#hostsCheckMs) return;
     this.#hostsEdition = this.#hosts.edition;
     this.#hostsCheckMs = nowMs + HOSTS_CHECK_EVERY_MS;
-    for (const [name, before] of this.#named) {
+    for (const [name, before] of this.#hostAddresses) {
       const addresses = this.#hosts.addressesOf(name, this.#app);
       if (addresses === before) continue;
-      this.#named.set(name, addresses);
+      this.#hostAddresses.set(name, addresses);
       this.#addresses = {};
       this.#services = undefined;
     }
@@ -124,7 +124,7 @@ export class Records {
   /** Returns the SRV records. A machine without a port gets none. */
   services(): ServiceSet {
     if (this.#services !== undefined) return this.#services;
-    const isNew = firstTimes();
+    const isNew = firstOccurrenceFilter();
     const byRegion = this.#places.map(({ machines, seats }, place) =>
       machines.flatMap(({ host, port = 0, weight }) => {
         const isListed = port > 0 && isNew(`${host} ${port}`);
@@ -143,7 +143,7 @@ export class Records {
   }
 
   #encodeAddresses(type: number): AddressSet {
-    const isNew = firstTimes();
+    const isNew = firstOccurrenceFilter();
     const byRegion = this.#places.map(({ machines }) =>
       machines
         .flatMap(({ host }) => this.#addressesOf(host))
@@ -159,7 +159,8 @@ export class Records {
 
   #serviceOf(host: string, port: number, priority: number): Omit<Service, "weight"> | undefined {
     const { ttlSeconds } = this.#zone.config;
-    const target = this.#named?.has(host) === true ? encodeName(host) : this.#zone.nameOfAddress(encodeAddress(host));
+    const target =
+      this.#hostAddresses?.has(host) === true ? encodeName(host) : this.#zone.nameOfAddress(encodeAddress(host));
     if (target === undefined) return undefined;
     return {
       key: `${host} ${port}`,
@@ -172,7 +173,7 @@ export class Records {
   }
 
   #addressesOf(host: string): readonly Bytes[] {
-    return this.#named?.get(host) ?? [encodeAddress(host)];
+    return this.#hostAddresses?.get(host) ?? [encodeAddress(host)];
   }
 }
 
@@ -183,7 +184,7 @@ export function withSrvWeight(service: Service, weight: number): Service {
 }
 
 /** Returns a predicate that is true only the first time that it sees each text. */
-function firstTimes(): (text: string) => boolean {
+function firstOccurrenceFilter(): (text: string) => boolean {
   const seen = new Set<string>();
   return (text) => seen.size < seen.add(text).size;
 }

@@ -72,7 +72,7 @@ test("names in a domain below `consul` keep their meaning", async () => {
 test("a worker without routers answers Consul's names in a domain below `consul`", async () => {
   const tiers = databases();
   tiers.isRouterFrozen = true;
-  const { view } = await tiers.atWorker({ firstWordMs: 50 });
+  const { view } = await tiers.atWorker({ firstReplyMs: 50 });
   const served = await tiers.atRouter({ view, ownRegion: "iad", config: { ...config, domain: "service.consul" } });
   expect(await served.find("primary.db.service.consul.")).toBe("10.0.0.1");
 });

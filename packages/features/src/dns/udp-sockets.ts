@@ -18,7 +18,7 @@ export type OnQuery = (message: Buffer, from: RemoteInfo, socket: UdpSocket) => 
 
 const WILDCARDS = ["0.0.0.0", "::"];
 /** How often the host's addresses are checked, and so how soon an address that moves here is served correctly. */
-const LOOK_EVERY_MS = 10_000;
+const ADDRESS_CHECK_EVERY_MS = 10_000;
 /**
  * Queries queue in this kernel buffer while the agent is busy. The default size holds only about 250 queries. Linux
  * caps the size at `net.core.rmem_max`.
@@ -28,7 +28,7 @@ const RECEIVE_BUFFER_BYTES = 4 << 20;
 export class UdpSockets {
   readonly #onQuery: OnQuery;
   readonly #sockets = new Map<string, Socket>();
-  #looking: NodeJS.Timeout | undefined;
+  #addressCheckTimer: NodeJS.Timeout | undefined;
   #isClosed = false;
 
   constructor(onQuery: OnQuery) {
@@ -40,20 +40,20 @@ export class UdpSockets {
     const isWildcard = WILDCARDS.includes(host);
     await this.#open(port, host, isWildcard);
     if (!isWildcard) return;
-    await this.#follow(port, host);
-    this.#looking = setInterval(() => void this.#follow(port, host), LOOK_EVERY_MS);
+    await this.#syncSockets(port, host);
+    this.#addressCheckTimer = setInterval(() => void this.#syncSockets(port, host), ADDRESS_CHECK_EVERY_MS);
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    clearInterval(this.#looking);
+    clearInterval(this.#addressCheckTimer);
     const sockets = [...this.#sockets.values()];
     this.#sockets.clear();
     await Promise.all(sockets.map(async (socket) => new Promise<void>((resolve) => socket.close(resolve))));
   }
 
   /** Opens sockets for new addresses, and closes those of addresses that are gone. */
-  async #follow(port: number, wildcard: string): Promise<void> {
+  async #syncSockets(port: number, wildcard: string): Promise<void> {
     const here = addressesHere(wildcard);
     for (const [address, socket] of this.#sockets) {
       if (address === wildcard || here.includes(address)) continue;

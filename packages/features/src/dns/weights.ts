@@ -46,7 +46,10 @@ export function recordsBySeats(
  * of one weight represent all machines of that weight, and every weight is represented if there is room. A canary with
  * a low weight therefore keeps its share even in an app that is too large for one response.
  */
-export function standIns<T extends Weighted>(ordered: readonly T[], count: number): [machine: T, part: number][] {
+export function pickRepresentatives<T extends Weighted>(
+  ordered: readonly T[],
+  count: number,
+): [machine: T, part: number][] {
   const classes = new Map<number, { readonly first: T; sum: number }>();
   for (const it of ordered) {
     const known = classes.get(it.weight) ?? { first: it, sum: 0 };

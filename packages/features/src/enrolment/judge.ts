@@ -9,8 +9,8 @@
 import type { X509Certificate } from "node:crypto";
 import { AppError, type NodeId } from "@patina/base";
 import {
-  type Application,
-  certifiedBy,
+  type EnrolmentRequest,
+  verifyCertificate,
   expiryOf,
   hostId,
   isInNetwork,
@@ -45,10 +45,10 @@ export function checkToken(token: JoinToken, from: string, { region, authorities
     new AppError("join-token-refused", `the join token ${token.id} ${why}`, {
       hint: `Create a new token: patina fleet token --region ${region}`,
     });
-  const isOperators = authorities.some(
+  const isSignedByOperator = authorities.some(
     (each) => !isSignersAuthority(each) && each.publicKey.equals(token.authorityKey),
   );
-  if (!isOperators || token.region !== region) throw refuse(`was not signed by the CA of ${region}`);
+  if (!isSignedByOperator || token.region !== region) throw refuse(`was not signed by the CA of ${region}`);
   if (isRevoked(tokenId(token.id))) throw refuse("was revoked");
   if (token.networks.length > 0 && !token.networks.some((network) => isInNetwork(from, network)))
     throw refuse(`is for ${token.networks.join(", ")}, but this host connects from ${from}`);
@@ -60,7 +60,7 @@ export function checkToken(token: JoinToken, from: string, { region, authorities
  * that the operator named in the token. `ips` are the IP addresses that it resolves to. Throws `address-refused`.
  */
 export function checkAddress(address: string, ips: readonly string[], from: string, networks: readonly string[]): void {
-  if (mayHave(ips, from, networks)) return;
+  if (mayClaimAddress(ips, from, networks)) return;
   const why = ips.length === 0 ? "cannot be looked up at the signer" : `is not ${from}, which this host connects from`;
   throw new AppError("address-refused", `${address} ${why}`, {
     hint: "Correct --address. Behind a proxy or NAT, create a token whose --network includes both addresses.",
@@ -68,17 +68,17 @@ export function checkAddress(address: string, ips: readonly string[], from: stri
 }
 
 /** Whether a caller at `from` may claim an address that resolves to `ips`. */
-export function mayHave(ips: readonly string[], from: string, networks: readonly string[]): boolean {
+export function mayClaimAddress(ips: readonly string[], from: string, networks: readonly string[]): boolean {
   return ips.some((ip) => ip === from || networks.some((network) => isInNetwork(ip, network)));
 }
 
 /** Checks that no other host is using the requested address or name. Throws `address-refused` or `name-taken`. */
 export function checkFree(
-  { node, name, address }: Pick<Application, "node" | "name" | "address">,
+  { node, name, address }: Pick<EnrolmentRequest, "node" | "name" | "address">,
   holders: readonly Holder[],
 ): void {
   const others = holders.filter((holder) => holder.node !== node);
-  const gone =
+  const ifGoneHint =
     "If that host is gone, try again in a minute. If it was added with `patina fleet add`, remove it first, and give the signers the new join bundles from `patina fleet renew`.";
   const owner = others.find((holder) => holder.address === address);
   if (owner !== undefined) {
@@ -86,16 +86,16 @@ export function checkFree(
       "address-refused",
       `${address} is the address of ${owner.name ?? "another agent of the fleet"}`,
       {
-        hint: `Choose another with --address. ${gone}`,
-        details: mayEnd(owner),
+        hint: `Choose another with --address. ${ifGoneHint}`,
+        details: retryDetails(owner),
       },
     );
   }
-  const namesake = others.find((holder) => holder.name === name);
-  if (namesake === undefined) return;
-  throw new AppError("name-taken", `the worker at ${namesake.address ?? "another host"} has the name ${name}`, {
-    hint: `Choose another with --name. ${gone}`,
-    details: mayEnd(namesake),
+  const nameHolder = others.find((holder) => holder.name === name);
+  if (nameHolder === undefined) return;
+  throw new AppError("name-taken", `the worker at ${nameHolder.address ?? "another host"} has the name ${name}`, {
+    hint: `Choose another with --name. ${ifGoneHint}`,
+    details: retryDetails(nameHolder),
   });
 }
 
@@ -114,7 +114,7 @@ export function copiedDisk(node: NodeId, elsewhere: string): AppError {
  * Returns the error details that tell the enrolling host whether to retry. A member may be shutting down or may just
  * have crashed, so its name and address can become free. Those of a host in the fleet list do not.
  */
-function mayEnd({ node }: Holder): Record<string, string> {
+function retryDetails({ node }: Holder): Record<string, string> {
   return node === undefined ? {} : { member: node };
 }
 
@@ -134,7 +134,7 @@ export function checkNotRevoked(node: NodeId, { region, isRevoked }: Trust): voi
 export function checkRenewal(leaf: X509Certificate, trust: Trust): NodeId {
   const { region, authorities, nowMs } = trust;
   const signers = authorities.filter((each) => isSignersAuthority(each) && nowMs < expiryOf(each));
-  const owner = certifiedBy(
+  const owner = verifyCertificate(
     leaf,
     (cluster) => (cluster === region ? signers : []),
     Math.min(nowMs, expiryOf(leaf) - 1),

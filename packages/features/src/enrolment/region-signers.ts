@@ -7,16 +7,16 @@ import { isUpFor, type RowWrite } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { hostId } from "@patina/security";
 import { ACCESS_RECORDS, recordDeletion, recordRow, recordsById } from "@patina/database";
-import { everySecondsAlone } from "@patina/system";
+import { everySecondsWithoutOverlap } from "@patina/system";
 
 const SIGNER = ACCESS_RECORDS.signer;
-const LOOK_EVERY_SECONDS = 2;
+const CHECK_EVERY_SECONDS = 2;
 
 /** Returns the URLs of the signers that this agent sees as alive and not revoked. */
 export function runningSigners(daemon: Daemon): string[] {
-  const { store, access, config } = daemon;
+  const { database, access, config } = daemon;
   const running = new Set(daemon.members().flatMap(({ nodeId, state }) => (isUpFor("work", state) ? nodeId : [])));
-  return [...recordsById(store, SIGNER)].flatMap(([node, { url }]) =>
+  return [...recordsById(database, SIGNER)].flatMap(([node, { url }]) =>
     running.has(node) && !access.revocations.has(hostId(config.cluster.name, node)) ? url : [],
   );
 }
@@ -25,23 +25,23 @@ export function runningSigners(daemon: Daemon): string[] {
 export function announceSigner(daemon: Daemon): void {
   // Do not announce a URL that readers of the record would reject.
   if (SIGNER.details.decode(SIGNER.details.encode({ url: daemon.apiUrl })) === undefined) return;
-  const look = async (): Promise<void> => {
-    const rows = daemon.hasSynced ? announcing(daemon) : [];
+  const ensureRecord = async (): Promise<void> => {
+    const rows = daemon.hasSynced ? announcementWrites(daemon) : [];
     const outcome = rows.length === 0 ? undefined : await daemon.write({ kind: "rows", rows });
     if (outcome?.ok === false) throw outcome.error;
   };
   const onError = (err: unknown): void => daemon.log.debug({ err }, "cannot announce this signer to its region yet");
-  daemon.onStop(everySecondsAlone(LOOK_EVERY_SECONDS, async () => look().catch(onError)));
+  daemon.onStop(everySecondsWithoutOverlap(CHECK_EVERY_SECONDS, async () => ensureRecord().catch(onError)));
 }
 
 /**
  * Returns the writes that bring this signer's record up to date. Evicted signers' records are deleted only along with
  * such an update, so that two signers cannot keep undoing each other's writes.
  */
-function announcing({ store, nodeId, apiUrl }: Daemon): RowWrite[] {
-  const records = recordsById(store, SIGNER);
+function announcementWrites({ database, nodeId, apiUrl }: Daemon): RowWrite[] {
+  const records = recordsById(database, SIGNER);
   if (records.get(nodeId)?.url === apiUrl) return [];
-  const members = new Set([nodeId, ...store.members.roster()]);
+  const members = new Set([nodeId, ...database.members.roster()]);
   const gone = [...records.keys()].filter((node) => !members.has(node));
   return [...gone.map((node) => recordDeletion(SIGNER, [node])), recordRow(SIGNER, [nodeId], { url: apiUrl })];
 }

@@ -28,10 +28,10 @@ import {
 } from "@patina/security";
 import { newSeed, systemNow } from "@patina/system";
 import { runningSigners } from "./region-signers.js";
-import { type Asking, isOver, isOverdue, pauseMs, spreadMs } from "./schedule.js";
+import { type RenewalPause, isOver, isOverdue, pauseMs, spreadMs } from "./schedule.js";
 
 /** The loop polls the clock, because a single long timer would not notice the clock jumping. */
-const LOOK_EVERY_MS = 1000;
+const POLL_EVERY_MS = 1000;
 /** How many signers one round tries from a list. The next round makes a new random choice. */
 const SIGNERS_MAX = 3;
 /** If no known signer responds, this many members are asked in parallel which signers they know. */
@@ -45,7 +45,7 @@ export class Renewer {
   #failures = 0;
   #problem: string | undefined;
   /** The signers that were running at the last check. */
-  #known: readonly string[] = [];
+  #knownSigners: readonly string[] = [];
 
   constructor(daemon: Daemon, dir: string) {
     this.#daemon = daemon;
@@ -56,37 +56,37 @@ export class Renewer {
   start(): void {
     this.#daemon.onStop(() => this.#stopped.abort());
     this.#daemon.watchFinding("failing-renewal", () => this.#fault());
-    void this.#follow();
+    void this.#run();
   }
 
-  async #follow(): Promise<void> {
+  async #run(): Promise<void> {
     const { signal } = this.#stopped;
-    let asking: Asking | undefined;
+    let schedule: RenewalPause | undefined;
     while (!signal.aborted) {
-      if (asking !== undefined && this.#failures > 0 && this.#hasNewSigner()) {
+      if (schedule !== undefined && this.#failures > 0 && this.#hasNewSigner()) {
         this.#failures = 0;
-        asking = { atMs: systemNow().wallMs, pauseMs: spreadMs(this.#daemon.members().length, this.#rng.float()) };
+        schedule = { atMs: systemNow().wallMs, pauseMs: spreadMs(this.#daemon.members().length, this.#rng.float()) };
       }
-      if (asking === undefined || isOver(asking, systemNow().wallMs)) {
+      if (schedule === undefined || isOver(schedule, systemNow().wallMs)) {
         const atMs = systemNow().wallMs;
         const problem = await this.#round().catch(messageOf);
         if (signal.aborted) return;
         this.#failures = problem === undefined ? 0 : this.#failures + 1;
         this.#problem = problem;
-        asking = { atMs, pauseMs: pauseMs(this.#daemon.members().length, this.#failures, this.#rng.float()) };
-        const againSeconds = Math.round(asking.pauseMs / 1000);
+        schedule = { atMs, pauseMs: pauseMs(this.#daemon.members().length, this.#failures, this.#rng.float()) };
+        const againSeconds = Math.round(schedule.pauseMs / 1000);
         if (problem !== undefined)
           this.#daemon.log.warn({ problem, againSeconds }, "no signer has renewed this host's keys");
       }
-      await delay(LOOK_EVERY_MS, undefined, { signal }).catch(() => undefined); // A cancelled wait ends the loop.
+      await delay(POLL_EVERY_MS, undefined, { signal }).catch(() => undefined); // A cancelled wait ends the loop.
     }
   }
 
   #hasNewSigner(): boolean {
     try {
-      const before = this.#known;
-      this.#known = runningSigners(this.#daemon);
-      return this.#known.some((url) => !before.includes(url));
+      const before = this.#knownSigners;
+      this.#knownSigners = runningSigners(this.#daemon);
+      return this.#knownSigners.some((url) => !before.includes(url));
     } catch {
       return false; // The next round will hit the same error, and report it.
     }
@@ -104,8 +104,8 @@ export class Renewer {
       }
       return false;
     };
-    this.#known = runningSigners(this.#daemon);
-    const urls = new Set([...this.#rng.shuffle([...this.#known]), ...this.#rng.shuffle(readSigners(this.#dir))]);
+    this.#knownSigners = runningSigners(this.#daemon);
+    const urls = new Set([...this.#rng.shuffle([...this.#knownSigners]), ...this.#rng.shuffle(readSigners(this.#dir))]);
     if (await isRenewedAt(urls)) return undefined;
     const others = (await this.#signersOfMembers()).filter((url) => !urls.has(url));
     return (await isRenewedAt(new Set(this.#rng.shuffle(others)))) ? undefined : problems.join("; ");

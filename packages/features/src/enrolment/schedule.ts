@@ -32,7 +32,7 @@ export function isOverdue(validFromMs: number, nowMs: number): boolean {
   return isDue(validFromMs + OVERDUE_MS, nowMs);
 }
 
-export interface Asking {
+export interface RenewalPause {
   /**
    * When the pause began, in Unix ms. It uses the wall clock, because a certificate also ages while its host is
    * suspended.
@@ -57,6 +57,6 @@ export function spreadMs(members: number, chance: number): number {
 /**
  * Whether the pause has elapsed. Also true if the clock was set back by more than the pause, which would prolong it.
  */
-export function isOver({ atMs, pauseMs: lengthMs }: Asking, nowMs: number): boolean {
+export function isOver({ atMs, pauseMs: lengthMs }: RenewalPause, nowMs: number): boolean {
   return Math.abs(nowMs - atMs) >= lengthMs;
 }

@@ -14,7 +14,7 @@ import { AppError, isUpFor, messageOf, must, type NodeId } from "@patina/base";
 import type { Daemon, Issued } from "@patina/daemon";
 import { removedNodes } from "@patina/endpoints";
 import {
-  type Application,
+  type EnrolmentRequest,
   authoritiesIn,
   type Authority,
   canonicalHost,
@@ -24,7 +24,7 @@ import {
   type JoinToken,
   nodeOfKey,
   openAuthorityFile,
-  readApplication,
+  readEnrolmentRequest,
   readJoinToken,
   readSecret,
   refuseExpired,
@@ -42,7 +42,7 @@ import {
   checkToken,
   copiedDisk,
   type Holder,
-  mayHave,
+  mayClaimAddress,
   type Trust,
 } from "./judge.js";
 import { nodeAt } from "./node-at.js";
@@ -110,7 +110,7 @@ export class Signer {
     const from = callerOf(c);
     if (!(Number(c.req.header("content-length")) <= BODY_BYTES_MAX))
       throw new AppError("body-too-large", `an application needs a Content-Length of at most ${BODY_BYTES_MAX}`);
-    const application = await readApplication(await c.req.text());
+    const application = await readEnrolmentRequest(await c.req.text());
     const { node, name, address, publicKey } = application;
     const token = await readJoinToken(application.token);
     const trust = this.#trust();
@@ -120,7 +120,7 @@ export class Signer {
     checkNotRevoked(node, trust);
     const ips = await ipsOf(address);
     // Check for a copied disk first. A copy also has the original's --address, which would give a less helpful error.
-    await this.#checkNoCopy(node, mayHave(ips, from, token.networks) ? [from, ...ips] : [from]);
+    await this.#checkNoCopy(node, mayClaimAddress(ips, from, token.networks) ? [from, ...ips] : [from]);
     checkAddress(address, ips, from, token.networks);
     const { authority, fleet, keys } = await this.#read();
     this.#reserve(application, fleet);
@@ -144,8 +144,9 @@ export class Signer {
     const { authority, fleet, keys } = await this.#read();
     const hasExpired = trust.nowMs >= expiryOf(leaf);
     if (hasExpired) await this.#checkReturn(node, leaf, callerOf(c), fleet);
-    const isPresent = leaf.verify(new X509Certificate(authority.certificate).publicKey);
-    if (isPresent && !isDue(Date.parse(leaf.validFrom), trust.nowMs)) return { ...keys, certificate: leaf.toString() };
+    const isFromCurrentCa = leaf.verify(new X509Certificate(authority.certificate).publicKey);
+    if (isFromCurrentCa && !isDue(Date.parse(leaf.validFrom), trust.nowMs))
+      return { ...keys, certificate: leaf.toString() };
     const certificate = await certify(authority, node, hostNamesOf(leaf), leaf.publicKey);
     this.#daemon.log.info({ node, hasExpired }, "a host's certificate was renewed");
     return { ...keys, certificate };
@@ -176,23 +177,23 @@ export class Signer {
    */
   async #checkNoCopy(node: NodeId, own: readonly string[]): Promise<void> {
     const member = this.#daemon.members().find(({ nodeId }) => nodeId === node);
-    const heardAt = member && isRunning(member) ? hostOf(member.meta.api) : undefined;
-    if (member === undefined || heardAt === undefined) return;
-    if ((await ipsOf(heardAt)).some((ip) => own.includes(ip))) return;
-    if ((await nodeAt(member.meta.api)) === node) throw copiedDisk(node, heardAt);
+    const announcedHost = member && isRunning(member) ? hostOf(member.meta.api) : undefined;
+    if (member === undefined || announcedHost === undefined) return;
+    if ((await ipsOf(announcedHost)).some((ip) => own.includes(ip))) return;
+    if ((await nodeAt(member.meta.api)) === node) throw copiedDisk(node, announcedHost);
   }
 
   async #checkReturn(node: NodeId, leaf: X509Certificate, from: string, fleet: Fleet): Promise<void> {
-    const { store, access } = this.#daemon;
+    const { database, access } = this.#daemon;
     const address = canonicalHost(hostNamesOf(leaf)[0] ?? "") ?? "";
     const ips = await ipsOf(address);
-    const isRemoved = [...store.orders.all().values()].some((orders) => removedNodes(orders).includes(node));
+    const isRemoved = [...database.orders.all().values()].some((orders) => removedNodes(orders).includes(node));
     const networks = access.joinTokens.list().flatMap((it) => (it.defect === undefined ? [it.networks] : []));
     checkReturn({ node, isRemoved, address, ips, from }, networks, this.#holders(fleet));
   }
 
   /** Checks and reserves synchronously, so that only one of two simultaneous applicants for a name succeeds. */
-  #reserve(application: Application, fleet: Fleet): void {
+  #reserve(application: EnrolmentRequest, fleet: Fleet): void {
     const { node, name, address } = application;
     checkFree(application, this.#holders(fleet, address));
     this.#starting.set(address, { node, name, address });
@@ -200,8 +201,8 @@ export class Signer {
 
   /** Lists all hosts that are using a name or an address. A reservation for the address `retried` is ignored. */
   #holders({ machines }: Fleet, retried?: string): Holder[] {
-    const { store, agent, config } = this.#daemon;
-    const workers = store.workers.all();
+    const { database, agent, config } = this.#daemon;
+    const workers = database.workers.all();
     const members = this.#daemon.members();
     const running = members.filter(isRunning);
     const gone = new Set(members.filter((member) => !running.includes(member)).map(({ nodeId }) => nodeId));

@@ -4,10 +4,10 @@
  * `emptied-apps.ts`), and the response says why it may be incomplete, for example because the history is behind.
  */
 import { serve } from "@patina/api";
-import { witnessedMsOf } from "@patina/base";
+import { safeWallMsOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { startedStateOf } from "@patina/endpoints";
-import { everySecondsAlone, systemNow } from "@patina/system";
+import { everySecondsWithoutOverlap, systemNow } from "@patina/system";
 import type { RegionalContext } from "../context.js";
 import { notConfigured } from "../on-demand.js";
 import { EmptiedAppFinder } from "./emptied-apps.js";
@@ -15,7 +15,7 @@ import type { HistoryJournal } from "./journal.js";
 import type { Recorder } from "./recorder.js";
 
 const READ_AHEAD_EVERY_SECONDS = 2;
-const nowMs = (): number => Math.floor(witnessedMsOf(systemNow()));
+const nowMs = (): number => Math.floor(safeWallMsOf(systemNow()));
 
 /** `recorder` is undefined if the history is turned off. */
 export function addEmptiedRoute(context: RegionalContext, recorder: Recorder | undefined): void {
@@ -45,5 +45,5 @@ export function addEmptiedRoute(context: RegionalContext, recorder: Recorder | u
     recorder
       .askAtOnce(async (journal) => finderOf(journal).readAhead(nowMs()))
       .catch((err: unknown) => daemon.log.debug({ err }, "cannot read the history ahead of a request"));
-  daemon.onStop(everySecondsAlone(READ_AHEAD_EVERY_SECONDS, readAhead));
+  daemon.onStop(everySecondsWithoutOverlap(READ_AHEAD_EVERY_SECONDS, readAhead));
 }

@@ -46,7 +46,7 @@ export const regionalHistory: Feature<RegionalContext, typeof sections> = {
       if (recorder === undefined) throw notConfigured("history", "history.enabled");
       return recorder.ask(question);
     };
-    const { name: region } = daemon.store.cluster;
+    const { name: region } = daemon.database.cluster;
     const history: HistoryPort = {
       changes: async (app, range) => ask((journal) => changesIn(journal, region, app, range)),
       machinesAt: async (app, atMs) => ask(async (journal) => machinesAt(journal, region, app, atMs)),

@@ -45,7 +45,7 @@ test("a saved level outlasts the agent, but not the host, since an earlier relea
     const journal = new HistoryJournal(join(dir, "history.db"), 0, boot);
     journal.save(0, "rows");
     journal.close();
-    return journal.level;
+    return journal.fingerprint;
   };
   expect(["first", "first", "second", "second"].map(levelIn)).toEqual([undefined, "rows", undefined, "rows"]);
 });

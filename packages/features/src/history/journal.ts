@@ -31,7 +31,7 @@ const SCHEMA = `
  * Earlier releases write to the journal without updating the fingerprint, so it is valid only if the latest run saved
  * it.
  */
-const LEVEL = "SELECT fingerprint FROM level WHERE run = (SELECT max(rowid) FROM runs)";
+const SAVED_FINGERPRINT_SQL = "SELECT fingerprint FROM level WHERE run = (SELECT max(rowid) FROM runs)";
 
 /**
  * Large enough for the pages that a bulk load changes in a second. A smaller cache would reload a page for each row.
@@ -49,7 +49,7 @@ export interface RowName {
 }
 
 /** The state of one machine's row, as read from the replica. */
-export interface Sighting extends RowName {
+export interface RowObservation extends RowName {
   readonly id: string;
   readonly atMs: number;
   /** Undefined for a deleted row. */
@@ -77,7 +77,7 @@ export class HistoryJournal {
    * The fingerprint of the replica's rows that the journal contained when it was opened. If the journal may have been
    * incomplete, this matches no real fingerprint.
    */
-  readonly level: string | undefined;
+  readonly fingerprint: string | undefined;
 
   /**
    * A saved fingerprint is trusted only until the host reboots. Earlier releases never sync the file, so a power cut
@@ -92,8 +92,8 @@ export class HistoryJournal {
         `PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 0; PRAGMA cache_size = -${CACHE_KIB}; ${SCHEMA}`,
       );
       this.#sql("INSERT INTO complete SELECT ? WHERE NOT EXISTS (SELECT 1 FROM complete)").run(nowMs);
-      const saved = this.#sql(LEVEL).pluck().get() as string | undefined;
-      this.level = saved?.startsWith(boot) === true ? saved.slice(boot.length) : undefined;
+      const saved = this.#sql(SAVED_FINGERPRINT_SQL).pluck().get() as string | undefined;
+      this.fingerprint = saved?.startsWith(boot) === true ? saved.slice(boot.length) : undefined;
       this.beginRun(nowMs);
       this.#db.exec("PRAGMA synchronous = NORMAL");
     } catch (thrown) {
@@ -133,18 +133,18 @@ export class HistoryJournal {
     return this.#db.inTransaction;
   }
 
-  record(sightings: readonly Sighting[]): void {
+  record(observations: readonly RowObservation[]): void {
     const sinceMs = this.completeSinceMs;
-    for (const sighting of sightings) this.#recordOne(sighting, sinceMs);
+    for (const observation of observations) this.#recordOne(observation, sinceMs);
   }
 
   /**
    * Commits, and extends the current run to now. Pass the replica's fingerprint only if the journal has all its rows.
    */
-  save(nowMs: number, level: string | undefined): void {
+  save(nowMs: number, fingerprint: string | undefined): void {
     this.#begin();
     this.#sql("UPDATE runs SET ended = ? WHERE rowid = (SELECT max(rowid) FROM runs)").run(nowMs);
-    const saved = this.#boot + (level ?? "");
+    const saved = this.#boot + (fingerprint ?? "");
     this.#sql("REPLACE INTO level (rowid, run, fingerprint) SELECT 1, max(rowid), ? FROM runs").run(saved);
     this.#sql("COMMIT").run();
   }
@@ -222,7 +222,7 @@ export class HistoryJournal {
     return this.#sql(sql).all(after?.table ?? "", after?.key ?? "", limit) as RowName[];
   }
 
-  #recordOne({ table, key, id, atMs, row }: Sighting, sinceMs: number): void {
+  #recordOne({ table, key, id, atMs, row }: RowObservation, sinceMs: number): void {
     type Present = { app: string; at: number; value: string } | undefined;
     const before = this.#sql("SELECT app, at, value FROM present WHERE tbl = ? AND key = ?").get(table, key) as Present;
     const value = row && JSON.stringify([row.state, row.worker, row.address]);

@@ -5,8 +5,8 @@
  */
 import { hlcToMs, type SqlValue, valueToJson } from "@patina/base";
 import { WORKER_COLUMN } from "@patina/endpoints";
-import { encodeKey, quoteName, rowsTable, type SqliteStore } from "@patina/database";
-import type { Sighting } from "./journal.js";
+import { encodeKey, quoteName, rowsTable, type ReplicatedDatabase } from "@patina/database";
+import type { RowObservation } from "./journal.js";
 
 /** The SQL for one table: its first page, the page after a key, and one row by key. */
 interface Queries {
@@ -18,14 +18,14 @@ interface Queries {
 
 /** An instance is valid for one schema, and must be replaced when the schema changes. */
 export class MachineRows {
-  readonly #store: SqliteStore;
+  readonly #database: ReplicatedDatabase;
   readonly #tables: ReadonlyMap<string, Queries>;
   /** Identifies the columns that are read. It changes if a new schema or configuration reinterprets the same rows. */
   readonly shape: string;
 
-  constructor(store: SqliteStore, addressColumn: string) {
-    this.#store = store;
-    this.#tables = new Map(store.apps.tables().map((table) => [table, queriesOf(store, table, addressColumn)]));
+  constructor(database: ReplicatedDatabase, addressColumn: string) {
+    this.#database = database;
+    this.#tables = new Map(database.apps.tables().map((table) => [table, queriesOf(database, table, addressColumn)]));
     this.shape = [...this.#tables.values()].map(({ one }) => one).join(";");
   }
 
@@ -37,13 +37,13 @@ export class MachineRows {
    * Returns a text that changes whenever any machine row does, since the digests cover each row's values and timestamp.
    */
   fingerprint(): string {
-    const digests = this.#store.tableDigests();
+    const digests = this.#database.tableDigests();
     return JSON.stringify([this.shape, this.tables.map((table) => digests[table])]);
   }
 
   count(): number {
     const countOf = (table: string): number =>
-      Number(this.#store.read(`SELECT count(*) FROM ${quoteName(rowsTable(table))}`)[0]?.[0]);
+      Number(this.#database.read(`SELECT count(*) FROM ${quoteName(rowsTable(table))}`)[0]?.[0]);
     return this.tables.reduce((sum, table) => sum + countOf(table), 0);
   }
 
@@ -52,23 +52,23 @@ export class MachineRows {
     table: string,
     after: readonly SqlValue[],
     rowsMax: number,
-  ): { sightings: Sighting[]; last: SqlValue[] | undefined } {
+  ): { observations: RowObservation[]; last: SqlValue[] | undefined } {
     const queries = this.#tables.get(table);
-    if (queries === undefined) return { sightings: [], last: undefined };
-    const rows = this.#store.read(after.length === 0 ? queries.first : queries.after, [...after, BigInt(rowsMax)]);
+    if (queries === undefined) return { observations: [], last: undefined };
+    const rows = this.#database.read(after.length === 0 ? queries.first : queries.after, [...after, BigInt(rowsMax)]);
     return {
-      sightings: rows.map((values) => sightingOf(table, values.slice(CELLS), values)),
+      observations: rows.map((values) => observationOf(table, values.slice(CELLS), values)),
       last: rows[rowsMax - 1]?.slice(CELLS),
     };
   }
 
   /** Reads one row, which may be deleted. If the database no longer knows the deletion's time, `nowMs` is used. */
-  look(table: string, key: readonly SqlValue[], nowMs: number): Sighting {
+  observe(table: string, key: readonly SqlValue[], nowMs: number): RowObservation {
     const queries = this.#tables.get(table);
     if (queries?.keyLength !== key.length) return goneAt(table, key, nowMs);
-    const [values] = this.#store.read(queries.one, key);
-    if (values !== undefined) return sightingOf(table, key, values);
-    const stamp = this.#store.apps.stamp(table, key);
+    const [values] = this.#database.read(queries.one, key);
+    if (values !== undefined) return observationOf(table, key, values);
+    const stamp = this.#database.apps.stamp(table, key);
     return goneAt(table, key, stamp === undefined ? nowMs : hlcToMs(stamp));
   }
 }
@@ -76,29 +76,29 @@ export class MachineRows {
 /** The number of selected columns: timestamp, app, state, worker and address. In a page, the key's columns follow. */
 const CELLS = 5;
 
-function queriesOf(store: SqliteStore, table: string, addressColumn: string): Queries {
-  const columns = store.columns(table);
-  const names = [store.apps.column(table), "state", store.apps.worker(table, WORKER_COLUMN), addressColumn];
+function queriesOf(database: ReplicatedDatabase, table: string, addressColumn: string): Queries {
+  const columns = database.columns(table);
+  const names = [database.apps.column(table), "state", database.apps.worker(table, WORKER_COLUMN), addressColumn];
   const cells = names.map((name = "") => (columns.includes(name) ? quoteName(name) : "NULL")).join();
-  const key = store.apps.key(table).map(quoteName);
-  const [from, marks] = [quoteName(rowsTable(table)), key.map(() => "?").join()];
+  const key = database.apps.key(table).map(quoteName);
+  const [from, placeholders] = [quoteName(rowsTable(table)), key.map(() => "?").join()];
   const page = (where: string): string =>
     `SELECT _patina_hlc, ${cells}, ${key.join()} FROM ${from} ${where} ORDER BY ${key.join()} LIMIT ?`;
   return {
     keyLength: key.length,
     first: page(""),
-    after: page(`WHERE (${key.join()}) > (${marks})`),
-    one: `SELECT _patina_hlc, ${cells} FROM ${from} WHERE (${key.join()}) = (${marks})`,
+    after: page(`WHERE (${key.join()}) > (${placeholders})`),
+    one: `SELECT _patina_hlc, ${cells} FROM ${from} WHERE (${key.join()}) = (${placeholders})`,
   };
 }
 
-function sightingOf(table: string, key: readonly SqlValue[], values: readonly SqlValue[]): Sighting {
+function observationOf(table: string, key: readonly SqlValue[], values: readonly SqlValue[]): RowObservation {
   const [stamp, app, state, worker, address] = values;
   const row = { app: textOf(app), state: textOf(state), worker: textOf(worker), address: textOf(address) };
   return { table, key: encodeKey(key), id: idOf(key), atMs: hlcToMs(stamp as bigint), row };
 }
 
-function goneAt(table: string, key: readonly SqlValue[], atMs: number): Sighting {
+function goneAt(table: string, key: readonly SqlValue[], atMs: number): RowObservation {
   return { table, key: encodeKey(key), id: idOf(key), atMs, row: undefined };
 }
 

@@ -9,10 +9,10 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { AppError, type ChangedRow, messageOf, type SqlValue, witnessedMsOf } from "@patina/base";
+import { AppError, type ChangedRow, messageOf, type SqlValue, safeWallMsOf } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { decodeKey, SCHEMAS_TABLE_NAME } from "@patina/database";
-import { giveWay, monotonicMs, systemNow } from "@patina/system";
+import { yieldUntilIdle, monotonicMs, systemNow } from "@patina/system";
 import { HistoryJournal, isDamage, type RowName } from "./journal.js";
 import { MachineRows } from "./machine-rows.js";
 
@@ -58,7 +58,7 @@ export class Recorder {
   #failure: string | undefined;
   #timer: NodeJS.Timeout | undefined;
   /** Increases whenever the next step is rescheduled, so that a superseded callback does nothing. */
-  #plans = 0;
+  #scheduleId = 0;
   #isIdle = false;
   #hasOverflowed = false;
   #isClosing = false;
@@ -70,7 +70,7 @@ export class Recorder {
     this.#daemon = daemon;
     this.#options = options;
     this.#path = join(daemon.config.node_dir, "history.db");
-    this.#rows = new MachineRows(daemon.store, options.addressColumn);
+    this.#rows = new MachineRows(daemon.database, options.addressColumn);
     daemon.onEvent((event) => {
       if (event.kind === "changed") this.#onChanged(event.rows);
     });
@@ -116,7 +116,7 @@ export class Recorder {
     this.#isClosing = true;
     await this.#restartingLog;
     if (this.#journal !== undefined) this.#step("and save");
-    this.#dropPlan();
+    this.#cancelScheduledStep();
     this.#closeJournal();
   }
 
@@ -127,12 +127,12 @@ export class Recorder {
       else if (row.app !== undefined || row.appBefore !== undefined) this.#queue.push(row);
     }
     if (this.#queue.length > QUEUED_MAX) [this.#queue, this.#hasOverflowed] = [[], true];
-    if (this.#isIdle) this.#later(GATHER_MS);
+    if (this.#isIdle) this.#scheduleStep(GATHER_MS);
   }
 
   /** Records some queued rows, advances the scan, saves if that is due, and schedules the next step. */
   #step(mustSave?: "and save"): void {
-    if (this.#restartingLog !== undefined) return this.#later(GATHER_MS);
+    if (this.#restartingLog !== undefined) return this.#scheduleStep(GATHER_MS);
     try {
       const [beganMs, journal] = [monotonicMs(), this.#openJournal()];
       this.#record(journal, this.#queue.splice(0, mustSave === undefined ? ROWS_PER_STEP : ROWS_AT_ONCE));
@@ -140,8 +140,8 @@ export class Recorder {
       if (mustSave !== undefined || this.#isPruning || this.#msUntilSaving(journal) <= 0) this.#save(journal);
       this.#failure = undefined;
       const isBusy = this.#isPruning || this.#isBehind;
-      if (isBusy) this.#goOnAfter(monotonicMs() - beganMs);
-      else this.#later(this.#msUntilSaving(journal));
+      if (isBusy) this.#continueAfterYield(monotonicMs() - beganMs);
+      else this.#scheduleStep(this.#msUntilSaving(journal));
       this.#isIdle = !isBusy;
     } catch (thrown) {
       this.#fail(thrown);
@@ -166,11 +166,11 @@ export class Recorder {
    */
   #openJournal(): HistoryJournal {
     const { shape } = this.#rows;
-    this.#rows = new MachineRows(this.#daemon.store, this.#options.addressColumn);
+    this.#rows = new MachineRows(this.#daemon.database, this.#options.addressColumn);
     if (this.#journal === undefined) {
       this.#journal = new HistoryJournal(this.#path, nowMs());
       [this.#savedMs, this.#rowsRead] = [-Infinity, 0];
-      if (this.#journal.level === this.#rows.fingerprint()) this.#endScan();
+      if (this.#journal.fingerprint === this.#rows.fingerprint()) this.#endScan();
       else this.#scan = this.#compareAll(this.#journal);
     } else if (this.#hasOverflowed || shape !== this.#rows.shape) {
       if (this.#hasOverflowed) this.#journal.beginRun(nowMs());
@@ -213,7 +213,7 @@ export class Recorder {
     } catch {
       // The next attempt will hit the same error, and log it.
     }
-    this.#later(isFirst ? GATHER_MS : RETRY_AFTER_MS);
+    this.#scheduleStep(isFirst ? GATHER_MS : RETRY_AFTER_MS);
   }
 
   #closeJournal(): void {
@@ -223,35 +223,35 @@ export class Recorder {
     journal?.close();
   }
 
-  #later(afterMs: number): void {
-    this.#dropPlan();
+  #scheduleStep(afterMs: number): void {
+    this.#cancelScheduledStep();
     this.#isIdle = false;
     this.#timer = setTimeout(() => this.#step(), afterMs).unref();
   }
 
   /** Lets other work run, and then continues, unless a read, a failure or the shutdown has rescheduled the step. */
-  #goOnAfter(workedMs: number): void {
-    const plan = this.#dropPlan();
-    giveWay(workedMs, () => (plan === this.#plans ? this.#step() : undefined));
+  #continueAfterYield(workedMs: number): void {
+    const scheduleId = this.#cancelScheduledStep();
+    yieldUntilIdle(workedMs, () => (scheduleId === this.#scheduleId ? this.#step() : undefined));
   }
 
-  #dropPlan(): number {
+  #cancelScheduledStep(): number {
     clearTimeout(this.#timer);
-    return ++this.#plans;
+    return ++this.#scheduleId;
   }
 
   #record(journal: HistoryJournal, rows: readonly Row[]): void {
     const atMs = nowMs();
-    journal.record(rows.map(({ table, key }) => this.#rows.look(table, key, atMs)));
+    journal.record(rows.map(({ table, key }) => this.#rows.observe(table, key, atMs)));
   }
 
   /** Scans the replica's rows to find new and changed ones, and then the journal's rows to find deleted ones. */
   *#compareAll(journal: HistoryJournal): Generator<void, void, void> {
     for (const table of this.#rows.tables) {
       for (let after: SqlValue[] | undefined = []; after !== undefined; yield) {
-        const { sightings, last } = this.#rows.page(table, after, ROWS_PER_STEP);
-        this.#rowsRead += sightings.length;
-        journal.record(sightings);
+        const { observations, last } = this.#rows.page(table, after, ROWS_PER_STEP);
+        this.#rowsRead += observations.length;
+        journal.record(observations);
         after = last;
       }
     }
@@ -272,5 +272,5 @@ function notReady(why = "is catching up"): AppError {
 }
 
 function nowMs(): number {
-  return Math.floor(witnessedMsOf(systemNow()));
+  return Math.floor(safeWallMsOf(systemNow()));
 }

@@ -58,8 +58,8 @@ export class AppBursts {
     }
     [burst.firstMs, burst.lastMs] = [Math.min(burst.firstMs, at), Math.max(burst.lastMs, at)];
     const change = changeText({ from, to });
-    const word = burst.counts.has(change) || burst.counts.size < STATES_NAMED_MAX ? change : "other";
-    burst.counts.set(word, (burst.counts.get(word) ?? 0) + 1);
+    const label = burst.counts.has(change) || burst.counts.size < STATES_NAMED_MAX ? change : "other";
+    burst.counts.set(label, (burst.counts.get(label) ?? 0) + 1);
   }
 
   get size(): number {
@@ -73,7 +73,7 @@ export class AppBursts {
   entries(cluster: string, limit: number, unreadMs = -Infinity): TimelineEntry[] {
     const latest = this.#all.toSorted((a, b) => b.lastMs - a.lastMs).slice(0, limit);
     return latest.map(({ app, firstMs, lastMs, counts }) => {
-      const changes = [...counts].sort(([a], [b]) => (a < b ? 1 : -1)).map(([word, count]) => `${count} ${word}`);
+      const changes = [...counts].sort(([a], [b]) => (a < b ? 1 : -1)).map(([label, count]) => `${count} ${label}`);
       const span = lastMs - firstMs < 1000 ? "" : ` in ${duration(lastMs - firstMs)}`;
       const detail = `${firstMs - DEPLOY_PAUSE_MS <= unreadMs ? "at least " : ""}${changes.join(", ")}${span}`;
       return { at: iso(lastMs), cluster, kind: "app", action: "change", subject: app, detail };

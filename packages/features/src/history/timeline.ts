@@ -26,12 +26,12 @@ const CHANGES_READ = { max: 100_000, perStep: 2000 };
 const REGION_TIMEOUT_MS = 4000;
 
 export async function regionTimeline(daemon: Daemon, ask: AskJournal, range: TimelineRange): Promise<Timeline> {
-  const { name: cluster } = daemon.store.cluster;
+  const { name: cluster } = daemon.database.cluster;
   // If the journal fails, still return the operations and outages, which matter most at such a time.
   const apps = await ask(async (journal) => changedApps(cluster, journal, range)).catch((thrown: unknown) => ({
     gaps: [{ cluster, reason: messageOf(thrown) }],
   }));
-  return mergeTimelines([recorded(daemon, "worker", range), apps], range.limit);
+  return mergeTimelines([operationsAndOutages(daemon, "worker", range), apps], range.limit);
 }
 
 export async function fleetTimeline(
@@ -51,17 +51,21 @@ export async function fleetTimeline(
         .ask(cluster, request, ({ gaps }) => gaps.length === 0)
         .catch((thrown: unknown) => ({ missing: [{ cluster, reason: reasonOf(thrown) }] })),
     );
-  return mergeTimelines([...(await Promise.all(parts)), recorded(daemon, "region", range)], range.limit);
+  return mergeTimelines([...(await Promise.all(parts)), operationsAndOutages(daemon, "region", range)], range.limit);
 }
 
-function recorded({ store, events }: Daemon, kind: OutageKind, { sinceMs, limit }: TimelineRange): Partial<Timeline> {
-  const { name: cluster } = store.cluster;
+function operationsAndOutages(
+  { database, events }: Daemon,
+  kind: OutageKind,
+  { sinceMs, limit }: TimelineRange,
+): Partial<Timeline> {
+  const { name: cluster } = database.cluster;
   const operations = events
     .list({ sinceMs, action: undefined, limit: limit + 1 })
     .map(({ at, action, subject, detail, outcome, by, user, reason }): TimelineEntry => {
       return { at, cluster, kind: "operation", action, subject, detail, outcome, by, user, reason };
     });
-  const outages = readOutages((sql, params) => store.read(sql, params), kind)
+  const outages = readOutages((sql, params) => database.read(sql, params), kind)
     .filter(({ lastMs }) => lastMs >= sinceMs)
     .flatMap((outage) => outageEntries(cluster, kind, outage))
     .filter(({ at }) => Date.parse(at) >= sinceMs);

@@ -11,14 +11,15 @@ export function appsQuestionOf(query: Readonly<Record<string, string | undefined
   const { health: filter, order = "health", contains = "", after = "", app } = query;
   const limit = Number(query["limit"] ?? HEALTH_PAGE_MAX);
   const health = HEALTH_FILTERS.find((it) => it === filter);
-  if (filter !== undefined && health === undefined) throw refused("health", filter, "down, unhealthy or emptied");
-  if (order !== "health" && order !== "name") throw refused("order", order, "health or name");
+  if (filter !== undefined && health === undefined)
+    throw invalidParameter("health", filter, "down, unhealthy or emptied");
+  if (order !== "health" && order !== "name") throw invalidParameter("order", order, "health or name");
   if (!Number.isSafeInteger(limit) || limit < 1 || limit > HEALTH_PAGE_MAX)
-    throw refused("limit", query["limit"] ?? "", `a number from 1 to ${HEALTH_PAGE_MAX}`);
+    throw invalidParameter("limit", query["limit"] ?? "", `a number from 1 to ${HEALTH_PAGE_MAX}`);
   return { health, contains: contains.toLowerCase(), app, isByName: order === "name", limit, after };
 }
 
-function refused(name: string, value: string, wanted: string): AppError {
+function invalidParameter(name: string, value: string, wanted: string): AppError {
   return new AppError("bad-request", `${name}=${value} is not ${wanted}`, {
     hint: `Give ${name} as ${wanted}, or leave it out.`,
   });

@@ -54,7 +54,7 @@ export class ClusterReporter {
    */
   report(isDetailed: boolean, named?: string): ClusterReport {
     const roster = new Roster(this.#daemon, (node) => this.#stateOfRunning(node));
-    this.#askSome(roster.running);
+    this.#pollNextMembers(roster.running);
     const routerHosts = routerHostsAmong(roster.apis, this.#routers?.());
     const summary = {
       ...roster.summary((node) => this.#readiness.get(node)?.reasons),
@@ -103,7 +103,7 @@ export class ClusterReporter {
     return [...byText.values()].sort((a, b) => rankOf(a) - rankOf(b)).slice(0, NOTICES_MAX);
   }
 
-  #askSome(running: ReadonlyMap<string, string>): void {
+  #pollNextMembers(running: ReadonlyMap<string, string>): void {
     for (const node of this.#readiness.keys()) if (!running.has(node)) this.#readiness.delete(node);
     const { monotonicMs } = systemNow();
     if (monotonicMs - this.#roundMs < ROUND_EVERY_MS) return;

@@ -6,17 +6,17 @@
 import type { Daemon } from "@patina/daemon";
 import { type ClusterFacts, factsOfReport, judgeFleet, reportedIn, tallyOf, withEffects } from "@patina/health";
 import { Gauge } from "prom-client";
-import type { RegionHurtApps } from "../overview-documents.js";
+import type { RegionUnhealthyApps } from "../overview-documents.js";
 import { Roster } from "./roster.js";
 
-export interface KnownBesides {
+export interface ExtraFacts {
   /** The region's unhealthy apps. Only the region's coordinator has them. */
-  readonly hurt?: RegionHurtApps | undefined;
+  readonly hurt?: RegionUnhealthyApps | undefined;
   /** The state of each region. Only routers have this. */
   readonly regions?: readonly ClusterFacts[];
 }
 
-export function watchConditions(daemon: Daemon, cluster: string, besides: () => KnownBesides): void {
+export function watchConditions(daemon: Daemon, cluster: string, extraFacts: () => ExtraFacts): void {
   new Gauge({
     name: "patina_conditions",
     help: "The findings of `patina status` that this agent sees by itself, by finding, severity and the cluster that they are about. Counts agents or apps.",
@@ -24,7 +24,7 @@ export function watchConditions(daemon: Daemon, cluster: string, besides: () => 
     registers: [daemon.metrics.registry],
     collect() {
       this.reset();
-      const { hurt, regions = [] } = besides();
+      const { hurt, regions = [] } = extraFacts();
       const own = {
         ...ownFacts(daemon, cluster),
         hurt: hurt && { ...tallyOf(cluster, hurt.byCause), isWhole: hurt.isWhole },

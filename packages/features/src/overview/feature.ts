@@ -28,7 +28,7 @@ export const globalOverview: Feature<GlobalContext, typeof uiSections> = {
     const data = lazy(async () => new (await import("./overview-data.js")).OverviewData({ ...source, own, view }));
     const factsOf = (region: string) => {
       const failure = agents.isLost(region) ? "this router counts it as lost" : null;
-      return factsOfRegion({ region, ...source.standingOf(region), failure, report: null });
+      return factsOfRegion({ region, ...source.knownStateOf(region), failure, report: null });
     };
     watchConditions(daemon, "global", () => ({ regions: regions().map(factsOf) }));
     watchDownApps(daemon, countAfterScrapes(source));
@@ -40,11 +40,11 @@ export const globalOverview: Feature<GlobalContext, typeof uiSections> = {
 export const regionalOverview: Feature<RegionalContext, typeof uiSections> = {
   sections: uiSections,
   start(context, config) {
-    const { daemon, routes, view, knownHurt, standalone, routers = () => [] } = context;
-    const { name: region } = daemon.store.cluster;
+    const { daemon, routes, view, knownUnhealthyApps, standalone, routers = () => [] } = context;
+    const { name: region } = daemon.database.cluster;
     const own = overviewOf(daemon, routers);
     const { reporter, restorePoints } = own;
-    watchConditions(daemon, region, () => ({ hurt: knownHurt?.() }));
+    watchConditions(daemon, region, () => ({ hurt: knownUnhealthyApps?.() }));
     serve(routes, API.getClusterReport, async (c) =>
       (await reporter()).report(c.req.query("workers") === "true", c.req.query("named")),
     );
@@ -52,7 +52,7 @@ export const regionalOverview: Feature<RegionalContext, typeof uiSections> = {
     serve(routes, API.previewRestore, async (c) => await (await restorePoints()).preview(region, c.req.param("id")));
     if (standalone === undefined) return;
     watchDownApps(daemon, () => {
-      const unhealthy = standalone.isStandalone() ? knownHurt?.() : undefined;
+      const unhealthy = standalone.isStandalone() ? knownUnhealthyApps?.() : undefined;
       return unhealthy && Object.values(unhealthy.byCause).flat().length;
     });
     const loaded = lazy(async () => {

@@ -4,15 +4,22 @@
  * region still serves such an app (`degraded`) or none does (`down`). The work is done only on request; it writes
  * nothing to the index, and subscribes to no app. The API's name for unhealthy apps is `hurt`.
  */
-import { API, type GivenAnswer, type HEALTH_FILTERS, HURT_APPS_MAX } from "@patina/contract";
-import { type AppPlace, type AppState, appStateOf, AppTally, type HurtApps } from "@patina/health";
+import { API, type GivenAnswer, type HEALTH_FILTERS, UNHEALTHY_APPS_MAX } from "@patina/contract";
+import { type AppPlace, type AppState, appStateOf, AppTally, type UnhealthyApps } from "@patina/health";
 import { Slices } from "@patina/system";
 import { LRUCache } from "lru-cache";
-import type { RegionHurtApps } from "../overview-documents.js";
+import type { RegionUnhealthyApps } from "../overview-documents.js";
 import type { Emptied, FleetEmptied } from "./fleet-emptied.js";
 import type { FleetSource } from "./fleet-source.js";
 import { Latest } from "./latest.js";
-import { APPS_PER_TURN, COUNT_EVERY_MS, inTurns, RECENT_MS, REGION_PATIENCE_MS, REGIONS_MAX } from "./region-lists.js";
+import {
+  APPS_PER_BATCH,
+  COUNT_EVERY_MS,
+  forEachInBatches,
+  RECENT_MS,
+  REGION_PATIENCE_MS,
+  REGIONS_MAX,
+} from "./region-lists.js";
 
 type Page = GivenAnswer<typeof API.listAppHealth>;
 
@@ -34,8 +41,8 @@ export interface FleetAppsParts extends Pick<FleetSource, "map" | "mapped" | "ag
   readonly emptied?: FleetEmptied;
 }
 
-interface Counted {
-  readonly hurt: HurtApps;
+interface HealthCount {
+  readonly hurt: UnhealthyApps;
   /** Why each unhealthy app is unhealthy, by region and then by app. */
   readonly causes: ReadonlyMap<string, ReadonlyMap<string, string>>;
   /** `down` and `degraded` are both sorted by name. */
@@ -52,15 +59,15 @@ const WALK_KEPT_MS = 10_000;
 export class FleetApps {
   readonly #parts: FleetAppsParts;
   readonly #counted = new Latest(async () => this.#count(), COUNT_EVERY_MS);
-  readonly #answers = new LRUCache<string, Latest<RegionHurtApps | undefined>>({ max: REGIONS_MAX });
-  readonly #walks = new LRUCache<string, Promise<Map<string, RegionHurtApps>>>({ max: 1, ttl: WALK_KEPT_MS });
+  readonly #answers = new LRUCache<string, Latest<RegionUnhealthyApps | undefined>>({ max: REGIONS_MAX });
+  readonly #walks = new LRUCache<string, Promise<Map<string, RegionUnhealthyApps>>>({ max: 1, ttl: WALK_KEPT_MS });
 
   constructor(parts: FleetAppsParts) {
     this.#parts = parts;
   }
 
   /** Summarises the unhealthy apps. If a recent count exists, this waits at most `patienceMs` for a newer one. */
-  async hurt(patienceMs: number): Promise<HurtApps> {
+  async hurt(patienceMs: number): Promise<UnhealthyApps> {
     return (await this.#recent(patienceMs)).hurt;
   }
 
@@ -89,7 +96,7 @@ export class FleetApps {
     };
   }
 
-  async #recent(patienceMs: number): Promise<Counted> {
+  async #recent(patienceMs: number): Promise<HealthCount> {
     await this.#counted.refresh(this.#counted.ageMs < RECENT_MS ? patienceMs : RECENT_MS);
     const { last, failure } = this.#counted;
     if (last !== undefined && failure === null) return last.value;
@@ -108,7 +115,7 @@ export class FleetApps {
    */
   async #namesFor(
     { health, contains, isByName, limit, after }: AppsQuestion,
-    { down, degraded, emptied }: Counted,
+    { down, degraded, emptied }: HealthCount,
   ): Promise<string[]> {
     const unhealthy = health === "down" ? down : [...down, ...degraded];
     const matching = health === "emptied" ? [...(emptied?.keys() ?? [])] : unhealthy;
@@ -137,13 +144,13 @@ export class FleetApps {
   async *#indexAfter(after: string): AsyncGenerator<readonly string[]> {
     const slices = new Slices();
     for (let last: string | undefined = after; last !== undefined; await slices.next()) {
-      const names = this.#parts.map.appsAfter(last, APPS_PER_TURN);
+      const names = this.#parts.map.appsAfter(last, APPS_PER_BATCH);
       yield names;
       last = names.at(-1);
     }
   }
 
-  async #count(): Promise<Counted> {
+  async #count(): Promise<HealthCount> {
     const [lists] = await Promise.all([this.#lists(), this.#parts.emptied?.refresh()]);
     const uncounted = [...lists].flatMap(([region, list]) =>
       list?.isWhole === true && this.#parts.index.isLoaded ? [] : region,
@@ -153,7 +160,7 @@ export class FleetApps {
     for (const [region, list] of lists) {
       const own = new Map<string, string>();
       for (const [cause, apps] of Object.entries(list?.byCause ?? {})) {
-        await inTurns(apps, (app) => {
+        await forEachInBatches(apps, (app) => {
           own.set(app, cause);
           names.add(app);
         });
@@ -163,7 +170,7 @@ export class FleetApps {
     const kindOf = () => ({ tally: new AppTally(), names: [] as string[] });
     const [down, degraded] = [kindOf(), kindOf()];
     const kinds: Partial<Record<AppState, typeof down>> = { down, degraded };
-    await inTurns([...names].sort(), (app) => {
+    await forEachInBatches([...names].sort(), (app) => {
       const places = this.#placesOf(app, causes);
       const kind = kinds[appStateOf(places, uncounted)];
       kind?.tally.add(app, places);
@@ -180,22 +187,22 @@ export class FleetApps {
   }
 
   /** Collects each region's list of unhealthy apps. The value is undefined for a region without a recent response. */
-  async #lists(): Promise<Map<string, RegionHurtApps | undefined>> {
+  async #lists(): Promise<Map<string, RegionUnhealthyApps | undefined>> {
     const { mapped, agents, isSilent } = this.#parts;
-    const silent: string[] = [];
+    const unreachable: string[] = [];
     const asked = mapped().map(async (region) => {
       const ask = async () => agents.ask(region, async (client) => client.call(API.listHurtApps));
       const answer = this.#answers.get(region) ?? new Latest(ask, COUNT_EVERY_MS);
       this.#answers.set(region, answer);
       const answered = answer.refresh(REGION_PATIENCE_MS);
-      if (await isSilent(region)) silent.push(region);
+      if (await isSilent(region)) unreachable.push(region);
       else await answered;
       return [region, answer.ageMs < RECENT_MS ? answer.last?.value : undefined] as const;
     });
     const lists = await Promise.all(asked);
-    if (silent.length === 0) return new Map(lists);
-    const key = silent.sort().join();
-    const walk = this.#walks.get(key) ?? this.#servedIn(silent);
+    if (unreachable.length === 0) return new Map(lists);
+    const key = unreachable.sort().join();
+    const walk = this.#walks.get(key) ?? this.#servedIn(unreachable);
     if (this.#parts.index.isLoaded) this.#walks.set(key, walk, { noUpdateTTL: true });
     return new Map([...lists, ...(await walk)]);
   }
@@ -204,8 +211,8 @@ export class FleetApps {
    * Builds the lists of unreachable regions from the index: every app that such a region was serving is unhealthy
    * there.
    */
-  async #servedIn(silent: readonly string[]): Promise<Map<string, RegionHurtApps>> {
-    const served = new Map(silent.map((region): [string, string[]] => [region, []]));
+  async #servedIn(unreachable: readonly string[]): Promise<Map<string, RegionUnhealthyApps>> {
+    const served = new Map(unreachable.map((region): [string, string[]] => [region, []]));
     let walked = 0;
     for await (const names of this.#indexAfter("")) {
       for (const app of names) {
@@ -213,17 +220,17 @@ export class FleetApps {
           if (route.class === "serving") served.get(route.region)?.push(app);
       }
       walked += names.length;
-      if (walked > WALKED_MAX || [...served.values()].every((apps) => apps.length > HURT_APPS_MAX)) break;
+      if (walked > WALKED_MAX || [...served.values()].every((apps) => apps.length > UNHEALTHY_APPS_MAX)) break;
     }
-    const listOf = (apps: string[]): RegionHurtApps => ({
-      byCause: { "region-lost": apps.slice(0, HURT_APPS_MAX) },
-      isWhole: walked <= WALKED_MAX && apps.length <= HURT_APPS_MAX,
+    const listOf = (apps: string[]): RegionUnhealthyApps => ({
+      byCause: { "region-lost": apps.slice(0, UNHEALTHY_APPS_MAX) },
+      isWhole: walked <= WALKED_MAX && apps.length <= UNHEALTHY_APPS_MAX,
     });
     return new Map([...served].map(([region, apps]) => [region, listOf(apps)]));
   }
 
   /** Lists an app's regions and its problem in each. A region may report an app before the index lists it there. */
-  #placesOf(app: string, causes: Counted["causes"]): AppPlace[] {
+  #placesOf(app: string, causes: HealthCount["causes"]): AppPlace[] {
     const places = new Map<string, AppPlace>(
       this.#parts.map.lookup(app).map((it) => [it.region, { region: it.region, class: it.class }]),
     );

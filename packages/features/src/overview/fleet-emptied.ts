@@ -17,7 +17,7 @@ import type { View } from "@patina/view";
 import { LRUCache } from "lru-cache";
 import type { FleetSource } from "./fleet-source.js";
 import { Latest } from "./latest.js";
-import { COUNT_EVERY_MS, inTurns, RECENT_MS, REGION_PATIENCE_MS, REGIONS_MAX } from "./region-lists.js";
+import { COUNT_EVERY_MS, forEachInBatches, RECENT_MS, REGION_PATIENCE_MS, REGIONS_MAX } from "./region-lists.js";
 
 type RegionList = Answer<typeof API.listEmptiedApps>;
 
@@ -70,14 +70,14 @@ export class FleetEmptied {
       const { limitation } = answer.last.value;
       if (limitation !== undefined) unchecked.push({ region, reason: limitation });
       isWhole &&= answer.last.value.isWhole;
-      await inTurns(answer.last.value.apps, (it) => {
+      await forEachInBatches(answer.last.value.apps, (it) => {
         const before = reported.get(it.app);
         const emptied = before === undefined ? it : joinEmptied(before.emptied, it);
         reported.set(it.app, { emptied, regions: [...(before?.regions ?? []), region] });
       });
     }
     const apps: EmptiedApp[] = [];
-    await inTurns([...reported], ([app, { emptied, regions }]) => {
+    await forEachInBatches([...reported], ([app, { emptied, regions }]) => {
       // Trust a region's own report over the index, which lags behind it and deliberately delays a mass withdrawal.
       const isServed = map.lookup(app).some((it) => it.class === "serving" && !regions.includes(it.region));
       if (!isServed && !unhealthy.has(app)) apps.push(view.isFollowed(app) ? { ...emptied, inDemand: true } : emptied);

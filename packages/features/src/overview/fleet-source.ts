@@ -21,7 +21,7 @@ export interface FleetSource extends Pick<GlobalContext, "regions" | "agents" | 
   /** The regions whose apps are in the map. */
   readonly mapped: () => readonly string[];
   /** Returns what is known about a region without contacting it, such as the age of its last heartbeat. */
-  readonly standingOf: (
+  readonly knownStateOf: (
     region: string,
   ) => Pick<RegionOverview, "generation" | "location" | "grade" | "heardAgeMs" | "standalone">;
   readonly routers: () => Promise<ClusterReport>;

@@ -25,7 +25,7 @@ import type { FleetSource } from "./fleet-source.js";
 import { Latest } from "./latest.js";
 import type { Overview } from "./overview.js";
 
-export interface PageParts extends FleetSource {
+export interface OverviewDataParts extends FleetSource {
   readonly own: Overview;
   readonly view: View;
 }
@@ -34,24 +34,24 @@ const REPORT_EVERY_MS = 1000;
 /** How long a caller waits for a fresh report before it gets the previous one, together with its age. */
 const PATIENCE_MS = 250;
 /** A region counts as unreachable after this long. The request itself may take longer, trying several frozen agents. */
-const SILENT_AFTER_MS = 5000;
+const UNREACHABLE_AFTER_MS = 5000;
 const SEARCH_WITHIN_MS = 1000;
 const FOUND_MAX = 20;
 /** How long results from the object store are cached, because listing it costs money. */
 const RESTORE_POINTS_EVERY_MS = 5000;
 const WAITING_EVERY_MS = 15_000;
-const OF_STORE = { timeoutMs: 20_000 };
+const OBJECT_STORE_CALL = { timeoutMs: 20_000 };
 /** The size of each cache. The least recently used entries are evicted, and fetched again if needed. */
 const KEPT_MAX = 1000;
 
 export class OverviewData {
   readonly apps: FleetApps;
-  readonly #parts: PageParts;
+  readonly #parts: OverviewDataParts;
   readonly #reports = new LRUCache<string, Latest<ClusterReport>>({ max: KEPT_MAX });
   readonly #waiting = new LRUCache<string, Latest<string | undefined>>({ max: KEPT_MAX });
   readonly #shared = new LRUCache<string, Promise<object>>({ max: KEPT_MAX, ttl: RESTORE_POINTS_EVERY_MS });
 
-  constructor(parts: PageParts) {
+  constructor(parts: OverviewDataParts) {
     this.#parts = parts;
     const isSilent = async (region: string): Promise<boolean> => (await this.#reportOf(region, false)).failure !== null;
     this.apps = new FleetApps({ ...parts, isSilent, emptied: new FleetEmptied({ ...parts, isSilent }) });
@@ -108,16 +108,16 @@ export class OverviewData {
    */
   async restorePoints(region: string): Promise<RestorePoints> {
     const ownStore = async (): Promise<RestorePoints> => (await this.#parts.own.restorePoints()).list(region);
-    return this.#once(region, "", async () =>
-      this.#ask(region, async (client) => client.call(API.listRestorePoints, OF_STORE)).then(
+    return this.#cached(region, "", async () =>
+      this.#ask(region, async (client) => client.call(API.listRestorePoints, OBJECT_STORE_CALL)).then(
         async (found) => found ?? ownStore(),
       ),
     );
   }
 
   async preview(region: string, id: string): Promise<RestorePreview> {
-    return this.#once(region, id, async () => {
-      const options = { path: { id }, ...OF_STORE };
+    return this.#cached(region, id, async () => {
+      const options = { path: { id }, ...OBJECT_STORE_CALL };
       const [sizes, beyond] = await Promise.all([
         this.#ask(region, async (client) => client.call(API.previewRestore, options)),
         this.#ask(region, async (client) => client.call(API.countBeyondCheckpoint, options)),
@@ -132,11 +132,11 @@ export class OverviewData {
   /** Sends a request to a region. Returns undefined without trying if the region is down. */
   async #ask<T>(region: string, request: (client: PatinaClient) => Promise<T>): Promise<T | undefined> {
     const { failure } = await this.#reportOf(region, false);
-    if (failure !== null || this.#parts.standingOf(region).grade !== "fresh") return undefined;
+    if (failure !== null || this.#parts.knownStateOf(region).grade !== "fresh") return undefined;
     return this.#parts.agents.ask(region, request);
   }
 
-  async #once<T extends object>(region: string, id: string, make: () => Promise<T>): Promise<T> {
+  async #cached<T extends object>(region: string, id: string, make: () => Promise<T>): Promise<T> {
     this.#checkName(region);
     const key = `${region} ${id}`;
     const made = this.#shared.get(key) ?? make();
@@ -149,13 +149,13 @@ export class OverviewData {
   }
 
   async #overview(region: string, isDetailed: boolean): Promise<RegionOverview> {
-    const { map, standingOf } = this.#parts;
+    const { map, knownStateOf } = this.#parts;
     const { report, failure } = await this.#reportOf(region, isDetailed);
     const waiting = failure === null ? undefined : await this.#waitingIn(region);
     return {
       region,
       apps: map.appsIn(region),
-      ...standingOf(region),
+      ...knownStateOf(region),
       report,
       failure,
       ...(waiting !== undefined && { waiting }),
@@ -171,7 +171,7 @@ export class OverviewData {
     this.#reports.set(key, asked);
     await asked.refresh(PATIENCE_MS);
     const { last, ageMs, pendingMs } = asked;
-    const isSilent = pendingMs > SILENT_AFTER_MS || (agents.isLost(region) && ageMs > SILENT_AFTER_MS);
+    const isSilent = pendingMs > UNREACHABLE_AFTER_MS || (agents.isLost(region) && ageMs > UNREACHABLE_AFTER_MS);
     return {
       report: last === undefined ? null : { ...last.value, ageMs: Math.round(ageMs), tookMs: last.tookMs },
       failure: asked.failure ?? (isSilent ? "no agent answers in time" : null),

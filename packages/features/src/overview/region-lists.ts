@@ -14,12 +14,12 @@ export const REGION_PATIENCE_MS = 1300;
 export const RECENT_MS = 10_000;
 export const REGIONS_MAX = 1000;
 /** How many apps are processed before other work may run. */
-export const APPS_PER_TURN = 500;
+export const APPS_PER_BATCH = 500;
 
-export async function inTurns<T>(apps: readonly T[], work: (app: T) => void): Promise<void> {
+export async function forEachInBatches<T>(apps: readonly T[], work: (app: T) => void): Promise<void> {
   const slices = new Slices();
   for (const [at, app] of apps.entries()) {
-    if (at % APPS_PER_TURN === APPS_PER_TURN - 1) await slices.next();
+    if (at % APPS_PER_BATCH === APPS_PER_BATCH - 1) await slices.next();
     work(app);
   }
 }

@@ -10,7 +10,7 @@ import type { AppMap } from "./fleet-source.js";
 /**
  * A list is reused for this multiple of the time it took to read, so that open dashboards cannot keep the worker busy.
  */
-const KEPT_PER_READING_MS = 10;
+const REUSE_FACTOR = 10;
 
 export class RegionMap implements AppMap {
   readonly #region: string;
@@ -65,6 +65,6 @@ export class RegionMap implements AppMap {
     this.#classes = await this.#tables.appClasses();
     this.#names = [...this.#classes.keys()].sort();
     this.#wasCurrent = wasCurrent;
-    this.#keptUntilMs = beganMs + KEPT_PER_READING_MS * (monotonicMs() - beganMs);
+    this.#keptUntilMs = beganMs + REUSE_FACTOR * (monotonicMs() - beganMs);
   }
 }

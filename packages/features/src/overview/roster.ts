@@ -21,11 +21,11 @@ export class Roster {
   readonly #members: Map<string, { readonly state: string; readonly api: string }>;
 
   constructor(daemon: Daemon, stateOfRunning: (node: string) => WorkerState) {
-    const { store, nodeId, apiUrl } = daemon;
+    const { database, nodeId, apiUrl } = daemon;
     this.#daemon = daemon;
     this.#members = new Map(daemon.members().map(({ nodeId: node, state, meta }) => [node, { state, api: meta.api }]));
     this.#members.set(nodeId, { state: "alive", api: apiUrl });
-    for (const node of [nodeId, ...store.members.roster()])
+    for (const node of [nodeId, ...database.members.roster()])
       this.states.set(node, STATES[this.#members.get(node)?.state ?? "dead"] ?? stateOfRunning(node));
   }
 
@@ -42,9 +42,9 @@ export class Roster {
   }
 
   nameOf(node: string): string {
-    const name = this.#daemon.store.workers.all().get(node);
+    const name = this.#daemon.database.workers.all().get(node);
     if (name === undefined) return this.#addressOf(node) ?? node.slice(0, 8);
-    return this.#namesakesOf(node).length === 0 ? name : `${name} (${this.#placeOf(node)})`;
+    return this.#othersWithSameName(node).length === 0 ? name : `${name} (${this.#describeNode(node)})`;
   }
 
   summary(
@@ -65,23 +65,25 @@ export class Roster {
 
   /** Describes an absent member: how long it has been gone, which host has taken its name, and how to remove it. */
   #absenceOf(node: string): { forMs?: number; successor?: string; removal?: string } {
-    const { store } = this.#daemon;
-    const [departure, namesakes] = [store.members.departure(node), this.#namesakesOf(node)];
-    const successor = namesakes.find((other) => isUpFor("work", this.#members.get(other)?.state));
-    const name = shellWord(store.workers.all().get(node) ?? "");
+    const { database } = this.#daemon;
+    const [departure, sameName] = [database.members.departure(node), this.#othersWithSameName(node)];
+    const successor = sameName.find((other) => isUpFor("work", this.#members.get(other)?.state));
+    const name = shellWord(database.workers.all().get(node) ?? "");
     // A router without a unique name must be removed by its node id. The command does not accept the `HOST:PORT` that
     // is shown for it.
-    const needsNode = store.cluster.name === GLOBAL && (namesakes.length > 0 || !store.workers.all().has(node));
+    const needsNode = database.cluster.name === GLOBAL && (sameName.length > 0 || !database.workers.all().has(node));
     return {
       ...(departure && { forMs: Math.max(0, Math.round(this.#daemon.now().wallMs - hlcToMs(departure.hlc))) }),
-      ...(successor !== undefined && { successor: this.#placeOf(successor) }),
-      ...(namesakes.length > 0 && { removal: `patina workers remove ${name} --former --region ${store.cluster.name}` }),
+      ...(successor !== undefined && { successor: this.#describeNode(successor) }),
+      ...(sameName.length > 0 && {
+        removal: `patina workers remove ${name} --former --region ${database.cluster.name}`,
+      }),
       ...(needsNode && { removal: `patina workers remove ${node.slice(0, 8)} --global` }),
     };
   }
 
-  #namesakesOf(node: string): string[] {
-    const { workers } = this.#daemon.store;
+  #othersWithSameName(node: string): string[] {
+    const { workers } = this.#daemon.database;
     const name = workers.all().get(node);
     return name === undefined
       ? []
@@ -92,15 +94,15 @@ export class Roster {
     return this.#members.get(node)?.api.replace(/^\w+:\/\//, "");
   }
 
-  #placeOf(node: string): string {
+  #describeNode(node: string): string {
     const address = this.#addressOf(node);
     return `node ${node.slice(0, 8)}${address === undefined ? "" : ` at ${address}`}`;
   }
 
   #checkpoints(): ClusterReport["checkpoints"] {
-    const { config, store, checkpointWaitingMs: waitingMs } = this.#daemon;
+    const { config, database, checkpointWaitingMs: waitingMs } = this.#daemon;
     if (config.checkpoint === undefined) return null;
-    const notes = store.checkpoints.list();
+    const notes = database.checkpoints.list();
     const ageOf = (isProved: boolean): number | null => {
       const times = notes.filter(({ level }) => (level === "verified") === isProved).map(({ atMs }) => atMs);
       return times.length === 0 ? null : Math.max(0, Math.round(this.#daemon.now().wallMs - Math.max(...times)));

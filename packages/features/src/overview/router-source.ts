@@ -16,7 +16,7 @@ export function routerSource({ rib, regions, agents, index }: GlobalContext, own
     index,
     map: rib.fib,
     mapped: () => regions().filter((region) => rib.regions.has(region)),
-    standingOf(region) {
+    knownStateOf(region) {
       const state = rib.regions.get(region);
       const { generation = 0, location = null } = state ?? {};
       const { grade, ageMs } = gradeOf(state, systemNow(), defaultRouterConfig);

@@ -13,7 +13,7 @@ import { RegionMap } from "./region-map.js";
 const TIMEOUT_MS = 2000;
 
 export function standaloneSource(daemon: Daemon, own: StandaloneRegion): FleetSource & { readonly map: RegionMap } {
-  const { name: region, generation } = daemon.store.cluster;
+  const { name: region, generation } = daemon.database.cluster;
   const map = new RegionMap(region, own);
   const self = new PatinaClient(daemon.apiUrl, { timeoutMs: TIMEOUT_MS });
   return {
@@ -36,7 +36,7 @@ export function standaloneSource(daemon: Daemon, own: StandaloneRegion): FleetSo
         );
       },
     },
-    standingOf: () => ({
+    knownStateOf: () => ({
       generation,
       location: own.location ?? null,
       grade: "fresh",

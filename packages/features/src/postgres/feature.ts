@@ -12,7 +12,7 @@
 import { addressSchema, type Feature, listenerTokenSchema } from "@patina/daemon";
 import { z } from "zod";
 import type { AgentContext } from "../context.js";
-import type { Wanted } from "./listener.js";
+import type { ListenerSettings } from "./listener.js";
 
 const sections = {
   postgres: z
@@ -34,7 +34,7 @@ const olderKeys = z.object({ corrosion: z.object({ postgres_address: z.string(),
 export const postgres: Feature<AgentContext, typeof sections> = {
   sections,
   async start({ daemon }, config) {
-    const listen = async (wanted: Wanted): Promise<void> =>
+    const listen = async (wanted: ListenerSettings): Promise<void> =>
       (await import("./listener.js")).startListener(daemon, wanted);
     if (config.postgres !== undefined) {
       const { address, token } = config.postgres;

@@ -8,13 +8,13 @@ import { newBytes } from "@patina/system";
 import { defaultPostgresLimits as limits, type PostgresAgent } from "./ports.js";
 import { postgresConnections } from "./wire/connections.js";
 
-export type Wanted = ListenerAccess & { readonly name: string };
+export type ListenerSettings = ListenerAccess & { readonly name: string };
 
 /** Empty values for the HTTP fields that the agent's shared authentication code expects. */
 const NOT_HTTP = { method: "", url: "", host: undefined, origin: undefined, userAgent: undefined };
 const LAST_ANSWERS_MS = 200;
 
-export async function startListener(daemon: Daemon, wanted: Wanted): Promise<void> {
+export async function startListener(daemon: Daemon, settings: ListenerSettings): Promise<void> {
   const readers = daemon.openReaders(new URL("./postgres-reader.worker.js", import.meta.url));
   const agentOf = (auth: ListenerAuth): PostgresAgent => ({
     limits,
@@ -30,7 +30,7 @@ export async function startListener(daemon: Daemon, wanted: Wanted): Promise<voi
     newSecret: newBytes,
   });
   await daemon.listen({
-    ...wanted,
+    ...settings,
     protocol: (auth) => ({
       onConnection: postgresConnections(agentOf(auth)),
       tls: { names: ["postgresql"], silentMs: limits.loginMs },

@@ -4,7 +4,7 @@
  * defaults.
  */
 import type { Socket } from "node:net";
-import type { Asker, Held, Lease } from "@patina/api";
+import type { Requester, RequestHandle, Lease } from "@patina/api";
 import type { Statement } from "@patina/base";
 
 export interface PostgresLimits {
@@ -41,7 +41,7 @@ export interface Caller {
   readonly password: string | undefined;
   readonly socket: Socket;
   /** A handle that the agent destroys to end the session when its password is revoked or expires. */
-  readonly held: Held;
+  readonly held: RequestHandle;
 }
 
 export interface Rows {
@@ -58,6 +58,6 @@ export interface PostgresAgent {
   /** Authenticates a client, and throws if it may not read. */
   admit(caller: Caller): Promise<Lease>;
   /** Runs a query with `PostgresDialect`. */
-  query(statement: Statement, asker: Asker): Promise<Rows>;
+  query(statement: Statement, asker: Requester): Promise<Rows>;
   newSecret(bytes: number): Uint8Array;
 }

@@ -30,9 +30,9 @@ export interface TargetGroup {
  */
 export function* prometheusTargets(catalog: Catalog, query: TargetQuery): Generator<TargetGroup, void, void> {
   const { apps, regions, port, isAll, mayHave } = query;
-  const stranger = regions.find((region) => !catalog.regions().includes(region));
-  if (stranger !== undefined) {
-    throw new AppError("region-unknown", `this agent does not list region ${stranger}`, {
+  const unknownRegion = regions.find((region) => !catalog.regions().includes(region));
+  if (unknownRegion !== undefined) {
+    throw new AppError("region-unknown", `this agent does not list region ${unknownRegion}`, {
       hint: `It lists ${catalog.regions().join(", ")}.`,
     });
   }

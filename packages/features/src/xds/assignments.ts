@@ -4,12 +4,12 @@
  * each update is encoded only once. Entries are rebuilt when their app changes in the view, the agent's cache of
  * subscribed apps. `conversation.ts` sends them to the individual clients.
  */
-import { AppError, asAppError, Shares } from "@patina/base";
+import { AppError, asAppError, FairShares } from "@patina/base";
 import type { ConsulName, EndpointRules } from "@patina/endpoints";
-import { type Cancel, type Clock, RestingApps, type Seen, type View } from "@patina/view";
+import { type Cancel, type Clock, ThrottledApps, type AppSnapshot, type View } from "@patina/view";
 import { HostNames } from "../host-names.js";
-import type { ForOthers } from "../own-name.js";
-import { localitiesOf, Returns } from "./localities.js";
+import type { AddressRewriter } from "../own-name.js";
+import { localitiesOf, ReturnedRegions } from "./localities.js";
 import { encodeAssignment } from "./messages.js";
 import { type Readings, readingsOf } from "./readings.js";
 
@@ -48,7 +48,7 @@ export interface Subscription {
 }
 
 /** The shared state for one name and one client region. */
-interface Followed {
+interface AssignmentEntry {
   /** The name that clients ask for. */
   readonly app: string;
   /** The possible interpretations of the name. The first whose app exists is used, or else the last. */
@@ -57,11 +57,11 @@ interface Followed {
   readonly near: string | undefined;
   readonly listeners: Set<() => void>;
   readonly ends: Cancel[];
-  readonly returns: Returns;
+  readonly returns: ReturnedRegions;
   /** The last encoded list. It is kept while the app's state is `unknown`. */
   bytes: Uint8Array | undefined;
   /** The app state from which `bytes` was built. It stays the same object if only irrelevant columns change. */
-  seen: Seen | undefined;
+  seen: AppSnapshot | undefined;
   hostNames: ReadonlySet<string>;
   /** `awaited` while an update is waiting for new host names to resolve, and `overdue` once that wait is over. */
   names: "known" | "awaited" | "overdue";
@@ -81,29 +81,29 @@ export interface AssignmentParts {
   readonly clock: Clock;
   /** Reports that an app's list could not be built. Its clients keep their current lists. */
   readonly onFault: (app: string, error: AppError) => void;
-  readonly forOthers?: ForOthers | undefined;
+  readonly forOthers?: AddressRewriter | undefined;
   readonly limits?: typeof defaultAssignmentLimits;
 }
 
 export class Assignments {
   readonly #parts: AssignmentParts;
-  readonly #followed = new Map<string, Followed>();
-  readonly #shares = new Shares<Followed>();
+  readonly #entries = new Map<string, AssignmentEntry>();
+  readonly #shares = new FairShares<AssignmentEntry>();
   /** The entries that are waiting to be updated, by app. */
-  readonly #outdated = new Map<string, Set<Followed>>();
-  readonly #changed: RestingApps;
+  readonly #outdated = new Map<string, Set<AssignmentEntry>>();
+  readonly #changed: ThrottledApps;
   readonly #hosts: HostNames;
   #cancelLookups: Cancel | undefined;
 
   constructor(parts: AssignmentParts) {
     this.#parts = parts;
-    this.#changed = new RestingApps(parts.clock, GAP_MS, (app) => this.#takeTurn(app));
+    this.#changed = new ThrottledApps(parts.clock, GAP_MS, (app) => this.#takeTurn(app));
     this.#hosts = new HostNames({
       keepMs: NAMES_KEEP_MS,
       forOthers: parts.forOthers,
       nowMs: () => parts.clock.monotonicMs(),
       onChanged: (name) => {
-        for (const followed of this.#followed.values()) if (followed.hostNames.has(name)) this.#outdate(followed);
+        for (const entry of this.#entries.values()) if (entry.hostNames.has(name)) this.#invalidate(entry);
       },
     });
     this.#renewNames();
@@ -121,20 +121,20 @@ export class Assignments {
     readings: Readings = readingsOf(app),
   ): Subscription {
     const key = JSON.stringify([app, near, readings.map((it) => it.app)]);
-    const followed = this.#followed.get(key) ?? this.#follow({ app, near, readings }, share);
-    this.#followed.set(key, followed);
-    followed.listeners.add(listener);
-    this.#shares.hold(followed, share);
+    const entry = this.#entries.get(key) ?? this.#createEntry({ app, near, readings }, share);
+    this.#entries.set(key, entry);
+    entry.listeners.add(listener);
+    this.#shares.hold(entry, share);
     return {
-      latest: (hasList) => (hasList && !followed.isTrusted ? undefined : followed.bytes),
+      latest: (hasList) => (hasList && !entry.isTrusted ? undefined : entry.bytes),
       end: () => {
-        if (!followed.listeners.delete(listener)) return;
-        this.#shares.release(followed, share);
-        if (followed.listeners.size > 0) return;
-        this.#followed.delete(key);
-        this.#outdated.get(app)?.delete(followed);
-        followed.cancelRetry?.();
-        for (const end of followed.ends) end();
+        if (!entry.listeners.delete(listener)) return;
+        this.#shares.release(entry, share);
+        if (entry.listeners.size > 0) return;
+        this.#entries.delete(key);
+        this.#outdated.get(app)?.delete(entry);
+        entry.cancelRetry?.();
+        for (const end of entry.ends) end();
       },
     };
   }
@@ -145,31 +145,31 @@ export class Assignments {
     this.#hosts.close();
   }
 
-  #follow(wanted: Pick<Followed, "app" | "near" | "readings">, share: string): Followed {
+  #createEntry(wanted: Pick<AssignmentEntry, "app" | "near" | "readings">, share: string): AssignmentEntry {
     const { clock, limits: { pairsMax, reserve, reserveShare } = defaultAssignmentLimits } = this.#parts;
-    if (this.#followed.size >= pairsMax + (this.#shares.itemsOf(share).size < reserveShare ? reserve : 0)) {
-      throw new AppError("too-many", `xDS clients already subscribe to ${this.#followed.size} apps at this agent`, {
+    if (this.#entries.size >= pairsMax + (this.#shares.itemsOf(share).size < reserveShare ? reserve : 0)) {
+      throw new AppError("too-many", `xDS clients already subscribe to ${this.#entries.size} apps at this agent`, {
         hint: "The endpoint list will be sent when there is room. You can also use another agent.",
       });
     }
-    const unwatch = this.#watch(wanted.readings, () => this.#lookAgain(followed));
+    const unwatch = this.#watch(wanted.readings, () => this.#scheduleUpdate(entry));
     const cancel = clock.after(WARMING_MS, () => {
-      followed.isWarm = true;
-      this.#outdate(followed);
+      entry.isWarm = true;
+      this.#invalidate(entry);
     });
     const state = { bytes: undefined, hostNames: new Set<string>(), isWarm: false, isTrusted: false };
-    const followed: Followed = {
+    const entry: AssignmentEntry = {
       ...wanted,
       listeners: new Set(),
       ends: [...unwatch, cancel],
       names: "known",
       seen: undefined,
       cancelRetry: undefined,
-      returns: new Returns(),
+      returns: new ReturnedRegions(),
       ...state,
     };
-    this.#outdate(followed);
-    return followed;
+    this.#invalidate(entry);
+    return entry;
   }
 
   /** Watches every app that a name may mean, or none if any of them fails. Throws `bad-request` and `too-many`. */
@@ -184,85 +184,85 @@ export class Assignments {
     }
   }
 
-  #read([reading, next, ...more]: Readings): { readonly reading: ConsulName; readonly seen: Seen } {
+  #read([reading, next, ...more]: Readings): { readonly reading: ConsulName; readonly seen: AppSnapshot } {
     const seen = this.#parts.view.peek(reading.app, "endpoints");
     const counts = next === undefined || seen.isPending || seen.placement.regions.length > 0;
     return counts ? { reading, seen } : this.#read([next, ...more]);
   }
 
-  #outdate(followed: Followed): void {
-    followed.seen = undefined;
-    this.#lookAgain(followed);
+  #invalidate(entry: AssignmentEntry): void {
+    entry.seen = undefined;
+    this.#scheduleUpdate(entry);
   }
 
-  #lookAgain(followed: Followed): void {
-    const { app } = followed;
-    this.#outdated.set(app, (this.#outdated.get(app) ?? new Set<Followed>()).add(followed));
+  #scheduleUpdate(entry: AssignmentEntry): void {
+    const { app } = entry;
+    this.#outdated.set(app, (this.#outdated.get(app) ?? new Set<AssignmentEntry>()).add(entry));
     this.#changed.add(app);
   }
 
   #takeTurn(app: string): void {
     const { clock } = this.#parts;
-    const [outdated = new Set<Followed>(), untilMs] = [this.#outdated.get(app), clock.monotonicMs() + TURN_MS];
-    for (const followed of [...outdated]) {
-      outdated.delete(followed);
-      if (followed.listeners.size > 0) this.#tryUpdate(followed);
+    const [outdated = new Set<AssignmentEntry>(), untilMs] = [this.#outdated.get(app), clock.monotonicMs() + TURN_MS];
+    for (const entry of [...outdated]) {
+      outdated.delete(entry);
+      if (entry.listeners.size > 0) this.#tryUpdate(entry);
       if (clock.monotonicMs() >= untilMs) break;
     }
     if (outdated.size > 0) this.#changed.add(app);
     else this.#outdated.delete(app);
   }
 
-  #tryUpdate(followed: Followed): void {
-    followed.cancelRetry?.();
+  #tryUpdate(entry: AssignmentEntry): void {
+    entry.cancelRetry?.();
     try {
-      this.#update(followed);
-      followed.cancelRetry = undefined;
+      this.#update(entry);
+      entry.cancelRetry = undefined;
     } catch (thrown) {
-      if (followed.cancelRetry === undefined) this.#parts.onFault(followed.app, asAppError(thrown));
-      followed.cancelRetry = this.#parts.clock.after(RETRY_MS, () => this.#outdate(followed));
+      if (entry.cancelRetry === undefined) this.#parts.onFault(entry.app, asAppError(thrown));
+      entry.cancelRetry = this.#parts.clock.after(RETRY_MS, () => this.#invalidate(entry));
     }
   }
 
-  #update(followed: Followed): void {
+  #update(entry: AssignmentEntry): void {
     const { view, rules, ownRegion } = this.#parts;
-    const { app, near } = followed;
-    const { reading, seen } = this.#read(followed.readings);
+    const { app, near } = entry;
+    const { reading, seen } = this.#read(entry.readings);
     const { placement, isPending } = seen;
-    if (isPending || seen === followed.seen) return;
+    if (isPending || seen === entry.seen) return;
     const hostNames = new Set<string>();
     const addressesOf = (name: string): readonly string[] => {
       hostNames.add(name);
       return this.#hosts.addressesOf(name, app);
     };
     const localities = localitiesOf(seen, { near, ownRegion, places: view.regions, rules, addressesOf }, reading);
-    followed.hostNames = hostNames;
-    if (this.#awaitsNames(followed) || localities === undefined) return;
-    const bytes = encodeAssignment(app, followed.returns.named(localities, this.#parts.clock.now().wallMs));
-    if (followed.bytes === undefined || Buffer.compare(bytes, followed.bytes) !== 0) followed.bytes = bytes;
-    followed.isTrusted ||=
-      followed.isWarm || (placement.complete && placement.regions.every(({ grade }) => grade === "live"));
-    followed.seen = seen;
-    for (const listener of followed.listeners) listener();
+    entry.hostNames = hostNames;
+    if (this.#awaitsNames(entry) || localities === undefined) return;
+    const bytes = encodeAssignment(app, entry.returns.named(localities, this.#parts.clock.now().wallMs));
+    if (entry.bytes === undefined || Buffer.compare(bytes, entry.bytes) !== 0) entry.bytes = bytes;
+    entry.isTrusted ||=
+      entry.isWarm || (placement.complete && placement.regions.every(({ grade }) => grade === "live"));
+    entry.seen = seen;
+    for (const listener of entry.listeners) listener();
   }
 
   /**
    * Whether an update has to wait for new host names to resolve. Sending a list without their machines could move their
    * region's traffic elsewhere. An update never waits twice in a row.
    */
-  #awaitsNames(followed: Followed): boolean {
-    if (followed.names === "awaited") return true;
-    const lookups = followed.names === "overdue" ? undefined : this.#hosts.firstLookups([...followed.hostNames]);
-    followed.names = lookups === undefined ? "known" : "awaited";
+  #awaitsNames(entry: AssignmentEntry): boolean {
+    if (entry.names === "awaited") return true;
+    const lookups = entry.names === "overdue" ? undefined : this.#hosts.firstLookups([...entry.hostNames]);
+    entry.names = lookups === undefined ? "known" : "awaited";
     void lookups?.then(() => {
-      followed.names = "overdue";
-      this.#outdate(followed);
+      entry.names = "overdue";
+      this.#invalidate(entry);
     });
     return lookups !== undefined;
   }
 
   #renewNames(): void {
-    for (const { app, hostNames } of this.#followed.values())
+    for (const { app, hostNames } of this.#entries.values())
       for (const name of hostNames) this.#hosts.addressesOf(name, app);
     this.#cancelLookups = this.#parts.clock.after(NAMES_KEEP_MS, () => this.#renewNames());
   }

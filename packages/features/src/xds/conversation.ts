@@ -23,10 +23,10 @@ const TEXT_CHARS_MAX = 500;
 const RETRY_MS = 1000;
 const RETRY_REFUSALS_MAX = 20;
 /** Errors that retrying cannot fix. */
-const LASTING: readonly string[] = ["bad-request", "right-missing"];
+const PERMANENT_CODES: readonly string[] = ["bad-request", "right-missing"];
 
 /** Encoders for the resource types that depend only on their name, in the order in which clients need them. */
-const FIXED = new Map<string, (name: string) => Uint8Array>([
+const STATIC_RESOURCES = new Map<string, (name: string) => Uint8Array>([
   [TYPE.listener, encodeListener],
   [TYPE.cluster, encodeCluster],
 ]);
@@ -82,7 +82,7 @@ export class Conversation {
 
   /** Processes one request from the client. Throws `bad-request` and `too-many`. */
   take({ node, typeUrl: type, resourceNames, versionInfo, errorDetail }: DiscoveryRequest): void {
-    if (type !== TYPE.assignment && !FIXED.has(type))
+    if (type !== TYPE.assignment && !STATIC_RESOURCES.has(type))
       throw new AppError("bad-request", `Patina has no resources of the type "${type.slice(0, TEXT_CHARS_MAX)}"`, {
         hint: "Ask it for endpoints only, as in ops/guide/integrate/xds.md.",
       });
@@ -107,7 +107,7 @@ export class Conversation {
 
   /** Returns the next response, or undefined if the client is up to date. */
   next(): Uint8Array | undefined {
-    for (const [type, encode] of FIXED)
+    for (const [type, encode] of STATIC_RESOURCES)
       if (this.#dueTypes.delete(type)) return this.#response(type, this.#named(type).map(encode));
     const lists: Uint8Array[] = [];
     let bytes = 0;
@@ -166,7 +166,7 @@ export class Conversation {
       return undefined;
     } catch (thrown) {
       const error = asAppError(thrown);
-      if (LASTING.includes(error.code)) return error;
+      if (PERMANENT_CODES.includes(error.code)) return error;
       this.#refused.set(app, hasList);
       this.#cancelRetry ??= clock.after(RETRY_MS, () => this.#retry());
       return error;

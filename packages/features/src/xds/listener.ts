@@ -14,7 +14,7 @@ import { systemClock } from "@patina/view-io";
 import { newNodeId } from "@patina/system";
 import type { View } from "@patina/view";
 import type { Counter, Gauge } from "prom-client";
-import type { ForOthers } from "../own-name.js";
+import type { AddressRewriter } from "../own-name.js";
 import { Assignments } from "./assignments.js";
 import { Conversation } from "./conversation.js";
 import { framed, FrameReader } from "./frames.js";
@@ -35,7 +35,7 @@ const STATUS: Readonly<Record<number, number>> = { 400: 3, 401: 16, 403: 7, 413:
 const UNAVAILABLE = 14;
 
 export interface XdsParts {
-  readonly forOthers?: ForOthers;
+  readonly forOthers?: AddressRewriter;
   readonly auth: ListenerAuth;
   readonly view: View;
   /** The worker's region. Undefined on a router. */
@@ -69,7 +69,7 @@ export function xdsProtocol(parts: XdsParts): Protocol {
       stream.on("error", () => stream.destroy()).once("close", () => streams--);
       admit(parts.auth, socket, stream, headers)
         .then(({ caller, share }) =>
-          converse({ ...parts, assignments, caller, share, from: socket.remoteAddress }, stream),
+          serveStream({ ...parts, assignments, caller, share, from: socket.remoteAddress }, stream),
         )
         .catch((thrown: unknown) => refuse(stream, asAppError(thrown)));
     });
@@ -117,7 +117,7 @@ interface Admitted extends XdsParts {
   readonly from: string | undefined;
 }
 
-function converse({ assignments, caller, share, from, meters, log }: Admitted, stream: ServerHttp2Stream): void {
+function serveStream({ assignments, caller, share, from, meters, log }: Admitted, stream: ServerHttp2Stream): void {
   if (stream.destroyed) return;
   let [warnings, wasRefusing] = [0, false];
   const warn = (about: object, text: string): void => {

@@ -2,7 +2,7 @@
 import { defaultEndpointRules as rules } from "@patina/endpoints";
 import type { PlacedRegion } from "@patina/placement";
 import { expect, test } from "vitest";
-import { localitiesOf, Returns } from "./localities.js";
+import { localitiesOf, ReturnedRegions } from "./localities.js";
 
 const places = new Map([
   ["iad", { lat: 39, lon: -77 }],
@@ -63,7 +63,7 @@ test("a lost region comes last, and has machines only as the last resort", () =>
 });
 
 test("a region returns under a new name after each loss", () => {
-  const [returns, some] = [new Returns(), [{ ip: "10.0.0.1", port: 1, isHealthy: true }]];
+  const [returns, some] = [new ReturnedRegions(), [{ ip: "10.0.0.1", port: 1, isHealthy: true }]];
   const names = [some, [], some, some, [], some].map(
     (targets, wallMs) => returns.named([{ region: "iad", priority: 0, weight: 1, targets }], wallMs)[0]?.subZone,
   );

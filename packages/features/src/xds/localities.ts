@@ -6,7 +6,7 @@
  */
 import { isIP, SocketAddress } from "node:net";
 import { type ConsulName, type Endpoint, WEIGHTS } from "@patina/endpoints";
-import { type CallerList, callerList, type Known, type Question, type Viewpoint } from "@patina/placement";
+import { type CallerList, callerList, type KnownApp, type Question, type Viewpoint } from "@patina/placement";
 
 interface Target {
   readonly ip: string;
@@ -46,7 +46,7 @@ interface ClientView extends Viewpoint {
  * Returns undefined while the app's endpoints are unknown, because an empty list would fail all the client's requests.
  */
 export function localitiesOf(
-  known: Known,
+  known: KnownApp,
   client: ClientView,
   { tags, scope }: Omit<ConsulName, "app"> = { tags: [], scope: "shared" },
 ): Locality[] | undefined {
@@ -106,8 +106,8 @@ function withLostEmptied(regions: Regions, list: CallerList): Regions {
  */
 function byShares(regions: Regions, list: CallerList): Locality[] {
   const shares = new Map(list.regions.flatMap((it) => (it.seats > 0 ? [[it.region, it.share] as const] : [])));
-  const seated = regions.filter(([region]) => shares.has(region));
-  const levels = [seated, ...regions.filter((it) => !seated.includes(it)).map((it) => [it])];
+  const withTraffic = regions.filter(([region]) => shares.has(region));
+  const levels = [withTraffic, ...regions.filter((it) => !withTraffic.includes(it)).map((it) => [it])];
   return levels
     .filter((level) => level.length > 0)
     .flatMap((level, priority) =>
@@ -140,7 +140,7 @@ function byShares(regions: Regions, list: CallerList): Locality[] {
  * for C++ and Python would otherwise reuse dead ones, because it keeps even an emptied locality's connections for 15
  * minutes.
  */
-export class Returns {
+export class ReturnedRegions {
   readonly #emptied = new Set<string>();
   readonly #returnedMs = new Map<string, number>();
 

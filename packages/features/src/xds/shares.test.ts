@@ -3,7 +3,7 @@ import { defaultEndpointRules, type MachineRow } from "@patina/endpoints";
 import type { PlacedRegion } from "@patina/placement";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { localitiesOf, type Locality, Returns } from "./localities.js";
+import { localitiesOf, type Locality, ReturnedRegions } from "./localities.js";
 import { allowedReadings, readingsOf } from "./readings.js";
 
 const NAMES = ["iad", "fra", "syd"];
@@ -94,7 +94,7 @@ test("a token for one app reads neither another app through Consul's names, nor 
 test("no weight is 0 or overflows, no locality comes twice, and priorities have no gap", () => {
   const machine = fc.record({ weight: fc.oneof(fc.double(), fc.nat(3)), worker: fc.constantFrom("up", "down") });
   const options = fc.record({ spills: fc.boolean(), lost: fc.constantFrom("", ...NAMES) });
-  const returns = new Returns();
+  const returns = new ReturnedRegions();
   fc.assert(
     fc.property(fc.array(fc.array(machine), { maxLength: 3 }), options, (fleet, how) => {
       const all = returns.named(localities(fleet, how), 1);

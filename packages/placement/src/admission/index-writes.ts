@@ -23,7 +23,7 @@ export interface PublishedRow {
   readonly highWater: Hlc;
 }
 
-export interface RegionBeat {
+export interface RegionHeartbeat {
   readonly generation: number;
   readonly highWater: Hlc;
   readonly apis: readonly string[];
@@ -42,7 +42,12 @@ export function placementWrites(region: string, generation: number, rows: readon
 }
 
 /** Without `sentMs`, as for unsigned requests, the time is now. */
-export function heartbeatWrite(region: string, beat: RegionBeat, sentMs: number | undefined, wallMs: number): RowWrite {
+export function heartbeatWrite(
+  region: string,
+  beat: RegionHeartbeat,
+  sentMs: number | undefined,
+  wallMs: number,
+): RowWrite {
   const values = {
     region,
     generation: BigInt(beat.generation),

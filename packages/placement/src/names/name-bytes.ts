@@ -33,8 +33,8 @@ export function decodeName({ bytes, length }: Bytes): string {
       continue;
     }
     let unit = lead & 0x1f;
-    const more = lead < 0xe0 ? 1 : 2;
-    for (let i = 0; i < more; i++) unit = (unit << 6) | ((bytes[at++] ?? 0) & 0x3f);
+    const continuationBytes = lead < 0xe0 ? 1 : 2;
+    for (let i = 0; i < continuationBytes; i++) unit = (unit << 6) | ((bytes[at++] ?? 0) & 0x3f);
     units.push(unit);
   }
   return String.fromCharCode(...units);

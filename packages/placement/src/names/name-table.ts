@@ -14,7 +14,7 @@ const PAGE_BYTES_MAX = 4096;
 // Scratch space that all tables share, so that a search allocates nothing.
 const key = emptyBytes();
 const lastKey = emptyBytes();
-const place = new PageReader();
+const cursor = new PageReader();
 
 export class NameTable {
   /** Page `i` holds the names from `#firsts[i]` up to, but not including, `#firsts[i + 1]`. */
@@ -37,7 +37,7 @@ export class NameTable {
   get(name: string): Uint8Array | undefined {
     const page = this.#page(this.#indexOf(name));
     encodeName(name, key);
-    return place.seek(page, key) ? page.bytes.subarray(place.valueAt, place.end) : undefined;
+    return cursor.seek(page, key) ? page.bytes.subarray(cursor.valueAt, cursor.end) : undefined;
   }
 
   /** Sets the name's value, or removes the name if `value` is undefined. Returns the previous value. */
@@ -47,14 +47,14 @@ export class NameTable {
     const page = this.#page(index);
     encodeName(name, key);
     if (last !== undefined) encodeName(last, lastKey);
-    const isFound = last === undefined ? place.seek(page, key) : place.toEnd(page, lastKey, key);
+    const isFound = last === undefined ? cursor.seek(page, key) : cursor.toEnd(page, lastKey, key);
     const isLast =
-      index === this.#pages.length - 1 && place.end === page.length && (isFound || place.at === page.length);
+      index === this.#pages.length - 1 && cursor.end === page.length && (isFound || cursor.at === page.length);
     this.#last = isLast && value !== undefined ? name : undefined;
-    const before = isFound ? page.bytes.slice(place.valueAt, place.end) : undefined;
+    const before = isFound ? page.bytes.slice(cursor.valueAt, cursor.end) : undefined;
     if (isSame(before, value)) return before;
     if (before?.length !== value?.length) this.#openPage(page);
-    edit(page, place, isFound, key, value);
+    edit(page, cursor, isFound, key, value);
     this.#size += Number(value !== undefined) - Number(isFound);
     if (page.length > PAGE_BYTES_MAX) this.#split(index);
     else if (page.length === 0 && index > 0) for (const list of [this.#firsts, this.#pages]) list.splice(index, 1);
@@ -69,12 +69,12 @@ export class NameTable {
     const first = this.#indexOf(from);
     // The entry found omits a prefix that it shares with its predecessor. `from` sorts between the two, so `name`
     // already holds that prefix.
-    place.seek(this.#page(first), name);
-    for (let index = first, { at } = place; index < this.#pages.length && names.length < count; index++, at = 0) {
+    cursor.seek(this.#page(first), name);
+    for (let index = first, { at } = cursor; index < this.#pages.length && names.length < count; index++, at = 0) {
       const { bytes, length } = this.#page(index);
-      for (; at < length && names.length < count; at = place.end) {
-        place.read(bytes, at);
-        place.completeName(bytes, name);
+      for (; at < length && names.length < count; at = cursor.end) {
+        cursor.read(bytes, at);
+        cursor.completeName(bytes, name);
         names.push(decodeName(name));
       }
     }

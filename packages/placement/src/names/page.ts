@@ -113,19 +113,19 @@ const patch = emptyBytes();
  * Inserts, replaces or removes the key's entry. `cursor` must just have searched this page for the key, with the result
  * `isFound`.
  */
-export function edit(page: Bytes, place: PageReader, isFound: boolean, key: Bytes, value: Bytes | undefined): void {
-  const { at, sharedBefore } = place;
+export function edit(page: Bytes, cursor: PageReader, isFound: boolean, key: Bytes, value: Bytes | undefined): void {
+  const { at, sharedBefore } = cursor;
   patch.length = 0;
   if (value !== undefined) {
     appendLengths(sharedBefore, key.length - sharedBefore, value.length);
     append(patch, key.bytes, sharedBefore, key.length);
     append(patch, value.bytes, 0, value.length);
   }
-  let keptFrom = isFound ? place.end : at;
+  let keptFrom = isFound ? cursor.end : at;
   // An insertion or a removal gives the next entry a new predecessor, and so a new shared prefix.
   if (keptFrom < page.length && isFound !== (value !== undefined)) {
     reader.read(page.bytes, keptFrom);
-    keptFrom = shareAnew(isFound ? Math.min(sharedBefore, reader.shared) : place.sharedAfter, key);
+    keptFrom = reencodePrefix(isFound ? Math.min(sharedBefore, reader.shared) : cursor.sharedAfter, key);
   }
   const length = at + patch.length + page.length - keptFrom;
   reserve(page, length);
@@ -145,7 +145,7 @@ export function split(page: Bytes, first: Bytes): Bytes | undefined {
     reader.completeName(page.bytes, first);
     if (at === 0 || (at < page.length / 2 && reader.end < page.length)) continue;
     patch.length = 0;
-    const keptFrom = shareAnew(0, first);
+    const keptFrom = reencodePrefix(0, first);
     const bytes = new Uint8Array(patch.length + page.length - keptFrom);
     bytes.set(patch.bytes.subarray(0, patch.length));
     bytes.set(page.bytes.subarray(keptFrom, page.length), patch.length);
@@ -160,7 +160,7 @@ export function split(page: Bytes, first: Bytes): Bytes | undefined {
  * goes into `patch`, and bytes that are no longer shared are taken from `name`. Returns the offset from which the
  * entry's old bytes can be kept.
  */
-function shareAnew(shared: number, name: Bytes): number {
+function reencodePrefix(shared: number, name: Bytes): number {
   const { restAt, valueAt, end, shared: before } = reader;
   appendLengths(shared, valueAt - restAt + before - shared, end - valueAt);
   append(patch, name.bytes, shared, Math.max(shared, before));

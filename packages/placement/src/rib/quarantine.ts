@@ -98,7 +98,7 @@ export class Quarantine {
   }
 
   /** Lets all rows be processed again, on an operator's request. */
-  acquit(): void {
+  clearSuspects(): void {
     this.#suspects.clear();
   }
 }

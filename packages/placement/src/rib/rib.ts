@@ -13,7 +13,14 @@ import { Fib, type Route } from "../fib.js";
 import type { RegionState } from "../grade.js";
 import { idOf, type Quarantine, type QuarantinedRow, type RowName } from "./quarantine.js";
 import { appsOfEntry, batchOf, type RowClock, stateOf } from "./row-state.js";
-import { type Judged, judgePlacement, judgeRegion, type PlacementRow, REGION_NAME, type RegionRow } from "./rows.js";
+import {
+  type Validated,
+  validatePlacement,
+  validateRegion,
+  type PlacementRow,
+  REGION_NAME,
+  type RegionRow,
+} from "./rows.js";
 import { switchedOff, type Switches } from "./switches.js";
 
 /** An unchecked row, with the origin that wrote it. A placement's timestamp comes from its region. */
@@ -50,7 +57,7 @@ export interface RibRows {
 }
 
 /** Records which rows are being applied. After a crash, `interrupted` has the entries that were in progress. */
-export interface TakingJournal {
+export interface ApplyJournal {
   readonly interrupted: readonly string[];
   during(states: readonly string[], take: () => void): void;
 }
@@ -60,7 +67,7 @@ const LOAD_APPS = 500;
 
 export interface RibOptions {
   readonly rows: RibRows;
-  readonly journal: TakingJournal;
+  readonly journal: ApplyJournal;
   readonly quarantine: Quarantine;
   readonly switches: () => Switches;
   readonly wallMs: () => number;
@@ -69,12 +76,12 @@ export interface RibOptions {
 }
 
 /** A row's identity, with the result of its validation. */
-interface Told<T> extends RowName, RowClock {
+interface CheckedRow<T> extends RowName, RowClock {
   readonly origin: string;
-  readonly judged: Judged<T>;
+  readonly judged: Validated<T>;
 }
 
-type ToldApp = readonly [app: string, rows: readonly Told<Route>[]];
+type CheckedApp = readonly [app: string, rows: readonly CheckedRow<Route>[]];
 
 export class Rib {
   readonly fib = new Fib();
@@ -132,19 +139,19 @@ export class Rib {
     const see = (name: RowName): void => {
       if (unseen.size > 0) unseen.delete(idOf(name));
     };
-    for (const told of rows.regions().map(regionOf)) {
-      see(told);
-      this.#takeRegion(told);
+    for (const validated of rows.regions().map(regionOf)) {
+      see(validated);
+      this.#applyRegion(validated);
     }
     this.#ignored = new Map();
-    const doubtful = this.#takeInterrupted();
+    const interruptedApps = this.#applyInterrupted();
     const mayHaveGone = this.fib.size > 0;
     let checked = "";
     for (let page = rows.placementsPage(undefined, LOAD_APPS); ; page = rows.placementsPage(page.next, LOAD_APPS)) {
-      const told = toldByApp(page.rows);
-      if (unseen.size > 0) for (const ofApp of told.values()) ofApp.forEach(see);
-      this.#takeApps([...told].filter(([app]) => !doubtful.has(app)));
-      if (mayHaveGone) checked = yield* this.#reloadingGone(checked, told, page.next === undefined);
+      const validated = checkedByApp(page.rows);
+      if (unseen.size > 0) for (const ofApp of validated.values()) ofApp.forEach(see);
+      this.#applyApps([...validated].filter(([app]) => !interruptedApps.has(app)));
+      if (mayHaveGone) checked = yield* this.#reloadingGone(checked, validated, page.next === undefined);
       if (page.next === undefined) break;
       yield;
     }
@@ -165,7 +172,7 @@ export class Rib {
     for (let after = checked; ; yield) {
       const apps = this.fib.appsAfter(after, LOAD_APPS + 1).filter((app) => last === undefined || app <= last);
       const gone = apps.filter((app) => !page.has(app));
-      this.#takeApps(gone.map((app) => [app, this.#options.rows.placements(app).map(placementOf)]));
+      this.#applyApps(gone.map((app) => [app, this.#options.rows.placements(app).map(placementOf)]));
       after = apps.at(-1) ?? after;
       if (apps.length <= LOAD_APPS) return after;
     }
@@ -175,10 +182,10 @@ export class Rib {
    * Rows that were being applied when the process crashed are loaded first, one app at a time. If one of them crashes
    * the process again, the next start knows which it was.
    */
-  #takeInterrupted(): ReadonlySet<string> {
+  #applyInterrupted(): ReadonlySet<string> {
     const { rows, journal } = this.#options;
     const apps = new Set(journal.interrupted.flatMap(appsOfEntry));
-    for (const app of apps) this.#takeApp([app, rows.placements(app).map(placementOf)]);
+    for (const app of apps) this.#applyApp([app, rows.placements(app).map(placementOf)]);
     return apps;
   }
 
@@ -195,28 +202,28 @@ export class Rib {
   }
 
   #reloadApp(app: string, changed: ReadonlySet<string>): void {
-    const told = this.#options.rows.placements(app).map(placementOf);
-    const there = new Set(told.map(({ region }) => region));
+    const validated = this.#options.rows.placements(app).map(placementOf);
+    const there = new Set(validated.map(({ region }) => region));
     for (const region of changed) {
       if (!there.has(region)) this.quarantine.release({ table: "placements", app, region });
     }
-    this.#takeApp([app, told], changed);
+    this.#applyApp([app, validated], changed);
   }
 
   /**
    * Applies one app, and journals each changed row. `changed` lists the regions whose rows changed, and defaults to
    * all.
    */
-  #takeApp([app, rows]: ToldApp, changed?: ReadonlySet<string>): void {
-    this.#take([[app, rows]], rows.filter(({ region }) => changed?.has(region) !== false).map(stateOf));
+  #applyApp([app, rows]: CheckedApp, changed?: ReadonlySet<string>): void {
+    this.#apply([[app, rows]], rows.filter(({ region }) => changed?.has(region) !== false).map(stateOf));
   }
 
   /** Applies many apps, and journals only their names, which saves a fifth of a load's time. */
-  #takeApps(apps: readonly ToldApp[]): void {
-    if (apps.length > 0) this.#take(apps, [batchOf(apps.map(([app]) => app))]);
+  #applyApps(apps: readonly CheckedApp[]): void {
+    if (apps.length > 0) this.#apply(apps, [batchOf(apps.map(([app]) => app))]);
   }
 
-  #take(apps: readonly ToldApp[], journaled: readonly string[]): void {
+  #apply(apps: readonly CheckedApp[], journaled: readonly string[]): void {
     const taken = apps.map(([app, rows]) => this.#routesOf(app, rows));
     this.#options.journal.during(journaled, () => {
       apps.forEach(([app], at) => {
@@ -226,10 +233,12 @@ export class Rib {
     });
   }
 
-  #routesOf(app: string, rows: readonly Told<Route>[]): Route[] {
+  #routesOf(app: string, rows: readonly CheckedRow<Route>[]): Route[] {
     const routes: Route[] = [];
-    for (const told of rows) {
-      const route = this.#admit(told, () => this.fib.lookup(app).find(({ region }) => region === told.region));
+    for (const validated of rows) {
+      const route = this.#admit(validated, () =>
+        this.fib.lookup(app).find(({ region }) => region === validated.region),
+      );
       if (route !== undefined) routes.push(route);
     }
     const switches = this.#options.switches();
@@ -245,39 +254,39 @@ export class Rib {
 
   #reloadRegion(region: string): void {
     const [row] = this.#options.rows.regions(region);
-    if (row !== undefined) return this.#takeRegion(regionOf(row));
+    if (row !== undefined) return this.#applyRegion(regionOf(row));
     this.quarantine.release({ table: "regions", app: undefined, region });
     this.regions.delete(region);
   }
 
-  #takeRegion(told: Told<RegionState>): void {
-    const { region } = told;
-    const state = this.#admit(told, () => this.regions.get(region));
-    this.#options.journal.during([stateOf(told)], () => {
+  #applyRegion(validated: CheckedRow<RegionState>): void {
+    const { region } = validated;
+    const state = this.#admit(validated, () => this.regions.get(region));
+    this.#options.journal.during([stateOf(validated)], () => {
       if (state !== undefined) this.regions.set(region, state);
       for (const listener of this.#regionFollowers) listener(region);
     });
   }
 
   /** What the map gets for this row: the row, its last valid state, or nothing. */
-  #admit<T extends Route | RegionState>(told: Told<T>, inMap: () => T | undefined): T | undefined {
-    const { table, app, region, origin, judged } = told;
-    const isOff = switchedOff(this.#options.switches(), told) !== undefined;
-    const isSuspect = this.quarantine.hasSuspects && this.quarantine.isSuspect(stateOf(told));
+  #admit<T extends Route | RegionState>(validated: CheckedRow<T>, inMap: () => T | undefined): T | undefined {
+    const { table, app, region, origin, judged } = validated;
+    const isOff = switchedOff(this.#options.switches(), validated) !== undefined;
+    const isSuspect = this.quarantine.hasSuspects && this.quarantine.isSuspect(stateOf(validated));
     if (!isOff && !isSuspect && "good" in judged) {
-      this.quarantine.release(told);
+      this.quarantine.release(validated);
       return judged.good;
     }
-    const inPlace = inMap() ?? (this.quarantine.lastGood(told) as T | undefined);
+    const inPlace = inMap() ?? (this.quarantine.lastGood(validated) as T | undefined);
     if (isOff) {
-      if (!isInPlace(judged, inPlace)) this.#noteIgnored(told);
+      if (!isInPlace(judged, inPlace)) this.#noteIgnored(validated);
       return inPlace;
     }
     const reason = !isSuspect && "bad" in judged ? judged.bad : "the process exited while applying this row";
     const sinceMs = this.#options.wallMs();
-    const row = { table, app, region, reason, state: stateOf(told), origin, sinceMs, lastGood: inPlace };
+    const row = { table, app, region, reason, state: stateOf(validated), origin, sinceMs, lastGood: inPlace };
     if (this.quarantine.put(row)) this.#options.onQuarantined(row);
-    if (!this.quarantine.has(told)) this.#noteIgnored(told);
+    if (!this.quarantine.has(validated)) this.#noteIgnored(validated);
     return inPlace;
   }
 
@@ -288,30 +297,30 @@ export class Rib {
 }
 
 /** Whether the row is a valid placement with the same checksum as the route that is already in the map. */
-function isInPlace(judged: Judged<Route | RegionState>, inPlace: Route | RegionState | undefined): boolean {
+function isInPlace(judged: Validated<Route | RegionState>, inPlace: Route | RegionState | undefined): boolean {
   if ("bad" in judged || !("class" in judged.good) || inPlace === undefined || !("class" in inPlace)) return false;
   return judged.good.class === inPlace.class && judged.good.generation === inPlace.generation;
 }
 
-function placementOf(row: StoredPlacement): Told<Route> {
+function placementOf(row: StoredPlacement): CheckedRow<Route> {
   const { epoch, hlc } = row;
   const [app, region, origin] = [String(row.app), String(row.region), String(row.origin)];
-  return { table: "placements", app, region, epoch, hlc, origin, judged: judgePlacement(row) };
+  return { table: "placements", app, region, epoch, hlc, origin, judged: validatePlacement(row) };
 }
 
-function regionOf(row: StoredRegion): Told<RegionState> {
+function regionOf(row: StoredRegion): CheckedRow<RegionState> {
   const { epoch, hlc } = row;
   const [region, origin] = [String(row.region), String(row.origin)];
-  return { table: "regions", app: undefined, region, epoch, hlc, origin, judged: judgeRegion(row) };
+  return { table: "regions", app: undefined, region, epoch, hlc, origin, judged: validateRegion(row) };
 }
 
-function toldByApp(rows: readonly StoredPlacement[]): Map<string, Told<Route>[]> {
-  const byApp = new Map<string, Told<Route>[]>();
-  for (const told of rows.map(placementOf)) {
-    const app = must(told.app, "an app");
+function checkedByApp(rows: readonly StoredPlacement[]): Map<string, CheckedRow<Route>[]> {
+  const byApp = new Map<string, CheckedRow<Route>[]>();
+  for (const validated of rows.map(placementOf)) {
+    const app = must(validated.app, "an app");
     const known = byApp.get(app);
-    if (known === undefined) byApp.set(app, [told]);
-    else known.push(told);
+    if (known === undefined) byApp.set(app, [validated]);
+    else known.push(validated);
   }
   return byApp;
 }

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { SqlValue } from "@patina/base";
-import { judgePlacement, judgeRegion, type PlacementRow, type RegionRow } from "./rows.js";
+import { validatePlacement, validateRegion, type PlacementRow, type RegionRow } from "./rows.js";
 
 const placement: PlacementRow = { app: "web", region: "iad", class: "serving", epoch: 3n, hlc: 7n };
 const region: RegionRow = {
@@ -15,10 +15,10 @@ const region: RegionRow = {
 };
 
 test("a valid row is parsed", () => {
-  expect(judgePlacement(placement)).toEqual({
+  expect(validatePlacement(placement)).toEqual({
     good: { region: "iad", class: "serving", generation: 3, highWater: 7n },
   });
-  expect(judgeRegion(region)).toEqual({
+  expect(validateRegion(region)).toEqual({
     good: {
       region: "iad",
       generation: 3,
@@ -28,7 +28,7 @@ test("a valid row is parsed", () => {
       location: { lat: 38.9, lon: -77.4 },
     },
   });
-  expect(judgeRegion({ ...region, location: "" })).not.toHaveProperty("good.location");
+  expect(validateRegion({ ...region, location: "" })).not.toHaveProperty("good.location");
 });
 
 describe("an invalid row is refused with the reason", () => {
@@ -44,7 +44,7 @@ describe("an invalid row is refused with the reason", () => {
     [{ hlc: -1n }, "high-water"],
     [{ hlc: 1.5 }, "high-water"],
   ])("%o", (part, word) => {
-    expect(judgePlacement({ ...placement, ...part })).toMatchObject({ bad: expect.stringContaining(word) });
+    expect(validatePlacement({ ...placement, ...part })).toMatchObject({ bad: expect.stringContaining(word) });
   });
 
   test.each<[Partial<RegionRow>, string]>([
@@ -59,17 +59,17 @@ describe("an invalid row is refused with the reason", () => {
     [{ location: '{"lat":91,"lon":0}' }, "location"],
     [{ location: '{"lat":"1"}' }, "location"],
   ])("%o", (part, word) => {
-    expect(judgeRegion({ ...region, ...part })).toMatchObject({ bad: expect.stringContaining(word) });
+    expect(validateRegion({ ...region, ...part })).toMatchObject({ bad: expect.stringContaining(word) });
   });
 });
 
 test("an agent with an unusable address is left out, and so are agents beyond the limit", () => {
   const odd = ["http://user:secret@host", 7, "HTTP://B", "http://a?via=lb", "http://a"];
-  expect(judgeRegion({ ...region, apis: JSON.stringify(odd) })).toMatchObject({
+  expect(validateRegion({ ...region, apis: JSON.stringify(odd) })).toMatchObject({
     good: { apis: ["http://B", "http://a"] },
   });
   const many = JSON.stringify(Array(65).fill("http://a"));
-  expect(judgeRegion({ ...region, apis: many })).toMatchObject({ good: { apis: Array(64).fill("http://a") } });
+  expect(validateRegion({ ...region, apis: many })).toMatchObject({ good: { apis: Array(64).fill("http://a") } });
 });
 
 test("random content never throws", () => {
@@ -83,8 +83,8 @@ test("random content never throws", () => {
   );
   const property = fc.property(fc.array(value, { minLength: 5, maxLength: 5 }), (values) => {
     const [a = null, b = null, c = null, d = null, e = null] = values;
-    judgePlacement({ app: a, region: b, class: c, epoch: d, hlc: e });
-    judgeRegion({ region: a, generation: b, heartbeatMs: c, apis: d, location: e, apps: a });
+    validatePlacement({ app: a, region: b, class: c, epoch: d, hlc: e });
+    validateRegion({ region: a, generation: b, heartbeatMs: c, apis: d, location: e, apps: a });
   });
   fc.assert(property, { numRuns: 500 });
 });

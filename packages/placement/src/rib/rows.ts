@@ -32,9 +32,9 @@ export interface RegionRow {
 }
 
 /** The parsed row, or why it is invalid. */
-export type Judged<T> = { readonly good: T } | { readonly bad: string };
+export type Validated<T> = { readonly good: T } | { readonly bad: string };
 
-export function judgePlacement(row: PlacementRow): Judged<Route> {
+export function validatePlacement(row: PlacementRow): Validated<Route> {
   const { app, region, class: cls, epoch, hlc } = row;
   const problem = typeof app === "string" ? appNameProblem(app) : "the app's name is not text";
   if (problem !== undefined) return { bad: problem };
@@ -47,7 +47,7 @@ export function judgePlacement(row: PlacementRow): Judged<Route> {
   return { good: { region, class: known, generation, highWater: hlc satisfies Hlc } };
 }
 
-export function judgeRegion(row: RegionRow): Judged<RegionState> {
+export function validateRegion(row: RegionRow): Validated<RegionState> {
   const { region } = row;
   if (!isRegionName(region)) return { bad: "the region's name is invalid" };
   const generation = wholeNumber(row.generation);

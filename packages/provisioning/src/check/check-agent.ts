@@ -18,8 +18,8 @@ import { type Credentials, signIdentity } from "@patina/security";
 import { systemNow } from "@patina/system";
 import { z } from "zod";
 import { userOfUnit } from "../hosts/agent-user.js";
-import { agentServiceOf, hasSystemd, USUAL } from "../hosts/systemd.js";
-import type { Trial } from "./directory-store.js";
+import { agentServiceOf, hasSystemd, DEFAULT_DIRECTORIES } from "../hosts/systemd.js";
+import type { AccessTest } from "./directory-store.js";
 import { attempt, type Finding, note } from "../finding.js";
 import { checkSecrets } from "./open-secrets.js";
 import { checkAddress, checkOwnName, checkSeeds, checkStore, otherSeeds } from "./surroundings.js";
@@ -40,7 +40,7 @@ export async function checkAgent(
   purpose: Purpose = "check",
 ): Promise<readonly Finding[]> {
   /** Parses some sections of the file. Returns undefined if they are invalid, which the whole-file check reports. */
-  const parts = <T>(schema: z.ZodType<T>): T | undefined => {
+  const loadSections = <T>(schema: z.ZodType<T>): T | undefined => {
     try {
       return loadConfig(file, env, schema);
     } catch (thrown) {
@@ -48,16 +48,16 @@ export async function checkAgent(
       throw thrown;
     }
   };
-  const isGlobal = parts(z.looseObject({ cluster: shape.cluster }))?.cluster.name === GLOBAL_CLUSTER;
+  const isGlobal = loadSections(z.looseObject({ cluster: shape.cluster }))?.cluster.name === GLOBAL_CLUSTER;
   const whole = isGlobal ? globalConfigSchema : regionalConfigSchema;
   const findings = [...(await attempt("configuration", async () => (loadConfig<unknown>(file, env, whole), [])))];
   const add = async (what: string, check: () => Promise<readonly Finding[]>): Promise<void> => {
     findings.push(...(await attempt(what, check)));
   };
 
-  const schema = parts(z.looseObject({ schema: shape.schema }));
+  const schema = loadSections(z.looseObject({ schema: shape.schema }));
   if (schema !== undefined) await add("schema", async () => checkSchema(schema));
-  const members = parts(z.looseObject({ cluster: shape.cluster, gossip: shape.gossip, api: shape.api }));
+  const members = loadSections(z.looseObject({ cluster: shape.cluster, gossip: shape.gossip, api: shape.api }));
   let credentials: Credentials | undefined;
   if (members !== undefined) {
     const { gossip, api } = members;
@@ -68,18 +68,18 @@ export async function checkAgent(
     await add("addresses", async () => checkAddress("gossip.address", gossip.address));
     await add("addresses", async () => checkOwnName(members));
     await add("peers", async () => checkSeeds(members));
-    const borders = parts(z.looseObject({ borders: globalConfigSchema.shape.borders }))?.borders.authorities;
+    const borders = loadSections(z.looseObject({ borders: globalConfigSchema.shape.borders }))?.borders.authorities;
     const dir = api.authorities ?? (isGlobal ? borders : undefined);
     const key = isGlobal ? "borders.authorities" : "api.authorities";
     if (api.access === "enforce") await add("access", async () => checkAuthorities(dir, key, !isGlobal));
   }
-  const listening = parts(z.looseObject({ api: shape.api }));
+  const listening = loadSections(z.looseObject({ api: shape.api }));
   if (listening !== undefined) await add("addresses", async () => checkAddress("api.address", listening.api.address));
-  for (const [key, address] of featureAddresses(parts<object>(whole) ?? {}))
+  for (const [key, address] of featureAddresses(loadSections<object>(whole) ?? {}))
     await add("addresses", async () => checkAddress(key, address));
-  const data = parts(z.looseObject({ node_dir: shape.node_dir }));
+  const data = loadSections(z.looseObject({ node_dir: shape.node_dir }));
   if (data !== undefined) await add("data directory", async () => checkDataDir(data.node_dir, credentials));
-  const store = parts(z.looseObject({ cluster: shape.cluster, checkpoint: shape.checkpoint }));
+  const store = loadSections(z.looseObject({ cluster: shape.cluster, checkpoint: shape.checkpoint }));
   if (purpose === "check") findings.push(...checkSecrets(file, store?.checkpoint?.key_file));
   if (store !== undefined) {
     const release = actAs(credentials);
@@ -89,11 +89,11 @@ export async function checkAgent(
     const claimant = isKnown ? claimantOf(credentials) : undefined;
     const hasData = data !== undefined && existsSync(join(data.node_dir, DATABASE_FILE));
     const needsStore = !hasMembers && !hasData && store.checkpoint?.bootstrap === true;
-    const trial = (): Trial => trialOf(file, store.cluster.name, purpose, needsStore);
+    const accessTest = (): AccessTest => accessTestOf(file, store.cluster.name, purpose, needsStore);
     await add("checkpoint store", async () =>
       hasMembers
-        ? checkStore({ ...store, ...data }, members, claimant, "none", trial).catch(noteOutage)
-        : checkStore({ ...store, ...data }, members, claimant, "long", trial),
+        ? checkStore({ ...store, ...data }, members, claimant, "none", accessTest).catch(noteOutage)
+        : checkStore({ ...store, ...data }, members, claimant, "long", accessTest),
     );
     release();
   }
@@ -104,8 +104,8 @@ export async function checkAgent(
  * Decides as which user a directory store is tested, and whether denied access fails the check. `join` must not reject
  * a host whose agent could start anyway.
  */
-function trialOf(file: string, cluster: string, purpose: Purpose, needsStore: boolean): Trial {
-  const isUnitsFile = resolve(file) === join(USUAL.etc, `${cluster}.toml`);
+function accessTestOf(file: string, cluster: string, purpose: Purpose, needsStore: boolean): AccessTest {
+  const isUnitsFile = resolve(file) === join(DEFAULT_DIRECTORIES.etc, `${cluster}.toml`);
   // Without systemd, `join` runs the agent itself.
   const mayHaveUnit = isUnitsFile && process.geteuid?.() === 0 && (purpose === "check" || hasSystemd());
   const user = mayHaveUnit ? userOfUnit(agentServiceOf(cluster)) : undefined;

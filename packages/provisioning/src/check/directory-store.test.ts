@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { needsOtherUsers } from "@patina/base/testing";
 import { FileObjectStore, shareDirectory } from "@patina/checkpoint";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { checkDirectoryStore, type Trial } from "./directory-store.js";
+import { checkDirectoryStore, type AccessTest } from "./directory-store.js";
 import type { Finding } from "../finding.js";
 
 const GROUP = 61_000;
@@ -21,7 +21,7 @@ beforeEach(() => {
 afterEach(() => rmSync(dir, { recursive: true }));
 
 async function check(
-  fails: Trial["fails"],
+  fails: AccessTest["fails"],
   groups: readonly number[] = [],
   runningGroups?: readonly number[],
 ): Promise<readonly Finding[]> {

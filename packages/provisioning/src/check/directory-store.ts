@@ -17,7 +17,7 @@ const WHAT = "checkpoint store";
  */
 const UNITS_OWN_STORE = "/var/lib/patina-checkpoints";
 
-export interface Trial {
+export interface AccessTest {
   /** The user to whom root switches for the test. If undefined, the test runs as this process's user. */
   readonly user: UnitUser | undefined;
   /**
@@ -37,7 +37,7 @@ export interface Trial {
 export async function checkDirectoryStore(
   directory: string,
   cluster: string,
-  { user, fails }: Trial,
+  { user, fails }: AccessTest,
   examine: () => Promise<readonly Finding[]>,
 ): Promise<readonly Finding[]> {
   if (user === undefined && process.geteuid?.() === 0) return examine();
@@ -68,7 +68,7 @@ export async function checkDirectoryStore(
 }
 
 /** The user may have joined the store's group after the agent started. A running process does not get a new group. */
-function checkRunningAgent(directory: string, { user, fails }: Trial): Finding[] {
+function checkRunningAgent(directory: string, { user, fails }: AccessTest): Finding[] {
   const stats = statSync(directory);
   const isNeeded = isShared(stats) && user?.groups.includes(stats.gid) === true;
   if (!isNeeded || user.runningGroups?.includes(stats.gid) !== false) return [];

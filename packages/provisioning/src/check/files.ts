@@ -94,10 +94,11 @@ export async function checkAuthorities(
 
 /** Checks that the data directory is writable or can be created, and that it belongs to the certificate's node. */
 export function checkDataDir(path: string, credentials: Credentials | undefined): readonly Finding[] {
-  let there = path;
-  while (!existsSync(there) && there !== dirname(there)) there = dirname(there);
+  let nearestExisting = path;
+  while (!existsSync(nearestExisting) && nearestExisting !== dirname(nearestExisting))
+    nearestExisting = dirname(nearestExisting);
   try {
-    accessSync(there, constants.W_OK);
+    accessSync(nearestExisting, constants.W_OK);
   } catch (cause) {
     return [
       problem(

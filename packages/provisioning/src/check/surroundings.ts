@@ -14,13 +14,13 @@ import {
   ignoredProxy,
   manifestKey,
   type ObjectStore,
-  standingOf,
+  checkOwnership,
 } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import type { DaemonConfig } from "@patina/daemon";
 import { openStore, type Patience, storeLocationOf } from "@patina/backup";
 import { addressesOfName, isLoopback, listenError, parseAddress, whyUnreachable } from "@patina/system";
-import { checkDirectoryStore, type Trial } from "./directory-store.js";
+import { checkDirectoryStore, type AccessTest } from "./directory-store.js";
 import { type Finding, note, problem } from "../finding.js";
 
 const PEER_TIMEOUT_MS = 3000;
@@ -72,9 +72,9 @@ export async function checkSeeds({ gossip }: Pick<DaemonConfig, "gossip">): Prom
   const unknown = tried.filter(([, reason]) => reason?.startsWith("ENOTFOUND") === true);
   const report = tried.some(([, reason]) => reason === undefined) ? note : problem;
   const findings = unknown.map(([seed]) => report("peers", `gossip.seeds: the name of ${seed} cannot be looked up`));
-  const silent = tried.filter(([, reason]) => reason !== undefined);
-  if (silent.length < tried.length || tried.length === 0 || findings.length > 0) return findings;
-  const reasons = silent.map(([seed, reason]) => `${seed} (${reason})`).join(", ");
+  const unreachable = tried.filter(([, reason]) => reason !== undefined);
+  if (unreachable.length < tried.length || tried.length === 0 || findings.length > 0) return findings;
+  const reasons = unreachable.map(([seed, reason]) => `${seed} (${reason})`).join(", ");
   return [note("peers", `no seed answers: ${reasons}. That is expected only for the first agent of a cluster`)];
 }
 
@@ -90,7 +90,7 @@ export async function checkStore(
   members: Members | undefined,
   claimant: Claimant | undefined,
   patience: Patience,
-  trial: () => Trial,
+  accessTest: () => AccessTest,
 ): Promise<readonly Finding[]> {
   if (checkpoint === undefined) return [note("checkpoint store", "there is none, so a lost region cannot be restored")];
   const { retention } = checkpoint;
@@ -98,10 +98,10 @@ export async function checkStore(
   const objects = await openStore({ store, keyFile }, { patience, isForAgent: true });
   const examine = async (): Promise<readonly Finding[]> => {
     await objects.list(`${cluster.name}/`);
-    const standing = claimant && (await standingOf(objects, cluster.name, claimant));
-    if (standing === "foreign") throw foreignStore(objects, cluster.name);
+    const ownership = claimant && (await checkOwnership(objects, cluster.name, claimant));
+    if (ownership === "foreign") throw foreignStore(objects, cluster.name);
     const rights =
-      standing === "own" && store.startsWith("s3:") ? await checkRights(objects, cluster.name, retention) : [];
+      ownership === "own" && store.startsWith("s3:") ? await checkPermissions(objects, cluster.name, retention) : [];
     const proxy = ignoredProxy(store);
     const unused = proxy === undefined ? [] : [note("checkpoint store", proxy)];
     // A store that ignores create-only writes is just a note. The agent runs with it and `patina status` reports it, so
@@ -117,7 +117,7 @@ export async function checkStore(
   };
   if (!store.startsWith("file:")) return examine();
   const directory = fileURLToPath(store);
-  if (existsSync(directory)) return checkDirectoryStore(directory, cluster.name, trial(), examine);
+  if (existsSync(directory)) return checkDirectoryStore(directory, cluster.name, accessTest(), examine);
   const hint = "Create it on a volume that all agents share, as ops/guide/operate/shared-directory.md shows.";
   return [problem("checkpoint store", `checkpoint.store: ${store} does not exist`, hint)];
 }
@@ -125,7 +125,7 @@ export async function checkStore(
 /**
  * Writes, reads and deletes a test object, as the agent will. If deleting is not allowed, that small object remains.
  */
-async function checkRights(objects: ObjectStore, cluster: string, retention: string): Promise<readonly Finding[]> {
+async function checkPermissions(objects: ObjectStore, cluster: string, retention: string): Promise<readonly Finding[]> {
   const key = `v1/${cluster}/check.json`;
   await objects.putIfAbsent(key, Buffer.from("{}"));
   await objects.get(key);

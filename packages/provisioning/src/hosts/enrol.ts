@@ -24,15 +24,15 @@ import {
   readJoinToken,
   readSecret,
   readSecurity,
-  signApplication,
+  signEnrolmentRequest,
   validityProblem,
 } from "@patina/security";
 import { newSeed, systemNow, undoGroupWrite } from "@patina/system";
 import { z } from "zod";
 import { GIVEN_ADDRESS, installKeys, removeOtherStoreKeys } from "./enrolled-keys.js";
 import { planSchema } from "./fleet-dir.js";
-import { type Directories, type Installed, installMachine } from "./install.js";
-import { enrolledFileOf, type MachineFile } from "./machine-file.js";
+import { type Directories, type Installed, installJoinBundle } from "./install.js";
+import { enrolledBundleFor, type JoinBundle } from "./join-bundle.js";
 
 export interface Enrolment extends Directories {
   /** The signers' URLs, in the order in which they are tried. */
@@ -56,10 +56,10 @@ export interface Enrolment extends Directories {
 const RETRY_FIRST_MS = 1000;
 const RETRY_MAX_MS = 30_000;
 /** Errors that may go away after a while. */
-const PASSING: ReadonlySet<ErrorCode> = new Set(["agent-unreachable", "not-ready", "too-many"]);
+const TRANSIENT_CODES: ReadonlySet<ErrorCode> = new Set(["agent-unreachable", "not-ready", "too-many"]);
 /** Errors after which it is worth trying another signer. */
-const OF_ONE_SIGNER: ReadonlySet<ErrorCode> = new Set([
-  ...PASSING,
+const SIGNER_SPECIFIC_CODES: ReadonlySet<ErrorCode> = new Set([
+  ...TRANSIENT_CODES,
   "signer-untrusted",
   "switched-off",
   "config-invalid",
@@ -78,7 +78,7 @@ interface Applicant {
 type Accepted = z.infer<ReturnType<typeof enrolledDocument>> & { readonly address: string };
 
 /** A host that has enrolled before keeps its key, and therefore its node id. If it is rejected, no file is replaced. */
-export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<MachineFile, "cluster" | "register">> {
+export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<JoinBundle, "cluster" | "register">> {
   const token = await readJoinToken(enrolment.token);
   const { region: cluster } = token;
   const home = resolve(enrolment.data, cluster);
@@ -95,7 +95,7 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Mach
   let accepted: Accepted;
   try {
     // Send even an expired token, because only a signer knows whether it has been extended.
-    accepted = await askUntil(enrolment, applicant, isMember ? isHeldByMember : mayPass);
+    accepted = await applyWithRetries(enrolment, applicant, isMember ? isHeldByMember : isTransient);
   } catch (thrown) {
     // Tolerate some errors if the host has enrolled before, because the same command may run at every boot, long after
     // its token has expired. The agent then renews its certificate itself, even an expired one.
@@ -106,7 +106,7 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Mach
       );
       return { cluster, config, isKept: false, isNew: false };
     }
-    const isTolerated = code === "join-token-refused" || (isMember ? OF_ONE_SIGNER : PASSING).has(code);
+    const isTolerated = code === "join-token-refused" || (isMember ? SIGNER_SPECIFIC_CODES : TRANSIENT_CODES).has(code);
     if (!hasFiles || !isTolerated) throw thrown;
     enrolment.tell(`This host has enrolled before, and keeps its files: ${message}`);
     return { cluster, config, isKept: false, isNew: false };
@@ -117,7 +117,7 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Mach
   const { checkpoint_key: storeKey } = fleet;
   installKeys(home, { ...accepted, checkpoint_key: storeKey }, applicant, present?.credentials);
   const keyName = storeKey === undefined ? undefined : keyFileNameIn(storeKey);
-  const installed = installMachine(enrolledFileOf(fleet, { cluster, name, address }, keyName), enrolment);
+  const installed = installJoinBundle(enrolledBundleFor(fleet, { cluster, name, address }, keyName), enrolment);
   removeOtherStoreKeys(home, keyName);
   enrolment.tell(`This host is the worker ${name} of ${cluster}, at ${address}, as node ${node}.`);
   return { ...installed, cluster, register: fleet.register };
@@ -178,10 +178,10 @@ function addressOf(enrolment: Enrolment, home: string): string | undefined {
  * Tries the signers in rounds. The pauses grow and are randomised, so that waiting hosts do not all hit a restarted
  * signer at once.
  */
-async function askUntil(
+async function applyWithRetries(
   { urls, token, waitMs, tell }: Enrolment,
   applicant: Applicant,
-  isAwaited: (error: AppError) => boolean,
+  shouldRetry: (error: AppError) => boolean,
 ): Promise<Accepted> {
   const rng = new Rng(newSeed());
   const endMs = systemNow().monotonicMs + waitMs;
@@ -193,18 +193,18 @@ async function askUntil(
         return await ask(url, token, applicant);
       } catch (thrown) {
         const error = asAppError(thrown);
-        if (!OF_ONE_SIGNER.has(error.code) && !isHeldByMember(error)) throw error;
+        if (!SIGNER_SPECIFIC_CODES.has(error.code) && !isHeldByMember(error)) throw error;
         errors.push(error);
         // Do not try another signer, which could accept only if it had lost contact with that member.
         if (isHeldByMember(error)) break;
       }
     }
-    const passing = errors.find(isHeldByMember) ?? errors.find(mayPass);
+    const transient = errors.find(isHeldByMember) ?? errors.find(isTransient);
     const leftMs = endMs - systemNow().monotonicMs;
-    if (passing === undefined || !isAwaited(passing) || leftMs <= 0) throw asAppError(passing ?? errors[0]);
-    if (passing.code !== told)
-      tell(`${passing.message}. Trying again for ${Math.ceil(leftMs / 1000)} s. ${passing.hint ?? ""}`.trimEnd());
-    told = passing.code;
+    if (transient === undefined || !shouldRetry(transient) || leftMs <= 0) throw asAppError(transient ?? errors[0]);
+    if (transient.code !== told)
+      tell(`${transient.message}. Trying again for ${Math.ceil(leftMs / 1000)} s. ${transient.hint ?? ""}`.trimEnd());
+    told = transient.code;
     await delay(Math.min(leftMs, pauseMs * (0.5 + rng.float() / 2)));
   }
 }
@@ -213,8 +213,8 @@ async function askUntil(
  * Whether waiting may help. That includes a clock that is behind, because a host that has just booted may not have set
  * it yet.
  */
-function mayPass(error: AppError): boolean {
-  return PASSING.has(error.code) || isHeldByMember(error) || error.details?.["clock"] === "behind";
+function isTransient(error: AppError): boolean {
+  return TRANSIENT_CODES.has(error.code) || isHeldByMember(error) || error.details?.["clock"] === "behind";
 }
 
 /** A name or an address becomes free when the member that has it stops, or the region notices its death. */
@@ -231,7 +231,7 @@ async function ask(url: string, text: string, { token, key, name, address: wante
     authorityKeys: [token.authorityKey],
     body: async (localAddress) => {
       address = wanted ?? canonicalHost(localAddress) ?? localAddress;
-      return signApplication({ token: text, name, address }, key);
+      return signEnrolmentRequest({ token: text, name, address }, key);
     },
   });
   return { ...enrolledDocument().parse(answer), address };

@@ -46,8 +46,8 @@ export function readEnvironmentFile(bytes: Uint8Array, file: string): Environmen
   let unreadableLine = isUtf16 || bytes.includes(0) ? 1 : undefined;
   for (const assignment of assignmentsIn(whole)) {
     const { line, name, text } = assignment;
-    const doubt = doubtAbout(assignment);
-    if (doubt !== undefined) say(line, ...doubt);
+    const warning = warningAbout(assignment);
+    if (warning !== undefined) say(line, ...warning);
     if (text === undefined) continue;
     if (!isUtf8(bytes) && `${name}${text}`.includes("\uFFFD")) unreadableLine ??= line;
     if (NAME.test(name)) variables.set(name, valueOf(text));
@@ -82,7 +82,7 @@ function assignmentsIn(whole: string): Assignment[] {
   });
 }
 
-function doubtAbout({ name, text }: Assignment): readonly [text: string, hint: string] | undefined {
+function warningAbout({ name, text }: Assignment): readonly [text: string, hint: string] | undefined {
   const ignored = "so systemd ignores this line";
   if (name === "#")
     return ["systemd before 254 takes the next line as a part of this comment", "Delete the \\ at its end."];

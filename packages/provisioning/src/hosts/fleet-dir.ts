@@ -27,7 +27,7 @@ import { memberPathsIn } from "../tls/member-dir.js";
 import { readCertificate } from "../tls/read-certificate.js";
 import { AUTHORITY_DAYS } from "../tls/validity.js";
 import type { Variables } from "./environment-file.js";
-import { checkStandalone, collide, markedIfSharing } from "./fleet-growth.js";
+import { checkStandalone, havePortConflict, withSharedHostFlag } from "./fleet-growth.js";
 import { variablesSchema } from "./host-settings.js";
 import { StoreKeys } from "./store-keys.js";
 
@@ -85,7 +85,7 @@ export const planSchema = z.object({
   machines: z.array(machine),
 });
 
-export type Machine = z.infer<typeof machine>;
+export type FleetHost = z.infer<typeof machine>;
 export type FleetPlan = z.infer<typeof planSchema>;
 
 /** Settings that are left out stay as they are. `false` removes one. */
@@ -96,11 +96,11 @@ const PORTS = { gossip: 7946, api: 8080 };
 const SHARING_ROUTER_PORTS = { gossip: 7947, api: 8081 };
 export const AGENT_PORTS = [PORTS, SHARING_ROUTER_PORTS].flatMap(({ gossip, api }) => [gossip, api]);
 
-export function portsOf({ shares_host: isSharing }: Pick<Machine, "shares_host">): typeof PORTS {
+export function portsOf({ shares_host: isSharing }: Pick<FleetHost, "shares_host">): typeof PORTS {
   return isSharing === true ? SHARING_ROUTER_PORTS : PORTS;
 }
 
-export function apiOf(host: Pick<Machine, "address" | "api" | "shares_host">): string {
+export function apiOf(host: Pick<FleetHost, "address" | "api" | "shares_host">): string {
   return host.api ?? `https://${formatAddress(host.address, portsOf(host).api)}`;
 }
 
@@ -141,7 +141,7 @@ export class FleetDir {
     try {
       const plan = planSchema.parse(document);
       // `shares_host` is derived again, because commands of 0.4.0 drop it when they rewrite the file.
-      return { ...plan, machines: plan.machines.map((it) => markedIfSharing(it, plan.machines)) };
+      return { ...plan, machines: plan.machines.map((it) => withSharedHostFlag(it, plan.machines)) };
     } catch (cause) {
       throw new AppError("config-invalid", `${file}: ${messageOf(cause)}`, { cause });
     }
@@ -236,8 +236,8 @@ export class FleetDir {
       : this.read();
     const all = [...new Set([...before.regions, ...regions])];
     const { retired_machines: former = [], ...kept } = before;
-    const isBack = (it: Machine): boolean => all.includes(it.cluster);
-    const isFree = (back: Machine): boolean => !before.machines.some((it) => collide(it, back));
+    const isBack = (it: FleetHost): boolean => all.includes(it.cluster);
+    const isFree = (back: FleetHost): boolean => !before.machines.some((it) => havePortConflict(it, back));
     const stillRetired = former.filter((it) => !isBack(it));
     const plan = {
       ...kept,
@@ -293,18 +293,18 @@ export class FleetDir {
     });
   }
 
-  memberDir({ cluster, name }: Machine): string {
+  memberDir({ cluster, name }: FleetHost): string {
     return join(this.dir, "members", cluster, name);
   }
 
   /** Returns the node id in the host's certificate, or undefined if the certificate is missing. */
-  nodeOf(machine: Machine): string | undefined {
+  nodeOf(machine: FleetHost): string | undefined {
     const { cert } = memberPathsIn(this.memberDir(machine));
     return existsSync(cert) ? memberNameOf(readCertificate(readFileSync(cert, "utf8"), cert))?.node : undefined;
   }
 
   /** Deletes the host's certificate and key. A host that is later added under this name becomes a new node. */
-  forgetKey(machine: Machine): void {
+  forgetKey(machine: FleetHost): void {
     removeDurably(this.memberDir(machine));
   }
 

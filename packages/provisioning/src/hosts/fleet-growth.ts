@@ -5,9 +5,9 @@
  */
 import { AppError } from "@patina/base";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import type { FleetPlan, Machine } from "./fleet-dir.js";
+import type { FleetPlan, FleetHost } from "./fleet-dir.js";
 
-const isRouter = ({ cluster }: Machine): boolean => cluster === GLOBAL_CLUSTER;
+const isRouter = ({ cluster }: FleetHost): boolean => cluster === GLOBAL_CLUSTER;
 
 /**
  * Throws `bad-request` if the plan is standalone but has routers, or does not have exactly one region. `wasStandalone`
@@ -36,13 +36,13 @@ export function checkStandalone({ standalone, regions, machines }: FleetPlan, wa
  * Sets `shares_host` on a router that has a worker's address. The flag is never cleared, so the router keeps its ports
  * after that worker is removed.
  */
-export function markedIfSharing(machine: Machine, all: readonly Machine[]): Machine {
+export function withSharedHostFlag(machine: FleetHost, all: readonly FleetHost[]): FleetHost {
   const isSharing = isRouter(machine) && all.some((it) => !isRouter(it) && it.address === machine.address);
   return isSharing ? { ...machine, shares_host: true } : machine;
 }
 
 /** Whether two agents would need the same ports of one host. */
-export function collide(a: Machine, b: Machine): boolean {
+export function havePortConflict(a: FleetHost, b: FleetHost): boolean {
   return a.address === b.address && (isRouter(a) === isRouter(b) || a.shares_host === b.shares_host);
 }
 
@@ -50,20 +50,20 @@ export function collide(a: Machine, b: Machine): boolean {
  * Returns the plan with the host added, or replaced if its name exists. Throws `bad-request` if another agent already
  * uses the address.
  */
-export function withMachine(plan: FleetPlan, wanted: Machine): { plan: FleetPlan; machine: Machine } {
+export function withHost(plan: FleetPlan, wanted: FleetHost): { plan: FleetPlan; machine: FleetHost } {
   const before = plan.machines.find((it) => it.cluster === wanted.cluster && it.name === wanted.name);
   const isNamed = isRouter(wanted) && (before === undefined || before.named === true);
-  const machine = markedIfSharing(isNamed ? { ...wanted, named: true } : wanted, plan.machines);
+  const machine = withSharedHostFlag(isNamed ? { ...wanted, named: true } : wanted, plan.machines);
   // An existing host keeps its position in the list, because a cluster's first hosts are its gossip seeds.
-  const place = plan.machines.findIndex((it) => it === before);
-  const taken = plan.machines.find((it, at) => at !== place && collide(it, machine));
+  const index = plan.machines.findIndex((it) => it === before);
+  const taken = plan.machines.find((it, at) => at !== index && havePortConflict(it, machine));
   if (taken !== undefined) {
     throw new AppError("bad-request", `${taken.cluster} ${taken.name} has the address ${machine.address}`, {
       hint: "A host can run one worker and one router, if the worker is added first. `patina workers remove NAME --revoke` takes an agent off the list.",
     });
   }
-  const machines = place === -1 ? [...plan.machines, machine] : plan.machines.with(place, machine);
-  const ended =
+  const machines = index === -1 ? [...plan.machines, machine] : plan.machines.with(index, machine);
+  const standaloneChanges =
     plan.standalone === true && isRouter(machine) ? { standalone: undefined, existing_regions: plan.regions } : {};
-  return { plan: { ...plan, ...ended, machines }, machine };
+  return { plan: { ...plan, ...standaloneChanges, machines }, machine };
 }

@@ -19,7 +19,7 @@ const [GROUP, OTHERS] = [0o070, 0o007];
  * Lets each agent's group read its configuration and keys. `join` writes these files as root, possibly with a
  * restrictive umask.
  */
-export function giveToAgents(etc: string): void {
+export function grantAgentsReadAccess(etc: string): void {
   const isShared = isSharedHost();
   const groupOf = (user: string): number => must(groupsOf(user)[0], `the group of ${user}`);
   const [workers, routers] = [groupOf(USER), groupOf(isShared ? ROUTER_USER : USER)];
@@ -40,7 +40,7 @@ export function giveToAgents(etc: string): void {
  * Makes the environment files private, since they may hold secrets. systemd reads them as root, so no agent needs
  * access. Group access is tolerated unless two agents share the host.
  */
-export function closeEnvironmentFiles(etc: string, isShared = isSharedHost()): Finding[] {
+export function restrictEnvironmentFiles(etc: string, isShared = isSharedHost()): Finding[] {
   const forbidden = isShared ? GROUP | OTHERS : OTHERS;
   const names = readdirSync(etc);
   const clusters = names.flatMap((name) => /^([^.]+)\.toml$/.exec(name)?.[1] ?? []);

@@ -8,7 +8,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { isIPv6 } from "node:net";
 import { basename, dirname, join, resolve } from "node:path";
 import { interfaceAddresses, removeDurably, writePublic, writeSecret, writeTogether } from "@patina/system";
-import { type MachineFile, PLACES } from "./machine-file.js";
+import { type JoinBundle, DIR_PLACEHOLDERS } from "./join-bundle.js";
 
 export interface Directories {
   /** The directory for the configuration and the keys. */
@@ -25,11 +25,14 @@ export interface Installed {
   readonly isNew: boolean;
 }
 
-const MARK = "# Written by `patina join`, which replaces this file as long as nobody changes it: ";
+const CHECKSUM_HEADER = "# Written by `patina join`, which replaces this file as long as nobody changes it: ";
 const EVERY_IPV4_ADDRESS = /^address = "0\.0\.0\.0:/gm;
 const IPV6_ONLY_SOCKETS = "/proc/sys/net/ipv6/bindv6only";
 
-export function installMachine({ cluster, config, files, removed }: MachineFile, directories: Directories): Installed {
+export function installJoinBundle(
+  { cluster, config, files, removed }: JoinBundle,
+  directories: Directories,
+): Installed {
   const [etc, data] = [resolve(directories.etc), resolve(directories.data)];
   // These files are replaced together, because an agent starts only if its certificate, key and CAs match.
   const ownDir = `tls/${cluster}`;
@@ -40,9 +43,9 @@ export function installMachine({ cluster, config, files, removed }: MachineFile,
   for (const path of removed) removeDurably(join(etc, path));
   const path = join(etc, `${cluster}.toml`);
   const before = existsSync(path) ? readFileSync(path, "utf8") : undefined;
-  if (before !== undefined && isChanged(before)) return { config: path, isKept: true, isNew: false };
-  const text = config.replaceAll(PLACES.etc, etc).replaceAll(PLACES.data, data);
-  const forms = [text, text.replaceAll(EVERY_IPV4_ADDRESS, 'address = "[::]:')].map(marked);
+  if (before !== undefined && isEditedByHand(before)) return { config: path, isKept: true, isNew: false };
+  const text = config.replaceAll(DIR_PLACEHOLDERS.etc, etc).replaceAll(DIR_PLACEHOLDERS.data, data);
+  const forms = [text, text.replaceAll(EVERY_IPV4_ADDRESS, 'address = "[::]:')].map(withChecksum);
   const [forIpv4 = "", forBoth = ""] = forms;
   writePublic(path, servesIpv6() ? forBoth : forIpv4);
   // A change of only the IP family does not count as new, so that renewing keys never restarts the agent.
@@ -59,15 +62,15 @@ function servesIpv6(): boolean {
   return isExclusive ? addresses.length > 0 && addresses.every(isIPv6) : addresses.some(isIPv6);
 }
 
-function marked(text: string): string {
-  return `${MARK}${sumOf(text)}\n${text}`;
+function withChecksum(text: string): string {
+  return `${CHECKSUM_HEADER}${checksumOf(text)}\n${text}`;
 }
 
-function isChanged(text: string): boolean {
+function isEditedByHand(text: string): boolean {
   const [first = "", ...rest] = text.split("\n");
-  return first !== MARK + sumOf(rest.join("\n"));
+  return first !== CHECKSUM_HEADER + checksumOf(rest.join("\n"));
 }
 
-function sumOf(text: string): string {
+function checksumOf(text: string): string {
   return createHash("sha256").update(text).digest("hex").slice(0, 16);
 }

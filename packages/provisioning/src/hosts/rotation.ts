@@ -24,7 +24,7 @@ import { newKey, newNodeId, systemNow, writePublic, writeSecret } from "@patina/
 import { z } from "zod";
 import { createAuthorityDir, forgetReplaced } from "../tls/authority-dir.js";
 import { AUTHORITY_DAYS, validFor } from "../tls/validity.js";
-import { apiOf, type FleetDir, type Machine } from "./fleet-dir.js";
+import { apiOf, type FleetDir, type FleetHost } from "./fleet-dir.js";
 
 /** After `trust`, hosts accept the new keys. After `use`, they use them. After `forget`, they reject the old keys. */
 export const ROUNDS = ["trust", "use", "forget"] as const;
@@ -61,7 +61,7 @@ export async function beginRound(fleet: FleetDir, cluster: string, round: Round)
  * Returns the hosts that need a new bundle in this round: the cluster's own, and also the other tier's if the trusted
  * CAs change.
  */
-export function machinesIn(round: Round, cluster: string, machines: readonly Machine[]): Machine[] {
+export function hostsInRound(round: Round, cluster: string, machines: readonly FleetHost[]): FleetHost[] {
   const isOtherTier = (other: string): boolean => (other === GLOBAL_CLUSTER) !== (cluster === GLOBAL_CLUSTER);
   return machines.filter((each) => each.cluster === cluster || (round !== "use" && isOtherTier(each.cluster)));
 }
@@ -70,19 +70,21 @@ export function machinesIn(round: Round, cluster: string, machines: readonly Mac
  * Describes the hosts that have not loaded the previous round's bundles. The requests use a certificate from the new
  * CA, which also tests that each host trusts it.
  */
-export async function machinesBehind(fleet: FleetDir, cluster: string, round: Round): Promise<string[]> {
+export async function hostsBehind(fleet: FleetDir, cluster: string, round: Round): Promise<string[]> {
   if (round === "trust") return [];
   const { regions, machines } = fleet.read();
   const trusted = [GLOBAL_CLUSTER, ...regions].map((name) => fleet.trusted(name)).join("");
   const authorize = await asMemberOf(fleet, cluster);
   useIdentity({ authorities: () => trusted, authorize });
-  const loaded = `patina_key_epoch{key="${round === "use" ? "newest" : "sealing"}"} ${newestEpoch(keyringOf(fleet, cluster))}\n`;
-  const listed = machinesIn(round === "use" ? "trust" : "use", cluster, machines);
+  const expectedMetric = `patina_key_epoch{key="${round === "use" ? "newest" : "sealing"}"} ${newestEpoch(keyringOf(fleet, cluster))}\n`;
+  const listed = hostsInRound(round === "use" ? "trust" : "use", cluster, machines);
   const { hosts, problems } = await enrolledHosts(fleet, listed);
   const behind = await mapLimited([...listed, ...hosts], async (machine) => {
     try {
       const metrics = await new PatinaClient(apiOf(machine), { timeoutMs: TIMEOUT_MS }).text("/metrics");
-      return machine.cluster !== cluster || metrics.includes(loaded) ? [] : [`${machine.name}: has the old files`];
+      return machine.cluster !== cluster || metrics.includes(expectedMetric)
+        ? []
+        : [`${machine.name}: has the old files`];
     } catch (thrown) {
       // A host of the other tier always denies this request. It responds with `right-missing` only if it trusts the
       // certificate, so that error counts as success.
@@ -107,10 +109,10 @@ async function asMemberOf(fleet: FleetDir, cluster: string): Promise<(url: strin
  */
 async function enrolledHosts(
   fleet: FleetDir,
-  listed: readonly Machine[],
-): Promise<{ hosts: Machine[]; problems: string[] }> {
+  listed: readonly FleetHost[],
+): Promise<{ hosts: FleetHost[]; problems: string[] }> {
   const known = new Set(listed.map((machine) => new URL(apiOf(machine)).host));
-  const hosts = new Map<string, Machine>();
+  const hosts = new Map<string, FleetHost>();
   const signers = listed.filter(({ signer }) => signer === true);
   const problems = await mapLimited(signers, async (signer) => {
     try {

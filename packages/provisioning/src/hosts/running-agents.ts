@@ -18,7 +18,7 @@ import { parse } from "smol-toml";
 import { z } from "zod";
 import { type Finding, problem } from "../finding.js";
 import type { Directories } from "./install.js";
-import type { MachineFile } from "./machine-file.js";
+import type { JoinBundle } from "./join-bundle.js";
 
 const listener = z.object({ address: z.string().optional() }).optional();
 const listeners = z.object({ gossip: listener, dns: listener });
@@ -34,12 +34,12 @@ export function isAgentRunning(nodeDir: string): boolean {
 }
 
 /** Returns the conflict, or undefined if the bundle can be installed without harming a running agent. */
-export async function conflictOnHost(file: MachineFile, { etc, data }: Directories): Promise<Finding | undefined> {
+export async function conflictOnHost(file: JoinBundle, { etc, data }: Directories): Promise<Finding | undefined> {
   const { cluster } = file;
   const nodeDir = (of: string): string => join(data, of, "node");
   const installed = existsSync(etc) ? readdirSync(etc).flatMap((name) => /^([^.]+)\.toml$/.exec(name)?.[1] ?? []) : [];
   const running = installed.filter((it) => isAgentRunning(nodeDir(it)));
-  if (running.includes(cluster)) return otherNode(file, nodeDir(cluster)) ?? (await unusableDns(file, etc));
+  if (running.includes(cluster)) return nodeIdConflict(file, nodeDir(cluster)) ?? (await dnsAddressConflict(file, etc));
   const neighbour = running.find((it) => (it === GLOBAL_CLUSTER) !== (cluster === GLOBAL_CLUSTER));
   // An agent that was installed earlier, or has local settings, may not use the ports in its bundle, so they are not
   // tested.
@@ -53,7 +53,7 @@ export async function conflictOnHost(file: MachineFile, { etc, data }: Directori
   );
 }
 
-function otherNode({ cluster, name, files }: MachineFile, nodeDir: string): Finding | undefined {
+function nodeIdConflict({ cluster, name, files }: JoinBundle, nodeDir: string): Finding | undefined {
   const certificate = files.find(({ path }) => path === `tls/${cluster}/member.crt`);
   const named = certificate && memberNameOf(new X509Certificate(certificate.text))?.node;
   const node = DataDir.nodeIdIn(nodeDir);
@@ -65,7 +65,7 @@ function otherNode({ cluster, name, files }: MachineFile, nodeDir: string): Find
   );
 }
 
-async function unusableDns({ cluster, config }: MachineFile, etc: string): Promise<Finding | undefined> {
+async function dnsAddressConflict({ cluster, config }: JoinBundle, etc: string): Promise<Finding | undefined> {
   const wanted = listenersIn(config).dns?.address;
   if (wanted === undefined || hasOwnAddress(etc, cluster, "dns")) return undefined;
   const before = listenersIn(textOf(join(etc, `${cluster}.toml`))).dns?.address;

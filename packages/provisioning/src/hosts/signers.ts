@@ -9,8 +9,8 @@ import { GLOBAL_CLUSTER } from "@patina/operator";
 import { expiryOf, isNetwork, signJoinToken } from "@patina/security";
 import { newBytes, systemNow } from "@patina/system";
 import { createSignersAuthority, signersAuthorityIn } from "../tls/authority-dir.js";
-import { apiOf, type FleetDir, type Machine } from "./fleet-dir.js";
-import { machinesIn, nextRound } from "./rotation.js";
+import { apiOf, type FleetDir, type FleetHost } from "./fleet-dir.js";
+import { hostsInRound, nextRound } from "./rotation.js";
 
 /** The maximum number of networks in a token. It keeps an enrolment request within the signer's size limit. */
 const NETWORKS_MAX = 32;
@@ -20,14 +20,14 @@ const NETWORKS_MAX = 32;
  * signer, these are all hosts that must trust the signers' CA. Later it is only the other signers, which tell enrolled
  * hosts about the new one.
  */
-export async function prepareSigner(fleet: FleetDir, region: string): Promise<Machine[]> {
+export async function prepareSigner(fleet: FleetDir, region: string): Promise<FleetHost[]> {
   assertReady(fleet, region);
   const dir = fleet.authorityDir(region);
   if ((await signersAuthorityIn(dir)) === undefined) await createSignersAuthority(dir);
   // The operator must also trust the signers' CA, because commands call enrolled hosts.
   await fleet.renewOperator(region);
   const signers = signersOf(fleet, region);
-  return signers.length > 0 ? signers : machinesIn("trust", region, fleet.read().machines);
+  return signers.length > 0 ? signers : hostsInRound("trust", region, fleet.read().machines);
 }
 
 export interface NewJoinToken {
@@ -69,7 +69,7 @@ export async function createJoinToken(
   return { id, expiresMs, signers, token: await signJoinToken(authority, { id, expiresMs, networks: [...networks] }) };
 }
 
-function signersOf(fleet: FleetDir, region: string): Machine[] {
+function signersOf(fleet: FleetDir, region: string): FleetHost[] {
   return fleet.read(region).machines.filter(({ cluster, signer }) => cluster === region && signer === true);
 }
 

@@ -8,7 +8,7 @@ import { AppError } from "@patina/base";
 import { readWait } from "@patina/data-dir";
 import { monotonicMs } from "@patina/system";
 
-export interface Patience {
+export interface StartWaitOptions {
   /**
    * How long the agent may wait for its store. Time spent restoring does not count, since a restore can take
    * arbitrarily long.
@@ -18,8 +18,8 @@ export interface Patience {
   readonly tell: (text: string) => void;
 }
 
-const LOOK_EVERY_MS = 250;
-const TELL_AGAIN_AFTER_MS = 60_000;
+const POLL_EVERY_MS = 250;
+const REPORT_AGAIN_AFTER_MS = 60_000;
 
 /**
  * Reports why the agent is waiting, until `started` settles. Throws if `started` rejects. If `waitMs` runs out first,
@@ -28,20 +28,20 @@ const TELL_AGAIN_AFTER_MS = 60_000;
 export async function watchStart(
   started: Promise<unknown>,
   nodeDir: string,
-  { waitMs, tell }: Patience,
+  { waitMs, tell }: StartWaitOptions,
 ): Promise<AppError | undefined> {
-  const ended = started.then(() => true);
-  let told = { code: "", atMs: 0 };
-  for (let waitedMs = 0; !(await Promise.race([ended, delay(LOOK_EVERY_MS, false)]));) {
+  const hasStarted = started.then(() => true);
+  let lastReport = { code: "", atMs: 0 };
+  for (let waitedMs = 0; !(await Promise.race([hasStarted, delay(POLL_EVERY_MS, false)]));) {
     const wait = readWait(nodeDir);
     if (wait === undefined) continue;
     const text = `the agent has no usable data, and waits for its store: ${wait.reason}`;
-    if ((waitedMs += LOOK_EVERY_MS) >= waitMs) {
+    if ((waitedMs += POLL_EVERY_MS) >= waitMs) {
       const hint = `${wait.hint} The agent goes on waiting, and starts by itself once it can.`.trim();
       return new AppError("not-ready", text, { hint });
     }
-    if (wait.code === told.code && monotonicMs() - told.atMs < TELL_AGAIN_AFTER_MS) continue;
-    told = { code: wait.code, atMs: monotonicMs() };
+    if (wait.code === lastReport.code && monotonicMs() - lastReport.atMs < REPORT_AGAIN_AFTER_MS) continue;
+    lastReport = { code: wait.code, atMs: monotonicMs() };
     tell(`${text}\n  ${wait.hint}`.trimEnd());
   }
   return undefined;

@@ -14,10 +14,10 @@ import { GLOBAL_CLUSTER } from "@patina/operator";
 import { syncTreeToDisk, writePublic } from "@patina/system";
 import { home } from "../programs.js";
 import { groupsOf, hasUser, intendedUserOf, ROUTER_DROP_IN, ROUTER_USER, USER } from "./agent-user.js";
-import { giveToAgents } from "./host-access.js";
+import { grantAgentsReadAccess } from "./host-access.js";
 import type { RegistrarFlags } from "./host-settings.js";
 import type { Directories } from "./install.js";
-import { type Patience, watchStart } from "./start-watch.js";
+import { type StartWaitOptions, watchStart } from "./start-watch.js";
 import { dropInText, writingKeys, writtenDirs } from "./unit-paths.js";
 
 const UNITS = "/etc/systemd/system";
@@ -27,7 +27,7 @@ const UNITS = "/etc/systemd/system";
  */
 const PACKAGED_UNITS = "/lib/systemd/system";
 /** The default directories, which are hard-coded in the units. */
-export const USUAL: Directories = { etc: "/etc/patina", data: "/var/lib/patina" };
+export const DEFAULT_DIRECTORIES: Directories = { etc: "/etc/patina", data: "/var/lib/patina" };
 const ROUTER_DROP_IN_TEXT = `# Written by \`patina join\`, because this router shares its host with a worker.
 [Service]
 User=${ROUTER_USER}
@@ -124,10 +124,10 @@ export async function startService(
   { etc, data }: Directories,
   changes: Changes,
   env: NodeJS.ProcessEnv,
-  patience: Patience,
+  waitOptions: StartWaitOptions,
 ): Promise<string> {
-  if (etc !== USUAL.etc || data !== USUAL.data) {
-    throw new AppError("bad-request", `Patina's units use ${USUAL.etc} and ${USUAL.data}`, {
+  if (etc !== DEFAULT_DIRECTORIES.etc || data !== DEFAULT_DIRECTORIES.data) {
+    throw new AppError("bad-request", `Patina's units use ${DEFAULT_DIRECTORIES.etc} and ${DEFAULT_DIRECTORIES.data}`, {
       hint: "For other directories add --no-start, and run `patina agent --config FILE` from a unit of your own.",
     });
   }
@@ -138,7 +138,7 @@ export async function startService(
   try {
     const hasNewPaths = installDropIn(agent, dropInText(written, [dirname(process.execPath), resolve(home)]));
     const units = unitsOf(cluster, { ...changes, isNew: changes.isNew || hasNewPaths });
-    giveToAgents(etc);
+    grantAgentsReadAccess(etc);
     const user = intendedUserOf(agent);
     for (const dir of written)
       if (!existsSync(dir)) execFileSync("install", ["-d", "-m750", "-o", user, "-g", user, dir]);
@@ -150,7 +150,7 @@ export async function startService(
       execFileSync("systemctl", ["enable", service], { stdio: "ignore" });
       // Neither `systemctl enable` nor a change of group is synced to disk, but both must survive a power failure.
       for (const dir of [UNITS, etc]) syncTreeToDisk(dir);
-      if (service === agent) waiting = await startAgent(unit, join(data, cluster, "node"), patience);
+      if (service === agent) waiting = await startAgent(unit, join(data, cluster, "node"), waitOptions);
       // The other units are ordered after the agent, so their start would wait with it.
       else execFileSync("systemctl", waiting === undefined ? unit.start : ["--no-block", ...unit.start]);
     }
@@ -169,9 +169,13 @@ export async function startService(
  * Starts the agent's unit and watches it. Killing `systemctl` afterwards only ends the wait, and systemd continues the
  * start.
  */
-async function startAgent({ start }: Unit, nodeDir: string, patience: Patience): Promise<AppError | undefined> {
+async function startAgent(
+  { start }: Unit,
+  nodeDir: string,
+  waitOptions: StartWaitOptions,
+): Promise<AppError | undefined> {
   const started = promisify(execFile)("systemctl", start);
-  return watchStart(started, nodeDir, patience).finally(() => started.child.kill());
+  return watchStart(started, nodeDir, waitOptions).finally(() => started.child.kill());
 }
 
 /**

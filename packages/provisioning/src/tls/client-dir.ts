@@ -38,7 +38,7 @@ export async function issueClient(
   const issued = await issueClientCertificate(authority, { name, right }, { ...wanted, untilMs }, newNodeId());
   const { cluster } = authority;
   makeDirectoryDurably(dir, 0o700);
-  noteReplaced(join(dir, `${cluster}.crt`), name);
+  recordReplaced(join(dir, `${cluster}.crt`), name);
   writePublic(join(dir, `${cluster}.ca.crt`), trusted);
   writeTogether(dir, cluster, [
     { name: `${cluster}.key`, text: issued.key, secret: true },
@@ -59,7 +59,7 @@ const listBeside = (certificate: string): string => `${certificate.replace(/\.cr
  * Adds the certificate at `path` to the list of replaced ones. If it was issued under a different name, the list is
  * cleared instead.
  */
-function noteReplaced(path: string, name: string): void {
+function recordReplaced(path: string, name: string): void {
   let earlier: X509Certificate;
   try {
     earlier = new X509Certificate(readFileSync(path));

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { AppError, type NodeId } from "@patina/base";
 import {
   expiryOf,
-  hasSignerMark,
+  hasSignerUri,
   hostNamesOf,
   issueCertificate,
   type MemberName,
@@ -89,7 +89,7 @@ export async function renewMember(
     node,
     days,
     hosts: hosts ?? hostNamesOf(certificate),
-    isSigner: isSigner ?? hasSignerMark(certificate),
+    isSigner: isSigner ?? hasSignerUri(certificate),
   });
 }
 
@@ -99,15 +99,20 @@ export async function renewMember(
  */
 export async function ensureMember(dir: string, from: AuthorityDir, member: NewMember): Promise<void> {
   const { cert, ca, keyring } = memberPathsIn(dir);
-  const there = existsSync(cert) ? readMember(dir) : undefined;
-  const node = member.node ?? there?.name.node;
-  const isSigned = there?.certificate.verify(new X509Certificate(from.authority.certificate).publicKey) === true;
-  const isLasting = there !== undefined && expiryOf(there.certificate) > systemNow().wallMs + RENEW_BEFORE_MS;
-  const named = there === undefined ? [] : hostNamesOf(there.certificate);
-  const isNamed = (member.hosts ?? []).every((host) => named.includes(host));
-  const isSame =
-    there !== undefined && there.name.node === node && hasSignerMark(there.certificate) === (member.isSigner === true);
-  if (!isSigned || !isLasting || !isNamed || !isSame) await issueInto(dir, from, { ...member, node });
+  const existing = existsSync(cert) ? readMember(dir) : undefined;
+  const node = member.node ?? existing?.name.node;
+  const isFromCurrentCa =
+    existing?.certificate.verify(new X509Certificate(from.authority.certificate).publicKey) === true;
+  const isValidLongEnough =
+    existing !== undefined && expiryOf(existing.certificate) > systemNow().wallMs + RENEW_BEFORE_MS;
+  const named = existing === undefined ? [] : hostNamesOf(existing.certificate);
+  const hasAllHostNames = (member.hosts ?? []).every((host) => named.includes(host));
+  const isSameMember =
+    existing !== undefined &&
+    existing.name.node === node &&
+    hasSignerUri(existing.certificate) === (member.isSigner === true);
+  if (!isFromCurrentCa || !isValidLongEnough || !hasAllHostNames || !isSameMember)
+    await issueInto(dir, from, { ...member, node });
   writePublic(ca, from.trusted);
   writeSecret(keyring, from.keyring);
 }
@@ -115,14 +120,14 @@ export async function ensureMember(dir: string, from: AuthorityDir, member: NewM
 async function issueInto(dir: string, from: AuthorityDir, member: NewMember): Promise<IssuedMember> {
   const { role, node = newNodeId(), days, hosts = [], isSigner } = member;
   const { wallMs } = systemNow();
-  const endMs = expiryOf(new X509Certificate(from.authority.certificate));
-  if (endMs <= wallMs) {
-    throw new AppError("config-invalid", `the CA expired at ${new Date(endMs).toISOString()}`, {
+  const caExpiryMs = expiryOf(new X509Certificate(from.authority.certificate));
+  if (caExpiryMs <= wallMs) {
+    throw new AppError("config-invalid", `the CA expired at ${new Date(caExpiryMs).toISOString()}`, {
       hint: "Make a new CA, and copy its ca.crt to every member first: patina tls ca DIR --region NAME --replace",
     });
   }
   const wanted = validFor(days, wallMs);
-  const untilMs = Math.min(wanted.untilMs, endMs);
+  const untilMs = Math.min(wanted.untilMs, caExpiryMs);
   const issued = await issueCertificate(
     from.authority,
     { role, node, hosts, isSigner },

@@ -22,7 +22,7 @@ export function fairSize(others: readonly Sized<unknown>[], share: string, total
 }
 
 /** Returns the largest query of the caller that uses the most. */
-export function greediest<Query>(all: readonly Sized<Query>[]): Query | undefined {
+export function queryToEvict<Query>(all: readonly Sized<Query>[]): Query | undefined {
   const [[most] = []] = [...sumsOf(all)].sort(([, a], [, b]) => b - a);
   return all.filter(({ share }) => share === most).sort((a, b) => b.size - a.size)[0]?.query;
 }

@@ -6,7 +6,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Change, type ChangedRow, Rng } from "@patina/base";
-import type { SqliteStore } from "@patina/database";
+import type { ReplicatedDatabase } from "@patina/database";
 import { expect, test } from "vitest";
 import { resultOf } from "../testing/follower.js";
 import { commit, type Following, LocalQueries, openStore } from "../testing/local-queries.js";
@@ -21,7 +21,7 @@ const PAUSES = 4;
 const STEPS_PER_PAUSE = 30;
 
 class Replica {
-  readonly store: SqliteStore;
+  readonly database: ReplicatedDatabase;
   readonly queries: LocalQueries;
   readonly followed: [RandomQuery, Following][] = [];
   readonly inbox: Change[] = [];
@@ -30,13 +30,13 @@ class Replica {
   constructor(dir: string, node: number, schemaSql: string, rng: Rng) {
     const path = join(dir, `${node}.db`);
     const tight = { rowsPerChunk: 5, keysPendingMax: 4, matchesMax: 12, groupRowsMax: 4, wholeForMs: 500 };
-    this.store = openStore(path, schemaSql, node);
+    this.database = openStore(path, schemaSql, node);
     this.queries = new LocalQueries(path, rng.chance(0.25) ? tight : {});
     this.queries.msPerReading = rng.chance(0.2) ? 3 : 0;
   }
 
   receive(count: number): void {
-    if (this.inbox.length > 0) this.unreported.push(...this.store.apply(this.inbox.splice(0, count)).rows);
+    if (this.inbox.length > 0) this.unreported.push(...this.database.apply(this.inbox.splice(0, count)).rows);
   }
 }
 
@@ -46,7 +46,7 @@ async function check(replica: Replica, context: string): Promise<void> {
   await replica.queries.settle();
   expect([...replica.queries.ended.values()], context).toEqual([]);
   for (const [{ sql, params, isRanked }, follower] of replica.followed) {
-    const expected = resultOf(replica.store.read(sql, params), isRanked);
+    const expected = resultOf(replica.database.read(sql, params), isRanked);
     expect(follower.rows(isRanked), `${context}\n${sql} with ${params.join()}`).toEqual(expected);
   }
 }
@@ -54,7 +54,7 @@ async function check(replica: Replica, context: string): Promise<void> {
 async function act(rng: Rng, schema: RandomTables, here: Replica, there: Replica): Promise<void> {
   const dice = rng.below(100);
   if (dice < 45) {
-    const { change, rows } = commit(here.store, ...Array.from({ length: 1 + rng.below(3) }, () => schema.write()));
+    const { change, rows } = commit(here.database, ...Array.from({ length: 1 + rng.below(3) }, () => schema.write()));
     here.unreported.push(...rows);
     if (change !== undefined) there.inbox.push(change);
   } else if (dice < 60) here.receive(1 + rng.below(3));
@@ -87,10 +87,10 @@ async function play(seed: number): Promise<number> {
         await (rng.chance(0.5) ? act(rng, schema, a, b) : act(rng, schema, b, a));
       for (const replica of [a, b]) await check(replica, `seed ${seed}\n${schema.sql}`);
     }
-    expect(a.store.digest()).toBe(b.store.digest());
+    expect(a.database.digest()).toBe(b.database.digest());
     return a.queries.lines.length + b.queries.lines.length;
   } finally {
-    for (const part of [a.queries, a.store, b.queries, b.store]) part.close();
+    for (const part of [a.queries, a.database, b.queries, b.database]) part.close();
     rmSync(dir, { recursive: true, force: true });
   }
 }

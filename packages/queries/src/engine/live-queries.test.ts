@@ -32,7 +32,7 @@ CREATE VIEW busy AS SELECT id FROM machines WHERE cpus > 1;
 
 const dir = mkdtempSync(join(tmpdir(), "patina-live-"));
 const path = join(dir, "state.db");
-const store = openStore(path, SCHEMA);
+const database = openStore(path, SCHEMA);
 const db = new Database(path, { readonly: true });
 let local = new LocalQueries(path);
 
@@ -46,12 +46,12 @@ afterEach(() => {
   for (const table of ["machines", '"net ports"', "labels"]) write(`DELETE FROM ${table}`);
 });
 afterAll(() => {
-  for (const part of [local, db, store]) part.close();
+  for (const part of [local, db, database]) part.close();
   rmSync(dir, { recursive: true, force: true });
 });
 
 function write(sql: string, ...params: SqlValue[]): readonly ChangedRow[] {
-  return commit(store, { sql, params }).rows;
+  return commit(database, { sql, params }).rows;
 }
 
 type Change = readonly [kind: string, rowId: number, cells: unknown[], changeId: number];
@@ -331,8 +331,8 @@ test("a schema change ends the queries whose columns it alters, and gives a chan
   const other = await local.follow("SELECT name, value FROM labels");
   const view = await local.follow("SELECT id FROM busy");
   const wider = SCHEMA.replace("value TEXT", "value TEXT, hue TEXT NOT NULL DEFAULT 'red'");
-  const plan = store.schemas.plan(wider.replace("id FROM machines WHERE cpus > 1", "name AS id FROM labels"), []);
-  const [outcome] = store.commit([{ kind: "rows", rows: [must(plan.write, "a write")] }], 1_790_000_000_001);
+  const plan = database.schemas.plan(wider.replace("id FROM machines WHERE cpus > 1", "name AS id FROM labels"), []);
+  const [outcome] = database.commit([{ kind: "rows", rows: [must(plan.write, "a write")] }], 1_790_000_000_001);
   expect(outcome?.ok).toBe(true);
   for (const name of ["a", "b"]) await after("INSERT INTO labels (name, value) VALUES (?, 'v')", name);
   expect([...local.ended]).toMatchObject([[query.id, { code: "subscription-unknown" }]]);

@@ -5,14 +5,14 @@
  * and hands the changes out. A query is updated _by key_ if possible, and otherwise by a _whole run_ of its SQL; a
  * _dormant_ query has no clients, and is not updated at all.
  */
-import { AppError, must, Shares } from "@patina/base";
+import { AppError, must, FairShares } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import type { TableKeys } from "./changed-keys.js";
-import { fairSize, greediest, type Sized } from "./fair-sizes.js";
+import { fairSize, queryToEvict, type Sized } from "./fair-sizes.js";
 import { QueryIndex } from "./increments/query-index.js";
 import type { Journal, StoredQuery } from "./journal.js";
 import { displaced, type LiveQueriesLimits } from "./limits.js";
-import { LiveQuery, type RunPorts, type Surroundings, type Unit } from "./live-query.js";
+import { LiveQuery, type RunPorts, type QueryContext, type Unit } from "./live-query.js";
 import type { LiveRow } from "./live-rows.js";
 import { identityOf, type QuerySpec, sizeOfSpec } from "./query-spec.js";
 import { addLiveFunctions } from "./sql-functions.js";
@@ -73,13 +73,13 @@ const CROWDED_SHARE = 0.5;
 
 export class LiveQueries {
   /** Tracks which callers use each query id, so that the limits can be shared fairly. */
-  readonly callers = new Shares<string>();
+  readonly callers = new FairShares<string>();
   readonly #parts: LiveQueriesParts;
-  readonly #around: Surroundings;
+  readonly #context: QueryContext;
   readonly #queries = new Map<string, LiveQuery>();
   readonly #byIdentity = new Map<string, LiveQuery>();
   /** The sizes of the queries that `makeDormant` has put aside, oldest first. */
-  readonly #restingBytes = new Map<string, number>();
+  readonly #dormantBytes = new Map<string, number>();
   #lastNumber = 0;
 
   constructor(parts: LiveQueriesParts) {
@@ -94,7 +94,7 @@ export class LiveQueries {
     addLiveFunctions(db, () => deadline.check());
     const schemaVersion = db.prepare("PRAGMA schema_version").pluck();
     let seenVersion = schemaVersion.get();
-    this.#around = {
+    this.#context = {
       ...parts,
       index: new QueryIndex(db),
       collecting: new Set(),
@@ -126,7 +126,7 @@ export class LiveQueries {
 
   /** True if a new query might reach one of the limits that all queries share. */
   get isCrowded(): boolean {
-    const { totals, limits } = this.#around;
+    const { totals, limits } = this.#context;
     const shares = [
       totals.rows / limits.rowsTotalMax,
       totals.bytes / limits.bytesTotalMax,
@@ -170,7 +170,7 @@ export class LiveQueries {
     if (this.#queries.size >= this.#parts.limits.queriesMax) {
       // A query without clients must not keep new ones out.
       const unused = [...this.#queries.values()].find(({ isDormant, columns }) => isDormant && columns !== undefined);
-      const loser = unused ?? this.#queries.get(this.callers.loserFor(share) ?? "");
+      const loser = unused ?? this.#queries.get(this.callers.itemToEvictFor(share) ?? "");
       if (loser === undefined) throw tooManyQueries(this.#queries.size);
       this.#end(loser, loser === unused ? unknownQuery(loser.id) : displaced("queries"));
     }
@@ -187,7 +187,7 @@ export class LiveQueries {
   async join<T>(id: string, needsRows: boolean, take: (view: LiveView) => T): Promise<T> {
     const query = this.#queries.get(id);
     if (query === undefined) throw unknownQuery(id);
-    this.#restingBytes.delete(id);
+    this.#dormantBytes.delete(id);
     return new Promise((resolve, onFailure) => {
       const begin = async (): Promise<T> => take(this.#viewOf(query));
       query.whenReady(needsRows, { onReady: () => resolve(begin()), onFailure });
@@ -196,10 +196,10 @@ export class LiveQueries {
 
   /** Applies changed keys to the queries that they concern, in one snapshot of the database. */
   onChanges(changes: readonly TableKeys[]): void {
-    const { collecting, index, limits, nowMs } = this.#around;
+    const { collecting, index, limits, nowMs } = this.#context;
     for (const query of collecting) query.collect(changes);
     const concerned = new Map<LiveQuery, TableKeys[]>();
-    this.#around.inOneSnapshot(() => {
+    this.#context.inOneSnapshot(() => {
       for (const { table, keys } of changes) {
         for (const key of keys) {
           const change = { table, keys: [key] };
@@ -244,7 +244,7 @@ export class LiveQueries {
   }
 
   /** Makes a query dormant, as after a restart: it costs nothing until a client joins, and then runs again. */
-  rest(id: string): void {
+  makeDormant(id: string): void {
     const query = this.#queries.get(id);
     if (query === undefined || query.isDormant) return;
     const { number, spec, columns, known } = query;
@@ -254,9 +254,9 @@ export class LiveQueries {
     query.close(unknownQuery(id));
     this.#add({ id, number, spec, columns, changeId, lastRowId });
     this.#parts.onRested?.(id);
-    this.#restingBytes.set(id, known.bytes + sizeOfSpec(spec));
-    let total = [...this.#restingBytes.values()].reduce((sum, bytes) => sum + bytes, 0);
-    for (const [oldest, bytes] of this.#restingBytes) {
+    this.#dormantBytes.set(id, known.bytes + sizeOfSpec(spec));
+    let total = [...this.#dormantBytes.values()].reduce((sum, bytes) => sum + bytes, 0);
+    for (const [oldest, bytes] of this.#dormantBytes) {
       if (total <= this.#parts.limits.restingBytesMax) break;
       total -= bytes;
       this.close(oldest);
@@ -286,8 +286,8 @@ export class LiveQueries {
 
   #makeRoom(): void {
     for (const unit of ["rows", "bytes"] as const) {
-      while (this.#around.totals[unit] > this.#totalMax(unit)) {
-        const loser = greediest(this.#sizes(unit));
+      while (this.#context.totals[unit] > this.#totalMax(unit)) {
+        const loser = queryToEvict(this.#sizes(unit));
         if (loser === undefined) break;
         this.#end(loser, displaced(unit));
       }
@@ -299,7 +299,7 @@ export class LiveQueries {
   }
 
   #add(stored: StoredQuery): void {
-    const query = new LiveQuery(this.#around, stored);
+    const query = new LiveQuery(this.#context, stored);
     this.#lastNumber = Math.max(this.#lastNumber, query.number);
     this.#queries.set(query.id, query);
     this.#byIdentity.set(query.identity, query);
@@ -325,17 +325,17 @@ export class LiveQueries {
       .filter(({ id, changes }) => changes.rows.size > 0 && this.#queries.has(id));
     if (taken.length === 0) return;
     this.#parts.journal.store(taken.map(({ number, changes }) => [number, changes]));
-    const told = taken
+    const withLines = taken
       .map(({ id, changes: { lines } }) => ({ id, lines, run }))
       .filter(({ lines }) => lines.length > 0);
-    if (told.length > 0) this.#parts.onChanges(told);
+    if (withLines.length > 0) this.#parts.onChanges(withLines);
   }
 
   #end(query: LiveQuery, error: AppError): void {
     // The query has already ended, or its dormant copy has replaced it.
     if (this.#queries.get(query.id) !== query) return;
     this.#queries.delete(query.id);
-    this.#restingBytes.delete(query.id);
+    this.#dormantBytes.delete(query.id);
     this.callers.delete(query.id);
     this.#byIdentity.delete(query.identity);
     this.#parts.journal.forget(query.number);

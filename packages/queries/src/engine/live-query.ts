@@ -12,14 +12,14 @@ import { AppError, asAppError } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import { ChangedKeys, type TableKeys } from "./changed-keys.js";
 import { Increments, type RowUpdates } from "./increments/increments.js";
-import type { QueryIndex, Reading } from "./increments/query-index.js";
+import type { QueryIndex, TableUse } from "./increments/query-index.js";
 import { TimeShare } from "./increments/time-share.js";
 import type { Journal, StoredQuery } from "./journal.js";
 import { type LiveQueriesLimits, tooLarge } from "./limits.js";
 import { LiveRows } from "./live-rows.js";
 import { identityOf, type QuerySpec, sizeOfSpec } from "./query-spec.js";
 import { cellsText, typedCellsText } from "./value-text.js";
-import { bytesOf, type Planned, type Run, type RunOrder, schemaChanged } from "./whole-runs.js";
+import { bytesOf, type Planned, type Run, type RunRequest, schemaChanged } from "./whole-runs.js";
 
 export interface RunPorts {
   /** A monotonic clock. */
@@ -30,11 +30,11 @@ export interface RunPorts {
    * Queues a whole run. It must call `begin` before each attempt, which returns the request, or throws if the query has
    * ended.
    */
-  readonly run: (id: string, begin: () => RunOrder) => Promise<Run>;
+  readonly run: (id: string, begin: () => RunRequest) => Promise<Run>;
 }
 
 /** The state and the services that all queries share. `LiveQueries` provides them. */
-export interface Surroundings extends RunPorts {
+export interface QueryContext extends RunPorts {
   readonly db: Database;
   readonly limits: LiveQueriesLimits;
   readonly journal: Journal;
@@ -78,15 +78,15 @@ export class LiveQuery {
   planned: Planned | undefined;
   /** The time that updates by key have taken. */
   keyedMs = 0;
-  readonly #around: Surroundings;
+  readonly #context: QueryContext;
   readonly #counted = { rows: 0, matches: 0, bytes: 0 };
   readonly #specBytes: number;
-  readonly #missed: ChangedKeys;
+  readonly #changedDuringRun: ChangedKeys;
   #state: "dormant" | "running" | "current" = "dormant";
   #ended: AppError | undefined;
   #increments: Increments<LiveQuery> | undefined;
-  #readings: Reading<LiveQuery>[] = [];
-  #share: TimeShare;
+  #tableUses: TableUse<LiveQuery>[] = [];
+  #timeShare: TimeShare;
   #needsRun = false;
   #runs = 0;
   /** Whether the rows are a complete result in the query's order, so that they can be sent to a new client. */
@@ -97,8 +97,8 @@ export class LiveQuery {
   /** Until this time, the query uses only whole runs. */
   #wholeUntilMs = -Infinity;
 
-  constructor(around: Surroundings, stored: StoredQuery) {
-    this.#around = around;
+  constructor(context: QueryContext, stored: StoredQuery) {
+    this.#context = context;
     this.id = stored.id;
     this.number = stored.number;
     this.spec = stored.spec;
@@ -106,8 +106,8 @@ export class LiveQuery {
     this.identity = identityOf(stored.spec);
     this.#specBytes = SPEC_COPIES * sizeOfSpec(stored.spec);
     this.known = new LiveRows(stored);
-    this.#missed = new ChangedKeys(around.limits.keysPendingMax);
-    this.#share = new TimeShare(around.limits.sliceMs);
+    this.#changedDuringRun = new ChangedKeys(context.limits.keysPendingMax);
+    this.#timeShare = new TimeShare(context.limits.sliceMs);
   }
 
   get isDormant(): boolean {
@@ -135,7 +135,7 @@ export class LiveQuery {
     if (this.#state === "running" || this.#ended !== undefined) return;
     const isRestored = this.isDormant && this.columns !== undefined;
     this.#state = "running";
-    this.#runUntilCurrent(isRestored).catch((thrown: unknown) => this.#around.end(this, asAppError(thrown)));
+    this.#runUntilCurrent(isRestored).catch((thrown: unknown) => this.#context.end(this, asAppError(thrown)));
   }
 
   /** Whether the query reads this table. It is also true before the query has been planned. */
@@ -148,7 +148,7 @@ export class LiveQuery {
    * query read other tables.
    */
   collect(changes: readonly TableKeys[]): void {
-    for (const { table, keys } of changes) for (const key of keys) this.#missed.add(table, key);
+    for (const { table, keys } of changes) for (const key of keys) this.#changedDuringRun.add(table, key);
   }
 
   /** Applies changed keys, or starts a whole run if that is not possible. Nothing is sent before `publish`. */
@@ -157,18 +157,18 @@ export class LiveQuery {
     if (updates === undefined) return this.runAgain();
     for (const [key, cells] of updates) this.known.set(key, cells);
     if (updates.size > 0 && this.planned?.plan.isSorted === true) this.#isPresentable = false;
-    const excess = this.#excess(this.known.size, this.known.bytes);
-    if (excess !== undefined) return this.#around.end(this, excess);
+    const excess = this.#limitError(this.known.size, this.known.bytes);
+    if (excess !== undefined) return this.#context.end(this, excess);
     if ((this.#increments?.size ?? 0) > this.#matchesMax) this.runAgain();
-    this.#count(this.known.size, this.known.bytes);
-    this.#around.makeRoom();
+    this.#updateTotals(this.known.size, this.known.bytes);
+    this.#context.makeRoom();
   }
 
   close(error: AppError): void {
     this.#ended = error;
-    this.#around.collecting.delete(this);
+    this.#context.collecting.delete(this);
     this.stopWatching();
-    this.#count(0, 0);
+    this.#updateTotals(0, 0);
     for (const { onFailure } of this.#waiters.splice(0)) onFailure(error);
   }
 
@@ -176,13 +176,13 @@ export class LiveQuery {
   stopWatching(): void {
     this.#increments?.close();
     this.#increments = undefined;
-    for (const reading of this.#readings.splice(0)) this.#around.index.remove(reading, []);
+    for (const use of this.#tableUses.splice(0)) this.#context.index.remove(use, []);
   }
 
   #updatesOf(changes: readonly TableKeys[]): RowUpdates | undefined {
-    const { deadline, nowMs, limits } = this.#around;
+    const { deadline, nowMs, limits } = this.#context;
     const count = changes.reduce((sum, { keys }) => sum + keys.length, 0);
-    deadline.untilMs = this.#share.begin(nowMs(), count);
+    deadline.untilMs = this.#timeShare.begin(nowMs(), count);
     try {
       return this.#increments?.update(changes);
     } catch {
@@ -192,30 +192,30 @@ export class LiveQuery {
       this.#gaveUpMs = nowMs();
       return undefined;
     } finally {
-      this.keyedMs += this.#share.end(nowMs());
+      this.keyedMs += this.#timeShare.end(nowMs());
     }
   }
 
   async #runUntilCurrent(isRestored: boolean): Promise<void> {
-    const { collecting, run, limits } = this.#around;
+    const { collecting, run, limits } = this.#context;
     if (isRestored) await this.#inChunks(this.#restore());
     while (this.#needsRun || this.#waiters.length > 0) {
       this.stopWatching();
-      await this.#adopt(await run(this.id, () => this.#order()));
+      await this.#applyRun(await run(this.id, () => this.#beginRun()));
       // There must be no `await` between the end of this loop and the change of state, or keys that arrived then would
       // be lost.
       while (this.#catchUp(limits.rowsPerChunk)) await this.#pause();
       collecting.delete(this);
-      this.#missed.clear();
+      this.#changedDuringRun.clear();
     }
     this.#state = "current";
   }
 
-  #order(): RunOrder {
+  #beginRun(): RunRequest {
     if (this.#ended !== undefined) throw this.#ended;
-    const { limits, collecting, nowMs } = this.#around;
+    const { limits, collecting, nowMs } = this.#context;
     this.#needsRun = false;
-    this.#missed.clear();
+    this.#changedDuringRun.clear();
     collecting.add(this);
     const { groupRowsMax } = limits;
     const resultBytesMax = Math.max(0, this.#bytesMax());
@@ -230,17 +230,17 @@ export class LiveQuery {
     };
   }
 
-  async #adopt(run: Run): Promise<void> {
+  async #applyRun(run: Run): Promise<void> {
     if (this.#ended !== undefined) throw this.#ended;
     const { plan } = run.planned;
     const isFirst = this.columns === undefined;
     if (!isFirst && JSON.stringify(this.columns) !== JSON.stringify(plan.columns))
       throw schemaChanged("its columns differ");
     const bytes = run.rows.reduce((sum, [key, cells]) => sum + bytesOf(key, cells), 0);
-    const excess = this.#excess(run.rows.length, bytes); // Other queries may have grown meanwhile.
+    const excess = this.#limitError(run.rows.length, bytes); // Other queries may have grown meanwhile.
     if (excess !== undefined) throw excess;
-    this.#count(run.rows.length, bytes);
-    this.#around.makeRoom();
+    this.#updateTotals(run.rows.length, bytes);
+    this.#context.makeRoom();
     this.#runs++;
     this.planned = run.planned;
     this.#isPresentable = false;
@@ -248,10 +248,10 @@ export class LiveQuery {
     const isRanked = plan.isSorted && this.spec.form === "ranked";
     await this.#inChunks(this.known.replace(run.rows, { isFirst, isKeyless, isRanked }));
     this.columns = plan.columns;
-    if (isFirst) this.#around.journal.define(this, this.known.changeId);
+    if (isFirst) this.#context.journal.define(this, this.known.changeId);
     this.#isPresentable = true;
     for (const { onReady } of this.#waiters.splice(0)) onReady();
-    this.#around.onExact(this.id);
+    this.#context.onExact(this.id);
     if (!this.#needsRun) await this.#inChunks(this.#watch(run));
   }
 
@@ -260,34 +260,34 @@ export class LiveQuery {
    * run.
    */
   *#watch({ planned: { plan }, rows, matches, isKeyed }: Run): Generator<void> {
-    const { db, index, deadline, limits, nowMs } = this.#around;
+    const { db, index, deadline, limits, nowMs } = this.#context;
     if (!isKeyed) {
       if (nowMs() >= this.#wholeUntilMs) this.#wholeUntilMs = nowMs() + limits.wholeForMs;
-      this.#readings = plan.tables.map((table) => ({ query: this, table, key: [], equalities: undefined }));
-      for (const reading of this.#readings) index.add(reading);
+      this.#tableUses = plan.tables.map((table) => ({ query: this, table, key: [], equalities: undefined }));
+      for (const use of this.#tableUses) index.add(use);
       return;
     }
     const text = this.spec.form === "typed" ? typedCellsText : cellsText;
     const onStep = (): void => deadline.check();
     this.#increments = new Increments<LiveQuery>({ db, index, query: this, plan, cellsText: text, onStep });
-    this.#share = new TimeShare(limits.sliceMs);
+    this.#timeShare = new TimeShare(limits.sliceMs);
     for (const match of plan.keyed?.matchesSql === undefined ? rows.map(([key]) => key) : matches) {
       yield this.#increments?.add(match);
     }
-    this.#count(rows.length, this.known.bytes);
+    this.#updateTotals(rows.length, this.known.bytes);
   }
 
   /** Applies some of the keys that changed during the run. True if more are waiting. */
   #catchUp(keysMax: number): boolean {
-    if (this.#missed.takeOverflown().some((table) => this.reads(table))) this.#needsRun = true;
-    const changes = this.#missed.take(keysMax).filter(({ table }) => this.reads(table));
-    if (changes.length > 0) this.#around.inOneSnapshot(() => (this.#needsRun ? undefined : this.update(changes)));
-    this.#around.publish(this);
-    return !this.#needsRun && !this.#missed.isEmpty;
+    if (this.#changedDuringRun.takeOverflown().some((table) => this.reads(table))) this.#needsRun = true;
+    const changes = this.#changedDuringRun.take(keysMax).filter(({ table }) => this.reads(table));
+    if (changes.length > 0) this.#context.inOneSnapshot(() => (this.#needsRun ? undefined : this.update(changes)));
+    this.#context.publish(this);
+    return !this.#needsRun && !this.#changedDuringRun.isEmpty;
   }
 
   *#restore(): Generator<void> {
-    const { journal } = this.#around;
+    const { journal } = this.#context;
     let rows = journal.rowsAfter(this.number, 0);
     for (; rows.length > 0; rows = journal.rowsAfter(this.number, rows.at(-1)?.rowId ?? 0)) {
       for (const row of rows) yield this.known.restore(row);
@@ -300,19 +300,19 @@ export class LiveQuery {
 
   async #inChunks(steps: Iterator<void>): Promise<void> {
     for (let count = 1; steps.next().done !== true; count++) {
-      if (count % this.#around.limits.rowsPerChunk !== 0) continue;
-      this.#around.publish(this, this.#runs);
+      if (count % this.#context.limits.rowsPerChunk !== 0) continue;
+      this.#context.publish(this, this.#runs);
       await this.#pause();
     }
-    this.#around.publish(this, this.#runs);
+    this.#context.publish(this, this.#runs);
   }
 
   async #pause(): Promise<void> {
-    await this.#around.pause();
+    await this.#context.pause();
     if (this.#ended !== undefined) throw this.#ended;
   }
 
-  #excess(rows: number, bytes: number): AppError | undefined {
+  #limitError(rows: number, bytes: number): AppError | undefined {
     const [rowsMax, bytesMax] = [this.#rowsMax(rows), this.#bytesMax(bytes)];
     if (rows > rowsMax) return tooLarge(rowsMax, "rows");
     return bytes > bytesMax ? tooLarge(Math.max(0, bytesMax), "bytes") : undefined;
@@ -322,31 +322,31 @@ export class LiveQuery {
    * The most rows that this query may have, given the other queries. The caller's fair share is computed only if the
    * `wanted` rows are not free.
    */
-  #rowsMax(wanted = this.#around.limits.rowsMax): number {
-    const { limits, totals } = this.#around;
+  #rowsMax(wanted = this.#context.limits.rowsMax): number {
+    const { limits, totals } = this.#context;
     const free = limits.rowsTotalMax - totals.rows + this.#counted.rows;
-    return Math.min(limits.rowsMax, wanted <= free ? free : Math.max(free, this.#around.fairSize(this, "rows")));
+    return Math.min(limits.rowsMax, wanted <= free ? free : Math.max(free, this.#context.fairSize(this, "rows")));
   }
 
   /** Like `#rowsMax`, for bytes. It is negative if the other queries leave no room even for this query's text. */
-  #bytesMax(wanted = this.#around.limits.resultBytesMax): number {
-    const { limits, totals } = this.#around;
+  #bytesMax(wanted = this.#context.limits.resultBytesMax): number {
+    const { limits, totals } = this.#context;
     const free = limits.bytesTotalMax - totals.bytes + this.#counted.bytes;
-    const room = wanted + this.#specBytes <= free ? free : Math.max(free, this.#around.fairSize(this, "bytes"));
+    const room = wanted + this.#specBytes <= free ? free : Math.max(free, this.#context.fairSize(this, "bytes"));
     return Math.min(limits.resultBytesMax, room - this.#specBytes);
   }
 
   get #matchesMax(): number {
-    const { limits, totals } = this.#around;
+    const { limits, totals } = this.#context;
     return Math.max(0, Math.min(limits.matchesMax, limits.matchesTotalMax - totals.matches + this.#counted.matches));
   }
 
-  #count(rows: number, rowBytes: number): void {
+  #updateTotals(rows: number, rowBytes: number): void {
     const bytes = this.#ended === undefined ? rowBytes + this.#specBytes : 0;
-    this.#around.totals.bytes += bytes - this.#counted.bytes;
+    this.#context.totals.bytes += bytes - this.#counted.bytes;
     const matches = this.#increments?.size ?? 0;
-    this.#around.totals.rows += rows - this.#counted.rows;
-    this.#around.totals.matches += matches - this.#counted.matches;
+    this.#context.totals.rows += rows - this.#counted.rows;
+    this.#context.totals.matches += matches - this.#counted.matches;
     Object.assign(this.#counted, { rows, matches, bytes });
   }
 }

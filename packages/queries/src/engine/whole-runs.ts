@@ -15,7 +15,7 @@ import type { QuerySpec } from "./query-spec.js";
 import { addLiveFunctions } from "./sql-functions.js";
 import { cellsText, keyText, typedCellsText } from "./value-text.js";
 
-export interface RunOrder {
+export interface RunRequest {
   readonly spec: QuerySpec;
   /** The plan of the last run, which is reused until the schema changes. */
   readonly planned: Planned | undefined;
@@ -61,13 +61,13 @@ export class WholeRuns {
   }
 
   /** Throws `subscription-unsupported`, `sql-error` or `too-many`, and `subscription-unknown` if the schema no longer fits. */
-  run(order: RunOrder): Run {
+  run(request: RunRequest): Run {
     try {
       return this.#db.transaction(() => {
-        const planned = this.#plan(order);
-        const rows = this.#rows(planned.plan, order);
+        const planned = this.#plan(request);
+        const rows = this.#rows(planned.plan, request);
         const { keyed } = planned.plan;
-        const matches = keyed === undefined ? undefined : this.#matches(planned.plan, keyed, order);
+        const matches = keyed === undefined ? undefined : this.#matches(planned.plan, keyed, request);
         return { planned, rows, isKeyed: matches !== undefined, matches: matches ?? [] };
       })();
     } catch (thrown) {
@@ -75,7 +75,7 @@ export class WholeRuns {
     }
   }
 
-  #plan({ spec, planned }: RunOrder): Planned {
+  #plan({ spec, planned }: RunRequest): Planned {
     this.#db.prepare("SELECT 1 FROM sqlite_schema").get(); // Makes the connection read a new schema, which compiling does not.
     const schemaVersion = Number(this.#db.pragma("schema_version", { simple: true }));
     if (planned?.schemaVersion === schemaVersion) return planned;
@@ -86,7 +86,7 @@ export class WholeRuns {
     }
   }
 
-  #rows({ keyed, sql, bound, columns }: Plan, { spec, rowsMax, resultBytesMax }: RunOrder): KeyedCells[] {
+  #rows({ keyed, sql, bound, columns }: Plan, { spec, rowsMax, resultBytesMax }: RunRequest): KeyedCells[] {
     const textOf = spec.form === "typed" ? typedCellsText : cellsText;
     const rows: KeyedCells[] = [];
     const seen = new Map<string, number>();
@@ -113,7 +113,7 @@ export class WholeRuns {
   /**
    * Collects the matches. Returns undefined if there are too many, or if the query is too costly to be updated by key.
    */
-  #matches({ bound, isCheap }: Plan, keyed: KeyedPlan, { matchesMax, groupRowsMax }: RunOrder): string[] | undefined {
+  #matches({ bound, isCheap }: Plan, keyed: KeyedPlan, { matchesMax, groupRowsMax }: RunRequest): string[] | undefined {
     if (matchesMax === 0 || !isCheap) return undefined;
     if (keyed.matchesSql === undefined) return [];
     const matches: string[] = [];

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { AppError, assert, type ChangedRow, type SqlValue } from "@patina/base";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.js";
 import type { LiveQueriesHost, LiveStream } from "./host.js";
@@ -32,12 +32,12 @@ interface Line {
 }
 
 let dir: string;
-let store: SqliteStore;
+let database: ReplicatedDatabase;
 let host: LiveQueriesHost;
 
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), "patina-live-host-"));
-  store = new SqliteStore({
+  database = new ReplicatedDatabase({
     path: join(dir, "state.db"),
     cluster: { name: "iad", generation: 1 },
     node: "1".padStart(32, "0"),
@@ -49,7 +49,7 @@ beforeEach(() => {
 
 afterEach(async () => {
   await host.close();
-  store.close();
+  database.close();
   rmSync(dir, { recursive: true, force: true });
 });
 
@@ -61,7 +61,7 @@ function start(config: Partial<LiveQueriesConfig> = {}): void {
 }
 
 function write(sql: string, ...params: SqlValue[]): readonly ChangedRow[] {
-  const [outcome] = store.commit([{ kind: "statements", statements: [{ sql, params }] }], 1_790_000_000_000);
+  const [outcome] = database.commit([{ kind: "statements", statements: [{ sql, params }] }], 1_790_000_000_000);
   if (outcome?.ok !== true) throw outcome?.error ?? new Error("no outcome");
   return outcome.rows;
 }
@@ -243,7 +243,7 @@ describe("many clients", () => {
       clients.push(await joining);
     }
     commit("INSERT INTO machines (id) VALUES ('last')"); // New keys come last.
-    const expected = store.read("SELECT id, state FROM machines ORDER BY id");
+    const expected = database.read("SELECT id, state FROM machines ORDER BY id");
     for (const client of clients) {
       const rows = new Map<number, unknown[]>();
       let at: number | undefined;

@@ -7,7 +7,7 @@
  *   onChanged ──► ChangedKeys ──► thread: updates the queries ──► journal ──► lines ──► each client of the query
  *                                    └─► child processes, which run queries in full
  */
-import { AppError, type ChangedRow, Shares } from "@patina/base";
+import { AppError, type ChangedRow, FairShares } from "@patina/base";
 import { SCHEMAS_TABLE_NAME } from "@patina/database";
 import { assertShortSql } from "@patina/database/threads";
 import { monotonicMs } from "@patina/system";
@@ -20,7 +20,7 @@ import { MarkWaiters } from "./marks.js";
 import {
   errorOf,
   type LiveJoin,
-  type LiveNews,
+  type LiveEvent,
   type LiveQueryCost,
   type LiveReply,
   type LiveStreamOptions,
@@ -46,7 +46,7 @@ export interface HostOptions {
 }
 
 /** A client's slot under `clientsMax`, which it holds from its request on. `end` disconnects the client. */
-interface Place {
+interface ClientSlot {
   end: (error: AppError) => void;
 }
 
@@ -67,7 +67,7 @@ export class LiveQueriesHost {
   #lastClient = 0;
   /** The number of clients, including those that are still joining. */
   #clients = 0;
-  readonly #places = new Shares<Place>();
+  readonly #slots = new FairShares<ClientSlot>();
   #isDispatching = false;
   #isClosed = false;
 
@@ -137,13 +137,13 @@ export class LiveQueriesHost {
     const leave = (): void => this.#leave(request.client);
     signal?.addEventListener("abort", leave);
     return new Promise((resolve, reject) => {
-      const place: Place = { end: (error) => (leave(), reject(error)) };
-      this.#places.hold(place, share);
+      const slot: ClientSlot = { end: (error) => (leave(), reject(error)) };
+      this.#slots.hold(slot, share);
       this.#thread.ask(request, (reply) => {
         signal?.removeEventListener("abort", leave);
-        if (reply.kind === "joined" && this.#places.has(place)) return resolve(this.#admit(request, reply, place));
+        if (reply.kind === "joined" && this.#slots.has(slot)) return resolve(this.#admit(request, reply, slot));
         this.#clients--;
-        this.#places.delete(place);
+        this.#slots.delete(slot);
         if (reply.kind === "failed") reject(errorOf(reply.failure));
       });
     });
@@ -154,19 +154,19 @@ export class LiveQueriesHost {
    * already has its fair share.
    */
   #makeRoom(share: string): void {
-    const { size } = this.#places;
+    const { size } = this.#slots;
     if (size < this.#config.clientsMax) return;
-    const loser = this.#places.loserFor(share);
+    const loser = this.#slots.itemToEvictFor(share);
     if (loser === undefined)
       throw new AppError("too-many", `${size} clients already follow live queries`, { hint: "Use another agent." });
-    this.#places.delete(loser);
+    this.#slots.delete(loser);
     loser.end(displaced("clients"));
   }
 
   #admit(
     { client: number, options }: LiveJoin,
     joined: Extract<LiveReply, { kind: "joined" }>,
-    place: Place,
+    slot: ClientSlot,
   ): LiveStream {
     const { id, hash, lines: head, hasRows } = joined;
     const siblings = this.#clientsByQuery.get(id) ?? new Set();
@@ -177,17 +177,17 @@ export class LiveQueriesHost {
       fetchRows: hasRows ? async () => this.#fetchRows(client, number) : undefined,
       onGone: () => {
         this.#clients--;
-        this.#places.delete(place);
+        this.#slots.delete(slot);
         siblings.delete(client);
         this.#marks.forget(id, client);
         if (siblings.size === 0) this.#clientsByQuery.delete(id);
         this.#leave(number);
       },
     });
-    place.end = (error) => client.fail(error);
+    slot.end = (error) => client.fail(error);
     this.#clientsByQuery.set(id, siblings.add(client));
     if (client.isMarked) {
-      this.#marks.owe(id, client, monotonicMs());
+      this.#marks.add(id, client, monotonicMs());
       this.#dispatchSoon();
     }
     return { id, hash, lines: client };
@@ -226,7 +226,7 @@ export class LiveQueriesHost {
       overflown: this.#changed.takeOverflown(),
       changes: this.#changed.take(keysPerRequestMax),
     };
-    const overdue = this.#marks.owedSince(monotonicMs() - markWithinMs);
+    const overdue = this.#marks.waitingSince(monotonicMs() - markWithinMs);
     this.#thread.askWithin(threadSilentMs, { kind: "changes", ...batch, overdue }, (reply) => {
       // The batch's keys are lost, so the thread is replaced, and every query has to run in full again.
       if (reply.kind === "failed") this.#thread.fail(reply.failure.message);
@@ -243,14 +243,14 @@ export class LiveQueriesHost {
    * thread, and there may be no further commit whose reply would reveal that.
    */
   #askForMarks(): void {
-    if (!this.#marks.isOwed || this.#isDispatching || this.#isClosed) return;
+    if (!this.#marks.hasWaiters || this.#isDispatching || this.#isClosed) return;
     this.#markTimer ??= setTimeout(() => {
       this.#markTimer = undefined;
-      if (this.#marks.isOwed) this.#dispatchSoon();
+      if (this.#marks.hasWaiters) this.#dispatchSoon();
     }, this.#config.markEveryMs);
   }
 
-  #onNews(news: LiveNews): void {
+  #onNews(news: LiveEvent): void {
     if (news.kind === "warning") return this.#onWarning?.(news.text);
     if (news.kind === "exact") return this.#marks.send(news.id);
     if (news.kind === "ended") return this.#clientsByQuery.get(news.id)?.forEach((client) => client.fail(news.failure));
@@ -258,7 +258,7 @@ export class LiveQueriesHost {
     for (const { id, lines, count, run } of news.queries) {
       const bytes = Buffer.byteLength(lines);
       for (const client of this.#clientsByQuery.get(id) ?? []) {
-        if (client.isMarked) this.#marks.owe(id, client, nowMs);
+        if (client.isMarked) this.#marks.add(id, client, nowMs);
         client.push(lines, count, bytes, run);
       }
     }

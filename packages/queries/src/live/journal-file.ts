@@ -32,7 +32,7 @@ export class JournalFile {
         this.#db = new Database(this.#path);
       }
       this.#db.exec(`PRAGMA journal_mode = WAL; PRAGMA cache_size = -${CACHE_KIB}`);
-      this.#mark(boot);
+      this.#recordIdentity(boot);
       return this.#db;
     } catch (thrown) {
       return this.replace(thrown);
@@ -58,7 +58,7 @@ export class JournalFile {
     fsyncSync(file);
     closeSync(file);
     this.#db = new Database(this.#path);
-    this.#mark(SYNCED);
+    this.#recordIdentity(SYNCED);
     this.#db.close();
   }
 
@@ -73,7 +73,7 @@ export class JournalFile {
   }
 
   /** Records the file's identity and the boot id, and syncs them to the main file before anything else is written. */
-  #mark(boot: string): void {
+  #recordIdentity(boot: string): void {
     this.#db.exec("PRAGMA synchronous = FULL; CREATE TABLE IF NOT EXISTS mark (id INTEGER PRIMARY KEY, file, boot)");
     this.#db.prepare("REPLACE INTO mark VALUES (1, ?, ?)").run(this.#identity(), boot);
     this.#db.exec("PRAGMA wal_checkpoint(TRUNCATE); PRAGMA synchronous = OFF");

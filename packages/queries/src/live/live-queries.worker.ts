@@ -11,7 +11,7 @@ import { Database } from "@patina/sqlite";
 import { newCounter, systemNow } from "@patina/system";
 import { Journal } from "../engine/journal.js";
 import { LiveQueries, unknownQuery } from "../engine/live-queries.js";
-import { Followers } from "./followers.js";
+import { Subscribers } from "./subscribers.js";
 import { JournalFile } from "./journal-file.js";
 import { failureOf, type FromThread, type LiveReply, type LiveRequest, type LiveThreadData } from "./protocol.js";
 import { newLiveQueryId } from "./query-id.js";
@@ -31,7 +31,7 @@ const live = new LiveQueries({
   newFirstChangeId: () => firstChangeId ?? newCounter(),
   nowMs: () => systemNow().monotonicMs,
   pause: async () => new Promise((resolve) => setImmediate(resolve)),
-  run: async (id, begin) => runs.run(id, followers.shareOf(id), begin),
+  run: async (id, begin) => runs.run(id, subscribers.shareOf(id), begin),
   onChanges: (all) => {
     send({
       kind: "changed",
@@ -42,26 +42,26 @@ const live = new LiveQueries({
   onRested: (id) => runs.forget(id, unknownQuery(id)),
   onEnded: (id, error) => {
     runs.forget(id, error);
-    followers.onEnded(id);
+    subscribers.onEnded(id);
     send({ kind: "ended", id, failure: failureOf(error) });
   },
 });
-const followers: Followers = new Followers(live, config);
+const subscribers: Subscribers = new Subscribers(live, config);
 setInterval(() => live.poll(), config.pollMs);
 process.on("exit", () => void runs.close()); // A thread that fails must leave no busy process behind.
 
 async function perform(request: LiveRequest, reply: (reply: LiveReply) => void): Promise<void> {
   switch (request.kind) {
     case "join":
-      return followers.join(request, reply);
+      return subscribers.join(request, reply);
     case "rows":
-      return reply(followers.nextRows(request.client));
+      return reply(subscribers.nextRows(request.client));
     case "list": {
       const queries = live.list().map(({ keyedMs, ...it }) => ({ ...it, msPerSecond: runs.costOf(it.id, keyedMs) }));
       return reply({ kind: "listed", queries });
     }
     case "leave":
-      followers.leave(request.client);
+      subscribers.leave(request.client);
       break;
     case "changes":
       if (request.hasNewSchema) live.onNewSchema();

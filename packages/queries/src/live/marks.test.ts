@@ -6,7 +6,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { must, Rng } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.js";
 import type { LiveQueriesHost, LiveStream } from "./host.js";
@@ -33,18 +33,18 @@ function start(config: Partial<LiveQueriesConfig>) {
   const dir = mkdtempSync(join(tmpdir(), "patina-live-marks-"));
   const path = join(dir, "state.db");
   const identity = { cluster: { name: "iad", generation: 1 }, node: "1".repeat(32), newDbId: () => "a".repeat(16) };
-  const store = new SqliteStore({ path, ...identity, schemaSql: SCHEMA });
+  const database = new ReplicatedDatabase({ path, ...identity, schemaSql: SCHEMA });
   const host = new Host(path, { config: { ...defaultLiveQueriesConfig, ...config } });
   const db = new Database(path, { readonly: true });
   onTestFinished(async () => {
     await host.close();
     db.close();
-    store.close();
+    database.close();
     rmSync(dir, { recursive: true, force: true });
   });
   const commit = (...texts: string[]): void => {
     const statements = texts.map((sql) => ({ sql, params: [] }));
-    const outcome = must(store.commit([{ kind: "statements", statements }], 1_790_000_000_000)[0], "an outcome");
+    const outcome = must(database.commit([{ kind: "statements", statements }], 1_790_000_000_000)[0], "an outcome");
     if (!outcome.ok) throw outcome.error;
     host.onChanged(outcome.rows);
   };

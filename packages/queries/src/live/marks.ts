@@ -10,39 +10,39 @@ const MARK = '{"mark":true}\n';
 
 export class MarkWaiters {
   /** The waiting clients of each query id, and since when the first of them has been waiting. */
-  readonly #owed = new Map<string, { readonly sinceMs: number; readonly clients: Set<LiveClient> }>();
+  readonly #waiting = new Map<string, { readonly sinceMs: number; readonly clients: Set<LiveClient> }>();
 
-  get isOwed(): boolean {
-    return this.#owed.size > 0;
+  get hasWaiters(): boolean {
+    return this.#waiting.size > 0;
   }
 
   /** Notes that a client has been sent lines which no mark has followed yet. */
-  owe(id: string, client: LiveClient, nowMs: number): void {
-    const owed = this.#owed.get(id) ?? { sinceMs: nowMs, clients: new Set() };
-    owed.clients.add(client);
-    this.#owed.set(id, owed);
+  add(id: string, client: LiveClient, nowMs: number): void {
+    const waiting = this.#waiting.get(id) ?? { sinceMs: nowMs, clients: new Set() };
+    waiting.clients.add(client);
+    this.#waiting.set(id, waiting);
   }
 
   forget(id: string, client: LiveClient): void {
-    const clients = this.#owed.get(id)?.clients;
+    const clients = this.#waiting.get(id)?.clients;
     clients?.delete(client);
-    if (clients?.size === 0) this.#owed.delete(id);
+    if (clients?.size === 0) this.#waiting.delete(id);
   }
 
   send(id: string): void {
-    const clients = this.#owed.get(id)?.clients ?? [];
-    this.#owed.delete(id);
+    const clients = this.#waiting.get(id)?.clients ?? [];
+    this.#waiting.delete(id);
     for (const client of clients) client.push(MARK, 0, 0);
   }
 
   /** Sends marks for all queries except those that are still running. */
   sendExcept(running: readonly string[]): void {
     const excepted = new Set(running);
-    for (const id of this.#owed.keys()) if (!excepted.has(id)) this.send(id);
+    for (const id of this.#waiting.keys()) if (!excepted.has(id)) this.send(id);
   }
 
   /** The queries with a client that has waited since this time or longer. */
-  owedSince(sinceMs: number): string[] {
-    return [...this.#owed].flatMap(([id, owed]) => (owed.sinceMs <= sinceMs ? [id] : []));
+  waitingSince(sinceMs: number): string[] {
+    return [...this.#waiting].flatMap(([id, waiting]) => (waiting.sinceMs <= sinceMs ? [id] : []));
   }
 }

@@ -89,7 +89,7 @@ export type LiveReply =
   | { readonly kind: "done" }
   | { readonly kind: "failed"; readonly failure: LiveFailure };
 
-export type LiveNews =
+export type LiveEvent =
   | {
       readonly kind: "changed";
       readonly queries: readonly { id: string; lines: string; count: number; run: number | undefined }[];
@@ -99,7 +99,7 @@ export type LiveNews =
   | { readonly kind: "ended"; readonly id: string; readonly failure: LiveFailure }
   | { readonly kind: "warning"; readonly text: string };
 
-export type FromThread = LiveNews | { readonly kind: "reply"; readonly to: number; readonly reply: LiveReply };
+export type FromThread = LiveEvent | { readonly kind: "reply"; readonly to: number; readonly reply: LiveReply };
 
 export interface LiveFailure {
   readonly code: ErrorCode;

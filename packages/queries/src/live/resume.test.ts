@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { needsLinux } from "@patina/base/testing";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { Database } from "@patina/sqlite";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { defaultLiveQueriesConfig } from "./config.js";
@@ -20,7 +20,7 @@ const { LiveQueriesHost: Host } = (await import(compiled)) as { LiveQueriesHost:
 const SQL = "SELECT id FROM notes";
 
 let dir: string;
-let store: SqliteStore;
+let database: ReplicatedDatabase;
 let host: LiveQueriesHost;
 
 beforeEach(() => {
@@ -28,13 +28,19 @@ beforeEach(() => {
   const cluster = { name: "iad", generation: 1 };
   const schemaSql = "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY);";
   const node = "1".padStart(32, "0");
-  store = new SqliteStore({ path: join(dir, "state.db"), cluster, node, newDbId: () => "a".repeat(16), schemaSql });
+  database = new ReplicatedDatabase({
+    path: join(dir, "state.db"),
+    cluster,
+    node,
+    newDbId: () => "a".repeat(16),
+    schemaSql,
+  });
   host = new Host(join(dir, "state.db"));
 });
 
 afterEach(async () => {
   await host.close();
-  store.close();
+  database.close();
   rmSync(dir, { recursive: true, force: true });
 });
 
@@ -47,7 +53,7 @@ async function follow(
   let text = (await lines.next()).value ?? "";
   for (let i = 0; i < count; i++) {
     const rows = [{ table: "notes", values: { id: `${prefix}${i}` } }];
-    for (const outcome of store.commit([{ kind: "rows", rows }], 1_790_000_000_000)) {
+    for (const outcome of database.commit([{ kind: "rows", rows }], 1_790_000_000_000)) {
       if (outcome.ok) host.onChanged(outcome.rows);
     }
     text = (await lines.next()).value ?? "";
@@ -70,7 +76,7 @@ async function restart(meanwhile: (journal: string) => unknown): Promise<void> {
 test("after a restart it receives what it missed, also what changed while no query was live", async () => {
   const { id, last } = await follow("n", 3);
   const rows = [{ table: "notes", values: { id: "n0" }, deleted: true }];
-  await restart(() => store.commit([{ kind: "rows", rows }], 1_790_000_000_000));
+  await restart(() => database.commit([{ kind: "rows", rows }], 1_790_000_000_000));
   const { lines } = await host.attach(id, { from: last - 1, skipRows: false });
   const missed = `{"change":["insert",3,["n2"],${last}]}\n{"change":["delete",1,["n0"],${last + 1}]}\n`;
   expect((await lines.next()).value).toBe(missed);
@@ -118,7 +124,7 @@ test("an idle stream gets spaces, after which the next line is still JSON", asyn
   await lines.next();
   let text = (await lines.next()).value ?? "";
   expect(text).toBe(" ");
-  const [outcome] = store.commit(
+  const [outcome] = database.commit(
     [{ kind: "rows", rows: [{ table: "notes", values: { id: "a" } }] }],
     1_790_000_000_000,
   );

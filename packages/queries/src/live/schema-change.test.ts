@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { must, type RowWrite, type Write } from "@patina/base";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { LiveQueriesHost } from "./host.js";
 
@@ -16,7 +16,7 @@ const KEPT = "CREATE TABLE kept (id TEXT NOT NULL PRIMARY KEY);";
 const NOTES = "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY);";
 
 let dir: string;
-let store: SqliteStore;
+let database: ReplicatedDatabase;
 let host: LiveQueriesHost;
 
 beforeEach(() => {
@@ -24,23 +24,23 @@ beforeEach(() => {
   const path = join(dir, "state.db");
   const node = "1".padStart(32, "0");
   const cluster = { name: "iad", generation: 1 };
-  store = new SqliteStore({ path, cluster, node, newDbId: () => "a".repeat(16), schemaSql: KEPT + NOTES });
+  database = new ReplicatedDatabase({ path, cluster, node, newDbId: () => "a".repeat(16), schemaSql: KEPT + NOTES });
   host = new Host(path, { firstChangeId: 0 });
 });
 
 afterEach(async () => {
   await host.close();
-  store.close();
+  database.close();
   rmSync(dir, { recursive: true, force: true });
 });
 
 function commit(...rows: RowWrite[]): void {
-  const outcomes = store.commit([{ kind: "rows", rows } satisfies Write], 1_790_000_000_000);
+  const outcomes = database.commit([{ kind: "rows", rows } satisfies Write], 1_790_000_000_000);
   for (const outcome of outcomes) if (outcome.ok) host.onChanged(outcome.rows);
 }
 
 const apply = (sql: string, ignored: string[] = []): void => {
-  commit(must(store.schemas.plan(sql, ignored).write, "a new schema"));
+  commit(must(database.schemas.plan(sql, ignored).write, "a new schema"));
 };
 
 /** The first lines of a stream, up to the end of its rows. */
@@ -66,7 +66,7 @@ test("a table that is dropped and recreated at once shows none of its old rows",
   commit({ table: "notes", values: { id: "a" } });
   const notes = await begun("SELECT id FROM notes");
   apply(KEPT, ["notes"]);
-  commit(store.schemas.drop(["notes"]));
+  commit(database.schemas.drop(["notes"]));
   apply(KEPT + NOTES); // Both changes happen in one turn, before the thread gets a request.
   expect((await notes.next()).value).toBe('{"change":["delete",1,["a"],1]}\n');
 });

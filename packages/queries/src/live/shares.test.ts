@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { expect, onTestFinished, test } from "vitest";
 import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.js";
 import type { LiveQueriesHost, LiveStream } from "./host.js";
@@ -16,18 +16,18 @@ const { LiveQueriesHost: Host } = (await import(compiled)) as { LiveQueriesHost:
 function hostWith(limits: Partial<LiveQueriesConfig>): LiveQueriesHost {
   const dir = mkdtempSync(join(tmpdir(), "patina-live-shares-"));
   const path = join(dir, "state.db");
-  const store = new SqliteStore({
+  const database = new ReplicatedDatabase({
     path,
     cluster: { name: "iad", generation: 1 },
     node: "1".padStart(32, "0"),
     newDbId: () => "a".repeat(16),
     schemaSql: "CREATE TABLE t (id INTEGER NOT NULL PRIMARY KEY, body TEXT);",
   });
-  store.commit([{ kind: "rows", rows: [{ table: "t", values: { id: 0n, body: "x".repeat(100_000) } }] }], 1);
+  database.commit([{ kind: "rows", rows: [{ table: "t", values: { id: 0n, body: "x".repeat(100_000) } }] }], 1);
   const host = new Host(path, { config: { ...defaultLiveQueriesConfig, ...limits } });
   onTestFinished(async () => {
     await host.close();
-    store.close();
+    database.close();
     rmSync(dir, { recursive: true, force: true });
   });
   return host;

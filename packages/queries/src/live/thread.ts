@@ -8,14 +8,14 @@ import { AppError, messageOf } from "@patina/base";
 import {
   failureOf,
   type FromThread,
-  type LiveNews,
+  type LiveEvent,
   type LiveReply,
   type LiveRequest,
   type LiveThreadData,
 } from "./protocol.js";
 
 export interface LiveThreadListener {
-  readonly onNews: (news: LiveNews) => void;
+  readonly onNews: (news: LiveEvent) => void;
   /** Called when the thread is gone, before its open requests fail. */
   readonly onLost: (error: AppError) => void;
 }
@@ -26,7 +26,7 @@ const STOP_WITHIN_MS = 5000;
 export class LiveThread {
   readonly #data: LiveThreadData;
   readonly #listener: LiveThreadListener;
-  readonly #open = new Map<number, (reply: LiveReply) => void>();
+  readonly #pending = new Map<number, (reply: LiveReply) => void>();
   #requests = 0;
   #closing: AppError | undefined;
   #worker: Worker | undefined;
@@ -46,7 +46,7 @@ export class LiveThread {
    */
   ask(request: LiveRequest, onReply: (reply: LiveReply) => void): void {
     this.#worker ??= this.#spawn();
-    this.#open.set(++this.#requests, onReply);
+    this.#pending.set(++this.#requests, onReply);
     this.#worker.postMessage([this.#requests, request]);
   }
 
@@ -54,7 +54,7 @@ export class LiveThread {
   askWithin(withinMs: number, request: LiveRequest, onReply: (reply: LiveReply) => void): void {
     const number = this.#requests + 1;
     // Node runs timers before it reads messages, so after a stall the reply may already have arrived.
-    const check = (): void => (this.#open.has(number) ? this.fail(`it was silent for ${withinMs} ms`) : undefined);
+    const check = (): void => (this.#pending.has(number) ? this.fail(`it was silent for ${withinMs} ms`) : undefined);
     const timer = setTimeout(() => setImmediate(check), withinMs);
     this.ask(request, (reply) => {
       clearTimeout(timer);
@@ -64,16 +64,16 @@ export class LiveThread {
 
   fail(why: string): void {
     if (!this.isRunning) return;
-    if (this.#closing !== undefined) return void this.#lose(this.#closing);
+    if (this.#closing !== undefined) return void this.#terminate(this.#closing);
     const text = `the live queries' thread failed: ${why}`;
     this.#listener.onNews({ kind: "warning", text });
-    void this.#lose(new AppError("internal", text, { hint: "Subscribe again." }));
+    void this.#terminate(new AppError("internal", text, { hint: "Subscribe again." }));
   }
 
   async close(error: AppError): Promise<void> {
     this.#closing = error;
     if (this.isRunning) await new Promise((resolve) => this.askWithin(STOP_WITHIN_MS, { kind: "stop" }, resolve));
-    await this.#lose(error);
+    await this.#terminate(error);
   }
 
   #spawn(): Worker {
@@ -87,18 +87,18 @@ export class LiveThread {
 
   #onMessage(message: FromThread): void {
     if (message.kind !== "reply") return this.#listener.onNews(message);
-    const onReply = this.#open.get(message.to);
-    this.#open.delete(message.to);
+    const onReply = this.#pending.get(message.to);
+    this.#pending.delete(message.to);
     onReply?.(message.reply);
   }
 
-  async #lose(error: AppError): Promise<void> {
+  async #terminate(error: AppError): Promise<void> {
     const ending = this.#worker?.terminate();
-    const open = [...this.#open.values()];
+    const pending = [...this.#pending.values()];
     this.#worker = undefined;
-    this.#open.clear();
+    this.#pending.clear();
     this.#listener.onLost(error);
-    for (const onReply of open) onReply({ kind: "failed", failure: failureOf(error) });
+    for (const onReply of pending) onReply({ kind: "failed", failure: failureOf(error) });
     await ending;
   }
 }

@@ -6,7 +6,7 @@
 import { readFileSync } from "node:fs";
 
 /** Between two polls, a process can allocate at most some tens of MiB. */
-const LOOK_EVERY_MS = 10;
+const POLL_EVERY_MS = 10;
 
 /** Calls `onExceeded` once, when the process uses more than `bytesMax`. The returned function ends the watch. */
 export function watchMemory(pid: number | undefined, bytesMax: number, onExceeded: () => void): () => void {
@@ -14,7 +14,7 @@ export function watchMemory(pid: number | undefined, bytesMax: number, onExceede
     if (memoryBytes(pid) <= bytesMax) return;
     clearInterval(timer);
     onExceeded();
-  }, LOOK_EVERY_MS);
+  }, POLL_EVERY_MS);
   return () => clearInterval(timer);
 }
 

@@ -5,7 +5,7 @@
  * timeout is shorter than a process's start would never get a result.
  */
 import { AppError, asAppError, assert, type SqlValue, type Statement } from "@patina/base";
-import type { PlannedSchema, Rehearsed, SchemaChange } from "@patina/database";
+import type { PlannedSchema, TrialResult, SchemaChange } from "@patina/database";
 import { monotonicMs } from "@patina/system";
 import { memoryBytes, watchMemory } from "./memory.js";
 import { Reader } from "./reader.js";
@@ -47,7 +47,7 @@ export const defaultReaderPoolConfig: ReaderPoolConfig = {
 };
 
 /** The caller on whose behalf work runs. */
-export interface Asker {
+export interface Requester {
   /** Identifies the caller, so that callers can take turns. */
   readonly share: string;
   /** Cancels the work. */
@@ -56,13 +56,17 @@ export interface Asker {
   readonly mayReadSecrets: boolean;
 }
 
-const THE_AGENT: Asker = { share: "", mayReadSecrets: false };
+const THE_AGENT: Requester = { share: "", mayReadSecrets: false };
 
 /**
  * Makes a trial run of a transaction: the process runs the statements, records the changed rows, and rolls back. Once
  * the promise settles, the process holds no lock. Aborting `signal` kills the process.
  */
-export type Rehearse = (statements: readonly Statement[], withinMs: number, signal: AbortSignal) => Promise<Rehearsed>;
+export type Rehearse = (
+  statements: readonly Statement[],
+  withinMs: number,
+  signal: AbortSignal,
+) => Promise<TrialResult>;
 
 /** The use of one process, whose deadline and memory limit are enforced until `finish` returns it to the pool. */
 interface Turn {
@@ -126,11 +130,11 @@ export class ReaderPool {
     sql: string,
     params: readonly SqlValue[] | Readonly<Record<string, SqlValue>>,
     deadlineMs = this.#config.deadlineMs,
-    asker = THE_AGENT,
+    requester = THE_AGENT,
   ): Promise<QueryResult> {
-    const { reader, finish } = await this.#begin(QUERY, deadlineMs, asker);
+    const { reader, finish } = await this.#begin(QUERY, deadlineMs, requester);
     try {
-      const reply = await reader.ask({ kind: "start", sql, params, mayReadSecrets: asker.mayReadSecrets });
+      const reply = await reader.ask({ kind: "start", sql, params, mayReadSecrets: requester.mayReadSecrets });
       assert(reply.kind === "started", "a reader answers a query with its columns");
       const { columns, types } = reply;
       return { columns, ...(types && { types }), batches: batchesOf(reader, finish) };
@@ -159,8 +163,8 @@ export class ReaderPool {
    * Reserves a process for a trial run. `write` is called only once the process is ready, so that other writes are not
    * blocked while it starts. Throws like `query` if it exceeds a limit.
    */
-  async rehearsing<T>(write: (rehearse: Rehearse) => Promise<T>, asker = THE_AGENT): Promise<T> {
-    const { reader, kill, finish } = await this.#begin(WRITE, this.#config.deadlineMs, asker);
+  async rehearsing<T>(write: (rehearse: Rehearse) => Promise<T>, requester = THE_AGENT): Promise<T> {
+    const { reader, kill, finish } = await this.#begin(WRITE, this.#config.deadlineMs, requester);
     const rehearse: Rehearse = async (statements, withinMs, signal) => {
       const late = setTimeout(() => kill(tooLate(WRITE, `ran longer than ${withinMs} ms`)), withinMs);
       signal.addEventListener("abort", () => kill(signal.reason as AppError));
@@ -190,7 +194,7 @@ export class ReaderPool {
    * Waits for the caller's turn, and for a process that is ready. The deadline and the caller's signal already apply to
    * this wait.
    */
-  async #begin(work: Work, deadlineMs: number, { share, signal }: Asker): Promise<Turn> {
+  async #begin(work: Work, deadlineMs: number, { share, signal }: Requester): Promise<Turn> {
     const cancelled = (): AppError =>
       new AppError("sql-deadline", `${work.name} was cancelled`, { hint: "Send it again." });
     if (signal?.aborted === true) throw cancelled();
@@ -237,7 +241,7 @@ export class ReaderPool {
   #take(work: Work): Reader {
     const idle = [...this.#idle.keys()].filter(({ hasEnded }) => !hasEnded);
     const reader = idle.findLast(({ hasStarted }) => hasStarted) ?? idle[0] ?? this.#spawn(work);
-    this.#wake(reader);
+    this.#removeFromIdle(reader);
     return reader;
   }
 
@@ -247,18 +251,18 @@ export class ReaderPool {
    */
   #takeBack(reader: Reader, error: AppError | undefined): void {
     if (!this.#all.has(reader)) return;
-    const isSpent = error !== undefined || memoryBytes(reader.pid) > this.#config.memoryBytesMax / 2;
-    if (isSpent) void reader.end(error ?? stopping());
+    const mustKill = error !== undefined || memoryBytes(reader.pid) > this.#config.memoryBytesMax / 2;
+    if (mustKill) void reader.end(error ?? stopping());
     else this.#idle.set(reader, setTimeout(() => this.#endIdle(reader), this.#config.idleMs).unref());
   }
 
-  #wake(reader: Reader): void {
+  #removeFromIdle(reader: Reader): void {
     clearTimeout(this.#idle.get(reader));
     this.#idle.delete(reader);
   }
 
   #endIdle(reader: Reader): void {
-    this.#wake(reader);
+    this.#removeFromIdle(reader);
     void reader.end(stopping());
   }
 
@@ -267,7 +271,7 @@ export class ReaderPool {
     const settings = { path: this.#path, rowsMax, rowBytesMax, batchRows, isForWrites: work === WRITE };
     const reader: Reader = new Reader(this.#program, settings, startMs, () => {
       this.#all.delete(reader);
-      this.#wake(reader);
+      this.#removeFromIdle(reader);
     });
     this.#all.add(reader);
     return reader;

@@ -4,7 +4,7 @@
  * or a `cancel`. Every request except `cancel` gets exactly one reply.
  */
 import type { AppError, ErrorCode, SqlValue, Statement } from "@patina/base";
-import type { PlannedSchema, Rehearsed, SchemaChange } from "@patina/database";
+import type { PlannedSchema, TrialResult, SchemaChange } from "@patina/database";
 
 export interface ReaderSettings {
   readonly path: string;
@@ -40,7 +40,7 @@ export type ReaderReply =
   | { readonly kind: "ready" }
   | { readonly kind: "started"; readonly columns: readonly string[]; readonly types?: readonly string[] }
   | { readonly kind: "planned"; readonly planned: PlannedSchema }
-  | { readonly kind: "rehearsed"; readonly rehearsed: Rehearsed }
+  | { readonly kind: "rehearsed"; readonly rehearsed: TrialResult }
   /** NDJSON lines `{"row":[n,[…]]}`. */
   | { readonly kind: "rows"; readonly lines: string; readonly isLast: boolean }
   | {

@@ -4,7 +4,7 @@
  * batches of formatted lines, and only on request, so that they do not pile up in memory for a slow client.
  */
 import { AppError, must, type SqlValue, type Statement } from "@patina/base";
-import type { Rehearsals } from "@patina/database";
+import type { TrialRunner } from "@patina/database";
 import { refuseSecrets, sqlError } from "@patina/database/threads";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { becomeExpendable } from "@patina/system";
@@ -69,7 +69,7 @@ class Connection {
   /** Makes the connection reload the schema. */
   readonly #refresh: PreparedStatement;
   #running: Running | undefined;
-  #rehearsals: Rehearsals | undefined;
+  #rehearsals: TrialRunner | undefined;
 
   constructor(settings: ReaderSettings, dialect: Dialect) {
     this.#settings = settings;
@@ -82,7 +82,7 @@ class Connection {
   async perform(request: Exclude<ReaderRequest, { kind: "open" | "cancel" }>): Promise<ReaderReply> {
     if (request.kind === "next") return this.#next(must(this.#running, "a running query"));
     if (request.kind === "rehearse") {
-      this.#rehearsals ??= new (await import("@patina/database")).Rehearsals(this.#settings.path);
+      this.#rehearsals ??= new (await import("@patina/database")).TrialRunner(this.#settings.path);
       return { kind: "rehearsed", rehearsed: this.#rehearsals.run(request.statements) };
     }
     // Compile and read in one snapshot. If the query were compiled with an older schema, its column names would not

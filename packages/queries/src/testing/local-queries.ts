@@ -2,7 +2,7 @@
 import { setImmediate } from "node:timers/promises";
 import type { AppError, ChangedRow, Statement, WriteOutcome } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { Journal } from "../engine/journal.js";
 import { defaultLiveQueriesLimits, type LiveQueriesLimits } from "../engine/limits.js";
 import type { LiveParams } from "../engine/live-parameters.js";
@@ -112,9 +112,9 @@ export class LocalQueries {
   }
 }
 
-export function openStore(path: string, schemaSql: string, node = 1): SqliteStore {
+export function openStore(path: string, schemaSql: string, node = 1): ReplicatedDatabase {
   const cluster = { name: "iad", generation: 1 };
-  return new SqliteStore({
+  return new ReplicatedDatabase({
     path,
     cluster,
     node: `${node}`.padStart(32, "0"),
@@ -123,8 +123,8 @@ export function openStore(path: string, schemaSql: string, node = 1): SqliteStor
   });
 }
 
-export function commit(store: SqliteStore, ...statements: Statement[]): Extract<WriteOutcome, { ok: true }> {
-  const [outcome] = store.commit([{ kind: "statements", statements }], 1_790_000_000_000);
+export function commit(database: ReplicatedDatabase, ...statements: Statement[]): Extract<WriteOutcome, { ok: true }> {
+  const [outcome] = database.commit([{ kind: "statements", statements }], 1_790_000_000_000);
   if (outcome?.ok !== true) throw outcome?.error ?? new Error("no outcome");
   return outcome;
 }

@@ -14,12 +14,12 @@ import { hostAuthorities } from "@patina/system";
 const NEXT_ADDRESS_AFTER_MS = 100;
 
 /** Returns the IP addresses to try for a host, best first. An empty list means that the name is resolved as usual. */
-export type Ways = (host: string) => readonly string[];
+export type AddressLookup = (host: string) => readonly string[];
 
 /** One run of a check. */
 export interface Attempt {
   readonly check: Check;
-  readonly ways: Ways;
+  readonly addressesOf: AddressLookup;
   /** Aborting this signal closes the attempt's connections. */
   readonly signal: AbortSignal;
 }
@@ -46,8 +46,8 @@ export function trustOf({ isTlsVerified }: Check): Pick<ConnectionOptions, "reje
  * Returns the first TCP connection that opens. If none does, it throws an `AggregateError` whose first error is for the
  * best address.
  */
-export async function dial({ check, ways, signal }: Attempt, host: string, port: number): Promise<Socket> {
-  const known = ways(host);
+export async function dial({ check, addressesOf, signal }: Attempt, host: string, port: number): Promise<Socket> {
+  const known = addressesOf(host);
   const addresses = known.length > 0 ? known : [host];
   const pauseMs = Math.min(NEXT_ADDRESS_AFTER_MS, check.timeoutMs / (2 * addresses.length));
   const sockets: Socket[] = [];

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { readSeparateCheck, readService } from "@patina/consul-protocol";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Registrations } from "../consul/registrations.js";
-import { Health } from "./health.js";
+import { HealthChecks } from "./health.js";
 import { TtlReports } from "./ttl-reports.js";
 
 const MINUTE_MS = 60_000;
@@ -22,9 +22,9 @@ afterEach(() => {
   rmSync(dir, { recursive: true });
 });
 
-function start(rowState = "started", web = service): Health {
+function start(rowState = "started", web = service): HealthChecks {
   const earlier = new Map([["consul" as const, new Map([["web", rowState]])]]);
-  const health = new Health({
+  const health = new HealthChecks({
     worker: { host: "127.0.0.1", resolved: [], inner: [] },
     earlier,
     reports: new TtlReports({ dir, worker: "w" }, () => undefined),
@@ -33,7 +33,7 @@ function start(rowState = "started", web = service): Health {
   return health;
 }
 
-const resultOf = (health: Health): unknown => health.checks()[0]?.running.result;
+const resultOf = (health: HealthChecks): unknown => health.checks()[0]?.running.result;
 
 /** Changes the saved reports, as time or a reboot would. */
 function edit(pattern: RegExp, by: string): void {

@@ -9,9 +9,9 @@
 import { EventEmitter, once } from "node:events";
 import { isDeepStrictEqual } from "node:util";
 import type { Check } from "@patina/consul-protocol";
-import { type Found, type Listing, nameOf, type SourceName, WHOLE_WORKER } from "../listing.js";
-import type { WorkerPlace } from "../worker-address.js";
-import { type Beginning, RunningCheck, type Subject } from "./running-check.js";
+import { type DiscoveredService, type Listing, nameOf, type SourceName, WHOLE_WORKER } from "../listing.js";
+import type { WorkerLocation } from "../worker-address.js";
+import { type InitialState, RunningCheck, type CheckTarget } from "./running-check.js";
 import type { Result } from "./tally.js";
 import type { TtlReports } from "./ttl-reports.js";
 
@@ -23,7 +23,7 @@ const FIRST_RESULTS_WITHIN_MS = 4000;
  */
 const FIRST_RETRIES_MAX = 2;
 
-interface Wanted extends Subject {
+interface WantedCheck extends CheckTarget {
   readonly serviceId: string;
   /**
    * Whether the check is defined outside any service. It can then apply to a service of another source, or to the whole
@@ -32,17 +32,17 @@ interface Wanted extends Subject {
   readonly isSeparate: boolean;
 }
 
-export interface Watched {
+export interface WatchedCheck {
   readonly source: SourceName;
   readonly serviceId: string;
   readonly isSeparate: boolean;
   /** Whether the check already existed when the registrar started. */
-  readonly isOld: boolean;
+  readonly existedAtStart: boolean;
   readonly running: RunningCheck;
 }
 
 export interface HealthOptions {
-  readonly worker: WorkerPlace;
+  readonly worker: WorkerLocation;
   /** For each source, the `state` that each service's row had when the registrar started. */
   readonly earlier: ReadonlyMap<SourceName, ReadonlyMap<string, string>>;
   /** The saved states of TTL checks, which services update themselves instead of being probed. */
@@ -54,11 +54,11 @@ export interface HealthOptions {
   readonly keptMaintenance?: ReadonlyMap<string, string> | undefined;
 }
 
-export class Health {
+export class HealthChecks {
   readonly #options: HealthOptions;
   readonly #events = new EventEmitter();
   readonly #listings = new Map<SourceName, Listing>();
-  readonly #watched = new Map<string, Watched>();
+  readonly #watched = new Map<string, WatchedCheck>();
   #isStopped = false;
 
   constructor(options: HealthOptions) {
@@ -77,11 +77,11 @@ export class Health {
     this.#events.on("given-up", listener);
   }
 
-  services(source: SourceName): readonly Found[] {
+  services(source: SourceName): readonly DiscoveredService[] {
     return this.#listings.get(source)?.services ?? [];
   }
 
-  checks(): Watched[] {
+  checks(): WatchedCheck[] {
     return [...this.#watched.values()];
   }
 
@@ -151,7 +151,7 @@ export class Health {
     // Any source except Docker can define checks for the services of other sources.
     const areSourcesListed = (): boolean =>
       [...this.#options.earlier.keys()].every((name) => name === "docker" || this.#listings.has(name));
-    const mayApply = (it: Watched): boolean => it.source === source || it.isSeparate;
+    const mayApply = (it: WatchedCheck): boolean => it.source === source || it.isSeparate;
     const isKnown = (): boolean =>
       areSourcesListed() && this.checks().every((it) => it.running.hasResult || !mayApply(it));
     const late = new AbortController();
@@ -168,29 +168,29 @@ export class Health {
   }
 
   /** Starts one check. `replaced` is its previous version, whose status it inherits. */
-  #start(source: SourceName, wanted: Wanted, isOld: boolean, replaced: RunningCheck | undefined): void {
+  #start(source: SourceName, wanted: WantedCheck, existedAtStart: boolean, replaced: RunningCheck | undefined): void {
     const { serviceId, isSeparate, check } = wanted;
     const key = keyOf(source, serviceId, check);
-    const fresh: Beginning = {
+    const fresh: InitialState = {
       ...(replaced?.result ?? { status: check.initial ?? "critical", output: "" }),
-      isNextFinal: isOld || (replaced?.hasResult !== true && check.isFirstResultFinal),
-      retries: isOld ? Math.min(FIRST_RETRIES_MAX, check.failuresToFail - 1) : 0,
+      isNextFinal: existedAtStart || (replaced?.hasResult !== true && check.isFirstResultFinal),
+      retries: existedAtStart ? Math.min(FIRST_RETRIES_MAX, check.failuresToFail - 1) : 0,
       leftMs: check.intervalMs,
     };
-    const beginning = check.kind === "ttl" && isOld ? { ...fresh, ...this.#remembered(source, wanted) } : fresh;
-    if (check.kind === "ttl") this.#options.reports.set(key, beginning, beginning.leftMs);
-    const running = new RunningCheck(wanted, this.#options.worker, beginning, {
+    const initial = check.kind === "ttl" && existedAtStart ? { ...fresh, ...this.#remembered(source, wanted) } : fresh;
+    if (check.kind === "ttl") this.#options.reports.set(key, initial, initial.leftMs);
+    const running = new RunningCheck(wanted, this.#options.worker, initial, {
       onChanged: () => void this.#events.emit("changed"),
       onGivenUp: () => void this.#events.emit("given-up", serviceId),
     });
-    this.#watched.set(key, { source, serviceId, isSeparate, isOld, running });
+    this.#watched.set(key, { source, serviceId, isSeparate, existedAtStart, running });
   }
 
   /**
    * Returns a TTL check's state from before the restart. Earlier releases saved none, in which case the state of the
    * service's row is used.
    */
-  #remembered(source: SourceName, { serviceId, check }: Wanted): Partial<Beginning> {
+  #remembered(source: SourceName, { serviceId, check }: WantedCheck): Partial<InitialState> {
     const state = this.#options.earlier.get(source)?.get(serviceId);
     const last = this.#options.reports.last(keyOf(source, serviceId, check), check.intervalMs);
     return last ?? (state === undefined ? {} : { status: state === "started" ? "passing" : "critical" });
@@ -198,11 +198,11 @@ export class Health {
 }
 
 /** Whether a check applies to the service `id` of the source `owner`. */
-export function countsFor({ source, serviceId, isSeparate }: Watched, owner: SourceName, id: string): boolean {
+export function appliesTo({ source, serviceId, isSeparate }: WatchedCheck, owner: SourceName, id: string): boolean {
   return isSeparate ? serviceId === WHOLE_WORKER || serviceId === id : source === owner && serviceId === id;
 }
 
-function wantedBy(source: SourceName, { services, checks = [] }: Listing): Wanted[] {
+function wantedBy(source: SourceName, { services, checks = [] }: Listing): WantedCheck[] {
   // Container labels cannot name a host, even though some of their checks have been expanded to full URLs.
   const namesNoHost = ({ target }: Check): boolean => source === "docker" || target === "" || target.startsWith("/");
   const running = services.filter(({ state = "started" }) => state === "started");

@@ -31,7 +31,7 @@ export async function probeGrpc(attempt: Attempt, target: string): Promise<Resul
   const headers: IncomingHttpHeaders = {};
   for (const event of ["response", "trailers"]) stream.on(event, (more: object) => Object.assign(headers, more));
   let answer = Buffer.alloc(0);
-  for await (const piece of stream.end(questionFor(service.join("/")))) {
+  for await (const piece of stream.end(encodeRequest(service.join("/")))) {
     answer = Buffer.concat([answer, piece as Buffer]);
     if (answer.length > ANSWER_BYTES_MAX) throw new Error("the answer is too long");
   }
@@ -44,7 +44,7 @@ export async function probeGrpc(attempt: Attempt, target: string): Promise<Resul
   return { status: status === "SERVING" ? "passing" : "critical", output: status };
 }
 
-function questionFor(service: string): Buffer {
+function encodeRequest(service: string): Buffer {
   const name = Buffer.from(service);
   const message = name.length === 0 ? name : Buffer.from([TAG_OF_SERVICE, ...varint(name.length), ...name]);
   const prefix = Buffer.alloc(PREFIX_BYTES);

@@ -31,7 +31,7 @@ interface Reply {
   readonly body: IncomingMessage | undefined;
 }
 
-interface Question {
+interface CheckRequest {
   readonly url: URL;
   readonly method: string;
   readonly headers: Readonly<Record<string, string>>;
@@ -42,12 +42,12 @@ export async function probeHttp(attempt: Attempt, target: string): Promise<Resul
   const { check } = attempt;
   const own = Object.entries(check.headers).map(([name, values]) => [name.toLowerCase(), values.join(", ")] as const);
   const headers = { ...USUAL_HEADERS, ...Object.fromEntries(own) };
-  let question: Question = { url: new URL(target), method: check.method, headers, body: check.body };
+  let checkRequest: CheckRequest = { url: new URL(target), method: check.method, headers, body: check.body };
   for (let count = 0; count < REQUESTS_MAX; count++) {
-    const { code, phrase, location, body } = await ask(attempt, question);
+    const { code, phrase, location, body } = await ask(attempt, checkRequest);
     if (check.redirects === "follow" && REDIRECTS.has(code) && location !== undefined) {
       body?.destroy();
-      question = redirected(question, code, location);
+      checkRequest = redirected(checkRequest, code, location);
       continue;
     }
     const line = `${code} ${phrase}`.trim();
@@ -58,10 +58,10 @@ export async function probeHttp(attempt: Attempt, target: string): Promise<Resul
   return { status: "critical", output: `stopped after ${REQUESTS_MAX} redirects` };
 }
 
-async function ask(attempt: Attempt, question: Question): Promise<Reply> {
+async function ask(attempt: Attempt, checkRequest: CheckRequest): Promise<Reply> {
   const { check, signal } = attempt;
-  const { url, method, body } = question;
-  const headers = { ...question.headers, ...(body === "" ? {} : { "content-length": Buffer.byteLength(body) }) };
+  const { url, method, body } = checkRequest;
+  const headers = { ...checkRequest.headers, ...(body === "" ? {} : { "content-length": Buffer.byteLength(body) }) };
   const defaultPort = DEFAULT_PORTS[url.protocol];
   if (defaultPort === undefined) throw new Error(`${url.protocol} is not HTTP`);
   const socket = await dial(attempt, url.hostname.replace(/^\[|\]$/g, ""), Number(url.port || defaultPort));
@@ -99,7 +99,7 @@ async function replyTo(request: ClientRequest): Promise<Reply> {
   }
 }
 
-function redirected(before: Question, code: number, location: string): Question {
+function redirected(before: CheckRequest, code: number, location: string): CheckRequest {
   const url = new URL(location, before.url);
   const isSameHost = url.hostname === before.url.hostname;
   const headers = Object.entries(before.headers).filter(([name]) => isSameHost || !PRIVATE_HEADERS.has(name));

@@ -6,14 +6,19 @@ import { setMaxListeners } from "node:events";
 import { messageOf } from "@patina/base";
 import type { Check } from "@patina/consul-protocol";
 import { type Address, formatAddress, parseAddress } from "@patina/endpoints";
-import { type Attempt, connectTo, type Ways } from "./connection.js";
+import { type Attempt, connectTo, type AddressLookup } from "./connection.js";
 import { LongTimer } from "./long-timer.js";
 import { probeGrpc } from "./probe-grpc.js";
 import { probeHttp } from "./probe-http.js";
 import type { Result } from "./tally.js";
 
 /** `own` is the service's address, which is used if the check names only a path, or no target at all. */
-export async function probe(check: Check, own: Address, ways: Ways, stop: AbortSignal): Promise<Result> {
+export async function probe(
+  check: Check,
+  own: Address,
+  addressesOf: AddressLookup,
+  stop: AbortSignal,
+): Promise<Result> {
   const over = new AbortController();
   setMaxListeners(Infinity, over.signal); // Each socket adds a listener, and redirects can open many sockets.
   const end = (): void => over.abort();
@@ -21,7 +26,7 @@ export async function probe(check: Check, own: Address, ways: Ways, stop: AbortS
   stop.addEventListener("abort", end);
   const ownAddress = formatAddress(own.host, own.port);
   const target = check.target.startsWith("/") ? `http://${ownAddress}${check.target}` : check.target || ownAddress;
-  const said = ({ status, output }: Result): Result => ({
+  const withTitle = ({ status, output }: Result): Result => ({
     status,
     output: `${titleOf(check, target)}: ${output}`.slice(0, check.outputCharsMax),
   });
@@ -29,10 +34,10 @@ export async function probe(check: Check, own: Address, ways: Ways, stop: AbortS
     let run = probeTcp;
     if (check.kind === "http") run = probeHttp;
     else if (check.kind === "grpc") run = probeGrpc;
-    return said(await run({ check, ways, signal: over.signal }, target));
+    return withTitle(await run({ check, addressesOf, signal: over.signal }, target));
   } catch (thrown) {
     const output = over.signal.aborted ? `no answer within ${check.timeoutMs / 1000} s` : reasonOf(thrown);
-    return said({ status: "critical", output });
+    return withTitle({ status: "critical", output });
   } finally {
     timer.cancel();
     stop.removeEventListener("abort", end);

@@ -4,11 +4,11 @@
  */
 import type { Check } from "@patina/consul-protocol";
 import type { Address } from "@patina/endpoints";
-import type { WorkerPlace } from "../worker-address.js";
+import type { WorkerLocation } from "../worker-address.js";
 import { LongTimer } from "./long-timer.js";
 import { probe } from "./probe.js";
-import { counted, firstTally, type Result, type Tally } from "./tally.js";
-import { waysAt } from "./ways.js";
+import { addResult, firstTally, type Result, type Tally } from "./tally.js";
+import { addressLookupFor } from "./check-addresses.js";
 
 /**
  * A new service is probed this often for its first `STARTING_TRIES` probes, so that it need not wait a whole interval
@@ -25,7 +25,7 @@ export interface CheckEvents {
   readonly onGivenUp: () => void;
 }
 
-export interface Subject {
+export interface CheckTarget {
   readonly check: Check;
   /** The service's address. An empty host stands for the worker's host, which may change while the check runs. */
   readonly address: Address;
@@ -33,7 +33,7 @@ export interface Subject {
   readonly isImplied: boolean;
 }
 
-export interface Beginning extends Result {
+export interface InitialState extends Result {
   /** If true, the first result sets the status, regardless of the check's thresholds. */
   readonly isNextFinal: boolean;
   /** This many initial failures are retried quickly, and do not count. */
@@ -46,7 +46,7 @@ export class RunningCheck {
   readonly check: Check;
   readonly address: Address;
   readonly #isImplied: boolean;
-  readonly #worker: WorkerPlace;
+  readonly #worker: WorkerLocation;
   readonly #events: CheckEvents;
   readonly #stopped = new AbortController();
   #tally: Tally;
@@ -54,17 +54,22 @@ export class RunningCheck {
   #next: LongTimer | undefined;
   #givingUp: LongTimer | undefined;
 
-  constructor({ check, address, isImplied }: Subject, worker: WorkerPlace, beginning: Beginning, events: CheckEvents) {
+  constructor(
+    { check, address, isImplied }: CheckTarget,
+    worker: WorkerLocation,
+    initial: InitialState,
+    events: CheckEvents,
+  ) {
     this.check = check;
     this.address = address;
     this.#isImplied = isImplied;
     this.#worker = worker;
     this.#events = events;
-    this.#tally = firstTally(check, beginning, beginning.isNextFinal);
+    this.#tally = firstTally(check, initial, initial.isNextFinal);
     this.#hasResult = check.kind === "ttl";
-    this.#take(this.#tally, this.#hasResult);
-    if (check.kind !== "ttl") void this.#probe(beginning.status === "critical" ? STARTING_TRIES : 0, beginning.retries);
-    else if (beginning.status !== "critical") this.#later(() => this.report(EXPIRED), beginning.leftMs);
+    this.#update(this.#tally, this.#hasResult);
+    if (check.kind !== "ttl") void this.#probe(initial.status === "critical" ? STARTING_TRIES : 0, initial.retries);
+    else if (initial.status !== "critical") this.#later(() => this.report(EXPIRED), initial.leftMs);
   }
 
   get result(): Result {
@@ -80,7 +85,7 @@ export class RunningCheck {
   report(result: Result): void {
     this.#next?.cancel();
     if (result.status !== "critical") this.#later(() => this.report(EXPIRED), this.check.intervalMs);
-    this.#take({ ...this.#tally, ...result }, true);
+    this.#update({ ...this.#tally, ...result }, true);
   }
 
   stop(): void {
@@ -89,7 +94,7 @@ export class RunningCheck {
     this.#givingUp?.cancel();
   }
 
-  #take(tally: Tally, hasResult: boolean): void {
+  #update(tally: Tally, hasResult: boolean): void {
     const { status, output } = this.#tally;
     const isChanged =
       tally.status !== status || hasResult !== this.#hasResult || (output === "" && tally.output !== "");
@@ -104,13 +109,13 @@ export class RunningCheck {
 
   async #probe(quickTries: number, retries = 0): Promise<void> {
     const own = { ...this.address, host: this.address.host || this.#worker.host };
-    const result = await probe(this.check, own, waysAt(this.#worker, this.#isImplied), this.#stopped.signal);
+    const result = await probe(this.check, own, addressLookupFor(this.#worker, this.#isImplied), this.#stopped.signal);
     if (this.#stopped.signal.aborted) return;
     if (result.status === "critical" && retries > 0)
       return this.#later(() => void this.#probe(quickTries, retries - 1), STARTING_EVERY_MS);
     const left = result.status === "critical" ? quickTries - 1 : 0;
     this.#later(() => void this.#probe(left), Math.min(this.check.intervalMs, left > 0 ? STARTING_EVERY_MS : Infinity));
-    this.#take(counted(this.check, this.#tally, result), true);
+    this.#update(addResult(this.check, this.#tally, result), true);
   }
 
   #later(work: () => void, afterMs: number): void {

@@ -1,6 +1,6 @@
 /** How many results in a row change a status. */
 import { expect, test } from "vitest";
-import { counted, firstTally } from "./tally.js";
+import { addResult, firstTally } from "./tally.js";
 
 const STATUS = { p: "passing", w: "warning", c: "critical" } as const;
 
@@ -14,7 +14,7 @@ test.each([
   const check = { successesToPass, failuresToWarn, failuresToFail };
   let tally = firstTally(check, { status: "critical", output: "" }, true);
   const seen = results.replaceAll(/./g, (letter) => {
-    tally = counted(check, tally, { status: STATUS[letter as keyof typeof STATUS], output: "" });
+    tally = addResult(check, tally, { status: STATUS[letter as keyof typeof STATUS], output: "" });
     return tally.status.charAt(0);
   });
   expect(seen).toBe(statuses);

@@ -27,7 +27,7 @@ export function firstTally(check: Thresholds, { status, output }: Result, isNext
   return { status, output, successes, failures };
 }
 
-export function counted(check: Thresholds, before: Tally, result: Result): Tally {
+export function addResult(check: Thresholds, before: Tally, result: Result): Tally {
   if (result.status !== "critical") {
     const successes = before.successes + 1;
     return { ...(successes >= check.successesToPass ? result : before), successes, failures: 0 };

@@ -5,7 +5,7 @@
  */
 import { messageOf } from "@patina/base";
 import { bootId, systemNow } from "@patina/system";
-import { StateFile, type StatePlace } from "../state-file.js";
+import { StateFile, type StateLocation } from "../state-file.js";
 import { EXPIRED } from "./running-check.js";
 import type { Result } from "./tally.js";
 import type { Say } from "../say.js";
@@ -27,7 +27,7 @@ export class TtlReports {
   #hasFailed = false;
 
   /** Throws `config-invalid` if the saved file is unreadable. */
-  constructor(place: StatePlace, say: Say) {
+  constructor(place: StateLocation, say: Say) {
     this.#file = new StateFile(place, "reports");
     this.#say = say;
     const { boot, reports = [] } = this.#file.read() ?? {};
@@ -47,9 +47,9 @@ export class TtlReports {
 
   /** Records an update from a service. If the status has changed, it is saved before this returns. */
   take(key: string, result: Result, ttlMs: number): void {
-    const isNews = this.last(key, ttlMs)?.status !== result.status;
+    const isChanged = this.last(key, ttlMs)?.status !== result.status;
     this.set(key, result, ttlMs);
-    if (isNews) this.save();
+    if (isChanged) this.save();
   }
 
   set(key: string, { status, output }: Result, leftMs: number): void {

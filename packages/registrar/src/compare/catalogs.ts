@@ -8,14 +8,14 @@ import { AppError } from "@patina/base";
 import { defaultPort } from "@patina/consul-protocol";
 import { API } from "@patina/contract";
 import { formatAddress, isIpv4, isIpv6, isReservedTag, parseAddress, reportIn } from "@patina/endpoints";
-import { lastingFindings, mapLimited } from "@patina/operator";
+import { persistentFindings, mapLimited } from "@patina/operator";
 import { addressesOfName } from "@patina/system";
 import { z } from "zod";
 import { isPlain } from "../follow/agent-state.js";
 import { ANY_NAME, type ConsulApi, TOKEN_HINT } from "../follow/consul-api.js";
 import { Datacenter } from "./datacenter.js";
 import { type Difference, differencesOf, type Instance, isNamedBy } from "./differences.js";
-import { blindRegistrar, type Entry, entryShape, nodeShape, uncarriedFields } from "./unsupported.js";
+import { blindRegistrar, type Entry, entryShape, nodeShape, unsupportedFieldDifferences } from "./unsupported.js";
 
 /** A Consul agent accepts 200 connections from one address, and other clients on this host need some of them. */
 const READS_AT_ONCE_MAX = 8;
@@ -49,7 +49,7 @@ export interface Compared {
 }
 
 /** The result of one comparison. `uncarried` has the fields in Consul that Patina does not support. */
-type Look = Omit<Compared, "accepted"> & { readonly uncarried: readonly Difference[] };
+type Round = Omit<Compared, "accepted"> & { readonly uncarried: readonly Difference[] };
 
 export async function datacentersOf(consul: ConsulApi): Promise<string[]> {
   return consul.read("/v1/catalog/datacenters", z.array(z.string()));
@@ -77,9 +77,9 @@ export async function compareCatalogs(pair: Pair, only: readonly string[], withi
   const isAccepted = (it: Difference): boolean => pair.accept.some((pattern) => isNamedBy(pattern, it));
   let wanted = named;
   const keyOf = ({ service, node, id, field }: Difference): string => JSON.stringify([service, node, id, field]);
-  const { uncarried, ...found } = await lastingFindings<Look>(
+  const { uncarried, ...found } = await persistentFindings<Round>(
     {
-      look: async () => {
+      check: async () => {
         const compared = await compareOnce(pair, datacenter.read, wanted);
         wanted = new Set(compared.differences.map(({ service }) => service));
         return compared;
@@ -102,7 +102,7 @@ export async function compareCatalogs(pair: Pair, only: readonly string[], withi
   return { ...found, differences: all.filter((it) => !isAccepted(it)), accepted: all.filter(isAccepted) };
 }
 
-async function compareOnce(pair: Pair, atConsul: Read, wanted: ReadonlySet<string> | undefined): Promise<Look> {
+async function compareOnce(pair: Pair, atConsul: Read, wanted: ReadonlySet<string> | undefined): Promise<Round> {
   const { region } = pair;
   const [listed, all, workers] = await Promise.all([
     entriesAt(atConsul, wanted),
@@ -122,7 +122,7 @@ async function compareOnce(pair: Pair, atConsul: Read, wanted: ReadonlySet<strin
     unknown: [...(wanted ?? [])].filter((name) => !services.has(name)),
     instances: inConsul.filter(({ failure }) => failure === undefined).length,
     differences: differencesOf(inConsul, inPatina, workers && (workers.details ?? [])),
-    uncarried: uncarriedFields(listed, workers?.region),
+    uncarried: unsupportedFieldDifferences(listed, workers?.region),
   };
 }
 

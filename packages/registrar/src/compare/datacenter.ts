@@ -9,7 +9,7 @@ import type { Difference } from "./differences.js";
 import { hidden, type Listable, otherSpaces, preparedQueries, queryShape } from "./unsupported.js";
 
 const spacesShape = z.array(z.object({ Name: z.string() }));
-const rightsShape = z.array(z.object({ Allow: z.boolean() }));
+const permissionsShape = z.array(z.object({ Allow: z.boolean() }));
 
 export class Datacenter {
   readonly #consul: ConsulApi;
@@ -30,7 +30,7 @@ export class Datacenter {
    * covers all services.
    */
   async unsupported(wanted: ReadonlySet<string> | undefined): Promise<Difference[]> {
-    await this.#checkRights();
+    await this.#checkPermissions();
     return [
       ...preparedQueries(await this.#list("/v1/query", z.array(queryShape), "queries"), wanted),
       ...otherSpaces("namespace", await this.#list("/v1/namespaces", spacesShape, "namespaces")),
@@ -43,11 +43,11 @@ export class Datacenter {
    * Asks Consul for the token's permissions. Older versions never say that they have filtered a list, and newer ones do
    * not tell a caller that has no token.
    */
-  async #checkRights(): Promise<void> {
+  async #checkPermissions(): Promise<void> {
     const question = ["node", "query"].map((Resource) => ({ Resource, Segment: ANY_NAME, Access: "read" }));
     const reply = await this.#consul.ask(`/v1/internal/acl/authorize${this.#query}`, question);
     if (reply.body.includes("ACL support disabled")) return;
-    const [nodes, queries] = reply.status === 200 ? this.#consul.documentIn(reply, rightsShape) : [];
+    const [nodes, queries] = reply.status === 200 ? this.#consul.documentIn(reply, permissionsShape) : [];
     if (nodes?.Allow !== true) this.#hidden.add("nodes");
     if (queries?.Allow !== true) this.#hidden.add("queries");
   }

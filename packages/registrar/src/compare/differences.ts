@@ -108,7 +108,7 @@ function otherSpellings(patina: readonly Instance[]): Difference[] {
   return patina.flatMap((it) => differing(it, "name", [usual.get(it.service) ?? "", it.spelling], why));
 }
 
-function inHealth(theirs: Instance, ours: Instance): Difference[] {
+function healthDifferences(theirs: Instance, ours: Instance): Difference[] {
   const statuses = [statusOf(theirs), statusOf(ours)] as const;
   if (statuses[0] !== "warning")
     return differing(theirs, "passing", statuses, ours.failure?.text ?? `in Consul, ${theirs.failure?.text}`);
@@ -121,7 +121,7 @@ function inHealth(theirs: Instance, ours: Instance): Difference[] {
 }
 
 /** Clients filter and route by metadata. Keys that only Patina has, such as `region`, do not count. */
-function inMeta(theirs: Instance, ours: Instance): Difference[] {
+function metaDifferences(theirs: Instance, ours: Instance): Difference[] {
   const key = Object.keys(theirs.meta).find((it) => theirs.meta[it] !== ours.meta[it]);
   if (key === undefined) return [];
   const textOf = ({ meta }: Instance): string => (Object.hasOwn(meta, key) ? `${key}=${meta[key]}` : "absent");
@@ -138,11 +138,11 @@ function between(theirs: Instance, ours: Instance): Difference[] {
   const whyTags = `Consul's catalog may override them (enable_tag_override), or ${NOT_FOLLOWED}`;
   const whyAddress = "its worker advertises another address than Consul's node: give the registrar --address";
   return [
-    ...inHealth(theirs, ours),
+    ...healthDifferences(theirs, ours),
     ...differing(theirs, "address", [theirs.address, ours.address], whyAddress),
     ...differing(theirs, "tags", [JSON.stringify(theirs.tags), JSON.stringify(ours.tags)], whyTags),
     ...differing(theirs, "weight", [String(theirs.weight), String(ours.weight)], NOT_FOLLOWED),
-    ...inMeta(theirs, ours),
+    ...metaDifferences(theirs, ours),
   ];
 }
 

@@ -6,7 +6,7 @@
 import { z } from "zod";
 import { listedCheck, listedService } from "../follow/agent-state.js";
 import { BLIND_SPOT } from "../follow/blind-spots.js";
-import { uncarriedIn } from "../follow/uncarried.js";
+import { unsupportedFieldsIn } from "../follow/unsupported-fields.js";
 import type { Difference } from "./differences.js";
 
 export const nodeShape = z.looseObject({
@@ -56,15 +56,15 @@ function unsupported(name: string, reason: string, more: Partial<Difference> = {
  * instance, so that a deploy does not change the list. `region` is the value that Patina's nodes have for the metadata
  * key `region`.
  */
-export function uncarriedFields(entries: readonly Entry[], region: string | undefined): Difference[] {
+export function unsupportedFieldDifferences(entries: readonly Entry[], region: string | undefined): Difference[] {
   const all = entries.flatMap(({ Node, Service, Checks }) => {
     const [service, node] = [Service.Service.toLowerCase(), Node.Node];
     // A proxy or gateway is left out as a whole, so its other fields do not matter.
-    const own = uncarriedIn("service", Service.Kind === "" ? Service : { Kind: Service.Kind });
-    const ofService = [...own, ...Checks.flatMap((it) => uncarriedIn("check", it))].map(({ field, key, why }) =>
+    const own = unsupportedFieldsIn("service", Service.Kind === "" ? Service : { Kind: Service.Kind });
+    const ofService = [...own, ...Checks.flatMap((it) => unsupportedFieldsIn("check", it))].map(({ field, key, why }) =>
       unsupported(`${field}:${service}${key === undefined ? "" : `:${key}`}`, why, { service, node, id: Service.ID }),
     );
-    const ofNode = uncarriedIn("node", Node)
+    const ofNode = unsupportedFieldsIn("node", Node)
       .filter(({ field, key }) => !(field === "Meta" && key === "region" && Node.Meta?.[key] === region))
       .map(({ field, key, why }) => unsupported(`Node${field}:${key ?? node}`, `set on ${node}, but ${why}`, { node }));
     return [...ofService, ...ofNode];

@@ -7,9 +7,9 @@ import { foreignProblem, type Port, isSafeName, serveApi } from "@patina/api";
 import { AppError, messageOf } from "@patina/base";
 import type { Self } from "@patina/consul-protocol";
 import { isLoopback, listenError, parseAddress } from "@patina/system";
-import type { Health } from "../checks/health.js";
+import type { HealthChecks } from "../checks/health.js";
 import type { Listing, Source } from "../listing.js";
-import type { StatePlace } from "../state-file.js";
+import type { StateLocation } from "../state-file.js";
 import type { CatalogRelay } from "./catalog-relay.js";
 import { registrationRoutes } from "./registration-routes.js";
 import { Registrations } from "./registrations.js";
@@ -19,7 +19,7 @@ export interface ConsulAgentOptions {
   readonly address: string;
   /** Answers every read that is not about this worker's registrations. */
   readonly catalog: CatalogRelay;
-  readonly place: StatePlace;
+  readonly place: StateLocation;
   readonly self: Self;
   readonly say: Say;
 }
@@ -52,7 +52,7 @@ export class ConsulAgent implements Source {
    * Starts the server. `wake` asks the registrar to write its rows, and `untilListed` waits briefly until it has done
    * so.
    */
-  async serve(health: Health, wake: () => void, untilListed: () => Promise<void>): Promise<Port> {
+  async serve(health: HealthChecks, wake: () => void, untilListed: () => Promise<void>): Promise<Port> {
     const { address, catalog, self, say } = this.#options;
     const registrations = this.#registrations;
     // Checks start at once, since a service may report its health in its very next request.

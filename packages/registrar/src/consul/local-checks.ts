@@ -3,17 +3,17 @@
  * `/v1/agent/` routes. As in Consul, maintenance mode appears as an extra critical check. Containers are not included.
  */
 import { checkOf } from "@patina/consul-protocol";
-import type { Health } from "../checks/health.js";
-import { type Found, WHOLE_WORKER } from "../listing.js";
+import type { HealthChecks } from "../checks/health.js";
+import { type DiscoveredService, WHOLE_WORKER } from "../listing.js";
 
 export type ListedCheck = ReturnType<typeof checkOf>;
 
 /** Returns the services that were registered through the API and, as in Consul, those from files. */
-export function localServices(health: Health): Found[] {
+export function localServices(health: HealthChecks): DiscoveredService[] {
   return [...health.services("file"), ...health.services("consul")];
 }
 
-export function localChecks(health: Health, node: string): ListedCheck[] {
+export function localChecks(health: HealthChecks, node: string): ListedCheck[] {
   const services = new Map(localServices(health).map((it) => [it.id, it]));
   const checks = health
     .checks()

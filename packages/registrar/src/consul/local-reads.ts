@@ -6,8 +6,8 @@
 import { hash32 } from "@patina/base";
 import { ConsulError, json, registered, route, type Self, USUAL_HEADERS } from "@patina/consul-protocol";
 import type { Context, Hono } from "hono";
-import type { Health } from "../checks/health.js";
-import { type Found, WHOLE_WORKER } from "../listing.js";
+import type { HealthChecks } from "../checks/health.js";
+import { type DiscoveredService, WHOLE_WORKER } from "../listing.js";
 import { type ListedCheck, localChecks, localServices } from "./local-checks.js";
 
 const WORST_FIRST = ["maintenance", "critical", "warning", "passing"] as const;
@@ -26,8 +26,8 @@ const NO_DEFINITION = {
   DeregisterCriticalServiceAfter: "0s",
 };
 
-export function addLocalReads(app: Hono, health: Health, self: Self): void {
-  const shown = (service: Found): object => ({ ...registered(service), Datacenter: self.datacenter });
+export function addLocalReads(app: Hono, health: HealthChecks, self: Self): void {
+  const shown = (service: DiscoveredService): object => ({ ...registered(service), Datacenter: self.datacenter });
   route(app, "GET", "/v1/agent/services", (c) => {
     refuse(c, "filter", "Filter the whole list yourself, or ask /v1/catalog/ or /v1/health/");
     return json(c, Object.fromEntries(localServices(health).map((it) => [it.id, shown(it)])));

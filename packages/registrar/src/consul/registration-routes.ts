@@ -19,7 +19,7 @@ import {
 } from "@patina/consul-protocol";
 import type { Context, Hono } from "hono";
 import { bodyLimit } from "hono/body-limit";
-import type { Health } from "../checks/health.js";
+import type { HealthChecks } from "../checks/health.js";
 import { WHOLE_WORKER } from "../listing.js";
 import { localServices } from "./local-checks.js";
 import { addLocalReads } from "./local-reads.js";
@@ -27,7 +27,7 @@ import type { Registrations } from "./registrations.js";
 
 export interface Parts {
   readonly registrations: Registrations;
-  readonly health: Health;
+  readonly health: HealthChecks;
   readonly self: Self;
   /** Called after each request that may have changed the registrations. */
   readonly onChanged: () => void;
@@ -49,7 +49,7 @@ export function registrationRoutes(parts: Parts, admit: (c: Context) => void): H
   );
   addIdentityRoutes(app, self);
   addChanges(app, parts);
-  addReports(app, parts);
+  addTtlUpdates(app, parts);
   addLocalReads(app, health, self); // These come last, because `service/ID` would also match `service/register`.
   return app;
 }
@@ -100,7 +100,7 @@ function ignoredScopes({ req }: Context): string[] {
   return foreignScopes(req).map(({ part, why }) => `${part} is ignored: ${why}`);
 }
 
-function addReports(app: Hono, { health, untilListed }: Parts): void {
+function addTtlUpdates(app: Hono, { health, untilListed }: Parts): void {
   const report = async (c: Context, sent: unknown, output: unknown): Promise<Response> => {
     const [id, status] = [c.req.param("id") ?? "", CHECK_STATUSES.find((known) => known === sent)];
     if (status === undefined) throw new ConsulError(400, `Invalid check status: '${String(sent)}'`);

@@ -6,7 +6,7 @@
 import { AppError } from "@patina/base";
 import { completeCheck, type SeparateCheck, type Service } from "@patina/consul-protocol";
 import { type Listing, nameOf } from "../listing.js";
-import { StateFile, type StatePlace } from "../state-file.js";
+import { StateFile, type StateLocation } from "../state-file.js";
 
 /** Registrations beyond these limits get status 429. */
 const [SERVICES_MAX, SEPARATE_CHECKS_MAX] = [1000, 1000];
@@ -31,7 +31,7 @@ export class Registrations {
   #additions: Additions;
 
   /** Throws `config-invalid` if a saved file is unreadable. */
-  constructor(place: StatePlace) {
+  constructor(place: StateLocation) {
     this.#servicesFile = new StateFile(place, "registered");
     this.#additionsFile = new StateFile(place, "additions");
     this.#services = (this.#servicesFile.read() ?? []).map((it) => ({ ...it, checks: it.checks.map(completeCheck) }));
@@ -51,7 +51,7 @@ export class Registrations {
    * Adds a service, or replaces the one with its id. As in Consul, its maintenance mode stays, and so do its separate
    * checks unless `replacesChecks` is set.
    */
-  register(service: Service & Reported, isAlone: boolean): void {
+  register(service: Service & Reported, replacesChecks: boolean): void {
     const others = this.#services.filter(({ id }) => id !== service.id);
     if (others.length >= SERVICES_MAX) throw new AppError("too-many", `this worker has ${SERVICES_MAX} services`);
     const taken = service.checks.flatMap(({ id }) =>
@@ -59,8 +59,8 @@ export class Registrations {
     );
     this.#setServices([...others, { ...service, unfollowed: [...(service.unfollowed ?? []), ...taken] }]);
     const isReplaced = ({ serviceId, check }: SeparateCheck): boolean =>
-      (isAlone && serviceId === service.id) || service.checks.some(({ id }) => id === check.id);
-    this.#add({ checks: this.#additions.checks.filter((it) => !isReplaced(it)) });
+      (replacesChecks && serviceId === service.id) || service.checks.some(({ id }) => id === check.id);
+    this.#updateAdditions({ checks: this.#additions.checks.filter((it) => !isReplaced(it)) });
   }
 
   /** Removes a service with its checks and maintenance mode. Returns false if the id is unknown. */
@@ -68,7 +68,7 @@ export class Registrations {
     if (!this.#services.some((it) => it.id === id)) return false;
     this.#setServices(this.#services.filter((it) => it.id !== id));
     const { checks, maintenance } = this.#additions;
-    this.#add({
+    this.#updateAdditions({
       checks: checks.filter(({ serviceId }) => serviceId !== id),
       maintenance: maintenance.filter(([other]) => other !== id),
     });
@@ -82,14 +82,14 @@ export class Registrations {
       throw new AppError("too-many", `this worker has ${SEPARATE_CHECKS_MAX} checks outside services`);
     const inside = this.#services.flatMap(({ id, checks }) => checks.map((check) => ({ serviceId: id, check })));
     const taken = takenFrom([...this.#additions.checks, ...inside], { id: added.check.id, serviceId: added.serviceId });
-    this.#add({ checks: [...others, { ...added, unfollowed: [...(added.unfollowed ?? []), ...taken] }] });
+    this.#updateAdditions({ checks: [...others, { ...added, unfollowed: [...(added.unfollowed ?? []), ...taken] }] });
     this.#dropOwnCheck(added.check.id);
   }
 
   /** Removes a check, whether it is separate or inside a service. Returns false if the id is unknown. */
   deregisterCheck(id: string): boolean {
     const { checks } = this.#additions;
-    this.#add({ checks: checks.filter(({ check }) => check.id !== id) });
+    this.#updateAdditions({ checks: checks.filter(({ check }) => check.id !== id) });
     return this.#dropOwnCheck(id) || this.#additions.checks.length < checks.length;
   }
 
@@ -101,7 +101,7 @@ export class Registrations {
     const reasons = new Map(this.#additions.maintenance);
     if (reason === undefined) reasons.delete(id);
     else reasons.set(id, reasons.get(id) ?? reason);
-    this.#add({ maintenance: [...reasons] });
+    this.#updateAdditions({ maintenance: [...reasons] });
   }
 
   #dropOwnCheck(id: string): boolean {
@@ -115,7 +115,7 @@ export class Registrations {
     this.#services = services;
   }
 
-  #add(changed: Partial<Additions>): void {
+  #updateAdditions(changed: Partial<Additions>): void {
     const additions = { ...this.#additions, ...changed };
     this.#additionsFile.write(additions);
     this.#additions = additions;

@@ -32,7 +32,7 @@ interface Listed extends Pick<Container, "Id" | "NetworkSettings"> {
   readonly Status?: string;
 }
 
-interface Known {
+interface CachedContainer {
   /**
    * A summary of the container's list entry when it was last inspected. An event or a failed inspection clears it,
    * which forces a new inspection.
@@ -47,7 +47,7 @@ interface Known {
 export class Docker implements Source {
   readonly #place: string;
   readonly #settings: ContainerSettings;
-  readonly #known = new Map<string, Known>();
+  readonly #known = new Map<string, CachedContainer>();
   #isPodman = false;
   /** The ids of the running containers in the last listing, joined into one text for comparison. */
   #running = "";
@@ -68,7 +68,7 @@ export class Docker implements Source {
     for (const id of before) if (!ids.has(id)) this.#known.delete(id);
     await mapLimited(listed, async (entry) => this.#inspect(entry));
     const all = listed.map((entry) => ({ id: shortId(entry), ...this.#knownOf(entry.Id) }));
-    const { services, problems } = servicesOf(all.flatMap(asItIsNow), this.#settings);
+    const { services, problems } = servicesOf(all.flatMap(withStopSignalApplied), this.#settings);
     const failed = all.filter(({ failure }) => failure !== undefined);
     return {
       services,
@@ -107,7 +107,7 @@ export class Docker implements Source {
         for (const known of this.#known.values()) known.outline = undefined;
         onChanged();
         for await (const line of createInterface({ input }))
-          if (this.#take(JSON.parse(line) as DockerEvent)) onChanged();
+          if (this.#applyEvent(JSON.parse(line) as DockerEvent)) onChanged();
       } catch {
         onChanged(); // The resulting `list` runs into the same error, and reports it.
       }
@@ -130,7 +130,7 @@ export class Docker implements Source {
   }
 
   /** Applies an event, and returns whether it can affect the services. */
-  #take({ Action = "", Actor: { ID = "", Attributes } = {} }: DockerEvent): boolean {
+  #applyEvent({ Action = "", Actor: { ID = "", Attributes } = {} }: DockerEvent): boolean {
     if (!CHANGES.test(Action)) return false;
     const known = this.#knownOf(ID);
     known.outline = undefined;
@@ -139,7 +139,7 @@ export class Docker implements Source {
     return true;
   }
 
-  #knownOf(id: string): Known {
+  #knownOf(id: string): CachedContainer {
     const known = this.#known.get(id) ?? { signals: new Map() };
     this.#known.set(id, known);
     return known;
@@ -167,11 +167,11 @@ export class Docker implements Source {
  * Marks a container as stopping as soon as it has received its stop signal, so that its connections can drain before it
  * exits.
  */
-function asItIsNow({ container, signals }: Known): Container[] {
+function withStopSignalApplied({ container, signals }: CachedContainer): Container[] {
   if (container === undefined) return [];
   const { monotonicMs } = systemNow();
-  const isTold = [...signals].some(([signal, atMs]) => isEnding(container, signal, monotonicMs - atMs));
-  return [isTold ? { ...container, State: { Status: "stopping" } } : container];
+  const isStopping = [...signals].some(([signal, atMs]) => isEnding(container, signal, monotonicMs - atMs));
+  return [isStopping ? { ...container, State: { Status: "stopping" } } : container];
 }
 
 /**

@@ -8,14 +8,14 @@ import type { Container } from "./container.js";
 
 export type Labels = Readonly<Record<string, string | undefined>>;
 
-const OF_PATINA = /^patina\.(app|port|network|check|tags|weight|ignore|meta\..+)$/;
+const PATINA_LABEL = /^patina\.(app|port|network|check|tags|weight|ignore|meta\..+)$/;
 const CHECK_KEYS = "HTTPS?|HTTPS?_METHOD|TCP|GRPC|GRPC_USE_TLS|TLS_SKIP_VERIFY|INTERVAL|TIMEOUT|INITIAL_STATUS";
-const OF_REGISTRATOR = new RegExp(`^SERVICE_(\\d+_)?(NAME|TAGS|IGNORE|CHECK_(${CHECK_KEYS}))$`);
+const REGISTRATOR_SETTING = new RegExp(`^SERVICE_(\\d+_)?(NAME|TAGS|IGNORE|CHECK_(${CHECK_KEYS}))$`);
 /**
  * Matches the environment variables that are clearly meant for a registrar. Others, such as `SERVICE_URL`, may belong
  * to the application.
  */
-const MEANT_VARIABLE = /^SERVICE_(\d+_|CHECK_|ID$)/;
+const REGISTRAR_VARIABLE = /^SERVICE_(\d+_|CHECK_|ID$)/;
 
 export function labelsOf({ Config }: Container): Labels {
   const variables = (Config.Env ?? []).flatMap((text) => [...text.matchAll(/^(SERVICE_\w+)=(.*)$/g)]);
@@ -25,9 +25,11 @@ export function labelsOf({ Config }: Container): Labels {
 /** The names of labels and variables that look like settings for a registrar, and have no effect. */
 export function unknownLabels(container: Container): string[] {
   const isMeant = (name: string): boolean =>
-    Object.hasOwn(container.Config.Labels ?? {}, name) ? /^(patina\.|SERVICE_)/.test(name) : MEANT_VARIABLE.test(name);
+    Object.hasOwn(container.Config.Labels ?? {}, name)
+      ? /^(patina\.|SERVICE_)/.test(name)
+      : REGISTRAR_VARIABLE.test(name);
   return Object.keys(labelsOf(container))
-    .filter((name) => isMeant(name) && !OF_PATINA.test(name) && !OF_REGISTRATOR.test(name))
+    .filter((name) => isMeant(name) && !PATINA_LABEL.test(name) && !REGISTRATOR_SETTING.test(name))
     .sort();
 }
 

@@ -5,7 +5,7 @@
  */
 import { messageOf } from "@patina/base";
 import { type Check, readService } from "@patina/consul-protocol";
-import type { Found, Listing } from "../listing.js";
+import type { DiscoveredService, Listing } from "../listing.js";
 import { type Container, type ContainerSettings, shortId } from "./container.js";
 import {
   isOn,
@@ -18,19 +18,19 @@ import {
   valueFor,
   withPrefix,
 } from "./labels.js";
-import { placeOf, usablePorts } from "./places.js";
+import { reachableAddressOf, usablePorts } from "./addresses.js";
 
 const [COMPOSE_SERVICE, COMPOSE_PROJECT] = ["com.docker.compose.service", "com.docker.compose.project"];
 const TRAEFIK_PORT = /^traefik\.\w+\.services\..+\.loadbalancer\.server\.port$/i;
 
-interface Reading {
+interface ContainerContext {
   readonly container: Container;
   readonly labels: Labels;
   readonly settings: ContainerSettings;
   readonly say: (problem: string) => void;
 }
 
-interface Named {
+interface NamedService {
   readonly id: string;
   readonly name: string;
   /** The port inside the container, not the published one. */
@@ -41,15 +41,15 @@ interface Named {
 
 /** A container with an invalid label is left out. Problems are reported only for running containers. */
 export function servicesOf(containers: readonly Container[], settings: ContainerSettings): Listing {
-  const [services, problems]: [Found[], string[]] = [[], []];
+  const [services, problems]: [DiscoveredService[], string[]] = [[], []];
   const wanted = containers.filter((it) => !isLeftOut(labelsOf(it)));
   for (const container of wanted) {
     const say = (problem: string): void => {
       if (container.State.Status === "running") problems.push(`container ${shortId(container)} ${problem}`);
     };
-    const reading = { container, labels: labelsOf(container), settings, say };
+    const context = { container, labels: labelsOf(container), settings, say };
     try {
-      services.push(...namesIn(reading).map((named, at) => serviceOf(named, reading, at === 0)));
+      services.push(...namesIn(context).map((named, at) => serviceOf(named, context, at === 0)));
     } catch (thrown) {
       say(`is left out: ${messageOf(thrown)}`);
     }
@@ -65,11 +65,11 @@ function isLeftOut(labels: Labels): boolean {
   return isOn(labels["patina.ignore"] ?? labels["SERVICE_IGNORE"]) || labels["com.docker.compose.oneoff"] === "True";
 }
 
-function namesIn(reading: Reading): Named[] {
-  const { container, labels, settings, say } = reading;
+function namesIn(context: ContainerContext): NamedService[] {
+  const { container, labels, settings, say } = context;
   const [id, ignored] = [shortId(container), portsWith(labels, "IGNORE")];
   const named = portsWith(labels, "NAME").filter((port) => !ignored.includes(port));
-  const all = named.map((port): Named => ({
+  const all = named.map((port): NamedService => ({
     id: `${id}-${port}`,
     name: valueFor(labels, port, "NAME") ?? "",
     port,
@@ -78,7 +78,7 @@ function namesIn(reading: Reading): Named[] {
   const project = settings.composeNames === "project" ? labels[COMPOSE_PROJECT] : undefined;
   const composed = labels[COMPOSE_SERVICE] && [project, labels[COMPOSE_SERVICE]].filter(Boolean).join("-");
   const name = labels["patina.app"] ?? labels["SERVICE_NAME"] ?? composed;
-  const main = name === undefined ? undefined : mainPort(reading, name, named, ignored);
+  const main = name === undefined ? undefined : mainPort(context, name, named, ignored);
   if (name !== undefined && main !== undefined) {
     // If a named port duplicates the main service, keep only the main service, which reads that port's labels too.
     const repeated = all.findIndex((it) => it.name === name && it.port === main.port);
@@ -106,7 +106,7 @@ function namesIn(reading: Reading): Named[] {
  * if all ports are ignored.
  */
 function mainPort(
-  { container, labels, settings, say }: Reading,
+  { container, labels, settings, say }: ContainerContext,
   name: string,
   named: readonly number[],
   ignored: readonly number[],
@@ -122,10 +122,14 @@ function mainPort(
 }
 
 /** Only the first service of a container gets its labels for Traefik, which refuses a router that two services define. */
-function serviceOf({ id, name, port, isMain }: Named, reading: Reading, isFirst: boolean): Found {
-  const { container, labels, settings } = reading;
-  const say = (problem: string): void => reading.say(`of ${name} ${problem}`);
-  const { place, problem } = placeOf(container, port, settings);
+function serviceOf(
+  { id, name, port, isMain }: NamedService,
+  context: ContainerContext,
+  isFirst: boolean,
+): DiscoveredService {
+  const { container, labels, settings } = context;
+  const say = (problem: string): void => context.say(`of ${name} ${problem}`);
+  const { place, problem } = reachableAddressOf(container, port, settings);
   if (problem !== undefined) say(problem);
   if (place?.port === 0) say("has no port: name it with patina.port");
   const listed = labels[`SERVICE_${port}_TAGS`] ?? labels["patina.tags"] ?? labels["SERVICE_TAGS"] ?? "";
@@ -134,7 +138,7 @@ function serviceOf({ id, name, port, isMain }: Named, reading: Reading, isFirst:
       .split(",")
       .map((tag) => tag.trim())
       .filter((tag) => tag !== ""),
-    ...(isFirst ? traefikTags(reading) : []),
+    ...(isFirst ? traefikTags(context) : []),
   ];
   const meta = Object.fromEntries(
     withPrefix(labels, "patina.meta.").map(([label, value]) => [label.slice("patina.meta.".length), value]),
@@ -166,12 +170,12 @@ function serviceOf({ id, name, port, isMain }: Named, reading: Reading, isFirst:
  * Converts Traefik's labels to tags. A container port in a label is replaced by the published port, because Traefik
  * combines it with the registered host.
  */
-function traefikTags({ container, labels, settings, say }: Reading): string[] {
+function traefikTags({ container, labels, settings, say }: ContainerContext): string[] {
   const published = Object.values(container.NetworkSettings?.Ports ?? {}).flatMap((it) => it ?? []);
   return withPrefix(labels, "traefik.")
     .map(([label, value]) => {
       if (!TRAEFIK_PORT.test(label)) return `${label}=${value}`;
-      const port = placeOf(container, Number(value), settings).place?.port;
+      const port = reachableAddressOf(container, Number(value), settings).place?.port;
       if (port === undefined && !published.some(({ HostPort }) => HostPort === value))
         say(`has ${label}=${value}, and no other host reaches that port`);
       return `${label}=${port || value}`;
@@ -179,7 +183,7 @@ function traefikTags({ container, labels, settings, say }: Reading): string[] {
     .sort();
 }
 
-function stateOf({ State: { Status, Health } }: Container): Pick<Found, "state" | "failure"> {
+function stateOf({ State: { Status, Health } }: Container): Pick<DiscoveredService, "state" | "failure"> {
   if (Status !== "running") return { state: Status === "created" ? "created" : "stopped" };
   if (Health?.Status === "unhealthy") return { state: "stopped", failure: Health.Log?.at(-1)?.Output ?? "" };
   return { state: Health?.Status === "starting" ? "created" : "started" };

@@ -27,7 +27,7 @@ const [SERVICE_KEYS, CHECK_KEYS] = [
   ["check", "checks"],
 ];
 /** If a file has one of these keys at its top level, the whole file is one service. */
-const OF_A_BARE_SERVICE = ["name", "id", "port", "address", "tags"];
+const BARE_SERVICE_KEYS = ["name", "id", "port", "address", "tags"];
 
 /**
  * Returns undefined if the file has neither services nor checks, like the settings file of a Consul agent. Throws if a
@@ -41,7 +41,7 @@ export function definitionsIn(document: unknown, format: Format): Definitions | 
   const under = (keys: readonly string[]): unknown[] => named(keys).flatMap((name) => document[name] ?? []);
   const dialect = format === "toml" ? "patina" : "consul-file";
   if (named(SERVICE_KEYS).length === 0) {
-    if (named(OF_A_BARE_SERVICE).length > 0) return servicesOf([document], format === "hcl" ? dialect : "patina");
+    if (named(BARE_SERVICE_KEYS).length > 0) return servicesOf([document], format === "hcl" ? dialect : "patina");
     if (named(CHECK_KEYS).length === 0 || format === "toml") return undefined;
   }
   const { services, problems } = servicesOf(under(SERVICE_KEYS), dialect);

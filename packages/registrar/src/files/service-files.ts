@@ -9,7 +9,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { AppError, messageOf } from "@patina/base";
 import { readTextFile } from "@patina/system";
 import type { Listing, Source } from "../listing.js";
-import { StateFile, type StatePlace } from "../state-file.js";
+import { StateFile, type StateLocation } from "../state-file.js";
 import { type Definitions, definitionsIn, joined } from "./definitions.js";
 import { FORMATS, type HclThread, hclThread, parseText } from "./formats.js";
 
@@ -17,7 +17,7 @@ import { FORMATS, type HclThread, hclThread, parseText } from "./formats.js";
  * The directory is polled, because a file system watch would not notice that the directory or a symbolic link was
  * replaced.
  */
-const LOOK_EVERY_MS = 1000;
+const POLL_EVERY_MS = 1000;
 /** A larger file counts as invalid. */
 const FILE_BYTES_MAX = 4 << 20;
 const NOTHING: Definitions = { services: [], checks: [], problems: [] };
@@ -29,7 +29,7 @@ const NOTHING: Definitions = { services: [], checks: [], problems: [] };
 type LastGood = ReadonlyMap<string, Definitions | null>;
 
 /** The result of reading one file. If it has no `definitions`, the file's last valid ones stay in use. */
-interface Reading {
+interface FileResult {
   readonly text?: string;
   readonly definitions?: Definitions;
   readonly problem?: string;
@@ -47,7 +47,7 @@ export class ServiceFiles implements Source {
    */
   readonly #remembered: ReadonlySet<string>;
   #good: LastGood | undefined;
-  #readings = new Map<string, Reading>();
+  #readings = new Map<string, FileResult>();
   #last: Promise<unknown> = Promise.resolve();
   /** The result of the latest scan as text, whether the registrar or `watch` asked for it. */
   #lastResult = "";
@@ -57,7 +57,7 @@ export class ServiceFiles implements Source {
    * `takesReports` says whether services can update TTL checks. Throws `config-invalid` if the saved state is
    * unreadable.
    */
-  constructor(dir: string, place: StatePlace, takesReports: boolean, hclProgram?: URL) {
+  constructor(dir: string, place: StateLocation, takesReports: boolean, hclProgram?: URL) {
     this.#hclProgram = hclProgram;
     this.#dir = dir;
     this.#takesReports = takesReports;
@@ -69,7 +69,7 @@ export class ServiceFiles implements Source {
 
   /** Scans run one at a time, so that an older result never overwrites a newer one. */
   async list(): Promise<Listing> {
-    const listing = this.#last.then(async () => this.#look());
+    const listing = this.#last.then(async () => this.#scan());
     this.#last = listing.catch(messageOf).then((result) => this.#reportIfChanged(JSON.stringify(result)));
     return listing;
   }
@@ -78,7 +78,7 @@ export class ServiceFiles implements Source {
     this.#onChanged = onChanged;
     while (!signal.aborted) {
       await this.list().catch(() => undefined); // The registrar is woken, and gets the error from its own call.
-      await delay(LOOK_EVERY_MS, undefined, { signal }).catch(() => undefined);
+      await delay(POLL_EVERY_MS, undefined, { signal }).catch(() => undefined);
     }
   }
 
@@ -91,8 +91,8 @@ export class ServiceFiles implements Source {
     this.#lastResult = result;
   }
 
-  async #look(): Promise<Listing> {
-    const readings = new Map<string, Reading>();
+  async #scan(): Promise<Listing> {
+    const readings = new Map<string, FileResult>();
     const names = readdirSync(this.#dir).filter((name) => !name.startsWith("."));
     const thread = hclThread(this.#hclProgram);
     for (const name of names.sort())
@@ -102,12 +102,12 @@ export class ServiceFiles implements Source {
     [this.#readings, this.#good] = [readings, good];
     const byPath = new Map([...good].map(([name, file]) => [join(this.#dir, name), file ?? NOTHING]));
     const { services, checks, problems } = joined(byPath, this.#takesReports);
-    const isOpen = [...good.values()].includes(null);
+    const hasUnknownContent = [...good.values()].includes(null);
     return {
       services,
       checks,
       problems: [...[...readings.values()].flatMap(({ problem }) => problem ?? []), ...problems, ...this.#save(good)],
-      mayHave: (id) => isOpen && !this.#remembered.has(id),
+      mayHave: (id) => hasUnknownContent && !this.#remembered.has(id),
     };
   }
 
@@ -124,14 +124,18 @@ export class ServiceFiles implements Source {
   }
 }
 
-function lastGood(name: string, { definitions, isMistake }: Reading, before: LastGood | undefined): Definitions | null {
+function lastGood(
+  name: string,
+  { definitions, isMistake }: FileResult,
+  before: LastGood | undefined,
+): Definitions | null {
   if (definitions !== undefined) return definitions;
   const last = before === undefined ? null : before.get(name);
   if (last === null) return isMistake === true ? null : NOTHING;
   return last ?? NOTHING;
 }
 
-async function read(path: string, before: Reading | undefined, thread: HclThread): Promise<Reading> {
+async function read(path: string, before: FileResult | undefined, thread: HclThread): Promise<FileResult> {
   const format = FORMATS.find((ending) => path.toLowerCase().endsWith(`.${ending}`));
   if (format === undefined) return { problem: `${path} is not read: only files that end in .toml, .json or .hcl are` };
   let text: string | undefined;

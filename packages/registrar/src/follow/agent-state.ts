@@ -7,8 +7,8 @@ import { isDeepStrictEqual } from "node:util";
 import { messageOf, quoted } from "@patina/base";
 import { defaultPort, readService } from "@patina/consul-protocol";
 import { z } from "zod";
-import type { Found, Listing } from "../listing.js";
-import { uncarriedIn } from "./uncarried.js";
+import type { DiscoveredService, Listing } from "../listing.js";
+import { unsupportedFieldsIn } from "./unsupported-fields.js";
 
 /** A service as Consul lists it. Unknown fields are kept, so that they can be reported as ignored. */
 export const listedService = z.looseObject({
@@ -39,7 +39,7 @@ export type ListedCheck = z.output<typeof listedCheck>;
 /** One service of Consul. */
 export interface Entry {
   /** Undefined if Patina cannot represent the service. `problems` then says why. */
-  readonly service?: Found;
+  readonly service?: DiscoveredService;
   readonly maintenance?: string;
   readonly problems: readonly string[];
 }
@@ -79,7 +79,7 @@ function entryOf(listed: ListedService, checks: readonly ListedCheck[]): Entry {
   try {
     const carried = { ID, Name, Address, Port: Port || defaultPort(Ports), Tags, Meta, Weights };
     const { service, unfollowed } = readService(carried, "request");
-    const ignored = uncarriedIn("service", listed).map(
+    const ignored = unsupportedFieldsIn("service", listed).map(
       ({ field, key, why }) => `${quoted(key === undefined ? field : `${field}.${key}`)} is ignored: ${why}`,
     );
     const problems = [...unfollowed, ...ignored].map((text) => `service ${ID}: ${text}`);

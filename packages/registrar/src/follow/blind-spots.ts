@@ -3,7 +3,7 @@
  * allowed to read all services, or it may be mirroring the Consul agent of another host. Consul responds with status
  * 200 in both cases, so the registrar looks for other signs, and reports a problem.
  */
-import type { WorkerPlace } from "../worker-address.js";
+import type { WorkerLocation } from "../worker-address.js";
 import type { Reply } from "./consul-api.js";
 
 /** `patina consul compare` recognises these problems by their prefix, so it must stay the same between releases. */
@@ -11,18 +11,18 @@ export const BLIND_SPOT = "Consul may have services on this host that Patina lac
 
 export interface FollowingWorker {
   readonly name: string;
-  readonly place: Pick<WorkerPlace, "resolved">;
+  readonly place: Pick<WorkerLocation, "resolved">;
 }
 
 /** What Consul's responses reveal about the agent and the token. */
-export interface Sight extends Pick<Reply, "isFiltered" | "remoteIp"> {
+export interface ConsulAccess extends Pick<Reply, "isFiltered" | "remoteIp"> {
   /**
    * The name of Consul's node. With a token that may only read services, the name is known only if there is a check.
    */
   readonly node: string | undefined;
 }
 
-export function blindSpotsOf({ isFiltered, remoteIp, node }: Sight, { name, place }: FollowingWorker): string[] {
+export function blindSpotsOf({ isFiltered, remoteIp, node }: ConsulAccess, { name, place }: FollowingWorker): string[] {
   // A remote address alone proves nothing, because Consul or the registrar may be running in a container on this host.
   const isOwn =
     remoteIp === undefined || place.resolved.includes(remoteIp) || node?.toLowerCase() === name.toLowerCase();

@@ -20,16 +20,16 @@ import {
   listedService,
   listingOf,
 } from "./agent-state.js";
-import { blindSpotsOf, type FollowingWorker, type Sight } from "./blind-spots.js";
+import { blindSpotsOf, type FollowingWorker, type ConsulAccess } from "./blind-spots.js";
 import { ANY_NAME, type ConsulApi, fitsPath, HEALTH_STATUSES, healthOfName, TOKEN_HINT } from "./consul-api.js";
-import { type Look, SteadyView } from "./reloading.js";
+import { type ConsulSnapshot, SteadyView } from "./reloading.js";
 
 /** Consul's agent is polled, because its lists do not support blocking queries. */
-const LOOK_EVERY_MS = 500;
+const POLL_EVERY_MS = 500;
 /** The shorter interval while a change is waiting to be confirmed. */
-const NEXT_LOOK_AFTER_MS = 150;
+const CONFIRM_AFTER_MS = 150;
 /** A listing fails if an existing row's service is neither found nor confirmed as gone after this many polls. */
-const LOOKS_MAX = 200;
+const POLLS_MAX = 200;
 /**
  * How often a service may turn out to exist although the list lacks it. A crash loop can cause that by chance, but
  * hardly this often in a row.
@@ -49,7 +49,7 @@ export class FollowedConsul implements Source {
   readonly #stored: () => Promise<Names>;
   readonly #worker: FollowingWorker;
   readonly #view = new SteadyView();
-  #sight: Sight = { isFiltered: false, remoteIp: undefined, node: undefined };
+  #access: ConsulAccess = { isFiltered: false, remoteIp: undefined, node: undefined };
   /** The confirmed services, which `list` returns. */
   #known: Entries = new Map();
   /** The services of the last poll. They are confirmed if the next poll agrees. */
@@ -81,9 +81,9 @@ export class FollowedConsul implements Source {
         await this.#accountFor(stored);
         return this.#known;
       });
-      const isFiltered = this.#sight.isFiltered || !(await this.#api.mayRead(ANY_NAME));
+      const isFiltered = this.#access.isFiltered || !(await this.#api.mayRead(ANY_NAME));
       const { problems, ...listing } = listingOf(entries);
-      return { ...listing, problems: [...blindSpotsOf({ ...this.#sight, isFiltered }, this.#worker), ...problems] };
+      return { ...listing, problems: [...blindSpotsOf({ ...this.#access, isFiltered }, this.#worker), ...problems] };
     } catch (cause) {
       throw cause instanceof AppError ? new Error(`${cause.message}. ${cause.hint}`, { cause }) : cause;
     }
@@ -101,7 +101,7 @@ export class FollowedConsul implements Source {
       const now = await this.#inTurn(update);
       if (now !== before) onChanged();
       before = now;
-      const pauseMs = this.#isSettled || this.#failure !== undefined ? LOOK_EVERY_MS : NEXT_LOOK_AFTER_MS;
+      const pauseMs = this.#isSettled || this.#failure !== undefined ? POLL_EVERY_MS : CONFIRM_AFTER_MS;
       await delay(pauseMs, 0, { signal }).catch(() => undefined); // An abort ends the pause.
     }
   }
@@ -120,13 +120,15 @@ export class FollowedConsul implements Source {
   async #accountFor(rows: Names): Promise<void> {
     this.#rows = rows;
     this.#absent = new Set([...this.#absent].filter((id) => rows.has(id)));
-    for (let looks = 0; ; looks++) {
-      const leftOut = new Set(this.#view.look().services.flatMap((it) => (isPlain(it) ? [] : it.ID)));
-      const open = [...rows.keys()].filter((id) => !this.#known.has(id) && !this.#absent.has(id) && !leftOut.has(id));
-      if (open.length === 0 && this.#seen !== undefined) return;
-      if (looks === LOOKS_MAX) throw new Error(`Consul's service ${open[0]} keeps changing`);
-      for (const id of open) this.#view.expect(id);
-      await delay(NEXT_LOOK_AFTER_MS);
+    for (let polls = 0; ; polls++) {
+      const leftOut = new Set(this.#view.snapshot().services.flatMap((it) => (isPlain(it) ? [] : it.ID)));
+      const unresolved = [...rows.keys()].filter(
+        (id) => !this.#known.has(id) && !this.#absent.has(id) && !leftOut.has(id),
+      );
+      if (unresolved.length === 0 && this.#seen !== undefined) return;
+      if (polls === POLLS_MAX) throw new Error(`Consul's service ${unresolved[0]} keeps changing`);
+      for (const id of unresolved) this.#view.expect(id);
+      await delay(CONFIRM_AFTER_MS);
       await this.#update();
     }
   }
@@ -136,21 +138,21 @@ export class FollowedConsul implements Source {
    * changes.
    */
   async #update(): Promise<Entries> {
-    const look = await this.#look();
-    for (const { ID } of look.services) this.#unlisted.delete(ID);
-    this.#view.take(look);
+    const snapshot = await this.#poll();
+    for (const { ID } of snapshot.services) this.#unlisted.delete(ID);
+    this.#view.observe(snapshot);
     const gone: string[] = [];
     for (const id of this.#view.lost) {
       if (await this.#isGone(id)) gone.push(id);
       else this.#view.keep(id);
     }
     this.#view.forget(gone);
-    const { services, checks } = this.#view.look();
+    const { services, checks } = this.#view.snapshot();
     const seen = entriesOf(services, checks);
     const entries = agreed(this.#known, this.#seen ?? new Map(), seen);
     if (!areAlike(entries, this.#known)) this.#known = entries;
     this.#seen = seen;
-    this.#isSettled = !this.#view.isInDoubt && areAlike(entries, seen);
+    this.#isSettled = !this.#view.hasPendingChanges && areAlike(entries, seen);
     return this.#known;
   }
 
@@ -168,7 +170,7 @@ export class FollowedConsul implements Source {
     return false;
   }
 
-  async #look(): Promise<Look> {
+  async #poll(): Promise<ConsulSnapshot> {
     const api = this.#api;
     const listed = await api.ask("/v1/agent/services");
     const services = new Map(Object.entries(api.documentIn(listed, servicesShape)));
@@ -183,10 +185,10 @@ export class FollowedConsul implements Source {
       checks.push(...all.filter((it) => it.ServiceID === "" && !checks.some(({ CheckID }) => CheckID === it.CheckID)));
       break;
     }
-    this.#sight = {
+    this.#access = {
       isFiltered: listed.isFiltered,
       remoteIp: listed.remoteIp,
-      node: checks[0]?.Node ?? this.#sight.node,
+      node: checks[0]?.Node ?? this.#access.node,
     };
     return { services: [...services.values()], checks };
   }

@@ -1,12 +1,12 @@
 /** When a loss of services or checks counts. A real reload is in `ops/e2e`. */
 import { expect, test } from "vitest";
 import { entriesOf, listedCheck, listedService } from "./agent-state.js";
-import { type Look, SteadyView } from "./reloading.js";
+import { type ConsulSnapshot, SteadyView } from "./reloading.js";
 
 const named = (prefix: string, length: number): string[] => Array.from({ length }, (_, at) => `${prefix}-${at}`);
 
 /** Each service in `failing` has a critical check. */
-function lookOf(services: readonly string[], failing: readonly string[] = services): Look {
+function lookOf(services: readonly string[], failing: readonly string[] = services): ConsulSnapshot {
   return {
     services: services.map((ID) => listedService.parse({ ID, Service: "app" })),
     checks: failing.map((id) => listedCheck.parse({ CheckID: `of-${id}`, ServiceID: id, Status: "critical" })),
@@ -14,18 +14,18 @@ function lookOf(services: readonly string[], failing: readonly string[] = servic
 }
 
 /** For each look, by id, whether the service fails. Consul confirms every loss. */
-function play(looks: readonly Look[]): Map<string, boolean>[] {
+function play(looks: readonly ConsulSnapshot[]): Map<string, boolean>[] {
   const view = new SteadyView();
   return looks.map((look) => {
-    view.take(look);
+    view.observe(look);
     view.forget(view.lost);
-    const { services, checks } = view.look();
+    const { services, checks } = view.snapshot();
     return new Map([...entriesOf(services, checks)].map(([id, it]) => [id, it.service?.results?.length !== 0]));
   });
 }
 
 /** The looks during a reload that takes `down` services away for each look, and then loads `up` services or checks. */
-function reload(ids: readonly string[], down: number, up: number): Look[] {
+function reload(ids: readonly string[], down: number, up: number): ConsulSnapshot[] {
   const counts = (step: number): number[] => named("", Math.ceil(ids.length / step)).map((_, at) => (at + 1) * step);
   return [
     ...counts(down).map((count) => lookOf(ids.slice(count))),
@@ -39,7 +39,7 @@ function looping(count: number, period: number, down: number, look: number, isIn
   return named("loop", count).filter((_, at) => (look + (isInStep ? 0 : at)) % period >= down);
 }
 
-function expectAllFail(ids: readonly string[], looks: readonly Look[]): void {
+function expectAllFail(ids: readonly string[], looks: readonly ConsulSnapshot[]): void {
   for (const states of play([lookOf(ids), ...looks])) expect(ids.filter((id) => states.get(id) !== true)).toEqual([]);
 }
 

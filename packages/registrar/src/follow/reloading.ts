@@ -11,7 +11,7 @@
 import type { ListedCheck, ListedService } from "./agent-state.js";
 
 /** A loss is accepted after this many consecutive polls without a sign of a reload. */
-const CALM_LOOKS = 3;
+const CALM_POLLS = 3;
 /** Losing this many parts between two polls suggests a reload. A deploy removes fewer. */
 const LOST_AT_ONCE = 20;
 /**
@@ -26,14 +26,14 @@ type Parts = ReadonlySet<string>;
 const servicePart = (id: string): string => `service ${id}`;
 const checkPart = (id: string): string => `check ${id}`;
 
-export interface Look {
+export interface ConsulSnapshot {
   /** All services, including Connect's proxies and gateways. */
   readonly services: readonly ListedService[];
   readonly checks: readonly ListedCheck[];
 }
 
 /** How one poll differs from the previous one. */
-interface Step {
+interface PollDifference {
   readonly missing: Parts;
   /** The number of parts that have newly gone missing. */
   readonly lostCount: number;
@@ -53,10 +53,10 @@ interface Step {
  * returns in a poll that has lost nothing. Crash loops cannot keep giving that sign: many of them lose something in
  * every poll, and if there are only a few, each gives it just once.
  */
-class Doubt {
+class PossibleReload {
   #wave: Parts;
   #isWaveGrowing = true;
-  #calmLooks = 0;
+  #calmPolls = 0;
   #furtherReloads = 0;
 
   constructor(missing: Parts) {
@@ -64,21 +64,21 @@ class Doubt {
   }
 
   get isOver(): boolean {
-    return this.#calmLooks >= CALM_LOOKS;
+    return this.#calmPolls >= CALM_POLLS;
   }
 
   waitsFor(isMissing: (part: string) => boolean): boolean {
     return !this.isOver && [...this.#wave].some(isMissing);
   }
 
-  take({ missing, lostCount, hasGained, isReload }: Step, present: Parts): void {
+  observe({ missing, lostCount, hasGained, isReload }: PollDifference, present: Parts): void {
     const awaited = new Set([...this.#wave].filter((part) => !present.has(part)));
     const isMassLoss = lostCount >= LOST_AT_ONCE;
     const isNewWave = isMassLoss && !this.#isWaveGrowing && this.#furtherReloads++ < FURTHER_RELOADS_MAX;
     const grows = this.#isWaveGrowing || isNewWave || isReload;
     const isRestoring = awaited.size < this.#wave.size && lostCount === 0;
     const isRemoving = isMassLoss && grows && !hasGained;
-    this.#calmLooks = isReload || isRestoring || isRemoving ? 0 : this.#calmLooks + 1;
+    this.#calmPolls = isReload || isRestoring || isRemoving ? 0 : this.#calmPolls + 1;
     this.#wave = grows ? missing : awaited;
     this.#isWaveGrowing = isNewWave || (grows && !hasGained);
   }
@@ -89,12 +89,12 @@ export class SteadyView {
   readonly #services = new Map<string, ListedService | undefined>();
   readonly #checks = new Map<string, ListedCheck>();
   #present: Parts = new Set();
-  readonly #missing = new Map<string, Doubt>();
+  readonly #missing = new Map<string, PossibleReload>();
   /** New services, by id, that are held back because a reload may not have loaded their checks yet. */
-  readonly #arriving = new Map<string, Doubt>();
+  readonly #arriving = new Map<string, PossibleReload>();
 
   /** Whether further polls may change the view, even if Consul's lists stay the same. */
-  get isInDoubt(): boolean {
+  get hasPendingChanges(): boolean {
     return this.#missing.size + this.#arriving.size > 0;
   }
 
@@ -108,7 +108,7 @@ export class SteadyView {
     if (!this.#services.has(id)) this.#services.set(id, undefined);
   }
 
-  take({ services, checks }: Look): void {
+  observe({ services, checks }: ConsulSnapshot): void {
     const before = this.#present;
     const present = new Set([
       ...services.map(({ ID }) => servicePart(ID)),
@@ -124,12 +124,13 @@ export class SteadyView {
     const hasGained = [...present].some((part) => !before.has(part));
     const step = { missing, lostCount: lost.length, hasGained, isReload: reloaded.length >= LOST_AT_ONCE };
     for (const part of present) this.#missing.delete(part);
-    for (const doubt of new Set([...this.#missing.values(), ...this.#arriving.values()])) doubt.take(step, present);
+    for (const possibleReload of new Set([...this.#missing.values(), ...this.#arriving.values()]))
+      possibleReload.observe(step, present);
 
-    const doubt = new Doubt(missing);
-    for (const part of lost) this.#missing.set(part, doubt);
+    const possibleReload = new PossibleReload(missing);
+    for (const part of lost) this.#missing.set(part, possibleReload);
     for (const service of services) {
-      if (this.#services.get(service.ID) === undefined) this.#arriving.set(service.ID, doubt);
+      if (this.#services.get(service.ID) === undefined) this.#arriving.set(service.ID, possibleReload);
       this.#services.set(service.ID, service);
     }
     for (const check of checks) this.#checks.set(check.CheckID, check);
@@ -154,7 +155,7 @@ export class SteadyView {
       if (ServiceID === id) this.#missing.delete(checkPart(CheckID));
   }
 
-  look(): Look {
+  snapshot(): ConsulSnapshot {
     const services = [...this.#services].flatMap(([id, it]) => (it === undefined || this.#arriving.has(id) ? [] : it));
     return { services, checks: [...this.#checks.values()] };
   }
@@ -167,7 +168,7 @@ export class SteadyView {
       this.#checks.delete(CheckID);
       this.#missing.delete(checkPart(CheckID));
     }
-    for (const [id, doubt] of this.#arriving)
-      if (!doubt.waitsFor((part) => this.#missing.has(part))) this.#arriving.delete(id);
+    for (const [id, possibleReload] of this.#arriving)
+      if (!possibleReload.waitsFor((part) => this.#missing.has(part))) this.#arriving.delete(id);
   }
 }

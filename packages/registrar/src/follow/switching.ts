@@ -8,13 +8,13 @@ import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { Registrations } from "../consul/registrations.js";
 import { OwnRows } from "../own-rows.js";
-import { forgetState, StateFile, type StatePlace } from "../state-file.js";
+import { forgetState, StateFile, type StateLocation } from "../state-file.js";
 
 /**
  * Records the mode, where `follows` means `--from-consul`, and deletes the other mode's saved state. Throws
  * `not-drained` if a switch would remove services that get traffic.
  */
-export async function chooseConsulSource(client: PatinaClient, place: StatePlace, follows: boolean): Promise<void> {
+export async function chooseConsulSource(client: PatinaClient, place: StateLocation, follows: boolean): Promise<void> {
   const marker = new StateFile<true>(place, "follows");
   const hasFollowed = marker.read() === true;
   const isSwitch = follows ? new Registrations(place).listing().services.length > 0 : hasFollowed;

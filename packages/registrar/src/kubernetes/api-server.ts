@@ -10,7 +10,7 @@ import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
 import { linesOf } from "@patina/api";
 import { z } from "zod";
-import { type Origin, originOf } from "./origin.js";
+import { type ClusterIdentity, originOf } from "./origin.js";
 import { APP_LABEL } from "./slices.js";
 
 const ITEMS_PER_PAGE = 100;
@@ -42,7 +42,7 @@ export interface Kind<T extends Item> {
 /** Thrown if the service account lacks permission for a request. */
 export class Forbidden extends Error {}
 
-export interface ApiPlace {
+export interface ApiServerOptions {
   readonly url: string;
   /**
    * The directory with the service account's `token` and `ca.crt`. They are read for each request, because Kubernetes
@@ -73,10 +73,10 @@ export interface Change<T> {
 
 /** Yields all objects page by page. The pages form one consistent snapshot, and the call throws if any page fails. */
 export async function* listAll<T extends Item>(
-  place: ApiPlace,
+  place: ApiServerOptions,
   kind: Kind<T>,
   stop: AbortSignal,
-): AsyncGenerator<{ readonly items: readonly T[]; readonly version: string; readonly origin: Origin }> {
+): AsyncGenerator<{ readonly items: readonly T[]; readonly version: string; readonly origin: ClusterIdentity }> {
   let next = "";
   do {
     const lines = linesAt(place, kind, { limit: String(ITEMS_PER_PAGE), continue: next, pretty: "false" }, stop);
@@ -94,7 +94,7 @@ export async function* listAll<T extends Item>(
  * have missed changes.
  */
 export async function* watchAll<T extends Item>(
-  place: ApiPlace,
+  place: ApiServerOptions,
   kind: Kind<T>,
   version: string,
   stop: AbortSignal,
@@ -113,11 +113,11 @@ export async function* watchAll<T extends Item>(
 }
 
 async function* linesAt(
-  place: ApiPlace,
+  place: ApiServerOptions,
   { name: kind, group }: Kind<Item>,
   query: Record<string, string>,
   stop: AbortSignal,
-): AsyncGenerator<{ readonly text: string; readonly origin: Origin }, undefined> {
+): AsyncGenerator<{ readonly text: string; readonly origin: ClusterIdentity }, undefined> {
   const { url, accountDir, namespace } = place;
   const [token, ca = ""] = await Promise.all(
     ["token", "ca.crt"].map(async (name) => readFile(join(accountDir, name), "utf8")),

@@ -7,9 +7,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
 import { monotonicMs } from "@patina/system";
 import type { Listing, Source } from "../listing.js";
-import type { ApiPlace } from "./api-server.js";
-import { type Failure, Followed } from "./followed.js";
-import { type Origin, ORIGIN_KEY } from "./origin.js";
+import type { ApiServerOptions } from "./api-server.js";
+import { type Failure, ResourceCache } from "./resource-cache.js";
+import { type ClusterIdentity, ORIGIN_KEY } from "./origin.js";
 import { APP_LABEL, listingOf, type Service, serviceSchema, type Slice, sliceSchema, WEIGHT_KEY } from "./slices.js";
 import type { Say } from "../say.js";
 
@@ -17,7 +17,7 @@ import type { Say } from "../say.js";
  * How long the last known pods are trusted while the API server is unreachable, which is enough for it to restart.
  * After that, the registrar stops renewing its lease, although agents keep the pods for a while longer.
  */
-const BLIND_MS_MAX = 60_000;
+const OUTAGE_MS_MAX = 60_000;
 /**
  * The first listing waits up to this long for the Services. Otherwise a restart would briefly give a canary a full
  * share of the traffic.
@@ -30,73 +30,73 @@ const WEIGHTS_WITHIN_MS = 5000;
 const FORBIDDEN_RETRY_MS = 60_000;
 
 export class Cluster implements Source {
-  readonly #place: ApiPlace;
+  readonly #place: ApiServerOptions;
   readonly #say: Say;
-  readonly #slices: Followed<Slice>;
-  readonly #services: Followed<Service>;
+  readonly #slices: ResourceCache<Slice>;
+  readonly #services: ResourceCache<Service>;
   #hasListed = false;
   #endFirstTry = (): void => undefined;
   readonly #firstTry = new Promise<void>((resolve) => (this.#endFirstTry = resolve));
-  #endWeighing = (): void => undefined;
-  readonly #weighing = new Promise<void>((resolve) => (this.#endWeighing = resolve));
+  #stopWaitingForWeights = (): void => undefined;
+  readonly #weightsLoaded = new Promise<void>((resolve) => (this.#stopWaitingForWeights = resolve));
 
-  constructor(place: ApiPlace, say: Say) {
+  constructor(place: ApiServerOptions, say: Say) {
     this.#place = place;
     this.#say = say;
     const group = "/apis/discovery.k8s.io/v1";
-    this.#slices = new Followed(place, { name: "EndpointSlices", group, schema: sliceSchema });
-    this.#services = new Followed(place, { name: "Services", group: "/api/v1", schema: serviceSchema });
+    this.#slices = new ResourceCache(place, { name: "EndpointSlices", group, schema: sliceSchema });
+    this.#services = new ResourceCache(place, { name: "Services", group: "/api/v1", schema: serviceSchema });
   }
 
   /** The identity of the cluster that returned the last complete list. */
-  get origin(): Origin {
+  get origin(): ClusterIdentity {
     return this.#slices.origin;
   }
 
   /** Returns the pods. Throws if they have never been read, or if the API server has been unreachable for too long. */
   async list(): Promise<Listing> {
     await this.#firstTry;
-    if (this.#hasListed) await this.#weighing;
+    if (this.#hasListed) await this.#weightsLoaded;
     const { items, failure } = this.#slices;
-    if (items !== undefined && !isBlind(failure)) return this.#listingOf(items);
+    if (items !== undefined && !isLongOutage(failure)) return this.#listingOf(items);
     throw new AppError("not-ready", `cannot read the EndpointSlices at ${this.#place.url}: ${failure?.reason}`);
   }
 
   async watch(onChanged: () => void, stop: AbortSignal): Promise<void> {
     await Promise.all([this.#watchSlices(onChanged, stop), this.#watchServices(onChanged, stop)]);
     this.#endFirstTry();
-    this.#endWeighing();
+    this.#stopWaitingForWeights();
   }
 
-  async #watchSlices(tell: () => void, stop: AbortSignal): Promise<void> {
+  async #watchSlices(notify: () => void, stop: AbortSignal): Promise<void> {
     const onChanged = (): void => {
       // Mention an empty list, because Kubernetes also returns one for a misspelt namespace.
       if (!this.#hasListed && this.#slices.items?.size === 0)
         this.#say(`no Service in ${this.#place.namespace ?? "any namespace"} has the label ${APP_LABEL} yet`);
-      if (!this.#hasListed) void delay(WEIGHTS_WITHIN_MS, undefined, { ref: false }).then(this.#endWeighing);
+      if (!this.#hasListed) void delay(WEIGHTS_WITHIN_MS, undefined, { ref: false }).then(this.#stopWaitingForWeights);
       this.#hasListed = true;
       this.#endFirstTry();
-      tell();
+      notify();
     };
     const onFailed = (failure: Failure, before: Failure | undefined): undefined => {
       if (before === undefined && this.#hasListed)
         this.#say(`listing the EndpointSlices again: ${failure.reason}`, "warning");
       this.#endFirstTry();
-      if (isBlind(failure)) tell();
+      if (isLongOutage(failure)) notify();
     };
     await this.#slices.run({ onChanged, onFailed }, stop);
   }
 
-  async #watchServices(tell: () => void, stop: AbortSignal): Promise<void> {
+  async #watchServices(notify: () => void, stop: AbortSignal): Promise<void> {
     const onChanged = (): void => {
-      this.#endWeighing();
-      tell();
+      this.#stopWaitingForWeights();
+      notify();
     };
     const onFailed = ({ isForbidden, reason }: Failure, before: Failure | undefined): number | undefined => {
       if (!isForbidden) return undefined;
       if (before?.isForbidden !== true)
         this.#say(`the annotation ${WEIGHT_KEY} is not read, but a label of that name is: ${reason}`, "warning");
-      this.#endWeighing();
+      this.#stopWaitingForWeights();
       return FORBIDDEN_RETRY_MS;
     };
     await this.#services.run({ onChanged, onFailed }, stop);
@@ -113,12 +113,12 @@ export class Cluster implements Source {
       meta: { ...pod.meta, [ORIGIN_KEY]: this.origin.signer },
     }));
     // Report stale weights, unless this installation never had permission to read Services.
-    const isStale = isBlind(failure) && (known !== undefined || failure?.isForbidden === false);
+    const isStale = isLongOutage(failure) && (known !== undefined || failure?.isForbidden === false);
     const stale = `weights in annotations stay as last known, since the Services cannot be read: ${failure?.reason}`;
     return { services: pods, problems: isStale ? [...problems, stale] : problems };
   }
 }
 
-function isBlind(failure: Failure | undefined): boolean {
-  return failure !== undefined && monotonicMs() - failure.sinceMs > BLIND_MS_MAX;
+function isLongOutage(failure: Failure | undefined): boolean {
+  return failure !== undefined && monotonicMs() - failure.sinceMs > OUTAGE_MS_MAX;
 }

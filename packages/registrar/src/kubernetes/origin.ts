@@ -14,7 +14,7 @@ import { NO_WORKER, rowPrefix, sourceOfCluster } from "@patina/endpoints";
 export const ORIGIN_KEY = "cluster_ca";
 const FINGERPRINT_DIGITS = 16;
 
-export interface Origin {
+export interface ClusterIdentity {
   /** The fingerprint of the CA that signed the API server's certificate. */
   readonly signer: string;
   /** The fingerprints of all CAs in `ca.crt`. During a rotation, the file has both the old and the new CA. */
@@ -24,7 +24,7 @@ export interface Origin {
 /** The registrar exits on this error instead of retrying, because only an operator can fix its cause. */
 export class OriginError extends AppError {}
 
-export function originOf(socket: TLSSocket, authoritiesPem: string): Origin {
+export function originOf(socket: TLSSocket, authoritiesPem: string): ClusterIdentity {
   let root = socket.getPeerCertificate(true);
   while (root.issuerCertificate && root.issuerCertificate !== root) root = root.issuerCertificate;
   const signer = fingerprintOf(root.raw);
@@ -45,7 +45,7 @@ function fingerprintOf(certificate: string | Buffer): string {
 export async function refuseForeignRows(
   client: PatinaClient,
   cluster: string,
-  { signer, trusted }: Origin,
+  { signer, trusted }: ClusterIdentity,
   columns: readonly string[],
 ): Promise<void> {
   if (!columns.includes("meta"))

@@ -6,7 +6,7 @@
 import { appNameProblem } from "@patina/base";
 import { readWeight, WEIGHT_ADVICE, weightTags } from "@patina/consul-protocol";
 import { z } from "zod";
-import type { Found, Listing } from "../listing.js";
+import type { DiscoveredService, Listing } from "../listing.js";
 
 /** Operators put these labels on a Service, and Kubernetes copies them to its slices. */
 export const APP_LABEL = "patina/app";
@@ -53,7 +53,7 @@ export type Slice = z.infer<typeof sliceSchema>;
  * between slices or is replaced under the same name.
  */
 export function listingOf(slices: Iterable<Slice>, services?: ReadonlyMap<string, Service>): Listing {
-  const pods = new Map<string, Found>();
+  const pods = new Map<string, DiscoveredService>();
   const problems = new Set<string>();
   for (const slice of slices) {
     const service = serviceOf(slice);
@@ -73,7 +73,7 @@ function serviceOf({ metadata: { namespace, name, labels } }: Slice): string {
 }
 
 /** Returns the slice's pods, or a text that explains why they cannot be registered. */
-function podsIn(slice: Slice, tags: readonly string[]): Found[] | string {
+function podsIn(slice: Slice, tags: readonly string[]): DiscoveredService[] | string {
   const [{ labels }, service] = [slice.metadata, serviceOf(slice)];
   const [app, endpoints] = [labels?.[APP_LABEL] ?? "", slice.endpoints ?? []];
   const problem = appNameProblem(app);
@@ -128,8 +128,8 @@ function chosenOf(all: readonly Port[], wanted: string | undefined): Port | unde
  * Chooses between two entries for one pod. It prefers one that is serving, then one that is not terminating, and then
  * IPv4. The result does not depend on the order of the slices.
  */
-function better(a: Found, b: Found): Found {
-  const rank = ({ state, isFailing, host, port }: Found): string =>
+function better(a: DiscoveredService, b: DiscoveredService): DiscoveredService {
+  const rank = ({ state, isFailing, host, port }: DiscoveredService): string =>
     `${state === "started" ? 0 : 1} ${isFailing === true ? 0 : 1} ${host.includes(":")} ${host} ${port}`;
   return a === b || rank(a) <= rank(b) ? a : b;
 }

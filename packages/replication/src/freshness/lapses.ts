@@ -5,14 +5,14 @@
  * reports to this class. See "Leases on an unwritable disk" in ops/guide/inside/hosts.md.
  */
 import type { HeldVersions, NodeId, OriginId } from "@patina/base";
-import { type LapseReport, LAPSES_MAX, type ToldLapse } from "@patina/gossip";
+import { type LapseReport, LAPSES_MAX, type ForwardedLapse } from "@patina/gossip";
 
 interface Version {
   readonly origin: OriginId;
   readonly head: number;
 }
 
-interface Heard {
+interface ReportedLapse {
   /** A bit mask of the expired leases, as in `LapseReport`. */
   readonly leases: number;
   /** A lower bound for the time of the member's last report. */
@@ -32,7 +32,7 @@ export class Lapses {
   own: LapseReport = { leases: 0, isPartial: true };
   /** The running members that this member asks directly. In a large cluster, they forward the reports of the rest. */
   asked: ReadonlySet<NodeId> = new Set();
-  readonly #heard = new Map<NodeId, Heard>();
+  readonly #heard = new Map<NodeId, ReportedLapse>();
   /** Reports from before this time are neither forwarded nor accepted. */
   #oldestMs = -Infinity;
 
@@ -46,7 +46,7 @@ export class Lapses {
    * that the member wrote before the withdrawal. Otherwise, the withdrawal could overtake the row that marks a service
    * as failed, and that service would get traffic.
    */
-  hear(
+  onReport(
     node: NodeId,
     report: LapseReport,
     latest: Version & { readonly atMs: number },
@@ -65,7 +65,7 @@ export class Lapses {
   }
 
   /** The other members' reports that this member forwards to `asker`. */
-  tell(asker: NodeId, nowMs: number): ToldLapse[] {
+  toForward(asker: NodeId, nowMs: number): ForwardedLapse[] {
     return [...this.#heard]
       .filter(([node, { saidMs, endsWith }]) => node !== asker && saidMs >= this.#oldestMs && endsWith === undefined)
       .slice(0, LAPSES_MAX)
@@ -76,7 +76,7 @@ export class Lapses {
    * Records forwarded reports. Their ages count from the time of this member's request, so a report that members
    * forward in a circle keeps ageing, and eventually expires.
    */
-  hearOfOthers(lapses: readonly ToldLapse[], askedMs: number): void {
+  onForwarded(lapses: readonly ForwardedLapse[], askedMs: number): void {
     for (const { node, leases, ageMs } of lapses) {
       const saidMs = askedMs - ageMs;
       const isNews = saidMs > Math.max(this.#oldestMs, this.#heard.get(node)?.saidMs ?? -Infinity);
@@ -88,7 +88,7 @@ export class Lapses {
    * Must be called in each round. Expires forwarded reports about running members if nobody has repeated them since
    * `oldestMs`.
    */
-  keep(asked: ReadonlySet<NodeId>, isDown: (node: NodeId) => boolean, nowMs: number, oldestMs: number): void {
+  onRound(asked: ReadonlySet<NodeId>, isDown: (node: NodeId) => boolean, nowMs: number, oldestMs: number): void {
     [this.asked, this.#oldestMs] = [asked, oldestMs];
     for (const [node, heard] of this.#heard) {
       if (isDown(node)) this.#heard.set(node, { ...heard, downMs: nowMs });

@@ -89,13 +89,13 @@ export function verdictOf(
 /**
  * Listeners compute ages from the last published time. A lagging replica publishes a new time after this much progress.
  */
-const RETOLD_AFTER_MS = 5000;
+const REPUBLISH_AFTER_MS = 5000;
 
 /** Whether freshness has changed enough to be worth notifying everything that depends on it. */
-export function isNews(before: Freshness, after: Freshness): boolean {
+export function isSignificantChange(before: Freshness, after: Freshness): boolean {
   const hasMoved = (from: number | undefined, to: number | undefined): boolean => {
     if (from === undefined || to === undefined) return from !== to;
-    return to < from || to - from > RETOLD_AFTER_MS;
+    return to < from || to - from > REPUBLISH_AFTER_MS;
   };
   return (
     hasMoved(before.staleSinceMs, after.staleSinceMs) ||

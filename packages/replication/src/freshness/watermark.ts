@@ -7,13 +7,13 @@
 import type { HeldVersions, OriginId } from "@patina/base";
 
 /** States that the member's database `origin` had written no version after `head` by `atMs`, on this agent's clock. */
-export interface Announced {
+export interface Announcement {
   readonly origin: OriginId;
   readonly head: number;
   readonly atMs: number;
 }
 
-interface Awaited extends Announced {
+interface AwaitedAnnouncement extends Announcement {
   /** When a third member reported that it holds the version. Undefined if the writer itself announced it. */
   readonly offeredMs: number | undefined;
 }
@@ -29,7 +29,7 @@ const PROGRESS_MIN_MS = 50;
 
 export class Watermark {
   /** The latest announcement whose version is held. */
-  proven: Announced | undefined;
+  proven: Announcement | undefined;
   /** The watermark itself. Undefined until the first announcement is proven. */
   currentAtMs: number | undefined;
   /**
@@ -48,7 +48,7 @@ export class Watermark {
   /** Stands in for `currentAtMs` until the first proof. */
   readonly assumedMs: number;
   #askedMs = -Infinity;
-  #awaited: Awaited[] = [];
+  #awaited: AwaitedAnnouncement[] = [];
   #heldHead = 0;
 
   constructor(assumedMs: number) {
@@ -71,7 +71,7 @@ export class Watermark {
     if (this.openSinceMs === undefined) [this.openSinceMs, this.progressMs] = [dueMs, nowMs];
   }
 
-  announce(announced: Announced, offeredMs: number | undefined): void {
+  announce(announced: Announcement, offeredMs: number | undefined): void {
     if (announced.atMs <= (this.currentAtMs ?? -Infinity)) return;
     // Keep the time of the earlier offer, which shows how long this replica has failed to fetch what others have.
     const replaced = this.#awaited.length < AWAITED_MAX ? undefined : this.#awaited.pop();

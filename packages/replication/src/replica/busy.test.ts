@@ -2,16 +2,16 @@
 import { must, Ranges } from "@patina/base";
 import { expect, test, vi } from "vitest";
 import { defaultAgentConfig } from "../config.js";
-import { ModelStore, originOf } from "../testing/model-store.js";
+import { ModelDatabase, originOf } from "../testing/model-store.js";
 import { type Host, Net } from "../testing/net.js";
 
 function region(size: number, formerHosts = 0): { net: Net; hosts: Host[]; count: (kind: string) => number } {
   const net = new Net();
   net.config = defaultAgentConfig;
   const hosts = Array.from({ length: size }, (_, n) => {
-    const store = new ModelStore(n + 1);
-    for (let former = 0; former < formerHosts; former++) store.forget(originOf(1000 + former), Ranges.of(1, 2));
-    return net.add(n + 1, store);
+    const database = new ModelDatabase(n + 1);
+    for (let former = 0; former < formerHosts; former++) database.forget(originOf(1000 + former), Ranges.of(1, 2));
+    return net.add(n + 1, database);
   });
   net.run(3000);
   net.frames.length = 0;
@@ -30,16 +30,16 @@ test.each([
   ["writers that are not busy themselves", [1, 2, 3, 4]],
 ])("500 changes a second from %s share transactions, and a lone one afterwards does not wait", (_, writers) => {
   const { net, hosts } = region(5);
-  const { store } = must(hosts[4], "a fifth host");
+  const { database } = must(hosts[4], "a fifth host");
   write(net, writers, 2, 300);
-  const apply = vi.spyOn(store, "apply");
+  const apply = vi.spyOn(database, "apply");
   write(net, writers, 2, 300);
   net.run(60);
-  expect(store.applied).toHaveLength(600);
+  expect(database.applied).toHaveLength(600);
   expect(apply.mock.calls.length).toBeLessThan(300 / 7);
   net.put(1, 0, "lone", "1");
   net.run(net.frameMs);
-  expect(store.rows.has("lone")).toBe(true);
+  expect(database.rows.has("lone")).toBe(true);
 });
 
 test("200 changes a second are each applied at once", () => {
@@ -47,7 +47,7 @@ test("200 changes a second are each applied at once", () => {
   write(net, [1], 5, 300);
   net.put(1, 0, "next", "1");
   net.run(net.frameMs);
-  expect(hosts[1]?.store.rows.has("next")).toBe(true);
+  expect(hosts[1]?.database.rows.has("next")).toBe(true);
 });
 
 test("a quiet region compares less often, and repairs a lost change as soon as before", () => {
@@ -61,7 +61,7 @@ test("a quiet region compares less often, and repairs a lost change as soon as b
   net.loses = (_, { kind }) => kind === "changes" && count("changes") === 1;
   net.put(1, 0, "lost", "1");
   net.run(defaultAgentConfig.gossip.syncIntervalMaxMs + 20);
-  expect(hosts[1]?.store.rows.has("lost")).toBe(true);
+  expect(hosts[1]?.database.rows.has("lost")).toBe(true);
 });
 
 test("a member that differs from all peers in old origins reads one whole report, and then compares with each", () => {
@@ -71,6 +71,6 @@ test("a member that differs from all peers in old origins reads one whole report
   const toJoiner = net.frames.filter(({ to }) => to === "10.0.0.7:1");
   const whole = toJoiner.filter(({ frame }) => frame.kind === "holdings");
   expect(new Set(whole.map(({ from }) => from)).size).toBeLessThanOrEqual(2);
-  expect(joiner.store.held.size).toBe(200);
+  expect(joiner.database.held.size).toBe(200);
   expect(new Set(joiner.events.flatMap((it) => (it.kind === "synced" ? it.peer : []))).size).toBe(6);
 });

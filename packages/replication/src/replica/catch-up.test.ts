@@ -1,43 +1,43 @@
 /** When a starting member has caught up in a cluster that writes all the time. */
-import { NO_HOLDING, holdAlso, type Holdings, Ranges } from "@patina/base";
+import { NO_HOLDING, withVersions, type Holdings, Ranges } from "@patina/base";
 import { expect, test } from "vitest";
 import { CatchUp } from "./catch-up.js";
-import { idOf, ModelStore, originOf } from "../testing/model-store.js";
+import { idOf, ModelDatabase, originOf } from "../testing/model-store.js";
 
 const [OLD, NEW] = [idOf(2), idOf(3)];
-const upTo = (head: number): Holdings => new Map([[originOf(9), holdAlso(NO_HOLDING, Ranges.of(1, head))]]);
+const upTo = (head: number): Holdings => new Map([[originOf(9), withVersions(NO_HOLDING, Ranges.of(1, head))]]);
 
 /** A store that holds the versions of one other origin up to `head`. */
-function storeAt(head: number): ModelStore {
-  const store = new ModelStore(1);
-  hold(store, head);
-  return store;
+function storeAt(head: number): ModelDatabase {
+  const database = new ModelDatabase(1);
+  hold(database, head);
+  return database;
 }
 
-function hold(store: ModelStore, head: number): void {
-  store.apply([], [{ origin: originOf(9), versions: Ranges.of(1, head) }], new Map());
+function hold(database: ModelDatabase, head: number): void {
+  database.apply([], [{ origin: originOf(9), versions: Ranges.of(1, head) }], new Map());
 }
 
 test("a member has caught up once it holds what a peer held when first heard of", () => {
-  const store = storeAt(5);
-  const catchUp = new CatchUp(store);
+  const database = storeAt(5);
+  const catchUp = new CatchUp(database);
   expect(catchUp.onHoldings(OLD, () => upTo(10))).toBe(false);
-  hold(store, 9);
+  hold(database, 9);
   expect(catchUp.onHoldings(OLD, () => upTo(20))).toBe(false);
-  hold(store, 10);
+  hold(database, 10);
   expect(catchUp.onHoldings(OLD, () => upTo(30))).toBe(true);
   expect(catchUp.onHoldings(OLD, () => upTo(40))).toBe(false);
 });
 
 test("a peer that has just started, or is further behind, is not enough", () => {
-  const store = storeAt(2);
-  const catchUp = new CatchUp(store);
+  const database = storeAt(2);
+  const catchUp = new CatchUp(database);
   expect(catchUp.onHoldings(NEW, () => upTo(1))).toBe(false);
   expect(catchUp.onHoldings(NEW, () => upTo(1))).toBe(false);
   expect(catchUp.onHoldings(NEW, () => upTo(3))).toBe(false);
   expect(catchUp.onHoldings(OLD, () => upTo(10))).toBe(false);
-  hold(store, 5);
+  hold(database, 5);
   expect(catchUp.onHoldings(NEW, () => upTo(6))).toBe(false);
-  hold(store, 10);
+  hold(database, 10);
   expect(catchUp.onHoldings(NEW, () => upTo(11))).toBe(true);
 });

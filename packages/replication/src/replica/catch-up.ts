@@ -7,12 +7,12 @@
  * because any one of them may have just started itself.
  */
 import type { Holdings, NodeId } from "@patina/base";
-import { canHelp } from "@patina/gossip";
-import { JOINED, type Waiting } from "../joining.js";
-import type { StorePort } from "../ports.js";
+import { hasVersionsBeyond } from "@patina/gossip";
+import { JOINED, type JoinState } from "../joining.js";
+import type { DatabasePort } from "../ports.js";
 
 export class CatchUp {
-  readonly #store: StorePort;
+  readonly #database: DatabasePort;
   readonly #atStart: Holdings;
   readonly #heard = new Set<NodeId>();
   /** The first report of each peer, until all its versions are held here. */
@@ -21,23 +21,23 @@ export class CatchUp {
   /**
    * An agent that is joining with an empty database may need more peers than the first, so it is notified repeatedly.
    */
-  readonly #joining: Waiting;
+  readonly #joining: JoinState;
 
-  constructor(store: StorePort, joining = JOINED) {
+  constructor(database: DatabasePort, joining = JOINED) {
     this.#joining = joining;
-    this.#store = store;
-    this.#atStart = store.holdings();
+    this.#database = database;
+    this.#atStart = database.holdings();
   }
 
   /**
    * Handles a report of versions that differ from this member's. Returns true when this member has caught up, which
    * happens only once unless it is still joining.
    */
-  onHoldings(peer: NodeId, whole: () => Holdings): boolean {
+  onHoldings(peer: NodeId, fullHoldings: () => Holdings): boolean {
     if (this.#isDone && !this.#joining.isWaiting) return false;
-    const theirs = whole();
-    this.#isDone = this.#heard.size > 0 && this.#store.isComplete && this.#holdsGoals();
-    if (!this.#heard.has(peer) && !canHelp(this.#atStart, theirs)) {
+    const theirs = fullHoldings();
+    this.#isDone = this.#heard.size > 0 && this.#database.isComplete && this.#holdsGoals();
+    if (!this.#heard.has(peer) && !hasVersionsBeyond(this.#atStart, theirs)) {
       this.#heard.add(peer);
       this.#goals.set(peer, theirs);
     }
@@ -48,7 +48,7 @@ export class CatchUp {
 
   #holdsGoals(): boolean {
     for (const [peer, goal] of this.#goals) {
-      if (canHelp(goal, this.#store.held)) return false;
+      if (hasVersionsBeyond(goal, this.#database.held)) return false;
       this.#goals.delete(peer);
     }
     return true;

@@ -18,11 +18,11 @@ describe("clocks", () => {
     net.put(2, 1, "fast", "v");
     net.put(1, 1, "right", "v");
     net.run(5000);
-    expect([...a.store.rows.keys()]).toEqual(["right"]);
-    expect(a.store.highWater()).toBeLessThan(hlcFromMs(WALL_MS + net.nowMs + 1));
+    expect([...a.database.rows.keys()]).toEqual(["right"]);
+    expect(a.database.highWater()).toBeLessThan(hlcFromMs(WALL_MS + net.nowMs + 1));
     net.run(15_000);
-    expect([...a.store.rows.keys()].sort()).toEqual(["fast", "right"]);
-    expectEqual(a.store, b.store);
+    expect([...a.database.rows.keys()].sort()).toEqual(["fast", "right"]);
+    expectEqual(a.database, b.database);
     expect(a.events.some(({ kind }) => kind === "clock-ahead")).toBe(false);
   });
 
@@ -34,7 +34,7 @@ describe("clocks", () => {
     for (let i = 0; i < 5; i++) net.put(2, i, `k${i}`, "v");
     net.run(30_000);
     expect(a.events.filter(({ kind }) => kind === "clock-ahead")).toMatchObject([{ origin: originOf(2) }]);
-    expect(a.store.rows.size).toBe(0);
+    expect(a.database.rows.size).toBe(0);
   });
 
   test("a cluster continues at once after all its clocks are set back an hour", () => {
@@ -46,7 +46,7 @@ describe("clocks", () => {
     net.put(1, 2, "k", "after");
     net.put(2, 2, "before", "again");
     net.run(1000);
-    expectEqual(...hosts.map(({ store }) => store));
-    expect(hosts[0]?.store.rows.get("before")?.text).toBe("again");
+    expectEqual(...hosts.map(({ database }) => database));
+    expect(hosts[0]?.database.rows.get("before")?.text).toBe("again");
   });
 });

@@ -44,7 +44,7 @@ export class EarlyChanges {
   }
 
   /** Records the early change of each blocked origin, and schedules a check for when the first of them is due. */
-  await(early: readonly Change[], now: Now): ReplicaEffect[] {
+  waitFor(early: readonly Change[], now: Now): ReplicaEffect[] {
     this.#waiting = new Set(early.map(({ origin }) => origin));
     const { aheadMaxMs, aheadAlarmMs } = this.#config;
     const effects: ReplicaEffect[] = [];

@@ -3,19 +3,19 @@ import type { RowWrite } from "@patina/base";
 import type { MemberState } from "@patina/membership";
 import { expect, test } from "vitest";
 import { testAgentConfig as config } from "../config.js";
-import { idOf, ModelStore } from "../testing/model-store.js";
+import { idOf, ModelDatabase } from "../testing/model-store.js";
 import { Eviction } from "./eviction.js";
 
 const LONG_MS = config.evictAfterMs + 2000;
 
 /** One member's list of nodes 1 to `count`. */
 function region(count: number, self = 1) {
-  const store = new ModelStore(self, { isEnlisting: true });
-  const write = (row: RowWrite, ms = 0): void => void store.commit([{ kind: "rows", rows: [row] }], ms);
+  const database = new ModelDatabase(self, { isEnlisting: true });
+  const write = (row: RowWrite, ms = 0): void => void database.commit([{ kind: "rows", rows: [row] }], ms);
   const enlist = (n: number): void =>
     write({ table: "_patina_members", values: { node: idOf(n), db: "0".repeat(16), evicted: 0n } });
   for (let n = 1; n <= count; n++) enlist(n);
-  let eviction = new Eviction(store, config);
+  let eviction = new Eviction(database, config);
   const missed = new Set<number>();
   const returned: string[] = [];
   const isMissed = (node: string): boolean => [...missed].map(idOf).includes(node);
@@ -31,15 +31,15 @@ function region(count: number, self = 1) {
   };
   const numbers = (nodes: string[]): number[] => nodes.map((node) => Number.parseInt(node, 16));
   return {
-    store,
+    database,
     write,
     enlist,
     missed,
     returned,
     round,
-    restart: (downMs = new Map<string, number>()) => (eviction = new Eviction(store, config, downMs)),
-    voters: () => numbers([...store.members.voters()]),
-    evicted: () => numbers(store.members.evicted()),
+    restart: (downMs = new Map<string, number>()) => (eviction = new Eviction(database, config, downMs)),
+    voters: () => numbers([...database.members.voters()]),
+    evicted: () => numbers(database.members.evicted()),
   };
 }
 
@@ -114,12 +114,12 @@ test("a missed member is neither evicted, nor given up by a minority", () => {
 });
 
 test("a farewell that arrives after the streams have closed corrects the record", () => {
-  const { round, store, missed } = region(3);
+  const { round, database, missed } = region(3);
   missed.add(3);
   for (const ms of [0, 1]) round(ms, [2], "alive", [3]);
-  expect(store.members.departure(idOf(3))?.how).toBe("dead");
+  expect(database.members.departure(idOf(3))?.how).toBe("dead");
   round(2, [2], "left");
-  expect(store.members.departure(idOf(3))?.how).toBe("left");
+  expect(database.members.departure(idOf(3))?.how).toBe("left");
 });
 
 test("a clean departure needs no majority, and its day counts for a later process, too", () => {
@@ -134,15 +134,15 @@ test("a clean departure needs no majority, and its day counts for a later proces
 });
 
 test("half of a cluster records no departure while a member of the other half has returned from its own", () => {
-  const { round, voters, write, store, returned } = region(4);
-  write(store.members.departing(idOf(4), "dead"));
+  const { round, voters, write, database, returned } = region(4);
+  write(database.members.departing(idOf(4), "dead"));
   returned.push(idOf(4));
   for (const ms of [0, 1]) round(ms, [2]);
   expect(voters()).toEqual([1, 2, 3]);
 });
 
 test("a majority that was heard before a partition does not let a stale member record a death", () => {
-  const eviction = new Eviction(region(4).store, config);
+  const eviction = new Eviction(region(4).database, config);
   const dueAt = (ms: number, state: MemberState, isStale: boolean): RowWrite[] => {
     // Node 4 has no stream from the start, and the partition hides nodes 3 and 4 after one second.
     const heardOf = new Map([
@@ -157,9 +157,9 @@ test("a majority that was heard before a partition does not let a stale member r
 });
 
 test("a departure that its node takes back is not written again until the node was seen", () => {
-  const { round, voters, write, store } = region(3);
+  const { round, voters, write, database } = region(3);
   for (const ms of [0, 1]) round(ms, [2]);
-  write(store.members.departing(idOf(3), undefined));
+  write(database.members.departing(idOf(3), undefined));
   round(2, [2]);
   expect(voters()).toEqual([1, 2, 3]);
   round(3, [2, 3]);

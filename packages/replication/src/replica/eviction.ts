@@ -6,10 +6,10 @@
  * `MemberWrites` calls `due` about once a second, and writes the resulting rows to the member table. See "Departure and
  * eviction" in ops/guide/inside/hosts.md.
  */
-import { hlcToMs, type NodeId, type Now, originNode, type RowWrite, witnessedMsOf } from "@patina/base";
+import { hlcToMs, type NodeId, type Now, originNode, type RowWrite, safeWallMsOf } from "@patina/base";
 import type { MemberState } from "@patina/membership";
 import type { AgentConfig } from "../config.js";
-import type { StorePort } from "../ports.js";
+import type { DatabasePort } from "../ports.js";
 
 /** What this member sees of the others. */
 export interface MembersSeen {
@@ -33,7 +33,7 @@ export interface MembersSeen {
 const ROUNDS_PER_TURN = 2;
 
 export class Eviction {
-  readonly #store: StorePort;
+  readonly #database: DatabasePort;
   readonly #config: AgentConfig;
   /** Since when each node in the member table has been down, on the monotonic clock. */
   readonly #goneSince = new Map<NodeId, number>();
@@ -51,8 +51,8 @@ export class Eviction {
   readonly #recorded = new Set<NodeId>();
   #begunMs: number | undefined;
 
-  constructor(store: StorePort, config: AgentConfig, downAtLastStopMs: ReadonlyMap<NodeId, number> = new Map()) {
-    this.#store = store;
+  constructor(database: DatabasePort, config: AgentConfig, downAtLastStopMs: ReadonlyMap<NodeId, number> = new Map()) {
+    this.#database = database;
     this.#config = config;
     this.#downAtLastStopMs = new Map(downAtLastStopMs);
   }
@@ -69,7 +69,7 @@ export class Eviction {
    * be too new to have met the departed node.
    */
   due(seen: MembersSeen, now: Now): RowWrite[] {
-    const { members, origin } = this.#store;
+    const { members, origin } = this.#database;
     const self = originNode(origin);
     const { heardOf, isGone, isMissed, stateOf, returned = [], isStale = false } = seen;
     const { evictAfterMs, evictSettleMs, gossip } = this.#config;
@@ -78,27 +78,27 @@ export class Eviction {
     // A large cluster knows of most members only through gossip, so they still look alive early in a network partition.
     const isSmall = voters.length <= gossip.directMembersMax;
     const isAbsent = (node: NodeId): boolean => !heardOf.has(node) || (isSmall && isMissed(node));
-    this.#follow(new Set(others.filter((node) => !heardOf.has(node))), heardOf, now);
-    this.#followAbsent(new Set(others.filter(isAbsent)), now);
+    this.#trackGone(new Set(others.filter((node) => !heardOf.has(node))), heardOf, now);
+    this.#trackAbsent(new Set(others.filter(isAbsent)), now);
     const settleMs = Math.min(evictAfterMs, evictSettleMs);
     // Just after startup, this member may not yet have heard from a node that returned while it was down.
     const isSettled = now.monotonicMs - (this.#begunMs ??= now.monotonicMs) >= settleMs;
-    const place = [...heardOf.keys()].filter((node) => node < self && !isAbsent(node)).length;
+    const rank = [...heardOf.keys()].filter((node) => node < self && !isAbsent(node)).length;
     return [...this.#absentSince].flatMap(([node, sinceMs]) => {
-      const isOurTurn = now.monotonicMs - sinceMs >= place * ROUNDS_PER_TURN * gossip.syncIntervalMaxMs;
-      const mayRecord = place === 0 || (isSmall && isOurTurn);
+      const isOurTurn = now.monotonicMs - sinceMs >= rank * ROUNDS_PER_TURN * gossip.syncIntervalMaxMs;
+      const mayRecord = rank === 0 || (isSmall && isOurTurn);
       if (!mayRecord) return [];
       const isReachedByPeer = !heardOf.has(node) && !isGone(node);
       if (isReachedByPeer) return [];
       // A network partition cuts off many members at once, but they are detected one by one. Only the members that were
       // heard from after this node went missing therefore count towards the majority.
       const heard = voters.filter((it) => it === self || (heardOf.get(it) ?? -Infinity) > sinceMs);
-      const areMost = heard.length > voters.length / 2;
+      const hasMajority = heard.length > voters.length / 2;
       const [departure, state, goneMs] = [members.departure(node), stateOf(node), this.goneForMs(node, now)];
       // Use the age of the departure record too. If hosts are replaced daily, it is older than any running process.
-      const departedMs = departure === undefined ? 0 : witnessedMsOf(now) - hlcToMs(departure.hlc);
+      const departedMs = departure === undefined ? 0 : safeWallMsOf(now) - hlcToMs(departure.hlc);
       const isOverdue = isSettled && goneMs !== undefined && Math.max(goneMs, departedMs) > evictAfterMs;
-      if (place === 0 && areMost && isOverdue) return members.eviction(node) ?? [];
+      if (rank === 0 && hasMajority && isOverdue) return members.eviction(node) ?? [];
       // Correct the record of a node that stopped cleanly, if its streams closed before its leave message arrived.
       if (state === "left" && departure?.how === "dead") return members.departing(node, "left");
       if (departure !== undefined || this.#recorded.has(node)) return [];
@@ -107,24 +107,24 @@ export class Eviction {
       if (isSmall && isStale) return [];
       const isDueAtOnce = isSmall && (state === "dead" || isMissed(node));
       const isDue = isDueAtOnce || (isSettled && (goneMs ?? -1) >= settleMs);
-      return areMost && isDue ? members.departing(node, "dead") : [];
+      return hasMajority && isDue ? members.departing(node, "dead") : [];
     });
   }
 
   /** Must be called after the rows that `due` returned have been written. */
   noteWritten(): void {
     for (const node of this.#absentSince.keys())
-      if (this.#store.members.departure(node) !== undefined) this.#recorded.add(node);
+      if (this.#database.members.departure(node) !== undefined) this.#recorded.add(node);
   }
 
-  #followAbsent(absent: ReadonlySet<NodeId>, { monotonicMs }: Now): void {
+  #trackAbsent(absent: ReadonlySet<NodeId>, { monotonicMs }: Now): void {
     for (const node of this.#absentSince.keys()) {
       if (!absent.has(node)) for (const each of [this.#absentSince, this.#recorded]) each.delete(node);
     }
     for (const node of absent) if (!this.#absentSince.has(node)) this.#absentSince.set(node, monotonicMs);
   }
 
-  #follow(gone: ReadonlySet<NodeId>, heardOf: MembersSeen["heardOf"], { monotonicMs }: Now): void {
+  #trackGone(gone: ReadonlySet<NodeId>, heardOf: MembersSeen["heardOf"], { monotonicMs }: Now): void {
     for (const node of [...heardOf.keys(), ...this.#goneSince.keys()]) {
       if (gone.has(node)) continue;
       for (const each of [this.#goneSince, this.#downAtLastStopMs]) each.delete(node);

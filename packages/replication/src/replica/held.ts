@@ -7,32 +7,36 @@ import {
   type Change,
   heldVersions,
   holds,
-  holdAlso,
+  withVersions,
   type Holding,
   type Holdings,
   holdsUpTo,
   NO_HOLDING,
   type OriginId,
 } from "@patina/base";
-import type { StorePort } from "../ports.js";
+import type { DatabasePort } from "../ports.js";
 
 /** The held versions, except those in quarantine. */
-export function appliedIn(store: StorePort): Holdings {
+export function appliedIn(database: DatabasePort): Holdings {
   const holdings = new Map<OriginId, Holding>();
-  for (const [origin, holding] of store.holdings()) {
-    const quarantined = store.quarantinedIn(origin);
-    const applied = quarantined.isEmpty ? holding : holdAlso(NO_HOLDING, heldVersions(holding).subtract(quarantined));
+  for (const [origin, holding] of database.holdings()) {
+    const quarantined = database.quarantinedIn(origin);
+    const applied = quarantined.isEmpty
+      ? holding
+      : withVersions(NO_HOLDING, heldVersions(holding).subtract(quarantined));
     if (applied.head > 0) holdings.set(origin, applied);
   }
   return holdings;
 }
 
-export function isApplied(store: StorePort, { origin, version }: Change): boolean {
-  return holds(store.held.get(origin), version) && !store.quarantinedIn(origin).has(version);
+export function isApplied(database: DatabasePort, { origin, version }: Change): boolean {
+  return holds(database.held.get(origin), version) && !database.quarantinedIn(origin).has(version);
 }
 
 /** Lists each origin (writer) that has a missing dependency, with the latest version that is needed. */
-export function missingDependencies(store: StorePort): (readonly [OriginId, number])[] {
-  if (store.isComplete) return [];
-  return [...store.dependencies()].filter(([origin, head]) => !holdsUpTo(store.held.get(origin) ?? NO_HOLDING, head));
+export function missingDependencies(database: DatabasePort): (readonly [OriginId, number])[] {
+  if (database.isComplete) return [];
+  return [...database.dependencies()].filter(
+    ([origin, head]) => !holdsUpTo(database.held.get(origin) ?? NO_HOLDING, head),
+  );
 }

@@ -3,27 +3,27 @@
  * Writes come from clients, or from the agent itself when it updates the member table. After a restart, they are
  * deferred until `StaleDiskCheck` has made sure that the database cannot reuse a transaction number.
  */
-import { asAppError, type NodeId, type Now, type RowWrite, witnessedMsOf } from "@patina/base";
-import type { StorePort } from "../ports.js";
-import type { Ticketed } from "../protocol.js";
+import { asAppError, type NodeId, type Now, type RowWrite, safeWallMsOf } from "@patina/base";
+import type { DatabasePort } from "../ports.js";
+import type { TicketedWrite } from "../protocol.js";
 import type { StaleDiskCheck } from "./stale-disk-check.js";
-import { event, orStoreEvents, type ReplicaEffect, storeEvents } from "./replica-effect.js";
+import { event, catchDatabaseErrors, type ReplicaEffect, databaseErrorEffects } from "./replica-effect.js";
 import type { OwnChange, Spread } from "./spread.js";
 
 const NO_TICKET = -1;
 
 export class LocalWrites {
-  readonly #store: StorePort;
+  readonly #database: DatabasePort;
   readonly #diskCheck: StaleDiskCheck;
   readonly #spread: Spread;
 
-  constructor(store: StorePort, diskCheck: StaleDiskCheck, spread: Spread) {
-    this.#store = store;
+  constructor(database: DatabasePort, diskCheck: StaleDiskCheck, spread: Spread) {
+    this.#database = database;
     this.#diskCheck = diskCheck;
     this.#spread = spread;
   }
 
-  write(writes: readonly Ticketed[], now: Now): ReplicaEffect[] {
+  write(writes: readonly TicketedWrite[], now: Now): ReplicaEffect[] {
     if (!this.#diskCheck.isPending) return this.#commit(writes, now);
     this.#diskCheck.defer(writes);
     return [];
@@ -45,10 +45,10 @@ export class LocalWrites {
    */
   release(members: readonly NodeId[], now: Now): ReplicaEffect[] {
     const wasOpen = this.#diskCheck.mayWrite;
-    return orStoreEvents(() => {
+    return catchDatabaseErrors(() => {
       const decided = this.#diskCheck.decide(members, now);
       if (!this.#diskCheck.mayWrite) return decided;
-      const enlisted = wasOpen ? [] : this.writeOwn(this.#store.members.enlistment(), now);
+      const enlisted = wasOpen ? [] : this.writeOwn(this.#database.members.enlistment(), now);
       const writes = this.#diskCheck.takeDeferred();
       const written = writes === undefined ? [] : this.#commit(writes, now);
       const next = this.#diskCheck.isPending ? [{ kind: "wake", afterMs: 0, timer: { kind: "apply" } } as const] : [];
@@ -57,17 +57,17 @@ export class LocalWrites {
   }
 
   /** Commits all writes in one transaction, acknowledges them when they are durable, and pushes them at once. */
-  #commit(writes: readonly Ticketed[], now: Now): ReplicaEffect[] {
+  #commit(writes: readonly TicketedWrite[], now: Now): ReplicaEffect[] {
     let outcomes;
     try {
-      outcomes = this.#store.commit(
+      outcomes = this.#database.commit(
         writes.map(({ write }) => write),
-        witnessedMsOf(now),
+        safeWallMsOf(now),
       );
     } catch (thrown) {
       const error = asAppError(thrown, "store-failed");
       const refused = writes.map(({ ticket }) => ({ kind: "outcome", ticket, outcome: { ok: false, error } }) as const);
-      return [...refused, ...storeEvents(error)];
+      return [...refused, ...databaseErrorEffects(error)];
     }
     const effects: ReplicaEffect[] = [];
     const changes: OwnChange[] = [];
@@ -77,6 +77,6 @@ export class LocalWrites {
       changes.push({ change: outcome.change, rows: outcome.rows });
       effects.push(event({ kind: "changed", source: "local", rows: outcome.rows }));
     });
-    return [...effects, ...this.#spread.own(changes, now)];
+    return [...effects, ...this.#spread.pushOwn(changes, now)];
   }
 }

@@ -2,7 +2,7 @@
 import { type Holdings, type Now, Ranges, VERSION_MAX } from "@patina/base";
 import { expect, test } from "vitest";
 import { testAgentConfig as config } from "../config.js";
-import { idOf, ModelStore, originOf } from "../testing/model-store.js";
+import { idOf, ModelDatabase, originOf } from "../testing/model-store.js";
 import { LostWriterRepair } from "./lost-writer-repair.js";
 
 const [LOST, LATER] = [originOf(9), 60_000];
@@ -11,15 +11,15 @@ const upTo = (head: number): Holdings => new Map([[LOST, { head, gaps: Ranges.em
 
 /** Member 2 holds five versions of the lost writer, and its rows depend on more. */
 function incomplete(enlisted: number[], reachable = enlisted.filter((n) => n !== 2), needed = 8) {
-  const store = new ModelStore(2);
-  store.apply([], [{ origin: LOST, versions: Ranges.of(1, 5) }], new Map([[LOST, needed]]));
-  store.members = {
-    ...store.members,
+  const database = new ModelDatabase(2);
+  database.apply([], [{ origin: LOST, versions: Ranges.of(1, 5) }], new Map([[LOST, needed]]));
+  database.members = {
+    ...database.members,
     roster: () => enlisted.map(idOf),
     copies: () => enlisted.map(originOf),
     evicted: () => [idOf(8)],
   };
-  const repair = new LostWriterRepair(store, config);
+  const repair = new LostWriterRepair(database, config);
   const next = (ms = LATER) => repair.nextPeer(reachable.map(idOf), at(ms));
   expect(next(0)).toBeUndefined();
   /** Merges a peer that holds `head` versions and depends on `needs`. Returns how the repair ended, if it did. */
@@ -32,7 +32,7 @@ function incomplete(enlisted: number[], reachable = enlisted.filter((n) => n !==
     next();
     return repair.takeResult()?.from;
   };
-  return { store, repair, next, merge };
+  return { database, repair, next, merge };
 }
 
 test("one complete member is preferred, and is enough", () => {
@@ -42,9 +42,9 @@ test("one complete member is preferred, and is enough", () => {
 });
 
 test("a complete member is not enough if it lacks a version that arrived with the lost dependency during the repair", () => {
-  const { store, repair, merge } = incomplete([1, 2, 3, 4]);
-  store.apply([], [{ origin: originOf(3), versions: Ranges.of(1, 1) }], new Map([[LOST, 8]]));
-  repair.noteReadBack();
+  const { database, repair, merge } = incomplete([1, 2, 3, 4]);
+  database.apply([], [{ origin: originOf(3), versions: Ranges.of(1, 1) }], new Map([[LOST, 8]]));
+  repair.noteRebuiltChanges();
   expect(merge(4, 5, 5)).toBeUndefined();
 });
 
@@ -61,8 +61,8 @@ test("while an enlisted member is away, an incomplete peer is read once, and aga
 });
 
 test("a version that goes into quarantine during the repair does not make complete peers look incomplete", () => {
-  const { store, merge } = incomplete([1, 2, 3]);
-  store.quarantinedIn = (origin) => (origin === originOf(8) ? Ranges.of(1, 1) : Ranges.empty);
+  const { database, merge } = incomplete([1, 2, 3]);
+  database.quarantinedIn = (origin) => (origin === originOf(8) ? Ranges.of(1, 1) : Ranges.empty);
   expect(merge(1, 5, 5, [[originOf(8), 1]])).toBe("one");
 });
 
@@ -73,10 +73,10 @@ test("without a complete member, later members wait their turn, and a silent pee
 });
 
 test("nothing is lost while a peer offers it, or an enlisted writer still owes versions", () => {
-  const { store, repair, next } = incomplete([1, 2]);
+  const { database, repair, next } = incomplete([1, 2]);
   repair.noteOffer(upTo(6), at(LATER));
   expect([next(), next(2 * LATER)]).toEqual([undefined, idOf(1)]);
-  store.apply([], [], new Map([[originOf(1), 1]]));
+  database.apply([], [], new Map([[originOf(1), 1]]));
   expect(next(2 * LATER)).toBeUndefined();
   expect(incomplete([2, 9]).next()).toBeUndefined();
 });
@@ -92,12 +92,12 @@ test("versions of an enlisted writer are lost once its own node cannot supply th
 });
 
 test("a writer is awaited again when it offers its versions, or when later ones are needed", () => {
-  const { store, repair, next } = incomplete([2, 9]);
+  const { database, repair, next } = incomplete([2, 9]);
   repair.noteWriter(idOf(9), upTo(5));
   repair.noteWriter(idOf(9), upTo(6));
   expect([next(0), next()]).toEqual([undefined, undefined]);
   repair.noteWriter(idOf(9), upTo(5));
-  store.apply([], [], new Map([[LOST, 9]]));
+  database.apply([], [], new Map([[LOST, 9]]));
   expect([next(0), next()]).toEqual([undefined, undefined]);
 });
 
@@ -107,7 +107,7 @@ test("a loss that an earlier release has marked is repaired, even if its writer 
 
 test("the last member needs no other rows, but a newcomer does not take itself for the last", () => {
   const [last, newcomer] = [incomplete([2]), incomplete([2])];
-  newcomer.store.members = { ...newcomer.store.members, evicted: () => [] };
+  newcomer.database.members = { ...newcomer.database.members, evicted: () => [] };
   for (const { next } of [last, newcomer]) next();
   expect([last.repair.takeResult(), newcomer.repair.takeResult()]).toEqual([
     { origins: [LOST], from: "all" },

@@ -14,7 +14,7 @@ import {
   type Heads,
   gaplessHead,
   heldVersions,
-  holdAlso,
+  withVersions,
   type HoldingLookup,
   type Holdings,
   holds,
@@ -26,9 +26,9 @@ import {
   originNode,
   VERSION_MAX,
 } from "@patina/base";
-import { canHelp } from "@patina/gossip";
+import { hasVersionsBeyond } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
-import type { StorePort } from "../ports.js";
+import type { DatabasePort } from "../ports.js";
 import { appliedIn, missingDependencies } from "./held.js";
 import type { Merged } from "./merge.js";
 
@@ -53,7 +53,7 @@ interface Repair {
 }
 
 export class LostWriterRepair {
-  readonly #store: StorePort;
+  readonly #database: DatabasePort;
   readonly #config: AgentConfig;
   /** The peers whose last `sum` frame had a digest, which shows that they are complete. */
   readonly #comparable = new Set<NodeId>();
@@ -61,8 +61,8 @@ export class LostWriterRepair {
   readonly #unsupplied = new Map<OriginId, number>();
   #repair: Repair | undefined;
 
-  constructor(store: StorePort, config: AgentConfig) {
-    this.#store = store;
+  constructor(database: DatabasePort, config: AgentConfig) {
+    this.#database = database;
     this.#config = config;
   }
 
@@ -91,8 +91,8 @@ export class LostWriterRepair {
    * has that row, so the original never learns that it has to replace it.
    */
   noteWriter(peer: NodeId, theirs: HoldingLookup): void {
-    if (this.#store.isComplete) return this.#unsupplied.clear();
-    for (const [origin, head] of missingDependencies(this.#store)) {
+    if (this.#database.isComplete) return this.#unsupplied.clear();
+    for (const [origin, head] of missingDependencies(this.#database)) {
       if (originNode(origin) !== peer) continue;
       if (this.#isOffered(origin, theirs)) this.#unsupplied.delete(origin);
       else this.#unsupplied.set(origin, head);
@@ -100,13 +100,13 @@ export class LostWriterRepair {
   }
 
   #isOffered(origin: OriginId, theirs: HoldingLookup): boolean {
-    return holds(theirs.get(origin), gaplessHead(this.#store.held.get(origin)) + 1);
+    return holds(theirs.get(origin), gaplessHead(this.#database.held.get(origin)) + 1);
   }
 
   /**
    * Records that more rebuilt versions were applied. They may omit rows too, so the merged peer must hold them as well.
    */
-  noteReadBack(): void {
+  noteRebuiltChanges(): void {
     const repair = this.#repair;
     if (repair === undefined) return;
     repair.held = undefined;
@@ -121,13 +121,13 @@ export class LostWriterRepair {
     const lost = this.#lost();
     if (lost.size === 0) return (this.#repair = undefined);
     const { lostAfterMs, lostWriterRepairEveryMs, gossip } = this.#config;
-    const self = originNode(this.#store.origin);
+    const self = originNode(this.#database.origin);
     const rank = peers.filter((peer) => peer < self).length;
     if (this.#repair === undefined || !coversHeads(this.#repair.lost, lost)) {
       const [nextMs, anyPeerMs] = [monotonicMs + lostAfterMs, monotonicMs + rank * lostWriterRepairEveryMs];
       this.#repair = {
         lost,
-        held: appliedIn(this.#store),
+        held: appliedIn(this.#database),
         merged: new Set(),
         nextMs,
         anyPeerMs,
@@ -137,9 +137,9 @@ export class LostWriterRepair {
     }
     const repair = this.#repair;
     // Wait while other missing versions can still arrive, because they may bring news of the lost writers.
-    if (monotonicMs < repair.nextMs || missingDependencies(this.#store).length > lost.size) return undefined;
+    if (monotonicMs < repair.nextMs || missingDependencies(this.#database).length > lost.size) return undefined;
     const left = peers.filter((peer) => !repair.merged.has(peer)).sort();
-    const roster = this.#store.members.roster();
+    const roster = this.#database.members.roster();
     // No member of a large cluster has streams to all others, so merging √N of the N members has to be enough.
     const isEnough = roster.length > gossip.directMembersMax && repair.merged.size >= Math.sqrt(roster.length);
     if (isEnough || (left.length === 0 && roster.every((node) => node === self || repair.merged.has(node))))
@@ -147,7 +147,7 @@ export class LostWriterRepair {
     const complete = left.filter((peer) => this.#comparable.has(peer));
     const chosen = complete.length > 0 || monotonicMs < repair.anyPeerMs ? complete : left;
     if (chosen.length === 0) return undefined;
-    repair.held ??= appliedIn(this.#store);
+    repair.held ??= appliedIn(this.#database);
     return chosen[(rank + repair.turns++) % chosen.length];
   }
 
@@ -155,7 +155,7 @@ export class LostWriterRepair {
     const repair = this.#repair;
     if (repair === undefined) return;
     // If the merge had to skip rows of a lost writer, wait for those versions to arrive through normal replication.
-    const mine = this.#store.holdings();
+    const mine = this.#database.holdings();
     const hasSkippedLostRows = [...unjoined].some(
       ([origin, versions]) =>
         repair.lost.has(origin) && !versions.subtract(heldVersions(mine.get(origin) ?? NO_HOLDING)).isEmpty,
@@ -167,9 +167,9 @@ export class LostWriterRepair {
     repair.merged.add(peer);
     // A snapshot reports quarantined versions as missing, so do not hold those that are quarantined here against it.
     const isComplete = [...dependencies].every(([origin, head]) =>
-      holdsUpTo(holdAlso(holdings.get(origin) ?? NO_HOLDING, this.#store.quarantinedIn(origin)), head),
+      holdsUpTo(withVersions(holdings.get(origin) ?? NO_HOLDING, this.#database.quarantinedIn(origin)), head),
     );
-    if (isComplete && !canHelp(repair.held ?? appliedIn(this.#store), holdings)) repair.from = "one";
+    if (isComplete && !hasVersionsBeyond(repair.held ?? appliedIn(this.#database), holdings)) repair.from = "one";
   }
 
   /** Ends the repair once enough peers have been merged, and returns the origins to stop waiting for. */
@@ -185,12 +185,12 @@ export class LostWriterRepair {
    * The missing dependencies that count as lost, because their origin has left the member table or cannot supply them.
    */
   #lost(): Heads {
-    const { members } = this.#store;
+    const { members } = this.#database;
     // A member that has just joined lists only itself in its member table, so every other writer would look lost.
-    if (this.#store.isComplete || members.roster().length + members.evicted().length <= 1) return new Map();
+    if (this.#database.isComplete || members.roster().length + members.evicted().length <= 1) return new Map();
     const copies = new Set(members.copies());
     const isAwaited = (origin: OriginId, head: number): boolean =>
       head !== VERSION_MAX && copies.has(origin) && head !== this.#unsupplied.get(origin);
-    return new Map(missingDependencies(this.#store).filter(([origin, head]) => !isAwaited(origin, head)));
+    return new Map(missingDependencies(this.#database).filter(([origin, head]) => !isAwaited(origin, head)));
   }
 }

@@ -4,21 +4,21 @@
  * departures and evictions of other members that `Eviction` finds due.
  */
 import { type NodeId, type Now, originNode } from "@patina/base";
-import type { StorePort } from "../ports.js";
+import type { DatabasePort } from "../ports.js";
 import type { Eviction, MembersSeen } from "./eviction.js";
 import type { LocalWrites } from "./local-writes.js";
 import type { ReplicaEffect } from "./replica-effect.js";
 import type { StaleDiskCheck } from "./stale-disk-check.js";
 
 export class MemberWrites {
-  readonly #store: StorePort;
+  readonly #database: DatabasePort;
   readonly #writes: LocalWrites;
   readonly #diskCheck: StaleDiskCheck;
   readonly #eviction: Eviction;
   #hasEnlistedAgain = false;
 
-  constructor(store: StorePort, writes: LocalWrites, diskCheck: StaleDiskCheck, eviction: Eviction) {
-    this.#store = store;
+  constructor(database: DatabasePort, writes: LocalWrites, diskCheck: StaleDiskCheck, eviction: Eviction) {
+    this.#database = database;
     this.#writes = writes;
     this.#diskCheck = diskCheck;
     this.#eviction = eviction;
@@ -26,14 +26,14 @@ export class MemberWrites {
 
   /** Throws `store-failed`. */
   onRound(seen: MembersSeen, now: Now): ReplicaEffect[] {
-    const effects = this.#diskCheck.mayWrite ? this.#return(now) : [];
+    const effects = this.#diskCheck.mayWrite ? this.#recordOwnReturn(now) : [];
     effects.push(...this.#eviction.due(seen, now).flatMap((row) => this.#writes.writeOwn(row, now)));
     this.#eviction.noteWritten();
     return effects;
   }
 
-  #return(now: Now): ReplicaEffect[] {
-    const { members, origin } = this.#store;
+  #recordOwnReturn(now: Now): ReplicaEffect[] {
+    const { members, origin } = this.#database;
     const self = originNode(origin);
     return [
       // Take a new origin id, because agents of earlier releases never accept an evicted id again.
@@ -49,8 +49,8 @@ export class MemberWrites {
    * processes with the same node id would otherwise overwrite each other's row for ever.
    */
   #enlistAgain(self: NodeId, now: Now): ReplicaEffect[] {
-    const { members, origin } = this.#store;
-    const isRepair = !members.isNodeEvicted(self) && this.#store.held.get(origin) !== undefined;
+    const { members, origin } = this.#database;
+    const isRepair = !members.isNodeEvicted(self) && this.#database.held.get(origin) !== undefined;
     if (isRepair && this.#hasEnlistedAgain) return [];
     const row = members.enlistment();
     const written = this.#writes.writeOwn(row, now);

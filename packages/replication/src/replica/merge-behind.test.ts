@@ -6,7 +6,7 @@ import { Ranges } from "@patina/base";
 import { beforeEach, expect, test } from "vitest";
 import { testAgentConfig as config } from "../config.js";
 import { expectEqual } from "../testing/expect-equal.js";
-import { ModelStore } from "../testing/model-store.js";
+import { ModelDatabase } from "../testing/model-store.js";
 import { Net } from "../testing/net.js";
 
 const FAR = config.gossip.snapshotFromVersions * 4;
@@ -16,12 +16,12 @@ beforeEach(() => {
 });
 
 /** A store with `FAR` versions of 40 rows. */
-function longLived(n: number): ModelStore {
-  const store = new ModelStore(n);
+function longLived(n: number): ModelDatabase {
+  const database = new ModelDatabase(n);
   for (let i = 0; i < FAR; i++) {
-    store.commit([{ kind: "rows", rows: [{ table: "t", values: { id: `k${i % 40}`, value: `v${i}` } }] }], 1);
+    database.commit([{ kind: "rows", rows: [{ table: "t", values: { id: `k${i % 40}`, value: `v${i}` } }] }], 1);
   }
-  return store;
+  return database;
 }
 
 const count = (kind: string): number => net.frames.filter(({ frame }) => frame.kind === kind).length;
@@ -29,19 +29,19 @@ const count = (kind: string): number => net.frames.filter(({ frame }) => frame.k
 test("a new member gets a snapshot, then continues with single versions", () => {
   const [a, b] = [net.add(1, longLived(1)), net.add(2)];
   net.run(5000);
-  expectEqual(a.store, b.store);
-  expect([count("piece") >= 40, b.store.applied.length]).toEqual([true, 0]);
+  expectEqual(a.database, b.database);
+  expect([count("piece") >= 40, b.database.applied.length]).toEqual([true, 0]);
   net.put(1, 1, "k1", "later");
   net.run(1000);
-  expectEqual(a.store, b.store);
+  expectEqual(a.database, b.database);
   const states = b.events.flatMap((it) => (it.kind === "merge" ? [it.state] : []));
   expect(states).toEqual(["begun", "done"]);
 });
 
 test("a member that lacks few enough versions gets no snapshot", () => {
-  const store = new ModelStore(1);
-  store.forget(store.origin, Ranges.of(1, config.gossip.snapshotFromVersions));
-  net.add(1, store);
+  const database = new ModelDatabase(1);
+  database.forget(database.origin, Ranges.of(1, config.gossip.snapshotFromVersions));
+  net.add(1, database);
   net.add(2);
   net.run(5000);
   expect([count("piece"), count("empty") > 0]).toEqual([0, true]);
@@ -51,7 +51,7 @@ test("marks nothing as held before the last piece, and continues with another pe
   const a = net.add(1, longLived(1));
   const c = net.add(3);
   net.run(10_000);
-  expectEqual(a.store, c.store);
+  expectEqual(a.database, c.database);
   net.frames.length = 0;
   let pieces = 0;
   let silent: string | undefined;
@@ -64,12 +64,12 @@ test("marks nothing as held before the last piece, and continues with another pe
   for (let i = 0; i < 30; i++) {
     net.put(1, i, `k${(i * 7) % 45}`, `during ${i}`);
     net.run(20);
-    if (silent === undefined) expect(b.store.holdings().get(a.store.origin)).toBeUndefined();
+    if (silent === undefined) expect(b.database.holdings().get(a.database.origin)).toBeUndefined();
   }
   net.run(30_000);
   expect(silent).toBeDefined();
   expect(new Set(net.frames.flatMap(({ from, frame }) => (frame.kind === "piece" ? [from] : []))).size).toBe(2);
-  expectEqual(a.store, b.store, c.store);
+  expectEqual(a.database, b.database, c.database);
   expect(count("piece")).toBeLessThan(2 * 45); // The snapshot did not start over.
 });
 
@@ -87,6 +87,6 @@ test("fetches versions written during the snapshot one by one, without a second 
   };
   net.run(20_000);
   expect(written).toBe(WRITES);
-  expectEqual(a.store, b.store);
+  expectEqual(a.database, b.database);
   expect(states()).toEqual(["begun", "done"]);
 });

@@ -5,14 +5,14 @@
  */
 import { type Holdings, type NodeId, type Now, versionsBeyond } from "@patina/base";
 import type { AgentConfig } from "../config.js";
-import type { StorePort } from "../ports.js";
+import type { DatabasePort } from "../ports.js";
 import { LostWriterRepair } from "./lost-writer-repair.js";
 import type { Merge, Merged } from "./merge.js";
 import { Offers } from "./offers.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
 
 export class MergePlanner {
-  readonly #store: StorePort;
+  readonly #database: DatabasePort;
   readonly #config: AgentConfig;
   readonly #merge: Merge;
   readonly #repair: LostWriterRepair;
@@ -27,20 +27,20 @@ export class MergePlanner {
    * This replica has rows that peers cannot get by requesting versions, so it must ask them to merge it. A busy cluster
    * compares digests too rarely to notice the difference by itself.
    */
-  #hasNews = false;
+  #shouldAskPeersToMerge = false;
   /** A fork (see `noteFork`) was found before the last restart, and the members may not have finished merging. */
   #hasOpenFork: boolean;
   /** The peer of the last comparison had the same rows. */
   #hasAgreed = false;
   readonly offers: Offers;
 
-  constructor(store: StorePort, config: AgentConfig, merge: Merge) {
-    this.#store = store;
+  constructor(database: DatabasePort, config: AgentConfig, merge: Merge) {
+    this.#database = database;
     this.#config = config;
     this.#merge = merge;
-    this.#repair = new LostWriterRepair(store, config);
-    this.#hasOpenFork = store.lineage.forks.size > 0;
-    this.offers = new Offers(store);
+    this.#repair = new LostWriterRepair(database, config);
+    this.#hasOpenFork = database.lineage.forks.size > 0;
+    this.offers = new Offers(database);
   }
 
   /**
@@ -61,8 +61,8 @@ export class MergePlanner {
     this.#merge.noteOrigins(theirs.size);
     let lacking = 0;
     for (const [origin, holding] of theirs) {
-      if (origin === this.#store.origin) continue;
-      const versions = versionsBeyond(holding, this.#store.held.get(origin));
+      if (origin === this.#database.origin) continue;
+      const versions = versionsBeyond(holding, this.#database.held.get(origin));
       this.offers.note(origin, versions, now);
       lacking += versions.size;
     }
@@ -78,7 +78,7 @@ export class MergePlanner {
 
   /** Records that a peer holds exactly the same versions as this replica. */
   noteEqualHoldings(peer: NodeId): void {
-    this.#repair.noteWriter(peer, this.#store.held);
+    this.#repair.noteWriter(peer, this.#database.held);
   }
 
   /** Records whether a peer with the same versions also has the same digest of its rows. */
@@ -98,7 +98,7 @@ export class MergePlanner {
   /** Records a fork: this replica and the peer have different content under the same version numbers. */
   noteFork(peer: NodeId): void {
     this.#differing.add(peer);
-    this.#hasNews = true;
+    this.#shouldAskPeersToMerge = true;
     this.#hasAgreed = false;
     this.#hasOpenFork = false;
   }
@@ -111,10 +111,10 @@ export class MergePlanner {
 
   /** Called once per round of anti-entropy. Throws `store-failed`. */
   onRoundDue(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
-    this.#keepForks(peers);
+    this.#updateForks(peers);
     const effects = this.#merge.reason === undefined ? this.#beginNext(peers, now) : this.#merge.onRoundDue(now);
-    if (!this.#hasNews) return effects;
-    this.#hasNews = false;
+    if (!this.#shouldAskPeersToMerge) return effects;
+    this.#shouldAskPeersToMerge = false;
     return [...effects, ...peers.map((to) => ({ kind: "frame", to, frame: { kind: "differs" } }) as const)];
   }
 
@@ -122,14 +122,14 @@ export class MergePlanner {
   onMerged(merged: Merged, now: Now): ReplicaEffect[] {
     this.#isCatchingUp = true;
     // While this replica was missing purged deletions, peers ignored its forked rows, so ask them to merge again.
-    if (merged.reason !== "differing" && this.#store.lineage.forks.size > 0) this.noteFork(merged.peer);
+    if (merged.reason !== "differing" && this.#database.lineage.forks.size > 0) this.noteFork(merged.peer);
     if (merged.reason === "lost-writer") {
       this.#repair.onMerged(merged, now);
       return this.#endRepair();
     }
     if (merged.reason !== "differing") return [];
     const { mergePauseMinMs, mergePauseMaxMs } = this.#config;
-    this.#hasNews ||= merged.hasRecovered;
+    this.#shouldAskPeersToMerge ||= merged.hasRecovered;
     if (merged.hasRecovered) this.#fruitless = 0;
     const pauseMs = Math.min(mergePauseMaxMs, mergePauseMinMs * 2 ** this.#fruitless);
     if (!merged.hasRecovered && pauseMs < mergePauseMaxMs) this.#fruitless++;
@@ -141,14 +141,14 @@ export class MergePlanner {
    * Resumes an unfinished fork, or clears the record of forks once a peer has the rows of both histories. From then on,
    * a row that the peer lacks must have been deleted.
    */
-  #keepForks([peer]: readonly NodeId[]): void {
-    const { lineage } = this.#store;
+  #updateForks([peer]: readonly NodeId[]): void {
+    const { lineage } = this.#database;
     if (this.#hasOpenFork && peer !== undefined) this.noteFork(peer);
     if (lineage.forks.size > 0 && this.#hasAgreed && this.#differing.size === 0) lineage.setForks(new Map());
   }
 
   #beginNext(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
-    if (this.#store.isComplete) this.#merge.dropInterrupted();
+    if (this.#database.isComplete) this.#merge.dropInterrupted();
     const repairer = this.#repair.nextPeer(peers, now);
     const ended = this.#endRepair();
     if (ended.length > 0) return ended;
@@ -160,14 +160,14 @@ export class MergePlanner {
   }
 
   /** See `LostWriterRepair.noteRebuiltChanges`. */
-  noteReadBack(): void {
-    this.#repair.noteReadBack();
+  noteRebuiltChanges(): void {
+    this.#repair.noteRebuiltChanges();
   }
 
   #endRepair(): ReplicaEffect[] {
     const result = this.#repair.takeResult();
     if (result === undefined) return [];
-    if (this.#store.merges.giveUp(result.origins)) this.#hasNews = true;
+    if (this.#database.merges.giveUp(result.origins)) this.#shouldAskPeersToMerge = true;
     return [event({ kind: "restituted", ...result })];
   }
 }

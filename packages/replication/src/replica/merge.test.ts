@@ -3,40 +3,43 @@ import { type Change, headsOf, Ranges, type RowWrite } from "@patina/base";
 import { describe, expect, test } from "vitest";
 import { testAgentConfig as config } from "../config.js";
 import type { MergeReason } from "../protocol.js";
-import { ModelStore } from "../testing/model-store.js";
+import { ModelDatabase } from "../testing/model-store.js";
 import { FAR, give, gone, made, row } from "../testing/store-suite.js";
 import { EarlyChanges } from "./early-changes.js";
-import { Announcements } from "./forgetting.js";
+import { PurgeAnnouncements } from "./purge-announcements.js";
 import { Merge } from "./merge.js";
 import { TombstoneGc } from "./tombstone-gc.js";
-import { WantAnswerer } from "./want-answerer.js";
+import { RequestResponder } from "./request-responder.js";
 
 const NOW = { monotonicMs: 0, wallMs: 1_900_000_000_000 };
-const keysOf = (store: ModelStore): string => [...store.rows.keys()].sort().join("");
-const forget = (store: ModelStore): void => store.deletions.noteStable(headsOf(store.holdings()), FAR, FAR);
+const keysOf = (database: ModelDatabase): string => [...database.rows.keys()].sort().join("");
+const forget = (database: ModelDatabase): void => database.deletions.noteStable(headsOf(database.holdings()), FAR, FAR);
 
-function forgotten(store: ModelStore, ...rows: RowWrite[]): Change {
-  const change = made(store, ...rows);
-  forget(store);
+function forgotten(database: ModelDatabase, ...rows: RowWrite[]): Change {
+  const change = made(database, ...rows);
+  forget(database);
   return change;
 }
 
 /** Two copies of the rows a, b and c. */
-function copies(): [ModelStore, ModelStore] {
-  const [ours, theirs] = [new ModelStore(1), new ModelStore(2)];
+function copies(): [ModelDatabase, ModelDatabase] {
+  const [ours, theirs] = [new ModelDatabase(1), new ModelDatabase(2)];
   give(ours, made(theirs, row("a", "1"), row("b", "1"), row("c", "1")));
   return [ours, theirs];
 }
 
 /** `onPiece` runs before each piece is read. */
 function merge(
-  into: ModelStore,
-  from: ModelStore,
+  into: ModelDatabase,
+  from: ModelDatabase,
   reason: MergeReason,
   onPiece?: (n: number, merge: Merge) => void,
 ): void {
   const merging = new Merge(into, config, new EarlyChanges(config));
-  const [heard, answerer] = [new Announcements(into), new WantAnswerer(from, config, new TombstoneGc(from, config))];
+  const [heard, answerer] = [
+    new PurgeAnnouncements(into),
+    new RequestResponder(from, config, new TombstoneGc(from, config)),
+  ];
   const effects = merging.begin(from.node, reason, NOW);
   let pieces = 0;
   for (const effect of effects) {
@@ -107,7 +110,7 @@ describe("a merge", () => {
   test("a row stays whose version number the peer holds with other content", () => {
     const [ours, theirs] = copies();
     made(ours, row("x", "1"));
-    give(theirs, made(new ModelStore(1), row("y", "1")));
+    give(theirs, made(new ModelDatabase(1), row("y", "1")));
     made(theirs, row("c", "2"));
     forgotten(theirs, gone("a"));
     ours.lineage.setForks(new Map([[ours.origin, 0]]));

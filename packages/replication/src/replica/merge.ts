@@ -16,7 +16,7 @@
 import {
   type Change,
   coversHeads,
-  type Forgetting,
+  type PurgeRecord,
   type Heads,
   heldVersions,
   type Holdings,
@@ -27,10 +27,10 @@ import {
 } from "@patina/base";
 import { isSameCursor, NO_CURSOR, type SnapshotPiece } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
-import type { StorePort } from "../ports.js";
+import type { DatabasePort } from "../ports.js";
 import type { MergeReason } from "../protocol.js";
 import type { EarlyChanges } from "./early-changes.js";
-import { type Announced, isOutdated } from "./forgetting.js";
+import { type PurgeAnnouncement, isOutdated } from "./purge-announcements.js";
 import { isApplied } from "./held.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
 
@@ -52,16 +52,16 @@ interface Progress {
    */
   readonly unjoined: Map<OriginId, Ranges>;
   /** What the sender has announced about its purged tombstones. */
-  announced: Announced | undefined;
+  announced: PurgeAnnouncement | undefined;
   /** Whether the merge has brought rows that were missing although their versions were held. */
   hasRecovered: boolean;
   removed: number;
   /** The peer's record of purged tombstones. It is set after the last piece if this replica is outdated. */
-  forgetting: Forgetting | undefined;
+  forgetting: PurgeRecord | undefined;
 }
 
 /** The transfer from one peer that is currently under way. */
-interface Reading {
+interface Transfer {
   readonly peer: NodeId;
   readonly reason: MergeReason;
   untilMs: number;
@@ -72,7 +72,7 @@ interface Reading {
 
 export type Piece = SnapshotPiece & { readonly number: number; readonly previous: number };
 
-export type Merged = Pick<Reading, "peer" | "reason"> & Pick<Progress, "first" | "hasRecovered" | "unjoined">;
+export type Merged = Pick<Transfer, "peer" | "reason"> & Pick<Progress, "first" | "hasRecovered" | "unjoined">;
 
 export interface MergeStep {
   readonly effects: ReplicaEffect[];
@@ -90,23 +90,23 @@ const WAIT_PER_1000_ORIGINS_MS = 200;
 const isCatchUp = (reason: MergeReason): boolean => reason === "behind" || reason === "outdated";
 
 export class Merge {
-  readonly #store: StorePort;
+  readonly #database: DatabasePort;
   readonly #config: AgentConfig;
   readonly #early: EarlyChanges;
-  #reading: Reading | undefined;
+  #transfer: Transfer | undefined;
   #progress: Progress | undefined;
   /** The most origins that a peer has reported. */
   #origins = 0;
 
-  constructor(store: StorePort, config: AgentConfig, early: EarlyChanges) {
-    this.#store = store;
+  constructor(database: DatabasePort, config: AgentConfig, early: EarlyChanges) {
+    this.#database = database;
     this.#config = config;
     this.#early = early;
   }
 
   /** Undefined unless a merge is under way. */
   get reason(): MergeReason | undefined {
-    return this.#reading?.reason;
+    return this.#transfer?.reason;
   }
 
   /**
@@ -123,60 +123,63 @@ export class Merge {
 
   /** Does nothing while another merge is under way. */
   begin(peer: NodeId, reason: MergeReason, now: Now): ReplicaEffect[] {
-    if (this.#reading !== undefined) return [];
+    if (this.#transfer !== undefined) return [];
     if (!isCatchUp(reason)) this.#reset();
-    this.#reading = { peer, reason, untilMs: 0, retries: 0, previous: 0 };
-    return [event({ kind: "merge", state: "begun", peer, reason, removed: 0 }), this.#want(this.#reading, now)];
+    this.#transfer = { peer, reason, untilMs: 0, retries: 0, previous: 0 };
+    return [
+      event({ kind: "merge", state: "begun", peer, reason, removed: 0 }),
+      this.#requestPiece(this.#transfer, now),
+    ];
   }
 
   /** Discards the progress of an interrupted merge, because this replica has caught up in another way. */
   dropInterrupted(): void {
-    if (this.#reading === undefined && this.#progress !== undefined) this.#reset();
+    if (this.#transfer === undefined && this.#progress !== undefined) this.#reset();
   }
 
   forgetPeer(peer: NodeId): void {
-    if (this.#reading?.peer === peer && !this.isSweeping) this.#reading = undefined;
+    if (this.#transfer?.peer === peer && !this.isSweeping) this.#transfer = undefined;
   }
 
   /** Requests an overdue piece again, or gives up on the peer. Also resumes a sweep that found the database busy. */
   onRoundDue(now: Now): ReplicaEffect[] {
-    const reading = this.#reading;
-    if (reading === undefined || reading.untilMs > now.monotonicMs) return [];
+    const transfer = this.#transfer;
+    if (transfer === undefined || transfer.untilMs > now.monotonicMs) return [];
     if (this.isSweeping) return [SWEEP_NEXT];
-    if (reading.retries++ < this.#config.mergeRetriesMax) return [this.#want(reading, now)];
-    this.#reading = undefined;
+    if (transfer.retries++ < this.#config.mergeRetriesMax) return [this.#requestPiece(transfer, now)];
+    this.#transfer = undefined;
     return [];
   }
 
   /** Merges a piece and requests the next. Throws `store-failed`; the request is then repeated. */
-  onPiece(from: NodeId, piece: Piece, announcedNow: Announced | undefined, now: Now): MergeStep {
-    const reading = this.#reading;
+  onPiece(from: NodeId, piece: Piece, announcedNow: PurgeAnnouncement | undefined, now: Now): MergeStep {
+    const transfer = this.#transfer;
     const isAwaited = !this.isSweeping && isSameCursor(piece.after, this.#progress?.after ?? NO_CURSOR);
-    if (reading?.peer !== from || !isAwaited) return { effects: [] };
-    const isSequel = piece.previous > 0;
-    if (isSequel && piece.previous !== reading.previous) return { effects: [] };
-    const announced = isSequel ? this.#progress?.announced : announcedNow;
-    reading.retries = 0;
-    reading.previous = 0; // If this piece fails, the next one must repeat the sender's full state.
-    if (this.#progress !== undefined && !isSequel && hasForgottenMore(announced, this.#progress.announced)) {
+    if (transfer?.peer !== from || !isAwaited) return { effects: [] };
+    const isContinuation = piece.previous > 0;
+    if (isContinuation && piece.previous !== transfer.previous) return { effects: [] };
+    const announced = isContinuation ? this.#progress?.announced : announcedNow;
+    transfer.retries = 0;
+    transfer.previous = 0; // If this piece fails, the next one must repeat the sender's full state.
+    if (this.#progress !== undefined && !isContinuation && hasForgottenMore(announced, this.#progress.announced)) {
       this.#reset();
-      return { effects: [this.#want(reading, now)] };
+      return { effects: [this.#requestPiece(transfer, now)] };
     }
     const progress = (this.#progress ??= progressAt(piece));
     progress.announced = announced;
-    if (!isSequel) {
+    if (!isContinuation) {
       progress.held = intersect(progress.held, piece.holdings);
       progress.senderHoldings = piece.holdings;
     }
-    if (announced !== undefined) this.#store.merges.mark(piece.changes);
-    const effects = this.#join(reading, progress, piece, now);
+    if (announced !== undefined) this.#database.merges.mark(piece.changes);
+    const effects = this.#join(transfer, progress, piece, now);
     if (piece.next.length > 0) {
       progress.after = piece.next;
-      reading.previous = piece.number;
-      return { effects: [...effects, this.#want(reading, now)] };
+      transfer.previous = piece.number;
+      return { effects: [...effects, this.#requestPiece(transfer, now)] };
     }
     progress.forgetting = this.#missedIn(progress);
-    return this.isSweeping ? { effects: [...effects, SWEEP_NEXT] } : this.#finish(reading, progress, effects);
+    return this.isSweeping ? { effects: [...effects, SWEEP_NEXT] } : this.#finish(transfer, progress, effects);
   }
 
   /**
@@ -185,27 +188,27 @@ export class Merge {
    * had them. Throws `store-failed`.
    */
   sweep({ monotonicMs }: Now): MergeStep {
-    const [reading, progress] = [this.#reading, this.#progress];
-    if (reading === undefined || progress?.forgetting === undefined) return { effects: [] };
-    reading.untilMs = monotonicMs + this.#config.gossip.wantTimeoutMs;
+    const [transfer, progress] = [this.#transfer, this.#progress];
+    if (transfer === undefined || progress?.forgetting === undefined) return { effects: [] };
+    transfer.untilMs = monotonicMs + this.#config.gossip.wantTimeoutMs;
     const { settled, horizon } = progress.forgetting;
-    const { forks } = this.#store.lineage;
+    const { forks } = this.#database.lineage;
     const versions = new Map<OriginId, Ranges>();
     for (const [origin, held] of progress.held) {
       const last = Math.min(settled.get(origin) ?? 0, forks.get(origin) ?? Infinity);
       versions.set(origin, held.intersect(Ranges.of(1, last)));
     }
-    const { rows, isDone } = this.#store.merges.sweep(versions, horizon, this.#config.sweepRowsMax);
+    const { rows, isDone } = this.#database.merges.sweep(versions, horizon, this.#config.sweepRowsMax);
     progress.removed += rows.length;
-    if (isDone && rows.length === 0) return this.#finish(reading, progress, []);
+    if (isDone && rows.length === 0) return this.#finish(transfer, progress, []);
     return {
       effects: rows.length > 0 ? [event({ kind: "changed", source: "remote", rows }), SWEEP_NEXT] : [SWEEP_NEXT],
     };
   }
 
-  #join({ reason }: Reading, progress: Progress, piece: SnapshotPiece, now: Now): ReplicaEffect[] {
-    const store = this.#store;
-    const isHeld = (change: Change): boolean => isApplied(store, change);
+  #join({ reason }: Transfer, progress: Progress, piece: SnapshotPiece, now: Now): ReplicaEffect[] {
+    const database = this.#database;
+    const isHeld = (change: Change): boolean => isApplied(database, change);
     const effects = this.#joinRows(
       progress,
       piece.changes.filter((it) => !isHeld(it)),
@@ -214,22 +217,22 @@ export class Merge {
     );
     if (isCatchUp(reason)) return effects;
     // An outdated peer may still have rows that were deleted here, so skip its rows of versions that are settled here.
-    const isSuspect = isOutdated(
+    const isPeerOutdated = isOutdated(
       progress.senderHoldings,
       progress.announced?.heads ?? new Map(),
-      store.deletions.forgotten(),
+      database.deletions.forgotten(),
     );
-    const settled: Heads = isSuspect ? store.deletions.settled() : new Map();
+    const settled: Heads = isPeerOutdated ? database.deletions.settled() : new Map();
     const held = piece.changes.filter((it) => isHeld(it) && it.version > (settled.get(it.origin) ?? 0));
-    const before = store.digest();
+    const before = database.digest();
     effects.push(...this.#joinRows(progress, held, new Map(), now));
-    progress.hasRecovered ||= store.digest() !== before;
+    progress.hasRecovered ||= database.digest() !== before;
     return effects;
   }
 
   #joinRows({ unjoined }: Progress, changes: readonly Change[], dependencies: Heads, now: Now): ReplicaEffect[] {
-    const latest = this.#early.latestAccepted(now, this.#store.highWater());
-    const { rows, quarantined, conflicts } = this.#store.join(
+    const latest = this.#early.latestAccepted(now, this.#database.highWater());
+    const { rows, quarantined, conflicts } = this.#database.join(
       changes.filter(({ hlc }) => hlc <= latest),
       dependencies,
     );
@@ -243,9 +246,9 @@ export class Merge {
   }
 
   /** Returns the peer's record of purged tombstones, if this replica has missed one of those deletions. */
-  #missedIn({ announced, held }: Progress): Forgetting | undefined {
+  #missedIn({ announced, held }: Progress): PurgeRecord | undefined {
     if (announced === undefined) return undefined;
-    const store = this.#store;
+    const database = this.#database;
     const last = new Map([...held].map(([origin, { spans }]) => [origin, spans.at(-1)?.[1] ?? 0]));
     // Earlier releases, which send no `settled`, keep purging during a snapshot. Count only what all pieces covered.
     const heads = new Map(
@@ -254,18 +257,18 @@ export class Merge {
         announced.settled ? version : Math.min(version, last.get(origin) ?? 0),
       ]),
     );
-    if (!isOutdated(store.held, store.deletions.forgotten(), heads)) return undefined;
-    return { heads, horizon: announced.horizon ?? store.highWater(), settled: announced.settled ?? last };
+    if (!isOutdated(database.held, database.deletions.forgotten(), heads)) return undefined;
+    return { heads, horizon: announced.horizon ?? database.highWater(), settled: announced.settled ?? last };
   }
 
-  #finish({ peer, reason }: Reading, progress: Progress, effects: ReplicaEffect[]): MergeStep {
+  #finish({ peer, reason }: Transfer, progress: Progress, effects: ReplicaEffect[]): MergeStep {
     const { unjoined, first, hasRecovered, removed } = progress;
     const held = new Map(
       [...progress.held].map(([origin, all]) => [origin, all.subtract(unjoined.get(origin) ?? Ranges.empty)]),
     );
-    held.delete(this.#store.origin);
-    this.#store.merges.finish(held, progress.forgetting);
-    this.#reading = undefined;
+    held.delete(this.#database.origin);
+    this.#database.merges.finish(held, progress.forgetting);
+    this.#transfer = undefined;
     this.#reset();
     return {
       effects: [...effects, event({ kind: "merge", state: "done", peer, reason, removed })],
@@ -275,13 +278,13 @@ export class Merge {
 
   #reset(): void {
     this.#progress = undefined;
-    this.#store.merges.reset();
+    this.#database.merges.reset();
   }
 
-  #want(reading: Reading, now: Now): ReplicaEffect {
-    const { peer: to, previous } = reading;
-    const origins = Math.max(this.#origins, this.#store.held.size);
-    reading.untilMs =
+  #requestPiece(transfer: Transfer, now: Now): ReplicaEffect {
+    const { peer: to, previous } = transfer;
+    const origins = Math.max(this.#origins, this.#database.held.size);
+    transfer.untilMs =
       now.monotonicMs + this.#config.gossip.wantTimeoutMs + Math.floor(origins / 1000) * WAIT_PER_1000_ORIGINS_MS;
     const after = this.#progress?.after ?? NO_CURSOR;
     return { kind: "frame", to, frame: { kind: "piece-want", after, previous } };
@@ -308,7 +311,7 @@ function progressAt({ holdings, dependencies }: SnapshotPiece): Progress {
  * Whether the sender has purged more tombstones since the earlier pieces. The merge must then restart, because those
  * pieces may contain rows that have since been deleted, and no later piece would bring their tombstones.
  */
-function hasForgottenMore(now: Announced | undefined, before: Announced | undefined): boolean {
+function hasForgottenMore(now: PurgeAnnouncement | undefined, before: PurgeAnnouncement | undefined): boolean {
   if (now === undefined) return false;
   return before === undefined || !coversHeads(before.settled ?? new Map(), now.settled ?? new Map());
 }

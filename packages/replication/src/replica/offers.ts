@@ -4,7 +4,7 @@
  * reports it as overdue if peers have kept offering it for a minute.
  */
 import { holds, type Now, type OriginId, type Ranges } from "@patina/base";
-import type { StorePort } from "../ports.js";
+import type { DatabasePort } from "../ports.js";
 
 /**
  * A version is overdue after this long. If no peer offers it for this long, it may be lost, and is no longer tracked.
@@ -26,18 +26,18 @@ interface Offer {
 }
 
 export class Offers {
-  readonly #store: Pick<StorePort, "held">;
+  readonly #database: Pick<DatabasePort, "held">;
   readonly #offers = new Map<OriginId, Offer>();
 
-  constructor(store: Pick<StorePort, "held">) {
-    this.#store = store;
+  constructor(database: Pick<DatabasePort, "held">) {
+    this.#database = database;
   }
 
   /** Records that a peer holds these versions, which this replica lacks. */
   note(origin: OriginId, versions: Ranges, { monotonicMs }: Now): void {
     const version = versions.spans[0]?.[0];
     if (version === undefined) return;
-    const offer = this.#open(origin, monotonicMs);
+    const offer = this.#pendingOffer(origin, monotonicMs);
     if (offer !== undefined && versions.has(offer.version)) offer.lastMs = monotonicMs;
     if (offer === undefined && this.#offers.size < ORIGINS_MAX)
       this.#offers.set(origin, { version, firstMs: monotonicMs, lastMs: monotonicMs });
@@ -46,17 +46,17 @@ export class Offers {
   /** The origin that has been awaited longest, if it is overdue. */
   overdue({ monotonicMs }: Now): Overdue | undefined {
     for (const origin of this.#offers.keys()) {
-      const { firstMs = 0, lastMs = 0 } = this.#open(origin, monotonicMs) ?? {};
+      const { firstMs = 0, lastMs = 0 } = this.#pendingOffer(origin, monotonicMs) ?? {};
       if (lastMs - firstMs >= OVERDUE_AFTER_MS) return { origin, forMs: lastMs - firstMs };
     }
     return undefined;
   }
 
   /** Returns the origin's tracked offer, or drops it if its version has arrived or is no longer offered. */
-  #open(origin: OriginId, nowMs: number): Offer | undefined {
+  #pendingOffer(origin: OriginId, nowMs: number): Offer | undefined {
     const offer = this.#offers.get(origin);
     if (offer === undefined) return undefined;
-    if (nowMs - offer.lastMs < OVERDUE_AFTER_MS && !holds(this.#store.held.get(origin), offer.version)) return offer;
+    if (nowMs - offer.lastMs < OVERDUE_AFTER_MS && !holds(this.#database.held.get(origin), offer.version)) return offer;
     this.#offers.delete(origin);
     return undefined;
   }

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { testAgentConfig as config } from "../config.js";
 import type { ReplicaEffect } from "./replica-effect.js";
 import { Replica } from "./replica.js";
-import { idOf, ModelStore, originOf } from "../testing/model-store.js";
+import { idOf, ModelDatabase, originOf } from "../testing/model-store.js";
 
 const PEER = idOf(2);
 const OTHER = originOf(3);
@@ -22,15 +22,15 @@ function frames(effects: readonly ReplicaEffect[]): Frame[] {
   return effects.flatMap((it) => (it.kind === "frame" ? [it.frame] : []));
 }
 
-function replica(change: (store: ModelStore) => void): Replica {
-  const store = new ModelStore(1);
-  change(store);
-  return new Replica(store, config, new Rng(1));
+function replica(change: (database: ModelDatabase) => void): Replica {
+  const database = new ModelDatabase(1);
+  change(database);
+  return new Replica(database, config, new Rng(1));
 }
 
 /** The kinds of frames that answer a request for these changes and empty versions. */
 function answer(changes: Change[], empty = Ranges.empty): string[] {
-  const member = replica((store) => Object.assign(store, { extract: () => ({ changes, empty }) }));
+  const member = replica((database) => Object.assign(database, { extract: () => ({ changes, empty }) }));
   const wants = [{ origin: OTHER, versions: Ranges.of(1, 2) }];
   return frames(member.onFrame(PEER, { kind: "want", wants }, NOW)).map(({ kind }) => kind);
 }
@@ -44,11 +44,11 @@ test.each([
 
 /** A member whose six versions are empty, and which looks up two of them in a step. */
 function slowReader(repairStepsMax: number) {
-  const store = new ModelStore(1);
+  const database = new ModelDatabase(1);
   const wants = [3, 4].map((n) => ({ origin: originOf(n), versions: Ranges.of(1, 3) }));
-  store.apply([], wants, new Map());
+  database.apply([], wants, new Map());
   const member = new Replica(
-    store,
+    database,
     { ...config, gossip: { ...config.gossip, repairLookupsMax: 2, repairStepsMax } },
     new Rng(1),
   );
@@ -58,7 +58,7 @@ function slowReader(repairStepsMax: number) {
       return it.kind === "repaired" ? `complete: ${it.isComplete}` : [];
     });
   const ask = () => told(member.onFrame(PEER, { kind: "want", wants }, NOW));
-  return { store, member, ask, step: () => told(member.onWake({ kind: "answer" }, [], NOW)) };
+  return { database, member, ask, step: () => told(member.onWake({ kind: "answer" }, [], NOW)) };
 }
 
 test("a long answer is read in steps that all origins share, and costs the peer only one request", () => {
@@ -72,9 +72,9 @@ test("an answer ends after its last step, and a second request meanwhile gets on
 });
 
 test("what was read before a deletion was forgotten is not sent, since it may have the deleted row", () => {
-  const { store, ask, step } = slowReader(10);
+  const { database, ask, step } = slowReader(10);
   expect([ask(), step()]).toEqual([[], []]);
-  store.forgotten = new Map([[OTHER, 1]]);
+  database.forgotten = new Map([[OTHER, 1]]);
   expect([step(), step()]).toEqual([["2 empty", "complete: false"], []]);
 });
 
@@ -92,7 +92,7 @@ const scattered = (spans: number): Ranges =>
 test("splits empty versions into frames that the decoder accepts, without omitting any", () => {
   const { spansMax } = config.gossip;
   const empty = scattered(2 * spansMax + 1);
-  const member = replica((store) => Object.assign(store, { extract: () => ({ changes: [], empty }) }));
+  const member = replica((database) => Object.assign(database, { extract: () => ({ changes: [], empty }) }));
   const wants = [{ origin: OTHER, versions: empty }];
   const said = frames(member.onFrame(PEER, { kind: "want", wants }, NOW));
   const parts = said.flatMap((frame) => (frame.kind === "empty" ? frame.empties : []));
@@ -105,7 +105,7 @@ test("requests and reports no more spans than the decoder accepts", () => {
   const { spansMax } = config.gossip;
   const gaps = scattered(2 * spansMax);
   const holding = { head: 4 * spansMax, gaps };
-  const member = replica((store) => Object.assign(store, { holdings: () => new Map([[OTHER, holding]]) }));
+  const member = replica((database) => Object.assign(database, { holdings: () => new Map([[OTHER, holding]]) }));
   const theirs = {
     kind: "holdings",
     holdings: new Map([[OTHER, { head: holding.head, gaps: Ranges.empty }]]),
@@ -183,9 +183,9 @@ test("tells a peer which of its own versions we still need", () => {
     [originOf(2), 7],
     [OTHER, 3],
   ]);
-  const member = replica((store) => {
-    store.dependencies = () => dependencies;
-    Object.defineProperty(store, "isComplete", { value: false });
+  const member = replica((database) => {
+    database.dependencies = () => dependencies;
+    Object.defineProperty(database, "isComplete", { value: false });
   });
   const report = { kind: "holdings", holdings: new Map(), isReply: true, isDurable: true } as const;
   expect(frames(member.onFrame(PEER, report, NOW))).toEqual([
@@ -198,8 +198,8 @@ test.each([
   [true, false, false],
   [false, true, false],
 ])("durable %s, complete %s: reports its versions as durable: %s", (isDurable, isComplete, expected) => {
-  const member = replica((store) =>
-    Object.defineProperties(store, { isDurable: { value: isDurable }, isComplete: { value: isComplete } }),
+  const member = replica((database) =>
+    Object.defineProperties(database, { isDurable: { value: isDurable }, isComplete: { value: isComplete } }),
   );
   const sum: Frame = {
     kind: "sum",

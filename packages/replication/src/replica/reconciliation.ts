@@ -21,7 +21,7 @@ import {
 } from "@patina/base";
 import {
   AntiEntropy,
-  canHelp,
+  hasVersionsBeyond,
   type Frame,
   type Inbox,
   needFrom,
@@ -34,28 +34,28 @@ import { Reports } from "./reports.js";
 import type { TombstoneGc } from "./tombstone-gc.js";
 import type { AgentConfig } from "../config.js";
 import type { EarlyChanges } from "./early-changes.js";
-import type { Waiting } from "../joining.js";
-import type { StorePort } from "../ports.js";
+import type { JoinState } from "../joining.js";
+import type { DatabasePort } from "../ports.js";
 import type { StaleDiskCheck } from "./stale-disk-check.js";
 import { missingDependencies } from "./held.js";
 import type { MergePlanner } from "./merge-planner.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
-import { WholeReports } from "./whole-reports.js";
+import { FullReportLimiter } from "./full-report-limiter.js";
 
 export interface ReconciliationParts {
-  readonly store: StorePort;
+  readonly database: DatabasePort;
   readonly config: AgentConfig;
   readonly inbox: Inbox;
   readonly tombstoneGc: TombstoneGc;
   readonly early: EarlyChanges;
   readonly diskCheck: StaleDiskCheck;
   readonly planner: MergePlanner;
-  readonly joining: Waiting;
+  readonly joining: JoinState;
   readonly rng: Rng;
 }
 
 export class Reconciliation {
-  readonly #store: StorePort;
+  readonly #database: DatabasePort;
   readonly #config: AgentConfig;
   readonly #inbox: Inbox;
   readonly #tombstoneGc: TombstoneGc;
@@ -71,10 +71,10 @@ export class Reconciliation {
   /** Whether a peer had the same rows at the last comparison of the same versions. */
   readonly #haveAgreed = new Map<NodeId, boolean>();
   readonly #reports: Reports;
-  readonly #wholeReports: WholeReports;
+  readonly #fullReports: FullReportLimiter;
   /** `held.revision` when a peer was last asked for all missing versions. */
-  #markAtRequest: number | undefined;
-  #markAtRound: number | undefined;
+  #revisionAtRequest: number | undefined;
+  #revisionAtRound: number | undefined;
   /** Whether any peer has reported different versions or rows since the last round. */
   #hasDiffered = false;
   /**
@@ -84,18 +84,18 @@ export class Reconciliation {
   reportsDurableAtOnce = false;
 
   constructor(parts: ReconciliationParts) {
-    const { store, config, inbox, tombstoneGc, early, diskCheck, planner, joining, rng } = parts;
+    const { database, config, inbox, tombstoneGc, early, diskCheck, planner, joining, rng } = parts;
     this.#reports = new Reports(parts);
-    this.#wholeReports = new WholeReports(config.gossip.syncTimeoutMs);
+    this.#fullReports = new FullReportLimiter(config.gossip.syncTimeoutMs);
     this.#diskCheck = diskCheck;
     this.#planner = planner;
-    this.#store = store;
+    this.#database = database;
     this.#config = config;
     this.#inbox = inbox;
     this.#tombstoneGc = tombstoneGc;
     this.#early = early;
     this.#antiEntropy = new AntiEntropy(config.gossip, rng);
-    this.#catchUp = new CatchUp(store, joining);
+    this.#catchUp = new CatchUp(database, joining);
   }
 
   wakeForRound(): ReplicaEffect {
@@ -105,12 +105,12 @@ export class Reconciliation {
   /**
    * Starts a round with one of the peers, unless one is in progress. Idle rounds may be skipped, unless `isHurried`.
    */
-  onRoundDue(servers: readonly NodeId[], now: Now, isHurried = false): ReplicaEffect[] {
-    const revision = this.#store.held.mark;
-    const hasNews = this.#hasDiffered || revision !== this.#markAtRound || !this.#store.isComplete;
-    [this.#hasDiffered, this.#markAtRound] = [false, revision];
+  onRoundDue(peers: readonly NodeId[], now: Now, isHurried = false): ReplicaEffect[] {
+    const revision = this.#database.held.revision;
+    const hasNews = this.#hasDiffered || revision !== this.#revisionAtRound || !this.#database.isComplete;
+    [this.#hasDiffered, this.#revisionAtRound] = [false, revision];
     const isSkipped = this.#antiEntropy.skipsRound(hasNews || isHurried);
-    const peer = isSkipped ? undefined : this.#antiEntropy.pickPeer(servers, now);
+    const peer = isSkipped ? undefined : this.#antiEntropy.pickPeer(peers, now);
     this.#reports.onRound(now);
     if (peer === undefined) return [this.wakeForRound()];
     const durable = this.#equal.has(peer) ? [] : this.#reports.durable(peer);
@@ -126,7 +126,7 @@ export class Reconciliation {
   forgetPeer(peer: NodeId): void {
     this.#antiEntropy.forgetPeer(peer);
     this.#reports.forgetPeer(peer);
-    this.#wholeReports.forgetPeer(peer);
+    this.#fullReports.forgetPeer(peer);
     // Keep the record of a divergence, so that its end can be reported after the peer reconnects.
     if (this.#haveAgreed.get(peer) === true) this.#haveAgreed.delete(peer);
     this.#equal.delete(peer);
@@ -143,21 +143,21 @@ export class Reconciliation {
 
   onSum(from: NodeId, theirs: Extract<Frame, { kind: "sum" }>, now: Now): ReplicaEffect[] {
     this.#planner.noteComparable(from, theirs.digest !== NOT_COMPARABLE);
-    if (this.#store.held.hash() !== theirs.holdingsHash) {
+    if (this.#database.held.hash() !== theirs.holdingsHash) {
       this.#equal.delete(from);
       this.#hasDiffered = true;
       if (!theirs.isReply)
-        return [this.#reports.present(from, false), ...(this.reportsDurableAtOnce ? this.#reports.durable(from) : [])];
+        return [this.#reports.current(from, false), ...(this.reportsDurableAtOnce ? this.#reports.durable(from) : [])];
       this.#antiEntropy.onAnswer(from, now);
       return []; // One of us has applied more versions meanwhile. The next round compares again.
     }
     this.#antiEntropy.onAnswer(from, now);
     this.#equal.add(from);
     this.#planner.noteEqualHoldings(from);
-    if (theirs.isDurable) this.#tombstoneGc.noteAlike(from);
+    if (theirs.isDurable) this.#tombstoneGc.noteHeldExcept(from);
     const effects = [...this.#synced(from, now), ...this.#remind(from), ...this.#comparePostponed(from)];
-    this.#diskCheck.onHoldings(from, this.#store.held, false, now);
-    const ours = this.#store.comparableDigest();
+    this.#diskCheck.onHoldings(from, this.#database.held, false, now);
+    const ours = this.#database.comparableDigest();
     if (ours !== undefined && theirs.digest !== NOT_COMPARABLE)
       effects.push(...this.#compareRows(from, ours, theirs.digest));
     return theirs.isReply ? effects : [...effects, this.#reports.sum(from, true)];
@@ -176,10 +176,10 @@ export class Reconciliation {
   onHoldings(from: NodeId, frame: Extract<Frame, { kind: "holdings" }>, now: Now): ReplicaEffect[] {
     const { holdings: theirs, isReply, isDurable } = frame;
     if (isDurable) this.#tombstoneGc.noteHeld(from, theirs);
-    if (!canHelp(theirs, this.#store.held)) this.#wholeReports.onDone(from);
+    if (!hasVersionsBeyond(theirs, this.#database.held)) this.#fullReports.onDone(from);
     const effects = this.#onReport(from, theirs, () => theirs, now);
-    return !isReply && canHelp(this.#store.holdings(), theirs)
-      ? [...effects, this.#reports.present(from, true)]
+    return !isReply && hasVersionsBeyond(this.#database.holdings(), theirs)
+      ? [...effects, this.#reports.current(from, true)]
       : effects;
   }
 
@@ -188,44 +188,45 @@ export class Reconciliation {
    */
   onRecent(from: NodeId, frame: Extract<Frame, { kind: "recent" }>, now: Now): ReplicaEffect[] {
     const { holdings: listed, restHash, isReply, isDurable } = frame;
-    const { held } = this.#store;
+    const { held } = this.#database;
     if (held.hash(listed.keys()) !== restHash) {
       this.#antiEntropy.onAnswer(from, now);
-      if (!this.#wholeReports.mayAsk(from, now)) return [];
+      if (!this.#fullReports.mayAsk(from, now)) return [];
       return [{ kind: "frame", to: from, frame: { kind: "holdings-want", isReply, isDurable } }];
     }
-    if (isDurable) this.#tombstoneGc.noteAlike(from, listed);
+    if (isDurable) this.#tombstoneGc.noteHeldExcept(from, listed);
     const effects = this.#onReport(from, listed, () => new Map([...held.all(), ...listed]), now);
     effects.push(...this.#comparePostponed(from));
     const mine = isReply ? [] : [...listed.keys()].map((origin) => [origin, held.get(origin) ?? NO_HOLDING] as const);
-    return canHelp(mine, listed) ? [...effects, this.#reports.present(from, true)] : effects;
+    return hasVersionsBeyond(mine, listed) ? [...effects, this.#reports.current(from, true)] : effects;
   }
 
   onHoldingsWant(from: NodeId, flags: Report): ReplicaEffect[] {
-    return this.#reports.again(from, flags);
+    return this.#reports.repeatInFull(from, flags);
   }
 
   #comparePostponed(matched: NodeId): ReplicaEffect[] {
-    return this.#wholeReports.onMatched(matched).map((peer) => this.#reports.sum(peer, false));
+    return this.#fullReports.onMatched(matched).map((peer) => this.#reports.sum(peer, false));
   }
 
   /**
    * Requests the versions that a peer's report shows to be missing. `theirs` may omit origins where the peer is not
    * ahead.
    */
-  #onReport(from: NodeId, theirs: Holdings, whole: () => Holdings, now: Now): ReplicaEffect[] {
-    const { held } = this.#store;
+  #onReport(from: NodeId, theirs: Holdings, fullHoldings: () => Holdings, now: Now): ReplicaEffect[] {
+    const { held } = this.#database;
     this.#hasDiffered = true;
     this.#antiEntropy.onAnswer(from, now);
-    const found = this.#diskCheck.onHoldings(from, theirs, canHelp(theirs, held), now);
+    const found = this.#diskCheck.onHoldings(from, theirs, hasVersionsBeyond(theirs, held), now);
     found.push(...this.#planner.onHoldings(from, theirs, now));
     const wants = needFrom(held, theirs, this.#config.gossip.wantVersionsMax, (origin) =>
       this.#excludedVersions(from, origin, now),
     );
     const asked = this.want(from, wants, now);
-    if (asked.length > 0) this.#markAtRequest = held.mark;
+    if (asked.length > 0) this.#revisionAtRequest = held.revision;
     const effects = [...found, ...asked];
-    if (!this.#planner.isCopying && this.#catchUp.onHoldings(from, whole)) effects.push(...this.#synced(from, now));
+    if (!this.#planner.isCopying && this.#catchUp.onHoldings(from, fullHoldings))
+      effects.push(...this.#synced(from, now));
     return [...effects, ...this.#remind(from)];
   }
 
@@ -241,7 +242,9 @@ export class Reconciliation {
    */
   #remind(peer: NodeId): ReplicaEffect[] {
     const dependencies = new Map(
-      missingDependencies(this.#store).filter(([origin, head]) => head !== VERSION_MAX && originNode(origin) === peer),
+      missingDependencies(this.#database).filter(
+        ([origin, head]) => head !== VERSION_MAX && originNode(origin) === peer,
+      ),
     );
     return dependencies.size === 0 ? [] : [{ kind: "frame", to: peer, frame: { kind: "repairing", dependencies } }];
   }
@@ -251,15 +254,15 @@ export class Reconciliation {
    * it is instead a reminder that the peer still needs them (see `#remind`).
    */
   onRepairing(dependencies: Heads, now: Now): ReplicaEffect[] {
-    const own = originNode(this.#store.origin);
+    const own = originNode(this.#database.origin);
     const isReminder = [...dependencies.keys()].every((origin) => originNode(origin) === own);
     if (!isReminder) this.#addDependencies(dependencies);
-    return this.#diskCheck.onOwnVersion(dependencies.get(this.#store.origin) ?? 0, now);
+    return this.#diskCheck.onOwnVersion(dependencies.get(this.#database.origin) ?? 0, now);
   }
 
   #addDependencies(dependencies: Heads): void {
     for (const [origin, head] of dependencies) {
-      if (origin !== this.#store.origin)
+      if (origin !== this.#database.origin)
         this.#newDependencies.set(origin, Math.max(head, this.#newDependencies.get(origin) ?? 0));
     }
   }
@@ -268,7 +271,7 @@ export class Reconciliation {
   onRepaired(from: NodeId, { isComplete }: Extract<Frame, { kind: "repaired" }>, now: Now): ReplicaEffect[] {
     this.#antiEntropy.onRepaired(from);
     this.#diskCheck.onAnswered(from, now);
-    const isAgain = (!isComplete || this.#wholeReports.onAnswered(from)) && this.#hasAdvanced();
+    const isAgain = (!isComplete || this.#fullReports.onAnswered(from)) && this.#hasAdvanced();
     return isAgain ? this.compareWith(from, now) : [];
   }
 
@@ -281,12 +284,12 @@ export class Reconciliation {
   ): ReplicaEffect[] {
     if (this.#planner.isCopying) return [];
     // A database that cannot write requests nothing, or peers would resend the same growing backlog in every round.
-    if (this.#store.refusesWrites === true) return [];
+    if (this.#database.refusesWrites === true) return [];
     const { wantVersionsMax, spansMax } = this.#config.gossip;
     const wants: OriginRanges[] = [];
     let left = wantVersionsMax;
     for (const { origin, versions } of gaps) {
-      if (origin === this.#store.origin) continue;
+      if (origin === this.#database.origin) continue;
       const missing = versions
         .subtract(this.#excludedVersions(from, origin, now))
         .take(left)
@@ -302,7 +305,7 @@ export class Reconciliation {
 
   /** Whether the last request has brought anything new. If not, repeating it at once would loop. */
   #hasAdvanced(): boolean {
-    return this.#store.held.mark !== this.#markAtRequest;
+    return this.#database.held.revision !== this.#revisionAtRequest;
   }
 
   /**

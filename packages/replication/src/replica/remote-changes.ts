@@ -5,21 +5,21 @@
  * share one transaction. Snapshot pieces are passed on to `Merge`.
  */
 import { asAppError, type Change, changeBytes, type EmptyVersions, holds, type NodeId, type Now } from "@patina/base";
-import { Gathering, type Inbox, type OriginRanges, type SliceScope } from "@patina/gossip";
+import { BusyDetector, type Inbox, type OriginRanges, type SliceScope } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
-import type { StorePort } from "../ports.js";
+import type { DatabasePort } from "../ports.js";
 import type { EarlyChanges } from "./early-changes.js";
-import type { Announced } from "./forgetting.js";
+import type { PurgeAnnouncement } from "./purge-announcements.js";
 import type { Merge, MergeStep, Piece } from "./merge.js";
 import type { MergePlanner } from "./merge-planner.js";
 import type { Reconciliation } from "./reconciliation.js";
 import type { Spread } from "./spread.js";
 import type { StaleDiskCheck } from "./stale-disk-check.js";
-import { event, orStoreEvents, type ReplicaEffect, storeEvents } from "./replica-effect.js";
+import { event, catchDatabaseErrors, type ReplicaEffect, databaseErrorEffects } from "./replica-effect.js";
 
 /** The other components of the `Replica` that this class uses. */
 interface SharedParts {
-  readonly store: StorePort;
+  readonly database: DatabasePort;
   readonly config: AgentConfig;
   readonly inbox: Inbox;
   readonly spread: Spread;
@@ -32,7 +32,7 @@ interface SharedParts {
 
 export class RemoteChanges {
   readonly #shared: SharedParts;
-  readonly #gathering: Gathering;
+  readonly #busyDetector: BusyDetector;
   #isApplyScheduled = false;
   /** Whether changes are waiting in the inbox to be applied together with later ones. */
   #hasGathered = false;
@@ -40,7 +40,7 @@ export class RemoteChanges {
 
   constructor(shared: SharedParts) {
     this.#shared = shared;
-    this.#gathering = new Gathering(shared.config.gossip);
+    this.#busyDetector = new BusyDetector(shared.config.gossip);
   }
 
   get isBusy(): boolean {
@@ -60,7 +60,9 @@ export class RemoteChanges {
   onSliceDue(now: Now): ReplicaEffect[] {
     this.#isApplyScheduled = false;
     const { merge } = this.#shared;
-    return merge.isSweeping ? orStoreEvents(() => this.#afterMergeStep(merge.sweep(now), now)) : this.#applyReady(now);
+    return merge.isSweeping
+      ? catchDatabaseErrors(() => this.#afterMergeStep(merge.sweep(now), now))
+      : this.#applyReady(now);
   }
 
   /** Retries the changes that were delayed because their timestamps were in the future. */
@@ -70,21 +72,23 @@ export class RemoteChanges {
   }
 
   onChanges(from: NodeId, changes: readonly Change[], now: Now): ReplicaEffect[] {
-    const { store, config, inbox, reconciliation } = this.#shared;
+    const { database, config, inbox, reconciliation } = this.#shared;
     // Ignore this database's own changes. If it has lost some, the `links` frame of the greeting reveals that.
-    const news = changes.filter((it) => it.origin !== store.origin && !holds(store.held.get(it.origin), it.version));
-    for (const change of news) inbox.offer(change, store.held);
-    const waits = news.length === 0 ? this.#hasGathered : this.#gathering.onArrival(now);
+    const news = changes.filter(
+      (it) => it.origin !== database.origin && !holds(database.held.get(it.origin), it.version),
+    );
+    for (const change of news) inbox.offer(change, database.held);
+    const waits = news.length === 0 ? this.#hasGathered : this.#busyDetector.onArrival(now);
     if (waits && !this.#isApplyScheduled && inbox.parkedBytes < config.applyBytesMax) {
       const gaps = inbox.knownGaps(
-        store.held,
+        database.held,
         news.map(({ origin }) => origin),
       );
       return [...this.#gather(), ...reconciliation.want(from, gaps, now)];
     }
     // While a backlog is being applied, origins that are not part of it (`fresh` ones) are still served immediately.
     const applied = this.#applyReady(now, this.#isApplyScheduled ? "fresh" : "all");
-    return [...applied, ...reconciliation.want(from, inbox.knownGaps(store.held), now)];
+    return [...applied, ...reconciliation.want(from, inbox.knownGaps(database.held), now)];
   }
 
   #gather(): ReplicaEffect[] {
@@ -95,12 +99,12 @@ export class RemoteChanges {
   }
 
   /** Throws `store-failed`. */
-  onSnapshot(from: NodeId, piece: Piece, announced: Announced | undefined, now: Now): ReplicaEffect[] {
-    const { store, diskCheck, merge } = this.#shared;
-    const found = diskCheck.onOwnVersion(piece.dependencies.get(store.origin) ?? 0, now);
+  onSnapshot(from: NodeId, piece: Piece, announced: PurgeAnnouncement | undefined, now: Now): ReplicaEffect[] {
+    const { database, diskCheck, merge } = this.#shared;
+    const found = diskCheck.onOwnVersion(piece.dependencies.get(database.origin) ?? 0, now);
     diskCheck.onAnswered(from, now);
     // This database wrote its own versions, so it need not wait for them.
-    const dependencies = new Map([...piece.dependencies].filter(([origin]) => origin !== store.origin));
+    const dependencies = new Map([...piece.dependencies].filter(([origin]) => origin !== database.origin));
     return [...found, ...this.#afterMergeStep(merge.onPiece(from, { ...piece, dependencies }, announced, now), now)];
   }
 
@@ -110,7 +114,7 @@ export class RemoteChanges {
     const { planner, reconciliation } = this.#shared;
     return [
       ...effects,
-      ...orStoreEvents(() => planner.onMerged(merged, now)),
+      ...catchDatabaseErrors(() => planner.onMerged(merged, now)),
       ...this.#applyReady(now),
       ...reconciliation.compareWith(merged.peer, now),
     ];
@@ -118,22 +122,22 @@ export class RemoteChanges {
 
   /** Handles requested versions that are empty, because all their rows have since been overwritten. */
   onEmpty(empties: readonly OriginRanges[], now: Now): ReplicaEffect[] {
-    const { store, inbox } = this.#shared;
+    const { database, inbox } = this.#shared;
     for (const empty of empties) {
-      const isOwn = empty.origin === store.origin; // Only this node writes these versions.
-      if (!isOwn && !empty.versions.isEmpty) inbox.offerEmpty(empty, store.held);
+      const isOwn = empty.origin === database.origin; // Only this node writes these versions.
+      if (!isOwn && !empty.versions.isEmpty) inbox.offerEmpty(empty, database.held);
     }
     return this.#applyReady(now);
   }
 
   /** Applies the next changes, one slice at a time, so that a backlog never blocks the thread for long. */
   #applyReady(now: Now, served: SliceScope = "all"): ReplicaEffect[] {
-    const { store, config, inbox, early, merge } = this.#shared;
+    const { database, config, inbox, early, merge } = this.#shared;
     if (merge.isSweeping) return [];
     this.#hasGathered = false;
-    const maxHlc = early.latestAccepted(now, store.highWater());
+    const maxHlc = early.latestAccepted(now, database.highWater());
     const { applyBytesMax } = config;
-    const { arrivals, more, early: tooEarly } = inbox.takeReady(store.held, applyBytesMax, maxHlc, served);
+    const { arrivals, more, early: tooEarly } = inbox.takeReady(database.held, applyBytesMax, maxHlc, served);
     const effects: ReplicaEffect[] = [];
     const changes = arrivals.flatMap((it) => (it.kind === "change" ? [it.change] : []));
     const empties = arrivals.flatMap((it) => (it.kind === "empty" ? [it.empty] : []));
@@ -145,16 +149,16 @@ export class RemoteChanges {
       effects.push({ kind: "wake", afterMs: 0, timer: { kind: "apply" } });
     }
     // A `fresh` slice has not looked at all origins, so its list of early changes is incomplete.
-    return served === "fresh" ? effects : [...effects, ...early.await(tooEarly, now)];
+    return served === "fresh" ? effects : [...effects, ...early.waitFor(tooEarly, now)];
   }
 
   #apply(changes: readonly Change[], empties: readonly EmptyVersions[]): ReplicaEffect[] {
-    const { store, spread, reconciliation, planner } = this.#shared;
+    const { database, spread, reconciliation, planner } = this.#shared;
     try {
       const { newDependencies } = reconciliation;
-      const { rows, quarantined, forked, conflicts } = store.apply(changes, empties, newDependencies);
+      const { rows, quarantined, forked, conflicts } = database.apply(changes, empties, newDependencies);
       reconciliation.clearNewDependencies();
-      if (empties.length > 0 || changes.some(({ chain }) => chain === undefined)) planner.noteReadBack();
+      if (empties.length > 0 || changes.some(({ chain }) => chain === undefined)) planner.noteRebuiltChanges();
       return [
         ...quarantined.map(({ change, reason }) => event({ kind: "quarantined", change, reason })),
         ...forked.map(({ origin, version }) => event({ kind: "forked", origin, version })),
@@ -163,7 +167,7 @@ export class RemoteChanges {
         ...(rows.length > 0 ? [event({ kind: "changed", source: "remote", rows })] : []),
       ];
     } catch (thrown) {
-      return storeEvents(asAppError(thrown, "store-failed")); // The changes were not applied, so a later round fetches them again.
+      return databaseErrorEffects(asAppError(thrown, "store-failed")); // The changes were not applied, so a later round fetches them again.
     }
   }
 }

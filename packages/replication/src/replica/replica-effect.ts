@@ -22,17 +22,17 @@ export function event(what: AgentEvent): { readonly kind: "event"; readonly even
 }
 
 /** Turns a database error into a `store-failed` event, which stops the process. A busy database causes no event. */
-export function storeEvents(error: AppError): ReplicaEffect[] {
+export function databaseErrorEffects(error: AppError): ReplicaEffect[] {
   return error.code === "store-busy" ? [] : [event({ kind: "store-failed", error })];
 }
 
 /**
  * Runs `work` and returns its effects. If the database fails, the peer gets no response, and asks again or elsewhere.
  */
-export function orStoreEvents(work: () => ReplicaEffect[]): ReplicaEffect[] {
+export function catchDatabaseErrors(work: () => ReplicaEffect[]): ReplicaEffect[] {
   try {
     return work();
   } catch (thrown) {
-    return storeEvents(asAppError(thrown, "store-failed"));
+    return databaseErrorEffects(asAppError(thrown, "store-failed"));
   }
 }

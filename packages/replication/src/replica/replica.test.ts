@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { testAgentConfig } from "../config.js";
 import { Replica } from "./replica.js";
 import type { ReplicaEffect } from "./replica-effect.js";
-import { ModelStore } from "../testing/model-store.js";
+import { ModelDatabase } from "../testing/model-store.js";
 
 /** Limits that leave room for the whole backlog. */
 const config = { ...testAgentConfig, gossip: { ...testAgentConfig.gossip, parkedBytesMax: 1 << 20 } };
@@ -12,10 +12,10 @@ const now: Now = { wallMs: 1_790_000_000_000, monotonicMs: 0 };
 
 /** Changes of one node, of about `bytes` each. */
 function written(node: number, count: number, bytes: number): Change[] {
-  const store = new ModelStore(node);
+  const database = new ModelDatabase(node);
   return Array.from({ length: count }, (_, n) => {
     const values = { id: `k${n}`, value: "x".repeat(bytes) };
-    const [outcome] = store.commit([{ kind: "rows", rows: [{ table: "t", values }] }], now.wallMs);
+    const [outcome] = database.commit([{ kind: "rows", rows: [{ table: "t", values }] }], now.wallMs);
     return must(outcome?.ok === true ? outcome.change : undefined, "a change");
   });
 }
@@ -27,7 +27,7 @@ function hear(replica: Replica, changes: readonly Change[]): ReplicaEffect[] {
 }
 
 test("raises the alarm for a clock far ahead once, whatever is applied meanwhile", () => {
-  const replica = new Replica(new ModelStore(1), config, new Rng(1));
+  const replica = new Replica(new ModelDatabase(1), config, new Rng(1));
   const alarms: ReplicaEffect[] = [];
   const note = (effects: readonly ReplicaEffect[]): void => {
     alarms.push(...effects.filter((it) => it.kind === "event" && it.event.kind === "clock-ahead"));
@@ -43,12 +43,12 @@ test("raises the alarm for a clock far ahead once, whatever is applied meanwhile
 });
 
 test("applies another origin's changes at once while it works off a backlog in slices", () => {
-  const store = new ModelStore(1);
-  const replica = new Replica(store, config, new Rng(1));
+  const database = new ModelDatabase(1);
+  const replica = new Replica(database, config, new Rng(1));
   const [flood, other] = [written(2, 4, config.applyBytesMax), written(3, 2, 10)];
   for (const changes of [flood, other.slice(0, 1), other.slice(1)]) hear(replica, changes);
   const [f, o] = [must(flood[0], "a change").origin, must(other[0], "a change").origin];
-  expect(store.applied.map(({ origin }) => origin)).toEqual([f, o, o]);
+  expect(database.applied.map(({ origin }) => origin)).toEqual([f, o, o]);
   for (let turn = 1; turn < flood.length; turn++) replica.onWake({ kind: "apply" }, [], now);
-  expect(store.applied.map(({ origin }) => origin)).toEqual([f, o, o, f, f, f]);
+  expect(database.applied.map(({ origin }) => origin)).toEqual([f, o, o, f, f, f]);
 });

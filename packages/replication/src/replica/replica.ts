@@ -13,21 +13,21 @@ import { TombstoneGc } from "./tombstone-gc.js";
 import type { AgentConfig } from "../config.js";
 import { Eviction, type MembersSeen } from "./eviction.js";
 import { EarlyChanges } from "./early-changes.js";
-import { JOINED, type Waiting } from "../joining.js";
-import type { StorePort } from "../ports.js";
-import type { AgentTimer, Ticketed } from "../protocol.js";
+import { JOINED, type JoinState } from "../joining.js";
+import type { DatabasePort } from "../ports.js";
+import type { AgentTimer, TicketedWrite } from "../protocol.js";
 import { LocalWrites } from "./local-writes.js";
 import { StaleDiskCheck } from "./stale-disk-check.js";
 import { MemberWrites } from "./member-writes.js";
 import { Reconciliation } from "./reconciliation.js";
-import { Announcements } from "./forgetting.js";
+import { PurgeAnnouncements } from "./purge-announcements.js";
 import { Merge } from "./merge.js";
 import { MergePlanner } from "./merge-planner.js";
 import type { Overdue } from "./offers.js";
-import { orStoreEvents, type ReplicaEffect, storeEvents } from "./replica-effect.js";
+import { catchDatabaseErrors, type ReplicaEffect, databaseErrorEffects } from "./replica-effect.js";
 import { RemoteChanges } from "./remote-changes.js";
 import { Spread } from "./spread.js";
-import { WantAnswerer } from "./want-answerer.js";
+import { RequestResponder } from "./request-responder.js";
 
 export type ReplicaTimer = Extract<
   AgentTimer,
@@ -44,19 +44,19 @@ interface KnownPeers {
   readonly downAtLastStopMs?: ReadonlyMap<NodeId, number>;
   /** The members that the configuration names. */
   readonly seeds?: readonly string[];
-  readonly joining?: Waiting;
+  readonly joining?: JoinState;
 }
 
 export class Replica {
-  readonly #store: StorePort;
+  readonly #database: DatabasePort;
   readonly #config: AgentConfig;
   readonly #inbox: Inbox;
   readonly #spread: Spread;
   readonly #reconciliation: Reconciliation;
-  readonly #wantAnswerer: WantAnswerer;
+  readonly #responder: RequestResponder;
   readonly #tombstoneGc: TombstoneGc;
   readonly #eviction: Eviction;
-  readonly #announcements: Announcements;
+  readonly #announcements: PurgeAnnouncements;
   readonly #merge: Merge;
   readonly #planner: MergePlanner;
   readonly #diskCheck: StaleDiskCheck;
@@ -66,26 +66,26 @@ export class Replica {
   #syncedMs = -Infinity;
 
   constructor(
-    store: StorePort,
+    database: DatabasePort,
     config: AgentConfig,
     rng: Rng,
     { downAtLastStopMs = new Map<NodeId, number>(), seeds = [], joining = JOINED }: KnownPeers = {},
   ) {
-    this.#store = store;
-    this.#announcements = new Announcements(store);
-    this.#diskCheck = new StaleDiskCheck(store, config, seeds.length > 0 || downAtLastStopMs.size > 0);
+    this.#database = database;
+    this.#announcements = new PurgeAnnouncements(database);
+    this.#diskCheck = new StaleDiskCheck(database, config, seeds.length > 0 || downAtLastStopMs.size > 0);
     this.#config = config;
     this.#inbox = new Inbox(config.gossip);
-    this.#spread = new Spread(store, config);
-    this.#writes = new LocalWrites(store, this.#diskCheck, this.#spread);
-    this.#tombstoneGc = new TombstoneGc(store, config, joining);
-    this.#wantAnswerer = new WantAnswerer(store, config, this.#tombstoneGc);
-    this.#eviction = new Eviction(store, config, downAtLastStopMs);
-    this.#memberWrites = new MemberWrites(store, this.#writes, this.#diskCheck, this.#eviction);
+    this.#spread = new Spread(database, config);
+    this.#writes = new LocalWrites(database, this.#diskCheck, this.#spread);
+    this.#tombstoneGc = new TombstoneGc(database, config, joining);
+    this.#responder = new RequestResponder(database, config, this.#tombstoneGc);
+    this.#eviction = new Eviction(database, config, downAtLastStopMs);
+    this.#memberWrites = new MemberWrites(database, this.#writes, this.#diskCheck, this.#eviction);
     const early = new EarlyChanges(config);
-    this.#merge = new Merge(store, config, early);
-    this.#planner = new MergePlanner(store, config, this.#merge);
-    const parts = { store, config, inbox: this.#inbox, early, diskCheck: this.#diskCheck, planner: this.#planner };
+    this.#merge = new Merge(database, config, early);
+    this.#planner = new MergePlanner(database, config, this.#merge);
+    const parts = { database, config, inbox: this.#inbox, early, diskCheck: this.#diskCheck, planner: this.#planner };
     this.#reconciliation = new Reconciliation({ ...parts, tombstoneGc: this.#tombstoneGc, joining, rng });
     this.#remote = new RemoteChanges({
       ...parts,
@@ -115,7 +115,7 @@ export class Replica {
 
   /** Whether an anti-entropy round at this time would sync the database to disk. */
   syncsAt({ monotonicMs }: Now): boolean {
-    return !this.#store.isDurable && monotonicMs - this.#syncedMs >= this.#config.syncEveryMs;
+    return !this.#database.isDurable && monotonicMs - this.#syncedMs >= this.#config.syncEveryMs;
   }
 
   goneForMs(node: NodeId, now: Now): number | undefined {
@@ -128,7 +128,7 @@ export class Replica {
 
   get hasManyTombstones(): boolean {
     try {
-      return this.#store.deletions.areMany();
+      return this.#database.deletions.areMany();
     } catch (thrown) {
       // The same round reads the database again, and reports the failure then.
       if (thrown instanceof AppError) return false;
@@ -151,22 +151,25 @@ export class Replica {
   }
 
   /** The nodes that have to confirm this database after a restart. */
-  witnesses(): NodeId[] {
-    return this.#diskCheck.witnesses();
+  nodesThatMustConfirm(): NodeId[] {
+    return this.#diskCheck.nodesThatMustConfirm();
   }
 
   /** Adds this member to the member table if necessary, and schedules the first anti-entropy round. */
   start(now: Now): ReplicaEffect[] {
     const enlist = (): ReplicaEffect[] => {
       this.#diskCheck.replaceUnusedId();
-      return [...this.#diskCheck.renewIfDoubted(now), ...this.#writes.writeOwn(this.#store.members.enlistment(), now)];
+      return [
+        ...this.#diskCheck.renewIfPossiblyCopied(now),
+        ...this.#writes.writeOwn(this.#database.members.enlistment(), now),
+      ];
     };
-    return [this.#reconciliation.wakeForRound(), ...orStoreEvents(enlist)];
+    return [this.#reconciliation.wakeForRound(), ...catchDatabaseErrors(enlist)];
   }
 
   /** Writes departures, evictions and this node's return. */
-  keepMembers(seen: MembersSeen, now: Now): ReplicaEffect[] {
-    return orStoreEvents(() => this.#memberWrites.onRound(seen, now));
+  updateMemberTable(seen: MembersSeen, now: Now): ReplicaEffect[] {
+    return catchDatabaseErrors(() => this.#memberWrites.onRound(seen, now));
   }
 
   /** Whether the check for a stale disk is unfinished, or writes still wait for it. */
@@ -178,12 +181,12 @@ export class Replica {
     return this.#writes.release(members, now);
   }
 
-  write(writes: readonly Ticketed[], now: Now): ReplicaEffect[] {
+  write(writes: readonly TicketedWrite[], now: Now): ReplicaEffect[] {
     return this.#writes.write(writes, now);
   }
 
   /** Handles a timer. `peers` are the candidates for an anti-entropy round. */
-  onWake(timer: ReplicaTimer, servers: readonly NodeId[], now: Now): ReplicaEffect[] {
+  onWake(timer: ReplicaTimer, peers: readonly NodeId[], now: Now): ReplicaEffect[] {
     switch (timer.kind) {
       case "flush":
         return this.#spread.onFlush();
@@ -194,7 +197,7 @@ export class Replica {
       case "apply":
         return this.#remote.onSliceDue(now);
       case "answer":
-        return this.#wantAnswerer.onStepDue();
+        return this.#responder.onStepDue();
       case "gathered":
         return this.#remote.onGatherDue(now);
       case "due":
@@ -202,10 +205,10 @@ export class Replica {
       case "sync":
         return [
           ...this.#syncToDisk(now),
-          ...orStoreEvents(() => this.#planner.onRoundDue(servers, now)),
+          ...catchDatabaseErrors(() => this.#planner.onRoundDue(peers, now)),
           // Do not skip idle rounds while tombstones pile up in a large cluster. Purging needs a report from every
           // member, which takes many rounds.
-          ...this.#reconciliation.onRoundDue(servers, now, this.#spread.announcesHeads && this.hasManyTombstones),
+          ...this.#reconciliation.onRoundDue(peers, now, this.#spread.announcesHeads && this.hasManyTombstones),
         ];
     }
   }
@@ -215,8 +218,8 @@ export class Replica {
    * that is held here, from which the peer can tell whether its disk is an old copy.
    */
   greet(peer: NodeId, now: Now): ReplicaEffect[] {
-    const links = this.#store.held.originsOf(peer).flatMap((origin) => {
-      const link = this.#store.chains.latest(origin);
+    const links = this.#database.held.originsOf(peer).flatMap((origin) => {
+      const link = this.#database.chains.latest(origin);
       return link === undefined ? [] : [{ origin, ...link }];
     });
     // Drop the peer's buffered versions. It may have lost them with its disk, and would then reuse their numbers.
@@ -235,7 +238,7 @@ export class Replica {
   forgetPeer(peer: NodeId): void {
     this.#reconciliation.forgetPeer(peer);
     this.#planner.forgetPeer(peer);
-    this.#wantAnswerer.forgetPeer(peer);
+    this.#responder.forgetPeer(peer);
     this.#spread.forgetPeer(peer);
     this.#announcements.take(peer);
     this.#diskCheck.forgetPeer(peer);
@@ -263,15 +266,15 @@ export class Replica {
       case "sum":
         return this.#reconciliation.onSum(from, frame, now);
       case "holdings":
-        return orStoreEvents(() => this.#reconciliation.onHoldings(from, frame, now));
+        return catchDatabaseErrors(() => this.#reconciliation.onHoldings(from, frame, now));
       case "recent":
-        return orStoreEvents(() => this.#reconciliation.onRecent(from, frame, now));
+        return catchDatabaseErrors(() => this.#reconciliation.onRecent(from, frame, now));
       case "holdings-want":
         return this.#reconciliation.onHoldingsWant(from, frame);
       case "want":
-        return this.#wantAnswerer.answer(from, frame.wants);
+        return this.#responder.answer(from, frame.wants);
       case "repairing":
-        return isOutdated ? [] : orStoreEvents(() => this.#reconciliation.onRepairing(frame.dependencies, now));
+        return isOutdated ? [] : catchDatabaseErrors(() => this.#reconciliation.onRepairing(frame.dependencies, now));
       case "repaired":
         this.#announcements.take(from);
         return [
@@ -279,18 +282,18 @@ export class Replica {
           ...this.#reconciliation.onRepaired(from, frame, now),
         ];
       case "links":
-        return orStoreEvents(() => this.#diskCheck.onLinks(frame.links, now));
+        return catchDatabaseErrors(() => this.#diskCheck.onLinks(frame.links, now));
       case "horizon":
       case "forgotten":
       case "settled":
-        return orStoreEvents(() => {
+        return catchDatabaseErrors(() => {
           this.#announcements.onFrame(from, frame);
           return [];
         });
       case "piece-want":
-        return orStoreEvents(() => this.#wantAnswerer.piece(from, frame, now));
+        return catchDatabaseErrors(() => this.#responder.piece(from, frame, now));
       case "piece":
-        return orStoreEvents(() => this.#remote.onSnapshot(from, frame, this.#announcements.take(from), now));
+        return catchDatabaseErrors(() => this.#remote.onSnapshot(from, frame, this.#announcements.take(from), now));
       case "differs":
         this.#planner.onDiffers(from);
         return [];
@@ -313,14 +316,14 @@ export class Replica {
   #syncToDisk(now: Now): ReplicaEffect[] {
     try {
       if (this.syncsAt(now)) {
-        this.#store.makeDurable();
+        this.#database.makeDurable();
         this.#syncedMs = now.monotonicMs;
       }
-      if (this.#store.isDurable && this.#store.isComplete) this.#tombstoneGc.noteDurable(now);
+      if (this.#database.isDurable && this.#database.isComplete) this.#tombstoneGc.noteDurable(now);
       this.#tombstoneGc.run(now, this.#merge.reason !== undefined);
       return [];
     } catch (thrown) {
-      return storeEvents(asAppError(thrown, "store-failed"));
+      return databaseErrorEffects(asAppError(thrown, "store-failed"));
     }
   }
 }

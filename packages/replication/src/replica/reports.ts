@@ -7,12 +7,12 @@
 import { holdingsWithin, type NodeId, type Now } from "@patina/base";
 import { type Frame, NOT_COMPARABLE, RecentOrigins, type Report } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
-import type { StorePort } from "../ports.js";
+import type { DatabasePort } from "../ports.js";
 import type { ReplicaEffect } from "./replica-effect.js";
-import type { Durable, TombstoneGc } from "./tombstone-gc.js";
+import type { DurableHoldings, TombstoneGc } from "./tombstone-gc.js";
 
 export interface ReportsParts {
-  readonly store: StorePort;
+  readonly database: DatabasePort;
   readonly config: AgentConfig;
   readonly tombstoneGc: TombstoneGc;
 }
@@ -21,11 +21,11 @@ export class Reports {
   readonly #parts: ReportsParts;
   readonly #recentOrigins: RecentOrigins;
   /** The revision of the last durable report that each peer was sent. */
-  readonly #reportedMarks = new Map<NodeId, number>();
+  readonly #reportedRevisions = new Map<NodeId, number>();
 
-  constructor({ store, config, tombstoneGc }: ReportsParts) {
-    this.#parts = { store, config, tombstoneGc };
-    this.#recentOrigins = new RecentOrigins(store.held, config.gossip);
+  constructor({ database, config, tombstoneGc }: ReportsParts) {
+    this.#parts = { database, config, tombstoneGc };
+    this.#recentOrigins = new RecentOrigins(database.held, config.gossip);
   }
 
   onRound(now: Now): void {
@@ -33,17 +33,23 @@ export class Reports {
   }
 
   forgetPeer(peer: NodeId): void {
-    this.#reportedMarks.delete(peer);
+    this.#reportedRevisions.delete(peer);
   }
 
   sum(to: NodeId, isReply: boolean): ReplicaEffect {
-    const { store } = this.#parts;
-    const digest = store.comparableDigest() ?? NOT_COMPARABLE;
-    return frameTo(to, { kind: "sum", holdingsHash: store.held.hash(), digest, isReply, isDurable: this.#isDurable });
+    const { database } = this.#parts;
+    const digest = database.comparableDigest() ?? NOT_COMPARABLE;
+    return frameTo(to, {
+      kind: "sum",
+      holdingsHash: database.held.hash(),
+      digest,
+      isReply,
+      isDurable: this.#isDurable,
+    });
   }
 
   /** Reports the versions that are held now, whether or not they are on disk yet. */
-  present(to: NodeId, isReply: boolean): ReplicaEffect {
+  current(to: NodeId, isReply: boolean): ReplicaEffect {
     return this.#report(to, { isReply, isDurable: this.#isDurable });
   }
 
@@ -54,36 +60,36 @@ export class Reports {
    */
   durable(to: NodeId): ReplicaEffect[] {
     const { durable } = this.#parts.tombstoneGc;
-    if (durable === undefined || this.#reportedMarks.get(to) === durable.mark) return [];
-    this.#reportedMarks.set(to, durable.mark);
+    if (durable === undefined || this.#reportedRevisions.get(to) === durable.revision) return [];
+    this.#reportedRevisions.set(to, durable.revision);
     return [this.#report(to, { isReply: true, isDurable: true }, durable)];
   }
 
   /** Repeats a `recent` report in full, for a peer that differs in the origins which that report left out. */
-  again(to: NodeId, { isReply, isDurable }: Report): ReplicaEffect[] {
+  repeatInFull(to: NodeId, { isReply, isDurable }: Report): ReplicaEffect[] {
     const { durable } = this.#parts.tombstoneGc;
-    const present = this.#whole(to, { isReply, isDurable: this.#isDurable });
-    if (!isDurable || this.#isDurable || durable === undefined) return [present];
-    return [present, this.#whole(to, { isReply: true, isDurable: true }, durable)];
+    const current = this.#fullReport(to, { isReply, isDurable: this.#isDurable });
+    if (!isDurable || this.#isDurable || durable === undefined) return [current];
+    return [current, this.#fullReport(to, { isReply: true, isDurable: true }, durable)];
   }
 
   /**
    * Whether all held versions are on disk and no dependency is missing. Peers purge tombstones only on such a report.
    */
   get #isDurable(): boolean {
-    return this.#parts.store.isDurable && this.#parts.store.isComplete;
+    return this.#parts.database.isDurable && this.#parts.database.isComplete;
   }
 
-  #report(to: NodeId, flags: Report, earlier?: Durable): ReplicaEffect {
+  #report(to: NodeId, flags: Report, earlier?: DurableHoldings): ReplicaEffect {
     const recent = this.#recentOrigins.describe(earlier);
     return recent === undefined
-      ? this.#whole(to, flags, earlier)
+      ? this.#fullReport(to, flags, earlier)
       : frameTo(to, { kind: "recent", ...recent, ...flags });
   }
 
-  #whole(to: NodeId, flags: Report, earlier?: Durable): ReplicaEffect {
-    const { store, config } = this.#parts;
-    const holdings = holdingsWithin(earlier?.holdings ?? store.holdings(), config.gossip.spansMax);
+  #fullReport(to: NodeId, flags: Report, earlier?: DurableHoldings): ReplicaEffect {
+    const { database, config } = this.#parts;
+    const holdings = holdingsWithin(earlier?.holdings ?? database.holdings(), config.gossip.spansMax);
     return frameTo(to, { kind: "holdings", holdings, ...flags });
   }
 }

@@ -18,7 +18,7 @@ import {
 import {
   Broadcast,
   type BroadcastStep,
-  Gathering,
+  BusyDetector,
   RateLimit,
   type Frame,
   HeadGossip,
@@ -26,7 +26,7 @@ import {
   SeenCache,
 } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
-import type { StorePort } from "../ports.js";
+import type { DatabasePort } from "../ports.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
 
 /** A change that this member has committed, with the rows that it affected. */
@@ -42,10 +42,10 @@ export interface GapRequest {
 }
 
 export class Spread {
-  readonly #store: StorePort;
+  readonly #database: DatabasePort;
   readonly #config: AgentConfig["gossip"];
   readonly #broadcast: Broadcast;
-  readonly #commits: Gathering;
+  readonly #commits: BusyDetector;
   readonly #rateLimit: RateLimit;
   readonly #heads: HeadGossip;
   readonly #seen: SeenCache;
@@ -53,28 +53,28 @@ export class Spread {
   /** Whether to announce all new heads. It is set in a large cluster, whose relays may lose pushed changes. */
   announcesHeads = false;
 
-  constructor(store: StorePort, { gossip }: AgentConfig) {
-    this.#store = store;
+  constructor(database: DatabasePort, { gossip }: AgentConfig) {
+    this.#database = database;
     this.#config = gossip;
     this.#broadcast = new Broadcast(gossip);
-    this.#commits = new Gathering(gossip);
+    this.#commits = new BusyDetector(gossip);
     this.#rateLimit = new RateLimit(gossip.originBytesPerSecond, gossip.originBurstBytes);
     this.#heads = new HeadGossip(gossip);
     this.#seen = new SeenCache(gossip.relayedVersionsMax);
   }
 
   /** Pushes changes that were just committed. If the rate limit is exceeded, only the head is announced. */
-  own(changes: readonly OwnChange[], now: Now): ReplicaEffect[] {
+  pushOwn(changes: readonly OwnChange[], now: Now): ReplicaEffect[] {
     if (changes.length === 0) return [];
     const bytes = changes.reduce((sum, { change }) => sum + changeBytes(change), 0);
-    const isWithin = this.#rateLimit.spend(bytes, now);
+    const isWithinLimit = this.#rateLimit.spend(bytes, now);
     const effects: ReplicaEffect[] = [];
-    if (isWithin === this.#isOverLimit) {
-      this.#isOverLimit = !isWithin;
-      effects.push(event({ kind: "over-budget", isOver: !isWithin }));
+    if (isWithinLimit === this.#isOverLimit) {
+      this.#isOverLimit = !isWithinLimit;
+      effects.push(event({ kind: "over-budget", isOver: !isWithinLimit }));
     }
-    if (!isWithin || this.announcesHeads) effects.push(...this.#advanced(this.#store.origin));
-    if (!isWithin) return effects;
+    if (!isWithinLimit || this.announcesHeads) effects.push(...this.#advanced(this.#database.origin));
+    if (!isWithinLimit) return effects;
     // Deletions are sent first, because a proxy may still be sending traffic to the deleted machine.
     const isUrgent = changes.some(({ rows }) => rows.some(({ kind }) => kind === "delete"));
     const committed = changes.map(({ change }) => change);
@@ -101,10 +101,10 @@ export class Spread {
 
   /** Handles a peer's announcement of its heads, and schedules requests for the versions that are missing here. */
   onHeads(from: NodeId, heads: Heads, now: Now): ReplicaEffect[] {
-    const holdings = this.#store.held;
+    const holdings = this.#database.held;
     const effects: ReplicaEffect[] = [];
     for (const [origin, head] of heads) {
-      if (origin === this.#store.origin || head <= (holdings.get(origin)?.head ?? 0)) continue;
+      if (origin === this.#database.origin || head <= (holdings.get(origin)?.head ?? 0)) continue;
       const afterMs = this.#heads.noteMissing(origin, head, from, now);
       if (afterMs !== undefined) effects.push({ kind: "wake", afterMs, timer: { kind: "pull" } });
     }
@@ -113,13 +113,13 @@ export class Spread {
 
   /** Announces heads again, if some are due. */
   onHeadsDue(): ReplicaEffect[] {
-    const holdings = this.#store.held;
+    const holdings = this.#database.held;
     const heads = this.#heads.takeDue((origin) => holdings.get(origin)?.head ?? 0);
     return heads.size === 0 ? [] : [{ kind: "announce-heads", heads }, this.#wakeForHeads()];
   }
 
   onPullDue(now: Now): { asks: GapRequest[]; effects: ReplicaEffect[] } {
-    const holdings = this.#store.held;
+    const holdings = this.#database.held;
     const isHeld = (origin: OriginId, head: number): boolean => (holdings.get(origin)?.head ?? 0) >= head;
     const { pulls, wakeAfterMs } = this.#heads.pulls(isHeld, now);
     const asks = pulls.map(({ origin, head, from }) => {
@@ -136,7 +136,7 @@ export class Spread {
   }
 
   #advanced(origin: OriginId): ReplicaEffect[] {
-    return this.#heads.noteAdvanced(origin, origin === this.#store.origin) ? [this.#wakeForHeads()] : [];
+    return this.#heads.noteAdvanced(origin, origin === this.#database.origin) ? [this.#wakeForHeads()] : [];
   }
 
   #wakeForHeads(): ReplicaEffect {

@@ -22,16 +22,16 @@
 import { type HoldingLookup, type NodeId, type Now, originNode, VERSION_MAX } from "@patina/base";
 import type { OriginLink } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
-import type { StorePort } from "../ports.js";
-import type { RenewReason, Ticketed } from "../protocol.js";
+import type { DatabasePort } from "../ports.js";
+import type { RenewReason, TicketedWrite } from "../protocol.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
 
 export class StaleDiskCheck {
-  readonly #store: StorePort;
+  readonly #database: DatabasePort;
   readonly #config: AgentConfig;
   /** The last version that this database had issued when the process started, or 0 after it has taken a new id. */
   #issuedBefore: number;
-  #isOpen: boolean;
+  #mayWrite: boolean;
   #isCaughtUp = false;
   #startedMs: number | undefined;
   #confirmedMs: number | undefined;
@@ -47,18 +47,18 @@ export class StaleDiskCheck {
    */
   readonly #awaited = new Set<NodeId>();
   /** Groups of local writes that wait, in order of arrival. The driver limits their number. */
-  readonly #deferred: (readonly Ticketed[])[] = [];
+  readonly #deferred: (readonly TicketedWrite[])[] = [];
   /** Writes are accepted although no peer has confirmed this database. */
   isUnconfirmed = false;
 
   /** `hasPeers` says whether there are seeds or known members. Without any, nobody can have seen another copy. */
-  constructor(store: StorePort, config: AgentConfig, hasPeers: boolean) {
-    this.#store = store;
+  constructor(database: DatabasePort, config: AgentConfig, hasPeers: boolean) {
+    this.#database = database;
     this.#config = config;
     this.#issuedBefore = this.#issued;
-    const isAlone = !hasPeers && store.members.roster().every((node) => node === originNode(store.origin));
-    this.#isOpen = this.#issuedBefore === 0 || isAlone;
-    this.#evictedAtStart = new Set(store.members.evicted());
+    const isAlone = !hasPeers && database.members.roster().every((node) => node === originNode(database.origin));
+    this.#mayWrite = this.#issuedBefore === 0 || isAlone;
+    this.#evictedAtStart = new Set(database.members.evicted());
   }
 
   /**
@@ -66,34 +66,34 @@ export class StaleDiskCheck {
    * write. An unused id costs the other members nothing, so it is not worth confirming. Throws `store-failed`.
    */
   replaceUnusedId(): void {
-    const node = originNode(this.#store.origin);
-    if (this.#issued === 0 && this.#store.held.originsOf(node).length > 0) this.#store.renew();
+    const node = originNode(this.#database.origin);
+    if (this.#issued === 0 && this.#database.held.originsOf(node).length > 0) this.#database.renew();
   }
 
   /**
    * Takes a new id at startup if the database has moved, or the checkpoints suggest an old copy. Throws `store-failed`.
    */
-  renewIfDoubted(now: Now): ReplicaEffect[] {
-    const { hasMoved, storeDoubt } = this.#store.lineage;
+  renewIfPossiblyCopied(now: Now): ReplicaEffect[] {
+    const { hasMoved, storeDoubt } = this.#database.lineage;
     if (hasMoved) return this.renew("moved", now);
     // An unreachable object store matters only if there is no member to confirm this database.
-    const isDoubted = storeDoubt === "old-copy" || (storeDoubt === "unconfirmed" && this.#isOpen);
-    return isDoubted ? this.renew(storeDoubt, now) : [];
+    const mayBeOldCopy = storeDoubt === "old-copy" || (storeDoubt === "unconfirmed" && this.#mayWrite);
+    return mayBeOldCopy ? this.renew(storeDoubt, now) : [];
   }
 
   /** Whether this database may issue versions. */
   get mayWrite(): boolean {
-    return this.#isOpen;
+    return this.#mayWrite;
   }
 
   /** Whether the check is unfinished or writes are still waiting. */
   get isPending(): boolean {
-    return !this.#isOpen || this.#deferred.length > 0;
+    return !this.#mayWrite || this.#deferred.length > 0;
   }
 
   /** The nodes that may hold versions which this database has lost. */
-  witnesses(): NodeId[] {
-    const { members } = this.#store;
+  nodesThatMustConfirm(): NodeId[] {
+    const { members } = this.#database;
     return [...members.roster(), ...members.evicted().filter((node) => !this.#evictedAtStart.has(node))];
   }
 
@@ -104,13 +104,13 @@ export class StaleDiskCheck {
     return hasForked;
   }
 
-  defer(writes: readonly Ticketed[]): void {
+  defer(writes: readonly TicketedWrite[]): void {
     this.#deferred.push(writes);
   }
 
   /** The next group of writes that may be committed now. */
-  takeDeferred(): readonly Ticketed[] | undefined {
-    return this.#isOpen ? this.#deferred.shift() : undefined;
+  takeDeferred(): readonly TicketedWrite[] | undefined {
+    return this.#mayWrite ? this.#deferred.shift() : undefined;
   }
 
   /**
@@ -119,7 +119,7 @@ export class StaleDiskCheck {
   onHoldings(peer: NodeId, theirs: HoldingLookup, isAsked: boolean, now: Now): ReplicaEffect[] {
     if (isAsked) this.#awaited.add(peer);
     else this.#confirm(peer, now);
-    return this.onOwnVersion(theirs.get(this.#store.origin)?.head ?? 0, now);
+    return this.onOwnVersion(theirs.get(this.#database.origin)?.head ?? 0, now);
   }
 
   /** The peer has finished the answer to our first request. */
@@ -135,7 +135,7 @@ export class StaleDiskCheck {
 
   forgetPeer(peer: NodeId): void {
     this.#awaited.delete(peer);
-    if (!this.#isOpen) this.#confirmed.delete(peer);
+    if (!this.#mayWrite) this.#confirmed.delete(peer);
   }
 
   /** Checks a version of this database's origin that a peer knows of, and takes a new id if it is missing here. */
@@ -147,37 +147,37 @@ export class StaleDiskCheck {
 
   /** Compares a peer's hash of this origin's history with the local one. Different hashes reveal a fork. */
   onLinks(links: readonly OriginLink[], now: Now): ReplicaEffect[] {
-    const link = links.find(({ origin }) => origin === this.#store.origin);
+    const link = links.find(({ origin }) => origin === this.#database.origin);
     if (link === undefined) return [];
     if (link.version > this.#issued) return this.onOwnVersion(link.version, now);
-    const chain = this.#store.chains.own(link.version);
+    const chain = this.#database.chains.own(link.version);
     return chain === undefined || chain === link.chain ? [] : this.#onFork(link.version, now);
   }
 
   /** Decides whether writes may begin. `members` are all others that may hold versions of this database. */
   decide(members: readonly NodeId[], now: Now): ReplicaEffect[] {
-    if (this.#isOpen) return [];
+    if (this.#mayWrite) return [];
     this.#startedMs ??= now.monotonicMs;
     const { aloneAfterMs, confirmAllMs } = this.#config;
     const hasPassed = (sinceMs: number, ms: number): boolean => now.monotonicMs - sinceMs >= ms;
     if (this.#renewedMs !== undefined) {
-      this.#isOpen = this.#isCaughtUp || hasPassed(this.#renewedMs, aloneAfterMs);
+      this.#mayWrite = this.#isCaughtUp || hasPassed(this.#renewedMs, aloneAfterMs);
       return [];
     }
     if (this.#confirmedMs === undefined) {
       if (!hasPassed(this.#startedMs, aloneAfterMs)) return [];
       this.isUnconfirmed = true;
     } else if (members.every((node) => this.#confirmed.has(node))) {
-      this.#isOpen = true;
+      this.#mayWrite = true;
       return [];
     } else if (!hasPassed(this.#confirmedMs, confirmAllMs)) return [];
     const renewed = this.renew("unconfirmed", now);
-    this.#isOpen = true;
+    this.#mayWrite = true;
     return renewed;
   }
 
   get #issued(): number {
-    return this.#store.held.get(this.#store.origin)?.head ?? 0;
+    return this.#database.held.get(this.#database.origin)?.head ?? 0;
   }
 
   #confirm(peer: NodeId, now: Now): void {
@@ -187,10 +187,10 @@ export class StaleDiskCheck {
 
   /** Switches the database to a new origin id. Throws `store-failed`. */
   renew(reason: RenewReason, now: Now): ReplicaEffect[] {
-    this.#store.renew();
+    this.#database.renew();
     this.#issuedBefore = 0;
     this.#renewedMs = now.monotonicMs;
-    return [event({ kind: "renewed", origin: this.#store.origin, reason })];
+    return [event({ kind: "renewed", origin: this.#database.origin, reason })];
   }
 
   /**
@@ -198,7 +198,7 @@ export class StaleDiskCheck {
    * started, the histories may have diverged at any point, so the fork is recorded at version 0.
    */
   #onFork(version: number, now: Now): ReplicaEffect[] {
-    const { lineage, origin } = this.#store;
+    const { lineage, origin } = this.#database;
     lineage.setForks(new Map(lineage.forks).set(origin, version > this.#issuedBefore ? this.#issuedBefore : 0));
     this.#hasForked = true;
     return this.renew("forked", now);

@@ -14,27 +14,27 @@ import {
   type Now,
   type OriginId,
   originNode,
-  witnessedMsOf,
+  safeWallMsOf,
 } from "@patina/base";
 import { Stability } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
-import { JOINED, type Waiting } from "../joining.js";
-import type { StorePort } from "../ports.js";
+import { JOINED, type JoinState } from "../joining.js";
+import type { DatabasePort } from "../ports.js";
 
 /** After this many disk syncs, every member has reported the versions that any member held before them. */
 const SYNCS_PER_ROUND_MAX = 4;
 
 /** The versions that were on disk at one moment, and the value of `held.revision` at that moment. */
-export interface Durable {
-  readonly mark: number;
+export interface DurableHoldings {
+  readonly revision: number;
   readonly holdings: Holdings;
 }
 
 export class TombstoneGc {
-  readonly #store: StorePort;
+  readonly #database: DatabasePort;
   readonly #config: AgentConfig;
   readonly #stability: Stability;
-  #durable: Durable | undefined;
+  #durable: DurableHoldings | undefined;
   /**
    * When the holdings were last copied, and when a round of reports last ended. Both operations visit every writer
    * (origin), so they run less often as origins accumulate.
@@ -52,12 +52,12 @@ export class TombstoneGc {
   /** Number of rounds since the start that found stable versions. */
   rounds = 0;
   /** An agent that is still joining purges nothing, because every member would then have to merge its rows. */
-  readonly #joining: Waiting;
+  readonly #joining: JoinState;
 
-  constructor(store: StorePort, config: AgentConfig, joining = JOINED) {
+  constructor(database: DatabasePort, config: AgentConfig, joining = JOINED) {
     this.#joining = joining;
     this.#stability = new Stability(SYNCS_PER_ROUND_MAX * config.syncEveryMs);
-    this.#store = store;
+    this.#database = database;
     this.#config = config;
   }
 
@@ -68,15 +68,15 @@ export class TombstoneGc {
   }
 
   /** Like `noteHeld`, for a member that holds the same versions as this one, except for the `listed` origins. */
-  noteAlike(member: NodeId, listed: Holdings = new Map()): void {
-    const { held } = this.#store;
+  noteHeldExcept(member: NodeId, listed: Holdings = new Map()): void {
+    const { held } = this.#database;
     if (listed.size === 0 && held.size <= this.#config.gossip.wholeOriginsMax) return this.noteHeld(member, held.all());
     const copy = this.#enlistedCopy(member);
-    if (copy !== undefined) this.#stability.noteAlike(copy, listed, held);
+    if (copy !== undefined) this.#stability.noteHeldExcept(copy, listed, held);
   }
 
   #enlistedCopy(member: NodeId): OriginId | undefined {
-    const copies = this.#store.members.copies();
+    const copies = this.#database.members.copies();
     if (this.#copyOf?.copies !== copies)
       this.#copyOf = { copies, byNode: new Map(copies.map((copy) => [originNode(copy), copy])) };
     return this.#copyOf.byNode.get(member);
@@ -84,22 +84,22 @@ export class TombstoneGc {
 
   /** Records that everything held now is on disk, and that no dependency is missing. */
   noteDurable(now: Now): void {
-    const { held } = this.#store;
-    if (this.#durable?.mark === held.mark || this.#isResting(this.#copiedMs, now)) return;
-    this.#durable = { mark: held.mark, holdings: held.all() };
+    const { held } = this.#database;
+    if (this.#durable?.revision === held.revision || this.#isThrottled(this.#copiedMs, now)) return;
+    this.#durable = { revision: held.revision, holdings: held.all() };
     this.#copiedMs = now.monotonicMs;
   }
 
-  #isResting(sinceMs: number, { monotonicMs }: Now): boolean {
+  #isThrottled(sinceMs: number, { monotonicMs }: Now): boolean {
     const { restPerOriginMs, gossip } = this.#config;
-    return monotonicMs - sinceMs < (this.#store.held.size - gossip.wholeOriginsMax) * restPerOriginMs;
+    return monotonicMs - sinceMs < (this.#database.held.size - gossip.wholeOriginsMax) * restPerOriginMs;
   }
 
   /**
    * The versions that `noteDurable` last recorded. In a busy cluster, the latest versions are never on disk yet, so
    * these are reported to other members instead.
    */
-  get durable(): Durable | undefined {
+  get durable(): DurableHoldings | undefined {
     return this.#durable;
   }
 
@@ -108,7 +108,7 @@ export class TombstoneGc {
     if (isLastPiece) return void this.#readUntilMs.delete(peer);
     const { mergeRetriesMax, gossip } = this.#config;
     this.#readUntilMs.set(peer, monotonicMs + (mergeRetriesMax + 1) * gossip.wantTimeoutMs);
-    this.#store.deletions.pause();
+    this.#database.deletions.pause();
   }
 
   /**
@@ -117,13 +117,13 @@ export class TombstoneGc {
    */
   run(now: Now, isMerging = false): void {
     if (this.#durable === undefined) return;
-    this.noteHeld(originNode(this.#store.origin), this.#durable.holdings);
-    const copies = this.#store.members.copies();
-    const isEnding = !this.#isResting(this.#endedMs, now) && this.#stability.isRoundOver(copies);
+    this.noteHeld(originNode(this.#database.origin), this.#durable.holdings);
+    const copies = this.#database.members.copies();
+    const isEnding = !this.#isThrottled(this.#endedMs, now) && this.#stability.isRoundOver(copies);
     if (isEnding) this.#endedMs = now.monotonicMs;
     const heads = isEnding ? this.#stability.advance(copies, now) : undefined;
     if (heads !== undefined) {
-      this.#store.deletions.noteCaughtUp();
+      this.#database.deletions.noteCaughtUp();
       this.rounds++;
       this.#stable = { heads, copies };
       this.#isDue = true;
@@ -133,9 +133,9 @@ export class TombstoneGc {
     this.#isDue &&= copies === this.#stable.copies || copies.join() === this.#stable.copies.join();
     if (!this.#isDue || isMerging || this.#joining.isWaiting || this.#readUntilMs.size > 0) return;
     this.#isDue = false;
-    const before = (ms: number): Hlc => hlcFromMs(Math.max(0, witnessedMsOf(now) - ms));
+    const before = (ms: number): Hlc => hlcFromMs(Math.max(0, safeWallMsOf(now) - ms));
     const { tombstoneTtlMs, tombstoneTtlMinMs } = this.#config;
-    this.#store.deletions.noteStable(
+    this.#database.deletions.noteStable(
       this.#stable.heads,
       before(tombstoneTtlMs),
       before(tombstoneTtlMinMs),

@@ -15,7 +15,7 @@ import type { PeerStreams } from "./peer-streams.js";
 import type { Effect } from "../protocol.js";
 
 /** The frames that make up a response to a request for changes. They share a lane, so that they arrive in order. */
-const REPAIRS = new Set<Frame["kind"]>([
+const RESPONSE_FRAMES = new Set<Frame["kind"]>([
   "horizon",
   "forgotten",
   "settled",
@@ -74,10 +74,10 @@ export class Delivery {
    * dropped as a whole. `begun` records which messages this step has started.
    */
   sendFrame(to: NodeId, frame: Frame, begun = new Set<string>()): Effect[] {
-    const lane = REPAIRS.has(frame.kind) ? "repair" : "control";
-    const isSequel = begun.has(lane + to);
+    const lane = RESPONSE_FRAMES.has(frame.kind) ? "repair" : "control";
+    const isContinuation = begun.has(lane + to);
     begun.add(lane + to);
-    return this.#streams.send(to, lane, encodeFrame(frame), isSequel);
+    return this.#streams.send(to, lane, encodeFrame(frame), isContinuation);
   }
 
   /**

@@ -11,7 +11,7 @@ test("drops the rest of an answer whose beginning did not fit", () => {
   expect(lanes.add("repair", frame(most - 2))).toBe(true);
   expect([lanes.add("repair", frame(3)), lanes.add("repair", frame(1), true)]).toEqual([false, false]);
   let left = 0;
-  for (let taken = lanes.leaving(); taken.length > 0; taken = lanes.leaving()) {
+  for (let taken = lanes.takeSendable(); taken.length > 0; taken = lanes.takeSendable()) {
     left += taken.reduce((sum, { length }) => sum + length, 0);
     lanes.onFlushed(left);
   }

@@ -59,10 +59,11 @@ export class Lanes {
    * Queues a frame. Returns false if the lane is full, or if the frame has changes and the peer is lagging.
    * `isContinuation` means that the frame belongs to the same message as the lane's previous frame.
    */
-  add(lane: Lane, frame: Uint8Array, isSequel = false): boolean {
+  add(lane: Lane, frame: Uint8Array, isContinuation = false): boolean {
     const queue = this.#queue(lane);
     const isChange = lane === "urgent" || lane === "own" || lane === "relayed";
-    if (!isSequel) queue.isRefusing = queue.bytes > 0 && queue.bytes + frame.length > this.#config.laneBytesMax[lane];
+    if (!isContinuation)
+      queue.isRefusing = queue.bytes > 0 && queue.bytes + frame.length > this.#config.laneBytesMax[lane];
     const isFull = queue.isRefusing;
     if (isChange && isFull) this.#isLagging = true;
     if (isFull || (isChange && this.#isLagging)) return false;
@@ -81,7 +82,7 @@ export class Lanes {
   }
 
   /** Removes and returns as many frames as the transport may be given now, in order of priority. */
-  leaving(): Uint8Array[] {
+  takeSendable(): Uint8Array[] {
     const frames: Uint8Array[] = [];
     while (this.#unflushed < this.#config.peerWindowBytes) {
       const frame = this.#take();

@@ -8,7 +8,14 @@
  *      └───────── too long ────────┴──► closed
  */
 import { type ClusterId, must, type NodeId, sameCluster } from "@patina/base";
-import { describeProtocol, encodeFrame, type Frame, haveCommonVersion, PROTOCOL, type Start } from "@patina/gossip";
+import {
+  describeProtocol,
+  encodeFrame,
+  type Frame,
+  haveCommonVersion,
+  PROTOCOL,
+  type ProcessStart,
+} from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import { type Lane, Lanes } from "./lanes.js";
 import type { Effect, StreamFault, StreamId } from "../protocol.js";
@@ -22,7 +29,7 @@ interface Stream {
   proven: NodeId | undefined;
   isReady: boolean;
   /** The other end has greeted with this node's own id (see `duplicate-self.ts`). The stream never becomes ready. */
-  isNamesake: boolean;
+  hasOwnNodeId: boolean;
   /** This agent has rejected the stream, and ignores its frames. */
   isRefused: boolean;
   /** The address that an outgoing stream was dialled at. */
@@ -36,12 +43,12 @@ interface Stream {
 const FAILURES_OF_REFUSED = 16;
 
 /** After this many rounds, a dial stops counting towards `dialsAtOnceMax`, so that hung members do not delay others. */
-const PLACE_ROUNDS = 2;
+const DIAL_SLOT_ROUNDS = 2;
 /** The maximum size of `#refusing`. Beyond it, the oldest entry is dropped. */
 const REFUSING_MAX = 1024;
 
 /** This process, as its greeting introduces it. */
-export interface Self extends Start {
+export interface Self extends ProcessStart {
   readonly nodeId: NodeId;
 }
 
@@ -160,7 +167,7 @@ export class PeerStreams {
     const refused = this.#whyRefuse(stream, hello);
     if (refused !== undefined) return { effects: this.close(id, refused.reason), refused };
     if (hello.node === this.#self.nodeId) {
-      stream.isNamesake = true;
+      stream.hasOwnNodeId = true;
       return { effects: stream.direction === "in" ? this.#greet(stream) : [] };
     }
     stream.node = hello.node;
@@ -182,11 +189,11 @@ export class PeerStreams {
     this.#reachable = undefined;
     this.#postpone(stream);
     stream.lanes.add("control", why);
-    return [...leaving(stream), this.#awaitGreeting(id, this.#config.refusalTimeoutMs)];
+    return [...sendQueued(stream), this.#awaitGreeting(id, this.#config.refusalTimeoutMs)];
   }
 
-  isNamesake(id: StreamId): boolean {
-    return this.#streams.get(id)?.isNamesake === true;
+  hasOwnNodeId(id: StreamId): boolean {
+    return this.#streams.get(id)?.hasOwnNodeId === true;
   }
 
   isRefused(id: StreamId): boolean {
@@ -240,7 +247,7 @@ export class PeerStreams {
     const stream = this.#streams.get(id);
     if (stream === undefined) return { effects: [], caughtUp: undefined };
     const hasCaughtUp = stream.lanes.onFlushed(bytes);
-    return { effects: leaving(stream), caughtUp: hasCaughtUp ? stream.node : undefined };
+    return { effects: sendQueued(stream), caughtUp: hasCaughtUp ? stream.node : undefined };
   }
 
   /** Whether the member's send queue has overflowed, so that no more changes are queued for it. */
@@ -261,13 +268,13 @@ export class PeerStreams {
    * Sends a frame to the node. The frame is dropped if there is no stream or its queue (lane) is full. That is safe,
    * because the periodic comparison of versions recovers lost changes.
    */
-  send(node: NodeId, lane: Lane, bytes: Uint8Array, isSequel = false): Effect[] {
+  send(node: NodeId, lane: Lane, bytes: Uint8Array, isContinuation = false): Effect[] {
     const stream = this.#streamTo(node);
     if (stream === undefined) return [];
     const wasLagging = stream.lanes.isLagging;
-    stream.lanes.add(lane, bytes, isSequel);
+    stream.lanes.add(lane, bytes, isContinuation);
     if (!wasLagging && stream.lanes.isLagging) return [{ kind: "event", event: { kind: "peer-lagging", peer: node } }];
-    return leaving(stream);
+    return sendQueued(stream);
   }
 
   /**
@@ -288,7 +295,7 @@ export class PeerStreams {
     const { nodeId: node, boot, address } = this.#self;
     stream.lanes.add("control", encodeFrame({ kind: "hello", protocol: PROTOCOL, cluster: this.#cluster, node }));
     stream.lanes.add("control", encodeFrame({ kind: "start", boot, address }));
-    return leaving(stream);
+    return sendQueued(stream);
   }
 
   #unwant(node: NodeId): void {
@@ -304,7 +311,7 @@ export class PeerStreams {
   #dial(nodes: Iterable<NodeId>): Effect[] {
     for (const node of nodes) if (this.#wanted.has(node) && !this.#dialed.has(node)) this.#waiting.add(node);
     if (this.#waiting.size === 0) return [];
-    const unanswered = this.#unanswered().filter(({ rounds = 0 }) => rounds < PLACE_ROUNDS);
+    const unanswered = this.#unanswered().filter(({ rounds = 0 }) => rounds < DIAL_SLOT_ROUNDS);
     const free = Math.max(0, this.#config.dialsAtOnceMax - unanswered.length);
     if (free === 0) return [];
     // Members that have already dialled this agent come last. Among the rest, those with the fewest failures come
@@ -338,7 +345,7 @@ export class PeerStreams {
 
   #add(id: StreamId, direction: "in" | "out", node: NodeId | undefined, proven: NodeId | undefined): Stream {
     const lanes = new Lanes(this.#config);
-    const stream = { id, direction, node, proven, isReady: false, isNamesake: false, isRefused: false, lanes };
+    const stream = { id, direction, node, proven, isReady: false, hasOwnNodeId: false, isRefused: false, lanes };
     this.#streams.set(id, stream);
     return stream;
   }
@@ -373,7 +380,7 @@ export class PeerStreams {
     if (hello.node === this.#self.nodeId && stream.node !== undefined) {
       return { code: "own-node", reason: "this agent's own node id answers at another member's address" };
     }
-    if (stream.isReady || stream.isNamesake) return { code: "second-greeting", reason: "a second greeting" };
+    if (stream.isReady || stream.hasOwnNodeId) return { code: "second-greeting", reason: "a second greeting" };
     if (stream.direction === "out" && stream.node !== undefined && stream.node !== hello.node) {
       return { code: "wrong-node", reason: "another node answers at this address" };
     }
@@ -381,6 +388,6 @@ export class PeerStreams {
   }
 }
 
-function leaving({ id, lanes }: Stream): Effect[] {
-  return lanes.leaving().map((bytes) => ({ kind: "send", stream: id, bytes }));
+function sendQueued({ id, lanes }: Stream): Effect[] {
+  return lanes.takeSendable().map((bytes) => ({ kind: "send", stream: id, bytes }));
 }

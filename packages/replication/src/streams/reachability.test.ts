@@ -3,7 +3,7 @@ import type { NodeId } from "@patina/base";
 import { expect, test } from "vitest";
 import { testAgentConfig } from "../config.js";
 import type { MembersPort } from "../ports.js";
-import { idOf, ModelStore, originOf } from "../testing/model-store.js";
+import { idOf, ModelDatabase, originOf } from "../testing/model-store.js";
 import { type Host, Net } from "../testing/net.js";
 
 const EVICT_AFTER_MS = 30_000;
@@ -12,7 +12,7 @@ const nodes = [1, 2, 3, 4];
 const addressOf = (n: number): string => `10.0.0.${n}:1`;
 
 /** Four members that know each other. Evictions are rows, as in production. */
-class Enlisted extends ModelStore {
+class Enlisted extends ModelDatabase {
   override isDurable = true;
 
   constructor(n: number) {
@@ -41,7 +41,7 @@ function start(expired: number, from = nodes): { net: Net; hosts: Host[]; evicte
   net.isCut = (a, b) => isBetween(a, b) || isBetween(b, a);
   net.closeCut();
   const evicted = (): NodeId[][] => {
-    return hosts.map(({ store }) => nodes.map(idOf).filter((node) => store.members.isNodeEvicted(node)));
+    return hosts.map(({ database }) => nodes.map(idOf).filter((node) => database.members.isNodeEvicted(node)));
   };
   return { net, hosts, evicted };
 }
@@ -54,17 +54,17 @@ test.each([1, 3])("evicts member %i once no other has had a stream to it for lon
   expect(evicted()).toEqual(NONE);
   const isAlive = ({ agent }: Host): boolean => agent.members().every(({ state }) => state === "alive");
   expect(hosts.every(isAlive)).toBe(true);
-  const stable = hosts.map(({ store }) => store.stable.length);
+  const stable = hosts.map(({ database }) => database.stable.length);
   net.run(3 * SOON_MS);
   expect(evicted()).toEqual(nodes.map((each) => (each === n ? [] : [idOf(n)])));
   net.put(n === 1 ? 2 : 1, 1, "after", "it");
   net.run(SOON_MS);
   for (const each of nodes.filter((it) => it !== n)) {
-    expect(hosts[each - 1]?.store.stable.length).toBeGreaterThan(stable[each - 1] ?? Infinity); // Forgetting tombstones continues.
+    expect(hosts[each - 1]?.database.stable.length).toBeGreaterThan(stable[each - 1] ?? Infinity); // Forgetting tombstones continues.
   }
   net.isCut = () => false; // The certificate is renewed.
   net.run(SOON_MS);
-  expect(hosts[n - 1]?.store.rows.has("after")).toBe(true);
+  expect(hosts[n - 1]?.database.rows.has("after")).toBe(true);
 });
 
 test("keeps a member that some other has a stream to", () => {

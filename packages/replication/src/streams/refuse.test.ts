@@ -6,7 +6,7 @@ import {
   type EmptyVersions,
   HeldTable,
   heldVersions,
-  holdAlso,
+  withVersions,
   type Holding,
   NO_HOLDING,
   type NodeId,
@@ -18,8 +18,8 @@ import { decodeFrame, encodeFrame, type Frame, PROTOCOL } from "@patina/gossip";
 import { beforeEach, describe, expect, test } from "vitest";
 import { Agent } from "../agent.js";
 import { testAgentConfig as config } from "../config.js";
-import type { StorePort } from "../ports.js";
-import { ModelStore } from "../testing/model-store.js";
+import type { DatabasePort } from "../ports.js";
+import { ModelDatabase } from "../testing/model-store.js";
 import type { AgentEvent, Effect } from "../protocol.js";
 
 const cluster: ClusterId = { name: "iad", generation: 1 };
@@ -30,7 +30,7 @@ const refusals = (events: readonly AgentEvent[]): string[] =>
   events.flatMap((it) => (it.kind === "refused" ? [it.reason] : []));
 
 /** Accepts all changes and remembers them. */
-class CountingStore implements StorePort {
+class CountingStore implements DatabasePort {
   readonly origin = originOf(1);
   readonly cluster = cluster;
   readonly applied: Change[] = [];
@@ -38,8 +38,8 @@ class CountingStore implements StorePort {
   readonly #held = new HeldTable();
 
   renew(): void {}
-  readonly chains = new ModelStore(1).chains;
-  readonly lineage = new ModelStore(1).lineage;
+  readonly chains = new ModelDatabase(1).chains;
+  readonly lineage = new ModelDatabase(1).lineage;
 
   commit(): [] {
     return [];
@@ -85,9 +85,9 @@ class CountingStore implements StorePort {
     return Ranges.empty;
   }
 
-  readonly members = new ModelStore(1).members;
-  readonly merges = new ModelStore(1).merges;
-  readonly deletions = new ModelStore(1).deletions;
+  readonly members = new ModelDatabase(1).members;
+  readonly merges = new ModelDatabase(1).merges;
+  readonly deletions = new ModelDatabase(1).deletions;
   readonly isComplete = true;
   readonly isDurable = true;
   makeDurable(): void {}
@@ -101,7 +101,7 @@ class CountingStore implements StorePort {
   }
 
   #hold(origin: OriginId, versions: Ranges): void {
-    this.#holdings.set(origin, holdAlso(this.#holdings.get(origin) ?? NO_HOLDING, versions));
+    this.#holdings.set(origin, withVersions(this.#holdings.get(origin) ?? NO_HOLDING, versions));
   }
 }
 
@@ -116,12 +116,12 @@ describe("a refusal changes nothing else", () => {
     return effects.flatMap((it) => (it.kind === "event" ? [it.event] : []));
   }
 
-  let store: CountingStore;
+  let database: CountingStore;
   let agent: Agent;
   beforeEach(() => {
-    store = new CountingStore();
+    database = new CountingStore();
     const self = { nodeId: idOf(1), boot: 1, address: "10.0.0.1:1" };
-    agent = new Agent({ cluster, self, seeds: [], store, config, rng: new Rng(1) });
+    agent = new Agent({ cluster, self, seeds: [], database, config, rng: new Rng(1) });
     agent.handle({ kind: "start" }, now);
     agent.handle({ kind: "stream-opened", stream: "in-1", direction: "in" }, now);
   });
@@ -159,12 +159,12 @@ describe("a refusal changes nothing else", () => {
     expect(effects[0]).toEqual({ kind: "close-stream", stream: "in-1", reason });
     expect(refusals(events(effects))[0]).toBe(reason);
     expect(effects.filter(({ kind }) => kind === "send")).toEqual([]);
-    expect([store.applied, agent.reachable(), store.holdings().size]).toEqual([[], [], 0]);
+    expect([database.applied, agent.reachable(), database.holdings().size]).toEqual([[], [], 0]);
   });
 
   test("closes the stream of a member that sends garbage, and keeps its earlier changes", () => {
     const effects = feed(hello, holdsNothing, changes, new Uint8Array([1, 255, 255, 3]));
-    expect(store.applied.length).toBe(1);
+    expect(database.applied.length).toBe(1);
     expect(effects.at(-2)).toMatchObject({ kind: "close-stream", stream: "in-1" });
     expect(refusals(events(effects)).length).toBe(1);
   });
@@ -176,17 +176,17 @@ describe("a refusal changes nothing else", () => {
       { kind: "changes", changes: [{ origin: own, version: 1, hlc: 1n, body }] },
       { kind: "empty", empties: [{ origin: own, versions: Ranges.of(1, 50) }] },
     );
-    expect([store.applied.length, store.holdings().size, agent.parkedBytes]).toEqual([0, 0, 0]);
+    expect([database.applied.length, database.holdings().size, agent.parkedBytes]).toEqual([0, 0, 0]);
   });
 
   test("applies a repeated change once", () => {
     feed(hello, holdsNothing, changes, changes, changes);
-    expect(store.applied.length).toBe(1);
+    expect(database.applied.length).toBe(1);
   });
 
   test("answers a request for everything up to the limit, and marks the answer as incomplete", () => {
     const everything = { origin: originOf(7), versions: Ranges.of(1, 2 ** 50) };
-    store.apply([], [everything]);
+    database.apply([], [everything]);
     const answers = feed(hello, { kind: "want", wants: [everything] })
       .flatMap((it) => (it.kind === "send" ? [decodeFrame(it.bytes, config.gossip)] : []))
       .slice(-2);

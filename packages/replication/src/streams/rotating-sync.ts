@@ -15,7 +15,7 @@ import type { Effect } from "../protocol.js";
 /**
  * At the normal pace, a member visits all others this many times per `tombstoneTtlMs`. Purging needs two such cycles.
  */
-const CIRCLES_PER_TOMBSTONE = 4;
+const CYCLES_PER_TOMBSTONE_TTL = 4;
 
 export class RotatingSync {
   readonly #streams: PeerStreams;
@@ -43,7 +43,7 @@ export class RotatingSync {
     const { rotatingSyncEveryMs, tombstoneTtlMs } = this.#config;
     const sinceMs = (monotonicMs - this.#begunMs) / slowdown;
     if (sinceMs < rotatingSyncEveryMs) return [];
-    if (sinceMs < tombstoneTtlMs / CIRCLES_PER_TOMBSTONE / up.size && !this.#isHurried()) return [];
+    if (sinceMs < tombstoneTtlMs / CYCLES_PER_TOMBSTONE_TTL / up.size && !this.#isHurried()) return [];
     const ended = this.end(keepsStreamTo);
     const reachable = new Set(this.#streams.reachable());
     // Choose the next higher node id without a stream, and wrap around to the lowest.

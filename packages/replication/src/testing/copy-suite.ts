@@ -1,12 +1,12 @@
 /** Store suite, second part: forgotten deletions, merges, hash chains and new ids. */
 import { assert, type Heads, Ranges } from "@patina/base";
-import type { StorePort } from "../ports.js";
+import type { DatabasePort } from "../ports.js";
 import { equal, equalStores, FAR, give, gone, made, rebuilt, row, type StoreCase } from "./store-suite.js";
 
 /** Forgets deletions up to these versions at once, which a store normally does over time. */
-function forgetDeletions(store: StorePort, heads: Heads): void {
-  store.deletions.noteStable(heads, FAR, FAR);
-  const swept = store as StorePort & { maintain?: (keysMax: number) => boolean };
+function forgetDeletions(database: DatabasePort, heads: Heads): void {
+  database.deletions.noteStable(heads, FAR, FAR);
+  const swept = database as DatabasePort & { maintain?: (keysMax: number) => boolean };
   while (swept.maintain?.(1000) === true);
 }
 
@@ -18,7 +18,7 @@ export const COPY_CASES: readonly StoreCase[] = [
       give(b, made(a, row("k", "1"), row("l", "1"), row("m", "1")));
       const removed = made(a, gone("k"), gone("m"));
       give(b, removed);
-      for (const store of [a, b]) forgetDeletions(store, new Map([[a.origin, removed.version]]));
+      for (const database of [a, b]) forgetDeletions(database, new Map([[a.origin, removed.version]]));
       equal(a.deletions.forgotten(), new Map([[a.origin, removed.version]]), "what is forgotten");
       assert(a.deletions.horizon >= removed.hlc, "a horizon that covers the deletion");
       for (const [n, from] of [

@@ -12,7 +12,7 @@ import {
   compareStamps,
   type DbId,
   type EmptyVersions,
-  type Forgetting,
+  type PurgeRecord,
   greatestHeads,
   hash32,
   type Heads,
@@ -20,7 +20,7 @@ import {
   heldVersions,
   type Hlc,
   HlcClock,
-  holdAlso,
+  withVersions,
   type Holdings,
   holds,
   holdsUpTo,
@@ -33,7 +33,7 @@ import {
   type Write,
   type WriteOutcome,
 } from "@patina/base";
-import type { ChainsPort, MergesPort, DeletionsPort, MembersPort, StorePort } from "../ports.js";
+import type { ChainsPort, MergesPort, DeletionsPort, MembersPort, DatabasePort } from "../ports.js";
 import {
   changedRow,
   decodeRows,
@@ -71,7 +71,7 @@ const PIECE_ROWS = 1;
  * One register per key, in which the greatest stamp wins. There is one table `t` with the columns `id` and `value`, and
  * the members' table.
  */
-export class ModelStore implements StorePort {
+export class ModelDatabase implements DatabasePort {
   readonly cluster = cluster;
   readonly node: NodeId;
   /** Every row ever written, by table and key. Deleted rows have no text. */
@@ -290,7 +290,7 @@ export class ModelStore implements StorePort {
     this.makeDurable();
   }
 
-  get lineage(): StorePort["lineage"] {
+  get lineage(): DatabasePort["lineage"] {
     return { hasMoved: false, forks: this.forks, setForks: (forks) => void (this.forks = forks) };
   }
 
@@ -355,7 +355,7 @@ export class ModelStore implements StorePort {
     return new Merges(this);
   }
 
-  noteForgotten({ heads, horizon, settled }: Forgetting): void {
+  noteForgotten({ heads, horizon, settled }: PurgeRecord): void {
     this.forgotten = greatestHeads(this.forgotten, heads);
     this.settled = greatestHeads(this.settled, settled);
     if (horizon > this.horizon) this.horizon = horizon;
@@ -410,7 +410,7 @@ export class ModelStore implements StorePort {
 
   #hold(origin: OriginId, versions: Ranges, hlc: Hlc = 0n): void {
     const known = this.known(origin);
-    this.alter(origin, { holding: holdAlso(known.holding, versions), hlc: hlc > known.hlc ? hlc : known.hlc });
+    this.alter(origin, { holding: withVersions(known.holding, versions), hlc: hlc > known.hlc ? hlc : known.hlc });
   }
 
   #addDependencies(dependencies: Heads): void {

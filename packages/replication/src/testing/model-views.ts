@@ -3,11 +3,11 @@ import {
   type Change,
   type ChangedRow,
   type DbId,
-  type Forgetting,
+  type PurgeRecord,
   type Heads,
   heldVersions,
   type Hlc,
-  holdAlso,
+  withVersions,
   holds,
   type NodeId,
   type OriginId,
@@ -18,7 +18,7 @@ import {
 } from "@patina/base";
 import type { ChainsPort, Departure, MergesPort, DeletionsPort, MembersPort } from "../ports.js";
 import { decodeRows, MEMBERS_TABLE, type ModelRow } from "./model-rows.js";
-import type { ModelStore } from "./model-store.js";
+import type { ModelDatabase } from "./model-store.js";
 
 export const NO_MEMBERS: MembersPort = {
   roster: () => [],
@@ -51,10 +51,10 @@ export function enlistedIn(places: ReadonlyMap<string, ModelRow>, node: NodeId):
 }
 
 export class Members implements MembersPort {
-  readonly #store: ModelStore;
+  readonly #database: ModelDatabase;
 
-  constructor(store: ModelStore) {
-    this.#store = store;
+  constructor(database: ModelDatabase) {
+    this.#database = database;
   }
 
   roster(): NodeId[] {
@@ -70,7 +70,7 @@ export class Members implements MembersPort {
   }
 
   departure(node: NodeId): ReturnType<MembersPort["departure"]> {
-    const row = this.#store.enlisted(`${node}/gone`);
+    const row = this.#database.enlisted(`${node}/gone`);
     return row?.db === "left" || row?.db === "dead" ? { how: row.db, hlc: row.hlc } : undefined;
   }
 
@@ -79,40 +79,42 @@ export class Members implements MembersPort {
   }
 
   #nodes(): NodeId[] {
-    const places = [...this.#store.places.keys()].filter((it) => it.startsWith(MEMBERS_TABLE) && !it.endsWith("/gone"));
+    const places = [...this.#database.places.keys()].filter(
+      (it) => it.startsWith(MEMBERS_TABLE) && !it.endsWith("/gone"),
+    );
     return places.map((place) => place.slice(MEMBERS_TABLE.length + 1)).sort();
   }
 
   copies(): readonly OriginId[] {
-    return this.roster().map((node) => originId(node, this.#store.enlisted(node)?.db ?? ""));
+    return this.roster().map((node) => originId(node, this.#database.enlisted(node)?.db ?? ""));
   }
 
   get isSelfEvicted(): boolean {
-    return this.isEvicted(originNode(this.#store.origin), this.#store.origin);
+    return this.isEvicted(originNode(this.#database.origin), this.#database.origin);
   }
 
   isNodeEvicted(node: NodeId): boolean {
-    return (this.#store.enlisted(node)?.evicted ?? 0n) > 0n;
+    return (this.#database.enlisted(node)?.evicted ?? 0n) > 0n;
   }
 
   isEvicted(node: NodeId, origin: OriginId): boolean {
-    return this.isNodeEvicted(node) && origin === originId(node, this.#store.enlisted(node)?.db ?? "");
+    return this.isNodeEvicted(node) && origin === originId(node, this.#database.enlisted(node)?.db ?? "");
   }
 
   enlistment(): RowWrite | undefined {
-    const { node, origin } = this.#store;
-    const known = this.#store.enlisted(node);
+    const { node, origin } = this.#database;
+    const known = this.#database.enlisted(node);
     const isListed = known !== undefined && originId(node, known.db) === origin;
     return isListed ? undefined : this.#write(node, origin.slice(node.length), 0n);
   }
 
   eviction(node: NodeId): RowWrite | undefined {
-    const known = this.#store.enlisted(node);
+    const known = this.#database.enlisted(node);
     return known === undefined || known.evicted > 0n ? undefined : this.#write(node, known.db, 1n);
   }
 
   #isEnlisted(node: NodeId): boolean {
-    return this.#store.enlisted(node)?.evicted === 0n;
+    return this.#database.enlisted(node)?.evicted === 0n;
   }
 
   #write(node: NodeId, db: DbId, evicted: bigint): RowWrite {
@@ -121,10 +123,10 @@ export class Members implements MembersPort {
 }
 
 export class Merges implements MergesPort {
-  readonly #store: ModelStore;
+  readonly #database: ModelDatabase;
 
-  constructor(store: ModelStore) {
-    this.#store = store;
+  constructor(database: ModelDatabase) {
+    this.#database = database;
   }
 
   hasAllRows(): boolean {
@@ -132,68 +134,68 @@ export class Merges implements MergesPort {
   }
 
   reset(): void {
-    this.#store.marks = new Set();
+    this.#database.marks = new Set();
   }
 
   mark(changes: readonly Change[]): void {
     for (const { origin, version, body } of changes) {
-      for (const { place } of decodeRows(body)) this.#store.marks.add(`${place}@${origin}:${version}`);
+      for (const { place } of decodeRows(body)) this.#database.marks.add(`${place}@${origin}:${version}`);
     }
   }
 
   sweep(versions: ReadonlyMap<OriginId, Ranges>, horizon: Hlc): ReturnType<MergesPort["sweep"]> {
     const rows: ChangedRow[] = [];
-    for (const [place, { text, origin, version, hlc }] of this.#store.places) {
+    for (const [place, { text, origin, version, hlc }] of this.#database.places) {
       if (text === undefined || hlc > horizon || versions.get(origin)?.has(version) !== true) continue;
-      if (this.#store.marks.has(`${place}@${origin}:${version}`) || !place.startsWith("t/")) continue;
-      this.#store.put(place, undefined);
+      if (this.#database.marks.has(`${place}@${origin}:${version}`) || !place.startsWith("t/")) continue;
+      this.#database.put(place, undefined);
       rows.push({ table: "t", key: [place.slice(2)], kind: "delete", appBefore: undefined, app: undefined });
     }
     return { rows, isDone: true };
   }
 
-  finish(held: ReadonlyMap<OriginId, Ranges>, forgetting: Forgetting | undefined): void {
-    const store = this.#store;
+  finish(held: ReadonlyMap<OriginId, Ranges>, forgetting: PurgeRecord | undefined): void {
+    const database = this.#database;
     const lacking = [...held].map(([origin, all]) => ({
       origin,
-      versions: all.subtract(heldVersions(store.known(origin).holding)),
+      versions: all.subtract(heldVersions(database.known(origin).holding)),
     }));
-    store.apply([], lacking, new Map());
-    if (forgetting !== undefined) store.noteForgotten(forgetting);
+    database.apply([], lacking, new Map());
+    if (forgetting !== undefined) database.noteForgotten(forgetting);
   }
 
   giveUp(origins: readonly OriginId[]): boolean {
     for (const origin of origins) {
-      const { holding } = this.#store.known(origin);
-      this.#store.alter(origin, { holding: holdAlso(holding, holding.gaps), dependsUpTo: 0 });
+      const { holding } = this.#database.known(origin);
+      this.#database.alter(origin, { holding: withVersions(holding, holding.gaps), dependsUpTo: 0 });
     }
-    this.#store.makeDurable();
-    return unheldPlaces(this.#store).length > 0;
+    this.#database.makeDurable();
+    return unheldPlaces(this.#database).length > 0;
   }
 }
 
 /** Rows that a merge has brought without their version. */
-function unheldPlaces(store: ModelStore): string[] {
-  return [...store.log].flatMap(([id, places]) => {
+function unheldPlaces(database: ModelDatabase): string[] {
+  return [...database.log].flatMap(([id, places]) => {
     const [origin = "", version] = id.split(":");
-    return holds(store.known(origin).holding, Number(version)) ? [] : places;
+    return holds(database.known(origin).holding, Number(version)) ? [] : places;
   });
 }
 
 export class Deletions implements DeletionsPort {
-  readonly #store: ModelStore;
+  readonly #database: ModelDatabase;
 
-  constructor(store: ModelStore) {
-    this.#store = store;
+  constructor(database: ModelDatabase) {
+    this.#database = database;
   }
 
   noteStable(heads: Heads, before: Hlc, _beforeIfMany: Hlc, settled = heads): void {
-    this.#store.noteStable(heads, before);
-    for (const [place, { text, origin, version, hlc }] of this.#store.places) {
+    this.#database.noteStable(heads, before);
+    for (const [place, { text, origin, version, hlc }] of this.#database.places) {
       if (text !== undefined || hlc >= before || version > (heads.get(origin) ?? 0)) continue;
-      if (unheldPlaces(this.#store).includes(place)) continue;
-      this.#store.put(place, undefined);
-      this.#store.noteForgotten({
+      if (unheldPlaces(this.#database).includes(place)) continue;
+      this.#database.put(place, undefined);
+      this.#database.noteForgotten({
         heads: new Map([[origin, version]]),
         horizon: hlc,
         settled,
@@ -208,31 +210,31 @@ export class Deletions implements DeletionsPort {
   pause(): void {}
 
   forgotten(): Heads {
-    return this.#store.forgotten;
+    return this.#database.forgotten;
   }
 
   get horizon(): Hlc {
-    return this.#store.horizon;
+    return this.#database.horizon;
   }
 
   settled(): Heads {
-    return this.#store.settled;
+    return this.#database.settled;
   }
 
   noteCaughtUp(): void {}
 }
 
 export class Chains implements ChainsPort {
-  readonly #store: ModelStore;
+  readonly #database: ModelDatabase;
   readonly #own: ReadonlyMap<number, bigint>;
 
-  constructor(store: ModelStore, own: ReadonlyMap<number, bigint>) {
-    this.#store = store;
+  constructor(database: ModelDatabase, own: ReadonlyMap<number, bigint>) {
+    this.#database = database;
     this.#own = own;
   }
 
   latest(origin: OriginId): { version: number; chain: bigint } | undefined {
-    const { link } = this.#store.known(origin);
+    const { link } = this.#database.known(origin);
     return link?.version === 0 ? undefined : link;
   }
 

@@ -4,13 +4,13 @@ import { decodeFrame, type Frame } from "@patina/gossip";
 import { type AgentConfig, testAgentConfig } from "../config.js";
 import type { AgentEvent } from "../protocol.js";
 import { type NodeEffect, type NodeInput, SingleThread } from "../single-thread.js";
-import { cluster, idOf, ModelStore } from "./model-store.js";
+import { cluster, idOf, ModelDatabase } from "./model-store.js";
 
 export const WALL_MS = 1_700_000_000_000;
 
 export interface Host {
   readonly agent: SingleThread;
-  readonly store: ModelStore;
+  readonly database: ModelDatabase;
   readonly events: AgentEvent[];
   readonly outcomes: Map<number, WriteOutcome[]>;
 }
@@ -37,15 +37,15 @@ export class Net {
 
   add(
     n: number,
-    store = new ModelStore(n),
+    database = new ModelDatabase(n),
     ofCluster = cluster,
     start: { as?: number; boot?: number; seeds?: readonly string[] } = {},
   ): Host {
     const { as = n, boot = 1, seeds = n === 1 ? [] : ["10.0.0.1:1"] } = start;
     const address = `10.0.0.${n}:1`;
     const self = { nodeId: idOf(as), boot, address, meta: { api: "" } };
-    const agent = new SingleThread({ cluster: ofCluster, self, seeds, store, config: this.config, rng: new Rng(n) });
-    const host = { agent, store, events: [], outcomes: new Map<number, WriteOutcome[]>() };
+    const agent = new SingleThread({ cluster: ofCluster, self, seeds, database, config: this.config, rng: new Rng(n) });
+    const host = { agent, database, events: [], outcomes: new Map<number, WriteOutcome[]>() };
     this.hosts.set(address, host);
     this.give(address, { kind: "start" });
     return host;

@@ -3,15 +3,15 @@
  * NULL PRIMARY KEY, value TEXT NOT NULL DEFAULT '')`.
  */
 import { assert, type Change, heldVersions, must, Ranges, type RowWrite, type WriteOutcome } from "@patina/base";
-import type { StorePort } from "../ports.js";
+import type { DatabasePort } from "../ports.js";
 
 export interface StoreSubject {
   /** A new store of node `n`, in the same cluster as the others. */
-  open(n: number): StorePort;
+  open(n: number): DatabasePort;
   /** The store after a restart of its process. The old object must not be used again. */
-  reopen(store: StorePort): StorePort;
+  reopen(database: DatabasePort): DatabasePort;
   /** The rows of `t` as `id=value`, sorted. */
-  rows(store: StorePort): string[];
+  rows(database: DatabasePort): string[];
 }
 
 export interface StoreCase {
@@ -39,20 +39,21 @@ export const row = (id: string, value: string, more: Partial<RowWrite> = {}): Ro
 });
 export const gone = (id: string, more: Partial<RowWrite> = {}): RowWrite => row(id, "", { deleted: true, ...more });
 
-function put(store: StorePort, rows: readonly RowWrite[], wallMs = WALL_MS): Change | undefined {
-  const outcome = must(store.commit([{ kind: "rows", rows }], wallMs)[0], "an outcome");
+function put(database: DatabasePort, rows: readonly RowWrite[], wallMs = WALL_MS): Change | undefined {
+  const outcome = must(database.commit([{ kind: "rows", rows }], wallMs)[0], "an outcome");
   assert(outcome.ok, "a write that succeeds");
   return outcome.change;
 }
 
 /** Commits a write that must change something. */
-export const made = (store: StorePort, ...rows: RowWrite[]): Change => must(put(store, rows), "a change");
-export const give = (store: StorePort, ...changes: Change[]): number => store.apply(changes, [], new Map()).applied;
-const held = (store: StorePort): string[] =>
-  [...store.holdings()].map(([of, holding]) => `${of}:${heldVersions(holding).toString()}`).sort();
+export const made = (database: DatabasePort, ...rows: RowWrite[]): Change => must(put(database, rows), "a change");
+export const give = (database: DatabasePort, ...changes: Change[]): number =>
+  database.apply(changes, [], new Map()).applied;
+const held = (database: DatabasePort): string[] =>
+  [...database.holdings()].map(([of, holding]) => `${of}:${heldVersions(holding).toString()}`).sort();
 
 /** Asserts that all stores have the same rows, versions and digest. */
-export function equalStores(subject: StoreSubject, first: StorePort, ...others: readonly StorePort[]): void {
+export function equalStores(subject: StoreSubject, first: DatabasePort, ...others: readonly DatabasePort[]): void {
   for (const other of others) {
     equal(subject.rows(other), subject.rows(first), "rows");
     equal(held(other), held(first), "holdings");
@@ -61,7 +62,7 @@ export function equalStores(subject: StoreSubject, first: StorePort, ...others: 
 }
 
 /** Fills a new store with everything read back from another, `bytesMax` at a time. */
-export function rebuilt(from: StorePort, into: StorePort, bytesMax: number): StorePort {
+export function rebuilt(from: DatabasePort, into: DatabasePort, bytesMax: number): DatabasePort {
   for (const [origin, holding] of from.holdings()) {
     for (let rest = heldVersions(holding); !rest.isEmpty;) {
       const { changes, empty } = from.extract(origin, rest, bytesMax);
@@ -77,7 +78,12 @@ export function rebuilt(from: StorePort, into: StorePort, bytesMax: number): Sto
 /**
  * Merges a snapshot of one store into another, piece by piece, then marks the versions held at its beginning as held.
  */
-function bootstrapped(from: StorePort, into: StorePort, bytesMax: number, between: () => void = () => undefined): void {
+function bootstrapped(
+  from: DatabasePort,
+  into: DatabasePort,
+  bytesMax: number,
+  between: () => void = () => undefined,
+): void {
   const began = [...from.holdings()].map(([origin, holding]) => ({ origin, versions: heldVersions(holding) }));
   let after: Uint8Array | undefined;
   do {
@@ -95,23 +101,23 @@ export const ROW_CASES: readonly StoreCase[] = [
   {
     sentence: "a write is visible, held, and gets one version and one timestamp",
     run: (subject) => {
-      const store = subject.open(1);
-      equal([store.holdings().size, store.highWater(), subject.rows(store)], [0, 0n, []], "a fresh store");
-      const change = made(store, row("a", "1"), row("b", "2"));
-      equal([change.origin, change.version], [store.origin, 1], "the change");
-      equal(subject.rows(store), ["a=1", "b=2"], "rows");
-      equal(held(store), [`${store.origin}:1`], "holdings");
-      equal(store.highWater(), change.hlc, "high water");
+      const database = subject.open(1);
+      equal([database.holdings().size, database.highWater(), subject.rows(database)], [0, 0n, []], "a fresh store");
+      const change = made(database, row("a", "1"), row("b", "2"));
+      equal([change.origin, change.version], [database.origin, 1], "the change");
+      equal(subject.rows(database), ["a=1", "b=2"], "rows");
+      equal(held(database), [`${database.origin}:1`], "holdings");
+      equal(database.highWater(), change.hlc, "high water");
     },
   },
   {
     sentence: "versions have no gaps, and timestamps rise even if the clock is set back or the process restarts",
     run: (subject) => {
-      let store = subject.open(1);
+      let database = subject.open(1);
       const changes: Change[] = [];
       for (const wallMs of [WALL_MS, WALL_MS - HOUR_MS, WALL_MS, WALL_MS, WALL_MS - 2 * HOUR_MS]) {
-        changes.push(must(put(store, [row("a", String(changes.length))], wallMs), "a change"));
-        store = subject.reopen(store);
+        changes.push(must(put(database, [row("a", String(changes.length))], wallMs), "a change"));
+        database = subject.reopen(database);
       }
       equal(
         changes.map(({ version }) => version),
@@ -127,36 +133,36 @@ export const ROW_CASES: readonly StoreCase[] = [
   {
     sentence: "a write without effect creates no version, and leaves held versions and digest unchanged",
     run: (subject) => {
-      const store = subject.open(1);
-      made(store, row("a", "1"));
-      const before = [held(store), store.comparableDigest(), store.highWater()];
-      equal(put(store, [row("a", "1")]), undefined, "the same again");
-      equal(put(store, [gone("nobody")]), undefined, "deleting what is not there");
-      equal([held(store), store.comparableDigest(), store.highWater()], before, "what it was");
+      const database = subject.open(1);
+      made(database, row("a", "1"));
+      const before = [held(database), database.comparableDigest(), database.highWater()];
+      equal(put(database, [row("a", "1")]), undefined, "the same again");
+      equal(put(database, [gone("nobody")]), undefined, "deleting what is not there");
+      equal([held(database), database.comparableDigest(), database.highWater()], before, "what it was");
     },
   },
   {
     sentence: "a failed write is rolled back alone, and the others get versions without a gap",
     run: (subject) => {
-      const store = subject.open(1);
+      const database = subject.open(1);
       const bad: RowWrite = { table: "nowhere", values: { id: "x" } };
       const rows = [[row("a", "1")], [row("x", "1"), bad], [row("b", "1")]];
-      const outcomes = store.commit(
+      const outcomes = database.commit(
         rows.map((it) => ({ kind: "rows", rows: it })),
         WALL_MS,
       );
       const said = (it: WriteOutcome): unknown => (it.ok ? it.change?.version : it.error.code);
       equal(outcomes.map(said), [1, "table-unknown", 2], "outcomes");
-      equal(subject.rows(store), ["a=1", "b=1"], "rows");
+      equal(subject.rows(database), ["a=1", "b=1"], "rows");
     },
   },
   {
     sentence: "of two writes to one row in a transaction, the later wins",
     run: (subject) => {
-      const [store, peer] = [subject.open(1), subject.open(2)];
-      give(peer, made(store, row("a", "1"), gone("a"), row("a", "2")));
-      equal(subject.rows(store), ["a=2"], "rows");
-      equalStores(subject, store, peer);
+      const [database, peer] = [subject.open(1), subject.open(2)];
+      give(peer, made(database, row("a", "1"), gone("a"), row("a", "2")));
+      equal(subject.rows(database), ["a=2"], "rows");
+      equalStores(subject, database, peer);
     },
   },
   {
@@ -380,13 +386,13 @@ export const ROW_CASES: readonly StoreCase[] = [
       const [given, text] = [a.holdings(), held(a)];
       made(a, row("y", "a"), row("z", "a"));
       made(a, gone("z"));
-      const all = (store: StorePort): unknown[] => [
-        store.origin,
-        subject.rows(store),
-        held(store),
-        store.comparableDigest(),
-        store.highWater(),
-        [...store.dependencies()].map((it) => it.join(":")).sort(),
+      const all = (database: DatabasePort): unknown[] => [
+        database.origin,
+        subject.rows(database),
+        held(database),
+        database.comparableDigest(),
+        database.highWater(),
+        [...database.dependencies()].map((it) => it.join(":")).sort(),
       ];
       const before = textOf(all(a));
       equal(textOf(all(subject.reopen(a))), before, "after a restart");

@@ -7,11 +7,11 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, isUpFor, messageOf } from "@patina/base";
-import { claimStore, foreignStore, newestGeneration, type ObjectStore, standingOf } from "@patina/checkpoint";
+import { claimStore, foreignStore, newestGeneration, type ObjectStore, checkOwnership } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import {
   agentsOfCluster,
-  entranceOf,
+  entryAgentOf,
   type Fleet,
   type FleetAgent,
   isUnreachable,
@@ -26,7 +26,7 @@ import type { RestoreCluster, RestoredAgent, RestorePlan } from "./request.js";
 import { answersRouters } from "./routers.js";
 
 /** An agent that has responded. Its digests let the restore read only one of several agents that have the same data. */
-export interface AskedAgent extends FleetAgent {
+export interface RunningAgent extends FleetAgent {
   readonly node: string;
   readonly generation: number;
   /** A digest of the records that survive a restore: tokens, drains and events. */
@@ -34,24 +34,24 @@ export interface AskedAgent extends FleetAgent {
   /** A digest of only the tokens, revocations and drains. */
   readonly ordersDigest: string;
   /** A digest of the applied schema and the user's tables, which excludes the global index. */
-  readonly ownDigest: string;
+  readonly userDataDigest: string;
 }
 
 const ANSWER_WITHIN_MS = 5000;
 /** A generation check gets more time, because the agent has to query the object store. */
 const CHECK_WITHIN_MS = 30_000;
 /** An agent gets this long to restart, plus the time to download the checkpoint at `BYTES_PER_MS_MIN`. */
-const BEGUN_WITHIN_MS = 300_000;
+const RESTART_WITHIN_MS = 300_000;
 const BYTES_PER_MS_MIN = 1000;
 const POLL_MS = 250;
 
 /** Returns the cluster's running agents. Throws if an agent rejects the operator's credential. */
-export async function askAgents(fleet: Fleet, cluster: string): Promise<AskedAgent[]> {
+export async function askAgents(fleet: Fleet, cluster: string): Promise<RunningAgent[]> {
   const asked = await mapLimited(agentsOfCluster(fleet, cluster), async (agent) => ask(agent, cluster));
   return asked.filter((agent) => agent !== undefined);
 }
 
-async function ask(agent: FleetAgent, name: string): Promise<AskedAgent | undefined> {
+async function ask(agent: FleetAgent, name: string): Promise<RunningAgent | undefined> {
   try {
     const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
     const { node, cluster, tables } = await client.call(API.getDigest);
@@ -63,8 +63,8 @@ async function ask(agent: FleetAgent, name: string): Promise<AskedAgent | undefi
       generation: cluster.generation,
       lastingDigest: [ordersDigest, tables[MEMBERS_TABLE_NAME]].join(),
       ordersDigest,
-      ownDigest: Object.entries(tables)
-        .flatMap(([table, digest]) => (isOwn(table) ? `${table} ${digest}` : []))
+      userDataDigest: Object.entries(tables)
+        .flatMap(([table, digest]) => (isUserData(table) ? `${table} ${digest}` : []))
         .sort()
         .join(),
     };
@@ -74,7 +74,7 @@ async function ask(agent: FleetAgent, name: string): Promise<AskedAgent | undefi
   }
 }
 
-function isOwn(table: string): boolean {
+function isUserData(table: string): boolean {
   return table === SCHEMAS_TABLE_NAME || !(table.startsWith("_patina_") || INDEX_TABLES.includes(table));
 }
 
@@ -82,10 +82,10 @@ function isOwn(table: string): boolean {
  * The ids of the running nodes. If the command reaches the cluster through a tunnel, it has to ask the agent at the
  * tunnel's end about the others.
  */
-export async function runningNodes(running: readonly AskedAgent[]): Promise<Set<string>> {
-  const entrance = running.find(({ through }) => through !== undefined);
+export async function runningNodes(running: readonly RunningAgent[]): Promise<Set<string>> {
+  const tunnelAgent = running.find(({ through }) => through !== undefined);
   const seen =
-    entrance && (await new PatinaClient(entrance.api, { timeoutMs: ANSWER_WITHIN_MS }).call(API.listMembers));
+    tunnelAgent && (await new PatinaClient(tunnelAgent.api, { timeoutMs: ANSWER_WITHIN_MS }).call(API.listMembers));
   const alive = seen?.members.flatMap(({ nodeId, state }) => (isUpFor("work", state) ? nodeId : [])) ?? [];
   return new Set([...running.map(({ node }) => node), ...alive]);
 }
@@ -103,33 +103,33 @@ async function checkGeneration({ api }: FleetAgent): Promise<number> {
 export async function refuseForeignStore(
   { cluster, claimant, isDryRun }: Pick<RestoreCluster, "cluster" | "claimant" | "isDryRun">,
   objects: ObjectStore,
-  running: readonly AskedAgent[],
+  running: readonly RunningAgent[],
 ): Promise<void> {
-  const shown = { ...claimant, nodes: [...claimant.nodes, ...running.map(({ node }) => node)] };
-  const standing = await (isDryRun === true ? standingOf : claimStore)(objects, cluster, shown);
-  if (standing === "own") return;
-  if (claimant.authorities.length > 0 || standing === "unproven") throw foreignStore(objects, cluster);
+  const evidence = { ...claimant, nodes: [...claimant.nodes, ...running.map(({ node }) => node)] };
+  const ownership = await (isDryRun === true ? checkOwnership : claimStore)(objects, cluster, evidence);
+  if (ownership === "own") return;
+  if (claimant.authorities.length > 0 || ownership === "unproven") throw foreignStore(objects, cluster);
   // An operator who has only a token has no CA with which to prove ownership, so let an agent check the store. An agent
   // in an old generation restarts when it is asked, so a dry run must not ask such an agent.
   const present = await newestGeneration(objects, cluster);
-  const witness = running.find(({ generation }) => isDryRun !== true || generation >= present);
-  if (witness !== undefined) await checkGeneration(witness);
+  const agentToAsk = running.find(({ generation }) => isDryRun !== true || generation >= present);
+  if (agentToAsk !== undefined) await checkGeneration(agentToAsk);
 }
 
 /** Throws unless the cluster is in the state that the request expects. */
-export async function refuseUnfit(restore: RestoreCluster, running: readonly AskedAgent[]): Promise<void> {
+export async function assertClusterState(restore: RestoreCluster, running: readonly RunningAgent[]): Promise<void> {
   const { fleet, cluster, mode, isDryRun, from } = restore;
-  const entrance = entranceOf(fleet);
+  const tunnelAgent = entryAgentOf(fleet);
   if (mode === "rollback" && running.length === 0 && (isDryRun !== true || from !== undefined)) {
-    if (entrance !== undefined && entrance.cluster !== cluster) throw outOfReach(entrance, cluster);
+    if (tunnelAgent !== undefined && tunnelAgent.cluster !== cluster) throw outOfReach(tunnelAgent, cluster);
     throw new AppError("region-unreachable", `no agent of ${cluster} answers`, {
       hint: "Are they running, and is the port open? `restore` works without them.",
     });
   }
   if (isDryRun === true || mode === "rollback") return;
   const isRunning = mode === "restore" && (running.length > 0 || (await answersRouters(fleet, cluster)));
-  if (isRunning === undefined && entrance !== undefined)
-    throw outOfReach(entrance, cluster, "Nothing was changed. --replace restores it whether it runs or not.");
+  if (isRunning === undefined && tunnelAgent !== undefined)
+    throw outOfReach(tunnelAgent, cluster, "Nothing was changed. --replace restores it whether it runs or not.");
   if (isRunning === true) {
     const who = namesOf(running) || "it answers the routers, though not this host";
     throw new AppError("data-dir-not-empty", `${cluster} is running (${who}), so nothing was changed`, {
@@ -155,7 +155,7 @@ export function namesOf(agents: readonly FleetAgent[]): string {
  * Tells every reachable agent about the new generation, including any that appears meanwhile, and waits until they are
  * ready in it. `launched` has the URLs of agents that have just been started. Throws `agent-unreachable` on a timeout.
  */
-export async function tellAgents(
+export async function switchAgentsToGeneration(
   restore: RestoreCluster,
   plan: RestorePlan,
   launched: readonly string[],
@@ -169,7 +169,7 @@ export async function tellAgents(
   const awaited = new Set([...plan.running, ...launched]);
   const states = new Map<FleetAgent, string>();
   const pending = (): FleetAgent[] => agents.filter((agent) => states.get(agent) !== READY);
-  const untilMs = systemNow().monotonicMs + BEGUN_WITHIN_MS + plan.bytes / BYTES_PER_MS_MIN;
+  const untilMs = systemNow().monotonicMs + RESTART_WITHIN_MS + plan.bytes / BYTES_PER_MS_MIN;
   for (;;) {
     await mapLimited(pending(), async (agent) => {
       const state = await advance(agent, plan);

@@ -4,10 +4,10 @@
  * command changes anything in the store, this file also checks that the store belongs to this fleet.
  */
 import { AppError } from "@patina/base";
-import { arrivalAt, markOf, type ObjectStore, openObjectStore } from "@patina/checkpoint";
+import { readIncomingMove, readMoveMarker, type ObjectStore, openObjectStore } from "@patina/checkpoint";
 import { type Fleet, isSameStore } from "@patina/operator";
 import { openStore, type Patience, S3_LIMITS, type StoreLocation } from "@patina/backup";
-import { type AskedAgent, refuseForeignStore } from "./agents.js";
+import { type RunningAgent, refuseForeignStore } from "./agents.js";
 import { readOnly } from "./checkpoint-store.js";
 import type { RestoreCluster } from "./request.js";
 import { refuseOtherStore } from "./same-store.js";
@@ -22,7 +22,7 @@ interface Change extends Pick<RestoreCluster, "claimant" | "isDryRun"> {
    * recording it, because it may lack the permission to write.
    */
   readonly work: "restore" | "prune";
-  readonly running: readonly AskedAgent[];
+  readonly running: readonly RunningAgent[];
 }
 
 /**
@@ -83,10 +83,10 @@ export async function locateFleetStore(
  * stays with the remembered store.
  */
 async function hasReplaced(next: ObjectStore, former: ObjectStore): Promise<boolean> {
-  const arrival = await arrivalAt(next).catch(() => undefined);
+  const arrival = await readIncomingMove(next).catch(() => undefined);
   const cameFrom = arrival?.state === "done" ? arrival.from : undefined;
   if (cameFrom === former.url) return true;
-  const wentTo = (await markOf(former).catch(() => undefined))?.to;
+  const wentTo = (await readMoveMarker(former).catch(() => undefined))?.to;
   // After two moves, both records name the store in between.
   return wentTo !== undefined && (wentTo === next.url || wentTo === cameFrom);
 }

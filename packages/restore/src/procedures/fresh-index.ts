@@ -25,7 +25,7 @@ export async function freshIndex({ fleet, say }: RestoreCluster, wallMs: number)
     rowsOf(fleet, region, wallMs).catch((thrown: unknown) => {
       say(`the index lacks the apps of ${region} until it publishes again: ${messageOf(thrown)}`);
       const last = known.find((it) => it.region === region); // A fleet file may still list a retired region.
-      return last === undefined ? [] : [silentRegion(fleet, last, wallMs)];
+      return last === undefined ? [] : [unreachableRegionRow(fleet, last, wallMs)];
     }),
   );
   return rows.flat();
@@ -35,8 +35,8 @@ export async function freshIndex({ fleet, say }: RestoreCluster, wallMs: number)
  * A heartbeat row for an unreachable region, which commands need in order to find it. The generation from the old index
  * is not kept: if it were wrongly high, routers would reject the region's publications.
  */
-function silentRegion(fleet: Fleet, { region, heartbeatMs }: KnownRegion, wallMs: number): RowWrite {
-  return beatOf(fleet, region, { generation: 1, apps: 0 }, Math.min(heartbeatMs, wallMs));
+function unreachableRegionRow(fleet: Fleet, { region, heartbeatMs }: KnownRegion, wallMs: number): RowWrite {
+  return heartbeatRow(fleet, region, { generation: 1, apps: 0 }, Math.min(heartbeatMs, wallMs));
 }
 
 async function rowsOf(fleet: Fleet, region: string, wallMs: number): Promise<RowWrite[]> {
@@ -47,12 +47,17 @@ async function rowsOf(fleet: Fleet, region: string, wallMs: number): Promise<Row
     .filter(({ app }) => appNameProblem(app) === undefined)
     .map((it) => ({ ...it, highWater: EARLIEST }));
   return [
-    beatOf(fleet, region, { generation, apps: rows.length }, wallMs),
+    heartbeatRow(fleet, region, { generation, apps: rows.length }, wallMs),
     ...placementWrites(region, generation, rows),
   ];
 }
 
-function beatOf(fleet: Fleet, region: string, facts: { generation: number; apps: number }, atMs: number): RowWrite {
+function heartbeatRow(
+  fleet: Fleet,
+  region: string,
+  facts: { generation: number; apps: number },
+  atMs: number,
+): RowWrite {
   const agents = agentsOf(fleet, region);
   const apis = agents.slice(0, APIS_MAX).map(({ api }) => api);
   const beat = { ...facts, highWater: EARLIEST, apis, agents: agents.length, location: undefined };

@@ -17,7 +17,7 @@ import {
 import { findRouter, GLOBAL_CLUSTER } from "@patina/operator";
 import { z } from "zod";
 import { floorOf } from "@patina/backup";
-import type { AskedAgent } from "./agents.js";
+import type { RunningAgent } from "./agents.js";
 import { planSchema, type RestoreCluster, type RestorePlan } from "./request.js";
 import { type KnownRegion, regionsAt } from "./routers.js";
 
@@ -41,7 +41,7 @@ const resumeSchema = z.object({ request: z.string(), plan: planSchema });
 export async function nextGeneration(
   restore: RestoreCluster,
   objects: ObjectStore,
-  running: readonly AskedAgent[],
+  running: readonly RunningAgent[],
 ): Promise<number> {
   const known = [await newestGeneration(objects, restore.cluster), await publishedGeneration(restore, objects)];
   return Math.max(1, ...known, ...running.map(({ generation }) => generation)) + 1;

@@ -16,31 +16,38 @@ import {
   manifestHoldings,
   newestGeneration,
   type ObjectStore,
-  OPENING,
+  INITIAL_CHECKPOINT_GENERATION,
   takeCheckpoint,
 } from "@patina/checkpoint";
 import { mapLimited } from "@patina/operator";
-import { becomeImage, eventEndRow, eventStartRow, prepareSuccession, restampImage, takeDelta } from "@patina/database";
+import {
+  convertToImage,
+  eventEndRow,
+  eventStartRow,
+  prepareNextGeneration,
+  restampImage,
+  takeDelta,
+} from "@patina/database";
 import { newNodeId } from "@patina/system";
 import { factsOfCheckpoint, keyOfGeneration, tipOf, withRestoredState } from "@patina/backup";
-import { type AskedAgent, runningNodes } from "./agents.js";
+import { type RunningAgent, runningNodes } from "./agents.js";
 import { readOnly, testRestorePrefix } from "./checkpoint-store.js";
 import { freshIndex } from "./fresh-index.js";
 import { createWithOwnTables } from "./own-tables.js";
-import { bringToPresent, presentMs } from "./present-stamps.js";
+import { bringToPresent, presentMs } from "./future-timestamps.js";
 import type { OwnTables, RestoreCluster } from "./request.js";
 import {
   presentEvents,
   presentOrders,
   revokedHostsOf,
   tipsBeyond,
-  type TokenWitness,
+  type ReplicaRecords,
   validTokens,
-  witnessAt,
-  witnessIn,
+  recordsAtAgent,
+  recordsInDatabase,
 } from "./tokens.js";
 
-interface Data {
+interface RestoredData {
   /** The path of the temporary SQLite file. */
   readonly database: string;
   /**
@@ -57,7 +64,7 @@ interface Data {
   readonly ownTables?: OwnTables;
 }
 
-export interface Opening extends Data {
+export interface Opening extends RestoredData {
   /** The checkpoint in the fleet's own store that the opening builds on, if any. */
   readonly parent: Manifest | undefined;
   /** The writer id under which the restore added its own writes. */
@@ -73,27 +80,25 @@ export interface Opening extends Data {
 export async function withOpening<T>(
   restore: RestoreCluster,
   objects: ObjectStore,
-  { running, generation }: { readonly running: readonly AskedAgent[]; readonly generation: number },
+  { running, generation }: { readonly running: readonly RunningAgent[]; readonly generation: number },
   use: (opening: Opening) => Promise<T>,
 ): Promise<T> {
   const isCopy = restore.source !== undefined;
-  return withData(restore, objects, running, async (data) => {
-    const witnesses = await tokenWitnesses(restore, objects, running, data);
+  return withRestoredData(restore, objects, running, async (data) => {
+    const replicas = await currentRecords(restore, objects, running, data);
     // If no current replica is available, the checkpoint's own tokens and drains stay. A copy from another fleet never
     // keeps them.
-    const isKnown = witnesses.length > 0 || isCopy;
-    const [tokens, orders] = isKnown
-      ? [validTokens(witnesses), presentOrders(witnesses, await presentMs(objects))]
-      : [];
+    const isKnown = replicas.length > 0 || isCopy;
+    const [tokens, orders] = isKnown ? [validTokens(replicas), presentOrders(replicas, await presentMs(objects))] : [];
     // Running agents stay members: they are back within seconds, and their machines must not count as down meanwhile.
     const members = await runningNodes(running);
     const atMs = Math.floor(await objects.now());
-    const origin = prepareSuccession(data.database, {
+    const origin = prepareNextGeneration(data.database, {
       members,
       tokens,
       orders,
       isCopy,
-      events: [...presentEvents(witnesses), ...eventRows(restore, data, generation, atMs)],
+      events: [...presentEvents(replicas), ...eventRows(restore, data, generation, atMs)],
       node: newNodeId(),
       wallMs: atMs,
     });
@@ -105,7 +110,12 @@ export async function withOpening<T>(
  * The restore's own entry in the event log. It is part of the opening, so an agent has it if and only if it has
  * switched.
  */
-function eventRows({ asked, from, source }: RestoreCluster, data: Data, generation: number, atMs: number): RowWrite[] {
+function eventRows(
+  { asked, from, source }: RestoreCluster,
+  data: RestoredData,
+  generation: number,
+  atMs: number,
+): RowWrite[] {
   if (asked === undefined) return [];
   const [key, [chain]] = [keyOfGeneration(generation), data.branches];
   const subject = chain === undefined ? "from the regions" : `to ${from}${source ? ` of ${source.url}` : ""}`;
@@ -114,11 +124,11 @@ function eventRows({ asked, from, source }: RestoreCluster, data: Data, generati
 }
 
 /** Creates the temporary database, either from a checkpoint or by rebuilding the global index from the regions. */
-async function withData<T>(
+async function withRestoredData<T>(
   restore: RestoreCluster,
   own: ObjectStore,
-  running: readonly AskedAgent[],
-  use: (data: Data) => Promise<T>,
+  running: readonly RunningAgent[],
+  use: (data: RestoredData) => Promise<T>,
 ): Promise<T> {
   const { cluster, from: which, source, mode, say, onProgress } = restore;
   const prefix = testRestorePrefix();
@@ -153,31 +163,31 @@ async function withData<T>(
  * Reads the current tokens, drains and events from the newest generation's running agents. It also reads the latest
  * checkpoints, if they have writes that those agents lack.
  */
-async function tokenWitnesses(
+async function currentRecords(
   { cluster, from, source, say }: RestoreCluster,
   objects: ObjectStore,
-  running: readonly AskedAgent[],
-  { database: restored }: Data,
-): Promise<TokenWitness[]> {
+  running: readonly RunningAgent[],
+  { database: restored }: RestoredData,
+): Promise<ReplicaRecords[]> {
   const stored = await newestGeneration(objects, cluster);
   const newest = Math.max(stored, ...running.map(({ generation }) => generation));
   const distinct = new Map(
     running.filter(({ generation }) => generation === newest).map((it) => [it.lastingDigest, it.api]),
   );
-  const witnesses = (await mapLimited([...distinct.values()], witnessAt)).flat();
-  if (stored < newest || stored === 0) return witnesses;
-  if (from === "latest" && source === undefined) return [...witnesses, ...witnessIn(restored)];
+  const replicas = (await mapLimited([...distinct.values()], recordsAtAgent)).flat();
+  if (stored < newest || stored === 0) return replicas;
+  if (from === "latest" && source === undefined) return [...replicas, ...recordsInDatabase(restored)];
   try {
-    if ((await tipsBeyond(objects, cluster, witnesses)).length === 0) return witnesses;
+    if ((await tipsBeyond(objects, cluster, replicas)).length === 0) return replicas;
     const latest = { objects, cluster, which: "latest", prefix: testRestorePrefix() };
-    witnesses.push(...(await withRestoredState(latest, ({ database }) => witnessIn(database))));
+    replicas.push(...(await withRestoredState(latest, ({ database }) => recordsInDatabase(database))));
   } catch (thrown) {
     if (!isUnreadable(thrown)) throw thrown;
     say(
       `cannot read the tokens in the latest checkpoint, so check \`patina token list --region ${cluster}\` afterwards: ${thrown.message}`,
     );
   }
-  return witnesses;
+  return replicas;
 }
 
 /**
@@ -196,8 +206,11 @@ export async function storeOpening(
   const { path, image, ...occasion } =
     parent !== undefined && delta?.kind === "delta"
       ? { path: deltaPath, image: delta.facts, level: "d0" as const, parent }
-      : { path: database, image: becomeImage(database), level: "base" as const };
+      : { path: database, image: convertToImage(database), level: "base" as const };
   const taker = { node: originNode(origin), origin, version: "restore" };
-  const facts = factsOfCheckpoint({ ...image, generation: OPENING }, taker, { ...occasion, atMs });
+  const facts = factsOfCheckpoint({ ...image, generation: INITIAL_CHECKPOINT_GENERATION }, taker, {
+    ...occasion,
+    atMs,
+  });
   return takeCheckpoint({ objects, cluster: image.cluster, path, facts });
 }

@@ -6,48 +6,61 @@
  */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
-import { includes, isUnreadable, type Manifest, newestGeneration, type ObjectStore, OPENING } from "@patina/checkpoint";
+import {
+  includes,
+  isUnreadable,
+  type Manifest,
+  newestGeneration,
+  type ObjectStore,
+  INITIAL_CHECKPOINT_GENERATION,
+} from "@patina/checkpoint";
 import { mapLimited } from "@patina/operator";
 import { INDEX_TABLES } from "@patina/placement";
 import { copyTables, createImage, describeImage, parseSchema, schemaAt, type Select, selectIn } from "@patina/database";
 import { newNodeId } from "@patina/system";
 import { revokedSince, tipOf, withRestoredState } from "@patina/backup";
 import { select } from "../rewrite/live-rows.js";
-import type { AskedAgent } from "./agents.js";
+import type { RunningAgent } from "./agents.js";
 import { testRestorePrefix } from "./checkpoint-store.js";
 import type { OwnTables, RestoreCluster } from "./request.js";
-import { revokedHostsOf, tipsBeyond, witnessAt } from "./tokens.js";
+import { revokedHostsOf, tipsBeyond, recordsAtAgent } from "./tokens.js";
 
 /** Creates the database `path` with the user's tables and an empty index. Throws if a running router cannot be read. */
 export async function createWithOwnTables(
   path: string,
   { cluster, say }: RestoreCluster,
   objects: ObjectStore,
-  running: readonly AskedAgent[],
+  running: readonly RunningAgent[],
 ): Promise<OwnTables> {
   const revoked = await revokedHostsOf(running, cluster);
-  const shutOut = revokedSince(revoked);
-  const trusted = running.filter(({ node }) => !shutOut.has(node));
-  const atRouters = Math.max(0, ...trusted.map(({ generation }) => generation));
-  const newest = trusted.filter(({ generation }) => generation === atRouters);
+  const revokedNodes = revokedSince(revoked);
+  const trusted = running.filter(({ node }) => !revokedNodes.has(node));
+  const routerGeneration = Math.max(0, ...trusted.map(({ generation }) => generation));
+  const newest = trusted.filter(({ generation }) => generation === routerGeneration);
   // Routers with the same digest have the same rows, so one of them is enough.
-  const routers = [...new Map(newest.map((it) => [it.ownDigest, it])).values()];
-  const stored = await newestGeneration(objects, cluster);
+  const routers = [...new Map(newest.map((it) => [it.userDataDigest, it])).values()];
+  const storeGeneration = await newestGeneration(objects, cluster);
   const image = new NewImage(path, cluster);
-  const named = new Set<string>();
+  const checkpointTables = new Set<string>();
   const damage: string[] = [];
   try {
-    const witnesses = stored === atRouters ? (await mapLimited(newest, async ({ api }) => witnessAt(api))).flat() : [];
-    const tips = stored < atRouters || stored === 0 ? [] : await tipsBeyond(objects, cluster, witnesses);
-    for (const { schema } of tips) for (const { name } of parseSchema(schema.sql).tables) named.add(name);
+    const replicas =
+      storeGeneration === routerGeneration
+        ? (await mapLimited(newest, async ({ api }) => recordsAtAgent(api))).flat()
+        : [];
+    const tips =
+      storeGeneration < routerGeneration || storeGeneration === 0 ? [] : await tipsBeyond(objects, cluster, replicas);
+    for (const { schema } of tips) for (const { name } of parseSchema(schema.sql).tables) checkpointTables.add(name);
     if (tips.length > 0) {
       const latest = { objects, cluster, which: "latest", prefix: testRestorePrefix(), revoked, say };
       // After damage, the restore falls back to older checkpoints. Those must not be used, because they may have rows
       // that the routers have since deleted.
-      const isNews = (tip: Manifest): boolean =>
-        [stored, OPENING].includes(tip.generation) && !witnesses.some((witness) => includes(witness, tip));
+      const hasNewWrites = (tip: Manifest): boolean =>
+        [storeGeneration, INITIAL_CHECKPOINT_GENERATION].includes(tip.generation) &&
+        !replicas.some((replica) => includes(replica, tip));
       await withRestoredState({ ...latest, onDamaged: ({ reason }) => damage.push(reason) }, async (state) => {
-        if (routers.length === 0 || state.branches.map(tipOf).some(isNews)) await image.add(selectIn(state.database));
+        if (routers.length === 0 || state.branches.map(tipOf).some(hasNewWrites))
+          await image.add(selectIn(state.database));
       });
     }
   } catch (thrown) {
@@ -56,13 +69,14 @@ export async function createWithOwnTables(
   }
   // Routers that have missed a restore still have the rows that it reverted, so they are used only if there is no other
   // source.
-  if (stored <= atRouters || !image.exists) for (const router of routers) await addRouter(image, router);
+  if (storeGeneration <= routerGeneration || !image.exists)
+    for (const router of routers) await addRouter(image, router);
   if (!image.exists) image.create(await schemaOfFirst(running));
   const { schema, tables } = describeImage(path);
   const own = parseSchema(schema.sql).tables.filter(({ name }) => !INDEX_TABLES.includes(name));
   return {
     kept: Object.fromEntries(own.map(({ name }) => [name, tables[name]?.rows ?? 0])),
-    lost: [...named].filter((name) => !INDEX_TABLES.includes(name) && !Object.hasOwn(tables, name)),
+    lost: [...checkpointTables].filter((name) => !INDEX_TABLES.includes(name) && !Object.hasOwn(tables, name)),
     ...(damage[0] === undefined ? {} : { damage: damage[0] }),
   };
 }
@@ -71,16 +85,16 @@ export async function createWithOwnTables(
  * Any router's schema, because the index needs its tables even if there is no usable source of rows. It is empty in a
  * dry run while no router is running.
  */
-async function schemaOfFirst([router]: readonly AskedAgent[]): Promise<string> {
+async function schemaOfFirst([router]: readonly RunningAgent[]): Promise<string> {
   return router === undefined ? "" : schemaAt(selectAt(router));
 }
 
-function selectAt({ api }: AskedAgent): Select {
+function selectAt({ api }: RunningAgent): Select {
   const client = new PatinaClient(api);
   return async (...query) => select(client, ...query);
 }
 
-async function addRouter(image: NewImage, router: AskedAgent): Promise<void> {
+async function addRouter(image: NewImage, router: RunningAgent): Promise<void> {
   try {
     await image.add(selectAt(router));
   } catch (cause) {

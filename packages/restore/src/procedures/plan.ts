@@ -4,11 +4,11 @@
  * counted in the restored database itself, which has already been built on the workstation (the `Opening`).
  */
 import { PatinaClient } from "@patina/api/client";
-import { OPENING } from "@patina/checkpoint";
+import { INITIAL_CHECKPOINT_GENERATION } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { describeImage, parseSchema, quoteName } from "@patina/database";
 import { tipOf } from "@patina/backup";
-import type { AskedAgent } from "./agents.js";
+import type { RunningAgent } from "./agents.js";
 import type { Opening } from "./opening.js";
 import type { RestoreCluster, RestorePlan } from "./request.js";
 import { schemaNotes } from "./schema-files.js";
@@ -24,7 +24,7 @@ const COUNTING_MAX = 4;
 export async function planOf(
   { cluster }: RestoreCluster,
   { database, branches, damaged, refused, parent, atMs, ownTables }: Opening,
-  running: readonly AskedAgent[],
+  running: readonly RunningAgent[],
   generation: number,
 ): Promise<RestorePlan> {
   const { digest, tables, schema } = describeImage(database);
@@ -32,7 +32,9 @@ export async function planOf(
   const [checkpoint = null, ...merged] = branches.map((chain) => tipOf(chain).id);
   // Skip the initial checkpoint of an earlier restore, because its rows are as old as the checkpoint that it was built
   // from.
-  const taken = branches.map((chain) => chain.findLast((it) => it.generation !== OPENING) ?? tipOf(chain));
+  const taken = branches.map(
+    (chain) => chain.findLast((it) => it.generation !== INITIAL_CHECKPOINT_GENERATION) ?? tipOf(chain),
+  );
   const takenAtMs = checkpoint === null ? atMs : Math.max(...taken.map((it) => it.takenAtMs));
   const manifests = [...new Map(branches.flat().map((manifest) => [manifest.id, manifest])).values()];
   const chunks = manifests.flatMap(({ content }) => content.chunks);
@@ -65,7 +67,7 @@ export async function planOf(
  * are compared too. The request also proves that agents can read the checkpoint before they give up their data.
  */
 async function changedRows(
-  running: readonly AskedAgent[],
+  running: readonly RunningAgent[],
   checkpoint: string,
   restored: Record<string, number>,
 ): Promise<Record<string, number>> {
@@ -73,7 +75,7 @@ async function changedRows(
   const raise = (table: string, rows: number): void => {
     if (rows > (changed[table] ?? 0)) changed[table] = rows;
   };
-  const count = async ({ api }: AskedAgent): Promise<void> => {
+  const count = async ({ api }: RunningAgent): Promise<void> => {
     const client = new PatinaClient(api, { timeoutMs: COUNTED_WITHIN_MS });
     const { rows } = await client.call(API.countBeyondCheckpoint, { path: { id: checkpoint } });
     for (const [table, beyond] of Object.entries(rows)) raise(table, beyond);

@@ -4,16 +4,16 @@
  * commits the restore: the record that "opens" the cluster's next generation. Before that write, nothing has changed.
  * After it, every agent restores itself, even if this command is killed.
  */
-import { keepRecords, listedOnce, type ObjectStore, UPLOAD_MS_MAX } from "@patina/checkpoint";
+import { keepRecords, withManifestCache, type ObjectStore, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { findRegionAgent } from "@patina/operator";
-import { askAgents, type AskedAgent, refuseUnfit, tellAgents } from "./agents.js";
+import { askAgents, type RunningAgent, assertClusterState, switchAgentsToGeneration } from "./agents.js";
 import { openFleetStore } from "./fleet-store.js";
 import { interruptedPlan, markFinished, nextGeneration, openNextGeneration } from "./generations.js";
 import { startLocalAgents } from "./local-agents.js";
 import { storeOpening, withOpening } from "./opening.js";
 import { planOf } from "./plan.js";
-import { presentMs, refuseFutureTime, storeIfAhead } from "./present-stamps.js";
+import { presentMs, refuseFutureTime, checkpointIfAhead } from "./future-timestamps.js";
 import type { RestoreCluster, RestoredCluster, RestorePlan } from "./request.js";
 import { waitForRouters } from "./routers.js";
 
@@ -32,10 +32,10 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
   let plan = await interruptedPlan(restore, objects);
   const resumed = plan && resumedOf(plan, running);
   if (plan === undefined) {
-    await refuseUnfit(restore, running);
+    await assertClusterState(restore, running);
     const generation = await nextGeneration(restore, objects, running);
     const wantsLatest = restore.mode === "replace" && restore.from === "latest" && restore.source === undefined;
-    if (wantsLatest && !isDryRun) await storeIfAhead(running, await presentMs(objects), say);
+    if (wantsLatest && !isDryRun) await checkpointIfAhead(running, await presentMs(objects), say);
     say("building and checking the new state on this host");
     plan = await buildAndOpen(restore, objects, running, generation);
   } else {
@@ -49,7 +49,7 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
   await keepRecords(objects, cluster);
   say(`generation ${plan.generation} of ${cluster} is open: telling the agents`);
   const launched = await startLocalAgents(restore, objects, plan);
-  const agents = await tellAgents(restore, plan, launched);
+  const agents = await switchAgentsToGeneration(restore, plan, launched);
   const started = agents.some(({ state }) => state === "begun anew");
 
   if (started && fleet.global.length > 0) say("waiting for the routers");
@@ -69,23 +69,24 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
 async function buildAndOpen(
   restore: RestoreCluster,
   objects: ObjectStore,
-  running: readonly AskedAgent[],
+  running: readonly RunningAgent[],
   generation: number,
   confirmed?: ObjectStore,
 ): Promise<RestorePlan> {
   const { fleet, cluster, say } = restore;
   const isRebuild = restore.from === undefined;
-  const keptOf = ({ ordersDigest, ownDigest }: AskedAgent): string => ordersDigest + (isRebuild ? ownDigest : "");
-  const known = new Set(running.map(keptOf));
-  let now = running;
-  const listed = confirmed ?? listedOnce(objects, cluster);
+  const preservedDigestOf = ({ ordersDigest, userDataDigest }: RunningAgent): string =>
+    ordersDigest + (isRebuild ? userDataDigest : "");
+  const known = new Set(running.map(preservedDigestOf));
+  let runningNow = running;
+  const listed = confirmed ?? withManifestCache(objects, cluster);
   const plan = await withOpening(restore, listed, { running, generation }, async (opening) => {
     const planned = await planOf(restore, opening, running, generation);
     if (restore.isDryRun === true) return planned;
     if (confirmed === undefined) {
       await restore.confirm?.(planned);
-      if (running.length > 0) now = await askAgents(fleet, cluster);
-      if (now.some((agent) => !known.has(keptOf(agent)))) return undefined;
+      if (running.length > 0) runningNow = await askAgents(fleet, cluster);
+      if (runningNow.some((agent) => !known.has(preservedDigestOf(agent)))) return undefined;
     }
     say(`storing it in ${objects.url}`);
     const manifest = await storeOpening(objects, opening);
@@ -96,7 +97,7 @@ async function buildAndOpen(
   });
   if (plan !== undefined) return plan;
   say(`${isRebuild ? "your tables, " : ""}tokens or drains have changed meanwhile: building the new state again`);
-  return buildAndOpen(restore, objects, now, generation, listed);
+  return buildAndOpen(restore, objects, runningNow, generation, listed);
 }
 
 /**
@@ -105,7 +106,7 @@ async function buildAndOpen(
  */
 function resumedOf(
   { generation }: RestorePlan,
-  running: readonly AskedAgent[],
+  running: readonly RunningAgent[],
 ): Pick<RestoredCluster, "resumed"> & Partial<Pick<RestoredCluster, "changed">> {
   const hasFollowed = running.length > 0 && running.every((agent) => agent.generation >= generation);
   return hasFollowed ? { resumed: "followed", changed: {} } : { resumed: "opened" };

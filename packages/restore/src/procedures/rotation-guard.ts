@@ -38,7 +38,7 @@ export async function refuseUnusedStore(
   { fleet, isCertain }: KeyOwner,
 ): Promise<void> {
   const stores = storesOf(fleet);
-  const isNamed = stores.some((it) => placeOf(it) === placeOf(records.url));
+  const isNamed = stores.some((it) => locationOf(it) === locationOf(records.url));
   const holders = isNamed ? [] : await holdersOf(fleet, ring);
   if (!isNamed && !isCertain && holders.length === 0) return;
   if (!(await hasCheckpoints(records)))
@@ -71,7 +71,7 @@ async function holdersOf(fleet: Fleet, { keys }: KeyRing): Promise<RunningHost[]
  * Identifies a store regardless of its credentials. Retiring a key needs permission to delete, so operators often use a
  * URL with a different profile from the agents'.
  */
-function placeOf(store: string): string {
+function locationOf(store: string): string {
   const { protocol, host, pathname, searchParams } = new URL(store);
   return [protocol, host, pathname.replace(/\/+$/, ""), searchParams.get("endpoint")].join(" ");
 }

@@ -6,10 +6,10 @@
  */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
-import { foreignStore, type ObjectStore, standingOf } from "@patina/checkpoint";
+import { foreignStore, type ObjectStore, checkOwnership } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { type FleetAgent, isUnreachable, mapLimited } from "@patina/operator";
-import type { AskedAgent } from "./agents.js";
+import type { RunningAgent } from "./agents.js";
 import type { RestoreCluster } from "./request.js";
 
 /** The timeout is long, because the agent has to contact its store before it responds. */
@@ -22,12 +22,12 @@ const ANSWER_WITHIN_MS = 30_000;
 export async function refuseOtherStore(
   { cluster, claimant }: Pick<RestoreCluster, "cluster" | "claimant">,
   objects: ObjectStore,
-  running: readonly AskedAgent[],
+  running: readonly RunningAgent[],
 ): Promise<void> {
   const byStore = (await mapLimited(running, storeOf)).flat();
   const causes = await whyOtherStore(objects, new Map(byStore.map(([url, agent]) => [url, { ...agent, cluster }])));
   if (causes === undefined) return;
-  if (claimant.authorities.length > 0 && (await standingOf(objects, cluster, claimant)) === "foreign")
+  if (claimant.authorities.length > 0 && (await checkOwnership(objects, cluster, claimant)) === "foreign")
     throw foreignStore(objects, cluster);
   throw new AppError(
     "store-differs",

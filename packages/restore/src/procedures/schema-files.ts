@@ -8,7 +8,7 @@ import { asAppError } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import { mapLimited } from "@patina/operator";
 import { compareFiles, differenceText, hasAppliedSchema, parseSchema, type Schema, trySchema } from "@patina/database";
-import { type AskedAgent, namesOf } from "./agents.js";
+import { type RunningAgent, namesOf } from "./agents.js";
 import type { SchemaNote } from "./request.js";
 
 type Verdict = Omit<SchemaNote, "agents">;
@@ -29,7 +29,7 @@ interface Restored {
 export async function schemaNotes(
   database: string,
   sql: string,
-  running: readonly AskedAgent[],
+  running: readonly RunningAgent[],
 ): Promise<SchemaNote[]> {
   const restored = { database, schema: parseSchema(sql), isApplied: hasAppliedSchema(database) };
   const judged = new Map<string, Verdict | undefined>();
@@ -55,7 +55,7 @@ export async function schemaNotes(
 
 function verdictOf({ sql: inUse, files }: Answer<typeof API.getSchema>, restored: Restored): Verdict | undefined {
   const { schema, isApplied, database } = restored;
-  if (files === undefined) return isApplied ? undefined : verdictOfEarlier(schema, parseSchema(inUse));
+  if (files === undefined) return isApplied ? undefined : verdictForOldAgent(schema, parseSchema(inUse));
   if (files.paths.length === 0 && isApplied) return undefined;
   if (files.sql === undefined) return warning(`the schema files cannot be read: ${files.error ?? ""}`);
   const difference = compareFiles(schema, parseSchema(files.sql));
@@ -79,7 +79,7 @@ function problem(cause: string): Verdict {
 }
 
 /** Agents of 0.4.0 do not report their schema files, so the schema that they are using is compared instead. */
-function verdictOfEarlier(restored: Schema, inUse: Schema): Verdict | undefined {
+function verdictForOldAgent(restored: Schema, inUse: Schema): Verdict | undefined {
   const difference = compareFiles(restored, inUse);
   if (difference.fits) return undefined;
   const details = differenceText({ ...difference, adds: [] });

@@ -1,9 +1,9 @@
 /** Which rows of the table of tokens a restore takes from several copies. */
 import { expect, test } from "vitest";
-import { type TokenWitness, validTokens } from "./tokens.js";
+import { type ReplicaRecords, validTokens } from "./tokens.js";
 
 /** It holds the versions up to `head`, and has the row in the version `written`. */
-function witness(head: number, written?: number): TokenWitness {
+function witness(head: number, written?: number): ReplicaRecords {
   const rows =
     written === undefined ? [] : [["origin:1", { values: { written }, origin: "a", version: written }] as const];
   return { holdings: { a: `1-${head}` }, tokens: new Map(rows) };

@@ -19,7 +19,7 @@ import {
   TOKENS,
 } from "@patina/database";
 import { type RevokedHost, revokedHostsIn, tipOf } from "@patina/backup";
-import type { AskedAgent } from "./agents.js";
+import type { RunningAgent } from "./agents.js";
 
 interface TokenRow {
   readonly values: RowWrite["values"];
@@ -28,7 +28,7 @@ interface TokenRow {
 }
 
 /** The records in one replica of the current generation, which is either a running agent or a checkpoint. */
-export interface TokenWitness {
+export interface ReplicaRecords {
   /** The versions (numbered transactions) that the replica has from each origin, in the format of a manifest. */
   readonly holdings: Readonly<Record<string, string>>;
   /** Each token's row by id, with the version that wrote it. */
@@ -52,18 +52,18 @@ const HAS_ORDERS = `SELECT 1 FROM sqlite_schema WHERE name = '${ORDERS.rows}'`;
  * revoked. If it has a different row instead, that row is newer. A revocation record is kept if any replica has it,
  * because one of the replicas may be the revoked host itself.
  */
-export function validTokens(witnesses: readonly TokenWitness[]): RowWrite["values"][] {
-  const holds = ({ holdings }: TokenWitness, { origin, version }: TokenRow): boolean =>
+export function validTokens(replicas: readonly ReplicaRecords[]): RowWrite["values"][] {
+  const holds = ({ holdings }: ReplicaRecords, { origin, version }: TokenRow): boolean =>
     Ranges.parse(holdings[origin] ?? "").has(version);
   const latest = new Map<string, TokenRow>();
-  for (const witness of witnesses) {
-    for (const [id, row] of witness.tokens) {
+  for (const replica of replicas) {
+    for (const [id, row] of replica.tokens) {
       const before = latest.get(id);
-      if (before === undefined || holds(witness, before)) latest.set(id, row);
+      if (before === undefined || holds(replica, before)) latest.set(id, row);
     }
   }
   return [...latest].flatMap(([id, row]) => {
-    const isRevoked = witnesses.some((witness) => !witness.tokens.has(id) && holds(witness, row));
+    const isRevoked = replicas.some((replica) => !replica.tokens.has(id) && holds(replica, row));
     return isRevoked && recordKindOf(TOKENS.table, id)?.restore !== "in-any-copy" ? [] : [row.values];
   });
 }
@@ -78,8 +78,8 @@ export function countTokens(database: string): number {
  * Merges the replicas' administrative state, and returns the active entries. The latest write of each entry wins, and
  * times after `nowMs` are lowered to it.
  */
-export function presentOrders(witnesses: readonly TokenWitness[], nowMs: number): RowWrite["values"][] {
-  const rows = witnesses.flatMap(({ orders = [] }) => orders.map((row) => row.map(String)));
+export function presentOrders(replicas: readonly ReplicaRecords[], nowMs: number): RowWrite["values"][] {
+  const rows = replicas.flatMap(({ orders = [] }) => orders.map((row) => row.map(String)));
   // Column 4 is the write's timestamp, and the first two columns are the key.
   const oldestFirst = rows.toSorted((a, b) => Number(BigInt(a[4] ?? 0) - BigInt(b[4] ?? 0)));
   const latest = new Map(oldestFirst.map((row) => [JSON.stringify(row.slice(0, 2)), row]));
@@ -88,8 +88,8 @@ export function presentOrders(witnesses: readonly TokenWitness[], nowMs: number)
   );
 }
 
-export function presentEvents(witnesses: readonly TokenWitness[]): RowWrite[] {
-  const rows = new Map(witnesses.flatMap(({ events = [] }) => events.map(([id, details]) => [id, details] as const)));
+export function presentEvents(replicas: readonly ReplicaRecords[]): RowWrite[] {
+  const rows = new Map(replicas.flatMap(({ events = [] }) => events.map(([id, details]) => [id, details] as const)));
   return [...rows].map(([id, details]) => eventRow(String(id), String(details)));
 }
 
@@ -97,24 +97,24 @@ export function presentEvents(witnesses: readonly TokenWitness[]): RowWrite[] {
  * Reads the records in a restored database. The result is empty for a database of the first release, which has no
  * tokens.
  */
-export function witnessIn(database: string): TokenWitness[] {
+export function recordsInDatabase(database: string): ReplicaRecords[] {
   if (queryImage(database, HAS_TOKENS).length === 0) return [];
   const orders = queryImage(database, HAS_ORDERS).length === 0 ? [] : queryImage(database, ORDER_ROWS);
   const events = queryImage(database, EVENT_ROWS);
-  return [{ ...witnessOf(queryImage(database, HOLDINGS), queryImage(database, TOKEN_ROWS)), orders, events }];
+  return [{ ...parseRecords(queryImage(database, HOLDINGS), queryImage(database, TOKEN_ROWS)), orders, events }];
 }
 
 /**
  * Reads a running agent's records. The result is empty if the agent runs the first release, or has stopped meanwhile.
  */
-export async function witnessAt(api: string): Promise<TokenWitness[]> {
+export async function recordsAtAgent(api: string): Promise<ReplicaRecords[]> {
   const query = async (sql: string): Promise<Rows> => (await new PatinaClient(api).query(sql)).rows;
   try {
     if ((await query(HAS_TOKENS)).length === 0) return [];
     // Read the versions first. Otherwise, a token that arrives between the two queries would look revoked.
-    const witness = witnessOf(await query(HOLDINGS), await query(TOKEN_ROWS));
+    const replica = parseRecords(await query(HOLDINGS), await query(TOKEN_ROWS));
     const orders = (await query(HAS_ORDERS)).length === 0 ? [] : await query(ORDER_ROWS);
-    return [{ ...witness, orders, events: await query(EVENT_ROWS) }];
+    return [{ ...replica, orders, events: await query(EVENT_ROWS) }];
   } catch (thrown) {
     if (asAppError(thrown).code === "agent-unreachable") return [];
     throw thrown;
@@ -128,14 +128,14 @@ export async function witnessAt(api: string): Promise<TokenWitness[]> {
 export async function tipsBeyond(
   objects: ObjectStore,
   cluster: string,
-  witnesses: readonly TokenWitness[],
+  replicas: readonly ReplicaRecords[],
 ): Promise<Manifest[]> {
   const branches = (await (await ChainSearch.from(objects, cluster, "latest")).next()) ?? [];
-  return branches.map(tipOf).filter((tip) => !witnesses.some((witness) => includes(witness, tip)));
+  return branches.map(tipOf).filter((tip) => !replicas.some((replica) => includes(replica, tip)));
 }
 
 /** The hosts of `cluster` that any of these agents knows to be revoked. */
-export async function revokedHostsOf(running: readonly AskedAgent[], cluster: string): Promise<RevokedHost[]> {
+export async function revokedHostsOf(running: readonly RunningAgent[], cluster: string): Promise<RevokedHost[]> {
   const distinct = new Map(running.map(({ lastingDigest, api }) => [lastingDigest, api]));
   return (await mapLimited([...distinct.values()], async (api) => revokedHostsAt(api, cluster))).flat();
 }
@@ -152,7 +152,7 @@ async function revokedHostsAt(api: string, cluster: string): Promise<RevokedHost
   }
 }
 
-function witnessOf(origins: Rows, rows: Rows): TokenWitness {
+function parseRecords(origins: Rows, rows: Rows): ReplicaRecords {
   const holdings = origins.map(([origin, head, gaps]) => {
     return [
       String(origin),

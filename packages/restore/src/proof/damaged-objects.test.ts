@@ -12,7 +12,7 @@ import {
   prune,
   readManifest,
   readProofs,
-  standingOf,
+  checkOwnership,
 } from "@patina/checkpoint";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { CLUSTER, DAY, type Harm, MINUTE, REVOKED } from "@patina/backup/testing";
@@ -90,7 +90,7 @@ async function expectRecords({ region, opening }: Pick<Scene, "region" | "openin
   expect(await latestGeneration(objects, CLUSTER)).toMatchObject({ generation: 2, manifestId: opening.id });
   const { known, ended } = await authoritiesOf(objects, CLUSTER);
   expect([[...known], [...ended.keys()]]).toEqual([["first", "second"], ["first"]]);
-  expect(await standingOf(objects, CLUSTER, { authorities: ["stranger"], nodes: [] })).toBe("foreign");
+  expect(await checkOwnership(objects, CLUSTER, { authorities: ["stranger"], nodes: [] })).toBe("foreign");
   expect(await hasNotice(objects, CLUSTER, REVOKED)).toBe(true);
 }
 

@@ -48,7 +48,7 @@ async function costsWith(manifests: number, mode: "plain" | "encrypted"): Promis
   const watch = new GenerationWatch({
     ...{ objects, cluster: { name: CLUSTER, generation: 1 }, nodeDir: region.dir, whyUnread: undefined },
     others: () => 0,
-    standing: async () => "own",
+    checkOwnership: async () => "own",
     onSuperseded: () => expect.unreachable(),
     onFailed: () => expect.unreachable(),
   });

@@ -27,13 +27,13 @@ export interface LiveCluster {
 
 type Digest = Answer<typeof API.getDigest>;
 
-interface Answering extends Digest {
+interface RespondingAgent extends Digest {
   readonly client: PatinaClient;
   readonly worker: string;
 }
 
-const CATCH_UP_LOOKS_MAX = 60;
-const LOOK_EVERY_MS = 250;
+const CATCH_UP_ATTEMPTS_MAX = 60;
+const POLL_EVERY_MS = 250;
 
 /**
  * Throws `region-unknown`, `region-unreachable` or `not-ready`, or the error of an agent that rejects the credential.
@@ -47,7 +47,7 @@ export async function openLiveCluster(fleet: Fleet, name: string): Promise<LiveC
   }
   const generation = Math.max(...asked.map(({ cluster }) => cluster.generation));
   const agents = asked.filter(({ cluster }) => cluster.generation === generation);
-  const reader = await caughtUp(name, agents);
+  const reader = await findCaughtUpAgent(name, agents);
   const { sql } = await reader.call(API.getSchema);
   return {
     name,
@@ -59,7 +59,7 @@ export async function openLiveCluster(fleet: Fleet, name: string): Promise<LiveC
   };
 }
 
-async function ask({ api }: FleetAgent): Promise<Answering[]> {
+async function ask({ api }: FleetAgent): Promise<RespondingAgent[]> {
   const client = new PatinaClient(api);
   try {
     const digest = await client.call(API.getDigest);
@@ -75,10 +75,10 @@ async function ask({ api }: FleetAgent): Promise<Answering[]> {
  * Waits for an agent that has every other agent's writes. An agent that has received only some of the mistaken writes
  * would show only some of the rows to revert.
  */
-async function caughtUp(name: string, agents: readonly Answering[]): Promise<PatinaClient> {
-  let lack = "";
-  for (let look = 0; look < CATCH_UP_LOOKS_MAX; look++) {
-    const { client, worker } = must(agents[look % agents.length], "an agent");
+async function findCaughtUpAgent(name: string, agents: readonly RespondingAgent[]): Promise<PatinaClient> {
+  let problem = "";
+  for (let attempt = 0; attempt < CATCH_UP_ATTEMPTS_MAX; attempt++) {
+    const { client, worker } = must(agents[attempt % agents.length], "an agent");
     const { holdings } = await client.call(API.getDigest);
     const { ready } = await client.call(API.getReadiness);
     const ahead = agents.find((it) =>
@@ -87,10 +87,10 @@ async function caughtUp(name: string, agents: readonly Answering[]): Promise<Pat
       ),
     );
     if (ready && ahead === undefined) return client;
-    lack = ahead === undefined ? `${worker} is not ready` : `${worker} lacks writes of ${ahead.worker}`;
-    await delay(LOOK_EVERY_MS);
+    problem = ahead === undefined ? `${worker} is not ready` : `${worker} lacks writes of ${ahead.worker}`;
+    await delay(POLL_EVERY_MS);
   }
-  throw new AppError("not-ready", `no agent of ${name} has all its writes: ${lack}`, {
+  throw new AppError("not-ready", `no agent of ${name} has all its writes: ${problem}`, {
     hint: "Nothing was changed. Wait until `patina verify` passes, or stop the agents that are cut off.",
   });
 }

@@ -30,7 +30,7 @@ export function columnsOf({ columns }: TableSchema): string[] {
  * A FROM expression for the underlying table, which includes the timestamp columns. It is aliased to the name that
  * users know.
  */
-export function stamped({ name }: TableSchema): string {
+export function tableWithTimestamps({ name }: TableSchema): string {
   return `${quoteName(rowsTable(name))} AS ${quoteName(name)}`;
 }
 
@@ -67,7 +67,7 @@ export async function keysWithHashes(
 function rowsIn(table: TableSchema, { after, upTo }: KeyRange): string {
   const [key, values] = [table.key.map(quoteName).join(), table.key.map(() => "?").join()];
   const ends = [after && `(${key}) > (${values})`, upTo && `(${key}) <= (${values})`];
-  return `${stamped(table)} WHERE ${ends.map((end) => end ?? "1").join(" AND ")}`;
+  return `${tableWithTimestamps(table)} WHERE ${ends.map((end) => end ?? "1").join(" AND ")}`;
 }
 
 function paramsOf({ after = [], upTo = [] }: KeyRange): Key {
@@ -125,17 +125,17 @@ async function selectMoves(
   rest: string,
   params: Key,
 ): Promise<SqlValue[][]> {
-  return selectOwn(client, "_patina_moves", { columns, rest, params });
+  return selectInternal(client, "_patina_moves", { columns, rest, params });
 }
 
 /** The registrars whose leases have not expired. */
 export async function runningRegistrars(client: PatinaClient): Promise<[worker: string, source: string][]> {
   const query = { columns: ["worker", "source"], rest: "WHERE lapsed = 0", params: [] };
-  return (await selectOwn(client, "_patina_registrars", query)) as [string, string][];
+  return (await selectInternal(client, "_patina_registrars", query)) as [string, string][];
 }
 
 /** Queries one of Patina's internal tables. */
-async function selectOwn(
+async function selectInternal(
   client: PatinaClient,
   table: string,
   { columns, rest, params }: { readonly columns: readonly string[]; readonly rest: string; readonly params: Key },

@@ -46,7 +46,7 @@ const BATCH_BYTES_MAX = 1 << 20;
 const WRITE_WITHIN_MS = 20_000;
 const ATTEMPTS_MAX = 5;
 const RETRY_AFTER_MS = 1000;
-const PASSING: readonly ErrorCode[] = ["agent-unreachable", "not-ready", "too-many", "store-busy"];
+const TRANSIENT_ERRORS: readonly ErrorCode[] = ["agent-unreachable", "not-ready", "too-many", "store-busy"];
 const NAMED_MAX = 10;
 
 /**
@@ -65,7 +65,7 @@ export async function rewrite(
     await options.confirm?.(plan.difference(0));
     if (options.mayWrite) {
       const limit = pLimit(WRITERS_AT_ONCE);
-      await limit.map(writers, askWriter);
+      await limit.map(writers, checkWriter);
       const total = writers.reduce((sum, { rows }) => sum + rows, 0);
       let done = 0;
       options.say(`rows to write: ${total}`);
@@ -101,7 +101,7 @@ function ownersAbsent(shares: readonly Share[]): AppError {
  * Tests whether an agent would accept the writes by sending an empty batch, which goes through the same checks as a
  * full one.
  */
-async function askWriter(writer: Writer): Promise<void> {
+async function checkWriter(writer: Writer): Promise<void> {
   try {
     await send(writer, []);
   } catch (cause) {
@@ -116,7 +116,7 @@ async function writeShare(writer: Writer, plan: Plan, onWritten: (rows: number) 
     if (rows.length === 0) return;
     const answer = await send(writer, rows).catch((thrown: unknown) => asAppError(thrown));
     if (answer instanceof AppError) {
-      const outcome = PASSING.includes(answer.code) ? "owner-absent" : "refused";
+      const outcome = TRANSIENT_ERRORS.includes(answer.code) ? "owner-absent" : "refused";
       return plan.leaveRest(writer, afterSeq, outcome, answer.message);
     }
     for (const { row, why, detail } of answer.left) plan.leave(must(rows[row], "a row of the batch").seq, why, detail);
@@ -142,7 +142,7 @@ async function send(
     try {
       return await client.call(API.rewrite, { body, timeoutMs: WRITE_WITHIN_MS });
     } catch (thrown) {
-      if (attempt === ATTEMPTS_MAX || !PASSING.includes(asAppError(thrown).code)) throw thrown;
+      if (attempt === ATTEMPTS_MAX || !TRANSIENT_ERRORS.includes(asAppError(thrown).code)) throw thrown;
       await delay(RETRY_AFTER_MS);
     }
   }

@@ -69,14 +69,14 @@ export async function replaySalvage(replay: Replay): Promise<Replayed> {
   const cluster = await openLiveCluster(replay.fleet, replay.cluster);
   const db = new Database("");
   try {
-    const whole = await gather(db, cluster, replay);
+    const fullySelected = await gather(db, cluster, replay);
     const counts = new Map(db.prepare<[], [string, number]>("SELECT tbl, count(*) FROM rows GROUP BY 1").raw().all());
     const tables = cluster.schema.tables.filter(({ name }) => counts.has(name));
     await checkMovesKnown(db, cluster, replay);
     const wanted = await Promise.all(tables.map(async (table) => wantedOf(db, cluster, table)));
     const difference = await rewrite(cluster, wanted, replay);
     const rows = [...counts.values()].reduce((a, b) => a + b, 0);
-    return { rows, ...difference, finished: replay.mayWrite && difference.unwritten === 0 ? whole : [] };
+    return { rows, ...difference, finished: replay.mayWrite && difference.unwritten === 0 ? fullySelected : [] };
   } finally {
     db.close();
   }
@@ -96,7 +96,7 @@ async function gather(db: Database, cluster: LiveCluster, { sources, filter, say
   const removed = new Set<string>();
   const hint =
     "Nothing was changed. Bring the table back with `patina schema apply FILE --region REGION`, or name the others with --table.";
-  const whole = await readAll(sources, filter, (row) => {
+  const fullySelected = await readAll(sources, filter, (row) => {
     const table = tables.get(row.table);
     if (table === undefined) throw new AppError("table-unknown", `${cluster.name} has no table ${row.table}`, { hint });
     const key = table.key.map((name) => row.values[name] ?? null);
@@ -113,7 +113,7 @@ async function gather(db: Database, cluster: LiveCluster, { sources, filter, say
       "left out: deletions so old that their writer and time are unknown. --dry-run without these filters shows them",
     );
   const [unknown] = filter.unknownWriters;
-  if (unknown === undefined || sources.length === 0) return whole;
+  if (unknown === undefined || sources.length === 0) return fullySelected;
   throw new AppError(
     "bad-request",
     `${unknown} is neither a worker of ${cluster.name} nor the writer of a salvaged row`,

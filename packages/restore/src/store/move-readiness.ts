@@ -4,13 +4,13 @@
  * or undefined if it may begin or continue.
  */
 import { AppError } from "@patina/base";
-import type { Arrival } from "@patina/checkpoint";
+import type { IncomingMove } from "@patina/checkpoint";
 import type { Survey } from "./survey.js";
 
 export interface Destination {
   readonly url: string;
   /** The destination's record of a move into it: whether one has begun or is done, and from which store. */
-  readonly arrival: Arrival;
+  readonly arrival: IncomingMove;
   readonly hasCheckpoints: boolean;
 }
 
@@ -18,17 +18,17 @@ export interface Destination {
  * The destination must be unused, or hold this same move's copy, because two histories in one store could not be told
  * apart. `isCommitted` says whether the old store, `from`, already has its move record.
  */
-export function whyUnfit(
+export function whyDestinationUnusable(
   { url, arrival, hasCheckpoints }: Destination,
   from: string,
-  isMarked: boolean,
+  isCommitted: boolean,
 ): AppError | undefined {
-  const isSameMove = arrival.from === from && (arrival.state === "begun" || isMarked);
+  const isSameMove = arrival.from === from && (arrival.state === "begun" || isCommitted);
   const isUnused = arrival.state === "none" && !hasCheckpoints;
-  if (isSameMove || (isUnused && !isMarked)) return undefined;
-  const what = isMarked ? `has no copy of ${from}, although the move record there names it` : "is in use already";
+  if (isSameMove || (isUnused && !isCommitted)) return undefined;
+  const what = isCommitted ? `has no copy of ${from}, although the move record there names it` : "is in use already";
   return new AppError("store-differs", `${url} ${what}`, {
-    hint: isMarked
+    hint: isCommitted
       ? `Check the URL's credentials and endpoint. If that copy is lost, delete sealing/moved-* in ${from}, and move again.`
       : "Move to an empty bucket or prefix. Another key needs one too, since objects are never overwritten.",
   });
@@ -45,9 +45,11 @@ export function whyNotReady({ running, silent }: Survey, isForced: boolean): App
       hint: "Upgrade or stop them first. The fleet still uses its former store.",
     });
   }
-  const unsure = silent.filter(({ cluster, isAlive }) => isAlive || running.every((it) => it.cluster !== cluster));
-  if (unsure.length === 0 || isForced) return undefined;
-  const lines = unsure.map(({ name, reason }) => `${name}: ${reason}`).join("\n  ");
+  const possiblyRunning = silent.filter(
+    ({ cluster, isAlive }) => isAlive || running.every((it) => it.cluster !== cluster),
+  );
+  if (possiblyRunning.length === 0 || isForced) return undefined;
+  const lines = possiblyRunning.map(({ name, reason }) => `${name}: ${reason}`).join("\n  ");
   return new AppError("not-ready", `these hosts do not answer, and no member says that they are down:\n  ${lines}`, {
     hint: "Run the command where it reaches them. With --force they are left behind, and take no checkpoints until you run it again.",
   });

@@ -9,20 +9,20 @@
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import {
-  arrivalAt,
+  readIncomingMove,
   type Claimant,
   type Copied,
   hasCheckpoints,
   type KeyRing,
   listAllCheckpoints,
   markMoved,
-  markOf,
+  readMoveMarker,
   movedError,
   type ObjectStore,
   openObjectStore,
-  recordArrival,
+  recordIncomingMove,
   StoreCopy,
-  standingOf,
+  checkOwnership,
   foreignStore,
   textOfKeyRing,
   unfinishedMove,
@@ -31,7 +31,7 @@ import {
 import { API } from "@patina/contract";
 import { type Fleet, GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
 import { newBytes, systemNow } from "@patina/system";
-import { whyNotReady, whyUnfit } from "./move-readiness.js";
+import { whyNotReady, whyDestinationUnusable } from "./move-readiness.js";
 import { openStore } from "@patina/backup";
 import { type RunningHost, surveyFleet } from "./survey.js";
 
@@ -71,22 +71,26 @@ export interface LeftBehind {
 export async function fillNewStore(move: MoveStore): Promise<Copied | undefined> {
   const { fleet, from, to, say } = move;
   const [former, next] = [openObjectStore(from.url, OPEN), openObjectStore(to.url, OPEN)];
-  const mark = await markOf(former);
-  if (mark?.to !== undefined && mark.to !== next.url) throw movedError(former, mark);
-  const destination = { url: next.url, arrival: await arrivalAt(next), hasCheckpoints: await hasCheckpoints(next) };
-  const unfit = whyUnfit(destination, former.url, mark !== undefined);
+  const moveRecord = await readMoveMarker(former);
+  if (moveRecord?.to !== undefined && moveRecord.to !== next.url) throw movedError(former, moveRecord);
+  const destination = {
+    url: next.url,
+    arrival: await readIncomingMove(next),
+    hasCheckpoints: await hasCheckpoints(next),
+  };
+  const unfit = whyDestinationUnusable(destination, former.url, moveRecord !== undefined);
   if (unfit !== undefined) throw unfit;
   if (destination.arrival.state === "done") return undefined;
 
   const source = await openStore({ store: from.url, ring: from.ring }, { mayBeFormer: true });
   const target = await openStore({ store: to.url, ring: to.ring }, { mayBeFormer: true });
   const copy = new StoreCopy(source, target);
-  if (mark === undefined) {
+  if (moveRecord === undefined) {
     say("asking the agents");
     const running = await readyAgents(move, source);
     await refuseForeign(move, source, running);
     await refuseSameStore(former, next);
-    await recordArrival(next, "begun", former.url);
+    await recordIncomingMove(next, "begun", former.url);
     await checkAccess(running, to, target); // Find wrong credentials before spending time on the copy.
     say(`copying ${former.url} to ${next.url}`);
     await copy.pass(move.onProgress);
@@ -103,7 +107,7 @@ export async function fillNewStore(move: MoveStore): Promise<Copied | undefined>
   await mapLimited((await surveyFleet(fleet)).running, async (host) => step(host, "pause", to).catch(asAppError));
   say("copying the last checkpoints");
   await copy.pass();
-  await recordArrival(next, "done", former.url);
+  await recordIncomingMove(next, "done", former.url);
   return copy.copied;
 }
 
@@ -112,7 +116,7 @@ export async function switchAgents(fleet: Fleet, to: StoreAccess): Promise<{ swi
   const { running, silent } = await surveyFleet(fleet);
   const behind = running.filter(({ store }) => store !== undefined && store !== to.url);
   const next = openObjectStore(to.url, OPEN);
-  if (behind.length > 0 || (await arrivalAt(next)).state === "begun") await restoreDoneRecord(next);
+  if (behind.length > 0 || (await readIncomingMove(next)).state === "begun") await restoreDoneRecord(next);
   const failed = await mapLimited(behind, async (host): Promise<LeftBehind[]> => {
     const outcome = await step(host, "switch", to).catch(asAppError);
     return outcome instanceof AppError ? [{ name: host.name, reason: outcome.message, isRunning: true }] : [];
@@ -126,8 +130,8 @@ export async function switchAgents(fleet: Fleet, to: StoreAccess): Promise<{ swi
  * absent host returns.
  */
 async function restoreDoneRecord(next: ObjectStore): Promise<void> {
-  const [arrival, mark] = [await arrivalAt(next), await markOf(next)];
-  if (mark !== undefined) throw movedError(next, mark);
+  const [arrival, moveRecord] = [await readIncomingMove(next), await readMoveMarker(next)];
+  if (moveRecord !== undefined) throw movedError(next, moveRecord);
   if (arrival.state === "done") return;
   if (arrival.state === "none" && !(await hasCheckpoints(next))) {
     throw new AppError(
@@ -138,9 +142,10 @@ async function restoreDoneRecord(next: ObjectStore): Promise<void> {
       },
     );
   }
-  const isUnmarked = arrival.from !== undefined && (await markOf(openObjectStore(arrival.from, OPEN))) === undefined;
-  if (isUnmarked) throw unfinishedMove(next, arrival);
-  await recordArrival(next, "done", arrival.from ?? "");
+  const isUncommitted =
+    arrival.from !== undefined && (await readMoveMarker(openObjectStore(arrival.from, OPEN))) === undefined;
+  if (isUncommitted) throw unfinishedMove(next, arrival);
+  await recordIncomingMove(next, "done", arrival.from ?? "");
 }
 
 /**
@@ -183,8 +188,8 @@ async function refuseForeign(move: MoveStore, source: ObjectStore, running: read
     }
     const { authorities, nodes } = move.claimantOf(cluster);
     const members = running.flatMap((host) => (host.cluster === cluster ? host.node : []));
-    const standing = await standingOf(source, cluster, { authorities, nodes: [...nodes, ...members] });
-    if (standing !== "own") throw foreignStore(source, cluster);
+    const ownership = await checkOwnership(source, cluster, { authorities, nodes: [...nodes, ...members] });
+    if (ownership !== "own") throw foreignStore(source, cluster);
   }
 }
 

@@ -27,7 +27,7 @@ export interface RunningHost extends FleetAgent {
   readonly keys: readonly string[] | undefined;
 }
 
-export interface SilentHost extends FleetAgent {
+export interface UnreachableHost extends FleetAgent {
   readonly cluster: string;
   /** True if other members can reach the host, although this command cannot. */
   readonly isAlive: boolean;
@@ -36,7 +36,7 @@ export interface SilentHost extends FleetAgent {
 
 export interface Survey {
   readonly running: readonly RunningHost[];
-  readonly silent: readonly SilentHost[];
+  readonly silent: readonly UnreachableHost[];
 }
 
 /** Throws if an agent refuses the caller. */
@@ -49,10 +49,11 @@ export async function surveyFleet(fleet: Fleet): Promise<Survey> {
 
 async function surveyCluster(listed: readonly FleetAgent[], cluster: string): Promise<Survey> {
   /** The URLs of the members that agents have listed, each with whether any agent considers it alive. */
-  const heard = new Map<string, boolean>();
-  const askAll = async (agents: readonly FleetAgent[]) => mapLimited(agents, async (it) => ask(it, cluster, heard));
+  const aliveByUrl = new Map<string, boolean>();
+  const askAll = async (agents: readonly FleetAgent[]) =>
+    mapLimited(agents, async (it) => ask(it, cluster, aliveByUrl));
   const first = await askAll(listed);
-  const unlisted = [...heard.keys()].filter((api) => listed.every((agent) => agent.api !== api));
+  const unlisted = [...aliveByUrl.keys()].filter((api) => listed.every((agent) => agent.api !== api));
   for (const api of unlisted) learnApi(api, cluster);
   const all = [...first, ...(await askAll(unlisted.map((api) => ({ name: new URL(api).host, api }))))];
   // An agent may have been asked twice, if the operator and its peers know it by different URLs. Keep the first
@@ -60,22 +61,23 @@ async function surveyCluster(listed: readonly FleetAgent[], cluster: string): Pr
   const byNode = new Map(all.toReversed().flatMap((it) => ("node" in it ? [[it.node, it] as const] : [])));
   return {
     running: [...byNode.values()].reverse(),
-    silent: all.flatMap((it) => ("node" in it ? [] : { ...it, isAlive: heard.get(it.api) === true })),
+    silent: all.flatMap((it) => ("node" in it ? [] : { ...it, isAlive: aliveByUrl.get(it.api) === true })),
   };
 }
 
 async function ask(
   agent: FleetAgent,
   cluster: string,
-  heard: Map<string, boolean>,
-): Promise<RunningHost | Omit<SilentHost, "isAlive">> {
+  aliveByUrl: Map<string, boolean>,
+): Promise<RunningHost | Omit<UnreachableHost, "isAlive">> {
   try {
     const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
     const { self, members } = await client.call(API.listMembers);
     const { checkpoints, checkpoint_keys: keys, down } = await client.call(API.getFleet);
     for (const { nodeId, state, meta } of members) {
-      if (isUpFor("work", state)) heard.set(meta.api, true);
-      else if ((state === "suspect" || down.includes(nodeId)) && !heard.has(meta.api)) heard.set(meta.api, false);
+      if (isUpFor("work", state)) aliveByUrl.set(meta.api, true);
+      else if ((state === "suspect" || down.includes(nodeId)) && !aliveByUrl.has(meta.api))
+        aliveByUrl.set(meta.api, false);
     }
     return { ...agent, cluster, node: self.nodeId, store: checkpoints ?? undefined, keys };
   } catch (thrown) {

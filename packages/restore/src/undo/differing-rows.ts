@@ -10,7 +10,7 @@ import type { Database } from "@patina/sqlite";
 import { quoteName, sqlError } from "@patina/database";
 import type { WantedRow } from "../rewrite/compare.js";
 import type { Bounds } from "@patina/backup";
-import { columnsOf, hashPages, type KeyRange, keysWithHashes, stamped } from "../rewrite/live-rows.js";
+import { columnsOf, hashPages, type KeyRange, keysWithHashes, tableWithTimestamps } from "../rewrite/live-rows.js";
 import type { SelectedTable } from "./selection.js";
 
 /**
@@ -53,7 +53,7 @@ export async function differingRows(
  */
 function compareHashes(db: Database, { table, where }: SelectedTable): [page: number, hashes: string][] {
   try {
-    const past = `FROM ${stamped(table)} WHERE ${where.past}`;
+    const past = `FROM ${tableWithTimestamps(table)} WHERE ${where.past}`;
     db.exec(`INSERT INTO _patina_differing SELECT ${table.key.map(quoteName).join()} ${past}
       AND NOT EXISTS (SELECT 1 FROM _patina_now WHERE _patina_has = ${PAST_HASH})`);
     const lacking = `SELECT _patina_page, json_group_array(_patina_has) FROM _patina_now
@@ -68,13 +68,13 @@ function* pastRows(db: Database, { table, pastTable }: SelectedTable, bounds: Bo
   const key = table.key.map(quoteName);
   const keys = db.prepare<[], SqlValue[]>(`SELECT DISTINCT * FROM _patina_differing ORDER BY ${key.join()}`);
   const read = db.prepare<SqlValue[], Record<string, SqlValue>>(
-    `SELECT _patina_hlc, ${columnsOf(pastTable).map(quoteName).join()} FROM ${stamped(table)}
+    `SELECT _patina_hlc, ${columnsOf(pastTable).map(quoteName).join()} FROM ${tableWithTimestamps(table)}
      WHERE ${key.map((name) => `${name} = ?`).join(" AND ")}`,
   );
   read.safeIntegers(true);
   for (const found of keys.raw().safeIntegers(true).iterate()) {
     const values = read.get(...found);
-    yield { key: found, values, bounds: beyond(values?.["_patina_hlc"], bounds) };
+    yield { key: found, values, bounds: boundsAfter(values?.["_patina_hlc"], bounds) };
   }
 }
 
@@ -83,7 +83,7 @@ function* pastRows(db: Database, { table, pastTable }: SelectedTable, bounds: Bo
  * so that it does not cover the checkpoint's own write of the row. Such a row can still differ, because dropping a
  * column erases values without changing timestamps.
  */
-function beyond(pastHlc: SqlValue | undefined, bounds: Bounds): Bounds {
+function boundsAfter(pastHlc: SqlValue | undefined, bounds: Bounds): Bounds {
   const { earlier } = bounds;
   if (earlier === undefined || typeof pastHlc !== "bigint" || pastHlc <= earlier.after) return bounds;
   return { ...bounds, earlier: { ...earlier, after: pastHlc } };

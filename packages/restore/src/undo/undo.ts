@@ -4,13 +4,13 @@
  * a restore, it uses ordinary writes, so no agent restarts, and it can be limited to some tables or rows.
  */
 import { AppError, type Hlc, hlcToMs } from "@patina/base";
-import { type Damaged, listedOnce, type Manifest, readManifest } from "@patina/checkpoint";
+import { type Damaged, withManifestCache, type Manifest, readManifest } from "@patina/checkpoint";
 import { MOVE_NOTES_FOR_MS } from "@patina/moves";
 import { agentsOf, type Fleet } from "@patina/operator";
 import type { Database } from "@patina/sqlite";
 import { rowsTable, type TableSchema } from "@patina/database";
 import { openFleetStore } from "../procedures/fleet-store.js";
-import { refuseFutureTime } from "../procedures/present-stamps.js";
+import { refuseFutureTime } from "../procedures/future-timestamps.js";
 import type { WantedTable } from "../rewrite/compare.js";
 import { type Bounds, endOfMs, type Rules } from "@patina/backup";
 import { type LiveCluster, openLiveCluster } from "../rewrite/live-cluster.js";
@@ -49,12 +49,12 @@ export async function undoRegion(undo: Undo): Promise<Undone> {
   // Throws unless this is a region. The global tier's rows are derived, so they cannot be undone.
   agentsOf(fleet, region);
   const cluster = await openLiveCluster(fleet, region);
-  const objects = listedOnce(await openFleetStore(fleet, region), region);
+  const objects = withManifestCache(await openFleetStore(fleet, region), region);
   await refuseFutureTime(objects, to);
   const { id } = await readManifest(objects, region, to);
 
-  const what = [region, cluster.generation, id, undo.tables, undo.where, undo.actions, untilMs];
-  const unfinished = new UnfinishedUndo(undo.notesDir, what, say);
+  const identity = [region, cluster.generation, id, undo.tables, undo.where, undo.actions, untilMs];
+  const unfinished = new UnfinishedUndo(undo.notesDir, identity, say);
   const began = unfinished.began ?? cluster.began;
   const until = untilMs !== undefined && endOfMs(untilMs) < began ? endOfMs(untilMs) : began;
   if (unfinished.began !== undefined)
@@ -63,19 +63,19 @@ export async function undoRegion(undo: Undo): Promise<Undone> {
 
   let past: Past | undefined;
   // If a first attempt throws, it has written nothing, so there is nothing to resume.
-  let hasEnded = unfinished.began === undefined;
+  let isFinished = unfinished.began === undefined;
   try {
     say(`reading checkpoint ${id}`);
     past = await openPast({ objects, cluster: region, which: to, onDamaged: refuseDamaged });
     const { manifest } = past;
     const bounds = { until, earlier: earlierThan(to, manifest, cluster) };
     const difference = await rewrite(cluster, wantedTables(cluster, past, undo, bounds), undo);
-    hasEnded = difference.unwritten === 0;
+    isFinished = difference.unwritten === 0;
     const takenAt = new Date(manifest.takenAtMs).toISOString();
     return { region, checkpoint: manifest.id, takenAt, until: timeOf(until), written: mayWrite, ...difference };
   } finally {
     past?.db.close();
-    if (mayWrite && hasEnded) unfinished.forget();
+    if (mayWrite && isFinished) unfinished.forget();
   }
 }
 

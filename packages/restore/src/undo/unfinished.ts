@@ -16,8 +16,8 @@ export class UnfinishedUndo {
   readonly #say: (message: string) => void;
 
   /** Attempts count as the same undo if their `identity` is equal as JSON. */
-  constructor(dir: string, what: unknown, say: (message: string) => void) {
-    this.#path = join(dir, createHash("sha256").update(JSON.stringify(what)).digest("hex"));
+  constructor(dir: string, identity: unknown, say: (message: string) => void) {
+    this.#path = join(dir, createHash("sha256").update(JSON.stringify(identity)).digest("hex"));
     this.#say = say;
     const text = existsSync(this.#path) ? readFileSync(this.#path, "utf8") : "";
     this.began = /^\d+$/.test(text) ? BigInt(text) : undefined;

@@ -17,10 +17,10 @@ import {
   ACCESS_RECORDS,
   adoptImage,
   describeImage,
-  markFleet,
+  writeFleetRecord,
   mergeImages,
   queryImage,
-  SqliteStore,
+  ReplicatedDatabase,
   takeImage,
   TOKENS,
 } from "@patina/database";
@@ -34,8 +34,8 @@ import {
   refuseForeignDatabase,
   withRestoredState,
 } from "@patina/backup";
-import { latestStampMs, ShutOutWatch, type Start } from "@patina/backup/testing";
-import { bringToPresent } from "../procedures/present-stamps.js";
+import { latestStampMs, ShutOutWatch, type StartOptions } from "@patina/backup/testing";
+import { bringToPresent } from "../procedures/future-timestamps.js";
 
 const HOUR_MS = 3_600_000;
 const [A, B, NEW] = ["a".repeat(32), "b".repeat(32), "c".repeat(32)];
@@ -67,16 +67,22 @@ function revocationOf(node: string): RowWrite {
   };
 }
 
-function storeOf(node: string): SqliteStore {
+function storeOf(node: string): ReplicatedDatabase {
   mkdirSync(join(dir, node), { recursive: true });
   const schemaSql = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);";
-  return new SqliteStore({ path: pathOf(node), cluster: { name: cluster, generation: 1 }, node, newDbId, schemaSql });
+  return new ReplicatedDatabase({
+    path: pathOf(node),
+    cluster: { name: cluster, generation: 1 },
+    node,
+    newDbId,
+    schemaSql,
+  });
 }
 
 function write(node: string, row: RowWrite, aheadMs = 0): void {
-  const store = storeOf(node);
-  expect(store.commit([{ kind: "rows", rows: [row] }], ++nowMs + aheadMs)).toMatchObject([{ ok: true }]);
-  store.close();
+  const database = storeOf(node);
+  expect(database.commit([{ kind: "rows", rows: [row] }], ++nowMs + aheadMs)).toMatchObject([{ ok: true }]);
+  database.close();
 }
 
 async function checkpoint(node: string, authority?: string): Promise<void> {
@@ -87,7 +93,7 @@ async function checkpoint(node: string, authority?: string): Promise<void> {
 }
 
 /** What a new host starts with. */
-async function restored(more: Partial<Start> = {}): Promise<{ rows: string[]; aside: string[] }> {
+async function restored(more: Partial<StartOptions> = {}): Promise<{ rows: string[]; aside: string[] }> {
   const nodeDir = join(dir, NEW);
   rmSync(nodeDir, { recursive: true, force: true });
   await prepareDataDir({ objects, cluster, nodeDir, bootstrap: true, say: () => undefined, ...more });
@@ -184,7 +190,7 @@ test("a database of an unknown authority needs the store's word, or without one 
   const own = fingerprintsOf(authority.certificate);
   await trust(...own);
   await open(A, B, objects);
-  markFleet(pathOf(A), { node: A, authorities: ["other"] });
+  writeFleetRecord(pathOf(A), { node: A, authorities: ["other"] });
   await open(A, A);
   await expect(open(A, B)).rejects.toThrow("another fleet");
   await expect(open(A, A, objects)).rejects.toThrow("another fleet");
@@ -197,19 +203,19 @@ test("a database of an unknown authority needs the store's word, or without one 
 
 test("stamps from the future are a finding until they fall due", () => {
   write(A, put("early"), HOUR_MS);
-  const store = storeOf(A);
-  const faults = [nowMs, nowMs + HOUR_MS].map((atMs) => futureStampsFault(store, atMs));
-  store.close();
+  const database = storeOf(A);
+  const faults = [nowMs, nowMs + HOUR_MS].map((atMs) => futureStampsFault(database, atMs));
+  database.close();
   expect(faults).toEqual([expect.stringContaining("region restore --region iad"), undefined]);
 });
 
 test("a revoked host learns so from the store, and is unready only while it is alone", async () => {
   let isAlone = false;
   const watchAt = (nodeId: string): ShutOutWatch => {
-    const store = storeOf(nodeId);
+    const database = storeOf(nodeId);
     const watch = new ShutOutWatch({
       objects,
-      store,
+      database,
       nodeId,
       claimant: () => PLAINTEXT,
       isAlone: () => isAlone,
@@ -217,7 +223,7 @@ test("a revoked host learns so from the store, and is unready only while it is a
     });
     onTestFinished(() => {
       watch.close();
-      store.close();
+      database.close();
     });
     return watch;
   };

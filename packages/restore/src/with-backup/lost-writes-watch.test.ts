@@ -96,8 +96,8 @@ describe("a region's only host with a disk from a snapshot", () => {
     await member.maintain(1000);
     member.commit({ table: "t", values: { id: "a" }, deleted: true });
     const later = hlcFromMs((region.nowMs += DAY));
-    member.store.deletions.noteStable(headsOf(member.store.holdings()), later, later);
-    member.store.maintain(1000);
+    member.database.deletions.noteStable(headsOf(member.database.holdings()), later, later);
+    member.database.maintain(1000);
     expect(await rowsAfterRestore()).toEqual([]);
   });
 
@@ -137,12 +137,12 @@ describe("a region's only host with a disk from a snapshot", () => {
 });
 
 test("a restart keeps the database's id, unless the store cannot confirm it", async () => {
-  const { origin } = region.member.store;
-  expect((await region.start()).store.origin).toBe(origin);
+  const { origin } = region.member.database;
+  expect((await region.start()).database.origin).toBe(origin);
   const { bucket } = region;
   const list = bucket.list.bind(bucket);
   bucket.list = async () => Promise.reject(new Error("the store is down"));
-  expect((await region.member.confirm()).store.origin).not.toBe(origin);
+  expect((await region.member.confirm()).database.origin).not.toBe(origin);
   bucket.list = list;
 });
 
@@ -163,7 +163,7 @@ describe("a member that only the store connects with another", () => {
   }
 
   function removeOther(): void {
-    region.member.commit(must(region.member.store.members.eviction(OTHER), "an eviction"));
+    region.member.commit(must(region.member.database.members.eviction(OTHER), "an eviction"));
   }
 
   test("reports nothing while that takes checkpoints, and the loss when it has stopped, also after a restart", async () => {
@@ -207,7 +207,11 @@ describe("a member that only the store connects with another", () => {
       }
     }
     for (let period = 0; period < 4; period++) await region.member.tick(5 * MINUTE);
-    expect([fault(), await noted(), region.member.store.deletions.keepsOld]).toEqual([undefined, [], false]);
+    expect([fault(), await noted(), region.member.database.deletions.keepsOldTombstones]).toEqual([
+      undefined,
+      [],
+      false,
+    ]);
   });
 
   test("advises no restore while a removed one goes on", async () => {

@@ -15,7 +15,7 @@ import {
   type MemberName,
   memberUri,
   sharedNameOf,
-  signerMark,
+  signerUri,
   signersAuthorityUri,
 } from "./member-name.js";
 import { parseCertificate } from "./parse-certificate.js";
@@ -132,7 +132,7 @@ export async function createMemberKey(): Promise<string> {
 }
 
 function subjectOf({ cluster }: Authority, { role, node, hosts = [], isSigner }: NamedMember): Subject {
-  const uris = [memberUri({ cluster, role, node }), ...(isSigner === true ? [signerMark(cluster)] : [])];
+  const uris = [memberUri({ cluster, role, node }), ...(isSigner === true ? [signerUri(cluster)] : [])];
   const shared = sharedNameOf(cluster);
   // The shared name must come last. Hosts contact a signer under the first name in its certificate, and agents of 0.2.0
   // do not accept requests for the shared one.

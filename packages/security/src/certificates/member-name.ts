@@ -46,7 +46,7 @@ export function signersAuthorityUri(cluster: string): string {
   return `patina://${cluster}/signers`;
 }
 
-export function signerMark(cluster: string): string {
+export function signerUri(cluster: string): string {
   return `patina-signer://${cluster}`;
 }
 
@@ -88,9 +88,9 @@ export function isSignersAuthority(certificate: X509Certificate): boolean {
 }
 
 /** Whether the certificate claims that its member is a signer. Trust that only if the operator's CA has signed it. */
-export function hasSignerMark(certificate: X509Certificate): boolean {
+export function hasSignerUri(certificate: X509Certificate): boolean {
   const cluster = memberNameOf(certificate)?.cluster;
-  return cluster !== undefined && namesOf(certificate).includes(`URI:${signerMark(cluster)}`);
+  return cluster !== undefined && namesOf(certificate).includes(`URI:${signerUri(cluster)}`);
 }
 
 /** The names and addresses for which HTTPS clients accept the certificate. */

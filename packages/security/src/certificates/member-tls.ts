@@ -78,7 +78,7 @@ export class MemberTls {
   }
 
   /** Replaces the list of revoked members. The caller must close their open streams; see `isRevoked`. */
-  shutOut(nodes: readonly NodeId[]): void {
+  setRevoked(nodes: readonly NodeId[]): void {
     this.#revoked = new Set(nodes);
   }
 

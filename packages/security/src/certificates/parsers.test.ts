@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { fuzz, FUZZ_TEST, type Parser, sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import { readApplication, signApplication } from "../enrolment/application.js";
+import { readEnrolmentRequest, signEnrolmentRequest } from "../enrolment/enrolment-request.js";
 import { signRequest, verifyRequest } from "../requests/signed-request.js";
 import { Issuer } from "../testing/issuer.js";
 import { parseCredentials } from "./credentials.js";
@@ -43,8 +43,8 @@ const PARSERS: readonly Parser[] = [
   },
   {
     name: "applications",
-    samples: [await signApplication({ token: "t", name: "w", address: "w.internal" }, member.key)],
-    parse: readApplication,
+    samples: [await signEnrolmentRequest({ token: "t", name: "w", address: "w.internal" }, member.key)],
+    parse: readEnrolmentRequest,
   },
 ];
 

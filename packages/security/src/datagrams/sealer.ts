@@ -68,7 +68,7 @@ export class Sealer {
   readonly #clusterTag: number;
   readonly #senders: Senders;
   #keyring: Keyring;
-  #own: KeyObject;
+  #sealingKey: KeyObject;
   #counter: number;
   #revoked: ReadonlySet<NodeId> = new Set();
 
@@ -78,7 +78,7 @@ export class Sealer {
     this.#senders = new Senders(options.sendersMax);
     this.#counter = options.firstCounter;
     this.#keyring = options.keyring;
-    this.#own = this.#ownKey();
+    this.#sealingKey = this.#deriveSealingKey();
   }
 
   /** The number of remembered senders. */
@@ -89,7 +89,7 @@ export class Sealer {
   /** From now on, seals with the primary key of this ring, and opens with any of its keys. */
   replaceKeys(keyring: Keyring): void {
     this.#keyring = keyring;
-    this.#own = this.#ownKey();
+    this.#sealingKey = this.#deriveSealingKey();
     this.#senders.forgetKeys();
   }
 
@@ -97,7 +97,7 @@ export class Sealer {
    * Replaces the list of revoked nodes, whose datagrams are rejected. These nodes still have the cluster's key, so they
    * could get around this by claiming another node id.
    */
-  shutOut(nodes: readonly NodeId[]): void {
+  setRevoked(nodes: readonly NodeId[]): void {
     this.#revoked = new Set(nodes);
   }
 
@@ -113,7 +113,7 @@ export class Sealer {
       boot,
       counter,
     });
-    const cipher = createCipheriv("aes-256-gcm", this.#own, nonceOf(counter), { authTagLength: TAG_BYTES });
+    const cipher = createCipheriv("aes-256-gcm", this.#sealingKey, nonceOf(counter), { authTagLength: TAG_BYTES });
     cipher.setAAD(header);
     return Buffer.concat([header, cipher.update(bytes), cipher.final(), cipher.getAuthTag()]);
   }
@@ -148,7 +148,7 @@ export class Sealer {
     return boot < sender.boot || !sender.window.isFresh(counter) ? "replayed" : undefined;
   }
 
-  #ownKey(): KeyObject {
+  #deriveSealingKey(): KeyObject {
     const { node, boot } = this.#options;
     return must(this.#keyOf(this.#keyring.primary, node, boot), "the keyring has its primary");
   }

@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { createMemberKey } from "../certificates/authority.js";
 import { Issuer } from "../testing/issuer.js";
-import { readApplication, signApplication } from "./application.js";
+import { readEnrolmentRequest, signEnrolmentRequest } from "./enrolment-request.js";
 import { canonicalHost, isInNetwork, isNetwork } from "./host-names.js";
 import { readJoinToken, signJoinToken } from "./join-token.js";
 
@@ -26,7 +26,7 @@ test("a changed token is refused, or says the same", FUZZ_TEST, async () => {
 
 test("an application's node follows from its key, and its address has one spelling", async () => {
   const apply = async (key: string, address = "w.internal"): Promise<string> =>
-    (await readApplication(await signApplication({ token, name: "w", address }, key))).node;
+    (await readEnrolmentRequest(await signEnrolmentRequest({ token, name: "w", address }, key))).node;
   const [key, other] = [await createMemberKey(), await createMemberKey()];
   expect(await apply(key)).toBe(await apply(key, "10.1.0.1"));
   expect(await apply(key)).not.toBe(await apply(other));

@@ -5,7 +5,7 @@
  */
 import { readFile, stat } from "node:fs/promises";
 import { AppError, messageOf } from "@patina/base";
-import { decodePem, fileMark } from "@patina/system";
+import { decodePem, fileFingerprint } from "@patina/system";
 import { type Credentials, parseCredentials } from "../certificates/credentials.js";
 import type { Role } from "../certificates/member-name.js";
 import type { Keyring } from "../keyring/keyring.js";
@@ -60,9 +60,9 @@ export async function readSecurity(paths: SecurityPaths, cluster: string, role: 
  * `config-invalid`.
  */
 export async function securityFingerprint({ ca, cert, key, keyring }: SecurityPaths): Promise<string> {
-  const markOf = async (path: string): Promise<string> => fileMark(path);
-  const marks = [ca, cert, key, keyring].map(async (path) => orThrowInvalid(path, markOf(path)));
-  return (await Promise.all(marks)).join(" ");
+  const fingerprintOf = async (path: string): Promise<string> => fileFingerprint(path);
+  const fingerprints = [ca, cert, key, keyring].map(async (path) => orThrowInvalid(path, fingerprintOf(path)));
+  return (await Promise.all(fingerprints)).join(" ");
 }
 
 /** Reads a file that other users must not be able to access. The command line uses it too. Throws `config-invalid`. */

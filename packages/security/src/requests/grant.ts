@@ -6,10 +6,10 @@
 import { createPrivateKey, sign, verify, X509Certificate } from "node:crypto";
 import { messageOf } from "@patina/base";
 import type { KeyPair } from "../certificates/authority.js";
-import { type AuthoritiesOf, type Certified, certifiedBy } from "./identity.js";
+import { type AuthoritiesOf, type CertificateOwner, verifyCertificate } from "./identity.js";
 
 /** The properties of a token that the signature covers. */
-export interface Granted {
+export interface GrantedToken {
   readonly id: string;
   /** The SHA-256 of the token's secret text, in hex. */
   readonly hash: string;
@@ -25,7 +25,7 @@ export interface Grant {
   readonly at: number;
 }
 
-export function signGrant({ certificate, key }: KeyPair, token: Granted, nowMs: number): Grant {
+export function signGrant({ certificate, key }: KeyPair, token: GrantedToken, nowMs: number): Grant {
   const at = Math.floor(nowMs);
   const signature = sign("sha256", signedText(token, at), createPrivateKey(key)).toString("base64");
   return { certificate: new X509Certificate(certificate).raw.toString("base64"), signature, at };
@@ -37,13 +37,13 @@ export function signGrant({ certificate, key }: KeyPair, token: Granted, nowMs: 
  */
 export function grantedBy(
   { certificate, signature, at }: Grant,
-  token: Granted,
+  token: GrantedToken,
   cluster: string,
   authoritiesOf: AuthoritiesOf,
-): Certified | { readonly refused: string } {
+): CertificateOwner | { readonly refused: string } {
   try {
     const leaf = new X509Certificate(Buffer.from(certificate, "base64"));
-    const signer = certifiedBy(leaf, authoritiesOf, at);
+    const signer = verifyCertificate(leaf, authoritiesOf, at);
     if ("refused" in signer) return signer;
     if (signer.cluster !== cluster || signer.right !== "operate")
       return { refused: `${signer.name} is not an operator of ${cluster}` };
@@ -54,12 +54,12 @@ export function grantedBy(
   }
 }
 
-function signedText({ id, hash, expiresMs }: Granted, at: number): Buffer {
+function signedText({ id, hash, expiresMs }: GrantedToken, at: number): Buffer {
   return Buffer.from(JSON.stringify(["patina-grant", id, hash, Math.floor(expiresMs), at]));
 }
 
 /** What an operator signs to change the expiry of a token or join token. The fixed `hash` cannot match a real token. */
-export function extensionOf(id: string, expiresMs: number): Granted {
+export function extensionOf(id: string, expiresMs: number): GrantedToken {
   return { id, hash: "extension", expiresMs };
 }
 
@@ -67,6 +67,6 @@ export function extensionOf(id: string, expiresMs: number): Granted {
  * What an operator signs to take over a token that another operator issued. It includes the token's fingerprint, so
  * that the original issuer cannot substitute a different secret under the same id.
  */
-export function keepingOf(id: string, fingerprint: string, expiresMs: number): Granted {
+export function takeoverOf(id: string, fingerprint: string, expiresMs: number): GrantedToken {
   return { id, hash: `keeping ${fingerprint}`, expiresMs };
 }

@@ -15,7 +15,7 @@ import { certificateId, hostId } from "./credential-ids.js";
 import { leafOf, SCHEME, validityProblemOf } from "./signed-request.js";
 
 /** The owner of a verified certificate: either a cluster member or an API client. */
-export interface Certified {
+export interface CertificateOwner {
   readonly name: string;
   /** A client's permission. Undefined for a member. */
   readonly right: string | undefined;
@@ -40,11 +40,11 @@ const VALID_MS = 60_000;
 const TOKEN_CHARS_MAX = 8192;
 
 /** Returns the certificate's owner if it is valid and signed by a trusted CA, or else the reason for rejecting it. */
-export function certifiedBy(
+export function verifyCertificate(
   leaf: X509Certificate,
   authoritiesOf: AuthoritiesOf,
   nowMs: number,
-): Certified | { readonly refused: string } {
+): CertificateOwner | { readonly refused: string } {
   const [member, client] = [memberNameOf(leaf), clientNameOf(leaf)];
   const cluster = member?.cluster ?? client?.cluster;
   if (cluster === undefined) return { refused: "its certificate names neither a member nor a client" };
@@ -120,15 +120,15 @@ export function portOfUrl({ port, protocol }: URL): number {
  */
 export async function verifyIdentity(
   authorization: string,
-  isOurs: (addressee: Addressee, signer: Certified) => boolean,
+  isOurs: (addressee: Addressee, signer: CertificateOwner) => boolean,
   authoritiesOf: AuthoritiesOf,
   nowMs: number,
-): Promise<(Certified & { readonly untilMs: number }) | { readonly refused: string }> {
+): Promise<(CertificateOwner & { readonly untilMs: number }) | { readonly refused: string }> {
   if (authorization.length > TOKEN_CHARS_MAX) return { refused: "its credential is too long" };
   const token = authorization.slice(SCHEME.length);
   try {
     const leaf = leafOf(token);
-    const owner = certifiedBy(leaf, authoritiesOf, nowMs);
+    const owner = verifyCertificate(leaf, authoritiesOf, nowMs);
     if ("refused" in owner) return owner;
     const { payload } = await compactVerify(token, leaf.publicKey, { algorithms: [ALGORITHM] });
     const { host, port, at } = JSON.parse(new TextDecoder().decode(payload)) as Record<string, unknown>;

@@ -81,7 +81,7 @@ export async function verifyRequest(
     if (validityProblem !== undefined) return { refused: validityProblem };
     const { payload, protectedHeader } = await compactVerify(token, leaf.publicKey, { algorithms: [ALGORITHM] });
     if (protectedHeader.typ !== TYPE) return { refused: "its credential has another purpose" };
-    const atMs = timeOf(JSON.parse(new TextDecoder().decode(payload)), request, nowMs);
+    const atMs = checkClaims(JSON.parse(new TextDecoder().decode(payload)), request, nowMs);
     return typeof atMs === "number" ? { region: name.cluster, node: name.node, atMs } : { refused: atMs };
   } catch (thrown) {
     return { refused: `its credential is invalid: ${messageOf(thrown)}` };
@@ -101,7 +101,7 @@ function claimsOf({ method, path, body }: SignedRequest, nowMs: number): Claims 
 }
 
 /** Checks the signed claims against the request. Returns the time of signing, or the reason for rejecting the token. */
-function timeOf(signed: Partial<Claims>, request: ArrivedRequest, nowMs: number): number | string {
+function checkClaims(signed: Partial<Claims>, request: ArrivedRequest, nowMs: number): number | string {
   const { method, path, body } = claimsOf({ ...request, body: request.body ?? new Uint8Array() }, nowMs);
   if (signed.method !== method || signed.path !== path) return "its credential is for another request";
   if (request.body !== undefined && signed.body !== body) return "its credential is for another body";

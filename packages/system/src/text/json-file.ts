@@ -2,7 +2,7 @@
  * Parses hand-written JSON files, with more helpful errors than `JSON.parse`. An error gives the line, the column and
  * the reason. It never quotes a value, because the file may contain secret keys.
  */
-import { AppError, type ErrorCode, type TextPosition, placeOf, quoted } from "@patina/base";
+import { AppError, type ErrorCode, type TextPosition, textPositionOf, quoted } from "@patina/base";
 import { printParseErrorCode, visit } from "jsonc-parser";
 import { inFile, readTextFile, type TextOptions } from "./text-file.js";
 
@@ -32,7 +32,7 @@ export function parseJsonText(text: string, file: string, code: ErrorCode): unkn
 /** The first mistake in the text, if there is one. */
 export function jsonMistake(text: string): JsonMistake | undefined {
   let first: JsonMistake | undefined;
-  const found = (reason: string, offset: number): void => void (first ??= { reason, ...placeOf(text, offset) });
+  const found = (reason: string, offset: number): void => void (first ??= { reason, ...textPositionOf(text, offset) });
   const names: Set<string>[] = [];
   try {
     visit(

@@ -2,7 +2,7 @@
  * Decodes and tidies PEM files with certificates and keys. If a file has a format that Patina cannot use, such as a key
  * with a passphrase, the error includes the command that converts it.
  */
-import { AppError, placeOf } from "@patina/base";
+import { AppError, textPositionOf } from "@patina/base";
 import { decodeText, inFile } from "./text-file.js";
 
 const UNUSABLE: readonly (readonly [sign: RegExp, what: string, command: string])[] = [
@@ -32,5 +32,5 @@ export function decodePem(bytes: Uint8Array, file: string): string {
   if (unusable === undefined || USABLE.test(tidy)) return `${tidy}\n`;
   const [sign, what, command] = unusable;
   const hint = `Convert it: \`${command.replace("FILE", () => file)}\`.`;
-  throw inFile(file, new AppError("config-invalid", what, { hint, details: placeOf(text, text.search(sign)) }));
+  throw inFile(file, new AppError("config-invalid", what, { hint, details: textPositionOf(text, text.search(sign)) }));
 }

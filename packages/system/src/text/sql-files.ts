@@ -4,7 +4,7 @@
  */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { AppError, placeOf } from "@patina/base";
+import { AppError, textPositionOf } from "@patina/base";
 import { inFile, readTextFile, type TextOptions } from "./text-file.js";
 
 export interface SqlFiles {
@@ -27,7 +27,7 @@ export function readSqlFiles(paths: readonly string[], options: TextOptions): Sq
     const { code, message, hint, details } = thrown;
     let line = thrown.details["line"];
     for (const { path, text } of files) {
-      const lines = placeOf(text, text.length).line;
+      const lines = textPositionOf(text, text.length).line;
       if (line <= lines)
         return inFile(path, { code, hint, message: message.replace(/^line \d+: /, ""), details: { ...details, line } });
       line -= lines;

@@ -5,7 +5,7 @@
  */
 import { isUtf8 } from "node:buffer";
 import { readFileSync } from "node:fs";
-import { AppError, type ErrorCode, messageOf, placeOf } from "@patina/base";
+import { AppError, type ErrorCode, messageOf, textPositionOf } from "@patina/base";
 import { encodingOf } from "./encoding.js";
 
 export interface TextOptions {
@@ -70,6 +70,6 @@ function decode(bytes: Uint8Array, { code, comments }: TextOptions): string {
   if (at === -1) return text;
   throw new AppError(code, `the text is not ${encoding.toUpperCase()}`, {
     hint: "Save the file as UTF-8. `iconv -f windows-1252 -t utf-8` converts what older Windows programs write.",
-    details: placeOf(text, at),
+    details: textPositionOf(text, at),
   });
 }

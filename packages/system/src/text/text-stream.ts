@@ -29,7 +29,7 @@ const START_BYTES_MAX = 1 << 20;
 export async function openText(input: Chunks, encoding = "utf-8"): Promise<TextStream> {
   const { start, chunks } = await peek(input, ({ length }) => length >= START_BYTES);
   const decoder = decoderOf(encodingOf(start, "bad-request") ?? encoding);
-  const utf8 = decoder.encoding === "utf-8" ? withoutMarks(chunks) : decoded(chunks, decoder);
+  const utf8 = decoder.encoding === "utf-8" ? withoutByteOrderMarks(chunks) : decoded(chunks, decoder);
   const hasEnough = (bytes: Buffer): boolean => {
     if (bytes.length >= START_BYTES_MAX) return true;
     const text = bytes.toString("latin1").trimStart();
@@ -49,7 +49,7 @@ function decoderOf(encoding: string): TextDecoder {
   }
 }
 
-async function* withoutMarks(chunks: Chunks): Chunks {
+async function* withoutByteOrderMarks(chunks: Chunks): Chunks {
   let isFirst = true;
   for await (let chunk of chunks) {
     while (isFirst && chunk[0] === 0xef && chunk[1] === 0xbb && chunk[2] === 0xbf) chunk = chunk.subarray(3);

@@ -5,18 +5,18 @@
 import { writeFileSync } from "node:fs";
 import { Worker } from "node:worker_threads";
 
-const LOOK_EVERY_MS = 500;
+const CHECK_EVERY_MS = 500;
 
 /**
  * This script runs in its own thread, because a main thread that is busy in SQLite would not notice the agent's exit.
  */
-const END_WITH_PARENT = `setInterval(() => {
+const EXIT_WITH_PARENT = `setInterval(() => {
   if (process.ppid !== ${process.ppid}) process.kill(process.pid, "SIGKILL");
-}, ${LOOK_EVERY_MS})`;
+}, ${CHECK_EVERY_MS})`;
 
 export function becomeExpendable(): void {
   process.on("disconnect", () => process.exit(0));
-  new Worker(END_WITH_PARENT, { eval: true }).unref();
+  new Worker(EXIT_WITH_PARENT, { eval: true }).unref();
   try {
     writeFileSync("/proc/self/oom_score_adj", "1000");
   } catch {

@@ -7,10 +7,10 @@ import { type ChildProcess, fork } from "node:child_process";
 import { Worker } from "node:worker_threads";
 import { AppError } from "@patina/base";
 import pLimit from "p-limit";
-import { waitForFarAddresses } from "../far-addresses.js";
+import { raiseConnectAttemptTimeout } from "../connect-timeout.js";
 import { everySeconds } from "../repeat.js";
 import { becomeExpendable } from "./expendable.js";
-import { errorOf, replyTo, stopping, type ThreadReply, workFailed } from "./reply.js";
+import { errorOf, replyTo, stoppingError, type ThreadReply, workFailed } from "./reply.js";
 import { lowerHelperThreadPriority, lowerThreadPriority } from "./thread-priority.js";
 
 /** The length of the queue. Further requests are rejected, because they would wait too long. */
@@ -22,7 +22,7 @@ export const REQUESTS_WAITING_MAX = 8;
 const SILENT_SECONDS_MAX = 60;
 
 /** The child runs this script in its own thread, because its main thread may be busy in SQLite for minutes. */
-const GIVE_SIGNS_OF_LIFE = `setInterval(() => require("node:fs").writeSync(1, "."), 500)`;
+const HEARTBEAT_SCRIPT = `setInterval(() => require("node:fs").writeSync(1, "."), 500)`;
 /**
  * Terminals and supervisors send these signals to the agent's whole process group, so they mean that it is stopping.
  */
@@ -38,7 +38,7 @@ export class OneShotProcess<Request> {
   readonly #program: URL;
   readonly #what: string;
   readonly #options: OneShotOptions;
-  readonly #turns = pLimit(1);
+  readonly #queue = pLimit(1);
   #last: { readonly child: ChildProcess; readonly ended: Promise<unknown> } | undefined;
   #isClosed = false;
 
@@ -54,7 +54,7 @@ export class OneShotProcess<Request> {
    * `too-many` if the queue is full, `not-ready` if `close` was called, and `internal` if the process died or froze.
    */
   async run(request: Request): Promise<unknown> {
-    if (this.#turns.pendingCount >= REQUESTS_WAITING_MAX) {
+    if (this.#queue.pendingCount >= REQUESTS_WAITING_MAX) {
       throw new AppError(
         "too-many",
         `this agent is ${this.#what}, and ${REQUESTS_WAITING_MAX} more requests are waiting`,
@@ -63,7 +63,7 @@ export class OneShotProcess<Request> {
         },
       );
     }
-    return this.#turns(async () => this.#perform(request));
+    return this.#queue(async () => this.#perform(request));
   }
 
   async close(): Promise<void> {
@@ -73,7 +73,7 @@ export class OneShotProcess<Request> {
   }
 
   async #perform(request: Request): Promise<unknown> {
-    if (this.#isClosed) throw stopping();
+    if (this.#isClosed) throw stoppingError();
     const child = fork(this.#program, { serialization: "advanced", stdio: ["ignore", "pipe", "pipe", "ipc"] });
     const ended = outcomeOf(child, this.#options.silentSecondsMax ?? SILENT_SECONDS_MAX);
     this.#last = { child, ended };
@@ -82,7 +82,9 @@ export class OneShotProcess<Request> {
     const outcome = await ended;
     if (typeof outcome === "string") {
       await this.#options.cleanUp?.();
-      throw this.#isClosed || STOP_SIGNALS.includes(child.signalCode) ? stopping() : workFailed(this.#what, outcome);
+      throw this.#isClosed || STOP_SIGNALS.includes(child.signalCode)
+        ? stoppingError()
+        : workFailed(this.#what, outcome);
     }
     if (!outcome.ok) throw errorOf(outcome);
     return outcome.result;
@@ -112,11 +114,11 @@ async function outcomeOf(child: ChildProcess, silentSecondsMax: number): Promise
 }
 
 /** The entry point of the child process, which performs the agent's one request at low priority. */
-export function answerOnce<Request>(perform: (request: Request) => unknown): void {
-  waitForFarAddresses();
+export function serveOneRequest<Request>(perform: (request: Request) => unknown): void {
+  raiseConnectAttemptTimeout();
   lowerHelperThreadPriority();
   becomeExpendable();
-  new Worker(GIVE_SIGNS_OF_LIFE, { eval: true }).unref();
+  new Worker(HEARTBEAT_SCRIPT, { eval: true }).unref();
   lowerThreadPriority();
   process.once("message", ({ request }: { request: Request }) => {
     void replyTo(0, () => perform(request)).then((reply) => process.send?.(reply));

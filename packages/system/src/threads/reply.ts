@@ -35,6 +35,6 @@ export function workFailed(what: string, why: string): AppError {
   });
 }
 
-export function stopping(): AppError {
+export function stoppingError(): AppError {
   return new AppError("not-ready", "the agent is stopping", { hint: "Ask another agent." });
 }

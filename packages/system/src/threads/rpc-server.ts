@@ -4,12 +4,12 @@
  */
 import { parentPort } from "node:worker_threads";
 import { must } from "@patina/base";
-import { waitForFarAddresses } from "../far-addresses.js";
+import { raiseConnectAttemptTimeout } from "../connect-timeout.js";
 import { replyTo } from "./reply.js";
 
 /** Starts handling the parent thread's requests with `perform`. */
-export function answer<Request>(perform: (request: Request) => unknown): void {
-  waitForFarAddresses();
+export function serveRequests<Request>(perform: (request: Request) => unknown): void {
+  raiseConnectAttemptTimeout();
   const port = must(parentPort, "a parent thread");
   let last = Promise.resolve();
   port.on("message", ({ ticket, request }: { ticket: number; request: Request }) => {

@@ -5,7 +5,7 @@
  */
 import { Worker } from "node:worker_threads";
 import { type AppError, messageOf } from "@patina/base";
-import { errorOf, stopping, type ThreadReply, workFailed } from "./reply.js";
+import { errorOf, stoppingError, type ThreadReply, workFailed } from "./reply.js";
 
 interface Waiting {
   readonly resolve: (result: unknown) => void;
@@ -34,7 +34,7 @@ export class RpcWorker<Request> {
    * closed.
    */
   async ask(request: Request): Promise<unknown> {
-    if (this.#isClosed) throw stopping();
+    if (this.#isClosed) throw stoppingError();
     clearTimeout(this.#unused);
     const ticket = ++this.#tickets;
     const worker = (this.#worker ??= this.#start());
@@ -47,7 +47,7 @@ export class RpcWorker<Request> {
   async close(): Promise<void> {
     this.#isClosed = true;
     clearTimeout(this.#unused);
-    this.#failAll(stopping());
+    this.#failAll(stoppingError());
     await this.#worker?.terminate();
   }
 

@@ -20,7 +20,7 @@ const NICE_MAX = 19;
 export function lowerThreadPriority(): void {
   if (process.platform !== "linux") return;
   const thread = readlinkSync("/proc/thread-self").split("/").at(-1);
-  ask(Number(thread), Math.max(NICE, getPriority()));
+  trySetPriority(Number(thread), Math.max(NICE, getPriority()));
 }
 
 /**
@@ -33,10 +33,10 @@ export function lowerHelperThreadPriority(): void {
   const helpers = readdirSync("/proc/self/task")
     .map(Number)
     .filter((thread) => thread !== process.pid);
-  for (const helper of helpers) ask(helper, nice);
+  for (const helper of helpers) trySetPriority(helper, nice);
 }
 
-function ask(thread: number, nice: number): void {
+function trySetPriority(thread: number, nice: number): void {
   try {
     setPriority(thread, nice);
   } catch {

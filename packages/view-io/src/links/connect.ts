@@ -11,7 +11,7 @@ import { WebSocket } from "ws";
 import { Frames } from "./frames.js";
 import { LINK_PATH } from "./link-socket.js";
 import { type PolledAgent, PollingChannel } from "./polling-channel.js";
-import { polledRegion, polledRouter } from "./released-routes.js";
+import { polledRegion, polledRouter } from "./polled-agents.js";
 
 /** The status with which an agent rejects a WebSocket because it has reached its limit of sockets. */
 const FULL_STATUS = 429;

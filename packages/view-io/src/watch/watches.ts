@@ -4,10 +4,18 @@
  * that the client can resume. The limits are shared fairly: when the agent is full, the caller with the most watches
  * loses one to make room.
  */
-import { AppError, asAppError, Shares } from "@patina/base";
+import { AppError, asAppError, FairShares } from "@patina/base";
 import type { Viewpoint } from "@patina/placement";
 import { monotonicMs, newCounter } from "@patina/system";
-import { aged, AppWatch, defaultWatchConfig, RestingApps, type Seen, type View, type WatchLine } from "@patina/view";
+import {
+  aged,
+  AppWatch,
+  defaultWatchConfig,
+  ThrottledApps,
+  type AppSnapshot,
+  type View,
+  type WatchLine,
+} from "@patina/view";
 import type { WatchQuestion } from "../list-question.js";
 import { settled } from "../settled.js";
 import { systemClock } from "../system-clock.js";
@@ -50,7 +58,7 @@ export interface Watcher {
 interface WatchedApp {
   /** The app's watches, by the JSON of their question. */
   readonly questions: Map<string, Watched>;
-  readonly shares: Shares<Watched>;
+  readonly shares: FairShares<Watched>;
   /** The watches that need an update, starting with the one that has waited longest. */
   readonly due: Set<Watched>;
   readonly stop: () => void;
@@ -64,7 +72,7 @@ interface Watched {
   readonly watchers: Set<OpenWatcher>;
   readonly regions: readonly string[] | undefined;
   /** The snapshot from which the latest update was built. */
-  seen?: Seen;
+  snapshot?: AppSnapshot;
   /** Set while a change of the app waits for its update: the time up to which the watch has every change. */
   currentAtMs?: number | undefined;
 }
@@ -82,10 +90,10 @@ export class Watches {
   readonly #all = new Set<Watched>();
   /** The questions without clients, the oldest first. */
   readonly #lingering = new Map<Watched, NodeJS.Timeout>();
-  readonly #apps = new Shares<Watched>();
+  readonly #apps = new FairShares<Watched>();
   /** Includes clients that wait for their first snapshot. */
-  readonly #watchers = new Shares<OpenWatcher>();
-  readonly #changed = new RestingApps(systemClock, GAP_MS, (app) => this.#turn(app));
+  readonly #watchers = new FairShares<OpenWatcher>();
+  readonly #changed = new ThrottledApps(systemClock, GAP_MS, (app) => this.#turn(app));
   #isClosed = false;
 
   constructor(options: WatchesOptions) {
@@ -174,7 +182,7 @@ export class Watches {
     };
     const of: WatchedApp = this.#byApp.get(app) ?? {
       questions: new Map(),
-      shares: new Shares(),
+      shares: new FairShares(),
       due: new Set(),
       stop: this.#options.view.watch(app, outdate),
     };
@@ -208,15 +216,15 @@ export class Watches {
     if (!this.#all.has(watched)) return;
     const { view, rules, ownRegion } = this.#options;
     try {
-      const seen = view.peek(watched.watch.app);
-      const { placement, isPending, hasPartialMap, hasLastWord, madeMs } = seen;
+      const snapshot = view.peek(watched.watch.app);
+      const { placement, isPending, hasPartialMap, expectsNoOtherRegion: expectsNoOtherRegion, madeMs } = snapshot;
       if (isPending) return;
       const regions = placement.regions.map((region) => aged(region, monotonicMs() - madeMs));
       watched.watch.update(
-        { placement: { ...placement, regions }, hasPartialMap, hasLastWord },
+        { placement: { ...placement, regions }, hasPartialMap, expectsNoOtherRegion: expectsNoOtherRegion },
         { rules, ownRegion, places: view.regions },
       );
-      [watched.seen, watched.currentAtMs] = [seen, undefined];
+      [watched.snapshot, watched.currentAtMs] = [snapshot, undefined];
       this.#trim(watched);
       for (const watcher of watched.watchers) watcher.wake();
     } catch (thrown) {
@@ -258,14 +266,14 @@ export class Watches {
   }
 }
 
-function ageOf({ seen, regions, currentAtMs }: Watched, nowMs: number): number | undefined {
-  if (seen === undefined) return undefined;
-  return currentAtMs === undefined ? seen.ageMs(nowMs, regions) : Math.ceil(nowMs - currentAtMs);
+function ageOf({ snapshot, regions, currentAtMs }: Watched, nowMs: number): number | undefined {
+  if (snapshot === undefined) return undefined;
+  return currentAtMs === undefined ? snapshot.ageMs(nowMs, regions) : Math.ceil(nowMs - currentAtMs);
 }
 
 /** Chooses what to displace. Throws `too-many` if the caller already has its fair share. */
-function loserOf<Item>(shares: Shares<Item>, share: string, what: string): Item {
-  const loser = shares.loserFor(share);
+function loserOf<Item>(shares: FairShares<Item>, share: string, what: string): Item {
+  const loser = shares.itemToEvictFor(share);
   if (loser === undefined) throw full(what);
   return loser;
 }

@@ -36,7 +36,7 @@ export interface CatalogOptions {
   readonly machinesMax: number;
 }
 
-export type Standing = "loading" | "unknown" | "known" | "lost";
+export type RegionStatus = "loading" | "unknown" | "known" | "lost";
 
 interface Region {
   readonly link: RegionLink;
@@ -47,7 +47,7 @@ interface Region {
   readonly sizes: Map<string, number>;
   /** The apps that have more machines than an agent sends. */
   readonly cutOff: Set<string>;
-  standing: Standing;
+  status: RegionStatus;
   /**
    * The region is `unknown`, but is responding now. The apps that have arrived are listed while large ones are still
    * loading.
@@ -68,7 +68,7 @@ interface App {
   machines?: readonly ListedMachine[];
 }
 
-const LOOK_EVERY_MS = 500;
+const CHECK_EVERY_MS = 500;
 /** The pause between the requests of `whenCurrent`. */
 const ASK_AGAIN_MS = 5;
 /**
@@ -83,14 +83,14 @@ export class Catalog {
   readonly #apps = new Map<string, App>();
   readonly #names = new AppNames();
   readonly #followers = new Set<(app: string) => void>();
-  #cancelLook: Cancel | undefined;
+  #cancelCheck: Cancel | undefined;
   #size = 0;
   #version: number;
 
   constructor(options: CatalogOptions) {
     this.#options = options;
     this.#version = Math.max(1, Math.floor(options.clock.now().wallMs));
-    this.#look();
+    this.#checkRegions();
   }
 
   /**
@@ -101,9 +101,9 @@ export class Catalog {
   }
 
   /** All regions, or only those with one of these statuses. */
-  regions(...standings: readonly Standing[]): string[] {
+  regions(...statuses: readonly RegionStatus[]): string[] {
     return [...this.#regions]
-      .filter(([, it]) => standings.length === 0 || standings.includes(it.standing))
+      .filter(([, it]) => statuses.length === 0 || statuses.includes(it.status))
       .map(([name]) => name);
   }
 
@@ -137,7 +137,7 @@ export class Catalog {
   /** The address of a machine's worker. Undefined if it is the machine's own, or the region's agent is of an earlier release. */
   nodeHost(app: string, { region, worker = "" }: ListedMachine): string | undefined {
     const known = this.#regions.get(region);
-    const nodes = known && toldBy(known, app)?.nodes;
+    const nodes = known && cachedStateOf(known, app)?.nodes;
     return nodes !== undefined && Object.hasOwn(nodes, worker) ? nodes[worker] : undefined;
   }
 
@@ -148,7 +148,9 @@ export class Catalog {
 
   /** Whether long values were omitted from the app's rows, in any region or in the given one. */
   isShortened(app: string, region?: string): boolean {
-    return [...this.#regions].some(([name, it]) => (region ?? name) === name && toldBy(it, app)?.shortened === true);
+    return [...this.#regions].some(
+      ([name, it]) => (region ?? name) === name && cachedStateOf(it, app)?.shortened === true,
+    );
   }
 
   /** How far out of date this app, or any app, may be. It is 0 while all its regions are current. */
@@ -158,7 +160,7 @@ export class Catalog {
       if (!(app === undefined ? sizes.size > 0 : sizes.has(app))) continue;
       const held = app === undefined ? undefined : link.mirror.get(app);
       const nowMs = this.#options.clock.monotonicMs();
-      const instead = app === undefined ? undefined : borrowed?.instead(app, held?.part);
+      const instead = app === undefined ? undefined : borrowed?.replacementFor(app, held?.part);
       if (instead !== undefined) {
         ageMs = Math.max(ageMs, instead.staleMs, instead.part.age_ms ?? 0, instead.ageMs(nowMs));
         continue;
@@ -201,7 +203,7 @@ export class Catalog {
   /** Without a link, the region is removed. */
   setRegion(name: string, link: RegionLink | undefined, borrowed?: BorrowedRegion): void {
     const before = this.#regions.get(name);
-    if (before !== undefined) this.#setStanding(name, before, "lost");
+    if (before !== undefined) this.#setStatus(name, before, "lost");
     this.#regions.delete(name);
     if (link === undefined) return;
     const addedMs = this.#options.clock.monotonicMs();
@@ -211,7 +213,7 @@ export class Catalog {
       addedMs,
       sizes: new Map(),
       cutOff: new Set(),
-      standing: "loading",
+      status: "loading",
       isArriving: false,
       contact: link.contact,
       askedMs: addedMs,
@@ -221,23 +223,23 @@ export class Catalog {
     this.#regions.set(name, region);
     const isPresent = (): boolean => this.#regions.get(name) === region;
     for (const source of [link.mirror, borrowed])
-      source?.onChanged((app) => (isPresent() && isListed(region) ? this.#take(name, region, app) : undefined));
-    link.onStanding(() => (isPresent() ? this.#judge(name, region) : undefined));
+      source?.onChanged((app) => (isPresent() && isListed(region) ? this.#updateApp(name, region, app) : undefined));
+    link.onStatusChange(() => (isPresent() ? this.#updateStatus(name, region) : undefined));
     link.followAll(true);
   }
 
   close(): void {
-    this.#cancelLook?.();
+    this.#cancelCheck?.();
   }
 
-  #look(): void {
-    for (const [name, region] of this.#regions) this.#judge(name, region);
-    this.#cancelLook = this.#options.clock.after(LOOK_EVERY_MS, () => this.#look());
+  #checkRegions(): void {
+    for (const [name, region] of this.#regions) this.#updateStatus(name, region);
+    this.#cancelCheck = this.#options.clock.after(CHECK_EVERY_MS, () => this.#checkRegions());
   }
 
-  #judge(name: string, region: Region): void {
+  #updateStatus(name: string, region: Region): void {
     const { clock, keepMs } = this.#options;
-    const { link, addedMs, standing, retryMs } = region;
+    const { link, addedMs, status, retryMs } = region;
     const nowMs = clock.monotonicMs();
     if (region.contact !== link.contact) {
       region.contact = link.contact;
@@ -252,24 +254,25 @@ export class Catalog {
       link.followAll(false);
       link.followAll(true);
     }
-    if (isLost) this.#setStanding(name, region, "lost");
-    else if (link.mirror.isWhole) this.#setStanding(name, region, "known");
-    else if (standing === "loading" && (link.failure !== undefined || link.isBehind))
-      this.#setStanding(name, region, "unknown");
+    if (isLost) this.#setStatus(name, region, "lost");
+    else if (link.mirror.isWhole) this.#setStatus(name, region, "known");
+    else if (status === "loading" && (link.failure !== undefined || link.isBehind))
+      this.#setStatus(name, region, "unknown");
     // A region that was rejected for its size is not listed early, or it would appear and disappear with every retry.
-    else if (standing === "unknown" && !region.wasRefused)
-      this.#setStanding(name, region, "unknown", link.failure === undefined && !link.isBehind);
-    if (region.standing === "known") region.askedMs = undefined;
+    else if (status === "unknown" && !region.wasRefused)
+      this.#setStatus(name, region, "unknown", link.failure === undefined && !link.isBehind);
+    if (region.status === "known") region.askedMs = undefined;
   }
 
-  #setStanding(name: string, region: Region, standing: Standing, isArriving = false): void {
+  #setStatus(name: string, region: Region, status: RegionStatus, isArriving = false): void {
     const wasListed = isListed(region);
-    [region.standing, region.isArriving] = [standing, isArriving];
+    [region.status, region.isArriving] = [status, isArriving];
     if (isListed(region) === wasListed) return;
-    for (const app of [...(wasListed ? region.sizes.keys() : region.link.mirror.apps())]) this.#take(name, region, app);
+    for (const app of [...(wasListed ? region.sizes.keys() : region.link.mirror.apps())])
+      this.#updateApp(name, region, app);
   }
 
-  #take(name: string, region: Region, app: string): void {
+  #updateApp(name: string, region: Region, app: string): void {
     const part = isListed(region) ? partOf(name, region, app) : undefined;
     if (part === undefined && !region.sizes.has(app)) return;
     this.#size += (part?.instances.length ?? 0) - (region.sizes.get(app) ?? 0);
@@ -286,7 +289,7 @@ export class Catalog {
     const { minMs, maxMs, timesLoad } = RETRY_TOO_MANY;
     region.wasRefused = true;
     region.retryMs = nowMs + Math.min(maxMs, Math.max(minMs, timesLoad * (nowMs - (region.askedMs ?? nowMs))));
-    this.#setStanding(name, region, nowMs - region.addedMs > this.#options.keepMs ? "lost" : "unknown");
+    this.#setStatus(name, region, nowMs - region.addedMs > this.#options.keepMs ? "lost" : "unknown");
     region.link.followAll(false);
   }
 
@@ -304,18 +307,18 @@ export class Catalog {
   }
 }
 
-function isListed({ standing, isArriving }: Region): boolean {
-  return standing === "known" || standing === "loading" || isArriving;
+function isListed({ status, isArriving }: Region): boolean {
+  return status === "known" || status === "loading" || isArriving;
 }
 
-function toldBy({ link, borrowed }: Region, app: string): RegionPart | undefined {
+function cachedStateOf({ link, borrowed }: Region, app: string): RegionPart | undefined {
   const part = link.mirror.get(app)?.part;
-  return borrowed?.instead(app, part)?.part ?? part;
+  return borrowed?.replacementFor(app, part)?.part ?? part;
 }
 
 /** Undefined for an app without machines and moves. */
 function partOf(region: string, it: Region, app: string): (RegionMachines & { readonly leftOut?: number }) | undefined {
-  const [part, { contact }] = [toldBy(it, app), it];
+  const [part, { contact }] = [cachedStateOf(it, app), it];
   if (part === undefined) return undefined;
   const { machines, ...more } = machinesIn(part);
   const instances = machines.filter(({ state }) => state !== "destroyed");

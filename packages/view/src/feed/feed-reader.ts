@@ -8,11 +8,11 @@ import type { Answer, KnownPlace, LinkRequest, Question } from "../wire/messages
 import { type Columns, machineCount } from "../wire/parts.js";
 import { Outbox, type OutboxParts } from "./outbox.js";
 import type { RecentChanges } from "./recent-changes.js";
-import type { Wish } from "./source.js";
-import { formOf } from "./topic.js";
-import { Window } from "./window.js";
+import type { AppFormat } from "./source.js";
+import { inFormat } from "./topic.js";
+import { SendWindow } from "./window.js";
 
-export interface ReaderParts extends Omit<OutboxParts, "wishOf" | "end"> {
+export interface ReaderParts extends Omit<OutboxParts, "formatOf" | "end"> {
   readonly recent: RecentChanges;
   readonly onClosed: (reader: FeedReader) => void;
 }
@@ -36,7 +36,7 @@ export class FeedReader {
   #only: string | undefined;
   #columns: Columns | undefined;
   /** The subscriber's formats for short records and for whole rows, computed when they are first needed. */
-  #wishes: readonly [Wish, Wish] | undefined;
+  #formats: readonly [AppFormat, AppFormat] | undefined;
   // The values that were sent last. They are sent again only when they change.
   #regions: readonly KnownPlace[] | undefined;
   #excluded: readonly string[] | undefined;
@@ -44,7 +44,7 @@ export class FeedReader {
 
   constructor(parts: ReaderParts) {
     this.#parts = parts;
-    this.#outbox = new Outbox({ ...parts, wishOf: (wantsRows) => this.#wishOf(wantsRows), end: () => this.#end() });
+    this.#outbox = new Outbox({ ...parts, formatOf: (wantsRows) => this.#formatOf(wantsRows), end: () => this.#end() });
   }
 
   handle(request: LinkRequest): void {
@@ -53,10 +53,10 @@ export class FeedReader {
     else if ("follow" in request) this.#outbox.follow(request.follow, request.rows === true);
     else if ("drop" in request) this.#outbox.drop(request.drop);
     else if ("all" in request) this.#followAll(request.all);
-    else if ("got" in request) this.#confirm(request.got);
+    else if ("got" in request) this.#acknowledge(request.got);
     else if ("columns" in request) this.#greet(request.columns);
-    else if ("only" in request) [this.#only, this.#wishes] = [request.only, undefined];
-    else [this.#without, this.#wishes] = [request.without, undefined];
+    else if ("only" in request) [this.#only, this.#formats] = [request.only, undefined];
+    else [this.#without, this.#formats] = [request.without, undefined];
   }
 
   /**
@@ -82,23 +82,23 @@ export class FeedReader {
   /** Handles the `columns` request, by which a subscriber shows that it understands patches and acknowledgements. */
   #greet(columns: readonly string[]): void {
     if (this.#outbox.window !== undefined) return;
-    [this.#columns, this.#wishes] = [new Set(columns), undefined];
-    this.#outbox.window = new Window(this.#parts.options.clock);
+    [this.#columns, this.#formats] = [new Set(columns), undefined];
+    this.#outbox.window = new SendWindow(this.#parts.options.clock);
   }
 
-  #confirm(mark: number): void {
-    this.#outbox.window?.confirm(mark);
+  #acknowledge(mark: number): void {
+    this.#outbox.window?.acknowledge(mark);
     this.#outbox.wake();
   }
 
-  #wishOf(wantsRows: boolean): Wish {
+  #formatOf(wantsRows: boolean): AppFormat {
     const [without, only, isLegacy] = [this.#without, this.#only, this.#columns === undefined];
-    const wish = (columns: Columns | undefined): Wish => {
+    const format = (columns: Columns | undefined): AppFormat => {
       const key = JSON.stringify([without, only, isLegacy, columns && [...columns]]);
       return { key, without, only, columns, isLegacy };
     };
-    this.#wishes ??= [wish(this.#columns), wish(undefined)];
-    return this.#wishes[wantsRows ? 1 : 0];
+    this.#formats ??= [format(this.#columns), format(undefined)];
+    return this.#formats[wantsRows ? 1 : 0];
   }
 
   #followAll(isAll: boolean): void {
@@ -128,7 +128,7 @@ export class FeedReader {
     if (this.#isClosed || this.#parts.output.isFull()) return;
     const { source } = this.#parts.options;
     const { replies, owed } = this.#repliesTo(apps);
-    const { lag_ms: lagMs, late, excluded, ...status } = source.status(this.#wishOf(true));
+    const { lag_ms: lagMs, late, excluded, ...status } = source.status(this.#formatOf(true));
     // A subscriber of 0.2.0 understands only `lag_ms`, so the other delays are added to it.
     const others =
       this.#columns === undefined ? [status.stale_ms ?? 0, ...(status.slow ?? []).map(([, ms]) => ms)] : [];
@@ -148,29 +148,30 @@ export class FeedReader {
   }
 
   #repliesTo(apps: readonly string[]): { readonly replies: string[]; readonly owed: string[] } {
-    const wish = this.#wishOf(true);
-    const most = wish.isLegacy ? LEGACY_INLINE_MAX : INLINE_MAX;
+    const format = this.#formatOf(true);
+    const most = format.isLegacy ? LEGACY_INLINE_MAX : INLINE_MAX;
     const [replies, owed]: [string[], string[]] = [[], []];
     let chars = 0;
     for (const app of apps) {
       const state = this.#outbox.flush(app);
       if (state === "sent") continue;
-      const text = state === "unfollowed" && chars < most.chars ? this.#inline(app, wish, most.machines) : undefined;
+      const text = state === "unfollowed" && chars < most.chars ? this.#inline(app, format, most.machines) : undefined;
       chars += text?.length ?? 0;
       if (text !== undefined && text.length <= most.appChars) replies.push(text);
-      else if (wish.isLegacy) replies.push(JSON.stringify({ app, failure: "its state is not ready for this answer" }));
+      else if (format.isLegacy)
+        replies.push(JSON.stringify({ app, failure: "its state is not ready for this answer" }));
       else owed.push(app);
     }
     return { replies, owed };
   }
 
-  #inline(app: string, wish: Wish, machinesMax: number): string | undefined {
+  #inline(app: string, format: AppFormat, machinesMax: number): string | undefined {
     try {
-      const reply = this.#parts.options.source.replyOf(app, wish);
+      const reply = this.#parts.options.source.replyOf(app, format);
       if (reply?.part === undefined) return reply && JSON.stringify(reply);
       return machineCount(reply.part) > machinesMax
         ? undefined
-        : JSON.stringify({ app, part: formOf(reply.part, wish) });
+        : JSON.stringify({ app, part: inFormat(reply.part, format) });
     } catch (thrown) {
       return JSON.stringify({ app, failure: messageOf(thrown) });
     }

@@ -5,18 +5,18 @@
  * to all apps ("listing").
  */
 import { asAppError } from "@patina/base";
-import type { FeedOptions, FeedOutput, Wish } from "./source.js";
-import type { Edition, Sending, Topic } from "./topic.js";
+import type { FeedOptions, FeedOutput, AppFormat } from "./source.js";
+import type { AppVersion, OutgoingUpdate, Topic } from "./topic.js";
 import type { TopicReader, Topics } from "./topics.js";
 import type { Turns, TurnTaker } from "./turns.js";
-import type { Window } from "./window.js";
+import type { SendWindow } from "./window.js";
 
 export interface OutboxParts {
   readonly options: FeedOptions;
   readonly topics: Topics;
   readonly turns: Turns;
   readonly output: FeedOutput;
-  readonly wishOf: (wantsRows: boolean) => Wish;
+  readonly formatOf: (wantsRows: boolean) => AppFormat;
   readonly end: () => void;
 }
 
@@ -24,20 +24,20 @@ export interface OutboxParts {
  * `records` and `rows` mean that the subscriber named the app, and wants short records or whole rows. `listed` means
  * that it only subscribes to all apps.
  */
-type Reason = "records" | "rows" | "listed";
+type SubscriptionKind = "records" | "rows" | "listed";
 
-interface Following {
-  reason: Reason;
+interface Subscription {
+  reason: SubscriptionKind;
   /** Undefined until the app is first sent, because handling a subscription request has to be cheap. */
   topic: Topic<TopicReader> | undefined;
   /** The version of the app that the subscriber has. */
-  has: Edition | undefined;
+  has: AppVersion | undefined;
   /** The subscriber is waiting for a reply, even if nothing has changed. */
-  mustTell: boolean;
+  mustSend: boolean;
 }
 
 /** A long message that is being sent in pieces. */
-interface Transfer extends Sending {
+interface Transfer extends OutgoingUpdate {
   readonly text: readonly string[];
   sent: number;
   /** The time of the oldest change that the message contains. */
@@ -67,9 +67,9 @@ const FULL_RETRY_MS = 10;
 
 export class Outbox implements TopicReader, TurnTaker {
   /** Undefined for a subscriber of 0.2.0, which sends no acknowledgements. */
-  window: Window | undefined;
+  window: SendWindow | undefined;
   readonly #parts: OutboxParts;
-  readonly #following = new Map<string, Following>();
+  readonly #subscriptions = new Map<string, Subscription>();
   /** The time of each app's oldest unsent change, with the oldest first. */
   readonly #changed = new Map<string, number>();
   /** The same for changes that were held back, which would break the order of `#changed`. */
@@ -81,7 +81,7 @@ export class Outbox implements TopicReader, TurnTaker {
    * The apps that a load of all apps has yet to send. Undefined until they are listed, and after `whole` has been sent.
    */
   #loading: Set<string> | undefined;
-  readonly #putOff = new Set<string>();
+  readonly #deferred = new Set<string>();
   #named = 0;
   #charsSincePiece = 0;
   #isRetrying = false;
@@ -105,39 +105,40 @@ export class Outbox implements TopicReader, TurnTaker {
   }
 
   wants(app: string): boolean {
-    return this.#isListing || this.#following.has(app);
+    return this.#isListing || this.#subscriptions.has(app);
   }
 
   follow(app: string, wantsRows: boolean): void {
     const { appsMax } = this.#parts.options;
-    const known = this.#following.get(app);
+    const known = this.#subscriptions.get(app);
     const isNew = (known?.reason ?? "listed") === "listed";
     if (isNew && this.#named >= appsMax) return this.#refuse(app, `${appsMax} apps are followed on this connection`);
-    const following = known ?? this.#add(app);
-    if (isNew) this.#countNamed(following, 1);
-    [following.reason, following.mustTell] = [wantsRows ? "rows" : "records", true];
+    const subscription = known ?? this.#add(app);
+    if (isNew) this.#countNamed(subscription, 1);
+    [subscription.reason, subscription.mustSend] = [wantsRows ? "rows" : "records", true];
     this.mayBegin(app);
   }
 
   drop(app: string): void {
-    const following = this.#following.get(app);
-    if (following === undefined || following.reason === "listed") return;
-    this.#countNamed(following, -1);
-    following.reason = "listed";
-    if (!this.#isListing || (following.has?.isBase !== true && !this.#transfers.has(app))) this.#remove(app, following);
+    const subscription = this.#subscriptions.get(app);
+    if (subscription === undefined || subscription.reason === "listed") return;
+    this.#countNamed(subscription, -1);
+    subscription.reason = "listed";
+    if (!this.#isListing || (subscription.has?.isBase !== true && !this.#transfers.has(app)))
+      this.#remove(app, subscription);
   }
 
   /** Starts or stops the subscription to all apps. After starting it, call `load`. */
   list(isAll: boolean): void {
     const { listers } = this.#parts.topics;
     this.#loading = undefined;
-    this.#putOff.clear();
+    this.#deferred.clear();
     if (isAll === this.#isListing) return;
     if (isAll) listers.add(this);
     else listers.delete(this);
-    for (const [app, following] of this.#following) {
-      if (following.reason === "records") this.mayBegin(app); // It switches between short records and whole rows.
-      if (following.reason === "listed") this.#remove(app, following);
+    for (const [app, subscription] of this.#subscriptions) {
+      if (subscription.reason === "records") this.mayBegin(app); // It switches between short records and whole rows.
+      if (subscription.reason === "listed") this.#remove(app, subscription);
     }
   }
 
@@ -165,10 +166,10 @@ export class Outbox implements TopicReader, TurnTaker {
    * line.
    */
   flush(app: string): "sent" | "owed" | "unfollowed" {
-    if ((this.#following.get(app)?.reason ?? "listed") === "listed") return "unfollowed";
-    this.#parts.topics.hurry(app);
+    if ((this.#subscriptions.get(app)?.reason ?? "listed") === "listed") return "unfollowed";
+    this.#parts.topics.flush(app);
     if (this.#firsts.has(app) || this.#changed.has(app) || this.#late.has(app)) this.#push(app);
-    if (!this.#following.has(app)) return "unfollowed"; // It was refused.
+    if (!this.#subscriptions.has(app)) return "unfollowed"; // It was refused.
     return this.#transfers.has(app) ? "owed" : "sent";
   }
 
@@ -216,11 +217,11 @@ export class Outbox implements TopicReader, TurnTaker {
     const { topics, turns } = this.#parts;
     topics.listers.delete(this);
     turns.leave(this);
-    for (const following of this.#following.values()) {
-      if (following.reason !== "listed") this.#countNamed(following, -1);
-      this.#leaveTopic(following);
+    for (const subscription of this.#subscriptions.values()) {
+      if (subscription.reason !== "listed") this.#countNamed(subscription, -1);
+      this.#leaveTopic(subscription);
     }
-    for (const queue of [this.#following, this.#changed, this.#late, this.#firsts, this.#putOff, this.#transfers])
+    for (const queue of [this.#subscriptions, this.#changed, this.#late, this.#firsts, this.#deferred, this.#transfers])
       queue.clear();
     this.#loading = undefined;
   }
@@ -245,14 +246,14 @@ export class Outbox implements TopicReader, TurnTaker {
   get #mayLoad(): boolean {
     if (this.#loading === undefined || this.#room <= -HEADROOM_CHARS / 2) return false;
     if (this.#loading.size > 0) return true;
-    if (this.#putOff.size > 0) return this.#transfers.size < LOADING_TRANSFERS_MAX;
-    return [...this.#transfers.keys()].every((app) => this.#following.get(app)?.mustTell !== true);
+    if (this.#deferred.size > 0) return this.#transfers.size < LOADING_TRANSFERS_MAX;
+    return [...this.#transfers.keys()].every((app) => this.#subscriptions.get(app)?.mustSend !== true);
   }
 
   /** False if nothing could be done. */
   #loadNext(): boolean {
     if (this.#loading === undefined || !this.#mayLoad) return false;
-    const queue = this.#loading.size > 0 ? this.#loading : this.#putOff;
+    const queue = this.#loading.size > 0 ? this.#loading : this.#deferred;
     const [app] = queue;
     if (app === undefined) {
       this.#loading = undefined;
@@ -260,45 +261,45 @@ export class Outbox implements TopicReader, TurnTaker {
       return false;
     }
     queue.delete(app);
-    const following = this.#following.get(app) ?? this.#add(app);
-    following.mustTell = true;
+    const subscription = this.#subscriptions.get(app) ?? this.#add(app);
+    subscription.mustSend = true;
     const isBusy = this.#transfers.size >= LOADING_TRANSFERS_MAX && !this.#transfers.has(app);
-    if (isBusy && this.#topicOf(app, following)?.isLarge() === true) this.#putOff.add(app);
+    if (isBusy && this.#topicOf(app, subscription)?.isLarge() === true) this.#deferred.add(app);
     else this.#push(app);
     return true;
   }
 
-  #add(app: string): Following {
-    const following: Following = {
+  #add(app: string): Subscription {
+    const subscription: Subscription = {
       reason: "listed",
       topic: undefined,
       has: undefined,
-      mustTell: true,
+      mustSend: true,
     };
-    this.#following.set(app, following);
-    return following;
+    this.#subscriptions.set(app, subscription);
+    return subscription;
   }
 
-  #countNamed({ topic }: Following, by: 1 | -1): void {
+  #countNamed({ topic }: Subscription, by: 1 | -1): void {
     this.#named += by;
     if (topic !== undefined) topic.followers += by;
   }
 
-  #remove(app: string, following: Following): void {
-    this.#forget(app, following);
-    this.#leaveTopic(following);
-    this.#following.delete(app);
+  #remove(app: string, subscription: Subscription): void {
+    this.#forget(app, subscription);
+    this.#leaveTopic(subscription);
+    this.#subscriptions.delete(app);
   }
 
-  #forget(app: string, following: Following): void {
-    if (this.#transfers.delete(app) || following.has?.isBase === true) this.send(JSON.stringify({ forget: app }));
-    following.has = undefined;
+  #forget(app: string, subscription: Subscription): void {
+    if (this.#transfers.delete(app) || subscription.has?.isBase === true) this.send(JSON.stringify({ forget: app }));
+    subscription.has = undefined;
   }
 
-  #leaveTopic({ topic }: Following): void {
+  #leaveTopic({ topic }: Subscription): void {
     if (topic === undefined) return;
     this.#parts.topics.leave(topic, this);
-    this.#parts.options.source.release?.(topic.app, topic.wish, this);
+    this.#parts.options.source.release?.(topic.app, topic.format, this);
   }
 
   #refuse(app: string, failure: string): void {
@@ -309,19 +310,19 @@ export class Outbox implements TopicReader, TurnTaker {
    * Joins the topic for the app in the subscriber's current format. Returns undefined if the source rejects the
    * subscription.
    */
-  #topicOf(app: string, following: Following): Topic<TopicReader> | undefined {
-    const { options, topics, wishOf } = this.#parts;
-    const { reason, topic: former } = following;
-    const wish = wishOf(reason !== "records" || this.#isListing);
-    if (former?.wish.key === wish.key) return former;
+  #topicOf(app: string, subscription: Subscription): Topic<TopicReader> | undefined {
+    const { options, topics, formatOf } = this.#parts;
+    const { reason, topic: former } = subscription;
+    const format = formatOf(reason !== "records" || this.#isListing);
+    if (former?.format.key === format.key) return former;
     try {
-      options.source.hold?.(app, wish, this);
-      this.#forget(app, following);
-      this.#leaveTopic(following);
-      const topic = topics.join(app, wish, this);
+      options.source.hold?.(app, format, this);
+      this.#forget(app, subscription);
+      this.#leaveTopic(subscription);
+      const topic = topics.join(app, format, this);
       if (reason !== "listed") topic.followers++;
       if (reason !== "listed" && former !== undefined) former.followers--;
-      return Object.assign(following, { topic, mustTell: true }).topic;
+      return Object.assign(subscription, { topic, mustSend: true }).topic;
     } catch (thrown) {
       this.drop(app);
       this.#refuse(app, asAppError(thrown).message);
@@ -333,35 +334,35 @@ export class Outbox implements TopicReader, TurnTaker {
     const nowMs = this.#parts.options.clock.monotonicMs();
     const sinceMs = changedMs ?? this.#changed.get(app) ?? this.#late.get(app) ?? nowMs;
     for (const queue of [this.#changed, this.#late, this.#firsts]) queue.delete(app);
-    const following = this.#following.get(app) ?? (this.#isListing ? this.#add(app) : undefined);
-    const topic = following && this.#topicOf(app, following);
-    if (following === undefined || topic === undefined || this.#transfers.has(app)) return;
-    if (this.#parts.output.take !== undefined) return this.#handOver(app, following, topic);
-    const sending = topic.next(following.has, following.mustTell);
+    const subscription = this.#subscriptions.get(app) ?? (this.#isListing ? this.#add(app) : undefined);
+    const topic = subscription && this.#topicOf(app, subscription);
+    if (subscription === undefined || topic === undefined || this.#transfers.has(app)) return;
+    if (this.#parts.output.take !== undefined) return this.#handOver(app, subscription, topic);
+    const sending = topic.next(subscription.has, subscription.mustSend);
     if (sending === undefined) return;
     const { text, isEarlier } = sending;
     if (typeof text === "string") {
       this.send(text);
-      return this.#arrived(app, following, sending.edition);
+      return this.#arrived(app, subscription, sending.version);
     }
     this.#transfers.set(app, { ...sending, text, sent: 0, sinceMs, changedMs: isEarlier ? sinceMs : undefined });
     this.#parts.turns.ask(this, false);
   }
 
   /** Passes the state as an object to a subscriber in the same process. */
-  #handOver(app: string, following: Following, topic: Topic<TopicReader>): void {
-    const edition = topic.news(following.has, following.mustTell);
+  #handOver(app: string, subscription: Subscription, topic: Topic<TopicReader>): void {
+    const edition = topic.versionToSend(subscription.has, subscription.mustSend);
     if (edition === undefined) return;
     this.#parts.output.take?.(edition.reply);
-    this.#arrived(app, following, edition);
+    this.#arrived(app, subscription, edition);
   }
 
-  #arrived(app: string, following: Following, edition: Edition): void {
-    [following.has, following.mustTell] = [edition, false];
+  #arrived(app: string, subscription: Subscription, edition: AppVersion): void {
+    [subscription.has, subscription.mustSend] = [edition, false];
     // A large app keeps its topic even if the subscriber takes no patches, because the topic measures the app's rate
     // limit.
-    const isSmall = !edition.isBase && (following.topic?.machines ?? 0) < KEPT_MACHINES_MIN;
-    if (following.reason === "listed" && isSmall) this.#remove(app, following);
+    const isSmall = !edition.isBase && (subscription.topic?.machines ?? 0) < KEPT_MACHINES_MIN;
+    if (subscription.reason === "listed" && isSmall) this.#remove(app, subscription);
   }
 
   #sendPiece(): void {
@@ -373,9 +374,10 @@ export class Outbox implements TopicReader, TurnTaker {
     this.#charsSincePiece = 0;
     if (transfer.sent < transfer.text.length) return void this.#transfers.set(app, transfer);
     this.send(JSON.stringify({ piece: app, text: "", end: transfer.isEarlier ? "base" : "state" }));
-    const following = this.#following.get(app);
-    if (following !== undefined && transfer.isEarlier) [following.has, following.mustTell] = [transfer.edition, true];
-    else if (following !== undefined) this.#arrived(app, following, transfer.edition);
+    const subscription = this.#subscriptions.get(app);
+    if (subscription !== undefined && transfer.isEarlier)
+      [subscription.has, subscription.mustSend] = [transfer.version, true];
+    else if (subscription !== undefined) this.#arrived(app, subscription, transfer.version);
     if (transfer.changedMs !== undefined) this.#push(app, transfer.changedMs);
   }
 }

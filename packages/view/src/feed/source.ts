@@ -8,7 +8,7 @@ import type { AgentStatus, AnyPart, AppReply, KnownPlace } from "../wire/message
 import type { Columns } from "../wire/parts.js";
 
 /** The format in which a subscriber receives an app. Subscribers with the same key share the serialised messages. */
-export interface Wish {
+export interface AppFormat {
   readonly key: string;
   /** A region to leave out, because it is the subscribing worker's own. */
   readonly without: string | undefined;
@@ -26,14 +26,14 @@ export interface FeedSource {
    * The app's current state, or undefined while the agent is itself waiting for it. Unchanged rows should be the same
    * objects as before.
    */
-  replyOf(app: string, wish: Wish): AppReply<AnyPart> | undefined;
+  replyOf(app: string, format: AppFormat): AppReply<AnyPart> | undefined;
   /** The agent's lag and health. The field `excluded` must remain the same object until its content changes. */
-  status(wish: Wish): Omit<AgentStatus, "regions">;
+  status(format: AppFormat): Omit<AgentStatus, "regions">;
   /** On a router, returns the known regions, as the same object until they change. */
   regions?(): readonly KnownPlace[];
   /** On a router, keeps the app subscribed on behalf of one subscriber until `release`. Throws `too-many`. */
-  hold?(app: string, wish: Wish, reader: object): void;
-  release?(app: string, wish: Wish, reader: object): void;
+  hold?(app: string, format: AppFormat, reader: object): void;
+  release?(app: string, format: AppFormat, reader: object): void;
   /**
    * In a region, lists every app that may have machines. Returns undefined until the agent has caught up, at which
    * point the agent calls `changedAll`.

@@ -7,22 +7,22 @@ import { messageOf } from "@patina/base";
 import type { AnyPart, AppReply, PartPatch } from "../wire/messages.js";
 import { hasAge, machineCount, legacyPart, shortPart } from "../wire/parts.js";
 import { patchOf } from "../wire/patch.js";
-import type { FeedOptions, Wish } from "./source.js";
+import type { FeedOptions, AppFormat } from "./source.js";
 
 /** A message: either one line, or the lines that carry the pieces of a long message, without the closing line. */
 export type Text = string | readonly string[];
 
 /** One version of the app's state, which differs from the previous version. */
-export interface Edition {
+export interface AppVersion {
   reply: AppReply<AnyPart>;
   /** The subscriber keeps this version, so the next one can be sent as a patch. */
   readonly isBase: boolean;
 }
 
-export interface Sending {
+export interface OutgoingUpdate {
   readonly text: Text;
   /** The version that the subscriber has after this message. */
-  readonly edition: Edition;
+  readonly version: AppVersion;
   /** The message holds an earlier version, so a patch has to follow. */
   readonly isEarlier: boolean;
 }
@@ -39,7 +39,7 @@ const PIECES_KEEP_MS = 10_000;
 
 export class Topic<Reader> {
   readonly app: string;
-  readonly wish: Wish;
+  readonly format: AppFormat;
   readonly readers = new Set<Reader>();
   /** The number of subscribers that have named this app. The others subscribe to all apps. */
   followers = 0;
@@ -48,16 +48,16 @@ export class Topic<Reader> {
   /** The source was still waiting for the app when it was last read. */
   isWithheld = false;
   readonly #options: FeedOptions;
-  #present: Edition | undefined;
+  #present: AppVersion | undefined;
   #readMs = -Infinity;
   /** Cached messages for the present version: the whole state, and the patches from earlier versions. */
   #whole: Text | undefined;
-  #patches: WeakMap<Edition, Text> | undefined;
-  #pieces: Sending | undefined;
+  #patches: WeakMap<AppVersion, Text> | undefined;
+  #pieces: OutgoingUpdate | undefined;
 
-  constructor(app: string, wish: Wish, options: FeedOptions) {
+  constructor(app: string, format: AppFormat, options: FeedOptions) {
     this.app = app;
-    this.wish = wish;
+    this.format = format;
     this.#options = options;
   }
 
@@ -76,7 +76,7 @@ export class Topic<Reader> {
     const { clock } = this.#options;
     this.#readMs = clock.monotonicMs();
     try {
-      this.#take(this.#options.source.replyOf(this.app, this.wish));
+      this.#take(this.#options.source.replyOf(this.app, this.format));
     } catch (thrown) {
       this.#fail(thrown);
     }
@@ -85,7 +85,7 @@ export class Topic<Reader> {
 
   /** Whether its first state is likely to need pieces. */
   isLarge(): boolean {
-    this.news(undefined, true);
+    this.versionToSend(undefined, true);
     return this.machines >= BASE_MACHINES_MIN.listed;
   }
 
@@ -93,17 +93,17 @@ export class Topic<Reader> {
    * The present version. Undefined if the source has none yet, or if the subscriber already `has` it and `mustSend` is
    * false.
    */
-  news(has: Edition | undefined, mustTell: boolean): Edition | undefined {
+  versionToSend(has: AppVersion | undefined, mustSend: boolean): AppVersion | undefined {
     const last = this.#present?.reply;
     const isOutdated = last?.part === undefined || hasAge(last.part);
     if (last === undefined || (isOutdated && this.#options.clock.monotonicMs() > this.#readMs)) this.read();
-    return this.#present === has && !mustTell ? undefined : this.#present;
+    return this.#present === has && !mustSend ? undefined : this.#present;
   }
 
   /** The message that brings a subscriber from the version that it `has` to the present one. */
-  next(has: Edition | undefined, mustTell: boolean): Sending | undefined {
+  next(has: AppVersion | undefined, mustSend: boolean): OutgoingUpdate | undefined {
     const { clock } = this.#options;
-    const present = this.news(has, mustTell);
+    const present = this.versionToSend(has, mustSend);
     if (present === undefined) return undefined;
     const beganMs = clock.monotonicMs();
     try {
@@ -121,44 +121,44 @@ export class Topic<Reader> {
     this.isWithheld = reply === undefined;
     if (reply === undefined) return;
     const [before, { part }] = [this.#present, reply];
-    const patch = before?.reply.part && part && patchOf(before.reply.part, part, this.wish.columns);
+    const patch = before?.reply.part && part && patchOf(before.reply.part, part, this.format.columns);
     const isSame = part ? before?.reply.part !== undefined && !patch : before?.reply.failure === reply.failure;
     // The new rows replace the equal old ones, so that the next comparison finds the same objects.
     if (before !== undefined && isSame) return void (before.reply = reply);
     const least = BASE_MACHINES_MIN[this.followers > 0 ? "followed" : "listed"];
-    const isBase = !this.wish.isLegacy && part !== undefined && machineCount(part) >= least;
+    const isBase = !this.format.isLegacy && part !== undefined && machineCount(part) >= least;
     this.#begin({ reply, isBase });
     if (before?.isBase === true && isBase) this.#patches = new WeakMap([[before, this.#textOf({ patch })]]);
   }
 
-  #fail(thrown: unknown): Edition {
+  #fail(thrown: unknown): AppVersion {
     return this.#begin({ reply: { app: this.app, failure: messageOf(thrown) }, isBase: false });
   }
 
-  #begin(edition: Edition): Edition {
-    [this.#present, this.#whole, this.#patches] = [edition, undefined, undefined];
-    return edition;
+  #begin(version: AppVersion): AppVersion {
+    [this.#present, this.#whole, this.#patches] = [version, undefined, undefined];
+    return version;
   }
 
-  #sending(text: Text, edition: Edition): Sending {
-    return { text, edition, isEarlier: false };
+  #sending(text: Text, version: AppVersion): OutgoingUpdate {
+    return { text, version, isEarlier: false };
   }
 
-  #patchText(has: Edition, present: Edition): Text {
+  #patchText(has: AppVersion, present: AppVersion): Text {
     const [before, after] = [has.reply.part, present.reply.part];
     const text =
       this.#patches?.get(has) ??
-      this.#textOf({ patch: (before && after && patchOf(before, after, this.wish.columns)) ?? {} });
+      this.#textOf({ patch: (before && after && patchOf(before, after, this.format.columns)) ?? {} });
     if (this.readers.size > 1) (this.#patches ??= new WeakMap()).set(has, text);
     else this.#patches = undefined;
     return text;
   }
 
-  #wholeOf(present: Edition): Sending {
+  #wholeOf(present: AppVersion): OutgoingUpdate {
     const pieces = this.#pieces;
-    if (pieces !== undefined && present.isBase) return { ...pieces, isEarlier: pieces.edition !== present };
+    if (pieces !== undefined && present.isBase) return { ...pieces, isEarlier: pieces.version !== present };
     const { part, failure } = present.reply;
-    const fields = { part: part && formOf(part, this.wish), failure, base: present.isBase || undefined };
+    const fields = { part: part && inFormat(part, this.format), failure, base: present.isBase || undefined };
     const sending = this.#sending(this.#whole ?? this.#textOf(fields), present);
     if (this.readers.size < 2) return sending;
     if (typeof sending.text === "string" || !present.isBase) this.#whole = sending.text;
@@ -171,14 +171,14 @@ export class Topic<Reader> {
 
   #textOf(fields: { readonly patch: PartPatch | undefined } | { readonly part: AnyPart | undefined }): Text {
     const line = JSON.stringify({ app: this.app, ...fields });
-    if (line.length <= PIECE_CHARS || this.wish.isLegacy) return line;
+    if (line.length <= PIECE_CHARS || this.format.isLegacy) return line;
     return Array.from({ length: Math.ceil(line.length / PIECE_CHARS) }, (_, n) =>
       JSON.stringify({ piece: this.app, text: line.slice(n * PIECE_CHARS, (n + 1) * PIECE_CHARS) }),
     );
   }
 }
 
-export function formOf(part: AnyPart, { columns, isLegacy }: Wish): AnyPart {
+export function inFormat(part: AnyPart, { columns, isLegacy }: AppFormat): AnyPart {
   if (isLegacy) return legacyPart(part);
   return columns === undefined ? part : shortPart(part, columns);
 }

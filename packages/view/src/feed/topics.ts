@@ -4,7 +4,7 @@
  * changes constantly therefore slows only itself.
  */
 import { Backlog } from "../backlog.js";
-import type { FeedOptions, Wish } from "./source.js";
+import type { FeedOptions, AppFormat } from "./source.js";
 import { Topic } from "./topic.js";
 
 export interface TopicReader {
@@ -15,12 +15,12 @@ export interface TopicReader {
 }
 
 /** An app's cooldown is this multiple of its last update's work, to which each subscriber adds about `READER_MS`. */
-const REST_FACTOR = 4;
+const COOLDOWN_FACTOR = 4;
 const READER_MS = 0.04;
 /** A shorter cooldown is skipped, because the backlog's pause for all apps covers it. */
-const REST_MIN_MS = 20;
+const COOLDOWN_MIN_MS = 20;
 /** On an overloaded host all work is slow, so only an app that is really large gets a cooldown of seconds. */
-const REST_MAX_MS = { usual: 400, large: 4000 };
+const COOLDOWN_MAX_MS = { usual: 400, large: 4000 };
 const LARGE_MACHINES = 5000;
 
 export class Topics {
@@ -30,7 +30,7 @@ export class Topics {
   readonly #byApp = new Map<string, readonly Topic<TopicReader>[]>();
   readonly #changed: Backlog;
   /** The apps in their cooldown, each with the time of its first waiting change, if it has one. */
-  readonly #resting = new Map<string, number | undefined>();
+  readonly #coolingDown = new Map<string, number | undefined>();
   /**
    * The apps whose subscribers keep an earlier state while the source waits for another region, each with the time of
    * its first change since.
@@ -53,13 +53,14 @@ export class Topics {
 
   /** The apps that are cooling down or withheld, each with the time of its first waiting change. */
   *waiting(): Iterable<readonly [string, number | undefined]> {
-    yield* this.#resting;
+    yield* this.#coolingDown;
     yield* this.#withheld;
   }
 
-  join(app: string, wish: Wish, reader: TopicReader): Topic<TopicReader> {
+  join(app: string, format: AppFormat, reader: TopicReader): Topic<TopicReader> {
     const topics = this.#byApp.get(app) ?? [];
-    const topic = topics.find((it) => it.wish.key === wish.key) ?? new Topic<TopicReader>(app, wish, this.#options);
+    const topic =
+      topics.find((it) => it.format.key === format.key) ?? new Topic<TopicReader>(app, format, this.#options);
     if (topic.readers.size === 0) this.#byApp.set(app, [...topics, topic]);
     topic.readers.add(reader);
     return topic;
@@ -79,8 +80,8 @@ export class Topics {
     // On a router, an app's initial state arrives as a change, and must not wait for a pause.
     for (const { isRead, readers } of topics) if (!isRead) for (const reader of readers) reader.mayBegin(app);
     if (this.listers.size === 0 && !topics.some(({ isRead }) => isRead)) return;
-    if (!this.#resting.has(app)) this.#changed.add(app);
-    else this.#resting.set(app, this.#resting.get(app) ?? this.#options.clock.monotonicMs());
+    if (!this.#coolingDown.has(app)) this.#changed.add(app);
+    else this.#coolingDown.set(app, this.#coolingDown.get(app) ?? this.#options.clock.monotonicMs());
   }
 
   changedAll(): void {
@@ -88,14 +89,14 @@ export class Topics {
   }
 
   /** Passes on a waiting change immediately, because a subscriber has asked for the app's current state. */
-  hurry(app: string): void {
-    const sinceMs = this.#changed.take(app) ?? this.#resting.get(app);
+  flush(app: string): void {
+    const sinceMs = this.#changed.take(app) ?? this.#coolingDown.get(app);
     if (sinceMs !== undefined) this.#release(app, sinceMs, true);
   }
 
   close(): void {
     this.#changed.clear();
-    this.#resting.clear();
+    this.#coolingDown.clear();
   }
 
   #release(app: string, sinceMs: number, isLate: boolean): void {
@@ -111,15 +112,16 @@ export class Topics {
     else if (!this.#withheld.has(app)) this.#withheld.set(app, sinceMs);
     for (const reader of this.listers) reader.changed(app, sinceMs, isLate);
     const size = topics.some(({ machines }) => machines >= LARGE_MACHINES) ? "large" : "usual";
-    const restMs = Math.min(REST_MAX_MS[size], workMs * REST_FACTOR);
-    const wasResting = this.#resting.has(app);
-    if (wasResting || restMs >= REST_MIN_MS) this.#resting.set(app, undefined);
-    if (!wasResting && restMs >= REST_MIN_MS) this.#options.clock.after(restMs, () => this.#endRest(app));
+    const cooldownMs = Math.min(COOLDOWN_MAX_MS[size], workMs * COOLDOWN_FACTOR);
+    const wasCoolingDown = this.#coolingDown.has(app);
+    if (wasCoolingDown || cooldownMs >= COOLDOWN_MIN_MS) this.#coolingDown.set(app, undefined);
+    if (!wasCoolingDown && cooldownMs >= COOLDOWN_MIN_MS)
+      this.#options.clock.after(cooldownMs, () => this.#endCooldown(app));
   }
 
-  #endRest(app: string): void {
-    const sinceMs = this.#resting.get(app);
-    this.#resting.delete(app);
+  #endCooldown(app: string): void {
+    const sinceMs = this.#coolingDown.get(app);
+    this.#coolingDown.delete(app);
     if (sinceMs !== undefined) this.#release(app, sinceMs, true);
   }
 }

@@ -14,7 +14,7 @@ const QUEUE_MS = 150;
 /** After such a pause TCP starts slowly again, and so does the window. */
 const IDLE_MS = 500;
 
-export class Window {
+export class SendWindow {
   readonly #clock: Clock;
   /** The send time of each unacknowledged mark, by its position in the stream, with the oldest first. */
   readonly #marks = new Map<number, number>();
@@ -24,8 +24,8 @@ export class Window {
    * The position of the last mark. The very first line gets a mark, to measure the round trip of an idle connection.
    */
   #marked = -Infinity;
-  #got = 0;
-  #gotMs = -Infinity;
+  #acknowledged = 0;
+  #acknowledgedMs = -Infinity;
   #quickestMs = Infinity;
 
   constructor(clock: Clock) {
@@ -34,7 +34,7 @@ export class Window {
 
   /** Characters that may still be sent. Negative beyond the window. */
   get room(): number {
-    return this.#size - (this.#sent - this.#got);
+    return this.#size - (this.#sent - this.#acknowledged);
   }
 
   /** Returns the mark that has to follow these characters, if one is due. */
@@ -42,21 +42,21 @@ export class Window {
     this.#sent += chars;
     if (this.#sent - this.#marked < PIECE_CHARS) return undefined;
     const nowMs = this.#clock.monotonicMs();
-    if (this.#marks.size === 0 && nowMs - this.#gotMs > IDLE_MS) this.#size = WINDOW_MIN;
+    if (this.#marks.size === 0 && nowMs - this.#acknowledgedMs > IDLE_MS) this.#size = WINDOW_MIN;
     this.#marks.set((this.#marked = this.#sent), nowMs);
     return this.#sent;
   }
 
   /** Handles an acknowledgement. Marks must be acknowledged in order, and any other number is ignored. */
-  confirm(mark: number): void {
+  acknowledge(mark: number): void {
     const [oldest] = this.#marks;
     if (oldest?.[0] !== mark) return;
     this.#marks.delete(mark);
-    this.#gotMs = this.#clock.monotonicMs();
-    const tookMs = this.#gotMs - oldest[1];
-    const chars = mark - this.#got;
+    this.#acknowledgedMs = this.#clock.monotonicMs();
+    const tookMs = this.#acknowledgedMs - oldest[1];
+    const chars = mark - this.#acknowledged;
     const wasFull = this.room < this.#size / 2;
-    this.#got = mark;
+    this.#acknowledged = mark;
     this.#quickestMs = Math.min(this.#quickestMs, tookMs);
     if (tookMs > this.#quickestMs + QUEUE_MS) this.#size = Math.max(WINDOW_MIN, this.#size - chars / 2);
     else if (wasFull) this.#size = Math.min(WINDOW_MAX, this.#size + chars);

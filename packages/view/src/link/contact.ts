@@ -43,7 +43,7 @@ export class ContactWatch {
     return nowMs - (this.#heardSinceMs ?? nowMs);
   }
 
-  heard(nowMs: number, isMinority: boolean): void {
+  noteContact(nowMs: number, isMinority: boolean): void {
     this.#isMinority = isMinority;
     this.#unheardSinceMs = undefined;
     this.#heardSinceMs ??= nowMs;
@@ -60,7 +60,7 @@ export class ContactWatch {
    * process may have been paused. `isRegionAtFault` says whether anything other than this link shows that the region is
    * in trouble.
    */
-  unheard(nowMs: number, noticedAfterMs: number, isRegionAtFault: () => boolean): void {
+  noteNoContact(nowMs: number, noticedAfterMs: number, isRegionAtFault: () => boolean): void {
     this.#heardSinceMs = undefined;
     this.#unheardSinceMs ??= nowMs - noticedAfterMs;
     if (nowMs - this.#unheardSinceMs < this.#config.lostAfterMs) return;

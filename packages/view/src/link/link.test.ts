@@ -184,7 +184,7 @@ test("a write that never arrives leaves the answer unknown, and the link working
 
 test("a placement from the view is given again until it changes, or is too old", async () => {
   await fleet.clock.run(1000);
-  const recall = () => must(router.resolver.recall("web", { maxAgeMs: 500 }), "a placement");
+  const recall = () => must(router.resolver.fromCache("web", { maxAgeMs: 500 }), "a placement");
   const agesOf = ({ agesAt }: ReturnType<typeof recall>) => agesAt(fleet.clock.monotonicMs());
   const first = recall();
   await fleet.clock.run(5000);

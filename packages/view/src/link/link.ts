@@ -12,16 +12,16 @@ import type { Cancel } from "../clock.js";
 import { ContactWatch } from "./contact.js";
 import { Latency } from "./latency.js";
 import type { Answer, Connect, LinkReply, LinkRequest } from "../wire/messages.js";
-import { type Held, type Kept, Mirror } from "./mirror.js";
+import { type MirrorEntry, type SavedEntry, Mirror } from "./mirror.js";
 import type { LinkOptions } from "./options.js";
 import { Peer, type PeerEvents } from "./peer.js";
 import { Staleness } from "./staleness.js";
-import { type Caller, Round, type Told, toldBy } from "./round.js";
+import { type Caller, Round, type AskResult, resultsOf } from "./round.js";
 
 /** The fraction of a request's deadline that an agent may spend waiting for a write. */
 const WAIT_SHARE = 0.8;
 const SILENT = "it does not answer";
-const OUTDONE = "a healthier agent has replaced it";
+const REPLACED = "a healthier agent has replaced it";
 
 export class Link<Part> {
   readonly mirror: Mirror<Part>;
@@ -34,7 +34,7 @@ export class Link<Part> {
   readonly #listeners = new Set<() => void>();
   readonly #events: PeerEvents<Part> = {
     onReply: (peer, reply) => this.#onReply(peer, reply),
-    onLife: (peer) => (peer.heardMs = this.#options.clock.monotonicMs()),
+    onActivity: (peer) => (peer.heardMs = this.#options.clock.monotonicMs()),
     onClosed: (peer, reason) => this.#fail(peer, reason),
   };
   readonly #connect: Connect<Part> = (api, events) => {
@@ -98,7 +98,7 @@ export class Link<Part> {
   }
 
   /** The region's entries in the index may be outdated, even if its heartbeats are fresh. */
-  get isDoubted(): boolean {
+  get isIndexUnreliable(): boolean {
     return this.isSilent || this.staleness.sinceMs !== undefined || this.#primary?.isUneven === true;
   }
 
@@ -119,7 +119,7 @@ export class Link<Part> {
   }
 
   /** Calls the listener when the link fails or recovers, when its `contact` or `staleness` changes, and when all apps have arrived. */
-  onStanding(listener: () => void): void {
+  onStatusChange(listener: () => void): void {
     this.#listeners.add(listener);
   }
 
@@ -132,23 +132,23 @@ export class Link<Part> {
    * Subscribes to the app, unless it is already subscribed in this format. `kept` is a state that an earlier process
    * saved.
    */
-  follow(app: string, wantsRows: boolean, kept?: Kept<Part>): void {
+  follow(app: string, wantsRows: boolean, kept?: SavedEntry<Part>): void {
     if (this.mirror.follows(app, wantsRows)) return;
     this.mirror.follow(app, wantsRows, this.#options.clock.monotonicMs(), kept);
     this.wake();
     // Retry a failed link at once: the agents may be back, and a refused connection takes no time.
     if (kept === undefined && this.#failure !== undefined && !this.#isSilent)
-      this.ask(undefined, () => this.mirror.tell(app));
+      this.ask(undefined, () => this.mirror.notify(app));
   }
 
   /** Whether the app's initial state may still arrive. */
-  isAwaited({ part, failure, atMs }: Readonly<Held<Part>>): boolean {
+  isAwaited({ part, failure, atMs }: Readonly<MirrorEntry<Part>>): boolean {
     const mayAnswer = this.#failure === undefined || (!this.#isSilent && atMs > this.#failedMs);
     return part === undefined && failure === undefined && mayAnswer;
   }
 
   /** Why the app's changes are not arriving. Undefined while they are, and during a short switch to another agent. */
-  whyStale({ failure, staleSinceMs }: Readonly<Held<Part>>, nowMs: number): string | undefined {
+  whyStale({ failure, staleSinceMs }: Readonly<MirrorEntry<Part>>, nowMs: number): string | undefined {
     const isOverdue = staleSinceMs !== undefined && nowMs - staleSinceMs > this.#options.config.failAfterMs;
     return this.#failure ?? failure ?? (isOverdue ? "no agent has confirmed it yet" : undefined);
   }
@@ -188,7 +188,7 @@ export class Link<Part> {
   close(): void {
     this.#isClosed = true;
     this.#cancelPing?.();
-    this.#rest();
+    this.#disconnect();
     for (const round of this.#rounds.values()) this.#end(round, () => ({ failure: "this agent is stopping" }));
   }
 
@@ -209,14 +209,14 @@ export class Link<Part> {
     const { clock, config } = this.#options;
     const nowMs = clock.monotonicMs();
     for (const peer of this.#peers.values()) {
-      const isDead = peer.owesMs(nowMs) > config.closeAfterMs && nowMs - peer.heardMs > config.closeAfterMs;
+      const isDead = peer.unansweredForMs(nowMs) > config.closeAfterMs && nowMs - peer.heardMs > config.closeAfterMs;
       if (isDead) this.#fail(peer, SILENT);
     }
     if (this.mirror.hasResumed) this.#setFormer(undefined);
     this.mirror.retry(nowMs);
     this.#isIdle = !this.mirror.isInUse && this.#rounds.size === 0 && this.#callers.length === 0;
     const pauseMs = this.#isIdle ? config.idlePingEveryMs : config.pingEveryMs;
-    if (pauseMs === undefined) return this.#rest();
+    if (pauseMs === undefined) return this.#disconnect();
     this.#pingAfter(pauseMs);
     this.#begin(new Round(++this.#asked, [], this.mirror.isResuming ? { recent: true } : {}));
     this.#compare(nowMs);
@@ -237,7 +237,7 @@ export class Link<Part> {
     this.#begin(round);
   }
 
-  #rest(): void {
+  #disconnect(): void {
     for (const peer of this.#peers.values()) peer.close();
     this.#setPrimary(undefined);
     [this.#former, this.#failure] = [undefined, undefined];
@@ -296,7 +296,7 @@ export class Link<Part> {
       return this.#giveUp(round);
     }
     const hedgeMs = this.#latency.hedgeMs(config);
-    const isLate = peer.owesMs(nowMs) > hedgeMs && nowMs - peer.heardMs > hedgeMs;
+    const isLate = peer.unansweredForMs(nowMs) > hedgeMs && nowMs - peer.heardMs > hedgeMs;
     round.tried.add(peer);
     round.open.add(peer);
     peer.open(this.#connect, this.#events);
@@ -310,14 +310,14 @@ export class Link<Part> {
   #onReply(peer: Peer<Part>, reply: LinkReply<Part>): void {
     const nowMs = peer.heardMs;
     if ("answered" in reply) return this.#onAnswer(peer, reply, nowMs);
-    if (peer === this.#former && "app" in reply) return this.mirror.takeMeanwhile(reply, nowMs);
+    if (peer === this.#former && "app" in reply) return this.mirror.takeFromFormer(reply, nowMs);
     if (peer !== this.#primary) return;
     if ("app" in reply) {
       this.#options.onUpdate?.();
       this.mirror.take(reply, nowMs);
     } else if ("whole" in reply) {
       this.mirror.takeWhole();
-      this.#tell();
+      this.#notify();
     }
   }
 
@@ -334,7 +334,7 @@ export class Link<Part> {
       this.#latency.note(nowMs - asked.sentMs);
     if (answer.regions !== undefined) this.#options.onRegions?.(answer.regions);
     peer.noteStatus(answer, nowMs);
-    if (peer === this.#primary || this.#isBetter(peer, nowMs)) this.#trust(peer, answer, asked.sentMs);
+    if (peer === this.#primary || this.#isBetter(peer, nowMs)) this.#acceptAsPrimary(peer, answer, asked.sentMs);
     if (round?.open.has(peer) !== true) return;
     if (answer.failure === undefined && !peer.isBehind) return this.#deliver(round, peer, answer);
     if (answer.failure === undefined) round.secondBest ??= { peer, answer, sentMs: asked.sentMs };
@@ -346,7 +346,7 @@ export class Link<Part> {
   #isBetter(peer: Peer<Part>, nowMs: number): boolean {
     const [primary, { leaveAfterMs, compareEveryMs }] = [this.#primary, this.#options.config];
     if (peer.isBehind) return false;
-    if (primary === undefined || primary.isBehind || !this.#isHeard(nowMs, leaveAfterMs)) return true;
+    if (primary === undefined || primary.isBehind || !this.#isPrimaryResponsive(nowMs, leaveAfterMs)) return true;
     return peer.flaws < primary.flaws && nowMs - primary.flawedSinceMs >= compareEveryMs;
   }
 
@@ -354,25 +354,28 @@ export class Link<Part> {
    * Whether there is a primary that has no unanswered request, or has sent something within this time plus a round
    * trip.
    */
-  #isHeard(nowMs: number, withinMs: number): boolean {
+  #isPrimaryResponsive(nowMs: number, withinMs: number): boolean {
     const primary = this.#primary;
     if (primary === undefined) return false;
     const patienceMs = withinMs + (this.rttMs ?? 0);
     // An idle link receives nothing for seconds, so the silence counts from the oldest unanswered request.
-    const silentMs = Math.min(nowMs - primary.heardMs, primary.owesMs(nowMs) + this.#options.config.pingEveryMs);
+    const silentMs = Math.min(
+      nowMs - primary.heardMs,
+      primary.unansweredForMs(nowMs) + this.#options.config.pingEveryMs,
+    );
     return silentMs <= patienceMs;
   }
 
-  #trust(peer: Peer<Part>, answer: Answer<Part>, sentMs: number): void {
-    if (peer !== this.#primary) this.#turnTo(peer);
-    this.mirror.hurry(answer.recent ?? []);
+  #acceptAsPrimary(peer: Peer<Part>, answer: Answer<Part>, sentMs: number): void {
+    if (peer !== this.#primary) this.#switchTo(peer);
+    this.mirror.prioritize(answer.recent ?? []);
     this.mirror.confirm(sentMs, answer);
-    const isNews = this.staleness.take(sentMs, answer) || this.#failure !== undefined;
+    const hasChanged = this.staleness.take(sentMs, answer) || this.#failure !== undefined;
     this.#failure = undefined;
-    if (this.#judgeContact() || isNews) this.#tell();
+    if (this.#updateContact() || hasChanged) this.#notify();
   }
 
-  #turnTo(peer: Peer<Part>): void {
+  #switchTo(peer: Peer<Part>): void {
     const left = this.#primary;
     peer.isUnlisted = false;
     if (peer === this.#former) this.#former = undefined;
@@ -380,25 +383,25 @@ export class Link<Part> {
     // Do not keep an agent that is still sending all apps. If the link switched back to it, the end of that load would
     // be mistaken for the end of the next one.
     if (left?.isBehind === false && left.flaws === 0 && !left.isLoading) this.#setFormer(left);
-    else if (left !== undefined) this.#fail(left, left.isBehind ? "it has not caught up" : OUTDONE);
+    else if (left !== undefined) this.#fail(left, left.isBehind ? "it has not caught up" : REPLACED);
     if (this.mirror.isResuming) this.#pingAfter(0);
   }
 
   /** Replaces the former primary. The old one is disconnected, which ends its subscriptions. */
   #setFormer(peer: Peer<Part> | undefined): void {
-    if (this.#former !== undefined) this.#fail(this.#former, OUTDONE);
+    if (this.#former !== undefined) this.#fail(this.#former, REPLACED);
     this.#former = peer;
     if (peer !== undefined) peer.failedMs = this.#options.clock.monotonicMs();
   }
 
   /** Returns whether the region's contact state has changed. */
-  #judgeContact(): boolean {
+  #updateContact(): boolean {
     const [{ contact, isMinority }, primary, { clock, config }] = [this, this.#primary, this.#options];
     // If an agent responds but cannot represent its region, the trouble is there and not at this router.
     const isRegionAtFault = (): boolean => this.#failure === undefined || this.#options.isRegionSilent?.() === true;
     if (this.#failure === undefined && primary?.speaksForRegion === true)
-      this.#contact?.heard(clock.monotonicMs(), primary.isWitnessed);
-    else this.#contact?.unheard(clock.monotonicMs(), this.isSilent ? config.failAfterMs : 0, isRegionAtFault);
+      this.#contact?.noteContact(clock.monotonicMs(), primary.hasRollCall);
+    else this.#contact?.noteNoContact(clock.monotonicMs(), this.isSilent ? config.failAfterMs : 0, isRegionAtFault);
     return this.contact !== contact || this.isMinority !== isMinority;
   }
 
@@ -419,7 +422,7 @@ export class Link<Part> {
   }
 
   #deliver(round: Round<Part>, peer: Peer<Part>, answer: Answer<Part>): void {
-    this.#end(round, toldBy(peer.api, answer, peer === this.#primary ? this.mirror : undefined));
+    this.#end(round, resultsOf(peer.api, answer, peer === this.#primary ? this.mirror : undefined));
   }
 
   #giveUp(round: Round<Part>): void {
@@ -434,25 +437,26 @@ export class Link<Part> {
     const { secondBest } = round;
     if (secondBest !== undefined) {
       const { peer, answer, sentMs } = secondBest;
-      if (peer.isOpen && !this.#isHeard(nowMs, config.leaveAfterMs)) this.#trust(peer, answer, sentMs);
+      if (peer.isOpen && !this.#isPrimaryResponsive(nowMs, config.leaveAfterMs))
+        this.#acceptAsPrimary(peer, answer, sentMs);
       return this.#deliver(round, peer, answer);
     }
     const failure = round.reasons.join("; ") || "no agent address is known for it";
-    const isNews = this.#failure === undefined;
-    if (!this.#isHeard(nowMs, config.failAfterMs))
+    const hasChanged = this.#failure === undefined;
+    if (!this.#isPrimaryResponsive(nowMs, config.failAfterMs))
       [this.#failure, this.#failedMs, this.#isSilent] = [failure, nowMs, isLate];
-    if (this.#failure !== undefined && (this.#judgeContact() || isNews)) this.#tell();
+    if (this.#failure !== undefined && (this.#updateContact() || hasChanged)) this.#notify();
     this.#end(round, () => ({ failure }));
   }
 
-  #end(round: Round<Part>, toldOf: (app: string | undefined) => Told<Part>): void {
+  #end(round: Round<Part>, resultFor: (app: string | undefined) => AskResult<Part>): void {
     this.#rounds.delete(round.question.ask);
     round.stopTimers();
     round.open.clear();
-    for (const { app, done } of round.callers) done(toldOf(app));
+    for (const { app, done } of round.callers) done(resultFor(app));
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const listener of this.#listeners) listener();
   }
 }

@@ -5,7 +5,7 @@
  */
 import type { AgentStatus, AppReply, LinkRequest } from "../wire/messages.js";
 
-export interface Held<Part> {
+export interface MirrorEntry<Part> {
   /** Undefined until the app's initial state arrives. */
   part: Part | undefined;
   /** Why the agent cannot send the app's state. `part` is then an earlier state. */
@@ -23,9 +23,9 @@ export interface Held<Part> {
 }
 
 /** A part that an earlier process saved. */
-export type Kept<Part> = Pick<Held<Part>, "part" | "staleSinceMs" | "atMs">;
+export type SavedEntry<Part> = Pick<MirrorEntry<Part>, "part" | "staleSinceMs" | "atMs">;
 
-export interface Before<Part> {
+export interface PreviousPart<Part> {
   readonly part: Part;
   /** The time since the part was last known to be current. */
   readonly ageMs: number;
@@ -41,7 +41,7 @@ export interface MirrorOptions<Part> {
   /** The number of machines in a part, or undefined if a subscription to all apps need not keep the part. */
   readonly sizeOf: (part: Part) => number | undefined;
   /** Combines a new part with the previous one. By default, the new part replaces it. */
-  readonly merge?: (next: Part, before: Before<Part>) => Part;
+  readonly merge?: (next: Part, before: PreviousPart<Part>) => Part;
 }
 
 /** A failed app is requested again after a pause that doubles. */
@@ -55,7 +55,7 @@ const STRAGGLERS_MAX = 16;
 
 export class Mirror<Part> {
   readonly #options: MirrorOptions<Part>;
-  readonly #held = new Map<string, Held<Part>>();
+  readonly #held = new Map<string, MirrorEntry<Part>>();
   readonly #listeners = new Set<(app: string) => void>();
   #send: ((request: LinkRequest) => void) | undefined;
   /** The subscribed apps that have not been requested from the present agent yet. */
@@ -111,7 +111,7 @@ export class Mirror<Part> {
     });
   }
 
-  currentAtOf({ staleSinceMs, lateSinceMs }: Readonly<Held<Part>>): number {
+  currentAtOf({ staleSinceMs, lateSinceMs }: Readonly<MirrorEntry<Part>>): number {
     return staleSinceMs ?? lateSinceMs ?? this.currentAtMs;
   }
 
@@ -129,7 +129,7 @@ export class Mirror<Part> {
     this.#late = [...lags.keys()];
   }
 
-  get(app: string): Readonly<Held<Part>> | undefined {
+  get(app: string): Readonly<MirrorEntry<Part>> | undefined {
     return this.#held.get(app);
   }
 
@@ -138,7 +138,7 @@ export class Mirror<Part> {
   }
 
   /** The most by which the entry can be out of date. */
-  ageMs(held: Readonly<Held<Part>>, nowMs: number): number {
+  ageMs(held: Readonly<MirrorEntry<Part>>, nowMs: number): number {
     return Math.max(1, Math.ceil(nowMs - this.currentAtOf(held)));
   }
 
@@ -151,7 +151,7 @@ export class Mirror<Part> {
     this.#listeners.add(listener);
   }
 
-  tell(app: string): void {
+  notify(app: string): void {
     for (const listener of this.#listeners) listener(app);
   }
 
@@ -164,7 +164,7 @@ export class Mirror<Part> {
    * Subscribes to an app, or switches it between whole rows and short records. The present part stays until the new
    * format arrives.
    */
-  follow(app: string, wantsRows: boolean, nowMs: number, kept?: Kept<Part>): void {
+  follow(app: string, wantsRows: boolean, nowMs: number, kept?: SavedEntry<Part>): void {
     const held = this.#held.get(app) ?? this.#add(app, nowMs);
     [held.isFollowed, held.rowsSinceMs] = [true, wantsRows ? nowMs : undefined];
     if (kept !== undefined) this.#put(Object.assign(held, { ...kept, part: undefined }), kept.part);
@@ -198,7 +198,7 @@ export class Mirror<Part> {
   }
 
   /** Requests these apps ahead of their turn, if they have not arrived from the present agent. */
-  hurry(apps: readonly string[]): void {
+  prioritize(apps: readonly string[]): void {
     for (const app of apps) {
       const held = this.#held.get(app);
       const isWaiting = held?.isFollowed === true && held.staleSinceMs !== undefined && held.failure === undefined;
@@ -240,21 +240,21 @@ export class Mirror<Part> {
       this.#failed.delete(app);
     }
     this.#forgetUnlessWanted(app, held);
-    this.tell(app);
+    this.notify(app);
   }
 
   /**
    * Accepts an update from the former primary, as long as the new one has not sent the app. The app's age keeps
    * growing.
    */
-  takeMeanwhile({ app, part }: AppReply<Part>, nowMs: number): void {
+  takeFromFormer({ app, part }: AppReply<Part>, nowMs: number): void {
     const held = this.#held.get(app);
     if (part === undefined || held?.isFollowed !== true || held.staleSinceMs === undefined) return;
     this.#replace(held, part, nowMs);
-    this.tell(app);
+    this.notify(app);
   }
 
-  #replace(held: Held<Part>, part: Part, nowMs: number): void {
+  #replace(held: MirrorEntry<Part>, part: Part, nowMs: number): void {
     const ages = { ageMs: this.ageMs(held, nowMs), heldMs: nowMs - held.atMs };
     const before = held.part && { part: held.part, ...ages, isOfSameAgent: held.staleSinceMs === undefined };
     this.#put(held, (before && this.#options.merge?.(part, before)) ?? part);
@@ -269,12 +269,12 @@ export class Mirror<Part> {
       if (held.isFollowed || held.staleSinceMs === undefined || held.failure !== undefined) continue;
       this.#put(held, undefined);
       this.#held.delete(app);
-      this.tell(app);
+      this.notify(app);
     }
   }
 
-  #add(app: string, nowMs: number): Held<Part> {
-    const held: Held<Part> = {
+  #add(app: string, nowMs: number): MirrorEntry<Part> {
+    const held: MirrorEntry<Part> = {
       part: undefined,
       failure: undefined,
       staleSinceMs: undefined,
@@ -287,7 +287,7 @@ export class Mirror<Part> {
     return held;
   }
 
-  #put(held: Held<Part>, part: Part | undefined): void {
+  #put(held: MirrorEntry<Part>, part: Part | undefined): void {
     this.machines += (this.#sizeOf(part) ?? 0) - (this.#sizeOf(held.part) ?? 0);
     held.part = part;
   }
@@ -296,7 +296,7 @@ export class Mirror<Part> {
     return part === undefined ? undefined : this.#options.sizeOf(part);
   }
 
-  #forgetUnlessWanted(app: string, held: Held<Part>): void {
+  #forgetUnlessWanted(app: string, held: MirrorEntry<Part>): void {
     if (held.isFollowed || (this.#isAll && this.#sizeOf(held.part) !== undefined)) return;
     this.#put(held, undefined);
     this.#held.delete(app);

@@ -10,7 +10,7 @@ import { Receiver } from "./receiver.js";
 export interface PeerEvents<Part> {
   onReply(peer: Peer<Part>, reply: LinkReply<Part>): void;
   /** Called for any received byte, which shows that the agent and the network work. */
-  onLife(peer: Peer<Part>): void;
+  onActivity(peer: Peer<Part>): void;
   onClosed(peer: Peer<Part>, reason: string): void;
 }
 
@@ -32,7 +32,7 @@ export class Peer<Part> {
   isLoading = false;
   /** This field and the next four come from the agent's last response. `AgentStatus` describes them. */
   unreached = 0;
-  isWitnessed = false;
+  hasRollCall = false;
   isStale = false;
   isUneven = false;
   excluded: readonly string[] | undefined;
@@ -63,11 +63,11 @@ export class Peer<Part> {
    * tell which members are running.
    */
   get speaksForRegion(): boolean {
-    return !this.isBehind && (this.unreached === 0 || this.isWitnessed);
+    return !this.isBehind && (this.unreached === 0 || this.hasRollCall);
   }
 
   /** How long the oldest unanswered request has been waiting. */
-  owesMs(nowMs: number): number {
+  unansweredForMs(nowMs: number): number {
     const [oldestMs = nowMs] = this.#sentMs.values();
     return nowMs - oldestMs;
   }
@@ -82,13 +82,13 @@ export class Peer<Part> {
     const receiver = new Receiver<Part>();
     this.#channel = connect(this.api, {
       onReply: (reply) => this.#onReply(reply, receiver, events),
-      onBytes: () => events.onLife(this),
+      onBytes: () => events.onActivity(this),
       onClosed: (reason) => events.onClosed(this, reason),
     });
   }
 
   #onReply(sent: WireReply<Part>, receiver: Receiver<Part>, events: PeerEvents<Part>): void {
-    events.onLife(this);
+    events.onActivity(this);
     if ("mark" in sent) return this.send({ got: sent.mark });
     let reply: LinkReply<Part> | undefined;
     try {
@@ -130,7 +130,7 @@ export class Peer<Part> {
     this.isUneven = uneven === true;
     this.unreached = unreached;
     this.excluded = excluded ?? this.excluded;
-    this.isWitnessed = witnessed === true;
+    this.hasRollCall = witnessed === true;
     this.flawedSinceMs = this.flaws === 0 ? Infinity : Math.min(this.flawedSinceMs, nowMs);
     // An agent with flaws goes to the end of the order, so that the next comparison is with another one.
     if (!this.isBehind) [this.#failures, this.failedMs] = [0, this.flaws === 0 ? -Infinity : nowMs];

@@ -8,7 +8,7 @@ import type { Answer, AppReply, Question } from "../wire/messages.js";
 import type { Mirror } from "./mirror.js";
 import type { Peer } from "./peer.js";
 
-export type Told<Part> =
+export type AskResult<Part> =
   /** An agent responded. `isUnsent` means that the app's latest state is still on its way. */
   | {
       readonly api: string;
@@ -25,7 +25,7 @@ export type Told<Part> =
 export interface Caller<Part> {
   /** Undefined to learn only which agent answers. */
   readonly app: string | undefined;
-  readonly done: (told: Told<Part>) => void;
+  readonly done: (result: AskResult<Part>) => void;
 }
 
 export class Round<Part> {
@@ -63,7 +63,7 @@ export class Round<Part> {
  * Returns a function that gives each caller its result. A response omits subscribed apps, so they are read from
  * `mirror`, which is passed only if the agent is the link's primary.
  */
-export function toldBy<Part>(api: string, answer: Answer<Part>, mirror: Mirror<Part> | undefined) {
+export function resultsOf<Part>(api: string, answer: Answer<Part>, mirror: Mirror<Part> | undefined) {
   const { apps = [], owed = [], waited, stale_ms: staleMs = 0 } = answer;
   const sent = new Map(apps.map((reply) => [reply.app, reply]));
   const replyOf = (app: string): AppReply<Part> | undefined => {
@@ -71,7 +71,7 @@ export function toldBy<Part>(api: string, answer: Answer<Part>, mirror: Mirror<P
     if (sent.has(app) || held === undefined) return sent.get(app);
     return held.failure === undefined && held.part ? { app, part: held.part } : { app, failure: held.failure ?? "" };
   };
-  return (app: string | undefined): Told<Part> => {
+  return (app: string | undefined): AskResult<Part> => {
     if (app === undefined) return { api, reply: undefined, waited, isUnsent: false, staleMs };
     const reply = owed.includes(app) ? undefined : replyOf(app);
     const arrivedMs = sent.has(app) ? undefined : mirror?.get(app)?.atMs;

@@ -9,7 +9,7 @@ import type { AgentStatus } from "../wire/messages.js";
  * `sinceMs` advances only in steps of at least this size, because each change makes the view rebuild all of the
  * region's apps.
  */
-const RETAKEN_AFTER_MS = 5000;
+const STEP_MIN_MS = 5000;
 /** A margin for slow requests, after which the same moment appears to be slightly earlier. */
 const JITTER_MS = 1000;
 
@@ -26,10 +26,15 @@ export class Staleness {
 
   /** Processes the response to a request that was sent at `sentMs`. Returns whether `sinceMs` has changed. */
   take(sentMs: number, { stale_ms: staleMs }: AgentStatus): boolean {
-    const [before, now] = [this.sinceMs, staleMs === undefined ? undefined : sentMs - staleMs];
-    if (before !== undefined && now !== undefined && now >= before && now - before <= RETAKEN_AFTER_MS + JITTER_MS)
+    const [before, reported] = [this.sinceMs, staleMs === undefined ? undefined : sentMs - staleMs];
+    if (
+      before !== undefined &&
+      reported !== undefined &&
+      reported >= before &&
+      reported - before <= STEP_MIN_MS + JITTER_MS
+    )
       return false;
-    this.sinceMs = now === undefined ? undefined : now - JITTER_MS;
-    return now !== before;
+    this.sinceMs = reported === undefined ? undefined : reported - JITTER_MS;
+    return reported !== before;
   }
 }

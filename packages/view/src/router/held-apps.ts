@@ -32,12 +32,12 @@ const NAMES_PART = 0.1;
 /** The same for all subscriptions. */
 const OPEN_PART = 0.9;
 /** What each worker may still subscribe to once those fractions are used up. */
-const SHARE = { names: 10, apps: 100 };
+const QUOTA = { names: 10, apps: 100 };
 
 export class HeldApps {
   readonly #options: HeldAppsOptions;
   readonly #held = { endpoints: new Map<string, Held>(), rows: new Map<string, Held>() };
-  readonly #names = new Set<string>();
+  readonly #unknownNames = new Set<string>();
   readonly #shares = new WeakMap<object, Share>();
 
   constructor(options: HeldAppsOptions) {
@@ -49,14 +49,14 @@ export class HeldApps {
     const share = this.#shares.get(reader) ?? { apps: 0, names: new Set() };
     this.#shares.set(reader, share);
     const isFirst = !this.#has(app);
-    const isName = isFirst && this.#options.isUnknown(app);
-    if (isFirst) this.#admit(share, isName);
+    const isUnknownName = isFirst && this.#options.isUnknown(app);
+    if (isFirst) this.#admit(share, isUnknownName);
     const held = this.#held[need].get(app) ?? { readers: 0, stop: this.#watch(app, need) };
     this.#held[need].set(app, held);
     held.readers++;
     share.apps++;
-    if (isName) this.#names.add(app);
-    if (this.#names.has(app)) share.names.add(app);
+    if (isUnknownName) this.#unknownNames.add(app);
+    if (this.#unknownNames.has(app)) share.names.add(app);
   }
 
   release(app: string, need: "endpoints" | "rows", reader: object): void {
@@ -69,14 +69,14 @@ export class HeldApps {
     if (--held.readers > 0) return;
     held.stop();
     this.#held[need].delete(app);
-    if (!this.#has(app)) this.#names.delete(app);
+    if (!this.#has(app)) this.#unknownNames.delete(app);
   }
 
   #has(app: string): boolean {
     return this.#held.endpoints.has(app) || this.#held.rows.has(app);
   }
 
-  #admit(share: Share, isName: boolean): void {
+  #admit(share: Share, isUnknownName: boolean): void {
     const { appsMax } = this.#options.config;
     const refuse = (what: string): never => {
       throw new AppError(
@@ -84,20 +84,20 @@ export class HeldApps {
         `this router subscribes to too many ${what}, and this worker has used up its share of them`,
       );
     };
-    if (this.#held.endpoints.size + this.#held.rows.size >= appsMax * OPEN_PART && share.apps >= SHARE.apps)
+    if (this.#held.endpoints.size + this.#held.rows.size >= appsMax * OPEN_PART && share.apps >= QUOTA.apps)
       refuse("apps");
-    if (!isName || this.#names.size < appsMax * NAMES_PART) return;
+    if (!isUnknownName || this.#unknownNames.size < appsMax * NAMES_PART) return;
     let names = 0;
     for (const name of share.names) {
-      if (!this.#names.has(name)) share.names.delete(name);
-      else if (++names >= SHARE.names) refuse("unknown names");
+      if (!this.#unknownNames.has(name)) share.names.delete(name);
+      else if (++names >= QUOTA.names) refuse("unknown names");
     }
   }
 
   #watch(app: string, need: "endpoints" | "rows"): () => void {
     const { view, onChanged } = this.#options;
     const listener = (): void => {
-      if (this.#names.has(app) && view.isKnown(app)) this.#names.delete(app);
+      if (this.#unknownNames.has(app) && view.isKnown(app)) this.#unknownNames.delete(app);
       onChanged(app);
     };
     return view.watch(app, listener, need);

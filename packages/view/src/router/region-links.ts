@@ -40,12 +40,12 @@ export interface RegionLinksOptions {
 interface Linked {
   readonly link: RegionLink;
   /** A fingerprint of the region's generation, agents and freshness. When it changes, the link is tested at once. */
-  whereabouts: string;
+  agentsKey: string;
   /** A fingerprint of what ranks the region among the others. When it changes, the region's apps are rebuilt. */
   rank: string;
 }
 
-const LOOK_EVERY_MS = 250;
+const CHECK_EVERY_MS = 250;
 /** A heartbeat is overdue after this share of the time for which a region stays fresh. */
 const OVERDUE_SHARE = 0.5;
 
@@ -55,7 +55,7 @@ export class RegionLinks {
   readonly #appListeners = new Set<(app: string | undefined) => void>();
   readonly #regionListeners = new Set<(region: string, link: RegionLink | undefined) => void>();
   /** A fingerprint of everything that decides for which regions the index can be trusted. */
-  #doubts = "";
+  #reliability = "";
   #staleSinceMs: number | undefined;
   /**
    * While the index is stale, the regions that respond on their links but whose heartbeats are not arriving. `overdue`
@@ -65,9 +65,9 @@ export class RegionLinks {
   unheard: { readonly all: readonly string[]; readonly overdue: readonly string[] } = { all: [], overdue: [] };
   #places = "";
   #locations: ReadonlyMap<string, Location | undefined> = new Map();
-  #cancelLook: Cancel | undefined;
+  #cancelCheck: Cancel | undefined;
   /** Increases whenever a lookup's plan may change although the app's routes are the same. */
-  edition = 0;
+  planVersion = 0;
   /** The columns that regions send when whole rows are not needed. */
   readonly columns: Columns;
 
@@ -83,7 +83,8 @@ export class RegionLinks {
       rttMs: (region) => this.#linked.get(region)?.link.rttMs,
       contactOf: (region) => this.#linked.get(region)?.link.contact,
       isMinority: (region) => this.#linked.get(region)?.link.isMinority === true,
-      isDoubted: (region) => this.#linked.get(region)?.link.isDoubted === true || this.unheard.all.includes(region),
+      isIndexUnreliable: (region) =>
+        this.#linked.get(region)?.link.isIndexUnreliable === true || this.unheard.all.includes(region),
       unheard: this.unheard.overdue,
     };
   }
@@ -122,37 +123,41 @@ export class RegionLinks {
   }
 
   /** Compares the links with the map: now, and from then on four times a second. */
-  look(): void {
+  reconcile(): void {
     const { clock, config, switches } = this.#options;
-    this.#cancelLook?.();
-    this.#cancelLook = clock.after(LOOK_EVERY_MS, () => this.look());
+    this.#cancelCheck?.();
+    this.#cancelCheck = clock.after(CHECK_EVERY_MS, () => this.reconcile());
     this.#findUnheard();
     const [view, now] = [this.view, clock.now()];
     const regions = new Set([...view.regions.keys(), ...(view.expected ?? [])]);
     for (const [region, { link }] of this.#linked) if (!regions.has(region)) this.#remove(region, link);
-    const doubts = [view.complete, switches().features.join(), JSON.stringify(this.unheard)];
+    const reliability = [view.complete, switches().features.join(), JSON.stringify(this.unheard)];
     for (const region of regions) {
       const state = view.regions.get(region);
       const { grade } = gradeOf(state, now, config);
       const linked = this.#linked.get(region) ?? this.#add(region);
       // Starts the handover period after a restore, even if no client asks.
       linked.link.handoverEndMs(state?.generation ?? 0);
-      const whereabouts = JSON.stringify([state?.generation, state?.apis, grade === "fresh"]);
-      if (whereabouts !== linked.whereabouts && state !== undefined) linked.link.ask(undefined, () => undefined);
+      const agentsKey = JSON.stringify([state?.generation, state?.apis, grade === "fresh"]);
+      if (agentsKey !== linked.agentsKey && state !== undefined) linked.link.ask(undefined, () => undefined);
       const rank = JSON.stringify([state?.generation, grade, rttRank(linked.link.rttMs)]);
-      if (rank !== linked.rank) this.#outdate(linked.link);
-      Object.assign(linked, { whereabouts, rank });
-      doubts.push(region, state !== undefined, grade === "fresh" && !isPartial(view, region) && !linked.link.isDoubted);
+      if (rank !== linked.rank) this.#invalidate(linked.link);
+      Object.assign(linked, { agentsKey, rank });
+      reliability.push(
+        region,
+        state !== undefined,
+        grade === "fresh" && !isPartial(view, region) && !linked.link.isIndexUnreliable,
+      );
     }
-    this.#noteDoubts(doubts.join());
+    this.#noteReliability(reliability.join());
     const places = placesOf(view.regions);
     if (JSON.stringify(places) === this.#places) return;
     [this.#places, this.#locations] = [JSON.stringify(places), new Map(places)];
-    for (const { link } of this.#linked.values()) this.#outdate(link);
+    for (const { link } of this.#linked.values()) this.#invalidate(link);
   }
 
   close(): void {
-    this.#cancelLook?.();
+    this.#cancelCheck?.();
     for (const { link } of this.#linked.values()) link.close();
   }
 
@@ -180,11 +185,11 @@ export class RegionLinks {
     return isConnected && !isStale && ageMs >= linkConfig.lostAfterMs;
   }
 
-  #noteDoubts(doubts: string): void {
-    if (doubts === this.#doubts) return;
-    this.#doubts = doubts;
-    this.edition++;
-    this.#tell(undefined);
+  #noteReliability(reliability: string): void {
+    if (reliability === this.#reliability) return;
+    this.#reliability = reliability;
+    this.planVersion++;
+    this.#notify(undefined);
   }
 
   #add(region: string): Linked {
@@ -201,9 +206,9 @@ export class RegionLinks {
       generation: () => map().regions.get(region)?.generation ?? 0,
       mayHedge: () => !switches().features.includes("hedge"),
     });
-    link.mirror.onChanged((app) => this.#tell(app));
-    link.onStanding(() => this.#outdate(link));
-    const linked = { link, whereabouts: "", rank: "" };
+    link.mirror.onChanged((app) => this.#notify(app));
+    link.onStatusChange(() => this.#invalidate(link));
+    const linked = { link, agentsKey: "", rank: "" };
     this.#linked.set(region, linked);
     for (const listener of this.#regionListeners) listener(region, link);
     return linked;
@@ -212,16 +217,16 @@ export class RegionLinks {
   #remove(region: string, link: RegionLink): void {
     this.#linked.delete(region);
     for (const listener of this.#regionListeners) listener(region, undefined);
-    this.#outdate(link);
+    this.#invalidate(link);
     link.close();
   }
 
-  #outdate(link: RegionLink): void {
-    this.edition++;
-    for (const app of link.mirror.apps()) this.#tell(app);
+  #invalidate(link: RegionLink): void {
+    this.planVersion++;
+    for (const app of link.mirror.apps()) this.#notify(app);
   }
 
-  #tell(app: string | undefined): void {
+  #notify(app: string | undefined): void {
     for (const listener of this.#appListeners) listener(app);
   }
 }

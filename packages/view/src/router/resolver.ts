@@ -17,7 +17,7 @@ import {
   type RouterConfig,
 } from "@patina/placement";
 import type { Clock } from "../clock.js";
-import type { Seen } from "../seen.js";
+import type { AppSnapshot } from "../app-snapshot.js";
 import type { View } from "../view.js";
 import { agesOf, answerOf, partFor, unreachable, whyReplaced } from "../sources/region-answers.js";
 import type { RegionLinks } from "./region-links.js";
@@ -29,7 +29,7 @@ export interface Resolved {
 }
 
 /** A placement built from cached states alone. It can be served again with updated ages. */
-export interface Recalled {
+export interface CachedPlacement {
   readonly placement: Placement;
   /** The present ages of its regions; undefined once it is outdated or too old. */
   readonly agesAt: (nowMs: number) => number[] | undefined;
@@ -59,21 +59,21 @@ export class Resolver {
   }
 
   /** Returns undefined if any region has to be asked, or is known only from the index. */
-  recall(app: string, options: ResolveOptions): Recalled | undefined {
+  fromCache(app: string, options: ResolveOptions): CachedPlacement | undefined {
     const { clock, links, source } = this.#options;
     const plan = source.plan(app, options);
     const seen = plan.keptMaxMs > 0 && plan.unasked.length === 0 ? this.#follow(plan) : undefined;
-    const answers = plan.asks.flatMap((ask) => this.#recall(plan, ask) ?? []);
+    const answers = plan.asks.flatMap((ask) => this.#cachedAnswer(plan, ask) ?? []);
     if (seen === undefined || answers.length < plan.asks.length) return undefined;
     if (answers.some((answer) => answer.outcome !== "here" || answer.isBehind === true)) return undefined;
     if (plan.fallback.length > 0 && needsFallback(plan, answers)) return undefined;
     const placement = mergeAnswers(plan, answers, clock.now());
-    const { edition } = links;
+    const { planVersion } = links;
     const parts = placement.regions
       .map(({ region }) => links.to(region).mirror)
       .map((it) => [it, it.get(app)] as const);
     const agesAt = (nowMs: number): number[] | undefined => {
-      if (!seen.isCurrent(nowMs) || links.edition !== edition) return undefined;
+      if (!seen.isCurrent(nowMs) || links.planVersion !== planVersion) return undefined;
       const ages = parts.map(([mirror, held]) => (held === undefined ? Infinity : mirror.ageMs(held, nowMs)));
       return ages.every((ageMs) => ageMs <= plan.keptMaxMs) ? ages : undefined;
     };
@@ -104,7 +104,7 @@ export class Resolver {
    * Subscribes to the app, so that its last known machines remain if a region becomes unreachable. If the view is full,
    * the lookup works without that.
    */
-  #follow({ app, asks }: Plan): Seen | undefined {
+  #follow({ app, asks }: Plan): AppSnapshot | undefined {
     if (asks.length === 0 || appNameProblem(app) !== undefined) return undefined;
     try {
       return this.#options.view.peek(app);
@@ -114,7 +114,7 @@ export class Resolver {
     }
   }
 
-  #recall({ app, keptMaxMs }: Plan, { region, generation }: Ask): RegionAnswer | undefined {
+  #cachedAnswer({ app, keptMaxMs }: Plan, { region, generation }: Ask): RegionAnswer | undefined {
     const link = this.#options.links.to(region);
     const [held, nowMs] = [link.mirror.get(app), this.#options.clock.monotonicMs()];
     if (held?.part === undefined || held.part.short === true) return undefined;
@@ -134,11 +134,11 @@ export class Resolver {
     // get nothing.
     const hasOthers = isFound || asks.some(({ region }) => !links.to(region).isSilent);
     for (const ask of asks) {
-      const recalled = plan.keptMaxMs > 0 ? this.#recall(plan, ask) : undefined;
+      const cached = plan.keptMaxMs > 0 ? this.#cachedAnswer(plan, ask) : undefined;
       const { isSilent, failure = "" } = links.to(ask.region);
       const skipped = isSilent ? this.#unreachable(plan, ask, `not asked: ${failure}`) : undefined;
       const isEnough = plan.keptMaxMs > 0 && skipped?.outcome === "unreachable" && skipped.last !== undefined;
-      if (recalled !== undefined) take(recalled);
+      if (cached !== undefined) take(cached);
       else if (skipped !== undefined && (hasOthers || isEnough)) take(skipped);
       else this.#ask(plan, ask, take);
     }
@@ -149,15 +149,15 @@ export class Resolver {
     const wait = plan.wait && `${plan.wait.origin}:${plan.wait.version}`;
     links.to(ask.region).ask(
       plan.app,
-      (told) => {
-        const isUnsent = told.api !== undefined && told.isUnsent;
+      (result) => {
+        const isUnsent = result.api !== undefined && result.isUnsent;
         if (isUnsent && clock.monotonicMs() - beganMs < UNSENT_WAIT_MS && links.find(ask.region) !== undefined)
           return void clock.after(UNSENT_AGAIN_MS, () => this.#ask(plan, ask, take, beganMs));
         const whyNoState = isUnsent ? "its machines are still on their way" : "its agent sent no state";
         const { part, failure = whyNoState } =
-          told.api === undefined ? { part: undefined, ...told } : (told.reply ?? {});
+          result.api === undefined ? { part: undefined, ...result } : (result.reply ?? {});
         const nowMs = clock.monotonicMs();
-        const { waited, staleMs = 0, arrivedMs = nowMs } = told.api === undefined ? {} : told;
+        const { waited, staleMs = 0, arrivedMs = nowMs } = result.api === undefined ? {} : result;
         const replaced = whyReplaced(ask, part);
         const answer =
           part === undefined || replaced !== undefined

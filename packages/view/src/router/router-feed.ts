@@ -6,7 +6,7 @@
 import type { Clock } from "../clock.js";
 import type { ViewConfig } from "../config.js";
 import { Feed } from "../feed/feed.js";
-import type { FeedSource, Wish } from "../feed/source.js";
+import type { FeedSource, AppFormat } from "../feed/source.js";
 import { aged } from "../sources/ages.js";
 import type { View } from "../view.js";
 import type { AnyPart, AppReply, KnownPlace } from "../wire/messages.js";
@@ -41,7 +41,7 @@ export class RouterFeed implements FeedSource {
   readonly feed: Feed;
   readonly #options: RouterFeedOptions;
   readonly #held: HeldApps;
-  readonly #needs = new WeakMap<Wish, "endpoints" | "rows">();
+  readonly #needs = new WeakMap<AppFormat, "endpoints" | "rows">();
   #status: { readonly untilMs: number; readonly status: Status } | undefined;
   #places: { readonly of: View["regions"]; readonly list: readonly KnownPlace[] } | undefined;
 
@@ -57,30 +57,30 @@ export class RouterFeed implements FeedSource {
     });
   }
 
-  hold(app: string, wish: Wish, reader: object): void {
-    this.#held.hold(app, this.#needOf(wish), reader);
-    if (wish.only !== undefined) this.#options.source.relay(app, wish.only);
+  hold(app: string, format: AppFormat, reader: object): void {
+    this.#held.hold(app, this.#needOf(format), reader);
+    if (format.only !== undefined) this.#options.source.relay(app, format.only);
   }
 
-  release(app: string, wish: Wish, reader: object): void {
-    if (wish.only !== undefined) this.#options.source.endRelay(app, wish.only);
-    this.#held.release(app, this.#needOf(wish), reader);
+  release(app: string, format: AppFormat, reader: object): void {
+    if (format.only !== undefined) this.#options.source.endRelay(app, format.only);
+    this.#held.release(app, this.#needOf(format), reader);
   }
 
-  replyOf(app: string, wish: Wish): AppReply<AnyPart> | undefined {
+  replyOf(app: string, format: AppFormat): AppReply<AnyPart> | undefined {
     const { clock, links, view } = this.#options;
     // The view reports an app's next change only after the app has been read, so read it even for a relay.
-    const { placement, isPending, hasPartialMap, names, madeMs } = view.peek(app, this.#needOf(wish));
-    if (wish.only !== undefined) return relayedReply(links.find(wish.only), app, clock.monotonicMs());
+    const { placement, isPending, hasPartialMap, names, madeMs } = view.peek(app, this.#needOf(format));
+    if (format.only !== undefined) return relayedReply(links.find(format.only), app, clock.monotonicMs());
     if (isPending) return undefined;
-    const isOther = ({ region }: { readonly region: string }): boolean => region !== wish.without;
+    const isOther = ({ region }: { readonly region: string }): boolean => region !== format.without;
     const sinceMs = clock.monotonicMs() - madeMs;
     const regions = placement.regions.filter(isOther).map((region) => aged(region, sinceMs));
     const more = { ...(hasPartialMap ? { blind: true as const } : {}), ...(names === undefined ? {} : { names }) };
     return { app, part: { regions, missing: placement.missing.filter(isOther), ...more } };
   }
 
-  status({ only }: Wish): Status {
+  status({ only }: AppFormat): Status {
     const nowMs = this.#options.clock.monotonicMs();
     if (only !== undefined) return relayedStatus(this.#options.links.find(only), nowMs);
     if (this.#status === undefined || nowMs > this.#status.untilMs) {
@@ -127,12 +127,12 @@ export class RouterFeed implements FeedSource {
    * Whether the router needs whole rows for this worker. A worker with different endpoint rules may read columns that
    * the router does not normally fetch.
    */
-  #needOf(wish: Wish): "endpoints" | "rows" {
-    const known = this.#needs.get(wish);
+  #needOf(format: AppFormat): "endpoints" | "rows" {
+    const known = this.#needs.get(format);
     if (known !== undefined) return known;
     const need =
-      wish.columns !== undefined && hasColumns(this.#options.links.columns, wish.columns) ? "endpoints" : "rows";
-    this.#needs.set(wish, need);
+      format.columns !== undefined && hasColumns(this.#options.links.columns, format.columns) ? "endpoints" : "rows";
+    this.#needs.set(format, need);
     return need;
   }
 }

@@ -19,7 +19,7 @@ import {
 } from "@patina/placement";
 import type { Clock } from "../clock.js";
 import type { ViewConfig } from "../config.js";
-import type { Composed, Need, ViewSource } from "../seen.js";
+import type { Composed, Need, ViewSource } from "../app-snapshot.js";
 import { ageAt, regionAgeOf } from "../sources/ages.js";
 import {
   agesOf,
@@ -43,7 +43,7 @@ export interface RouterSourceOptions {
 }
 
 /** Collects the regions' states of one app while its snapshot is being built. */
-interface Heard {
+interface Collected {
   readonly need: Need;
   readonly answers: RegionAnswer[];
   readonly awaited: Set<string>;
@@ -75,7 +75,7 @@ export class RouterSource implements ViewSource {
 
   constructor(options: RouterSourceOptions) {
     this.#options = options;
-    options.links.onChanged((app) => (app === undefined ? this.#onDoubts() : undefined));
+    options.links.onChanged((app) => (app === undefined ? this.#onReliabilityChanged() : undefined));
   }
 
   get machines(): number {
@@ -157,64 +157,69 @@ export class RouterSource implements ViewSource {
     const { clock, links, viewConfig, onCorrection } = this.#options;
     const plan = this.plan(app, {}, { instancesMax: viewConfig.appMachinesMax });
     const expiresAtMs = plan.unasked.length === 0 ? Infinity : plan.plannedMs + UNASKED_AGAIN_MS;
-    const heard: Heard = { need, answers: [], awaited: new Set(), liveAges: [], expiresAtMs };
-    for (const ask of plan.asks) this.#hear(app, ask, heard);
-    const isServed = !needsFallback(plan, heard.answers);
+    const collected: Collected = { need, answers: [], awaited: new Set(), liveAges: [], expiresAtMs };
+    for (const ask of plan.asks) this.#collect(app, ask, collected);
+    const isServed = !needsFallback(plan, collected.answers);
     if (isServed) this.#unserved.delete(app);
     else this.#unserved.add(app);
-    const fallback = isServed || heard.awaited.size > 0 ? [] : plan.fallback;
-    for (const ask of fallback) this.#hear(app, ask, heard);
+    const fallback = isServed || collected.awaited.size > 0 ? [] : plan.fallback;
+    for (const ask of fallback) this.#collect(app, ask, collected);
     this.#followIn(
       app,
       [...plan.asks, ...fallback].map(({ region }) => region),
     );
-    const isTold = ({ region }: Ask): boolean => !heard.awaited.has(region);
-    const missing = [...plan.missing, ...[...heard.awaited].map((region) => ({ region, reason: AWAITED }))];
-    const told = { ...plan, asks: plan.asks.filter(isTold), fallback: plan.fallback.filter(isTold), missing };
+    const isSettled = ({ region }: Ask): boolean => !collected.awaited.has(region);
+    const missing = [...plan.missing, ...[...collected.awaited].map((region) => ({ region, reason: AWAITED }))];
+    const settledPlan = {
+      ...plan,
+      asks: plan.asks.filter(isSettled),
+      fallback: plan.fallback.filter(isSettled),
+      missing,
+    };
     const now = clock.now();
-    const placement = mergeRegions(told, heard.answers, now);
-    for (const correction of correctionsOf(told, heard.answers)) onCorrection(correction);
+    const placement = mergeRegions(settledPlan, collected.answers, now);
+    for (const correction of correctionsOf(settledPlan, collected.answers)) onCorrection(correction);
     return {
       placement,
-      isPending: heard.awaited.size > 0,
+      isPending: collected.awaited.size > 0,
       hasPartialMap: !plan.complete,
       names: links.view.fib.names.spellingsOf(app),
-      expiresAtMs: heard.expiresAtMs,
-      ageMs: ageAt(placement.regions, now.monotonicMs, heard.liveAges),
+      expiresAtMs: collected.expiresAtMs,
+      ageMs: ageAt(placement.regions, now.monotonicMs, collected.liveAges),
     };
   }
 
-  #onDoubts(): void {
+  #onReliabilityChanged(): void {
     const overdue = this.#options.links.unheard.overdue.join();
     const apps = overdue === this.#overdue ? [...this.#unserved] : [...this.#followedIn.keys()];
     this.#overdue = overdue;
     for (const app of apps) for (const listener of this.#listeners) listener(app);
   }
 
-  #hear(app: string, ask: Ask, heard: Heard): void {
+  #collect(app: string, ask: Ask, collected: Collected): void {
     const { clock, config, links, viewConfig } = this.#options;
     const link = links.to(ask.region);
     const { mirror } = link;
     link.follow(app, this.#wantRows.has(app));
     const [held, nowMs] = [mirror.get(app), clock.monotonicMs()];
     if (held === undefined) return;
-    const expire = (atMs: number): void => void (heard.expiresAtMs = Math.min(heard.expiresAtMs, atMs));
+    const expire = (atMs: number): void => void (collected.expiresAtMs = Math.min(collected.expiresAtMs, atMs));
     const reason = link.whyStale(held, nowMs) ?? whyReplaced(ask, held.part);
     const rowsUntilMs =
-      heard.need === "rows" && reason === undefined ? rowsAwaitedUntilMs(held, viewConfig.firstWordMs) : -Infinity;
-    const untilMs = link.isAwaited(held) ? held.atMs + viewConfig.firstWordMs : rowsUntilMs;
+      collected.need === "rows" && reason === undefined ? rowsAwaitedUntilMs(held, viewConfig.firstReplyMs) : -Infinity;
+    const untilMs = link.isAwaited(held) ? held.atMs + viewConfig.firstReplyMs : rowsUntilMs;
     if (nowMs < untilMs) {
-      heard.awaited.add(ask.region);
+      collected.awaited.add(ask.region);
       return expire(untilMs);
     }
     if (reason === undefined && held.part !== undefined) {
-      heard.answers.push(answerOf(ask.region, partFor(heard.need, held.part), agesOf(link, held, nowMs)));
-      heard.liveAges.push(regionAgeOf(mirror, held, ask.region));
+      collected.answers.push(answerOf(ask.region, partFor(collected.need, held.part), agesOf(link, held, nowMs)));
+      collected.liveAges.push(regionAgeOf(mirror, held, ask.region));
       return;
     }
-    const keeping = { app, need: heard.need, nowMs, keepMs: config.silentKeepMs };
+    const keeping = { app, need: collected.need, nowMs, keepMs: config.silentKeepMs };
     const answer = unreachable(ask, reason ?? "no answer", link, keeping);
-    heard.answers.push(answer);
+    collected.answers.push(answer);
     if (answer.outcome === "unreachable" && answer.last) expire(keptUntilMs(ask, link, keeping) + 1);
   }
 

@@ -35,7 +35,7 @@ export function startRouter(options: RouterOptions): Router {
   const view = new View({ clock, config: viewConfig, source });
   const resolver = new Resolver({ ...options, links, source, view });
   const { feed } = new RouterFeed({ clock, view, links, source, config: viewConfig });
-  links.look();
+  links.reconcile();
   const close = (): void => {
     feed.close();
     view.close();

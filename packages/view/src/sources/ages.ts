@@ -5,8 +5,8 @@
  * clock.
  */
 import type { PlacedRegion } from "@patina/placement";
-import type { Held, Mirror } from "../link/mirror.js";
-import type { Composed } from "../seen.js";
+import type { MirrorEntry, Mirror } from "../link/mirror.js";
+import type { Composed } from "../app-snapshot.js";
 import type { FleetPart, RegionPart } from "../wire/messages.js";
 
 /**
@@ -19,7 +19,11 @@ type AgeOf = Composed["ageMs"];
  * The age of an app on a link to one region. This is a separate function because a closure in the caller would retain
  * all the caller's variables for as long as the app is subscribed.
  */
-export function regionAgeOf(mirror: Mirror<RegionPart>, held: Readonly<Held<RegionPart>>, region: string): AgeOf {
+export function regionAgeOf(
+  mirror: Mirror<RegionPart>,
+  held: Readonly<MirrorEntry<RegionPart>>,
+  region: string,
+): AgeOf {
   return (nowMs, wanted) => (isWanted(region, wanted) ? mirror.ageMs(held, nowMs) : 0);
 }
 
@@ -27,7 +31,7 @@ export function regionAgeOf(mirror: Mirror<RegionPart>, held: Readonly<Held<Regi
  * The age of an app on a worker's link to a router. If the router's link to a region is slow, only that region is
  * older.
  */
-export function fleetAgeOf(mirror: Mirror<FleetPart>, held: Readonly<Held<FleetPart>>): AgeOf {
+export function fleetAgeOf(mirror: Mirror<FleetPart>, held: Readonly<MirrorEntry<FleetPart>>): AgeOf {
   return (nowMs, wanted) => {
     const regions = held.part?.regions ?? [];
     let slowerMs = regions.length === 0 ? 0 : undefined;

@@ -5,8 +5,8 @@
  */
 import type { Ask, RegionAnswer } from "@patina/placement";
 import type { Link } from "../link/link.js";
-import type { Held } from "../link/mirror.js";
-import type { Need } from "../seen.js";
+import type { MirrorEntry } from "../link/mirror.js";
+import type { Need } from "../app-snapshot.js";
 import type { AnyPart, RegionPart } from "../wire/messages.js";
 
 export type RegionLink = Link<RegionPart>;
@@ -31,7 +31,7 @@ export function partFor(need: Need, part: RegionPart): RegionPart {
 
 /** If only short records have arrived so far, the time until which a caller waits for the whole rows. */
 export function rowsAwaitedUntilMs(
-  { part, rowsSinceMs = -Infinity }: Readonly<Held<AnyPart>>,
+  { part, rowsSinceMs = -Infinity }: Readonly<MirrorEntry<AnyPart>>,
   withinMs: number,
 ): number {
   return part?.short === true ? rowsSinceMs + withinMs : -Infinity;
@@ -51,7 +51,7 @@ export interface Ages {
 
 const STALE = "its agent may lack changes of its region";
 
-export function agesOf(link: RegionLink, held: Readonly<Held<RegionPart>>, nowMs: number, linkMs = 0): Ages {
+export function agesOf(link: RegionLink, held: Readonly<MirrorEntry<RegionPart>>, nowMs: number, linkMs = 0): Ages {
   return { linkMs, heldMs: nowMs - held.atMs, staleMs: link.staleness.msAt(nowMs) };
 }
 
@@ -78,7 +78,7 @@ export function whyReplaced({ generation }: Ask, part: RegionPart | undefined): 
     : undefined;
 }
 
-export interface Keeping {
+export interface RetentionOptions {
   readonly app: string;
   readonly need: Need;
   readonly nowMs: number;
@@ -87,22 +87,22 @@ export interface Keeping {
 }
 
 /** The answer for a region that does not respond, with its last known machines for as long as they are kept. */
-export function unreachable(ask: Ask, reason: string, link: RegionLink, keeping: Keeping): RegionAnswer {
+export function unreachable(ask: Ask, reason: string, link: RegionLink, retention: RetentionOptions): RegionAnswer {
   const answer = { region: ask.region, outcome: "unreachable", reason } as const;
-  const held = link.mirror.get(keeping.app);
-  if (held?.part === undefined || keeping.nowMs > keptUntilMs(ask, link, keeping)) return answer;
+  const held = link.mirror.get(retention.app);
+  if (held?.part === undefined || retention.nowMs > keptUntilMs(ask, link, retention)) return answer;
   const ageMs = Math.max(
-    link.mirror.ageMs(held, keeping.nowMs),
-    behindMsOf(held.part, agesOf(link, held, keeping.nowMs)),
+    link.mirror.ageMs(held, retention.nowMs),
+    behindMsOf(held.part, agesOf(link, held, retention.nowMs)),
   );
-  return { ...answer, last: { ...machinesIn(partFor(keeping.need, held.part)), ageMs } };
+  return { ...answer, last: { ...machinesIn(partFor(retention.need, held.part)), ageMs } };
 }
 
 /**
  * When an app's last known machines are dropped. After a restore, those of the old generation last only for a short
  * handover period.
  */
-export function keptUntilMs({ generation }: Ask, link: RegionLink, { app, nowMs, keepMs }: Keeping): number {
+export function keptUntilMs({ generation }: Ask, link: RegionLink, { app, nowMs, keepMs }: RetentionOptions): number {
   const held = link.mirror.get(app);
   if (held?.part === undefined || held.part.class === null) return -Infinity;
   const untilMs = nowMs + keepMs - link.mirror.ageMs(held, nowMs);

@@ -19,7 +19,7 @@ import { type Router, startRouter } from "../router/router.js";
 import type { RouterMap } from "../router/region-links.js";
 import type { OwnRegion } from "../worker/own-region.js";
 import { WorkerSource } from "../worker/worker-source.js";
-import type { Need, Seen } from "../seen.js";
+import type { Need, AppSnapshot } from "../app-snapshot.js";
 import { View } from "../view.js";
 
 export class VirtualClock implements Clock {
@@ -206,7 +206,7 @@ export class SmallFleet {
   }
 
   /** Lets time pass until the answer has come. */
-  async seen(view: View, app: string, need?: Need): Promise<Seen> {
+  async seen(view: View, app: string, need?: Need): Promise<AppSnapshot> {
     return this.#await((done) => view.settled(app, done, need));
   }
 
@@ -274,11 +274,11 @@ export class SmallFleet {
   }
 }
 
-export function listed({ placement }: Pick<Seen, "placement">): Placement {
+export function listed({ placement }: Pick<AppSnapshot, "placement">): Placement {
   return withEndpoints({ placement }, {}, { rules: defaultEndpointRules });
 }
 
-export function idsOf(seen: Pick<Seen, "placement">): string[] | undefined {
+export function idsOf(seen: Pick<AppSnapshot, "placement">): string[] | undefined {
   return listed(seen).endpoints?.map(({ id }) => id);
 }
 

@@ -9,7 +9,7 @@ import { assert } from "@patina/base";
 import {
   callerList,
   type CallerList,
-  type Known,
+  type KnownApp,
   type Missing,
   type PlacedRegion,
   type Question,
@@ -68,7 +68,7 @@ export class AppWatch {
   /** The missing regions, while the lookup's result is `unknown`. */
   #unknown: readonly Missing[] | undefined;
   /** Everything other than the regions' states on which the list depends, kept to detect changes. */
-  #grounds: unknown;
+  #listInputs: unknown;
   #isComplete: boolean | undefined;
   /** `Listed` as JSON, without its braces. */
   #listed = '"endpoints":[],"complete":true';
@@ -98,13 +98,13 @@ export class AppWatch {
    * Accepts the app's new state, and records an event for each region that differs. Every event carries the whole new
    * list, so that a machine that moves between regions is never missing.
    */
-  update(known: Known, at: Viewpoint): void {
+  update(known: KnownApp, at: Viewpoint): void {
     const { regions, missing, result, complete } = known.placement;
     const before = { regions: this.#regions, isUnknown: this.#unknown !== undefined, listed: this.#listed };
     const changed = regions.filter((placed) => !isSame(before.regions.get(placed.region), placed));
-    const sight = [known.hasPartialMap, known.hasLastWord];
-    const grounds = [[regions, missing].map(namesOf), result, complete, sight, at.places && [...at.places]];
-    const isAsBefore = changed.length === 0 && isEqual(grounds, this.#grounds);
+    const mapState = [known.hasPartialMap, known.expectsNoOtherRegion];
+    const listInputs = [[regions, missing].map(namesOf), result, complete, mapState, at.places && [...at.places]];
+    const isAsBefore = changed.length === 0 && isEqual(listInputs, this.#listInputs);
     const list = isAsBefore ? undefined : callerList(known, this.#question, at);
     const order = list === undefined ? [...before.regions.keys()] : namesOf(list.regions);
     // Regions that the question does not select come last.
@@ -115,7 +115,7 @@ export class AppWatch {
     this.#snapshot = undefined;
     if (list === undefined) return;
     const wasComplete = this.#isComplete ?? list.complete;
-    [this.#grounds, this.#isComplete] = [grounds, list.complete];
+    [this.#listInputs, this.#isComplete] = [listInputs, list.complete];
     this.#listed = JSON.stringify({ endpoints: list.endpoints, complete: list.complete }).slice(1, -1);
     const gone = [...before.regions.keys()].filter((region) => !this.#regions.has(region));
     const events = [...changed.map((region) => ({ region })), ...gone.map((region) => ({ gone: region }))];
@@ -128,12 +128,12 @@ export class AppWatch {
     // Clients append a new region to those that they have, and released clients read `complete` only from a snapshot. A
     // different order or completeness therefore needs a snapshot.
     const appended = [...new Set([...before.regions.keys(), ...namesOf(changed)])].filter((it) => !gone.includes(it));
-    const isUntold =
+    const needsSnapshot =
       !isEqual(appended, [...this.#regions.keys()]) ||
       wasComplete !== list.complete ||
       (events.length === 0 && before.listed !== this.#listed);
     const lines = events.map((what) => () => this.#withList({ ...what, token: this.token }));
-    if (isUntold || lines.length > 0) this.#note(isUntold ? [...lines, snapshot] : lines);
+    if (needsSnapshot || lines.length > 0) this.#note(needsSnapshot ? [...lines, snapshot] : lines);
   }
 
   /** Forgets the oldest changes beyond this size. */

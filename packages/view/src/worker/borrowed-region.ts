@@ -11,7 +11,7 @@ import { type EndpointRules, WHOLE_REGION } from "@patina/endpoints";
 import type { Cancel, Clock } from "../clock.js";
 import { borrowingLinkConfig, type LinkConfig, type ViewConfig } from "../config.js";
 import { Link } from "../link/link.js";
-import type { Composed } from "../seen.js";
+import type { Composed } from "../app-snapshot.js";
 import { regionAgeOf } from "../sources/ages.js";
 import { type RegionLink, sizeOfRegionPart } from "../sources/region-answers.js";
 import type { Connect, RegionPart } from "../wire/messages.js";
@@ -48,25 +48,25 @@ export interface Borrowed {
  * - `live`: a router is sending its changes.
  * - `kept`: it is no longer current, but is more recent than the worker's own replica.
  */
-type Standing = "awaited" | "live" | "kept";
+type BorrowStatus = "awaited" | "live" | "kept";
 
-export const LOOK_EVERY_MS = 500;
+export const CHECK_EVERY_MS = 500;
 
 export class BorrowedRegion {
   readonly #options: BorrowedRegionOptions;
   readonly #holders = new Map<string, number>();
   /** An app without a status is served from the worker's own replica. */
-  readonly #standings = new Map<string, Standing>();
+  readonly #statuses = new Map<string, BorrowStatus>();
   readonly #listeners = new Set<(app: string) => void>();
   #link: RegionLink | undefined;
-  #cancelLook: Cancel | undefined;
+  #cancelCheck: Cancel | undefined;
   /** The region has drained or removed this worker, which then adds none of its own writes to the relayed state. */
   #isExcluded = false;
   #isClosed = false;
 
   constructor(options: BorrowedRegionOptions) {
     this.#options = options;
-    options.own.onChanged((app) => (app === undefined ? this.#look() : undefined));
+    options.own.onChanged((app) => (app === undefined ? this.#check() : undefined));
   }
 
   get machines(): number {
@@ -85,10 +85,10 @@ export class BorrowedRegion {
   /** Until `release`, the app is borrowed whenever the worker's replica is stale. */
   hold(app: string): void {
     this.#holders.set(app, (this.#holders.get(app) ?? 0) + 1);
-    if (this.#cancelLook === undefined) this.#look();
+    if (this.#cancelCheck === undefined) this.#check();
     if (this.#link?.isCurrent !== true || this.#link.mirror.get(app) !== undefined) return;
     this.#link.follow(app, true);
-    this.#standings.set(app, "awaited");
+    this.#statuses.set(app, "awaited");
   }
 
   release(app: string): void {
@@ -96,35 +96,35 @@ export class BorrowedRegion {
     if (left > 0) return void this.#holders.set(app, left);
     this.#holders.delete(app);
     this.#link?.mirror.drop(app);
-    if (this.#standings.delete(app)) this.#tell(app);
+    if (this.#statuses.delete(app)) this.#notify(app);
   }
 
   /**
    * Whether callers should wait for the router, because the worker's replica may have only machines that are long gone.
    */
   isAwaited(app: string): boolean {
-    return this.#standings.get(app) === "awaited";
+    return this.#statuses.get(app) === "awaited";
   }
 
   /** The state to serve instead of `ownPart`, or undefined if the worker has to use its own replica. */
-  instead(app: string, ownPart: RegionPart | undefined): Borrowed | undefined {
+  replacementFor(app: string, ownPart: RegionPart | undefined): Borrowed | undefined {
     const link = this.#link;
-    const [standing, held] = [this.#standings.get(app), link?.mirror.get(app)];
-    if (link === undefined || held?.part === undefined || standing === undefined) return undefined;
+    const [status, held] = [this.#statuses.get(app), link?.mirror.get(app)];
+    if (link === undefined || held?.part === undefined || status === undefined) return undefined;
     const { clock, own, rules } = this.#options;
     const nowMs = clock.monotonicMs();
     const { age_ms: lateMs } = held.part;
-    const told = lateMs === undefined ? held.part : { ...held.part, age_ms: Math.ceil(lateMs + nowMs - held.atMs) };
+    const relayed = lateMs === undefined ? held.part : { ...held.part, age_ms: Math.ceil(lateMs + nowMs - held.atMs) };
     const hasWritten = (id: string): boolean => own.hasWritten?.(app, id) === true;
-    const part = this.#isExcluded ? told : amended(told, { worker: own.worker, rules, own: ownPart, hasWritten });
-    const keptMs = standing === "kept" ? this.#ageMs(app, nowMs) : 0;
-    const staleMs = Math.max(keptMs, part === told ? 0 : this.#staleMs);
+    const part = this.#isExcluded ? relayed : amended(relayed, { worker: own.worker, rules, own: ownPart, hasWritten });
+    const keptMs = status === "kept" ? this.#ageMs(app, nowMs) : 0;
+    const staleMs = Math.max(keptMs, part === relayed ? 0 : this.#staleMs);
     return { part, staleMs, ageMs: regionAgeOf(link.mirror, held, own.name) };
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#cancelLook?.();
+    this.#cancelCheck?.();
     this.#link?.close();
   }
 
@@ -133,11 +133,11 @@ export class BorrowedRegion {
   }
 
   /** Opens or closes the link, and updates each app's status. It reschedules itself while the replica is stale. */
-  #look(): void {
+  #check(): void {
     const { clock, own, viewConfig } = this.#options;
     const staleMs = this.#isClosed ? 0 : this.#staleMs;
-    this.#cancelLook?.();
-    this.#cancelLook = staleMs === 0 ? undefined : clock.after(LOOK_EVERY_MS, () => this.#look());
+    this.#cancelCheck?.();
+    this.#cancelCheck = staleMs === 0 ? undefined : clock.after(CHECK_EVERY_MS, () => this.#check());
     if (staleMs === 0) {
       this.#link?.close();
       this.#link = undefined;
@@ -147,8 +147,8 @@ export class BorrowedRegion {
     if (this.#link?.isCurrent === true) for (const app of this.#holders.keys()) this.#link.follow(app, true);
     const [wasExcluded, excluded] = [this.#isExcluded, this.#link === undefined ? [] : this.#link.excluded];
     this.#isExcluded = excluded?.some((name) => name === own.worker || name === WHOLE_REGION) ?? wasExcluded;
-    for (const app of this.#link?.mirror.apps() ?? this.#standings.keys())
-      if (this.#judge(app) || this.#isExcluded !== wasExcluded) this.#tell(app);
+    for (const app of this.#link?.mirror.apps() ?? this.#statuses.keys())
+      if (this.#updateStatus(app) || this.#isExcluded !== wasExcluded) this.#notify(app);
   }
 
   #open(): RegionLink {
@@ -162,8 +162,8 @@ export class BorrowedRegion {
       sizeOf: sizeOfRegionPart,
     });
     link.mirror.onChanged((app) => {
-      this.#judge(app);
-      this.#tell(app);
+      this.#updateStatus(app);
+      this.#notify(app);
     });
     link.wake();
     return link;
@@ -186,20 +186,20 @@ export class BorrowedRegion {
   };
 
   /** Returns whether the app's status has changed. */
-  #judge(app: string): boolean {
-    const [before, standing] = [this.#standings.get(app), this.#standingOf(app)];
-    if (standing === undefined) this.#standings.delete(app);
-    else this.#standings.set(app, standing);
-    return standing !== before;
+  #updateStatus(app: string): boolean {
+    const [before, status] = [this.#statuses.get(app), this.#statusOf(app)];
+    if (status === undefined) this.#statuses.delete(app);
+    else this.#statuses.set(app, status);
+    return status !== before;
   }
 
-  #standingOf(app: string): Standing | undefined {
+  #statusOf(app: string): BorrowStatus | undefined {
     const { clock, viewConfig, own } = this.#options;
     const [link, nowMs] = [this.#link, clock.monotonicMs()];
     const held = link?.mirror.get(app);
     if (link === undefined || held === undefined) return undefined;
     if (held.part === undefined) {
-      const isComing = this.isAwaited(app) && link.isAwaited(held) && nowMs < held.atMs + viewConfig.firstWordMs;
+      const isComing = this.isAwaited(app) && link.isAwaited(held) && nowMs < held.atMs + viewConfig.firstReplyMs;
       return isComing ? "awaited" : undefined;
     }
     if (link.isCurrent && link.whyStale(held, nowMs) === undefined) return "live";
@@ -209,7 +209,7 @@ export class BorrowedRegion {
     const isYoung = this.#ageMs(app, nowMs) <= Math.min(keepMs, this.#staleMs);
     // An app that has fallen back to the replica is borrowed again only once it is live, so that it does not flip back
     // and forth.
-    return isYoung && this.#standings.has(app) ? "kept" : undefined;
+    return isYoung && this.#statuses.has(app) ? "kept" : undefined;
   }
 
   #ageMs(app: string, nowMs: number): number {
@@ -218,7 +218,7 @@ export class BorrowedRegion {
     return link && held ? Math.max(link.mirror.ageMs(held, nowMs), link.staleness.msAt(nowMs)) : Infinity;
   }
 
-  #tell(app: string): void {
+  #notify(app: string): void {
     for (const listener of this.#listeners) listener(app);
   }
 }

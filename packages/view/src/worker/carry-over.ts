@@ -5,7 +5,7 @@
  */
 import type { PlacedRegion } from "@patina/placement";
 import type { FleetPart } from "../wire/messages.js";
-import type { Before } from "../link/mirror.js";
+import type { PreviousPart } from "../link/mirror.js";
 
 export interface KeptRegion extends PlacedRegion {
   /** For a region that was carried over, the age at which it is dropped. */
@@ -15,10 +15,10 @@ export interface KeptRegion extends PlacedRegion {
 /**
  * A region is kept for up to `keepMs` while the router cannot reach it, or the router's map is incomplete (`blind`).
  */
-export function carryOver(next: FleetPart, before: Before<FleetPart>, keepMs: number): FleetPart {
-  const told = new Set(next.regions.filter(({ source }) => source !== "index").map(({ region }) => region));
+export function carryOver(next: FleetPart, before: PreviousPart<FleetPart>, keepMs: number): FleetPart {
+  const reported = new Set(next.regions.filter(({ source }) => source !== "index").map(({ region }) => region));
   const carried = before.part.regions.flatMap((last: KeptRegion): KeptRegion[] => {
-    if (last.source === "index" || told.has(last.region)) return [];
+    if (last.source === "index" || reported.has(last.region)) return [];
     const reason = next.missing.find(({ region }) => region === last.region)?.reason;
     // If the same router sent these machines and now omits them, it does so on purpose: they are too old, or a restore
     // has replaced them.

@@ -25,7 +25,7 @@ export interface OwnRegion {
   /** Since when this agent has been cut off, meaning that it can reach less than half of its region. */
   cutOffSinceMs?(): number | undefined;
   /** This agent is cut off, but the routers' roll call tells it which other agents are running. */
-  isWitnessed?(): boolean;
+  hasRollCall?(): boolean;
   /**
    * This agent is cut off, and the region's other hosts respond on no port, so its proxies cannot reach their machines
    * either.

@@ -18,11 +18,11 @@ import type { Clock } from "../clock.js";
 import type { LinkConfig, ViewConfig } from "../config.js";
 import { Link } from "../link/link.js";
 import type { AnyPart, Connect, FleetPart, KnownPlace, RegionPart } from "../wire/messages.js";
-import type { Held } from "../link/mirror.js";
-import type { Composed, Need, ViewSource } from "../seen.js";
+import type { MirrorEntry } from "../link/mirror.js";
+import type { Composed, Need, ViewSource } from "../app-snapshot.js";
 import { type Columns, columnsOf } from "../wire/parts.js";
 import { ageAt, aged, fleetAgeOf } from "../sources/ages.js";
-import { BorrowedRegion, LOOK_EVERY_MS } from "./borrowed-region.js";
+import { BorrowedRegion, CHECK_EVERY_MS } from "./borrowed-region.js";
 import type { OwnRegion } from "./own-region.js";
 import { carryOver, type KeptRegion } from "./carry-over.js";
 import { machinesIn, partFor, rowsAwaitedUntilMs } from "../sources/region-answers.js";
@@ -44,12 +44,12 @@ export interface WorkerSourceOptions {
 }
 
 /** What the other regions contribute to an app's snapshot. */
-interface Far {
+interface OtherRegions {
   readonly regions: readonly PlacedRegion[];
   readonly missing: readonly Missing[];
   readonly isPending?: boolean;
   readonly isWhole?: boolean;
-  readonly hasLastWord?: boolean;
+  readonly expectsNoOtherRegion?: boolean;
   readonly expiresAtMs: number;
   readonly liveAge?: Composed["ageMs"];
 }
@@ -57,7 +57,7 @@ interface Far {
 /**
  * What the worker's own region contributes. If `failure` is set, the region may have more machines than `here` lists.
  */
-export interface Own {
+export interface OwnRegionState {
   readonly here?: PlacedRegion | undefined;
   readonly failure?: string;
   readonly isPending?: boolean;
@@ -66,7 +66,7 @@ export interface Own {
 }
 
 /** Nothing is missing if the question is only about the own region, or if the fleet has no other region. */
-const NO_OTHERS: Far = { regions: [], missing: [], isWhole: true, expiresAtMs: Infinity };
+const NO_OTHERS: OtherRegions = { regions: [], missing: [], isWhole: true, expiresAtMs: Infinity };
 
 /** Stands for the regions that a worker cannot name. */
 export const ALL_OTHERS = "(all others)";
@@ -104,10 +104,10 @@ export class WorkerSource implements ViewSource {
       onRegions: (places) => this.setRegions(places),
     });
     this.borrowed = new BorrowedRegion(options);
-    this.borrowed.onChanged((app) => this.#tell(app));
-    this.link.mirror.onChanged((app) => this.#tell(app));
-    this.link.onStanding(() => this.#tellAll());
-    own.onChanged((app) => (app === undefined ? this.#tellAll() : this.#tell(app)));
+    this.borrowed.onChanged((app) => this.#notify(app));
+    this.link.mirror.onChanged((app) => this.#notify(app));
+    this.link.onStatusChange(() => this.#notifyAll());
+    own.onChanged((app) => (app === undefined ? this.#notifyAll() : this.#notify(app)));
   }
 
   get machines(): number {
@@ -119,10 +119,10 @@ export class WorkerSource implements ViewSource {
    * either, it is more likely that the worker is isolated than that the region is lost. If a router reaches a current
    * agent, the region is intact, and usually only this host's gossip port is blocked.
    */
-  ownStanding(hearsRouter: boolean): Pick<PlacedRegion, "contact" | "minority"> {
+  ownContact(hearsRouter: boolean): Pick<PlacedRegion, "contact" | "minority"> {
     const { own, clock } = this.#options;
     if (this.borrowed.isCurrent && own.reachesNoPeer?.() !== true) return {};
-    if (!this.borrowed.isCurrent && own.isWitnessed?.() === true) return AS_MINORITY;
+    if (!this.borrowed.isCurrent && own.hasRollCall?.() === true) return AS_MINORITY;
     return hearsRouter && clock.monotonicMs() >= this.#lostAtMs ? { contact: "lost" } : {};
   }
 
@@ -144,7 +144,7 @@ export class WorkerSource implements ViewSource {
     // A router that is still loading must not make the worker forget the regions of its subscribed apps.
     if (places.length === 0 || JSON.stringify([...regions]) === JSON.stringify([...this.regions])) return;
     this.regions = regions;
-    this.#tellAll();
+    this.#notifyAll();
   }
 
   onChanged(listener: (app: string | undefined) => void): void {
@@ -182,29 +182,29 @@ export class WorkerSource implements ViewSource {
   compose(app: string, need: Need): Composed {
     const { clock, own } = this.#options;
     const [held, nowMs] = [need === "own" ? undefined : this.link.mirror.get(app), clock.monotonicMs()];
-    const far = need === "own" ? NO_OTHERS : this.#far(held, need, nowMs);
+    const others = need === "own" ? NO_OTHERS : this.#otherRegions(held, need, nowMs);
     const { here, failure, isPending = false, liveAge } = this.own(app, need);
-    const lostAtMs = far.liveAge === undefined ? Infinity : this.#lostAtMs;
-    const verdict = this.ownStanding(far.liveAge !== undefined);
-    const told = nearestFirst([...(here ? [{ ...here, ...verdict }] : []), ...far.regions], own.name, (it) =>
+    const lostAtMs = others.liveAge === undefined ? Infinity : this.#lostAtMs;
+    const verdict = this.ownContact(others.liveAge !== undefined);
+    const reported = nearestFirst([...(here ? [{ ...here, ...verdict }] : []), ...others.regions], own.name, (it) =>
       this.regions.get(it),
     );
-    const regions = far.liveAge === undefined ? told.map(withTrustedCopies) : told;
-    const missing = [...(failure === undefined ? [] : [{ region: own.name, reason: failure }]), ...far.missing];
-    const complete = far.isWhole === true && missing.length === 0 && regions.every(isWhole);
+    const regions = others.liveAge === undefined ? reported.map(withTrustedCopies) : reported;
+    const missing = [...(failure === undefined ? [] : [{ region: own.name, reason: failure }]), ...others.missing];
+    const complete = others.isWhole === true && missing.length === 0 && regions.every(isWhole);
     const empty = complete ? "absent" : "unknown";
     const placement = { app, result: regions.length > 0 ? "found" : empty, complete, regions, missing } as const;
     // An app that runs only in this region does not age with the link to the router.
-    const dependsOnRouter = far.regions.length > 0 || regions.length === 0;
-    const liveAges = [dependsOnRouter ? far.liveAge : undefined, liveAge].filter((it) => it !== undefined);
-    const ownUntilMs = Math.min(isPending ? nowMs + LOOK_EVERY_MS : Infinity, nowMs < lostAtMs ? lostAtMs : Infinity);
+    const dependsOnRouter = others.regions.length > 0 || regions.length === 0;
+    const liveAges = [dependsOnRouter ? others.liveAge : undefined, liveAge].filter((it) => it !== undefined);
+    const ownUntilMs = Math.min(isPending ? nowMs + CHECK_EVERY_MS : Infinity, nowMs < lostAtMs ? lostAtMs : Infinity);
     return {
       placement,
-      isPending: isPending || far.isPending === true,
-      hasPartialMap: far.isWhole !== true,
-      hasLastWord: far.hasLastWord,
+      isPending: isPending || others.isPending === true,
+      hasPartialMap: others.isWhole !== true,
+      expectsNoOtherRegion: others.expectsNoOtherRegion,
       names: joinSpellings(own.spellingsOf(app), held?.part?.names),
-      expiresAtMs: Math.min(far.expiresAtMs, ownUntilMs),
+      expiresAtMs: Math.min(others.expiresAtMs, ownUntilMs),
       ageMs: ageAt(regions, nowMs, liveAges),
     };
   }
@@ -213,11 +213,11 @@ export class WorkerSource implements ViewSource {
    * The app's state in the worker's own region. A stale worker reads it through a router only if it subscribes to the
    * app.
    */
-  own(app: string, need: Need): Own {
+  own(app: string, need: Need): OwnRegionState {
     const { own } = this.#options;
     if (this.borrowed.isAwaited(app)) return { failure: STALE_HERE, isPending: true };
     const reply = own.replyOf(app);
-    const borrowed = this.borrowed.instead(app, reply.part);
+    const borrowed = this.borrowed.replacementFor(app, reply.part);
     const { part, staleMs } = borrowed ?? { part: reply.part, staleMs: own.staleMs?.() ?? 0 };
     if (part === undefined) return { failure: reply.failure ?? "" };
     const here = placedHere(own.name, partFor(need, part), staleMs);
@@ -229,22 +229,22 @@ export class WorkerSource implements ViewSource {
     this.borrowed.close();
   }
 
-  #far(held: Readonly<Held<FleetPart>> | undefined, need: Need, nowMs: number): Far {
+  #otherRegions(held: Readonly<MirrorEntry<FleetPart>> | undefined, need: Need, nowMs: number): OtherRegions {
     const { keepMs, own, routers, viewConfig } = this.#options;
     const { mirror } = this.link;
-    const without = (reason: string): Far => ({
+    const without = (reason: string): OtherRegions => ({
       regions: [],
       missing: [{ region: ALL_OTHERS, reason }],
       expiresAtMs: Infinity,
     });
     if (own.isWholeFleet?.() === true) return NO_OTHERS;
     if (held === undefined || routers().length === 0)
-      return { ...without(this.whyNoRouter), hasLastWord: routers().length === 0 };
+      return { ...without(this.whyNoRouter), expectsNoOtherRegion: routers().length === 0 };
     const reason = this.link.whyStale(held, nowMs);
     const rowsUntilMs =
-      need === "rows" && reason === undefined ? rowsAwaitedUntilMs(held, 2 * viewConfig.firstWordMs) : -Infinity;
+      need === "rows" && reason === undefined ? rowsAwaitedUntilMs(held, 2 * viewConfig.firstReplyMs) : -Infinity;
     if (held.part === undefined || nowMs < rowsUntilMs) {
-      const untilMs = this.link.isAwaited(held) ? held.atMs + 2 * viewConfig.firstWordMs : rowsUntilMs;
+      const untilMs = this.link.isAwaited(held) ? held.atMs + 2 * viewConfig.firstReplyMs : rowsUntilMs;
       const isPending = nowMs < untilMs;
       return {
         ...without(reason ?? "no router has answered yet"),
@@ -256,9 +256,12 @@ export class WorkerSource implements ViewSource {
     if (reason !== undefined && silentMs > keepMs) return without(reason);
     let expiresAtMs = reason === undefined ? Infinity : nowMs + keepMs - silentMs + 1;
     const regions = held.part.regions.flatMap(
-      ({ ageMaxMs = Infinity, shortened, ...told }: KeptRegion): PlacedRegion[] => {
-        const lacksColumns = need === "rows" && (shortened ?? held.part?.short) === true && told.source !== "index";
-        const region = aged<PlacedRegion>(lacksColumns ? { ...told, shortened: true } : told, nowMs - held.atMs);
+      ({ ageMaxMs = Infinity, shortened, ...reported }: KeptRegion): PlacedRegion[] => {
+        const lacksColumns = need === "rows" && (shortened ?? held.part?.short) === true && reported.source !== "index";
+        const region = aged<PlacedRegion>(
+          lacksColumns ? { ...reported, shortened: true } : reported,
+          nowMs - held.atMs,
+        );
         if (region.ageMs > ageMaxMs) return [];
         expiresAtMs = Math.min(expiresAtMs, nowMs + ageMaxMs - region.ageMs + 1);
         if (reason === undefined || region.source === "index") return [region];
@@ -267,15 +270,15 @@ export class WorkerSource implements ViewSource {
       },
     );
     const { missing, blind } = held.part;
-    if (reason !== undefined) return { ...without(reason), regions, expiresAtMs, hasLastWord: blind !== true };
+    if (reason !== undefined) return { ...without(reason), regions, expiresAtMs, expectsNoOtherRegion: blind !== true };
     return { regions, missing, isWhole: blind !== true, expiresAtMs, liveAge: fleetAgeOf(mirror, held) };
   }
 
-  #tellAll(): void {
-    for (const app of this.#wanted) this.#tell(app);
+  #notifyAll(): void {
+    for (const app of this.#wanted) this.#notify(app);
   }
 
-  #tell(app: string): void {
+  #notify(app: string): void {
     for (const listener of this.#listeners) listener(app);
   }
 }

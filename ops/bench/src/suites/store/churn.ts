@@ -7,7 +7,7 @@ import { setImmediate } from "node:timers/promises";
 import { join } from "node:path";
 import { defaultAgentConfig } from "@patina/replication";
 import { type Hlc, hlcFromMs, type RowWrite } from "@patina/base";
-import type { SqliteStore } from "@patina/database";
+import type { ReplicatedDatabase } from "@patina/database";
 import { AgentStore, commitOne, unlessBusy } from "../../subjects/databases.js";
 import { type Machine, Machines } from "../../subjects/machines.js";
 import { type Figure, figure, figureAlone } from "../../report.js";
@@ -27,7 +27,7 @@ export async function churnFigures({ isQuick, dir, rng }: SuiteOptions): Promise
   const path = join(dir, "churn.db");
   const agent = new AgentStore(path);
   try {
-    const churn = new Churn(agent.store, new Machines(sizes.live, rng.fork()));
+    const churn = new Churn(agent.database, new Machines(sizes.live, rng.fork()));
     churn.load();
     await churn.run(sizes.warmUp);
     const start = tableSizes(path);
@@ -77,15 +77,15 @@ function metadataBytes(sizes: ReadonlyMap<string, number>): number {
 
 /** Deletes the oldest rows and creates as many new ones. */
 class Churn {
-  readonly #store: SqliteStore;
+  readonly #database: ReplicatedDatabase;
   readonly #machines: Machines;
   #wallMs = START_MS;
   #born = 0;
   #dead = 0;
   #held = 0;
 
-  constructor(store: SqliteStore, machines: Machines) {
-    this.#store = store;
+  constructor(database: ReplicatedDatabase, machines: Machines) {
+    this.#database = database;
     this.#machines = machines;
   }
 
@@ -100,10 +100,10 @@ class Churn {
       // The store is alone in its cluster, so everything it held in the last round is stable now.
       const before = (ms: number): Hlc => hlcFromMs(this.#wallMs - ms);
       const { tombstoneTtlMs, tombstoneTtlMinMs } = defaultAgentConfig;
-      const stable = new Map([[this.#store.origin, this.#held]]);
-      this.#store.deletions.noteStable(stable, before(tombstoneTtlMs), before(tombstoneTtlMinMs));
-      this.#held = this.#store.holdings().get(this.#store.origin)?.head ?? 0;
-      const sweep = (): boolean => unlessBusy(() => this.#store.maintain(SWEPT_KEYS));
+      const stable = new Map([[this.#database.origin, this.#held]]);
+      this.#database.deletions.noteStable(stable, before(tombstoneTtlMs), before(tombstoneTtlMinMs));
+      this.#held = this.#database.holdings().get(this.#database.origin)?.head ?? 0;
+      const sweep = (): boolean => unlessBusy(() => this.#database.maintain(SWEPT_KEYS));
       for (let slice = 0; slice < SLICES_PER_COMMIT && sweep(); slice++);
       await setImmediate(); // The thread that restarts the log needs an answer from this one.
     }
@@ -127,6 +127,6 @@ class Churn {
   }
 
   #commit(rows: readonly RowWrite[]): void {
-    commitOne(this.#store, { kind: "rows", rows }, this.#wallMs);
+    commitOne(this.#database, { kind: "rows", rows }, this.#wallMs);
   }
 }

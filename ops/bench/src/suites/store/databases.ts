@@ -35,7 +35,7 @@ export async function openDatabases(dir: string, machines: Machines) {
   const cutterOf = (name: string): WalCheckpoints => opened(new WalCheckpoints(fileOf(name)));
   const storeOf = (name: string) => {
     const agent = opened(new AgentStore(fileOf(name)));
-    return { agent, store: agent.store, wal: cutterOf(name) };
+    return { agent, database: agent.database, wal: cutterOf(name) };
   };
   const bareOf = (name: string, synchronous: Durability, cutBy: "commits" | "thread") => {
     return { db: opened(new BareDatabase(fileOf(name), synchronous, cutBy)), wal: cutterOf(name) };

@@ -74,7 +74,7 @@ async function receive(path: string, rows: number, mode: SenderOrder["mode"]): P
 async function holding({ driver }: BenchAgent, origin: string, version: number): Promise<void> {
   return new Promise((resolve) => {
     const look = (): void => {
-      const held = driver.store.holdings().get(origin);
+      const held = driver.database.holdings().get(origin);
       if (held !== undefined && held.head >= version && held.gaps.isEmpty) resolve();
     };
     driver.observe(look);

@@ -1,7 +1,7 @@
 /** Measures how long it takes to add a column to a table with many rows, and how much of that is sent to the other agents. */
 import { join } from "node:path";
 import { must, Ranges, type RowWrite } from "@patina/base";
-import type { SqliteStore } from "@patina/database";
+import type { ReplicatedDatabase } from "@patina/database";
 import { AgentStore, commitOne, rowsWrite } from "../../subjects/databases.js";
 import { Machines, MACHINES_SCHEMA } from "../../subjects/machines.js";
 import { type Figure, figure, figureAlone } from "../../report.js";
@@ -15,17 +15,17 @@ const ROWS_PER_COMMIT = 1000;
 export async function schemaChangeFigures({ isQuick, dir, rng }: SuiteOptions): Promise<Figure[]> {
   const { rows, rounds } = isQuick ? QUICK : FULL;
   const agent = new AgentStore(join(dir, "tables.db"));
-  const { store } = agent;
+  const { database } = agent;
   try {
     for (let made = 0; made < rows; made += ROWS_PER_COMMIT) {
       const [batch] = [...new Machines(ROWS_PER_COMMIT, rng.fork()).batches(ROWS_PER_COMMIT)];
-      commitOne(store, rowsWrite(must(batch, "a batch")));
+      commitOne(database, rowsWrite(must(batch, "a batch")));
       await new Promise((resolve) => setImmediate(resolve)); // The thread that restarts the log needs an answer from this one.
     }
     const costs = { nullable: [] as Cost[], withDefault: [] as Cost[] };
     for (let round = 0; round < rounds; round++) {
-      costs.nullable.push(await addColumn(store, `note_${round} TEXT`));
-      costs.withDefault.push(await addColumn(store, `zone_${round} TEXT NOT NULL DEFAULT 'ams'`));
+      costs.nullable.push(await addColumn(database, `note_${round} TEXT`));
+      costs.withDefault.push(await addColumn(database, `zone_${round} TEXT NOT NULL DEFAULT 'ams'`));
     }
     const at = `on ${rows.toLocaleString("en-US")} rows`;
     return [
@@ -44,21 +44,22 @@ interface Cost {
   readonly otherBytes: number;
 }
 
-async function addColumn(store: SqliteStore, definition: string): Promise<Cost> {
-  const head = (): number => store.holdings().get(store.origin)?.head ?? 0;
+async function addColumn(database: ReplicatedDatabase, definition: string): Promise<Cost> {
+  const head = (): number => database.holdings().get(database.origin)?.head ?? 0;
   const before = head();
-  const sql = store.schemas.current().sql || MACHINES_SCHEMA;
+  const sql = database.schemas.current().sql || MACHINES_SCHEMA;
   const wider = sql.replace(/\n\);/, `,\n  ${definition}\n);`);
   let row: RowWrite | undefined;
   let schemaBytes = 0;
   const seconds = await secondsOf(() => {
-    row = must(store.schemas.plan(wider).write, "a column to add");
-    schemaBytes = must(commitOne(store, { kind: "rows", rows: [row] }).change, "a version of the schema").body.length;
+    row = must(database.schemas.plan(wider).write, "a column to add");
+    schemaBytes = must(commitOne(database, { kind: "rows", rows: [row] }).change, "a version of the schema").body
+      .length;
   });
-  const [versions = [0n]] = store.read("SELECT count(*) FROM _patina_rows_machines WHERE _patina_version > ?", [
+  const [versions = [0n]] = database.read("SELECT count(*) FROM _patina_rows_machines WHERE _patina_version > ?", [
     BigInt(before),
   ]);
-  const { changes } = store.extract(store.origin, Ranges.of(before + 1, head()), Infinity);
+  const { changes } = database.extract(database.origin, Ranges.of(before + 1, head()), Infinity);
   const bytes = changes.reduce((sum, { body }) => sum + body.length, 0);
   return { seconds, rowVersions: Number(versions[0]), schemaBytes, otherBytes: bytes - schemaBytes };
 }

@@ -56,7 +56,7 @@ function nextWorkload(machines: Machines, { source }: Databases, sizes: Throughp
       return drawn.slice(from + i * ROWS_PER_TRANSACTION, from + (i + 1) * ROWS_PER_TRANSACTION).map(machineOf);
     });
   const changed = batches(0, (index) => machines.change(index));
-  const remote = changed.map((batch) => must(commitOne(source.store, rowsWrite(batch)).change, "a change"));
+  const remote = changed.map((batch) => must(commitOne(source.database, rowsWrite(batch)).change, "a change"));
   source.wal.writeBack();
   return {
     changed,
@@ -84,20 +84,20 @@ function turnsOf(databases: Databases, { transactions, singles }: ThroughputSize
     threadNormal: changed(threadNormal, (batch) => threadNormal.db.upsert(batch)),
     bareUnchanged: unchanged(bareFull, (batch) => bareFull.db.upsert(batch)),
     bareSingle: single(bareFull, (machine) => bareFull.db.upsert([machine])),
-    objects: changed(objects, (batch) => commitOne(objects.store, rowsWrite(batch))),
-    statements: changed(statements, (batch) => commitOne(statements.store, statementsWrite(batch))),
+    objects: changed(objects, (batch) => commitOne(objects.database, rowsWrite(batch))),
+    statements: changed(statements, (batch) => commitOne(statements.database, statementsWrite(batch))),
     apply: () => writingRate(remote, rows, work().remote, (change) => applyOne(remote, change)),
     unchanged: unchanged(objects, (batch) => {
-      const { change } = commitOne(objects.store, rowsWrite(batch));
+      const { change } = commitOne(objects.database, rowsWrite(batch));
       assert(change === undefined, "nothing changed");
     }),
-    single: single(objects, (machine) => commitOne(objects.store, rowsWrite([machine]))),
+    single: single(objects, (machine) => commitOne(objects.database, rowsWrite([machine]))),
   };
 }
 
 /** Applies a peer's change. Fails if it was not applied, which would look fast. */
-function applyOne({ store }: Databases["remote"], change: Change): void {
-  const { applied, quarantined } = unlessBusy(() => store.apply([change]));
+function applyOne({ database }: Databases["remote"], change: Change): void {
+  const { applied, quarantined } = unlessBusy(() => database.apply([change]));
   assert(applied === 1 && quarantined.length === 0, "every change is new and can be applied");
 }
 

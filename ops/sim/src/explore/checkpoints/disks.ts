@@ -7,14 +7,22 @@ import {
   listCheckpoints,
   manifestHoldings,
   type ObjectStore,
-  OPENING,
+  INITIAL_CHECKPOINT_GENERATION,
   openObjectStore,
   readManifest,
   takeCheckpoint,
 } from "@patina/checkpoint";
 import { factsOfCheckpoint, PLAINTEXT, prepareDataDir } from "@patina/backup";
 import { restoreCluster } from "@patina/restore";
-import { generationIn, mergeImages, queryImage, SqliteStore, takeDelta, takeImage, TOKENS } from "@patina/database";
+import {
+  generationIn,
+  mergeImages,
+  queryImage,
+  ReplicatedDatabase,
+  takeDelta,
+  takeImage,
+  TOKENS,
+} from "@patina/database";
 import { FIRST, partsOf } from "./model.js";
 
 const CLUSTER = "iad";
@@ -68,9 +76,9 @@ export class Disks {
     return join(this.#nodeDir(host), "state.db");
   }
 
-  #open<T>(host: number, use: (store: SqliteStore) => T, generation = 1): T {
+  #open<T>(host: number, use: (database: ReplicatedDatabase) => T, generation = 1): T {
     mkdirSync(this.#nodeDir(host), { recursive: true });
-    const store = new SqliteStore({
+    const database = new ReplicatedDatabase({
       path: this.#database(host),
       cluster: { name: CLUSTER, generation },
       node: String(host + 1).repeat(32),
@@ -78,9 +86,9 @@ export class Disks {
       schemaSql: SCHEMA,
     });
     try {
-      return use(store);
+      return use(database);
     } finally {
-      store.close();
+      database.close();
     }
   }
 
@@ -101,7 +109,7 @@ export class Disks {
       deleted: fact.startsWith("-"),
     };
     const nowMs = await this.#objects.now();
-    const [outcome] = this.#open(host, (store) => store.commit([{ kind: "rows", rows: [row] }], nowMs));
+    const [outcome] = this.#open(host, (database) => database.commit([{ kind: "rows", rows: [row] }], nowMs));
     if (outcome?.ok === false) throw outcome.error;
   }
 
@@ -132,7 +140,9 @@ export class Disks {
 
   /** The hosts are down meanwhile, and start afterwards. A rollback goes to the very first checkpoint. */
   async #restore(reason: "restore" | "rollback"): Promise<void> {
-    const first = (await listCheckpoints(this.#objects, CLUSTER)).find(({ generation }) => generation !== OPENING);
+    const first = (await listCheckpoints(this.#objects, CLUSTER)).find(
+      ({ generation }) => generation !== INITIAL_CHECKPOINT_GENERATION,
+    );
     await restoreCluster({
       fleet: { regions: { [CLUSTER]: [] }, global: [], checkpoints: this.#objects.url },
       cluster: CLUSTER,
@@ -147,9 +157,9 @@ export class Disks {
   }
 }
 
-function forgetDeletions(store: SqliteStore): void {
-  const heads = new Map([...store.holdings()].map(([origin, { head }]) => [origin, head]));
-  store.deletions.noteStable(heads, HLC_MAX, HLC_MAX);
-  for (let isBusy = true; isBusy;) isBusy = store.maintain(FIRST.length);
-  assert(store.read("SELECT 1 FROM _patina_tombstones").length === 0, "all deletions are forgotten");
+function forgetDeletions(database: ReplicatedDatabase): void {
+  const heads = new Map([...database.holdings()].map(([origin, { head }]) => [origin, head]));
+  database.deletions.noteStable(heads, HLC_MAX, HLC_MAX);
+  for (let isBusy = true; isBusy;) isBusy = database.maintain(FIRST.length);
+  assert(database.read("SELECT 1 FROM _patina_tombstones").length === 0, "all deletions are forgotten");
 }

@@ -6,12 +6,12 @@ import type { RegionMachines } from "@patina/endpoints";
 import {
   isAsRead,
   isExpired,
-  isNews,
-  keepsOut,
-  type KeptNote,
+  isRecentMove,
+  blocksNewRow,
+  type StoredNote,
   type MachineAt,
   type MoveStep,
-  toldNote,
+  visibleNote,
 } from "@patina/moves";
 
 export const REGIONS = ["iad", "fra", "syd"] as const;
@@ -28,7 +28,7 @@ export type Row = {
 export interface Table {
   readonly row?: Row | undefined;
   readonly writtenMs?: number | undefined;
-  readonly kept?: KeptNote | undefined;
+  readonly kept?: StoredNote | undefined;
 }
 
 /** `unsure`: the history itself has made it so, and says why where it sets this. Such a machine may still never be listed twice. */
@@ -53,7 +53,7 @@ export class MoveWorld {
   /** By region, its tables since a machine last began or ended, or time was skipped. */
   past: Readonly<Record<string, readonly Table[]>> = {};
   /** A step that was decided, and is still on its way. */
-  late: { readonly step: MoveStep; readonly seen: KeptNote | undefined } | undefined;
+  late: { readonly step: MoveStep; readonly seen: StoredNote | undefined } | undefined;
   checkpoint: Checkpoint | undefined;
   /** A rollback has not been settled yet. */
   isUnsettled = false;
@@ -98,13 +98,13 @@ export class MoveWorld {
   /** False if the region refuses it. */
   write(region: string, app: string, machine: number): boolean {
     const { row, kept } = this.table(region);
-    if (row === undefined && kept !== undefined && keepsOut(kept, app, this.nowMs)) return false;
+    if (row === undefined && kept !== undefined && blocksNewRow(kept, app, this.nowMs)) return false;
     this.put(region, { row: { id: ID, app, machine, address: `${region}:80` }, writtenMs: ++this.nowMs, kept });
     return true;
   }
 
   /** As `POST /v1/moves`. False if the region refuses it. */
-  perform(step: MoveStep, seen: KeptNote | undefined): boolean {
+  perform(step: MoveStep, seen: StoredNote | undefined): boolean {
     const { region, note, app = "" } = step;
     const before = this.table(region);
     if (before.kept !== seen || !isAsRead(step.read, this.placeAt(region))) return false;
@@ -125,8 +125,8 @@ export class MoveWorld {
   answerOf(region: string, app: string, { row, kept }: Table, hasMore: boolean): Answer {
     const instances = row?.app === app ? [row] : [];
     const own = kept?.app === app ? kept : undefined;
-    if (!hasMore && instances.length === 0 && !(own !== undefined && isNews(own, this.nowMs))) return undefined;
-    const note = own && toldNote(own, this.nowMs);
+    if (!hasMore && instances.length === 0 && !(own !== undefined && isRecentMove(own, this.nowMs))) return undefined;
+    const note = own && visibleNote(own, this.nowMs);
     return { region, instances, ...(note && { moves: { [ID]: note } }) };
   }
 }

@@ -3,7 +3,7 @@
  * guess. In the end, each machine must be as its owner left it, unless another worker has claimed it.
  */
 import { must, originNode, Rng, type RowWrite, type Write } from "@patina/base";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { rowsOf } from "../check.js";
 import { choicesOf, type Scope } from "../choices.js";
 import { beginExploring, endExploring } from "../controlled-chance.js";
@@ -34,8 +34,8 @@ class Removals {
     this.#world = world;
     settle(world);
     for (const i of MEMBERS) {
-      const store = this.#store(i);
-      this.#write(i, store.workers.naming(originNode(store.origin), `w${i}`));
+      const database = this.#database(i);
+      this.#write(i, database.workers.naming(originNode(database.origin), `w${i}`));
       for (const key of ["a", "b"]) this.take(`run ${i} ${key}`);
     }
     settle(world);
@@ -66,7 +66,7 @@ class Removals {
     else if (word === "seize") this.#seize(i, b + c);
     else if (word === "rescue") this.#rescue(i);
     else if (word === "guess")
-      this.#write(i, this.#store(i).droppedRows.dropping(`w${b}`, this.#store(i).workerRows.of(`w${b}`)));
+      this.#write(i, this.#database(i).droppedRows.dropping(`w${b}`, this.#database(i).workerRows.of(`w${b}`)));
     else takeStep(this.#world, step);
   }
 
@@ -103,10 +103,10 @@ class Removals {
 
   /** Returns whether there was anything to write. */
   #rescue(i: number): boolean {
-    const { rescues } = this.#store(i).droppedRows.nextRescues(RESCUES_MAX);
-    for (const { write } of rescues) this.#write(i, [write]);
-    this.#store(i).droppedRows.forget(rescues.map(({ kept }) => kept));
-    return rescues.length > 0;
+    const { rewrites } = this.#database(i).droppedRows.nextRewrites(RESCUES_MAX);
+    for (const { write } of rewrites) this.#write(i, [write]);
+    this.#database(i).droppedRows.forget(rewrites.map(({ kept }) => kept));
+    return rewrites.length > 0;
   }
 
   #write(i: number, rows: readonly RowWrite[]): boolean {
@@ -117,9 +117,9 @@ class Removals {
     return must(this.#world.submit(i, write), "an outcome at once").ok;
   }
 
-  #store(i: number): SqliteStore {
-    const store = this.#world.storeOf(i);
-    return must(store instanceof SqliteStore ? store : undefined, "a store on SQLite");
+  #database(i: number): ReplicatedDatabase {
+    const database = this.#world.storeOf(i);
+    return must(database instanceof ReplicatedDatabase ? database : undefined, "a store on SQLite");
   }
 }
 
@@ -145,7 +145,7 @@ export function playRemovals(plan: string | number): {
     }
     return { history: steps.join(" · "), problems: removals.problems() };
   } finally {
-    for (const { store } of world.nodes) store?.close();
+    for (const { database } of world.nodes) database?.close();
     folders.remove();
     endExploring();
   }

@@ -81,8 +81,14 @@ export class Core {
   /** True if this router would say that the app runs nowhere, without asking any region. */
   deniesUnasked(app: string, regions: readonly string[], now: Now): boolean {
     const view = { fib: this.rib.fib, regions: this.rib.regions, complete: this.hasSynced, expected: regions };
-    const { asks, fallback, unasked, doubts, missing, complete } = planResolve(view, app, {}, now, TIER_ROUTER_CONFIG);
-    return complete && [asks, fallback, unasked, doubts, missing].every((some) => some.length === 0);
+    const { asks, fallback, unasked, unverified, missing, complete } = planResolve(
+      view,
+      app,
+      {},
+      now,
+      TIER_ROUTER_CONFIG,
+    );
+    return complete && [asks, fallback, unasked, unverified, missing].every((some) => some.length === 0);
   }
 
   private write(writes: Parameters<IndexTable["write"]>[0]): readonly IndexState[] {

@@ -1,5 +1,5 @@
 /** Judges whether stale agents turn to current ones: rules T14 and T15. It asks them all the time while their fault lasts. */
-import type { Seen, View } from "@patina/view";
+import type { AppSnapshot, View } from "@patina/view";
 import { TIER_VIEW_CONFIG } from "../links/settings.js";
 import type { TierFault } from "../plan/tier-fault.js";
 import type { RegionSite } from "../region/region-site.js";
@@ -89,7 +89,7 @@ export class StaleWatch {
   }
 
   /** Only an answer that comes at once is judged, since the truth may change while another waits. */
-  #ask(view: View | undefined, app: string, judge: (seen: Seen, name: string) => void): void {
+  #ask(view: View | undefined, app: string, judge: (seen: AppSnapshot, name: string) => void): void {
     const { views, nowMs } = this.#world;
     const asked = views.all().find((it) => it.view === view);
     if (asked !== undefined)

@@ -1,6 +1,6 @@
 /** Judges the answers of the routers' and the workers' views: rules T5, T7, and T11 to T13. */
 import { asAppError, type Hlc } from "@patina/base";
-import type { Seen, View } from "@patina/view";
+import type { AppSnapshot, View } from "@patina/view";
 import { TIER_VIEW_CONFIG } from "../links/settings.js";
 import type { TierWorld } from "../world/tier-world.js";
 
@@ -45,7 +45,7 @@ export class ViewWatch {
       if (view.size > TIER_VIEW_CONFIG.appsMax) findings.violated("T7", `${name} follows ${view.size} apps`);
   }
 
-  ask(asked: NamedView, app: string, onSeen?: (seen: Seen) => void): void {
+  ask(asked: NamedView, app: string, onSeen?: (seen: AppSnapshot) => void): void {
     const before = this.#world.truth.settledIn(app);
     this.#asked.add(app);
     try {
@@ -84,7 +84,7 @@ export class ViewWatch {
     }
   }
 
-  #judge(name: string, seen: Seen, before: readonly string[]): void {
+  #judge(name: string, seen: AppSnapshot, before: readonly string[]): void {
     const { truth, findings, nowMs } = this.#world;
     const [{ app, result, regions }, endpoints = []] = [seen.placement, seen.endpoints()];
     this.#world.note(`${name} ${app} ${result} ${endpoints.length}`);

@@ -15,7 +15,7 @@ import {
   Quarantine,
   type QuarantinedRow,
   type Refusal,
-  type RegionBeat,
+  type RegionHeartbeat,
   Rib,
   type RouterConfig,
   defaultRouterConfig,
@@ -143,7 +143,7 @@ export class GlobalAgent {
     return refusal;
   }
 
-  heartbeat(what: Publication, beat: RegionBeat): Refusal | undefined {
+  heartbeat(what: Publication, beat: RegionHeartbeat): Refusal | undefined {
     const refusal = this.#judge(what, [beat]);
     if (refusal === undefined) this.#write([heartbeatWrite(what.region, beat, what.sentMs, this.#host.now().wallMs)]);
     return refusal;

@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Change, RowWrite } from "@patina/base";
 import { placementWrites } from "@patina/placement";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { SCRATCH_DIR } from "../../machine/scratch.js";
 import { type IndexState, IndexTable } from "./index-table.js";
 
@@ -15,7 +15,7 @@ const ROWS = "SELECT app, region, class, _patina_epoch, _patina_hlc FROM _patina
 
 /** One global agent as model and as store, with the changes that the other agent still lacks. */
 interface Twice {
-  readonly store: SqliteStore;
+  readonly database: ReplicatedDatabase;
   readonly table: IndexTable;
   readonly changes: Change[];
   readonly states: IndexState[];
@@ -40,14 +40,14 @@ test(
       const id = (++databases).toString(16);
       const path = join(dir, `${id}.db`);
       const cluster = { name: "global", generation: 1 };
-      const store = new SqliteStore({
+      const database = new ReplicatedDatabase({
         path,
         cluster,
         node: id.padStart(32, "0"),
         newDbId: () => id.padStart(16, "0"),
         schemaSql,
       });
-      return { store, table: new IndexTable(store.origin), changes: [], states: [] };
+      return { database, table: new IndexTable(database.origin), changes: [], states: [] };
     };
     const property = fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
       const both = [twice(), twice()] as const;
@@ -61,7 +61,7 @@ test(
         for (const one of both) expect(ofTable(one)).toEqual(ofStore(one));
         expect(ofTable(both[0])).toEqual(ofTable(both[1]));
       } finally {
-        for (const { store } of both) store.close();
+        for (const { database } of both) database.close();
       }
     });
     fc.assert(property, { numRuns: 120 });
@@ -69,8 +69,8 @@ test(
   },
 );
 
-function publish({ store, table, changes, states }: Twice, rows: readonly RowWrite[]): void {
-  const [outcome] = store.commit([{ kind: "rows", rows }], WALL_MS);
+function publish({ database, table, changes, states }: Twice, rows: readonly RowWrite[]): void {
+  const [outcome] = database.commit([{ kind: "rows", rows }], WALL_MS);
   if (outcome?.ok !== true) throw outcome?.error ?? new Error("no outcome");
   if (outcome.change !== undefined) changes.push(outcome.change);
   states.push(...table.write(rows));
@@ -82,13 +82,13 @@ function tell([a, b]: readonly [Twice, Twice]): void {
     [a, b],
     [b, a],
   ] as const) {
-    to.store.apply(from.changes.splice(0));
+    to.database.apply(from.changes.splice(0));
     for (const state of from.states.splice(0)) to.table.join(state);
   }
 }
 
-function ofStore({ store }: Twice): unknown[] {
-  return store.read(ROWS);
+function ofStore({ database }: Twice): unknown[] {
+  return database.read(ROWS);
 }
 
 function ofTable({ table }: Twice): unknown[] {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Change } from "@patina/base";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { SCRATCH_DIR } from "../../machine/scratch.js";
 import { Detail, type DetailEntry } from "./detail.js";
 
@@ -15,7 +15,7 @@ const WALL_MS = 1_800_000_000_000;
 const APPS = ["a", "b"];
 
 interface Twice {
-  readonly store: SqliteStore;
+  readonly database: ReplicatedDatabase;
   readonly detail: Detail;
   readonly changes: Change[];
   readonly entries: DetailEntry[];
@@ -40,8 +40,14 @@ test(
       const id = (++databases).toString(16);
       const [node, db] = [id.padStart(32, "0"), id.padStart(16, "0")];
       const cluster = { name: "iad", generation: 1 };
-      const store = new SqliteStore({ path: join(dir, `${id}.db`), cluster, node, newDbId: () => db, schemaSql });
-      return { store, detail: new Detail(), changes: [], entries: [] };
+      const database = new ReplicatedDatabase({
+        path: join(dir, `${id}.db`),
+        cluster,
+        node,
+        newDbId: () => db,
+        schemaSql,
+      });
+      return { database, detail: new Detail(), changes: [], entries: [] };
     };
     const property = fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
       const both = [twice(), twice()] as const;
@@ -57,7 +63,7 @@ test(
         expect(both[0].detail.holdsAs(both[1].detail)).toBe(true);
         for (const one of both) expect(ofDetail(one)).toEqual(ofStore(one));
       } finally {
-        for (const { store } of both) store.close();
+        for (const { database } of both) database.close();
       }
     });
     fc.assert(property, { numRuns: 120 });
@@ -68,11 +74,11 @@ test(
 type Written = Pick<DetailEntry["row"], "app" | "state"> & { readonly machine: number; readonly laterMs: number };
 
 /** A machine's id contains its app, so no machine changes its app. */
-function writeBoth({ store, detail, changes, entries }: Twice, written: Written, revision: number): void {
+function writeBoth({ database, detail, changes, entries }: Twice, written: Written, revision: number): void {
   const { app, state, machine, laterMs } = written;
   const id = `${app}-${machine}`;
   const values = { id, app, state, updated_ms: BigInt(revision) };
-  const [outcome] = store.commit(
+  const [outcome] = database.commit(
     [{ kind: "rows", rows: [{ table: "machines", values }] }],
     WALL_MS + revision + laterMs,
   );
@@ -90,14 +96,14 @@ function tell([a, b]: readonly [Twice, Twice]): void {
     [a, b],
     [b, a],
   ] as const) {
-    to.store.apply(from.changes.splice(0));
+    to.database.apply(from.changes.splice(0));
     for (const entry of from.entries.splice(0)) to.detail.take(entry);
   }
 }
 
-function ofStore({ store }: Twice): unknown {
-  const classes = store.read("SELECT app, class FROM app_placement ORDER BY app");
-  return { classes, high: APPS.map((app) => store.apps.highWater("machines", app)) };
+function ofStore({ database }: Twice): unknown {
+  const classes = database.read("SELECT app, class FROM app_placement ORDER BY app");
+  return { classes, high: APPS.map((app) => database.apps.highWater("machines", app)) };
 }
 
 function ofDetail({ detail }: Twice): unknown {

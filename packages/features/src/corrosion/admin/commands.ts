@@ -26,7 +26,7 @@ const COMMANDS: ReadonlyMap<string, Command> = new Map<string, Command>([
 ]);
 
 /** The advice given for unsupported commands, keyed by the command's name or its group. */
-const INSTEAD: ReadonlyMap<string, string> = new Map([
+const ALTERNATIVES: ReadonlyMap<string, string> = new Map([
   [
     "Cluster SetId",
     "a cluster is known by cluster.name, and `patina region restore --region REGION --from latest` starts a new generation of it",
@@ -47,7 +47,8 @@ export async function answerTo(agent: CorrosionAgent, text: string): Promise<unk
     const name = `${group} ${member}`.trim();
     const command = COMMANDS.get(name);
     if (command !== undefined) return [...(await command(agent, argument)), "Success"];
-    const instead = INSTEAD.get(name) ?? INSTEAD.get(group) ?? `it answers ${[...COMMANDS.keys()].join(", ")}`;
+    const instead =
+      ALTERNATIVES.get(name) ?? ALTERNATIVES.get(group) ?? `it answers ${[...COMMANDS.keys()].join(", ")}`;
     if (GROUPS.includes(group)) return [failure(`Patina does not have the command ${name}: ${instead}`)];
     const [expected, column] = [GROUPS.map((it) => `\`${it}\``).join(", "), text.indexOf(group) + group.length + 1];
     return [failure(`unknown variant \`${group}\`, expected one of ${expected} at line 1 column ${column}`)];

@@ -8,7 +8,7 @@ import { assertFewStatements, defaultApiLimits, LongNumber, parseKeepingReals } 
 import { messageOf, shortened, type SqlValue, type Statement } from "@patina/base";
 import { parse } from "lossless-json";
 import { Refusal } from "./exchange.js";
-import { inFull } from "./wording.js";
+import { fullErrorText } from "./wording.js";
 
 /**
  * Invalid JSON is parsed a second time to describe the error as Corrosion would. That parser needs thirty times the
@@ -22,12 +22,12 @@ export function parseJson(body: Buffer): unknown {
     if (!isUtf8(body)) throw new Error("invalid unicode code point");
     return parseKeepingReals(text);
   } catch (thrown) {
-    const problem = thrown instanceof SyntaxError ? explained(text) : undefined;
+    const problem = thrown instanceof SyntaxError ? explainSyntaxError(text) : undefined;
     throw new Refusal(400, `Failed to parse the request body as JSON: ${shortened(problem ?? messageOf(thrown))}`);
   }
 }
 
-function explained(text: string): string | undefined {
+function explainSyntaxError(text: string): string | undefined {
   try {
     if (text.length <= EXPLAINED_CHARS_MAX) parse(text);
     return undefined;
@@ -48,11 +48,11 @@ function syntaxProblem(text: string, message: string): string {
 
 export function statementsOf(body: unknown): Statement[] {
   if (!Array.isArray(body))
-    throw otherShape(`invalid type: ${isObject(body) ? "map" : "value"}, expected a sequence at line 1 column 0`);
+    throw shapeError(`invalid type: ${isObject(body) ? "map" : "value"}, expected a sequence at line 1 column 0`);
   try {
     assertFewStatements(body.length);
   } catch (thrown) {
-    throw new Refusal(413, inFull(thrown));
+    throw new Refusal(413, fullErrorText(thrown));
   }
   return body.map(statementOf);
 }
@@ -62,12 +62,12 @@ export function statementOf(body: unknown): Statement {
   if (typeof body === "string") return { sql: body, params: [] };
   const pair = isObject(body) ? [body["query"], body["params"] ?? body["named_params"] ?? []] : body;
   const [sql, given] = Array.isArray(pair) && pair.length === 2 ? (pair as unknown[]) : [];
-  if (typeof sql !== "string") throw noStatement();
+  if (typeof sql !== "string") throw invalidStatementError();
   const { parametersMax } = defaultApiLimits;
   if (Array.isArray(given) && given.length > parametersMax)
-    throw otherShape(`a statement has at most ${parametersMax} parameters`);
+    throw shapeError(`a statement has at most ${parametersMax} parameters`);
   if (Array.isArray(given)) return { sql, params: given.map(valueOf) };
-  if (!isObject(given)) throw noStatement();
+  if (!isObject(given)) throw invalidStatementError();
   const named = Object.entries(given).map(([name, value]) => [name.replace(/^[:@$]/, ""), valueOf(value)] as const);
   return { sql, params: Object.fromEntries(named) };
 }
@@ -75,7 +75,7 @@ export function statementOf(body: unknown): Statement {
 export function tablesOf(body: unknown): string[] {
   const tables = isObject(body) ? body["tables"] : undefined;
   if (Array.isArray(tables) && tables.every((name) => typeof name === "string")) return tables;
-  throw otherShape("expected the field `tables` with a list of names");
+  throw shapeError("expected the field `tables` with a list of names");
 }
 
 function valueOf(value: unknown): SqlValue {
@@ -84,7 +84,7 @@ function valueOf(value: unknown): SqlValue {
   if (value instanceof LongNumber) return numberOf(value.text);
   const isByte = (item: unknown): boolean => typeof item === "number" && item >= 0 && item <= 255;
   if (Array.isArray(value) && value.every(isByte)) return Uint8Array.from(value as number[]);
-  throw noStatement();
+  throw invalidStatementError();
 }
 
 /** Returns a `bigint` for an integer that fits SQLite's 64 bits, and otherwise a floating-point number. */
@@ -97,10 +97,10 @@ function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof LongNumber);
 }
 
-function noStatement(): Refusal {
-  return otherShape("data did not match any variant of untagged enum Statement");
+function invalidStatementError(): Refusal {
+  return shapeError("data did not match any variant of untagged enum Statement");
 }
 
-function otherShape(problem: string): Refusal {
+function shapeError(problem: string): Refusal {
   return new Refusal(422, `Failed to deserialize the JSON body into the target type: ${problem}`);
 }

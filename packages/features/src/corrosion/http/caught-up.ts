@@ -13,7 +13,7 @@ const HEADER = "patina-caught-up";
 type Listener = (request: Request, response: Response) => void;
 
 /** Wraps a listener. The check runs before authentication, because an agent that is behind may not know a token yet. */
-export function tellingIfBehind(agent: CorrosionAgent, next: Listener): Listener {
+export function withCaughtUpCheck(agent: CorrosionAgent, next: Listener): Listener {
   return (request, response) => {
     if (agent.hasCaughtUp()) return next(request, response);
     response.setHeader(HEADER, "false");

@@ -7,7 +7,7 @@ import { createServer } from "node:http";
 import { createServer as createHttp2Server, type ServerHttp2Session } from "node:http2";
 import type { Socket } from "node:net";
 import type { CorrosionAgent } from "../ports.js";
-import { tellingIfBehind } from "./caught-up.js";
+import { withCaughtUpCheck } from "./caught-up.js";
 import { requestListener } from "./routes.js";
 import type { TableUpdates } from "./table-updates.js";
 
@@ -24,23 +24,23 @@ export interface HttpConnections {
 
 export function httpConnections(agent: CorrosionAgent, updates: TableUpdates): HttpConnections {
   const { silentMs, streamsMax } = agent.limits;
-  const listener = tellingIfBehind(agent, requestListener(agent, updates));
-  const first = createServer({ requestTimeout: silentMs, keepAliveTimeout: silentMs }, listener);
+  const listener = withCaughtUpCheck(agent, requestListener(agent, updates));
+  const http1Server = createServer({ requestTimeout: silentMs, keepAliveTimeout: silentMs }, listener);
   const settings = { maxConcurrentStreams: streamsMax };
-  const second = createHttp2Server({ settings, maxSessionMemory: SESSION_MEGABYTES_MAX }, listener);
-  second.on("session", (session: ServerHttp2Session) => session.setTimeout(silentMs, () => session.close()));
-  first.emit("listening"); // Node.js starts checking for stalled requests only after this event.
+  const http2Server = createHttp2Server({ settings, maxSessionMemory: SESSION_MEGABYTES_MAX }, listener);
+  http2Server.on("session", (session: ServerHttp2Session) => session.setTimeout(silentMs, () => session.close()));
+  http1Server.emit("listening"); // Node.js starts checking for stalled requests only after this event.
   const onConnection = (socket: Socket): void => {
-    const late = setTimeout(() => socket.destroy(), silentMs);
-    const look = (): void => {
+    const timeout = setTimeout(() => socket.destroy(), silentMs);
+    const detectProtocol = (): void => {
       const start = socket.read(PREFACE.length) as Buffer | null;
       if (start === null) return;
-      clearTimeout(late);
+      clearTimeout(timeout);
       if (start.length < PREFACE.length) return void socket.destroy();
-      socket.removeListener("readable", look).unshift(start);
-      (start.toString() === PREFACE ? second : first).emit("connection", socket);
+      socket.removeListener("readable", detectProtocol).unshift(start);
+      (start.toString() === PREFACE ? http2Server : http1Server).emit("connection", socket);
     };
-    socket.on("readable", look).once("close", () => clearTimeout(late));
+    socket.on("readable", detectProtocol).once("close", () => clearTimeout(timeout));
   };
-  return { onConnection, close: () => void first.close() };
+  return { onConnection, close: () => void http1Server.close() };
 }

@@ -55,7 +55,7 @@ export class Exchange {
   readonly path: string;
   readonly response: Response;
   /** Aborts if the client disconnects before the response is complete. */
-  readonly left: AbortSignal;
+  readonly disconnected: AbortSignal;
   readonly #request: Request;
   #lease: Lease | undefined;
   readonly #query: URLSearchParams;
@@ -79,9 +79,11 @@ export class Exchange {
     this.#query = new URLSearchParams(url.slice(this.path.length));
     this.#request = request;
     this.response = response;
-    const left = new AbortController();
-    this.left = left.signal;
-    response.on("error", () => left.abort()).once("close", () => (response.writableEnded ? undefined : left.abort()));
+    const disconnected = new AbortController();
+    this.disconnected = disconnected.signal;
+    response
+      .on("error", () => disconnected.abort())
+      .once("close", () => (response.writableEnded ? undefined : disconnected.abort()));
   }
 
   /** The authenticated caller's access for this request. It is always set before a route runs. */
@@ -117,7 +119,7 @@ export class Exchange {
     }
     const pieces: Buffer[] = [];
     let bytes = 0;
-    const late = setTimeout(() => this.response.destroy(), limits.silentMs);
+    const timeout = setTimeout(() => this.response.destroy(), limits.silentMs);
     try {
       for await (const piece of this.#request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
         bytes += piece.length;
@@ -129,7 +131,7 @@ export class Exchange {
       }
       return Buffer.concat(pieces);
     } finally {
-      clearTimeout(late);
+      clearTimeout(timeout);
       arriving.bytes -= bytes;
     }
   }
@@ -141,7 +143,7 @@ export class Exchange {
 
   /** Starts the response. A stream's headers are flushed at once, because its first line may take a long time. */
   begin(headers: OutgoingHttpHeaders, status = 200): void {
-    this.left.throwIfAborted();
+    this.disconnected.throwIfAborted();
     this.#request.resume();
     this.response.writeHead(status, headers);
     if (headers["content-length"] === undefined) this.response.flushHeaders?.();
@@ -149,7 +151,7 @@ export class Exchange {
 
   /** Writes part of a streamed response, and waits if the client is slow. Throws if the client has disconnected. */
   async write(text: string): Promise<void> {
-    this.left.throwIfAborted();
-    if (!this.response.write(text)) await once(this.response, "drain", { signal: this.left });
+    this.disconnected.throwIfAborted();
+    if (!this.response.write(text)) await once(this.response, "drain", { signal: this.disconnected });
   }
 }

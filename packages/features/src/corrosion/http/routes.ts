@@ -10,7 +10,7 @@ import { Exchange, JSON_TYPE, jsonRefusal, Refusal, type Request, type Response 
 import { health } from "./health.js";
 import { query, resubscribe, subscribe, tableStats, transact } from "./sql-routes.js";
 import type { TableUpdates } from "./table-updates.js";
-import { inFull, otherRefusal } from "./wording.js";
+import { fullErrorText, otherRefusal } from "./wording.js";
 
 /** A route's method, required permission and handler. `name` is the path segment that matched `:name`. */
 type Route = readonly [method: string, right: "read" | "write", serve: (exchange: Exchange, name: string) => unknown];
@@ -43,7 +43,7 @@ export function requestListener(
     exchange.lease = await agent
       .admit(exchange.caller, right, `Corrosion's ${method} ${pattern}`)
       .catch((thrown: unknown) => {
-        throw jsonRefusal(ERRORS[asAppError(thrown).code].http, inFull(thrown), JSON_TYPE);
+        throw jsonRefusal(ERRORS[asAppError(thrown).code].http, fullErrorText(thrown), JSON_TYPE);
       });
     await handle(exchange, unescape(name ?? ""));
   };

@@ -3,7 +3,7 @@
  * queries) and table row counts. `routes.ts` calls these handlers after it has authenticated the request. Each one
  * passes the statement to the agent, and writes the result or the error in Corrosion's format.
  */
-import type { Asker } from "@patina/api";
+import type { Requester } from "@patina/api";
 import { asAppError, type Statement } from "@patina/base";
 import { realText } from "@patina/queries";
 import { assertShortSql, eachToken, quoteName } from "@patina/database/threads";
@@ -12,7 +12,7 @@ import type { CorrosionAgent } from "../ports.js";
 import { isAboutQuotes, REQUOTE } from "../sql/double-quotes.js";
 import { statementOf, statementsOf, tablesOf } from "./bodies.js";
 import { type Exchange, JSON_TYPE, jsonRefusal, Refusal } from "./exchange.js";
-import { inFull, readRefusal, transactionProblem } from "./wording.js";
+import { fullErrorText, readRefusal, transactionProblem } from "./wording.js";
 
 export async function transact(agent: CorrosionAgent, exchange: Exchange, body: unknown): Promise<void> {
   const seconds = stopwatch(agent);
@@ -53,7 +53,7 @@ export async function query(agent: CorrosionAgent, exchange: Exchange, body: unk
     exchange.response.end(`{"eoq":{"time":${seconds()}}}\n`);
   } catch (thrown) {
     await batches.return();
-    const error = asAppError(thrown).code === "sql-deadline" ? "interrupted" : inFull(thrown);
+    const error = asAppError(thrown).code === "sql-deadline" ? "interrupted" : fullErrorText(thrown);
     exchange.response.end(`${JSON.stringify({ error })}\n`);
   }
 }
@@ -63,15 +63,15 @@ export async function subscribe(agent: CorrosionAgent, exchange: Exchange, body:
   try {
     assertShortSql(given.sql);
   } catch (thrown) {
-    throw jsonRefusal(400, inFull(thrown));
+    throw jsonRefusal(400, fullErrorText(thrown));
   }
-  const even = { ...given, sql: withEvenSpaces(given.sql) };
-  const [statement = even] = await requoted(agent, exchange, [even]);
-  await follow(agent, exchange, statement, (thrown) => {
+  const normalised = { ...given, sql: normaliseWhitespace(given.sql) };
+  const [statement = normalised] = await requoted(agent, exchange, [normalised]);
+  await streamSubscription(agent, exchange, statement, (thrown) => {
     if (asAppError(thrown).code !== "subscription-unknown")
       return readRefusal(thrown, statement, "unsupported statement");
     const missing = "a `from` query param was supplied, but no existing subscription found";
-    return jsonRefusal(400, isMissing(thrown) ? missing : inFull(thrown));
+    return jsonRefusal(400, isMissing(thrown) ? missing : fullErrorText(thrown));
   });
 }
 
@@ -81,11 +81,11 @@ export async function subscribe(agent: CorrosionAgent, exchange: Exchange, body:
  */
 export async function resubscribe(agent: CorrosionAgent, exchange: Exchange, given: string): Promise<void> {
   const id = uuidOf(given);
-  await follow(agent, exchange, id, (thrown) => {
+  await streamSubscription(agent, exchange, id, (thrown) => {
     if (asAppError(thrown).code !== "subscription-unknown") return thrown;
     return jsonRefusal(
       404,
-      isMissing(thrown) ? `could not find subscription with id ${id}` : inFull(thrown),
+      isMissing(thrown) ? `could not find subscription with id ${id}` : fullErrorText(thrown),
       JSON_TYPE,
     );
   });
@@ -104,10 +104,10 @@ export async function tableStats(agent: CorrosionAgent, exchange: Exchange, body
   );
 }
 
-async function follow(
+async function streamSubscription(
   agent: CorrosionAgent,
   exchange: Exchange,
-  what: Statement | string,
+  statementOrId: Statement | string,
   refusalOf: (thrown: unknown) => unknown,
 ): Promise<void> {
   const options = {
@@ -116,11 +116,13 @@ async function follow(
     mayReadSecrets: exchange.lease.mayReadSecrets,
     share: exchange.lease.share,
   };
-  const { id, hash, lines } = await agent.subscribe(what, options, exchange.left).catch((thrown: unknown) => {
-    throw refusalOf(thrown);
-  });
+  const { id, hash, lines } = await agent
+    .subscribe(statementOrId, options, exchange.disconnected)
+    .catch((thrown: unknown) => {
+      throw refusalOf(thrown);
+    });
   try {
-    exchange.left.addEventListener("abort", () => void lines.return());
+    exchange.disconnected.addEventListener("abort", () => void lines.return());
     exchange.begin({ "corro-query-id": id, "corro-query-hash": hash });
     for await (const text of lines) await exchange.write(text);
     exchange.response.end();
@@ -145,7 +147,7 @@ function uuidOf(given: string): string {
 }
 
 /** Collapses the white space between tokens, so that queries that differ only in spacing share one subscription. */
-function withEvenSpaces(sql: string): string {
+function normaliseWhitespace(sql: string): string {
   const pieces: string[] = [];
   let [from, to] = [0, 0];
   for (const { start, end } of eachToken(sql)) {
@@ -184,8 +186,8 @@ async function firstCells(agent: CorrosionAgent, exchange: Exchange, statement: 
   return cells;
 }
 
-function askerOf({ lease: { share, mayReadSecrets, caller, from }, left }: Exchange): Asker {
-  return { share, mayReadSecrets, caller, from, signal: left };
+function askerOf({ lease: { share, mayReadSecrets, caller, from }, disconnected }: Exchange): Requester {
+  return { share, mayReadSecrets, caller, from, signal: disconnected };
 }
 
 function stopwatch(agent: CorrosionAgent): () => string {

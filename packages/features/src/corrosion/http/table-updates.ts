@@ -24,7 +24,7 @@ export class TableUpdates {
     if (!this.#agent.tables().includes(table)) throw jsonRefusal(400, `table not found in schema: ${table}`);
     if (this.#count >= updateClientsMax) throw overloaded();
     exchange.begin({ "corro-query-id": asUuid(shortId(this.#agent.origin() + table)) });
-    const { response, left } = exchange;
+    const { response, disconnected } = exchange;
     const clients = this.#clients.get(table) ?? new Map<Response, () => void>();
     const keepAlive = setInterval(() => response.write(" "), keepAliveMs);
     const forget = (): void => {
@@ -35,7 +35,7 @@ export class TableUpdates {
     };
     this.#count++;
     this.#clients.set(table, clients.set(response, forget));
-    left.addEventListener("abort", forget);
+    disconnected.addEventListener("abort", forget);
   }
 
   onChanged(rows: readonly ChangedRow[]): void {

@@ -6,11 +6,11 @@ import { type AppError, asAppError, shortened, type Statement } from "@patina/ba
 import { numberParameters, tokenize } from "@patina/database/threads";
 import { jsonRefusal, type Refusal } from "./exchange.js";
 
-const SEVERAL = "Multiple statements provided";
+const MULTIPLE_STATEMENTS = "Multiple statements provided";
 /** Counting parameters blocks the main thread, so for SQL longer than this the error keeps Patina's message. */
 const COUNTED_CHARS_MAX = 256 << 10;
-const PASSING: readonly AppError["code"][] = ["too-many", "not-ready", "store-busy", "member-doubled"];
-const MISTAKES: readonly AppError["code"][] = [
+const TRANSIENT_CODES: readonly AppError["code"][] = ["too-many", "not-ready", "store-busy", "member-doubled"];
+const CLIENT_ERROR_CODES: readonly AppError["code"][] = [
   "sql-error",
   "sql-not-allowed",
   "sql-deadline",
@@ -18,7 +18,7 @@ const MISTAKES: readonly AppError["code"][] = [
   "subscription-unsupported",
 ];
 
-export function inFull(thrown: unknown): string {
+export function fullErrorText(thrown: unknown): string {
   const { message: whole, hint, code } = asAppError(thrown);
   const message = shortened(whole);
   if (code === "sql-error") return message;
@@ -30,41 +30,41 @@ export function transactionProblem(
   statements: readonly Statement[],
 ): { status: number; error: string } {
   const error = asAppError(thrown);
-  const words = rusqliteWords(error, statements);
+  const words = rusqliteMessage(error, statements);
   if (words !== undefined)
     return { status: 500, error: `rusqlite: ${shortened(words)} (actor_id: None, version: None)` };
-  return { status: PASSING.includes(error.code) ? 503 : 500, error: inFull(error) };
+  return { status: TRANSIENT_CODES.includes(error.code) ? 503 : 500, error: fullErrorText(error) };
 }
 
 /** Returns the message of rusqlite, Corrosion's SQLite library, for the same error. Undefined if there is none. */
-function rusqliteWords(error: AppError, statements: readonly Statement[]): string | undefined {
+function rusqliteMessage(error: AppError, statements: readonly Statement[]): string | undefined {
   const { code, message } = error;
-  if (message.includes("more than one statement")) return SEVERAL;
+  if (message.includes("more than one statement")) return MULTIPLE_STATEMENTS;
   if (/may not run (SELECT|VALUES)$|^RETURNING/.test(message))
     return "Execute returned results - did you mean to call query?";
   if (message === "no such table: (none)") return "incomplete input";
-  return code === "sql-error" ? (miscount(error, statements) ?? message) : undefined;
+  return code === "sql-error" ? (parameterCountMessage(error, statements) ?? message) : undefined;
 }
 
 /** Translates the error of a query or a subscription. `ifNoSelect` is the route's text for a statement that writes. */
 export function readRefusal(thrown: unknown, statement: Statement, ifNoSelect: string): Refusal {
   const error = asAppError(thrown);
-  if (error.message.includes("more than one statement")) return jsonRefusal(400, SEVERAL);
+  if (error.message.includes("more than one statement")) return jsonRefusal(400, MULTIPLE_STATEMENTS);
   if (/may not run (INSERT|REPLACE|UPDATE|DELETE|CREATE|DROP|ALTER)$/.test(error.message))
     return jsonRefusal(400, ifNoSelect);
-  const miscounted = miscount(error, [statement]);
+  const miscounted = parameterCountMessage(error, [statement]);
   if (miscounted !== undefined) return jsonRefusal(500, miscounted);
   return otherRefusal(error);
 }
 
 export function otherRefusal(thrown: unknown): Refusal {
   const { code } = asAppError(thrown);
-  if (code === "right-missing") return jsonRefusal(403, inFull(thrown));
-  if (MISTAKES.includes(code)) return jsonRefusal(400, inFull(thrown));
-  return jsonRefusal(PASSING.includes(code) ? 503 : 500, inFull(thrown));
+  if (code === "right-missing") return jsonRefusal(403, fullErrorText(thrown));
+  if (CLIENT_ERROR_CODES.includes(code)) return jsonRefusal(400, fullErrorText(thrown));
+  return jsonRefusal(TRANSIENT_CODES.includes(code) ? 503 : 500, fullErrorText(thrown));
 }
 
-function miscount({ message }: AppError, statements: readonly Statement[]): string | undefined {
+function parameterCountMessage({ message }: AppError, statements: readonly Statement[]): string | undefined {
   if (!/parameter values were provided$|values were given$/.test(message)) return undefined;
   let chars = 0;
   for (const { sql, params } of statements) {

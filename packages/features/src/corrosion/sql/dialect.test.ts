@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { SqliteStore } from "@patina/database";
+import { ReplicatedDatabase } from "@patina/database";
 import { Database } from "@patina/sqlite";
 import { expect, onTestFinished, test } from "vitest";
 import { shortId } from "../ids.js";
@@ -15,8 +15,8 @@ test("missing versions are a gap of their actor until they arrive", () => {
     newDbId: () => "a".repeat(16),
     schemaSql: "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);",
   };
-  const open = (digit: string): SqliteStore =>
-    new SqliteStore({ ...common, path: join(dir, digit), node: digit.repeat(32) });
+  const open = (digit: string): ReplicatedDatabase =>
+    new ReplicatedDatabase({ ...common, path: join(dir, digit), node: digit.repeat(32) });
   const [writer, reader] = [open("1"), open("2")];
   const db = new Database(join(dir, "2"), { readonly: true });
   onTestFinished(() => {

@@ -33,15 +33,15 @@ export function withSingleQuotes(db: Database, sql: string): string {
     return text + sql.slice(at);
   };
   // First turn every occurrence of each unknown column name into a string.
-  const doubtful: Token[] = [];
+  const ambiguous: Token[] = [];
   for (let name = unknownName(db, sql); name !== undefined; name = unknownName(db, rewritten())) {
     const places = quoted.filter((token) => token.value === name && !strings.has(token));
     if (places.length === 0) break; // The unknown name comes from a view, not from this statement.
     for (const token of places) strings.add(token);
-    if (places.length > 1) doubtful.push(...places);
+    if (places.length > 1) ambiguous.push(...places);
   }
   // If a word occurs several times, some occurrences may be columns. Restore each one that compiles as a column.
-  for (const token of doubtful) {
+  for (const token of ambiguous) {
     strings.delete(token);
     if (unknownName(db, rewritten()) !== undefined) strings.add(token);
   }

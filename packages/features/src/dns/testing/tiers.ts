@@ -35,7 +35,7 @@ import * as dns from "dns-packet";
 import { expect, onTestFinished } from "vitest";
 import { type DnsOptions as ServerOptions, DnsServer } from "../dns-server.js";
 import { startDnsThread } from "../dns-thread.js";
-import { type MainEndOptions, serveNames } from "../main-end.js";
+import { type MainThreadChannelOptions, serveNames } from "../main-thread-channel.js";
 
 export const DOMAIN = "patina.internal";
 const THREAD = new URL("../../../dist/dns/dns.worker.js", import.meta.url);
@@ -217,7 +217,7 @@ export function machines(count: number, address = (n: number): string => `10.0.0
 }
 
 /** The options of both ends. */
-export interface DnsOptions extends Omit<ServerOptions, "port">, Omit<MainEndOptions, "rules"> {
+export interface DnsOptions extends Omit<ServerOptions, "port">, Omit<MainThreadChannelOptions, "rules"> {
   /** Runs the server in its real thread. By default both ends share the test's thread, so that it can reach the server's sockets. */
   readonly inThread?: boolean;
 }

@@ -5,7 +5,7 @@
 import { changeText, type HistoryChange, type HistoryEnd, type PastMachines } from "@patina/endpoints";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { clock, count } from "../words.js";
+import { clock, count } from "../format.js";
 import { usePolled } from "./data.js";
 import { Badge, Bars, Panel, Table } from "./parts.js";
 
@@ -42,7 +42,7 @@ export function AppHistory({ app }: { app: string }): JSX.Element {
       {span[0]}
     </button>
   ));
-  const then = atMs !== undefined && past.isCurrent ? past.data : undefined;
+  const pastMachines = atMs !== undefined && past.isCurrent ? past.data : undefined;
   return (
     <Panel title="History" aside={spans}>
       <Bars
@@ -63,12 +63,12 @@ export function AppHistory({ app }: { app: string }): JSX.Element {
       {atMs === undefined ? (
         <Changes changes={changes} />
       ) : (
-        then !== undefined &&
-        (then.complete || then.machines.length > 0) && (
+        pastMachines !== undefined &&
+        (pastMachines.complete || pastMachines.machines.length > 0) && (
           <Table
             label="Machines at that time"
             head={["Machine", "State", "Region", "Worker", "Address"]}
-            rows={then.machines}
+            rows={pastMachines.machines}
             cells={({ id, state, region, worker, address }) => [
               id,
               badge(state),
@@ -79,7 +79,7 @@ export function AppHistory({ app }: { app: string }): JSX.Element {
           />
         )
       )}
-      <p class="note">{error?.text ?? coverage(atMs === undefined ? end : then)}</p>
+      <p class="note">{error?.text ?? coverage(atMs === undefined ? end : pastMachines)}</p>
     </Panel>
   );
 }

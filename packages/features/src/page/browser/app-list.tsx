@@ -6,7 +6,7 @@ import { causeText } from "@patina/health";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { AppHealthPage, FleetOverview } from "../../overview-documents.js";
-import { number } from "../words.js";
+import { number } from "../format.js";
 import { usePolled } from "./data.js";
 import { appPath, go, useAddress } from "./navigation.js";
 import { Badge, Panel } from "./parts.js";

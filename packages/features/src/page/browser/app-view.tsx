@@ -8,7 +8,7 @@ import { failedCheck, isFailing, REASON_TEXTS, reasonFor, type RegionMachines } 
 import { type AppPlace, causeText, explainCommand } from "@patina/health";
 import type { JSX } from "preact";
 import type { AppHealthPage, FleetOverview } from "../../overview-documents.js";
-import { ago, count, number } from "../words.js";
+import { ago, count, number } from "../format.js";
 import { AppHistory } from "./app-history.js";
 import { AppShares } from "./app-shares.js";
 import { usePolled } from "./data.js";
@@ -137,20 +137,20 @@ function RegionCard({
   place: AppPlace | undefined;
 }): JSX.Element {
   const { region, source, ageMs, instances, leftOut = 0 } = of;
-  const meant = machinesIn(of).filter(({ tone }) => tone !== "idle");
-  const passing = <Share part={meant.filter(({ tone }) => tone !== "bad").length} whole={meant.length} />;
+  const expected = machinesIn(of).filter(({ tone }) => tone !== "idle");
+  const passing = <Share part={expected.filter(({ tone }) => tone !== "bad").length} whole={expected.length} />;
   const isLive = source === "region";
-  const healthy = meant.length === 0 ? "none started" : passing;
-  const standing = standingIn(of, meant, place);
+  const healthy = expected.length === 0 ? "none started" : passing;
+  const status = statusIn(of, expected, place);
   return (
-    <section class={`panel card ${standing.tone}`}>
+    <section class={`panel card ${status.tone}`}>
       <div class="panel-head">
         <h2>
           <a data-row href={regionPath(region)}>
             {region}
           </a>
         </h2>
-        <Badge {...standing} />
+        <Badge {...status} />
       </div>
       <Facts
         kind="facts"
@@ -175,15 +175,17 @@ function RegionCard({
 }
 
 /** Returns the badge for the app in one region. `expected` are the machines that should be serving traffic. */
-function standingIn(
+function statusIn(
   { source }: Region,
-  meant: readonly Machine[],
+  expected: readonly Machine[],
   place: AppPlace | undefined,
 ): { tone: Tone; word: string } {
   if (place?.cause !== undefined) return { tone: "bad", word: place.cause === "region-lost" ? "unreachable" : "down" };
   if (source !== "region") return { tone: "warn", word: "last known" };
-  if (meant.length === 0) return { tone: "idle", word: "no endpoints" };
-  return meant.some(({ tone }) => tone !== "bad") ? { tone: "good", word: "serving" } : { tone: "bad", word: "down" };
+  if (expected.length === 0) return { tone: "idle", word: "no endpoints" };
+  return expected.some(({ tone }) => tone !== "bad")
+    ? { tone: "good", word: "serving" }
+    : { tone: "bad", word: "down" };
 }
 
 function machinesIn(of: Region): Machine[] {

@@ -4,7 +4,7 @@
  */
 import type { JSX } from "preact";
 import type { ClusterReport } from "../../overview-documents.js";
-import { clock } from "../words.js";
+import { clock } from "../format.js";
 import { Badge, Panel, Table } from "./parts.js";
 
 export const OUTCOME_TONES = { done: "good", failed: "bad", interrupted: "warn", unfinished: "warn" } as const;

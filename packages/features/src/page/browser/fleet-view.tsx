@@ -6,12 +6,12 @@
 import { backlogText, factsOfFleet, judgeFleet, uncheckedText } from "@patina/health";
 import type { JSX } from "preact";
 import type { FleetOverview, RegionOverview } from "../../overview-documents.js";
-import { ago, count, number } from "../words.js";
+import { ago, count, number } from "../format.js";
 import { AppList } from "./app-list.js";
 import { Events } from "./events.js";
 import { regionPath } from "./navigation.js";
 import { Badge, type Fact, Facts, Headline, Panel, Share, Table } from "./parts.js";
-import { serverOf, standingOf, TONE_ORDER, workerCount } from "./tones.js";
+import { serverOf, regionStatusOf, TONE_ORDER, workerCount } from "./tones.js";
 import { Verdict } from "./verdict.js";
 import { WorldMap } from "./world-map.js";
 
@@ -22,12 +22,12 @@ const CARDS_MAX = 9;
 export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boolean }): JSX.Element {
   const { apps, routers } = fleet;
   const server = serverOf(fleet);
-  const rank = (region: RegionOverview): number => TONE_ORDER.indexOf(standingOf(region).tone);
+  const rank = (region: RegionOverview): number => TONE_ORDER.indexOf(regionStatusOf(region).tone);
   const regions = fleet.regions.toSorted((a, b) => rank(a) - rank(b));
   const findings = judgeFleet(factsOfFleet(fleet));
   const unchecked = uncheckedText(fleet.hurt?.emptied?.unchecked ?? []);
   const sum = (of: (region: RegionOverview) => number): number => regions.reduce((all, region) => all + of(region), 0);
-  const healthy = sum((region) => Number(standingOf(region).tone === "good"));
+  const healthy = sum((region) => Number(regionStatusOf(region).tone === "good"));
   const running = sum(({ report, failure }) => (failure === null ? (report?.workers.alive ?? 0) : 0));
   const figures: Fact[] = [
     ["Regions healthy", <Share part={healthy} whole={regions.length} />],
@@ -110,16 +110,16 @@ export function regionFacts({ apps, heardAgeMs, report, failure, standalone }: R
 }
 
 function Card({ of }: { of: RegionOverview }): JSX.Element {
-  const standing = standingOf(of);
+  const status = regionStatusOf(of);
   return (
-    <section class={`panel card ${standing.tone}`}>
+    <section class={`panel card ${status.tone}`}>
       <div class="panel-head">
         <h2>
           <a data-row href={regionPath(of.region)}>
             {of.region}
           </a>
         </h2>
-        <Badge {...standing} />
+        <Badge {...status} />
       </div>
       <Facts kind="facts" facts={regionFacts(of)} />
     </section>
@@ -145,7 +145,7 @@ function RegionTable({ regions }: { regions: readonly RegionOverview[] }): JSX.E
           <a data-row href={regionPath(it.region)}>
             {it.region}
           </a>,
-          <Badge {...standingOf(it)} />,
+          <Badge {...regionStatusOf(it)} />,
           ...regionFacts(it).map(([, value]) => value),
         ]}
       />

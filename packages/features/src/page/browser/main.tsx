@@ -5,7 +5,7 @@
  */
 import { type JSX, render } from "preact";
 import type { FleetOverview } from "../../overview-documents.js";
-import { duration } from "../words.js";
+import { duration } from "../format.js";
 import { AppList } from "./app-list.js";
 import { AppView } from "./app-view.js";
 import { useAgeMs, usePolled } from "./data.js";
@@ -13,7 +13,7 @@ import { FleetView } from "./fleet-view.js";
 import { FLEET, focusRow, followKey, followLink, go, regionPath, TIMELINE, useAddress } from "./navigation.js";
 import { Badge, Facts, Headline, Waiting } from "./parts.js";
 import { RegionView } from "./region-view.js";
-import { TimeView } from "./time-view.js";
+import { CheckpointsView } from "./checkpoints-view.js";
 import { TimelineView } from "./timeline-view.js";
 import { serverOf } from "./tones.js";
 import { FoundWorkerList, WorkerView } from "./worker-view.js";
@@ -67,7 +67,7 @@ function Page(): JSX.Element {
             showing the last data that it received, and will keep retrying.
           </p>
         )}
-        {kind !== "" && <Trail kind={kind} name={name} part={part} worker={worker} />}
+        {kind !== "" && <Breadcrumbs kind={kind} name={name} part={part} worker={worker} />}
         {polled.data === undefined ? (
           <Waiting {...polled} />
         ) : (
@@ -95,7 +95,7 @@ function View(props: {
   const [text, health] = [query.get("q") ?? "", query.get("health")];
   const region = fleet.regions.find((it) => it.region === name);
   if (kind === "apps" && name !== "") return <AppView key={name} app={name} fleet={fleet} />;
-  if (kind === "regions" && part === "time") return <TimeView key={name} region={name} overview={region} />;
+  if (kind === "regions" && part === "time") return <CheckpointsView key={name} region={name} overview={region} />;
   if (kind === "regions" && worker !== "" && region !== undefined)
     return <WorkerView key={worker} region={region} worker={worker} />;
   if (kind === "regions") return <RegionView key={name} region={name} />;
@@ -114,7 +114,7 @@ function View(props: {
   );
 }
 
-function Trail({
+function Breadcrumbs({
   kind,
   name,
   part,

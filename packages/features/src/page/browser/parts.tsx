@@ -5,7 +5,7 @@
  */
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { number } from "../words.js";
+import { number } from "../format.js";
 import type { Polled } from "./data.js";
 import type { Tone } from "./tones.js";
 

@@ -6,7 +6,7 @@ import { workerOf } from "@patina/health";
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import type { ClusterReport, RegionOverview } from "../../overview-documents.js";
-import { ago, count, number } from "../words.js";
+import { ago, count, number } from "../format.js";
 import { usePolled } from "./data.js";
 import { Events } from "./events.js";
 import { regionFacts } from "./fleet-view.js";

@@ -5,7 +5,7 @@
 import type { Timeline, TimelineEntry } from "@patina/endpoints";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { clock, count, number } from "../words.js";
+import { clock, count, number } from "../format.js";
 import { usePolled } from "./data.js";
 import { OUTCOME_TONES } from "./events.js";
 import { appPath, go, regionPath, TIMELINE } from "./navigation.js";

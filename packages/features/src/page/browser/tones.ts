@@ -42,9 +42,9 @@ export function regionFindings(region: RegionOverview): Finding[] {
 }
 
 /** Returns a region's badge, based on its worst finding. A region is shown as healthy only once it has responded. */
-export function standingOf(region: RegionOverview): { readonly tone: Tone; readonly word: string } {
+export function regionStatusOf(region: RegionOverview): { readonly tone: Tone; readonly word: string } {
   const [worst] = regionFindings(region);
-  if (worst !== undefined) return { tone: TONES[worst.severity], word: wordOf(worst) };
+  if (worst !== undefined) return { tone: TONES[worst.severity], word: labelOf(worst) };
   return region.report === null ? { tone: "idle", word: "checking" } : { tone: "good", word: "healthy" };
 }
 
@@ -62,6 +62,6 @@ const BADGES: Readonly<Record<string, string>> = {
   "waiting-changes": "backup behind",
 };
 
-function wordOf({ name }: Finding): string {
+function labelOf({ name }: Finding): string {
   return BADGES[name] ?? name.replaceAll("-", " ");
 }

@@ -28,7 +28,7 @@ export function Verdict(props: {
   const others = causes.filter((it) => !heads.includes(it));
   const worst = SEVERITIES.find((severity) => findings.some((it) => it.severity === severity)) ?? "note";
   const linkOf = (finding: Finding): JSX.Element | undefined => {
-    const [address, name] = placeOf(finding) ?? [];
+    const [address, name] = linkTargetOf(finding) ?? [];
     return address === undefined || address === here ? undefined : (
       <a data-row href={address}>
         {name}
@@ -67,7 +67,12 @@ export function Verdict(props: {
   );
 }
 
-function placeOf({ name, cluster, subject, count }: Finding): readonly [address: string, words: string] | undefined {
+function linkTargetOf({
+  name,
+  cluster,
+  subject,
+  count,
+}: Finding): readonly [address: string, words: string] | undefined {
   if (subject === APPS) return [`${FLEET}?health=${APP_FILTERS[name] ?? "unhealthy"}`, "List the apps"];
   if (cluster === GLOBAL) return undefined;
   const worker = workerOf(subject);

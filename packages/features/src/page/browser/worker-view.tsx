@@ -6,7 +6,7 @@
 import { causeText, factsOfRegion, judgeFleet, workerOf } from "@patina/health";
 import type { JSX } from "preact";
 import type { FoundWorkers, RegionOverview, WorkerReport, WorkerState } from "../../overview-documents.js";
-import { count, duration, number } from "../words.js";
+import { count, duration, number } from "../format.js";
 import { usePolled } from "./data.js";
 import { appPath, workerPath } from "./navigation.js";
 import { Badge, Facts, Headline, Panel, Share, Table, Waiting } from "./parts.js";
@@ -32,7 +32,7 @@ export function WorkerView({ region, worker }: { region: RegionOverview; worker:
   const own = { name: worker, state: reasons.length > 0 ? "unready" : "running", reasons, reported } as const;
   const findings = judgeFleet({ clusters: [{ cluster: region.region, agents: [...absent, own] }] });
   const passing = machines.filter(({ standing }) => standing === "passing").length;
-  const meant = machines.filter(({ standing }) => standing !== "idle").length;
+  const expected = machines.filter(({ standing }) => standing !== "idle").length;
   return (
     <>
       {findings.length > 0 ? (
@@ -52,7 +52,7 @@ export function WorkerView({ region, worker }: { region: RegionOverview; worker:
           facts={[
             ["State", host?.state ?? "no agent"],
             ["Duration", durationOf(host)],
-            ["Healthy machines", <Share part={passing} whole={meant} />],
+            ["Healthy machines", <Share part={passing} whole={expected} />],
             ["Version", host?.version ?? "unknown"],
           ]}
         />

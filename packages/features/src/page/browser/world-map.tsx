@@ -6,7 +6,7 @@
 import type { JSX } from "preact";
 import type { RegionOverview } from "../../overview-documents.js";
 import { regionPath } from "./navigation.js";
-import { standingOf, TONE_ORDER } from "./tones.js";
+import { regionStatusOf, TONE_ORDER } from "./tones.js";
 
 /** The latitudes at which land.svg is cut off. */
 const [NORTH, SOUTH] = [76, -56];
@@ -19,7 +19,7 @@ export function WorldMap({ regions }: { regions: readonly RegionOverview[] }): J
   const pins = regions.flatMap((it) => {
     if (it.location === null) return [];
     const y = Math.min(100, Math.max(0, ((NORTH - it.location.lat) / (NORTH - SOUTH)) * 100));
-    return [{ ...standingOf(it), name: it.region, x: (it.location.lon + 180) / 3.6, y }];
+    return [{ ...regionStatusOf(it), name: it.region, x: (it.location.lon + 180) / 3.6, y }];
   });
   if (pins.length === 0) return null;
   const isCrowded = pins.length > LABELS_MAX;

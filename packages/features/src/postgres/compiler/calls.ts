@@ -8,13 +8,13 @@ import { quoteName } from "@patina/database/threads";
 import { refusal, unsupported } from "../refusals.js";
 import type { Call, Sort, Window } from "../syntax/tree.js";
 import { isNumber, itemOf, type SqlType } from "../values/sql-types.js";
-import { converted, jsonText } from "./casts.js";
+import { castTo, jsonText } from "./casts.js";
 import { argumentsFor } from "./mixed-types.js";
 import { compileOperator } from "./operators.js";
 import { compile, isSameName, type Scope } from "./scope.js";
 import { type Signature, SIGNATURES } from "./signatures.js";
-import { coerce, condition, oneOf, SCALE_MAX, settled, sqlOf, type Typed, typeOf, widens } from "./typed.js";
-import { forEachRow, isVolatile, stable } from "./volatile.js";
+import { coerce, condition, oneOf, SCALE_MAX, withDefaultType, sqlOf, type Typed, typeOf, widens } from "./typed.js";
+import { forEachRow, isVolatile, requireStable } from "./volatile.js";
 
 /**
  * When a row leaves a window frame, SQLite reverses its contribution to the aggregate. For these functions, that loses
@@ -31,7 +31,7 @@ export function compileCall(call: Call, scope: Scope): Typed {
     call.name,
     call.args.map((arg) => compile(arg, scope)),
   );
-  const result = ofAnyType(call, args, scope) ?? bySignature(call, args);
+  const result = compileSpecialCall(call, args, scope) ?? bySignature(call, args);
   const hasClauses =
     call.isDistinct === true || (call.order ?? []).length > 0 || (call.filter ?? call.over) !== undefined;
   if (result.aggregated === undefined) {
@@ -49,15 +49,15 @@ export function compileCall(call: Call, scope: Scope): Typed {
     const order =
       call.order?.length === 0 ? call.args.slice(0, 1).map((by) => ({ by, direction: "" })) : (call.order ?? []);
     const [value = "", separator] = aggregated;
-    const items = `json_group_array${clauses({ ...call, order }, [stable(value, "in string_agg with DISTINCT")], scope)}`;
+    const items = `json_group_array${clauses({ ...call, order }, [requireStable(value, "in string_agg with DISTINCT")], scope)}`;
     const sql = `patina_array_to_string(nullif(nullif(${items}, '[]'), '[null]'), coalesce(${separator}, ''))`;
     return { sql, type: "text" };
   }
   // SQLite re-evaluates the arguments of JSON aggregates for each frame, so they must not be random.
   if (call.over !== undefined && typed.sql.includes("json_group_"))
-    stable(aggregated.join(), `in ${call.name} with OVER`);
+    requireStable(aggregated.join(), `in ${call.name} with OVER`);
   const isExact = /^(sum|avg)$/.test(call.name) && args.every((arg) => ["int8", "interval"].includes(typeOf(arg)));
-  const over = CANNOT_UNDO.test(call.name) && !isExact ? recomputed(call.over, scope) : call.over;
+  const over = CANNOT_UNDO.test(call.name) && !isExact ? withRecomputedFrames(call.over, scope) : call.over;
   const written = (sqls: readonly string[]): string =>
     typed.sql.replace("(#)", () => clauses({ ...call, over }, sqls, scope));
   return { ...typed, sql: written(aggregated), ...looseAggregate(call, args, written) };
@@ -78,7 +78,7 @@ function looseAggregate(
 }
 
 /** Adds a no-op EXCLUDE clause to a moving frame, which makes SQLite compute every frame from scratch. */
-function recomputed(over: Call["over"], scope: Scope): Call["over"] {
+function withRecomputedFrames(over: Call["over"], scope: Scope): Call["over"] {
   const window = typeof over === "string" ? scope.windows?.find(({ name }) => isSameName(name, over))?.window : over;
   if (window === undefined || !MOVING_START.test(window.frame) || window.frame.includes("exclude")) return over;
   return { ...window, frame: `${window.frame} exclude no others` };
@@ -88,10 +88,10 @@ function recomputed(over: Call["over"], scope: Scope): Call["over"] {
  * A compiled call. For an aggregate, `sql` still has the placeholder `(#)`, and `aggregated` holds the arguments for
  * it.
  */
-type Called = Typed & { readonly aggregated?: readonly string[] };
+type CompiledCall = Typed & { readonly aggregated?: readonly string[] };
 
 /** Compiles the functions whose types a fixed signature cannot express. Returns undefined for all others. */
-function ofAnyType({ name }: Call, args: readonly Typed[], { context }: Scope): Called | undefined {
+function compileSpecialCall({ name }: Call, args: readonly Typed[], { context }: Scope): CompiledCall | undefined {
   const [first, second, third] = args;
   if (/^(now|(current|transaction|statement|clock)_timestamp)$/.test(name) && first === undefined)
     return { sql: sqlOf(context.now), type: "timestamptz" };
@@ -99,38 +99,40 @@ function ofAnyType({ name }: Call, args: readonly Typed[], { context }: Scope): 
   if (first === undefined) return undefined;
   if (name === "coalesce" || name === "ifnull") return oneOf(args, (sqls) => `coalesce(${sqls.join()}, NULL)`);
   if (name === "greatest" || name === "least") return oneOf(args, (sqls) => `patina_${name}(${sqls.join()})`);
-  if (name === "concat") return { sql: `concat(${args.map(asWritten).join()})`, type: "text" };
-  if (name === "concat_ws") return { sql: `patina_concat_ws(${args.map(asWritten).join()})`, type: "text" };
-  if (name === "format") return formatted(first, args.slice(1));
+  if (name === "concat") return { sql: `concat(${args.map(outputTextSql).join()})`, type: "text" };
+  if (name === "concat_ws") return { sql: `patina_concat_ws(${args.map(outputTextSql).join()})`, type: "text" };
+  if (name === "format") return compileFormat(first, args.slice(1));
   if (name === "date" && second === undefined && first.literal !== "now" && !isNumber(first.type))
-    return converted(first, "date");
+    return castTo(first, "date");
   if (second === undefined) return undefined;
   if (/^(nullif|min|max)$/.test(name)) return oneOf(args, (sqls) => `${name}(${sqls.join()})`);
   if (name === "mod" && third === undefined) return compileOperator("%", first, second);
   if (/^ii?f$/.test(name) && args.length <= 3) {
-    const results = args.slice(1).map((value) => (typeof value.literal === "string" ? settled(value) : value));
+    const results = args.slice(1).map((value) => (typeof value.literal === "string" ? withDefaultType(value) : value));
     return oneOf(results, (sqls) => `iif(${condition(first)}, ${sqls.join()})`);
   }
-  return (name === "lag" || name === "lead") && args.length <= 3 ? shifted(name, first, second, third) : undefined;
+  return (name === "lag" || name === "lead") && args.length <= 3
+    ? compileLagOrLead(name, first, second, third)
+    : undefined;
 }
 
-function formatted(format: Typed, values: readonly Typed[]): Typed {
+function compileFormat(format: Typed, values: readonly Typed[]): Typed {
   const text = format.literal ?? "%";
   // Only SQLite's `format` has specifiers such as `%d`, so the client must mean that function.
   if (/%[-+ #,\d.]*[dfegxXoqQc]/.test(text.replaceAll("%%", "")))
-    return { sql: `printf(${[format, ...values].map((value) => settled(value).sql).join()})`, type: "text" };
+    return { sql: `printf(${[format, ...values].map((value) => withDefaultType(value).sql).join()})`, type: "text" };
   if (!/^(?:[^%]|%[s%])*$/.test(text)) throw unsupported("this format", "Give a literal with only %s, or use printf.");
   if (text.replaceAll("%%", "").split("%s").length - 1 > values.length)
     throw refusal("22023", "too few arguments for format()", "Give a value for each %s.");
   // SQLite's `printf` returns NULL instead of an empty string.
-  return { sql: `coalesce(printf(${[format, ...values].map(asWritten).join()}), '')`, type: "text" };
+  return { sql: `coalesce(printf(${[format, ...values].map(outputTextSql).join()}), '')`, type: "text" };
 }
 
 /**
  * SQLite's `lag` cannot see later rows, so an offset that might be negative is compiled as `lead` with the opposite
  * sign.
  */
-function shifted(name: string, value: Typed, count: Typed, fallback: Typed | undefined): Called {
+function compileLagOrLead(name: string, value: Typed, count: Typed, fallback: Typed | undefined): CompiledCall {
   const offset = coerce(count, "int8").sql;
   const isPlain = /^\d+$/.test(offset);
   const aggregated: string[] = [];
@@ -145,24 +147,24 @@ function shifted(name: string, value: Typed, count: Typed, fallback: Typed | und
 /** Makes the default NULL if the offset is NULL. SQLite would otherwise return the default, unlike PostgreSQL. */
 function nullWith(offset: string, fallback: string): string {
   if (offset.length > OFFSET_CHARS_MAX) throw unsupported("an offset this long", "Compute it in a subquery in FROM.");
-  return `iif(${stable(offset, "as an offset")} IS NULL, NULL, ${fallback})`;
+  return `iif(${requireStable(offset, "as an offset")} IS NULL, NULL, ${fallback})`;
 }
 
 /** Converts a value to text as `concat` and `format` do, which write booleans as `t` and `f`. */
-function asWritten(value: Typed): string {
-  const { sql } = converted(value, "text");
+function outputTextSql(value: Typed): string {
+  const { sql } = castTo(value, "text");
   return value.type === "bool" ? `substr(${sql}, 1, 1)` : sql;
 }
 
-function bySignature(call: Call, given: readonly Typed[]): Called {
+function bySignature(call: Call, given: readonly Typed[]): CompiledCall {
   const { takes, result, sql } = signatureFor(call.name, given.map(typeOf));
   const args = given.map((arg, i) => {
     const type = takes[i] ?? takes.at(-1) ?? "*";
     if (type === "json" && typeOf(arg) === "text") return { sql: jsonText(arg.sql), type };
-    return type === "*" ? settled(arg) : coerce(arg, type);
+    return type === "*" ? withDefaultType(arg) : coerce(arg, type);
   });
   const sqls = args.map((arg) => arg.sql);
-  const [first] = given.map(settled);
+  const [first] = given.map(withDefaultType);
   const isSame = result === "same";
   const shape = {
     type: isSame ? (first?.type ?? "text") : result,
@@ -229,7 +231,7 @@ function orderSql(order: readonly Sort[], scope: Scope): string {
  */
 export function keySql(value: Typed): string {
   assertOrdered(value.type);
-  const { sql } = settled(value);
+  const { sql } = withDefaultType(value);
   return /^[-+(\d)]+$/.test(sql) ? `(${sql} + 0)` : sql;
 }
 

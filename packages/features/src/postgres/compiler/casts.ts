@@ -6,7 +6,7 @@
 import { unsupported } from "../refusals.js";
 import type { TypeName } from "../syntax/tree.js";
 import { isNumber, isTime, itemOf, type SqlType, typeNamed } from "../values/sql-types.js";
-import { coerce, scaleOf, SCALE_MAX, settled, type Typed, typeOf, widens } from "./typed.js";
+import { coerce, scaleOf, SCALE_MAX, withDefaultType, type Typed, typeOf, widens } from "./typed.js";
 
 export function compileCast(value: Typed, { name, modifiers, isArray }: TypeName): Typed {
   if (name === "regtype") return { sql: `patina_format_type(${coerce(value, "int8").sql})`, type: "text" };
@@ -15,7 +15,7 @@ export function compileCast(value: Typed, { name, modifiers, isArray }: TypeName
   if (scalar === undefined || /^(bp)?char$/.test(name)) {
     throw unsupported(`the type ${name}`, "Cast to text, bigint, numeric, float8, boolean, date or timestamptz.");
   }
-  const result = converted(value, isArray ? `${scalar}[]` : scalar);
+  const result = castTo(value, isArray ? `${scalar}[]` : scalar);
   const [size, scale = 0] = modifiers;
   if (result.type === "text" && name === "uuid") return { sql: `patina_uuid(${result.sql})`, type: "text" };
   if (size === undefined) return result;
@@ -32,21 +32,21 @@ function regclass(value: Typed): Typed {
   return { sql: `(SELECT oid FROM pg_class WHERE relname = (${name}) COLLATE NOCASE)`, type: "regclass" };
 }
 
-export function converted(value: Typed, type: SqlType): Typed {
+export function castTo(value: Typed, type: SqlType): Typed {
   const from = typeOf(value);
   if (from === "unknown") {
     const [, fraction] = /^-?\d+\.?(\d*)$/.exec(value.literal ?? "") ?? [];
     return { ...coerce(value, type), scale: fraction?.length };
   }
   // A cast to the same type does nothing, except for numbers, because a SQLite column may hold values of another type.
-  if (from === type && type !== "int8" && type !== "float8") return settled(value);
+  if (from === type && type !== "int8" && type !== "float8") return withDefaultType(value);
   if (type === "json" && from === "text")
     return { sql: `json(patina_cast(${jsonText(value.sql)}, 'text', 'json', -1))`, type };
   if (from === "json" && type === "text") throw unsupported("a cast of JSON to text", "Extract a value with ->>.");
   if (itemOf(from) !== undefined && widens(from, type)) return coerce(value, type);
   if (!isCastable(from, type))
     throw unsupported(`a cast from ${from} to ${type}`, "Use extract, or cast to text first.");
-  if (type === "text") assertShown(value);
+  if (type === "text") assertReturnable(value);
   const source = value.loose === "member" && isNumber(type) ? `patina_truth_as_digit(${value.sql})` : value.sql;
   const sql = `patina_cast(${value.stored ?? source}, '${from}', '${type}', ${value.scale ?? -1})`;
   return { sql, type, scale: scaleOf(value) };
@@ -65,7 +65,7 @@ function isCastable(from: SqlType, to: SqlType): boolean {
 }
 
 /** Throws if a value of this type cannot be sent to the client in the form that PostgreSQL would use. */
-export function assertShown({ type, isElapsed }: Omit<Typed, "sql">): void {
+export function assertReturnable({ type, isElapsed }: Omit<Typed, "sql">): void {
   if (itemOf(type) !== undefined) throw unsupported("an array as a result", "Use array_to_string or string_agg.");
   if (type === "regclass") throw unsupported("a regclass as a result", "Cast it to oid.");
   if (type === "interval" && isElapsed !== true)

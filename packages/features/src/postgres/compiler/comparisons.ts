@@ -7,8 +7,8 @@ import { unsupported } from "../refusals.js";
 import type { Expression, Query } from "../syntax/tree.js";
 import { itemOf, type SqlType } from "../values/sql-types.js";
 import { assertWidth, type Column, compile, type Scope } from "./scope.js";
-import { bool, coerce, commonType, condition, jsonAsText, settled, type Typed, typeOf } from "./typed.js";
-import { stable } from "./volatile.js";
+import { bool, coerce, commonType, condition, jsonAsText, withDefaultType, type Typed, typeOf } from "./typed.js";
+import { requireStable } from "./volatile.js";
 
 /** The form of the bounds in Grafana's time filter. Such bounds are compared as timestamps even with a text column. */
 const INSTANT = /^\d{4}-\d\d-\d\dT[\d:.]+Z$/;
@@ -64,7 +64,7 @@ export function compileBetween({ operand, low, high }: Extract<Expression, { kin
     isOfInstants && (type === "text" || type === "any") ? "timestamptz" : type,
   );
   const [value = "", from, to] = rows.map((row) => rowSql(row, types));
-  return bool(`${stable(value, "before BETWEEN")} BETWEEN ${from} AND ${to}`);
+  return bool(`${requireStable(value, "before BETWEEN")} BETWEEN ${from} AND ${to}`);
 }
 
 export function compileInList(operand: Expression, items: readonly Expression[], scope: Scope): Typed {
@@ -81,7 +81,7 @@ export function compileInQuery(operand: Expression, query: Query, scope: Scope):
 export function compileInArray(operand: Expression, node: Expression, scope: Scope): Typed {
   if (node.kind === "array") return compileInList(operand, node.items, scope);
   const [value, given] = [compile(operand, scope), compile(node, scope)];
-  const wanted = typeOf(given) === "unknown" ? settled(value).type : "text";
+  const wanted = typeOf(given) === "unknown" ? withDefaultType(value).type : "text";
   const itemType = itemOf(typeOf(given)) ?? itemOf(wanted) ?? (wanted === "any" ? "text" : wanted);
   const array = coerce(given, `${itemType}[]` as SqlType);
   const item: Typed = { sql: "+value", type: itemType };

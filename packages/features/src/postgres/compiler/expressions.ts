@@ -15,8 +15,8 @@ import { comparable, compileBetween, compileInArray, compileInList, compileInQue
 import { asNumber } from "./mixed-types.js";
 import { compileOperator, shiftedBy } from "./operators.js";
 import { assertWidth, compile, fieldIn, isSameName, type Scope, tableFrom } from "./scope.js";
-import { bool, coerce, condition, oneOf, SCALE_MAX, settled, sqlOf, type Typed, typeOf } from "./typed.js";
-import { stable } from "./volatile.js";
+import { bool, coerce, condition, oneOf, SCALE_MAX, withDefaultType, sqlOf, type Typed, typeOf } from "./typed.js";
+import { requireStable } from "./volatile.js";
 
 type Node<Kind> = Extract<Expression, { kind: Kind }>;
 
@@ -58,7 +58,7 @@ export function compileExpression(node: Expression, scope: Scope): Typed {
     case "subscript":
       return subscript(compile(node.operand, scope), compile(node.index, scope));
     case "case":
-      return choice(node, scope);
+      return compileCase(node, scope);
     case "call":
       return compileCall(node, scope);
     case "exists":
@@ -100,7 +100,7 @@ function column({ table, name }: Node<"column">, scope: Scope): Typed {
     const item = scope.items.find((it) => it.kind === "value" && isSameName(it.alias, name));
     if (item?.kind === "value") {
       const value = compile(item.value, { ...scope, items: [] });
-      return { ...value, sql: stable(value.sql, "behind an alias in this place") };
+      return { ...value, sql: requireStable(value.sql, "behind an alias in this place") };
     }
     if (BARE_CALL.test(name)) return compileCall({ kind: "call", name, args: [] }, scope);
     if (scope.fields.some((field) => isSameName(field.table, name)))
@@ -138,7 +138,11 @@ function binary({ operator, left, right }: Node<"binary">, scope: Scope): Typed 
   }
   const second = compile(right, scope);
   // In a view, `->>` always counts as text, even if its key is a SQLite path such as `$.a`.
-  return compileOperator(operator, first, scope.context.isView && operator === "->>" ? settled(second) : second);
+  return compileOperator(
+    operator,
+    first,
+    scope.context.isView && operator === "->>" ? withDefaultType(second) : second,
+  );
 }
 
 function collated(value: Typed, name: string): Typed {
@@ -154,14 +158,14 @@ function subscript(array: Typed, index: Typed): Typed {
   return { sql: `(${array.sql} ->> (nullif(max(${coerce(index, "int8").sql}, 0), 0) - 1))`, type };
 }
 
-function choice({ subject, branches, otherwise }: Case, scope: Scope): Typed {
+function compileCase({ subject, branches, otherwise }: Case, scope: Scope): Typed {
   const whens = branches.map(({ when }) => when);
   const [head, ...tests] =
     subject === undefined
       ? ["", ...whens.map((when) => condition(compile(when, scope)))]
       : comparable([subject, ...whens], scope);
   const results = [...branches.map(({ result }) => result), otherwise ?? ({ kind: "null" } as const)];
-  return settled(
+  return withDefaultType(
     oneOf(
       results.map((result) => compile(result, scope)),
       (sqls) =>

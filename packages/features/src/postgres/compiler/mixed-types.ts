@@ -6,9 +6,9 @@
 import { isNumber, isTime } from "../values/sql-types.js";
 import { coerce, type Typed, typeOf } from "./typed.js";
 
-const OF_TEXT =
+const TEXT_FUNCTIONS =
   /^(operator i?like|substr|substring|length|octet_length|replace|lower|upper|[blr]trim|instr|unicode|string_agg)$/;
-const OF_NUMBER =
+const NUMBER_FUNCTIONS =
   /^(sum|avg|median|abs|round|trunc|ceil|ceiling|floor|sign|sqrt|ln|log\d*|exp|pow|power|to_timestamp)$/;
 
 /**
@@ -31,8 +31,8 @@ export function asStored(value: Typed): Typed {
 export function argumentsFor(name: string, args: readonly Typed[]): readonly Typed[] {
   const [first, ...rest] = args;
   if (first === undefined) return args;
-  if (OF_TEXT.test(name)) return [asStored(first), ...(name.startsWith("substr") ? rest : rest.map(asStored))];
-  if (!OF_NUMBER.test(name)) return args;
+  if (TEXT_FUNCTIONS.test(name)) return [asStored(first), ...(name.startsWith("substr") ? rest : rest.map(asStored))];
+  if (!NUMBER_FUNCTIONS.test(name)) return args;
   const number = asNumber(first);
   // SQLite rounds a half away from zero, as PostgreSQL does for a numeric.
   return [name === "round" && number !== first ? coerce(number, "numeric") : number, ...rest];

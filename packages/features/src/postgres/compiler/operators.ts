@@ -7,9 +7,9 @@
 import { refusal, unsupported } from "../refusals.js";
 import { isPath } from "../values/json.js";
 import { isNumber, isTime, type SqlType } from "../values/sql-types.js";
-import { converted, jsonText } from "./casts.js";
+import { castTo, jsonText } from "./casts.js";
 import { asNumber, asStored } from "./mixed-types.js";
-import { bool, coerce, commonType, scaleOf, SCALE_MAX, settled, type Typed, typeOf } from "./typed.js";
+import { bool, coerce, commonType, scaleOf, SCALE_MAX, withDefaultType, type Typed, typeOf } from "./typed.js";
 
 export function compileOperator(operator: string, left: Typed, right: Typed): Typed {
   const both = (type: SqlType): string[] => [coerce(left, type).sql, coerce(right, type).sql];
@@ -21,13 +21,13 @@ export function compileOperator(operator: string, left: Typed, right: Typed): Ty
   if (operator === "^") return { sql: `patina_power(${both("float8").join()})`, type: "float8" };
   if (operator === "~" || operator === "~*") return bool(`patina_matches(${both("text").join()}, '${operator}')`);
   if (operator === "glob") return bool([left, right].map((side) => coerce(asStored(side), "text").sql).join(" GLOB "));
-  if (operator === "||") return concatenation(settledBeside(left, right), settledBeside(right, left));
+  if (operator === "||") return concatenation(concatOperand(left, right), concatOperand(right, left));
   if (operator !== "->" && operator !== "->>") {
     throw unsupported(`the operator ${operator}`, "Use -> and ->> for JSON, and = ANY for arrays.");
   }
   const json = jsonText(coerce(left, typeOf(left) === "json" ? "json" : "text").sql);
-  const key = settled(right);
-  if (!["text", "int8", "any"].includes(key.type)) throw missing(operator, left, right);
+  const key = withDefaultType(right);
+  if (!["text", "int8", "any"].includes(key.type)) throw noSuchOperator(operator, left, right);
   if (operator === "->>") {
     const native = `patina_member_value(${json}, ${key.sql})`;
     if (isPath(right.literal ?? "")) return { sql: native, type: "any", loose: "number" };
@@ -38,28 +38,28 @@ export function compileOperator(operator: string, left: Typed, right: Typed): Ty
 }
 
 /** Gives an untyped operand of `||` a type: `bytea` if the other operand has that type, and otherwise `text`. */
-function settledBeside(value: Typed, other: Typed): Typed {
-  return typeOf(value) === "unknown" && typeOf(other) === "bytea" ? coerce(value, "bytea") : settled(value);
+function concatOperand(value: Typed, other: Typed): Typed {
+  return typeOf(value) === "unknown" && typeOf(other) === "bytea" ? coerce(value, "bytea") : withDefaultType(value);
 }
 
 function concatenation(left: Typed, right: Typed): Typed {
   if (left.type === "bytea" && right.type === "bytea")
     return { sql: `CAST(${left.sql} || ${right.sql} AS BLOB)`, type: "bytea" };
-  return { sql: `(${converted(left, "text").sql} || ${converted(right, "text").sql})`, type: "text" };
+  return { sql: `(${castTo(left, "text").sql} || ${castTo(right, "text").sql})`, type: "text" };
 }
 
 function arithmetic(operator: string, left: Typed, right: Typed): Typed {
   const types = [typeOf(left), typeOf(right)];
-  if (types.some((type) => isTime(type) || type === "interval")) return ofTimes(operator, left, right);
+  if (types.some((type) => isTime(type) || type === "interval")) return timeArithmetic(operator, left, right);
   const [one, other] = [asNumber(left), asNumber(right)];
-  return { ...ofNumbers(operator, one, other), loose: one.loose ?? other.loose };
+  return { ...numberArithmetic(operator, one, other), loose: one.loose ?? other.loose };
 }
 
-function ofNumbers(operator: string, left: Typed, right: Typed): Typed {
+function numberArithmetic(operator: string, left: Typed, right: Typed): Typed {
   if (![left, right].map(typeOf).every((type) => isNumber(type) || ["bool", "any", "unknown"].includes(type)))
-    throw missing(operator, left, right);
+    throw noSuchOperator(operator, left, right);
   const common = commonType([left, right].map((side) => ({ type: typeOf(side) })));
-  if (common === "unknown") throw missing(operator, left, right);
+  if (common === "unknown") throw noSuchOperator(operator, left, right);
   const type = common === "bool" ? "int8" : common;
   const [one, other] = [coerce(left, type), coerce(right, type)];
   const args = `'${operator}', ${one.sql}, ${other.sql}`;
@@ -86,11 +86,11 @@ function scaleAfter(operator: string, left: number | undefined, right: number | 
   return operator === "*" ? left + right : Math.max(left, right);
 }
 
-function ofTimes(operator: string, left: Typed, right: Typed): Typed {
+function timeArithmetic(operator: string, left: Typed, right: Typed): Typed {
   const [one, other] = [typeOf(left), typeOf(right)];
   const isSum = operator === "+" || operator === "-";
-  if (operator === "+" && isTime(other) && !isTime(one)) return ofTimes(operator, right, left);
-  if (operator === "*" && one !== "interval" && other === "interval") return ofTimes(operator, right, left);
+  if (operator === "+" && isTime(other) && !isTime(one)) return timeArithmetic(operator, right, left);
+  if (operator === "*" && one !== "interval" && other === "interval") return timeArithmetic(operator, right, left);
   if (one === "date" && other === "int8" && isSum) {
     return { sql: `date(${left.sql}, (${operator}${right.sql}) || ' days')`, type: "date" };
   }
@@ -104,7 +104,7 @@ function ofTimes(operator: string, left: Typed, right: Typed): Typed {
       ? { sql: `(${sql} / 86400000000)`, type: "int8" }
       : { sql, type: "interval", isElapsed: true };
   }
-  if (isTime(one) || isTime(other) || operator === "%") throw missing(operator, left, right);
+  if (isTime(one) || isTime(other) || operator === "%") throw noSuchOperator(operator, left, right);
   const [first, second] = [coerce(left, "interval").sql, coerce(right, isSum ? "interval" : "float8").sql];
   const args = `'${operator}', ${first}, ${second}`;
   const sql = isSum ? `patina_integer(${args})` : `patina_cast(patina_float(${args}), 'float8', 'int8', -1)`;
@@ -116,7 +116,7 @@ export function shiftedBy(time: Typed, months: number, microsSql: string): Typed
   return { sql: `patina_shift(${coerce(time, type).sql}, ${months}, ${microsSql})`, type };
 }
 
-function missing(operator: string, left: Typed, right: Typed): Error {
+function noSuchOperator(operator: string, left: Typed, right: Typed): Error {
   const cause = `operator does not exist: ${typeOf(left)} ${operator} ${typeOf(right)}`;
   return refusal("42883", cause, "Cast one operand, as in value::bigint or value::timestamptz.");
 }

@@ -6,7 +6,7 @@
 import { foldName } from "@patina/database/threads";
 import { refusal, unsupported } from "../refusals.js";
 import type { Alias, Body, Expression, Query, Source } from "../syntax/tree.js";
-import { converted } from "./casts.js";
+import { castTo } from "./casts.js";
 import {
   assertWidth,
   type Column,
@@ -18,7 +18,7 @@ import {
   type Scope,
   tableFrom,
 } from "./scope.js";
-import { compileSelect, placeOf } from "./select.js";
+import { compileSelect, resultPositionOf } from "./select.js";
 import { coerce, commonShape } from "./typed.js";
 import { fenced, isVolatile } from "./volatile.js";
 
@@ -42,13 +42,13 @@ export function compileQuery(query: Query, outer: Scope): Relation {
       named.set(foldName(alias.name), { sql, columns: renamed(table.columns, alias) });
       // Materialise a WITH query that has random values, or a subquery would recompute it for each row. The exception
       // is a recursive query under a LIMIT, because that LIMIT may be the only thing that ends it.
-      const isKept = isVolatile(table.sql) && (anchor === undefined || query.limit === undefined);
-      return `${sql} AS ${isKept ? "MATERIALIZED " : ""}(${table.sql})`;
+      const isMaterialised = isVolatile(table.sql) && (anchor === undefined || query.limit === undefined);
+      return `${sql} AS ${isMaterialised ? "MATERIALIZED " : ""}(${table.sql})`;
     });
     const { body, order } = query;
     const relation = body.kind === "select" ? compileSelect(body, order, scope) : sorted(query, scope);
     const head = definitions.length === 0 ? "" : `WITH RECURSIVE ${definitions.join()} `;
-    const page = pageOf(query, scope);
+    const page = limitClauseOf(query, scope);
     return {
       columns: relation.columns,
       sql: (types) => head + (page === "" ? fenced(relation.sql(types)) : relation.sql(types) + page),
@@ -83,13 +83,12 @@ function renamed(columns: readonly Column[], alias: Alias): Column[] {
   return columns.map((column, i) => ({ ...column, name: alias.columns[i] ?? column.name }));
 }
 
-function pageOf({ limit, offset }: Query, scope: Scope): string {
+function limitClauseOf({ limit, offset }: Query, scope: Scope): string {
   if (limit === undefined && offset === undefined) return "";
   const count = (node: Expression | undefined, clause: string, fallback: number): string => {
     if (node === undefined) return String(fallback);
     const value = compile(node, scope);
-    const { sql } =
-      value.type === "numeric" || value.type === "float8" ? converted(value, "int8") : coerce(value, "int8");
+    const { sql } = value.type === "numeric" || value.type === "float8" ? castTo(value, "int8") : coerce(value, "int8");
     // Accept `LIMIT -1`, which queries written for SQLite use because it has no OFFSET without a LIMIT.
     return /^\d+$/.test(sql) || sql === `(${fallback})`
       ? sql
@@ -101,7 +100,7 @@ function pageOf({ limit, offset }: Query, scope: Scope): string {
 function sorted({ body, order }: Query, scope: Scope): Relation {
   const relation = compileBody(body, scope);
   const keys = order.map(({ by, direction }) => {
-    const place = placeOf(by, relation.columns);
+    const place = resultPositionOf(by, relation.columns);
     if (place === undefined)
       throw unsupported("this ORDER BY", "Sort by the name or the number of a column of the result.");
     return place + direction;

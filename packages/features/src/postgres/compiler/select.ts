@@ -13,7 +13,7 @@ import { inView } from "./mixed-types.js";
 import { type Column, compile, fieldIn, isSameName, type Relation, type Scope } from "./scope.js";
 import { compileFrom } from "./sources.js";
 import { coerce, condition, jsonAsText, type Typed } from "./typed.js";
-import { stable } from "./volatile.js";
+import { requireStable } from "./volatile.js";
 
 /** SQLite's own limit. */
 const COLUMNS_MAX = 2000;
@@ -64,17 +64,18 @@ function outputsOf(item: Item, scope: Scope): Output[] {
 }
 
 function clausesOf(select: Select, order: readonly Sort[], columns: readonly Output[], scope: Scope): string {
-  const key = (node: Expression): string => String(placeOf(node, columns) ?? keySql(compile(node, scope)));
+  const key = (node: Expression): string => String(resultPositionOf(node, columns) ?? keySql(compile(node, scope)));
   // In GROUP BY, a name prefers an input column. In ORDER BY, it prefers a result column.
   const group = (node: Expression): string => {
     const isField = node.kind === "column" && fieldIn(scope.fields, node.table, node.name) !== undefined;
-    const place = isField ? undefined : placeOf(node, columns.map(jsonAsText));
-    if (place === undefined) return stable(keySql(jsonAsText(compile(node, scope))), "in GROUP BY");
-    stable(columns[place - 1]?.sql ?? "", "in GROUP BY");
+    const place = isField ? undefined : resultPositionOf(node, columns.map(jsonAsText));
+    if (place === undefined) return requireStable(keySql(jsonAsText(compile(node, scope))), "in GROUP BY");
+    requireStable(columns[place - 1]?.sql ?? "", "in GROUP BY");
     return String(place);
   };
   // SQLite may turn DISTINCT with ORDER BY into GROUP BY, which would evaluate a random column twice.
-  if (select.isDistinct && order.length > 0) for (const { sql } of columns) stable(sql, "with DISTINCT and ORDER BY");
+  if (select.isDistinct && order.length > 0)
+    for (const { sql } of columns) requireStable(sql, "with DISTINCT and ORDER BY");
   const test = (node: Expression | undefined, isFilter = false): string[] =>
     node === undefined ? [] : [condition(compile(node, { ...scope, isFilter }))];
   const clauses = {
@@ -90,7 +91,7 @@ function clausesOf(select: Select, order: readonly Sort[], columns: readonly Out
 }
 
 /** Returns the position, counted from 1, of the result column that a name or a number refers to. */
-export function placeOf(node: Expression, columns: readonly Column[]): number | undefined {
+export function resultPositionOf(node: Expression, columns: readonly Column[]): number | undefined {
   let at = -1;
   if (node.kind === "column" && node.table === undefined) {
     at = columns.findIndex(({ name }) => name === node.name);

@@ -17,7 +17,7 @@ import {
   type Table,
   tableFrom,
 } from "./scope.js";
-import { coerce, commonType, condition, oneOf, settled, type Typed, typeOf } from "./typed.js";
+import { coerce, commonType, condition, oneOf, withDefaultType, type Typed, typeOf } from "./typed.js";
 import { fenced } from "./volatile.js";
 
 export interface From {
@@ -28,8 +28,8 @@ export interface From {
 /** `scope` holds the columns of the sources to the left, which only a table function may refer to. */
 function compileSource(source: Source, scope: Scope): From {
   return deeper(scope, () => {
-    if (source.kind === "join") return joined(source, scope);
-    if (source.kind === "function") return called(source.call, source.alias, scope);
+    if (source.kind === "join") return compileJoin(source, scope);
+    if (source.kind === "function") return compileTableFunction(source.call, source.alias, scope);
     if (source.kind === "query") {
       const { sql, columns } = tableFrom(scope.context.query(source.query, { ...scope, fields: [] }));
       return aliased({ sql: `(${sql})`, columns }, source.alias, scope);
@@ -63,7 +63,7 @@ function aliased({ sql, columns }: Table, alias: Alias, scope: Scope, isStored =
   return { sql: `${sql} AS ${table}`, fields };
 }
 
-function called(call: Call, alias: Alias, scope: Scope): From {
+function compileTableFunction(call: Call, alias: Alias, scope: Scope): From {
   const args = call.args.map((arg) => compile(arg, scope));
   // A function's alias is also the name of its only column.
   const single = (sql: string, type: SqlType): From => {
@@ -83,23 +83,23 @@ function called(call: Call, alias: Alias, scope: Scope): From {
   const table = /^(json_each|json_tree|pragma_\w+)$/.test(call.name) ? scope.context.tableOf(call.name) : undefined;
   if (table !== undefined) {
     return aliased(
-      { ...table, sql: `${table.sql}(${args.map((arg) => settled(arg).sql).join()})` },
+      { ...table, sql: `${table.sql}(${args.map((arg) => withDefaultType(arg).sql).join()})` },
       alias,
       scope,
       true,
     );
   }
-  const { sql, type } = settled(compile(call, scope));
+  const { sql, type } = withDefaultType(compile(call, scope));
   return single(`(${fenced(`SELECT ${sql} AS value`)})`, type);
 }
 
-function joined({ side, on, using, ...sources }: Join, scope: Scope): From {
+function compileJoin({ side, on, using, ...sources }: Join, scope: Scope): From {
   const left = compileSource(sources.left, scope);
   const right = compileSource(sources.right, { ...scope, fields: [...scope.fields, ...left.fields] });
   const isShared = ({ name, isMerged }: Field): boolean =>
     isMerged !== true && fieldIn(right.fields, undefined, name) !== undefined;
   const names = using === "natural" ? left.fields.filter(isShared).map(({ name }) => name) : using;
-  const pairs = names.map((name) => [usedIn(left, name), usedIn(right, name)] as const);
+  const pairs = names.map((name) => [usingColumn(left, name), usingColumn(right, name)] as const);
   const merged = pairs.map(([one, other]): Field => {
     const either = oneOf([one.value, other.value], (sqls) => `coalesce(${sqls.join()})`);
     const preserved = side === "right" ? other : one;
@@ -125,7 +125,7 @@ function joined({ side, on, using, ...sources }: Join, scope: Scope): From {
   };
 }
 
-function usedIn({ fields }: From, name: string): Field {
+function usingColumn({ fields }: From, name: string): Field {
   const field = fieldIn(fields, undefined, name);
   if (field !== undefined) return field;
   throw refusal("42703", `column "${name}" of USING does not exist on both sides`, "Join with ON.");

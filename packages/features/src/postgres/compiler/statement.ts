@@ -7,7 +7,7 @@ import { AppError } from "@patina/base";
 import { parseQuery, parseView } from "../syntax/queries.js";
 import type { Query } from "../syntax/tree.js";
 import type { SqlType } from "../values/sql-types.js";
-import { assertShown } from "./casts.js";
+import { assertReturnable } from "./casts.js";
 import { compileExpression } from "./expressions.js";
 import { compileQuery } from "./queries.js";
 import { type Column, type Context, type Table, tableFrom } from "./scope.js";
@@ -21,11 +21,11 @@ export interface Compiled extends Table {
 export function compileStatement(
   sql: string,
   given: readonly SqlType[],
-  world: Pick<Context, "tableOf" | "now">,
+  environment: Pick<Context, "tableOf" | "now">,
 ): Compiled {
   const parameters = given.map((type) => ({ type }));
-  const table = compileWhole(parseQuery(sql), { ...world, parameters, isView: false });
-  for (const column of table.columns) assertShown(column);
+  const table = compileWhole(parseQuery(sql), { ...environment, parameters, isView: false });
+  for (const column of table.columns) assertReturnable(column);
   return { ...table, parameters: parameters.map(({ type }) => (type === "unknown" ? "text" : type)) };
 }
 

@@ -92,7 +92,7 @@ export function coerce(value: Typed, type: SqlType): Typed {
 }
 
 /** Gives the type `text` to a value whose type is still unknown. */
-export function settled(value: Typed): Typed {
+export function withDefaultType(value: Typed): Typed {
   const type = typeOf(value);
   return coerce(value, type === "unknown" ? "text" : type);
 }

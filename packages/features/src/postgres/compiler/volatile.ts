@@ -11,7 +11,7 @@ export function isVolatile(sql: string): boolean {
 }
 
 /** Returns `sql`, but rejects it if it is volatile. Use this where only one of the two databases evaluates it twice. */
-export function stable(sql: string, place: string): string {
+export function requireStable(sql: string, place: string): string {
   if (!isVolatile(sql)) return sql;
   throw unsupported(`a random value ${place}`, "Compute it in a subquery in FROM, and use its column.");
 }

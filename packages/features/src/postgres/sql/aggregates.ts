@@ -10,7 +10,7 @@ import {
   decimalOf,
   floatResult,
   nearest,
-  ofDecimals,
+  applyToDecimals,
   quotientOf,
   withoutNoise,
 } from "../values/arithmetic.js";
@@ -30,7 +30,7 @@ const FLOATS: Summing<number> = {
 
 const DECIMALS: Summing<Decimal> = {
   zero: decimalOf(0),
-  add: (sum, value) => ofDecimals("+", sum, decimalOf(value)),
+  add: (sum, value) => applyToDecimals("+", sum, decimalOf(value)),
   results: {
     sum: (sum) => withoutNoise(nearest(sum)),
     avg: (sum, count) => quotientOf(sum, decimalOf(count)),

@@ -72,14 +72,20 @@ export class PostgresDialect {
     if (/pg_attribute|_columns/i.test(sql)) schema.readAll();
     assertReadStatement(sql);
     const statement = prepared(db, sql).raw().safeIntegers();
-    const settled = oids.map((oid, i) => (UNTYPED.includes(oid) ? oidOf(parameters[i] ?? "text") : oid));
+    const resolvedOids = oids.map((oid, i) => (UNTYPED.includes(oid) ? oidOf(parameters[i] ?? "text") : oid));
     const heading = {
       columns: columns.map(({ name }) => name),
       types: columns.map(({ type }) => announcedFor(type).name),
     };
-    if (values === undefined) return { ...heading, rows: settled.map((oid) => [String(oid)]).values() };
-    const bound = values.map(({ bytes, isBinary }, i) => [`p${i + 1}`, parameterOf(bytes, settled[i] ?? 0, isBinary)]);
-    return { ...heading, rows: written(statement.iterate(Object.fromEntries(bound)) as Iterator<SqlValue[]>, columns) };
+    if (values === undefined) return { ...heading, rows: resolvedOids.map((oid) => [String(oid)]).values() };
+    const bound = values.map(({ bytes, isBinary }, i) => [
+      `p${i + 1}`,
+      parameterOf(bytes, resolvedOids[i] ?? 0, isBinary),
+    ]);
+    return {
+      ...heading,
+      rows: formatRows(statement.iterate(Object.fromEntries(bound)) as Iterator<SqlValue[]>, columns),
+    };
   }
 
   line(_: number, cells: SqlValue[]): string {
@@ -106,7 +112,7 @@ function nowIn(db: Database): string {
 /**
  * Formats each row as text. This is not a generator, which would not forward a `return` that precedes the first row.
  */
-function written(rows: Iterator<SqlValue[]>, columns: readonly Column[]): Iterator<unknown> {
+function formatRows(rows: Iterator<SqlValue[]>, columns: readonly Column[]): Iterator<unknown> {
   return {
     next: () => {
       const row = rows.next();

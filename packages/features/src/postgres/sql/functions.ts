@@ -13,13 +13,13 @@ import { refusal, unsupported } from "../refusals.js";
 import { SETTINGS } from "../settings.js";
 import { tokensOf } from "../syntax/tokens.js";
 import { decimalResult, divisor, floatResult, integerResult } from "../values/arithmetic.js";
-import { fieldOf, formatted, truncated } from "../values/calendar.js";
+import { fieldOf, formatTime, truncateTime } from "../values/calendar.js";
 import { lengthOfArray, memberOf, memberText, memberValue, scalarIn } from "../values/json.js";
 import { outOfRange, roundDecimal, roundFloat } from "../values/numbers.js";
 import { likePatternOf, regExpOf } from "../values/patterns.js";
 import type { SqlType } from "../values/sql-types.js";
 import { arrayOf, cast, fromText, type Value } from "../values/text-forms.js";
-import { microsOf, SECOND, shifted, timeText } from "../values/times.js";
+import { microsOf, SECOND, addInterval, timeText } from "../values/times.js";
 
 const PATTERNS_MAX = 16;
 const REPEATED_CHARS_MAX = 1 << 24;
@@ -37,7 +37,7 @@ const patterns = new LRUCache<string, RegExp>({
 const PLAIN_TIME = /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d$/;
 
 /** Functions that receive every argument as text. */
-const OF_TEXT: Functions<string> = {
+const TEXT_FUNCTIONS: Functions<string> = {
   version: () => `PostgreSQL ${setting("server_version")} (Patina, on SQLite)`,
   setting,
   format_type: (oid) => COLUMN_TYPES.find((type) => type.oid === Number(oid))?.sqlName ?? null,
@@ -74,10 +74,10 @@ const OF_TEXT: Functions<string> = {
     return split(text, separator).at(place.startsWith("-") ? Number(place) : Number(place) - 1) ?? "";
   },
   time: (text, type) => (type !== "date" && PLAIN_TIME.test(text) ? text : fromText(text, type as SqlType)),
-  shift: (time, months, micros) => shifted(time, Number(months), BigInt(micros)),
+  shift: (time, months, micros) => addInterval(time, Number(months), BigInt(micros)),
   elapsed: (to, from) => microsOf(to) - microsOf(from),
-  date_trunc: (field, time) => truncated(field.toLowerCase(), time),
-  to_char: (time, format) => (format === "" ? null : formatted(time, format)),
+  date_trunc: (field, time) => truncateTime(field.toLowerCase(), time),
+  to_char: (time, format) => (format === "" ? null : formatTime(time, format)),
   in_utc: (zone, time) => {
     if (/^(etc\/)?(utc|gmt)$/i.test(zone)) return time;
     throw unsupported(`the time zone ${zone}`, "Use UTC, and convert times in the client.");
@@ -85,7 +85,7 @@ const OF_TEXT: Functions<string> = {
 };
 
 // oxfmt-ignore
-const OF_NUMBERS: Functions<number> = {
+const NUMBER_FUNCTIONS: Functions<number> = {
   sqrt: Math.sqrt, ln: Math.log, log: Math.log10, log10: Math.log10, log2: Math.log2, power, pow: power,
   exp: (exponent) => notZero(Math.exp(exponent)),
   sin: Math.sin, cos: Math.cos, tan: Math.tan, asin: Math.asin, acos: Math.acos, atan: Math.atan, atan2: Math.atan2,
@@ -94,7 +94,7 @@ const OF_NUMBERS: Functions<number> = {
 };
 
 /** Functions that receive their arguments unconverted. */
-const OF_VALUES: Functions<Value> = {
+const VALUE_FUNCTIONS: Functions<Value> = {
   cast: (value, type, to, scale) =>
     cast(value, { type: type as SqlType, scale: scale === -1n ? undefined : Number(scale) }, to as SqlType),
   round: (value, digits) => rounded(value, digits, Math.round),
@@ -138,7 +138,7 @@ const OF_VALUES: Functions<Value> = {
 };
 
 /** Functions that are called even if an argument is NULL. */
-const OF_NULLS: Functions<SqlValue> = {
+const NULL_AWARE_FUNCTIONS: Functions<SqlValue> = {
   greatest: (...values) => inOrder(values).at(-1) ?? null,
   least: (...values) => inOrder(values)[0] ?? null,
   concat_ws: (separator, ...values) =>
@@ -161,8 +161,9 @@ export function addFunctions(db: Database): void {
         `patina_${name}`,
         { deterministic: true, varargs: true, safeIntegers: true },
         (...values: SqlValue[]) => {
-          const result = functions !== OF_NULLS && values.includes(null) ? null : compute(...values.map(read));
-          if (functions === OF_NUMBERS && typeof result === "number" && !Number.isFinite(result)) {
+          const result =
+            functions !== NULL_AWARE_FUNCTIONS && values.includes(null) ? null : compute(...values.map(read));
+          if (functions === NUMBER_FUNCTIONS && typeof result === "number" && !Number.isFinite(result)) {
             throw refusal("22003", `${name} has no result for ${values.join(" and ")}`, "Leave such values out.");
           }
           return typeof result === "boolean" ? BigInt(result) : result;
@@ -170,10 +171,10 @@ export function addFunctions(db: Database): void {
       );
     }
   };
-  add(OF_TEXT, String);
-  add(OF_NUMBERS, finite);
-  add(OF_VALUES, (value) => value ?? "");
-  add(OF_NULLS, (value) => value);
+  add(TEXT_FUNCTIONS, String);
+  add(NUMBER_FUNCTIONS, finite);
+  add(VALUE_FUNCTIONS, (value) => value ?? "");
+  add(NULL_AWARE_FUNCTIONS, (value) => value);
   db.table("generate_series", {
     columns: ["value"],
     parameters: ["start", "stop", "step"],

@@ -16,12 +16,14 @@ const RESERVED = new Set(
    group having ilike in inner intersect into is isnull join lateral left like limit natural not notnull null offset on or order
    outer regexp right select similar some tablesample then union using values when where window with`.split(/\s+/),
 );
-const LEFT_OUT = new Set("lateral similar tablesample for into within array any all some symmetric sets".split(" "));
+const UNSUPPORTED_KEYWORDS = new Set(
+  "lateral similar tablesample for into within array any all some symmetric sets".split(" "),
+);
 /**
  * Patterns of unsupported PostgreSQL syntax, with a description of each. They are matched against the tokens around the
  * place where the parser stopped, which is marked ‸. A string appears as `'`, and any other value as `_`.
  */
-const LEFT_OUT_PHRASES: readonly (readonly [RegExp, string])[] = [
+const UNSUPPORTED_PHRASES: readonly (readonly [RegExp, string])[] = [
   [/select (distinct |all )?‸ (from|where|union|limit|\)|$)/, "a SELECT without columns"],
   [/\. ‸ \*/, "a whole row as a value"],
   [/\) ‸ \./, "a field of a row"],
@@ -127,7 +129,7 @@ export class Cursor {
 
   unexpected(): Error {
     const token = this.peek();
-    if (LEFT_OUT.has(this.word())) return unsupported(`${this.word().toUpperCase()} in this place`);
+    if (UNSUPPORTED_KEYWORDS.has(this.word())) return unsupported(`${this.word().toUpperCase()} in this place`);
     const around = [-3, -2, -1, 0, 1].map((i) => {
       const { kind } = this.peek(i) ?? {};
       let text = this.word(i) || "_";
@@ -135,7 +137,7 @@ export class Cursor {
       if (kind === "string") text = "'";
       return i === 0 ? `‸ ${text}` : text;
     });
-    const phrase = LEFT_OUT_PHRASES.find(([pattern]) => pattern.test(around.join(" ").replace(/ $/, "")));
+    const phrase = UNSUPPORTED_PHRASES.find(([pattern]) => pattern.test(around.join(" ").replace(/ $/, "")));
     if (phrase !== undefined) return unsupported(phrase[1]);
     const place = token === undefined ? "end of input" : `or near "${this.#sql.slice(token.start, token.end)}"`;
     return refusal("42601", `syntax error at ${place}`, "Use the SQL that ops/guide/integrate/postgres.md lists.");

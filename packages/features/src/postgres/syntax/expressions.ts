@@ -45,57 +45,59 @@ const binary = (operator: string, left: Expression, right: Expression): Expressi
 });
 
 export class ExpressionReader {
-  readonly #in: Cursor;
+  readonly #cursor: Cursor;
   readonly #query: () => Query;
   /** Set while the right operand of `->` or `->>` is being parsed. */
   #isInKey = false;
 
   constructor(cursor: Cursor, readQuery: () => Query) {
-    this.#in = cursor;
+    this.#cursor = cursor;
     this.#query = readQuery;
   }
 
   /** Parses an expression, and stops at the first operator whose precedence is below `levelMin`. */
   read(levelMin = 0): Expression {
-    return this.#in.deeper(() => {
+    return this.#cursor.deeper(() => {
       let left = this.#operand();
       // Read `1 + meta ->> 'k'` as `1 + (meta ->> 'k')`, like SQLite. PostgreSQL's `(1 + meta) ->> 'k'` is never valid.
-      while (levelMin > OTHER + 1 && !this.#isInKey && ARROW.test(this.#in.word())) left = this.#operation(left, SIGN);
+      while (levelMin > OTHER + 1 && !this.#isInKey && ARROW.test(this.#cursor.word()))
+        left = this.#operation(left, SIGN);
       for (let level = this.#level(); level >= levelMin; level = this.#level()) left = this.#operation(left, level + 1);
       return left;
     });
   }
 
   list(): Expression[] {
-    return this.#in.list(() => this.read());
+    return this.#cursor.list(() => this.read());
   }
 
   /** If these keywords come next, consumes them and parses the expression after them. */
   after(...words: readonly string[]): Expression | undefined {
-    return this.#in.take(...words) ? this.read() : undefined;
+    return this.#cursor.take(...words) ? this.read() : undefined;
   }
 
   order(): Sort[] {
-    if (!this.#in.take("order", "by")) return [];
-    return this.#in.list(() => {
+    if (!this.#cursor.take("order", "by")) return [];
+    return this.#cursor.list(() => {
       const by = this.read();
-      const direction = this.#in.takeOne("asc", "desc") === "desc" ? " DESC" : "";
-      const nulls = ["first", "last"].find((place) => this.#in.take("nulls", place));
+      const direction = this.#cursor.takeOne("asc", "desc") === "desc" ? " DESC" : "";
+      const nulls = ["first", "last"].find((place) => this.#cursor.take("nulls", place));
       return { by, direction: nulls === undefined ? direction : `${direction} NULLS ${nulls}` };
     });
   }
 
   window(): Window {
-    return this.#in.inParentheses(() => {
-      const hasBase = this.#in.isAtName() && this.#in.word() !== "partition" && !FRAME.test(this.#in.word());
-      const base = hasBase ? this.#in.name() : undefined;
-      const partition = this.#in.take("partition", "by") ? this.list() : [];
+    return this.#cursor.inParentheses(() => {
+      const hasBase =
+        this.#cursor.isAtName() && this.#cursor.word() !== "partition" && !FRAME.test(this.#cursor.word());
+      const base = hasBase ? this.#cursor.name() : undefined;
+      const partition = this.#cursor.take("partition", "by") ? this.list() : [];
       const order = this.order();
       let frame = "";
       const piece = (): string =>
-        this.#in.peek()?.kind === "number" ? (this.#in.peek()?.value ?? "") : this.#in.word();
-      while (FRAME.test(piece())) frame += ` ${this.#in.next().value}`;
-      if (frame !== "" && this.#in.word() !== ")")
+        this.#cursor.peek()?.kind === "number" ? (this.#cursor.peek()?.value ?? "") : this.#cursor.word();
+      while (FRAME.test(piece())) frame += ` ${this.#cursor.next().value}`;
+      if (frame !== "" && this.#cursor.word() !== ")")
         throw unsupported(
           "a frame with anything but plain integers",
           "For an interval, order by extract(epoch from …).",
@@ -106,38 +108,39 @@ export class ExpressionReader {
 
   /** Parses a function call, starting at the parenthesis after its name. */
   call(name: string): Call {
-    const head = this.#in.inParentheses(() => this.#arguments(name));
-    const filter = this.#in.take("filter", "(", "where") ? this.#in.until(")", () => this.read()) : undefined;
-    if (this.#in.take("within", "group")) throw unsupported("WITHIN GROUP", "Use a window function, such as ntile.");
-    if (!this.#in.take("over")) return { ...head, filter };
-    return { ...head, filter, over: this.#in.word() === "(" ? this.window() : this.#in.name() };
+    const head = this.#cursor.inParentheses(() => this.#arguments(name));
+    const filter = this.#cursor.take("filter", "(", "where") ? this.#cursor.until(")", () => this.read()) : undefined;
+    if (this.#cursor.take("within", "group"))
+      throw unsupported("WITHIN GROUP", "Use a window function, such as ntile.");
+    if (!this.#cursor.take("over")) return { ...head, filter };
+    return { ...head, filter, over: this.#cursor.word() === "(" ? this.window() : this.#cursor.name() };
   }
 
   /** Returns the precedence of the next token, or -1 if it is not an operator. */
   #level(): number {
-    const [word, next] = [this.#in.word(), this.#in.word(1)];
+    const [word, next] = [this.#cursor.word(), this.#cursor.word(1)];
     const isName = (word === "at" && next !== "time") || (word === "operator" && next !== "(");
     return isName ? -1 : (LEVEL.get(word) ?? -1);
   }
 
   /** Parses an operator and its right side. `tighter` is the lowest precedence that the right side may contain. */
   #operation(operand: Expression, tighter: number): Expression {
-    if (this.#in.take("not")) {
-      if (this.#in.take("null")) return not(binary("is", operand, { kind: "null" }));
-      if (this.#level() !== tighter - 1 || this.#in.word() === "not") throw this.#in.unexpected();
+    if (this.#cursor.take("not")) {
+      if (this.#cursor.take("null")) return not(binary("is", operand, { kind: "null" }));
+      if (this.#level() !== tighter - 1 || this.#cursor.word() === "not") throw this.#cursor.unexpected();
       return not(this.#operation(operand, tighter));
     }
-    const { value: word } = this.#in.next();
+    const { value: word } = this.#cursor.next();
     switch (word) {
       case "::":
-        return { kind: "cast", operand, type: readTypeName(this.#in) };
+        return { kind: "cast", operand, type: readTypeName(this.#cursor) };
       case "[":
-        return { kind: "subscript", operand, index: this.#in.until("]", () => this.read()) };
+        return { kind: "subscript", operand, index: this.#cursor.until("]", () => this.read()) };
       case "collate":
-        this.#in.take("pg_catalog", ".");
-        return { kind: "collate", operand, name: this.#in.name() };
+        this.#cursor.take("pg_catalog", ".");
+        return { kind: "collate", operand, name: this.#cursor.name() };
       case "at":
-        this.#in.expect("time", "zone");
+        this.#cursor.expect("time", "zone");
         return call("timezone", this.read(tighter), operand);
       case "isnull":
         return binary("is", operand, { kind: "null" });
@@ -146,26 +149,26 @@ export class ExpressionReader {
       case "is":
         return this.#is(operand, tighter);
       case "between":
-        if (/^a?symmetric$/.test(this.#in.word()))
+        if (/^a?symmetric$/.test(this.#cursor.word()))
           throw unsupported(
-            `BETWEEN ${this.#in.word().toUpperCase()}`,
+            `BETWEEN ${this.#cursor.word().toUpperCase()}`,
             "Put the bounds in order with least and greatest.",
           );
         return {
           kind: "between",
           operand,
-          low: this.#in.until("and", () => this.read(tighter)),
+          low: this.#cursor.until("and", () => this.read(tighter)),
           high: this.read(tighter),
         };
       case "in":
-        return this.#in.inParentheses(() => {
-          if (this.#in.isAtQuery()) return { kind: "in-query", operand, query: this.#query() };
-          return { kind: "in", operand, items: this.#in.word() === ")" ? [] : this.list() };
+        return this.#cursor.inParentheses(() => {
+          if (this.#cursor.isAtQuery()) return { kind: "in-query", operand, query: this.#query() };
+          return { kind: "in", operand, items: this.#cursor.word() === ")" ? [] : this.list() };
         });
       case "operator":
-        this.#in.expect("(", "pg_catalog", ".");
+        this.#cursor.expect("(", "pg_catalog", ".");
         return this.#binary(
-          this.#in.until(")", () => this.#in.next().value),
+          this.#cursor.until(")", () => this.#cursor.next().value),
           operand,
           tighter,
         );
@@ -175,30 +178,30 @@ export class ExpressionReader {
   }
 
   #is(operand: Expression, tighter: number): Expression {
-    const isNegated = this.#in.take("not") !== this.#in.take("distinct", "from");
-    if (this.#in.word(-1) !== "from" && /^(document|normalized|nfk?[cd])$/.test(this.#in.word()))
-      throw unsupported(`IS ${this.#in.word().toUpperCase()}`);
-    const test = binary("is", operand, this.#in.take("unknown") ? { kind: "null" } : this.read(tighter));
+    const isNegated = this.#cursor.take("not") !== this.#cursor.take("distinct", "from");
+    if (this.#cursor.word(-1) !== "from" && /^(document|normalized|nfk?[cd])$/.test(this.#cursor.word()))
+      throw unsupported(`IS ${this.#cursor.word().toUpperCase()}`);
+    const test = binary("is", operand, this.#cursor.take("unknown") ? { kind: "null" } : this.read(tighter));
     return isNegated ? not(test) : test;
   }
 
   #binary(word: string, operand: Expression, tighter: number): Expression {
     if (word.startsWith("!~")) return not(this.#binary(word.slice(1), operand, tighter));
     const operator = Object.hasOwn(SYNONYMS, word) ? (SYNONYMS[word] ?? word) : word;
-    const quantifier = this.#in.takeOne("any", "some", "all");
+    const quantifier = this.#cursor.takeOne("any", "some", "all");
     if (quantifier !== undefined) {
       if (operator !== (quantifier === "all" ? "<>" : "=")) {
         throw unsupported(`${operator} ${quantifier}`.toUpperCase(), "Use = ANY, <> ALL or EXISTS.");
       }
-      const test = this.#in.inParentheses((): Expression => {
-        if (this.#in.isAtQuery()) return { kind: "in-query", operand, query: this.#query() };
+      const test = this.#cursor.inParentheses((): Expression => {
+        if (this.#cursor.isAtQuery()) return { kind: "in-query", operand, query: this.#query() };
         return { kind: "in-array", operand, array: this.read() };
       });
       return quantifier === "all" ? not(test) : test;
     }
     const right = ARROW.test(operator) ? this.#key(tighter) : this.read(tighter);
     if (operator !== "like" && operator !== "ilike") return binary(operator, operand, right);
-    const escape: Expression = this.#in.take("escape") ? this.read(tighter) : { kind: "string", text: "\\" };
+    const escape: Expression = this.#cursor.take("escape") ? this.read(tighter) : { kind: "string", text: "\\" };
     return call(`operator ${operator}`, operand, right, escape);
   }
 
@@ -206,7 +209,7 @@ export class ExpressionReader {
    * Parses a JSON key. `'k' * 2` is never valid, so `meta ->> 'k' * 2` is read as `(meta ->> 'k') * 2`, like SQLite.
    */
   #key(tighter: number): Expression {
-    const [next, wasInKey] = [this.#in.peek(), this.#isInKey];
+    const [next, wasInKey] = [this.#cursor.peek(), this.#isInKey];
     this.#isInKey = true;
     const key = this.read(next?.kind === "string" && Number.isNaN(Number(next.value)) ? SIGN : tighter);
     this.#isInKey = wasInKey;
@@ -214,10 +217,10 @@ export class ExpressionReader {
   }
 
   #operand(): Expression {
-    const { kind } = this.#in.peek() ?? {};
-    if (kind === "number" || kind === "string" || kind === "blob") return { kind, text: this.#in.next().value };
-    if (kind === "parameter") return { kind, number: Number(this.#in.next().value) };
-    const operator = this.#in.takeOne("not", "-", "+", "~");
+    const { kind } = this.#cursor.peek() ?? {};
+    if (kind === "number" || kind === "string" || kind === "blob") return { kind, text: this.#cursor.next().value };
+    if (kind === "parameter") return { kind, number: Number(this.#cursor.next().value) };
+    const operator = this.#cursor.takeOne("not", "-", "+", "~");
     if (operator !== undefined) {
       return {
         kind: "prefix",
@@ -225,83 +228,84 @@ export class ExpressionReader {
         operand: this.read({ not: NOT, "~": OTHER + 1, "-": SIGN, "+": SIGN }[operator]),
       };
     }
-    if (this.#in.take("(")) return this.#in.until(")", () => this.#parenthesized());
-    if (this.#in.take("null")) return { kind: "null" };
-    const truth = this.#in.takeOne("true", "false");
+    if (this.#cursor.take("(")) return this.#cursor.until(")", () => this.#parenthesized());
+    if (this.#cursor.take("null")) return { kind: "null" };
+    const truth = this.#cursor.takeOne("true", "false");
     if (truth !== undefined) return { kind: "boolean", value: truth === "true" };
-    if (this.#in.take("case")) return this.#in.until("end", () => this.#case());
-    if (this.#in.take("exists")) return { kind: "exists", query: this.#in.inParentheses(this.#query) };
-    if (this.#in.take("array", "[")) {
-      return { kind: "array", items: this.#in.take("]") ? [] : this.#in.until("]", () => this.list()) };
+    if (this.#cursor.take("case")) return this.#cursor.until("end", () => this.#case());
+    if (this.#cursor.take("exists")) return { kind: "exists", query: this.#cursor.inParentheses(this.#query) };
+    if (this.#cursor.take("array", "[")) {
+      return { kind: "array", items: this.#cursor.take("]") ? [] : this.#cursor.until("]", () => this.list()) };
     }
-    if (this.#in.take("cast", "(")) {
-      const operand = this.#in.until("as", () => this.read());
-      return { kind: "cast", operand, type: this.#in.until(")", () => readTypeName(this.#in)) };
+    if (this.#cursor.take("cast", "(")) {
+      const operand = this.#cursor.until("as", () => this.read());
+      return { kind: "cast", operand, type: this.#cursor.until(")", () => readTypeName(this.#cursor)) };
     }
     const hasLiteral =
-      this.#in.peek(1)?.kind === "string" || (this.#in.word(1).startsWith("with") && this.#in.word(2) === "time");
-    return TYPE_OF_LITERAL.test(this.#in.word()) && hasLiteral ? this.#typedLiteral() : this.#named();
+      this.#cursor.peek(1)?.kind === "string" ||
+      (this.#cursor.word(1).startsWith("with") && this.#cursor.word(2) === "time");
+    return TYPE_OF_LITERAL.test(this.#cursor.word()) && hasLiteral ? this.#typedLiteral() : this.#named();
   }
 
   #parenthesized(): Expression {
-    if (this.#in.isAtQuery()) return { kind: "subquery", query: this.#query() };
+    if (this.#cursor.isAtQuery()) return { kind: "subquery", query: this.#query() };
     const first = this.read();
-    return this.#in.take(",") ? { kind: "row", items: [first, ...this.list()] } : first;
+    return this.#cursor.take(",") ? { kind: "row", items: [first, ...this.list()] } : first;
   }
 
   #typedLiteral(): Expression {
-    const type = readTypeName(this.#in);
-    let text = this.#in.name();
-    if (type.name === "interval" && UNIT.test(this.#in.word())) {
+    const type = readTypeName(this.#cursor);
+    let text = this.#cursor.name();
+    if (type.name === "interval" && UNIT.test(this.#cursor.word())) {
       if (!/^-?\d+$/.test(text))
         throw unsupported("a unit after this interval", "Write it inside: interval '90 minutes'.");
-      text += ` ${this.#in.name()}`;
+      text += ` ${this.#cursor.name()}`;
     }
     return { kind: "cast", operand: { kind: "string", text }, type };
   }
 
   #named(): Expression {
-    const isCall = /^(left|right|like|glob)$/.test(this.#in.word()) && this.#in.word(1) === "(";
-    if (!isCall && !this.#in.isAtName()) throw this.#in.unexpected();
-    let [table, name]: [string | undefined, string] = [undefined, this.#in.name()];
-    while (this.#in.take(".")) [table, name] = [name, this.#in.name()];
-    return this.#in.word() === "(" ? this.call(name) : { kind: "column", table, name };
+    const isCall = /^(left|right|like|glob)$/.test(this.#cursor.word()) && this.#cursor.word(1) === "(";
+    if (!isCall && !this.#cursor.isAtName()) throw this.#cursor.unexpected();
+    let [table, name]: [string | undefined, string] = [undefined, this.#cursor.name()];
+    while (this.#cursor.take(".")) [table, name] = [name, this.#cursor.name()];
+    return this.#cursor.word() === "(" ? this.call(name) : { kind: "column", table, name };
   }
 
   #case(): Case {
-    const subject = this.#in.word() === "when" ? undefined : this.read();
+    const subject = this.#cursor.word() === "when" ? undefined : this.read();
     const branches = [];
     do {
-      this.#in.expect("when");
-      branches.push({ when: this.#in.until("then", () => this.read()), result: this.read() });
-    } while (this.#in.word() === "when");
+      this.#cursor.expect("when");
+      branches.push({ when: this.#cursor.until("then", () => this.read()), result: this.read() });
+    } while (this.#cursor.word() === "when");
     return { kind: "case", subject, branches, otherwise: this.after("else") };
   }
 
   #arguments(name: string): Call {
-    if (this.#in.take("*") || this.#in.word() === ")") return call(name);
+    if (this.#cursor.take("*") || this.#cursor.word() === ")") return call(name);
     if (name === "extract")
-      return call(name, { kind: "string", text: this.#in.until("from", () => this.#in.name()) }, this.read());
+      return call(name, { kind: "string", text: this.#cursor.until("from", () => this.#cursor.name()) }, this.read());
     if (name === "position")
       return call(
         name,
-        this.#in.until("in", () => this.read(OTHER)),
+        this.#cursor.until("in", () => this.read(OTHER)),
         this.read(),
       );
     if (name === "trim") return this.#trim();
-    const isDistinct = this.#in.takeOne("distinct", "all") === "distinct";
+    const isDistinct = this.#cursor.takeOne("distinct", "all") === "distinct";
     const args = this.list();
     if (name === "substring" && args.length === 1) {
       args.push(this.after("from") ?? { kind: "number", text: "1" });
-      if (this.#in.take("for")) args.push(this.read());
+      if (this.#cursor.take("for")) args.push(this.read());
     }
     return { ...call(name, ...args), isDistinct, order: this.order() };
   }
 
   #trim(): Call {
-    const side = this.#in.takeOne("leading", "trailing", "both") ?? "both";
+    const side = this.#cursor.takeOne("leading", "trailing", "both") ?? "both";
     const name = { leading: "ltrim", trailing: "rtrim", both: "btrim" }[side];
-    const first = this.#in.word() === "from" ? [] : this.list();
-    return this.#in.take("from") ? call(name, this.read(), ...first) : call(name, ...first);
+    const first = this.#cursor.word() === "from" ? [] : this.list();
+    return this.#cursor.take("from") ? call(name, this.read(), ...first) : call(name, ...first);
   }
 }

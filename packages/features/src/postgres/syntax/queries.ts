@@ -15,70 +15,72 @@ const OTHER_VERB = new RegExp(
 );
 
 export function parseQuery(sql: string): Query {
-  return whole(new Cursor(sql));
+  return parseToEnd(new Cursor(sql));
 }
 
 /** Parses the query inside a CREATE VIEW statement. */
 export function parseView(sql: string): Query {
   const cursor = new Cursor(sql);
   while (!cursor.take("as")) cursor.next();
-  return whole(cursor);
+  return parseToEnd(cursor);
 }
 
-function whole(cursor: Cursor): Query {
+function parseToEnd(cursor: Cursor): Query {
   const query = new QueryReader(cursor).query();
   if (cursor.peek() !== undefined) throw cursor.unexpected();
   return query;
 }
 
 class QueryReader {
-  readonly #in: Cursor;
-  readonly #values: ExpressionReader;
+  readonly #cursor: Cursor;
+  readonly #expressions: ExpressionReader;
 
   constructor(cursor: Cursor) {
-    this.#in = cursor;
-    this.#values = new ExpressionReader(cursor, () => this.query());
+    this.#cursor = cursor;
+    this.#expressions = new ExpressionReader(cursor, () => this.query());
   }
 
   query(): Query {
-    return this.#in.deeper(() => {
-      const hasNamed = this.#in.take("with");
-      const isRecursive = hasNamed && this.#in.take("recursive");
-      const named = hasNamed ? this.#in.list(() => this.#named()) : [];
-      const body = this.#combined(["union", "except"], () => this.#combined(["intersect"], () => this.#body()));
-      return { kind: "query", isRecursive, named, body, order: this.#values.order(), ...this.#page() };
+    return this.#cursor.deeper(() => {
+      const hasNamed = this.#cursor.take("with");
+      const isRecursive = hasNamed && this.#cursor.take("recursive");
+      const named = hasNamed ? this.#cursor.list(() => this.#withQuery()) : [];
+      const body = this.#setOperations(["union", "except"], () =>
+        this.#setOperations(["intersect"], () => this.#body()),
+      );
+      return { kind: "query", isRecursive, named, body, order: this.#expressions.order(), ...this.#limitAndOffset() };
     });
   }
 
-  #named(): Query["named"][number] {
-    const alias = { name: this.#in.name(), columns: this.#names() };
-    this.#in.expect("as");
-    if (!this.#in.take("materialized")) this.#in.take("not", "materialized");
-    return { alias, query: this.#in.inParentheses(() => this.query()) };
+  #withQuery(): Query["named"][number] {
+    const alias = { name: this.#cursor.name(), columns: this.#names() };
+    this.#cursor.expect("as");
+    if (!this.#cursor.take("materialized")) this.#cursor.take("not", "materialized");
+    return { alias, query: this.#cursor.inParentheses(() => this.query()) };
   }
 
-  #page(): Pick<Query, "limit" | "offset"> {
+  #limitAndOffset(): Pick<Query, "limit" | "offset"> {
     let limit: Expression | undefined;
     let offset: Expression | undefined;
     for (;;) {
-      if (this.#in.take("limit")) {
-        limit = this.#in.take("all") ? undefined : this.#values.read();
-        if (this.#in.take(",")) [offset, limit] = [limit, this.#values.read()];
-      } else if (this.#in.take("offset")) {
-        offset = this.#values.read();
-        this.#in.takeOne("row", "rows");
-      } else if (this.#in.take("fetch", "first") || this.#in.take("fetch", "next")) {
-        limit = /^rows?$/.test(this.#in.word()) ? { kind: "number", text: "1" } : this.#values.read();
-        this.#in.takeOne("row", "rows");
-        if (!this.#in.take("only")) throw unsupported("FETCH without ONLY", "Filter by rank() to keep ties.");
+      if (this.#cursor.take("limit")) {
+        limit = this.#cursor.take("all") ? undefined : this.#expressions.read();
+        if (this.#cursor.take(",")) [offset, limit] = [limit, this.#expressions.read()];
+      } else if (this.#cursor.take("offset")) {
+        offset = this.#expressions.read();
+        this.#cursor.takeOne("row", "rows");
+      } else if (this.#cursor.take("fetch", "first") || this.#cursor.take("fetch", "next")) {
+        limit = /^rows?$/.test(this.#cursor.word()) ? { kind: "number", text: "1" } : this.#expressions.read();
+        this.#cursor.takeOne("row", "rows");
+        if (!this.#cursor.take("only")) throw unsupported("FETCH without ONLY", "Filter by rank() to keep ties.");
       } else return { limit, offset };
     }
   }
 
-  #combined(operators: readonly string[], read: () => Body): Body {
+  #setOperations(operators: readonly string[], read: () => Body): Body {
     let left = read();
-    for (let word = this.#in.takeOne(...operators); word !== undefined; word = this.#in.takeOne(...operators)) {
-      const isAll = this.#in.takeOne("all", "distinct") === "all";
+    for (let word = this.#cursor.takeOne(...operators); word !== undefined; word = this.#cursor.takeOne(...operators)) {
+      const isAll = this.#cursor.takeOne("all", "distinct") === "all";
       if (isAll && word !== "union") throw unsupported(`${word.toUpperCase()} ALL`, "Leave out ALL, or use EXISTS.");
       left = { kind: "set", operator: isAll ? "UNION ALL" : word.toUpperCase(), left, right: read() };
     }
@@ -86,82 +88,87 @@ class QueryReader {
   }
 
   #body(): Body {
-    const verb = this.#in.word();
-    if (verb === "(") return this.#in.inParentheses(() => this.query());
-    if (this.#in.take("select")) return this.#select();
-    if (this.#in.take("values")) {
-      return { kind: "values", rows: this.#in.list(() => this.#in.inParentheses(() => this.#values.list())) };
+    const verb = this.#cursor.word();
+    if (verb === "(") return this.#cursor.inParentheses(() => this.query());
+    if (this.#cursor.take("select")) return this.#select();
+    if (this.#cursor.take("values")) {
+      return {
+        kind: "values",
+        rows: this.#cursor.list(() => this.#cursor.inParentheses(() => this.#expressions.list())),
+      };
     }
     if (/^(explain|table|declare|fetch|prepare|execute)$/.test(verb))
       throw unsupported(verb.toUpperCase(), "Send a SELECT.");
-    if (!OTHER_VERB.test(verb)) throw this.#in.unexpected();
+    if (!OTHER_VERB.test(verb)) throw this.#cursor.unexpected();
     throw new AppError("sql-not-allowed", `a query may not run ${verb.toUpperCase()}`, {
       hint: "Only one read-only SELECT is accepted here; writes go to /v1/transactions.",
     });
   }
 
   #select(): Select {
-    if (this.#in.take("distinct", "on")) {
+    if (this.#cursor.take("distinct", "on")) {
       throw unsupported("DISTINCT ON", "Keep the rows where row_number() OVER (PARTITION BY … ORDER BY …) is 1.");
     }
     const window = (): Select["windows"][number] => ({
-      name: this.#in.until("as", () => this.#in.name()),
-      window: this.#values.window(),
+      name: this.#cursor.until("as", () => this.#cursor.name()),
+      window: this.#expressions.window(),
     });
     return {
       kind: "select",
-      isDistinct: this.#in.takeOne("distinct", "all") === "distinct",
-      items: this.#in.list(() => this.#item()),
-      from: this.#in.take("from") ? this.#in.list(() => this.#joined()) : [],
-      where: this.#values.after("where"),
-      groups: this.#in.take("group", "by") ? this.#values.list() : [],
-      having: this.#values.after("having"),
-      windows: this.#in.take("window") ? this.#in.list(window) : [],
+      isDistinct: this.#cursor.takeOne("distinct", "all") === "distinct",
+      items: this.#cursor.list(() => this.#item()),
+      from: this.#cursor.take("from") ? this.#cursor.list(() => this.#joined()) : [],
+      where: this.#expressions.after("where"),
+      groups: this.#cursor.take("group", "by") ? this.#expressions.list() : [],
+      having: this.#expressions.after("having"),
+      windows: this.#cursor.take("window") ? this.#cursor.list(window) : [],
     };
   }
 
   #item(): Item {
-    if (this.#in.take("*")) return { kind: "star", table: undefined };
-    if (this.#in.word(3) === "." && this.#in.word(4) === "*") this.#in.take("public", ".");
-    if (this.#in.word(1) === "." && this.#in.word(2) === "*") {
-      const table = this.#in.name();
-      this.#in.expect(".", "*");
+    if (this.#cursor.take("*")) return { kind: "star", table: undefined };
+    if (this.#cursor.word(3) === "." && this.#cursor.word(4) === "*") this.#cursor.take("public", ".");
+    if (this.#cursor.word(1) === "." && this.#cursor.word(2) === "*") {
+      const table = this.#cursor.name();
+      this.#cursor.expect(".", "*");
       return { kind: "star", table };
     }
-    return { kind: "value", value: this.#values.read(), alias: this.#aliasName() };
+    return { kind: "value", value: this.#expressions.read(), alias: this.#aliasName() };
   }
 
   #joined(): Source {
     for (let left = this.#source(); ;) {
-      const isNatural = this.#in.take("natural");
-      const side = this.#in.takeOne("inner", "cross", "left", "right", "full");
-      if (side === undefined && !isNatural && this.#in.word() !== "join") return left;
-      this.#in.take("outer");
-      this.#in.expect("join");
+      const isNatural = this.#cursor.take("natural");
+      const side = this.#cursor.takeOne("inner", "cross", "left", "right", "full");
+      if (side === undefined && !isNatural && this.#cursor.word() !== "join") return left;
+      this.#cursor.take("outer");
+      this.#cursor.expect("join");
       const right = this.#source();
-      const on = this.#values.after("on");
-      const using = on === undefined && this.#in.take("using") ? this.#names() : [];
+      const on = this.#expressions.after("on");
+      const using = on === undefined && this.#cursor.take("using") ? this.#names() : [];
       left = { kind: "join", side: side ?? "inner", left, right, on, using: isNatural ? "natural" : using };
     }
   }
 
   #source(): Source {
-    if (this.#in.word() === "(") {
+    if (this.#cursor.word() === "(") {
       let ahead = 1;
-      while (this.#in.word(ahead) === "(") ahead++;
-      if (!this.#in.isAtQuery(ahead)) return this.#in.inParentheses(() => this.#in.deeper(() => this.#joined()));
-      return { kind: "query", query: this.#in.inParentheses(() => this.query()), alias: this.#alias("") };
+      while (this.#cursor.word(ahead) === "(") ahead++;
+      if (!this.#cursor.isAtQuery(ahead))
+        return this.#cursor.inParentheses(() => this.#cursor.deeper(() => this.#joined()));
+      return { kind: "query", query: this.#cursor.inParentheses(() => this.query()), alias: this.#alias("") };
     }
-    if (!this.#in.isAtName()) throw this.#in.unexpected();
-    if (this.#in.word() === "only") throw unsupported("ONLY", "Leave it out: no table inherits from another.");
-    let [schema, name]: [string | undefined, string] = [undefined, this.#in.name()];
-    while (this.#in.take(".")) [schema, name] = [name, this.#in.name()];
-    if (this.#in.word() === "(") return { kind: "function", call: this.#values.call(name), alias: this.#alias(name) };
+    if (!this.#cursor.isAtName()) throw this.#cursor.unexpected();
+    if (this.#cursor.word() === "only") throw unsupported("ONLY", "Leave it out: no table inherits from another.");
+    let [schema, name]: [string | undefined, string] = [undefined, this.#cursor.name()];
+    while (this.#cursor.take(".")) [schema, name] = [name, this.#cursor.name()];
+    if (this.#cursor.word() === "(")
+      return { kind: "function", call: this.#expressions.call(name), alias: this.#alias(name) };
     const alias =
-      this.#in.word() === "indexed" && this.#in.word(1) === "by" ? { name, columns: [] } : this.#alias(name);
+      this.#cursor.word() === "indexed" && this.#cursor.word(1) === "by" ? { name, columns: [] } : this.#alias(name);
     // Skip SQLite's planner hints, which do not affect the result.
-    if (this.#in.take("indexed", "by")) this.#in.name();
-    else this.#in.take("not", "indexed");
+    if (this.#cursor.take("indexed", "by")) this.#cursor.name();
+    else this.#cursor.take("not", "indexed");
     return { kind: "table", schema, name, alias };
   }
 
@@ -171,10 +178,12 @@ class QueryReader {
   }
 
   #aliasName(): string | undefined {
-    return this.#in.take("as") || this.#in.isAtName() ? this.#in.name() : undefined;
+    return this.#cursor.take("as") || this.#cursor.isAtName() ? this.#cursor.name() : undefined;
   }
 
   #names(): string[] {
-    return this.#in.word() === "(" ? this.#in.inParentheses(() => this.#in.list(() => this.#in.name())) : [];
+    return this.#cursor.word() === "("
+      ? this.#cursor.inParentheses(() => this.#cursor.list(() => this.#cursor.name()))
+      : [];
   }
 }

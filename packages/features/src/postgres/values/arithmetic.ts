@@ -5,7 +5,7 @@
  */
 import { refusal, unsupported } from "../refusals.js";
 import { inNumericRange, outOfRange, roundDecimal } from "./numbers.js";
-import { checked, fromText, type Value } from "./text-forms.js";
+import { checkedInt64, fromText, type Value } from "./text-forms.js";
 
 /** The number `digits` × 10 ^ `exponent`. */
 export interface Decimal {
@@ -40,7 +40,7 @@ function integerOf(value: Value): bigint {
   throw refusal("42804", `the value ${number} is not a valid bigint`, "Cast the column to float8, or correct the row.");
 }
 
-function ofIntegers(operator: string, left: bigint, right: bigint): bigint {
+function applyToIntegers(operator: string, left: bigint, right: bigint): bigint {
   if (operator === "+") return left + right;
   if (operator === "-") return left - right;
   if (operator === "*") return left * right;
@@ -48,10 +48,10 @@ function ofIntegers(operator: string, left: bigint, right: bigint): bigint {
 }
 
 export function integerResult(operator: string, left: Value, right: Value): bigint {
-  return checked(ofIntegers(operator, integerOf(left), integerOf(right)));
+  return checkedInt64(applyToIntegers(operator, integerOf(left), integerOf(right)));
 }
 
-function ofFloats(operator: string, left: number, right: number): number {
+function applyToFloats(operator: string, left: number, right: number): number {
   if (operator === "+") return left + right;
   if (operator === "-") return left - right;
   if (operator === "*") return left * right;
@@ -60,7 +60,7 @@ function ofFloats(operator: string, left: number, right: number): number {
 
 export function floatResult(operator: string, one: Value, other: Value): number {
   const [left, right] = [Number(numberOf(one)), Number(numberOf(other))];
-  const result = ofFloats(operator, left, right);
+  const result = applyToFloats(operator, left, right);
   if (Number.isNaN(result)) throw unsupported("NaN", "Leave out infinite values.");
   const underflows = result === 0 && left !== 0 && right !== 0 && (operator === "*" || operator === "/");
   if (Number.isFinite(left) && Number.isFinite(right) && (underflows || !Number.isFinite(result))) throw outOfRange();
@@ -74,8 +74,8 @@ export function decimalOf(value: Value): Decimal {
   const number = numberOf(value);
   if (typeof number === "bigint" || Number.isSafeInteger(number)) return { digits: BigInt(number), exponent: 0 };
   const text = String(inNumericRange(number));
-  const [point, mark] = [text.indexOf("."), text.indexOf("e")];
-  const [end, exponent] = mark === -1 ? [text.length, 0] : [mark, Number(text.slice(mark + 1))];
+  const [point, exponentAt] = [text.indexOf("."), text.indexOf("e")];
+  const [end, exponent] = exponentAt === -1 ? [text.length, 0] : [exponentAt, Number(text.slice(exponentAt + 1))];
   return {
     digits: BigInt(text.slice(0, end).replace(".", "")),
     exponent: point === -1 ? exponent : exponent - (end - point - 1),
@@ -99,10 +99,10 @@ export function quotientOf(left: Decimal, right: Decimal): number {
 }
 
 /** Applies any operator other than division, with an exact result. */
-export function ofDecimals(operator: string, left: Decimal, right: Decimal): Decimal {
+export function applyToDecimals(operator: string, left: Decimal, right: Decimal): Decimal {
   if (operator === "*") return { digits: left.digits * right.digits, exponent: left.exponent + right.exponent };
   const exponent = Math.min(left.exponent, right.exponent);
-  return { digits: ofIntegers(operator, digitsAt(left, exponent), digitsAt(right, exponent)), exponent };
+  return { digits: applyToIntegers(operator, digitsAt(left, exponent), digitsAt(right, exponent)), exponent };
 }
 
 /** Converts a decimal to the nearest value that SQLite can hold. */
@@ -123,7 +123,7 @@ export function withoutNoise(value: number | bigint): number | bigint {
 
 export function decimalResult(operator: string, left: Value, right: Value, scale: number | undefined): number | bigint {
   if (operator === "/") return shortened(quotientOf(decimalOf(left), decimalOf(right)));
-  const exact = ofDecimals(operator, decimalOf(left), decimalOf(right));
+  const exact = applyToDecimals(operator, decimalOf(left), decimalOf(right));
   const result = nearest(exact);
   if (scale === undefined) return withoutNoise(result);
   // A column may hold more digits than its type allows.

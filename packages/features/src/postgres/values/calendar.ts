@@ -39,14 +39,14 @@ export function fieldOf(field: string, time: string): number {
   if (field === "second") return Number(time.slice(17));
   if (field === "dow") return dayOf(time).getUTCDay();
   if (field === "isodow") return daysSinceMonday(time) + 1;
-  if (field === "doy") return Number((microsOf(time) - microsOf(truncated("year", time))) / DAY) + 1;
+  if (field === "doy") return Number((microsOf(time) - microsOf(truncateTime("year", time))) / DAY) + 1;
   if (field === "quarter") return Math.ceil(fieldOf("month", time) / 3);
   if (field !== "week") return Number(time.slice(...placeOf(field)));
-  const thursday = timeText(microsOf(truncated("week", time)) + 3n * DAY); // A week belongs to the year of its Thursday.
+  const thursday = timeText(microsOf(truncateTime("week", time)) + 3n * DAY); // A week belongs to the year of its Thursday.
   return Math.ceil(fieldOf("doy", thursday) / 7);
 }
 
-export function truncated(field: string, time: string): string {
+export function truncateTime(field: string, time: string): string {
   if (field === "week") return timeText(microsOf(time.slice(0, 10)) - BigInt(daysSinceMonday(time)) * DAY);
   if (field === "quarter") {
     return `${time.slice(0, 5)}${String(fieldOf(field, time) * 3 - 2).padStart(2, "0")}${START.slice(7)}`;
@@ -55,7 +55,7 @@ export function truncated(field: string, time: string): string {
   return time.slice(0, end) + START.slice(end);
 }
 
-export function formatted(time: string, format: string): string {
+export function formatTime(time: string, format: string): string {
   return format.replace(/"([^"\\]*)"|YYYY(?!Y)|MM|DD(?!D)|HH24|MI|SS(?!S)|[a-z"\\]/gi, (pattern, quoted?: string) => {
     if (quoted !== undefined) return quoted;
     const field = /^[A-Z\d]+$|^[a-z\d]+$/.test(pattern) ? PATTERNS.get(pattern.toUpperCase()) : undefined;

@@ -21,7 +21,7 @@ export function parameterOf(given: Uint8Array | null, oid: number, isBinary: boo
   if (value === undefined)
     throw refusal("22P03", `a parameter cannot be read as type ${oid}`, "Send it as text in UTF-8.");
   if (isBinary || typeof value !== "string") return value;
-  return oid === 0 ? guessed(value) : fromText(value, type ?? "text");
+  return oid === 0 ? numberIfNumeric(value) : fromText(value, type ?? "text");
 }
 
 function textOf(bytes: Buffer): string | undefined {
@@ -32,7 +32,7 @@ function textOf(bytes: Buffer): string | undefined {
  * Treats an untyped parameter as a number if it looks like one. Compared with an untyped column, SQLite would otherwise
  * consider the text greater than any number.
  */
-function guessed(text: string): Value {
+function numberIfNumeric(text: string): Value {
   if (/^(0|-?[1-9]\d{0,17})$/.test(text)) return BigInt(text);
   return /^-?\d+\.\d+$/.test(text) && String(Number(text)) === text ? Number(text) : text;
 }

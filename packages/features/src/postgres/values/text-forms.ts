@@ -36,7 +36,7 @@ function scalarOf(text: string, type: SqlType): Value | undefined {
       return /^(f|fa|fal|fals|false|n|no|off?|0)$/.test(word) ? 0n : undefined;
     case "int8":
     case "regclass":
-      return /^[-+]?\d{1,40}$/.test(word) ? checked(BigInt(word)) : undefined;
+      return /^[-+]?\d{1,40}$/.test(word) ? checkedInt64(BigInt(word)) : undefined;
     case "numeric":
     case "float8":
       return fractionOf(word, type);
@@ -70,11 +70,11 @@ function fractionOf(word: string, type: "numeric" | "float8"): Value | undefined
 }
 
 export function withoutMonths(months: number, micros: bigint): bigint {
-  if (months === 0) return checked(micros);
+  if (months === 0) return checkedInt64(micros);
   throw unsupported("an interval of months or years in this place", "Add it to a time as a literal, or count in days.");
 }
 
-export function checked(integer: bigint): bigint {
+export function checkedInt64(integer: bigint): bigint {
   if (BigInt.asIntN(64, integer) === integer) return integer;
   throw refusal("22003", "bigint out of range", "Use double precision.");
 }
@@ -149,5 +149,5 @@ export function cast(value: Value, from: Shape, to: SqlType): Value {
   if (typeof value === "bigint") return value;
   if (to === "numeric") return inNumericRange(Number(value.toPrecision(15)));
   if (!Number.isFinite(value)) return fromText(String(value), to);
-  return checked(BigInt(from.type === "numeric" ? roundDecimal(value, 0) : roundFloat(value)));
+  return checkedInt64(BigInt(from.type === "numeric" ? roundDecimal(value, 0) : roundFloat(value)));
 }

@@ -72,7 +72,7 @@ export function dayOf(time: string): Date {
 /**
  * Adds months and microseconds to a time. The day is clamped, so a month after 31 January is the last day of February.
  */
-export function shifted(time: string, months: number, micros: bigint): string {
+export function addInterval(time: string, months: number, micros: bigint): string {
   const day = dayOf(time);
   const [before, date] = [day.getTime(), day.getUTCDate()];
   day.setUTCMonth(day.getUTCMonth() + months + 1, 0);

@@ -4,7 +4,7 @@
  * clients send over a new connection with the secret key that they got at login.
  */
 import type { Socket } from "node:net";
-import type { Held, Protocol } from "@patina/api";
+import type { RequestHandle, Protocol } from "@patina/api";
 import { AppError } from "@patina/base";
 import type { Caller, PostgresAgent } from "../ports.js";
 import { ANNOUNCED } from "../settings.js";
@@ -19,7 +19,7 @@ const USE_GSSAPI = 80_877_104;
 const [LOGGED_IN, SEND_PASSWORD] = [0, 3];
 const KEY_BYTES = 8;
 /** How long a client has to read the final error message before its connection is closed. */
-const LAST_WORD_MS = 500;
+const FINAL_MESSAGE_MS = 500;
 
 type Request = readonly [code: number, fields: Fields];
 
@@ -40,8 +40,8 @@ export function postgresConnections(agent: PostgresAgent): Protocol["onConnectio
     await session.serve().finally(() => byKey.delete(key.toString("hex")));
   };
   const take = async (socket: Socket, startTls: (() => void) | undefined): Promise<void> => {
-    const late = setTimeout(() => socket.destroy(), agent.limits.loginMs);
-    socket.once("close", () => clearTimeout(late));
+    const loginTimeout = setTimeout(() => socket.destroy(), agent.limits.loginMs);
+    socket.once("close", () => clearTimeout(loginTimeout));
     const wire = new Wire(socket, agent.limits.messageBytesMax);
     try {
       const request = await firstRequest(wire, startTls !== undefined);
@@ -49,10 +49,10 @@ export function postgresConnections(agent: PostgresAgent): Protocol["onConnectio
         // After the handshake, the connection comes back here with a new `Wire`. Plaintext that was sent early is
         // therefore discarded, and cannot be mistaken for encrypted data.
         await wire.send(Buffer.from("S"));
-        clearTimeout(late);
+        clearTimeout(loginTimeout);
         return startTls?.();
       }
-      await serve(socket, wire, request, () => clearTimeout(late));
+      await serve(socket, wire, request, () => clearTimeout(loginTimeout));
     } catch (thrown) {
       if (socket.writable) socket.write(errorMessage(asPostgresError(thrown), "FATAL"));
     }
@@ -65,7 +65,7 @@ export function postgresConnections(agent: PostgresAgent): Protocol["onConnectio
  * Returns the handle that closes a connection whose token is no longer valid. Like PostgreSQL, it first sends the
  * reason.
  */
-function heldOn(socket: Socket): Held {
+function heldOn(socket: Socket): RequestHandle {
   return {
     get destroyed() {
       return socket.destroyed;
@@ -74,7 +74,7 @@ function heldOn(socket: Socket): Held {
     destroy: () => {
       const ended = new AppError("credential-refused", "the token was revoked, or has expired");
       if (socket.writable) socket.end(errorMessage(asPostgresError(ended), "FATAL"));
-      setTimeout(() => socket.destroy(), LAST_WORD_MS).unref();
+      setTimeout(() => socket.destroy(), FINAL_MESSAGE_MS).unref();
     },
   };
 }

@@ -165,12 +165,12 @@ export class Session {
   async #execute(portal: Portal, rowsMax: number): Promise<void> {
     const { command } = portal.prepared;
     if (command.kind === "empty") return this.#wire.send(message("I"));
-    if (command.kind === "session") return this.#wire.send(message("C", text(this.#obey(command))));
+    if (command.kind === "session") return this.#wire.send(message("C", text(this.#runSessionCommand(command))));
     return (await this.#resultOf(portal))?.send(this.#wire, portal.formats, rowsMax > 0 ? rowsMax : Infinity);
   }
 
   /** Applies a command such as BEGIN or DEALLOCATE, and returns the tag for the response. */
-  #obey({ tag, name }: Extract<Command, { kind: "session" }>): string {
+  #runSessionCommand({ tag, name }: Extract<Command, { kind: "session" }>): string {
     if (tag === "COMMIT" || tag === "ROLLBACK") {
       const answer = this.#status === "E" ? "ROLLBACK" : tag;
       this.#status = "I";

@@ -14,7 +14,7 @@ import { groupOf, isGarbled, keysOf, matchText } from "../plan/match.js";
 import type { Plan } from "../plan/plan.js";
 import { keyText, keyValues } from "../value-text.js";
 import { MultiMap } from "./multi-map.js";
-import type { QueryIndex, Reading } from "./query-index.js";
+import type { QueryIndex, TableUse } from "./query-index.js";
 
 /** Maps the key of a result row to its new cells, or to undefined if the row is not in the result. */
 export type RowUpdates = Map<string, string | undefined>;
@@ -36,7 +36,7 @@ export interface IncrementsParts<Query> {
 const READ_BYTES_MAX = 16 << 20;
 
 /** A source, with the current matches indexed by the key of its row. */
-type Source<Query> = KeyedSource & Reading<Query> & { readonly matches: MultiMap<string> };
+type Source<Query> = KeyedSource & TableUse<Query> & { readonly matches: MultiMap<string> };
 
 export class Increments<Query> {
   readonly #parts: IncrementsParts<Query>;
@@ -84,7 +84,7 @@ export class Increments<Query> {
     const { unit, group } = this.#keyed;
     const updates: RowUpdates = new Map();
     this.#readBytes = 0;
-    for (const [source, keys] of this.#toRead(changes)) {
+    for (const [source, keys] of this.#keysToRead(changes)) {
       for (const key of keys) this.#readAgain(source, key, updates);
       if (unit === "query" && updates.size > 0) return undefined;
     }
@@ -92,7 +92,7 @@ export class Increments<Query> {
     // In a query with groups, `updates` is keyed by the GROUP BY values (`terms`) of the groups to recompute.
     for (const terms of updates.keys()) {
       if (isGarbled(terms)) return undefined;
-      this.#align(terms, this.#readMatches(group, terms), updates);
+      this.#syncGroupMatches(terms, this.#readMatches(group, terms), updates);
     }
     for (const terms of updates.keys()) {
       for (const row of this.#read(group.rowsSql, terms)) updates.set(terms, this.#cellsOf(row));
@@ -105,7 +105,7 @@ export class Increments<Query> {
    * rows, including any whose key has not been reported yet. If such a row were not remembered, and were deleted before
    * its report, nothing would show that this group has to be recomputed.
    */
-  #align(group: string, present: readonly string[], updates: RowUpdates): void {
+  #syncGroupMatches(group: string, present: readonly string[], updates: RowUpdates): void {
     const differing = new Set(this.#byGroup.get(group));
     for (const match of present) if (!differing.delete(match)) differing.add(match);
     const keys = new Set([...differing].map((match) => keysOf(match)[0] ?? ""));
@@ -116,7 +116,7 @@ export class Increments<Query> {
    * Returns the keys to reread for each source. A row on the right side of a LEFT JOIN (an optional source) decides
    * whether the rows that it joins with get NULLs, so those partner rows of the first source are reread instead.
    */
-  #toRead(changes: readonly TableKeys[]): Map<Source<Query>, Set<string>> {
+  #keysToRead(changes: readonly TableKeys[]): Map<Source<Query>, Set<string>> {
     const toRead = new Map(this.#sources.map((source) => [source, new Set<string>()]));
     const [partners] = toRead.values();
     for (const [source, own] of toRead) {

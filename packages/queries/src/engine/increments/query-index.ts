@@ -11,7 +11,7 @@ import { keyText } from "../value-text.js";
 import { MultiMap } from "./multi-map.js";
 
 /** One use of a table in a query. A query that joins a table with itself has two. */
-export interface Reading<Query> {
+export interface TableUse<Query> {
   readonly query: Query;
   readonly table: string;
   /** The names of the table's primary key columns. */
@@ -25,13 +25,13 @@ export interface Reading<Query> {
  */
 interface Probe<Query> {
   statement: PreparedStatement | undefined;
-  readonly byBucket: MultiMap<Reading<Query>>;
+  readonly byBucket: MultiMap<TableUse<Query>>;
 }
 
 interface TableIndex<Query> {
-  readonly unfiltered: Set<Reading<Query>>;
+  readonly unfiltered: Set<TableUse<Query>>;
   /** Maps a row's key to the uses that currently include that row. */
-  readonly holders: MultiMap<Reading<Query>>;
+  readonly holders: MultiMap<TableUse<Query>>;
   /** The probes, keyed by their SQL text. */
   readonly probes: Map<string, Probe<Query>>;
 }
@@ -44,31 +44,31 @@ export class QueryIndex<Query> {
     this.#db = db;
   }
 
-  add(reading: Reading<Query>): void {
-    const { unfiltered, probes } = this.#of(reading.table);
-    if (reading.equalities === undefined) return void unfiltered.add(reading);
-    const sql = probeSql(reading, reading.equalities);
+  add(use: TableUse<Query>): void {
+    const { unfiltered, probes } = this.#of(use.table);
+    if (use.equalities === undefined) return void unfiltered.add(use);
+    const sql = probeSql(use, use.equalities);
     const probe = probes.get(sql) ?? { statement: undefined, byBucket: new MultiMap() };
     probes.set(sql, probe);
-    for (const bucket of reading.equalities.buckets) probe.byBucket.add(bucket, reading);
+    for (const bucket of use.equalities.buckets) probe.byBucket.add(bucket, use);
   }
 
-  remove(reading: Reading<Query>, heldKeys: Iterable<string>): void {
-    const { unfiltered, probes, holders } = this.#of(reading.table);
-    if (reading.equalities === undefined) return void unfiltered.delete(reading);
-    for (const key of heldKeys) holders.delete(key, reading);
-    const sql = probeSql(reading, reading.equalities);
-    for (const bucket of reading.equalities.buckets) probes.get(sql)?.byBucket.delete(bucket, reading);
+  remove(use: TableUse<Query>, heldKeys: Iterable<string>): void {
+    const { unfiltered, probes, holders } = this.#of(use.table);
+    if (use.equalities === undefined) return void unfiltered.delete(use);
+    for (const key of heldKeys) holders.delete(key, use);
+    const sql = probeSql(use, use.equalities);
+    for (const bucket of use.equalities.buckets) probes.get(sql)?.byBucket.delete(bucket, use);
     if (probes.get(sql)?.byBucket.isEmpty === true) probes.delete(sql);
   }
 
   /** Records that the query now uses the row with this key, so that it is told when the row stops matching. */
-  hold(reading: Reading<Query>, key: string): void {
-    if (reading.equalities !== undefined) this.#of(reading.table).holders.add(key, reading);
+  hold(use: TableUse<Query>, key: string): void {
+    if (use.equalities !== undefined) this.#of(use.table).holders.add(key, use);
   }
 
-  release(reading: Reading<Query>, key: string): void {
-    this.#of(reading.table).holders.delete(key, reading);
+  release(use: TableUse<Query>, key: string): void {
+    this.#of(use.table).holders.delete(key, use);
   }
 
   concernedBy(table: string, key: readonly SqlValue[]): Set<Query> {
@@ -104,7 +104,7 @@ export class QueryIndex<Query> {
   }
 }
 
-function probeSql({ table, key }: Reading<unknown>, { columns }: Equalities): string {
+function probeSql({ table, key }: TableUse<unknown>, { columns }: Equalities): string {
   const isKey = key.map((column) => `${quoteName(column)} = ?`).join(" AND ");
   return `SELECT ${columns.map(quoteName).join(", ")} FROM ${quoteName(table)} WHERE ${isKey}`;
 }

@@ -48,7 +48,7 @@ export function equalitiesOf(
   constantOf: ConstantOf,
 ): Equalities | undefined {
   const fixed = new Map<string, SqlValue[]>();
-  for (const [name, items] of conjuncts.flatMap(readingsOf)) {
+  for (const [name, items] of conjuncts.flatMap(interpretationsOf)) {
     const found = columnOf(name, sources);
     if (found?.source !== source) continue;
     const values = items.map((item) => (item.length === 1 ? constantOf(item[0]) : undefined));
@@ -68,7 +68,7 @@ export function equalitiesOf(
  * Returns the ways to interpret a condition as an expression and its allowed values. For `a = b`, either side may be
  * the column.
  */
-function readingsOf(tokens: Tokens): [Tokens, Tokens[]][] {
+function interpretationsOf(tokens: Tokens): [Tokens, Tokens[]][] {
   const at = tokens.findIndex((token) => token.text === "=" || isWord(token, "IN"));
   if (at === -1) return [];
   const left = tokens.slice(0, at);

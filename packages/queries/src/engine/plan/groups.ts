@@ -25,7 +25,7 @@ export function groupTermsOf(parts: SelectParts, aggregates: readonly string[]):
   // Two `?` are different parameters, so each is represented by its position.
   const spelled = (tokens: Tokens): string => tokens.map(({ text, start }) => (text === "?" ? start : text)).join(" ");
   const others = items.map(withoutAlias).filter((item) => !terms.some((term) => spelled(term) === spelled(item)));
-  return [...others, parts.HAVING].some((tokens) => readsAnyRow(tokens, terms, parts)) ? undefined : terms;
+  return [...others, parts.HAVING].some((tokens) => readsArbitraryRow(tokens, terms, parts)) ? undefined : terms;
 }
 
 /**
@@ -49,7 +49,7 @@ function withoutAlias(item: Tokens): Tokens {
  * Whether the expression takes a value from an arbitrary row of the group. A column outside an aggregate does so,
  * unless the query groups by that column, or by its table's whole primary key.
  */
-function readsAnyRow(tokens: Tokens, terms: readonly Tokens[], { sources }: SelectParts): boolean {
+function readsArbitraryRow(tokens: Tokens, terms: readonly Tokens[], { sources }: SelectParts): boolean {
   const grouped = terms.flatMap((term) => columnOf(term, sources) ?? []);
   for (let at = 0; at < tokens.length; at++) {
     if (tokens[at + 1]?.text === "(") {

@@ -70,36 +70,46 @@ export function keyedPlanOf(parts: SelectParts, context: PlanContext): KeyedPlan
   if (filters === undefined) return undefined;
 
   const clause = (words: string, tokens: Tokens): string => (tokens.length === 0 ? "" : ` ${words} ${textOf(tokens)}`);
-  const select = (list: readonly string[], given: readonly Tokens[], added: readonly string[]): string => {
-    const all = [...given.map((tokens) => `(${textOf(tokens)})`), ...added];
+  const select = (
+    list: readonly string[],
+    userConditions: readonly Tokens[],
+    extraConditions: readonly string[],
+  ): string => {
+    const all = [...userConditions.map((tokens) => `(${textOf(tokens)})`), ...extraConditions];
     return `SELECT ${list.join(", ")} FROM ${textOf(parts.FROM)}${all.length === 0 ? "" : ` WHERE ${all.join(" AND ")}`}`;
   };
   const keys = parts.sources.flatMap(keyColumnsOf);
-  const rows = (...added: string[]): string =>
-    select([textOf(parts.SELECT), ...(unit === "row" ? keys : terms)], where, added) +
+  const selectRows = (...extraConditions: string[]): string =>
+    select([textOf(parts.SELECT), ...(unit === "row" ? keys : terms)], where, extraConditions) +
     clause("GROUP BY", parts.GROUP) +
     clause("HAVING", parts.HAVING);
-  const matches = (...added: string[]): string | undefined =>
-    unit === "row" && !hasOptional ? undefined : select([...keys, ...terms], filters, added);
+  const selectMatches = (...extraConditions: string[]): string | undefined =>
+    unit === "row" && !hasOptional ? undefined : select([...keys, ...terms], filters, extraConditions);
   // A join or a group can visit many rows. These conditions are always true, but throw once the update's time is up.
-  const ticks = parts.sources.map((source) => `${TICK}(${keyColumnsOf(source).join(", ")})`);
+  const deadlineChecks = parts.sources.map((source) => `${TICK}(${keyColumnsOf(source).join(", ")})`);
 
   const sources = parts.sources.map((source): KeyedSource => {
-    const isKey = [...keyColumnsOf(source).map((it, i) => `${it} = @k${i}`), ...(ticks.length > 1 ? ticks : [])];
+    const keyConditions = [
+      ...keyColumnsOf(source).map((it, i) => `${it} = @k${i}`),
+      ...(deadlineChecks.length > 1 ? deadlineChecks : []),
+    ];
     return {
       table: source.table.name,
       key: source.table.key,
       isOptional: source.isOptional,
       equalities: equalitiesOf(source, filters.flatMap(conjunctsOf), parts.sources, constantOf),
-      rowsSql: unit === "row" ? rows(...isKey) : undefined,
-      matchesSql: matches(...isKey),
+      rowsSql: unit === "row" ? selectRows(...keyConditions) : undefined,
+      matchesSql: selectMatches(...keyConditions),
     };
   });
   if (unit === "query" && filters.length === 0) return undefined;
-  const rowsSql = unit === "query" ? context.sql : rows() + clause("ORDER BY", parts.ORDER);
-  const isGroup = [...terms.map((term, i) => `${term} IS @k${i}`), ...ticks];
-  const group = unit === "group" ? { rowsSql: rows(...isGroup), matchesSql: matches(...isGroup) } : undefined;
-  const plan = { unit, sources, rowsSql, matchesSql: matches(), group };
+  const rowsSql = unit === "query" ? context.sql : selectRows() + clause("ORDER BY", parts.ORDER);
+  const groupConditions = [...terms.map((term, i) => `${term} IS @k${i}`), ...deadlineChecks];
+  const group =
+    unit === "group"
+      ? { rowsSql: selectRows(...groupConditions), matchesSql: selectMatches(...groupConditions) }
+      : undefined;
+  const plan = { unit, sources, rowsSql, matchesSql: selectMatches(), group };
   // The new statements may not compile, because a clause can refer to the alias of a result column that they omit.
   return [rowsSql, plan.matchesSql, group?.rowsSql].every((sql) => sql === undefined || compiles(sql))
     ? plan

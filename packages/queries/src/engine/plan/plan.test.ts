@@ -21,13 +21,13 @@ CREATE VIEW recent AS SELECT id FROM machines WHERE note > date('now', '-1 day')
 `;
 
 const dir = mkdtempSync(join(tmpdir(), "patina-plan-"));
-const store = openStore(join(dir, "state.db"), SCHEMA);
+const database = openStore(join(dir, "state.db"), SCHEMA);
 const db = new Database(join(dir, "state.db"), { readonly: true });
 const runs = new WholeRuns(db);
 
 afterAll(() => {
   db.close();
-  store.close();
+  database.close();
   rmSync(dir, { recursive: true, force: true });
 });
 

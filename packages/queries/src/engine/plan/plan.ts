@@ -53,7 +53,7 @@ const CHEAP_CHARS_MAX = 256 << 10;
  * The virtual tables that describe the database file, and so change without notice. Others, such as json_each, depend
  * only on their arguments.
  */
-const ABOUT_THE_FILE = /^(pragma_\w+|dbstat)$/i;
+const FILE_INFO_TABLES = /^(pragma_\w+|dbstat)$/i;
 
 /** Throws `subscription-unsupported` with the reason, `sql-error`, or SQLite's own error. */
 export function planOf(db: Database, spec: QuerySpec): Plan {
@@ -81,7 +81,7 @@ export function planOf(db: Database, spec: QuerySpec): Plan {
     bound,
     columns: described.map(({ name }) => name),
     tables,
-    isPolled: readsEngine || (hasVirtualTable && texts.flat().some(({ value }) => ABOUT_THE_FILE.test(value))),
+    isPolled: readsEngine || (hasVirtualTable && texts.flat().some(({ value }) => FILE_INFO_TABLES.test(value))),
     isSorted,
     keyed: parts === undefined ? undefined : keyedPlanOf(parts, context),
     isCheap: sql.length <= CHEAP_CHARS_MAX && isCheap(tokens, constantOf),

@@ -13,6 +13,6 @@ test.each([1, 2])(
       lane.leave(share);
     });
     await Promise.all(runs);
-    expect([order.indexOf("b"), order.length, lane.isAwaited]).toEqual([places, 7, false]);
+    expect([order.indexOf("b"), order.length, lane.hasWaiters]).toEqual([places, 7, false]);
   },
 );

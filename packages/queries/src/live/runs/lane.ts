@@ -8,18 +8,18 @@ export class Lane {
   readonly #waiting = new Map<string, (() => void)[]>();
   /** The caller of each occupied slot. */
   readonly #holders: string[] = [];
-  readonly #places: number;
+  readonly #slots: number;
 
-  constructor(places: number) {
-    this.#places = places;
+  constructor(slots: number) {
+    this.#slots = slots;
   }
 
-  get isAwaited(): boolean {
+  get hasWaiters(): boolean {
     return this.#waiting.size > 0;
   }
 
   tryEnter(share: string): boolean {
-    if (this.#holders.length === this.#places) return false;
+    if (this.#holders.length === this.#slots) return false;
     this.#holders.push(share);
     return true;
   }

@@ -6,7 +6,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { type AppError, asAppError } from "@patina/base";
 import { systemNow } from "@patina/system";
-import type { Run, RunOrder } from "../../engine/whole-runs.js";
+import type { Run, RunRequest } from "../../engine/whole-runs.js";
 import type { LiveQueriesConfig } from "../config.js";
 import { Lane } from "./lane.js";
 import { RunProcess } from "./run-process.js";
@@ -52,7 +52,7 @@ export class RunPool {
    * Runs a query when its turn comes; `share` identifies its caller. After `close`, the promise never settles, because
    * a rejection would delete the query from the journal, and its clients could not resume after the restart.
    */
-  async run(id: string, share: string, begin: () => RunOrder): Promise<Run> {
+  async run(id: string, share: string, begin: () => RunRequest): Promise<Run> {
     const nowMs = systemNow().monotonicMs;
     const fresh = {
       sinceMs: nowMs,
@@ -67,7 +67,7 @@ export class RunPool {
     if (history.restsUntilMs > nowMs) await delay(history.restsUntilMs - nowMs);
     for (let attempts = 1; ; attempts++) {
       await history.lane.enter(share);
-      await this.#walPause.over();
+      await this.#walPause.wait();
       if (this.#isClosed) return new Promise(() => undefined);
       try {
         return await this.#attempt(history, share, begin);
@@ -103,7 +103,7 @@ export class RunPool {
   }
 
   /** Makes one attempt. The caller must hold a slot in `history.lane`, which this method releases. */
-  async #attempt(history: History, share: string, begin: () => RunOrder): Promise<Run> {
+  async #attempt(history: History, share: string, begin: () => RunRequest): Promise<Run> {
     const { quick, slow } = this.#lanes;
     const { makeRoomMs, quickMs, runGapMs } = this.#config;
     let held = history.lane;
@@ -116,7 +116,7 @@ export class RunPool {
       if (slow.tryEnter(share)) {
         held.leave(share);
         held = slow;
-      } else if (held.isAwaited) history.process?.kill();
+      } else if (held.hasWaiters) history.process?.kill();
     };
     try {
       history.process = this.#take();
@@ -143,19 +143,19 @@ export class RunPool {
   #take(): RunProcess {
     const warm = [...this.#idle.keys()].findLast(({ isAlive }) => isAlive);
     if (warm !== undefined) {
-      this.#wake(warm);
+      this.#removeFromIdle(warm);
       return warm;
     }
     const process = new RunProcess(this.#path, this.#config);
     this.#processes.add(process);
     void process.gone.then(() => {
-      this.#wake(process);
+      this.#removeFromIdle(process);
       this.#processes.delete(process);
     });
     return process;
   }
 
-  #wake(process: RunProcess): void {
+  #removeFromIdle(process: RunProcess): void {
     clearInterval(this.#idle.get(process));
     this.#idle.delete(process);
   }
@@ -167,7 +167,7 @@ export class RunPool {
   #giveBack(process: RunProcess): void {
     const endIfSpare = (): void => {
       if (this.#idle.size === 1 && [...this.#histories.values()].some(({ needsProcess }) => needsProcess)) return;
-      this.#wake(process);
+      this.#removeFromIdle(process);
       process.kill();
     };
     this.#idle.set(process, setInterval(endIfSpare, this.#config.processIdleMs));

@@ -5,14 +5,14 @@
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { AppError } from "@patina/base";
-import type { Run, RunOrder } from "../../engine/whole-runs.js";
+import type { Run, RunRequest } from "../../engine/whole-runs.js";
 import { watchMemory } from "../../readers/memory.js";
 import type { LiveQueriesConfig } from "../config.js";
 import { errorOf, type LiveFailure } from "../protocol.js";
 
 export type ToRun =
   | { readonly kind: "open"; readonly path: string }
-  | { readonly kind: "run"; readonly order: RunOrder; readonly rowsPerChunk: number };
+  | { readonly kind: "run"; readonly order: RunRequest; readonly rowsPerChunk: number };
 
 export type FromRun =
   | { readonly kind: "ready" }
@@ -66,7 +66,7 @@ export class RunProcess {
   }
 
   /** Throws the query's error, `sql-deadline`, `sql-memory`, or the reason for which the process was killed. */
-  async run(order: RunOrder): Promise<Run & { readonly cpuMs: number }> {
+  async run(order: RunRequest): Promise<Run & { readonly cpuMs: number }> {
     const { rowsPerChunk, runBytesMax } = this.#config;
     const stopWatching = watchMemory(this.#child.pid, runBytesMax, () => this.kill(tooLarge(runBytesMax)));
     this.#send({ kind: "run", order, rowsPerChunk });

@@ -5,7 +5,7 @@
  */
 import { must } from "@patina/base";
 import { becomeExpendable } from "@patina/system";
-import { type RunOrder, WholeRuns } from "../../engine/whole-runs.js";
+import { type RunRequest, WholeRuns } from "../../engine/whole-runs.js";
 import { openMapped } from "../../readers/mapped-database.js";
 import { failureOf } from "../protocol.js";
 import type { FromRun, ToRun } from "./run-process.js";
@@ -17,7 +17,7 @@ async function send(message: FromRun): Promise<void> {
   await new Promise((resolve) => process.send?.(message, resolve));
 }
 
-async function run(order: RunOrder, rowsPerChunk: number): Promise<void> {
+async function run(order: RunRequest, rowsPerChunk: number): Promise<void> {
   const before = process.cpuUsage();
   const { rows, matches, ...rest } = must(runs, "an open database").run(order);
   const { user, system } = process.cpuUsage(before);

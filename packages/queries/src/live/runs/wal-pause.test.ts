@@ -11,7 +11,7 @@ test("a pause ends when the log is short again, or when its time is up", async (
   const path = join(dir, "state.db");
   writeFileSync(`${path}-wal`, "too long");
   const pause = async (walPauseMs: number): Promise<number> => {
-    await new WalPause(path, { walBytesMax: 4, walPauseMs }).over();
+    await new WalPause(path, { walBytesMax: 4, walPauseMs }).wait();
     return walPauseMs;
   };
   const patient = pause(3_600_000);

@@ -8,7 +8,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { systemNow } from "@patina/system";
 import type { LiveQueriesConfig } from "../config.js";
 
-const LOOK_EVERY_MS = 50;
+const POLL_EVERY_MS = 50;
 /**
  * If a pause has not helped, some other reader is holding the log. Runs then continue for this multiple of the pause's
  * length, before they pause again.
@@ -29,13 +29,13 @@ export class WalPause {
   }
 
   /** Resolves when a run may begin. */
-  async over(): Promise<void> {
+  async wait(): Promise<void> {
     const { walBytesMax, walPauseMs } = this.#limits;
     while ((statSync(this.#path, { throwIfNoEntry: false })?.size ?? 0) > walBytesMax) {
       const nowMs = systemNow().monotonicMs;
       if (nowMs > this.#untilMs + walPauseMs * WORK_PER_PAUSE) this.#untilMs = nowMs + walPauseMs;
       if (nowMs > this.#untilMs) return;
-      await delay(LOOK_EVERY_MS);
+      await delay(POLL_EVERY_MS);
     }
     this.#untilMs = -Infinity;
   }

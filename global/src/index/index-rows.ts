@@ -1,0 +1,200 @@
+/**
+ * Reads the global index from a router's database. The index has one "placement" row for each app in each region, and
+ * one heartbeat row per region. The router builds its in-memory map from these rows, and publishers read them to audit
+ * their regions. There can be millions of rows, so they are read in pages. Values are returned unvalidated, so that the
+ * map can quarantine a damaged row.
+ */
+import { must, type SqlValue } from "@patina/base";
+import type { PageEnd, PlacementsPage, RibRows, StoredPlacement, StoredRegion } from "@patina/placement";
+import { decodeKey, encodeKey, type ReplicatedDatabase } from "@patina/database";
+import { Slices } from "@patina/system";
+
+/**
+ * Selects one region's tombstones by the end of their encoded key, which is the region. Filtering in SQL avoids
+ * decoding the many rows of other regions.
+ */
+const WITHDRAWN = `SELECT key, epoch, hlc FROM _patina_tombstones
+  WHERE tbl = 'placements' AND key > ? AND substr(key, ?) = ? ORDER BY key LIMIT ?`;
+
+/** The tombstone of an app that has left a region. Its timestamp still wins against older writes. */
+export interface WithdrawnRow {
+  readonly app: string;
+  readonly epoch: SqlValue;
+  readonly hlc: SqlValue;
+}
+
+/**
+ * The columns of a row's timestamp. In a placement, `epoch` is the region's generation, and `hlc` is the latest
+ * timestamp of the app's rows in that region.
+ */
+const CLOCK = `_patina_epoch, _patina_hlc, (SELECT origin FROM _patina_origins WHERE idx = _patina_origin)`;
+const PLACEMENTS = `SELECT app, region, class, ${CLOCK} FROM _patina_rows_placements`;
+const REGIONS = `SELECT region, generation, heartbeat_ms, apis, location, apps, ${CLOCK} FROM _patina_rows_regions`;
+
+const SEPARATOR = "\x1f";
+const FIELDS = 6;
+const DIGITS = /^\d+$/;
+/**
+ * Returns many rows as one string, because passing each value to JavaScript takes twice as long as finding its row. The
+ * rows come in key order, since the key's index is used for the range. The count omits damaged rows that have a blob as
+ * a name or text as a number, which sort after the given bounds. It then does not match the string, and the caller
+ * notices.
+ */
+const AS_TEXT = `SELECT count(*) FILTER (WHERE region < x'' AND _patina_epoch < 1e19 AND _patina_hlc < 1e19),
+  group_concat(concat_ws('${SEPARATOR}', app, region, class, _patina_epoch, _patina_hlc, _patina_origin), '${SEPARATOR}')
+  FROM _patina_rows_placements`;
+const ORIGIN = "SELECT origin FROM _patina_origins WHERE idx = ?";
+
+const NAMES = "SELECT rowid, app FROM _patina_rows_placements WHERE region = ? AND rowid > ? ORDER BY rowid LIMIT ?";
+
+/** How many rows of all regions one step scans in search of one region's rows. */
+const SCANNED_PER_STEP = 5000;
+
+/** One end of a range of app names, as an SQL condition. */
+interface Bound {
+  readonly sql: string;
+  readonly params: readonly SqlValue[];
+}
+
+/** The most region names that are cached. A fleet normally has a few dozen at most. */
+const NAMES_MAX = 1000;
+
+export class IndexRows implements RibRows {
+  readonly #database: ReplicatedDatabase;
+  /** Millions of rows share a few region names, so each name is stored once. */
+  readonly #names = new Map<SqlValue, string>();
+
+  constructor(database: ReplicatedDatabase) {
+    this.#database = database;
+  }
+
+  placements(app: string): readonly StoredPlacement[] {
+    return this.#database.read(`${PLACEMENTS} WHERE app = ? ORDER BY region`, [app]).map(this.#placementOf);
+  }
+
+  placementsPage(after: PageEnd | undefined, appsMax: number): PlacementsPage {
+    const from = after === undefined ? { sql: "TRUE", params: [] } : bound(">", after);
+    const next = this.#endOf(from, appsMax);
+    if (next === undefined) return { rows: [], next };
+    const to = bound("<=", next);
+    const [range, params] = [`${from.sql} AND ${to.sql}`, [...from.params, ...to.params]];
+    const page = `${PLACEMENTS} WHERE ${range} ORDER BY app, region`;
+    const quick = next.isText ? this.#readAsText(range, params) : undefined;
+    return { rows: quick ?? this.#database.read(page, params).map(this.#placementOf), next };
+  }
+
+  /**
+   * Reads a range with the fast query `AS_TEXT`. Returns undefined if a damaged row cannot be recovered from the
+   * string.
+   */
+  #readAsText(range: string, params: readonly SqlValue[]): StoredPlacement[] | undefined {
+    const [[count, text] = []] = this.#database.read(`${AS_TEXT} WHERE ${range}`, params);
+    const fields = String(text).split(SEPARATOR);
+    if (fields.length !== Number(count) * FIELDS) return undefined;
+    const origins = new Map<string, SqlValue>();
+    const rows: StoredPlacement[] = [];
+    for (let at = 0; at < fields.length; at += FIELDS) {
+      const [epoch = "", hlc = "", index = ""] = [fields[at + 3], fields[at + 4], fields[at + 5]];
+      if (!DIGITS.test(epoch) || !DIGITS.test(hlc)) return undefined;
+      if (!origins.has(index)) origins.set(index, this.#database.read(ORIGIN, [index])[0]?.[0] ?? null);
+      rows.push({
+        app: fields[at] ?? null,
+        region: this.#nameOf(fields[at + 1] ?? null),
+        class: fields[at + 2] ?? null,
+        epoch: BigInt(epoch),
+        hlc: BigInt(hlc),
+        origin: origins.get(index) ?? null,
+      });
+    }
+    return rows;
+  }
+
+  /**
+   * Reads a region's rows in order of app name, starting after the app `after`, or at the beginning. No SQL index has
+   * this order, so it scans the rows of all regions, and yields between steps.
+   */
+  async placementsOf(region: string, after: string | undefined, rowsMax: number): Promise<StoredPlacement[]> {
+    const slices = new Slices();
+    const rows: StoredPlacement[] = [];
+    let from: Bound = { sql: `app ${after === undefined ? ">=" : ">"} ?`, params: [after ?? ""] };
+    for (; rows.length < rowsMax; await slices.next()) {
+      const end = this.#endOf(from, SCANNED_PER_STEP);
+      if (end === undefined) break;
+      const to = bound("<=", end);
+      const page = `${PLACEMENTS} WHERE ${from.sql} AND ${to.sql} AND +region = ? ORDER BY app LIMIT ?`;
+      const params = [...from.params, ...to.params, region, BigInt(rowsMax - rows.length)];
+      rows.push(...this.#database.read(page, params).map(this.#placementOf));
+      from = bound(">", end);
+    }
+    return rows;
+  }
+
+  /** The rowids and app names of a region's next rows, in rowid order. */
+  namesOf(region: string, after: bigint, rowsMax: number): (readonly [number: bigint, app: string])[] {
+    return this.#database
+      .read(NAMES, [region, after, BigInt(rowsMax)])
+      .map(([number, app]) => [number as bigint, String(app)]);
+  }
+
+  /** Reads the row with a rowid that `namesOf` has just returned. */
+  placementAt(number: bigint): StoredPlacement {
+    return this.#placementOf(must(this.#database.read(`${PLACEMENTS} WHERE rowid = ?`, [number])[0], "a row"));
+  }
+
+  /** Yields the region's tombstones that have not been purged yet, in pages. */
+  *withdrawn(region: string, rowsMax: number, afterApp?: string): Generator<readonly WithdrawnRow[], void, undefined> {
+    const end = encodeKey([region]);
+    let after: SqlValue = afterApp === undefined ? new Uint8Array() : encodeKey([afterApp, region]);
+    for (let isLast = false; !isLast;) {
+      const rows = this.#database.read(WITHDRAWN, [after, BigInt(-end.length), end, BigInt(rowsMax)]);
+      yield rows.flatMap(([key, epoch = null, hlc = null]) => {
+        if (!(key instanceof Uint8Array)) return [];
+        const [app, of] = decodeKey(key, key.length);
+        return of === region ? [{ app: String(app), epoch, hlc }] : [];
+      });
+      after = rows.at(-1)?.[0] ?? after;
+      isLast = rows.length < rowsMax;
+    }
+  }
+
+  regions(region?: string): readonly StoredRegion[] {
+    const rows =
+      region === undefined
+        ? this.#database.read(`${REGIONS} ORDER BY region`)
+        : this.#database.read(`${REGIONS} WHERE region = ?`, [region]);
+    return rows.map(regionOf);
+  }
+
+  /** Finds where a page ends: the app of the last of the next `rowsMax` rows. Undefined if no rows remain. */
+  #endOf(from: Bound, rowsMax: number): PageEnd | undefined {
+    const apps = `FROM _patina_rows_placements WHERE ${from.sql}`;
+    const last = `coalesce((SELECT app ${apps} ORDER BY app LIMIT 1 OFFSET ${rowsMax - 1}), (SELECT max(app) ${apps}))`;
+    const lastApp = `SELECT typeof(app) = 'text', CAST(app AS BLOB) FROM (SELECT ${last} AS app)`;
+    const [[isText, name = null] = []] = this.#database.read(lastApp, [...from.params, ...from.params]);
+    return name === null ? undefined : { name, isText: isText === 1n };
+  }
+
+  readonly #placementOf = ([app, region = null, cls, epoch, hlc, origin]: readonly SqlValue[]): StoredPlacement => {
+    return { app, region: this.#nameOf(region), class: cls, epoch, hlc, origin } as StoredPlacement;
+  };
+
+  #nameOf(region: SqlValue): SqlValue {
+    const known = this.#names.get(region);
+    if (known !== undefined) return known;
+    if (typeof region === "string" && this.#names.size < NAMES_MAX) this.#names.set(region, region);
+    return region;
+  }
+}
+
+/**
+ * The name is passed as raw bytes. Decoding would alter a name that is invalid UTF-8, and paging would then never get
+ * past it.
+ */
+function bound(comparison: ">" | "<=", { name, isText }: PageEnd): Bound {
+  return { sql: `app ${comparison} ${isText ? "CAST(? AS TEXT)" : "?"}`, params: [name] };
+}
+
+function regionOf(row: readonly SqlValue[]): StoredRegion {
+  const [region, generation, heartbeatMs, apis, location, apps, epoch, hlc, origin] = row;
+  return { region, generation, heartbeatMs, apis, location, apps, epoch, hlc, origin } as StoredRegion;
+}

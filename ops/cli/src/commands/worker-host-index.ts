@@ -1,0 +1,104 @@
+/**
+ * Tells apart hosts that have used the same worker name, such as a dead host and its replacement. Each host has its own
+ * node id. Commands such as `patina status` use this to label hosts and to suggest a safe removal command. Simply
+ * advising the operator to remove the worker name would also delete the replacement's rows.
+ */
+import { PatinaClient } from "@patina/api/client";
+import { type Answer, API } from "@patina/contract";
+import type { FleetAgent } from "@patina/operator";
+
+const TIMEOUT_MS = 3000;
+/** A host in one of these states is running, or is about to be. */
+const RUNNING_STATES: readonly string[] = ["up", "waiting", "catching-up", "restarting"];
+/** A host in one of these states is not expected to return. */
+const GONE_STATES: readonly string[] = ["gone", "removed"];
+
+type Worker = Pick<Answer<typeof API.getWorker>, "worker" | "agent" | "hosts">;
+
+interface WorkerNode {
+  readonly worker: string;
+  readonly node: string;
+  readonly api: string | null;
+}
+
+/** Lists a worker's hosts for `workers list`. Returns "" unless the name has several hosts that are not gone. */
+export function hostsText({ hosts = [] }: Worker): string {
+  const expected = hosts.filter(({ state }) => !GONE_STATES.includes(state));
+  return expected.length < 2 ? "" : expected.map(({ node, state }) => `${node.slice(0, 8)} ${state}`).join(", ");
+}
+
+export class WorkerHostIndex {
+  readonly #nodes: readonly WorkerNode[];
+  readonly #workers: ReadonlyMap<string, Worker>;
+
+  constructor(nodes: readonly WorkerNode[] = [], workers: readonly Worker[] = []) {
+    this.#nodes = nodes;
+    this.#workers = new Map(workers.map((it) => [it.worker, it]));
+  }
+
+  /** Loads the index from the first agent that responds. It is empty if none responds, or if the agent is a router. */
+  static async at(agents: readonly Pick<FleetAgent, "api">[]): Promise<WorkerHostIndex> {
+    for (const { api } of agents) {
+      const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
+      try {
+        const answer = await client.callIfThere(API.listWorkers, { query: { details: true } });
+        return new WorkerHostIndex(answer?.workers, answer?.details);
+      } catch {
+        // The command reports this agent elsewhere.
+      }
+    }
+    return new WorkerHostIndex();
+  }
+
+  /** Returns the nodes that have advertised this API URL, optionally only those with the given worker name. */
+  nodesAt(api: string, worker?: string): string[] {
+    return this.#nodes.flatMap((it) => (it.api === api && (worker ?? it.worker) === it.worker ? it.node : []));
+  }
+
+  /**
+   * Whether an operator has removed every host at this URL. A fleet file may still list such a host, which must not be
+   * reported as unreachable.
+   */
+  isRemoved(api: string): boolean {
+    const nodes = this.#nodes.filter((it) => it.api === api);
+    const stateOf = ({ worker, node }: WorkerNode): string | undefined =>
+      this.#workers.get(worker)?.hosts?.find((host) => host.node === node)?.state;
+    return nodes.length > 0 && nodes.every((it) => stateOf(it) === "removed");
+  }
+
+  /** Returns `name`, followed by the node id and address if another host has used the same worker name. */
+  label(name: string, node: string | undefined): string {
+    const own = this.#nodes.find((it) => it.node === node);
+    const isShared = this.#nodes.some((it) => it.worker === own?.worker && it !== own);
+    return own !== undefined && isShared ? `${name} (${describeNode(own)})` : name;
+  }
+
+  /** Describes another running host that has this node's worker name. Returns undefined if there is none. */
+  successorOf(node: string): string | undefined {
+    const { worker = "" } = this.#nodes.find((it) => it.node === node) ?? {};
+    const { agent, hosts } = this.#workers.get(worker) ?? {};
+    const others = this.#nodes.filter((it) => it.worker === worker && it.node !== node);
+    // An agent of 0.3.0 does not report which of the hosts is running.
+    if (hosts === undefined) return others.length > 0 && agent === "running" ? "another host" : undefined;
+    const present = others.find((it) =>
+      hosts.some((host) => host.node === it.node && RUNNING_STATES.includes(host.state)),
+    );
+    return present && describeNode(present);
+  }
+
+  /**
+   * Returns the command that removes this node. It includes `--former` if another host has the same worker name, so
+   * that the other host is spared even if it is down.
+   */
+  removalCommand(node: string, region: string): string | undefined {
+    const worker = this.#nodes.find((it) => it.node === node)?.worker;
+    const { hosts = [] } = this.#workers.get(worker ?? "") ?? {};
+    const isShared = hosts.some((it) => it.node !== node && !GONE_STATES.includes(it.state));
+    const former = isShared || this.successorOf(node) !== undefined ? " --former" : "";
+    return worker && `patina workers remove ${worker}${former} --region ${region}`;
+  }
+}
+
+function describeNode({ node, api }: WorkerNode): string {
+  return `node ${node.slice(0, 8)}${api !== null && URL.canParse(api) ? ` at ${new URL(api).host}` : ""}`;
+}

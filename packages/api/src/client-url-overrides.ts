@@ -1,0 +1,29 @@
+/**
+ * Lets a command reach agents whose advertised URL does not work from its workstation, for example because it must use
+ * a tunnel or a container's published port. Callers keep referring to an agent by its advertised URL, and only the
+ * connection goes to the other address. The overrides apply to all API clients of this process.
+ */
+
+/** Maps an advertised URL to the URL that works from here. */
+const reachableUrls = new Map<string, string>();
+/** Maps a URL to the host name in its agent's certificate, if the certificate does not include the URL's own host. */
+const names = new Map<string, string>();
+
+export function reachThrough(advertised: string, given: string): void {
+  reachableUrls.set(advertised.replace(/\/$/, ""), given);
+}
+
+/**
+ * Makes clients verify the certificate at `url` against `name`, and sign their identity only for an agent of that name.
+ */
+export function expectName(url: string, name: string): void {
+  names.set(url, name);
+}
+
+export function reachableUrlOf(api: string): string {
+  return reachableUrls.get(api) ?? api;
+}
+
+export function expectedNameAt(url: string): string | undefined {
+  return names.get(url);
+}

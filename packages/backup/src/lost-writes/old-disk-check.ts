@@ -1,0 +1,55 @@
+/**
+ * Checks at startup whether the agent's database is an old copy, such as a disk restored from a snapshot. It is old if
+ * a checkpoint contains later transactions of this very database.
+ *
+ * An old copy would reuse those transactions' version numbers. It would soon appear to have every checkpoint's writes,
+ * and no restore could merge the two states. This file therefore flags the database, so that the agent can take a new
+ * origin (the id under which it writes).
+ */
+import { Ranges } from "@patina/base";
+import { type ObjectStore, readLostWrites, readNewestManifests } from "@patina/checkpoint";
+import type { ReplicatedDatabase } from "@patina/database";
+import { answerWithin } from "../restoring/store-wait.js";
+import { newestAnnouncedMs } from "../schedule/announced.js";
+
+/**
+ * If the store is slower than this, the database stays unconfirmed. At worst it then takes a new origin, which is
+ * always safe.
+ */
+const ANSWER_WITHIN_MS = 1500;
+
+type Database = Pick<ReplicatedDatabase, "cluster" | "origin" | "held" | "checkpoints" | "lineage">;
+
+/**
+ * Call this before the agent's first write. `whyUnread` is set if the store has just failed, and is then not asked
+ * again. Never throws.
+ */
+export async function checkForOldDisk(database: Database, objects: ObjectStore, whyUnread?: string): Promise<void> {
+  const issued = database.held.get(database.origin)?.head ?? 0;
+  if (issued === 0) return;
+  const asking = whyUnread === undefined ? hasLaterVersions(database, objects, issued) : Promise.resolve(undefined);
+  const hasLater = await answerWithin(asking, ANSWER_WITHIN_MS, objects).catch(() => undefined);
+  if (hasLater !== false) database.lineage.storeDoubt = hasLater === true ? "old-copy" : "unconfirmed";
+}
+
+/**
+ * Whether the backup has versions of this database's origin above `issued`. The result is undefined if the store lacks
+ * even the checkpoints that the database knows of, as an empty mount point does.
+ */
+async function hasLaterVersions(
+  database: Database,
+  objects: ObjectStore,
+  issued: number,
+): Promise<boolean | undefined> {
+  const { cluster, origin } = database;
+  const notes = database.checkpoints.list();
+  const readNewest = async (nowMs: number) =>
+    readNewestManifests(objects, { cluster, nowMs, sinceMs: newestAnnouncedMs(notes, cluster.generation, nowMs) });
+  const states = await Promise.all([
+    objects.now().then(readNewest),
+    readLostWrites(objects, cluster.name, cluster.generation),
+  ]);
+  if (states[0].length === 0 && notes.length > 0) return undefined;
+  const own = Ranges.of(1, issued);
+  return states.flat().some(({ holdings }) => !Ranges.parse(holdings[origin] ?? "").subtract(own).isEmpty);
+}

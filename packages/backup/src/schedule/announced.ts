@@ -1,0 +1,34 @@
+/**
+ * Finds the newest checkpoints without asking the object store. A member that takes or verifies a checkpoint announces
+ * it in a replicated table, whose rows are called notes. This file picks out the announcements for the cluster's
+ * current generation (the period since its last restore).
+ */
+import { isFutureDated, partsOfId } from "@patina/checkpoint";
+import type { CheckpointNote } from "@patina/database";
+
+export interface AnnouncedCheckpoints {
+  /** The ids of the newest checkpoint and the newest base. */
+  readonly newest: string | undefined;
+  readonly base: string | undefined;
+  /** The announcement of the last successful test restore. */
+  readonly verified: CheckpointNote | undefined;
+}
+
+/** Checkpoints that are dated in the future do not count. */
+export function announcedIn(notes: readonly CheckpointNote[], generation: number, nowMs: number): AnnouncedCheckpoints {
+  const own = notes.filter(({ manifest }) => {
+    const parts = partsOfId(manifest);
+    return parts?.generation === generation && !isFutureDated(parts.takenAtMs, nowMs);
+  });
+  const taken = own.flatMap(({ level, manifest }) => (level === "verified" ? [] : manifest));
+  return {
+    newest: taken.sort().at(-1),
+    base: own.find(({ level }) => level === "base")?.manifest,
+    verified: own.find(({ level }) => level === "verified"),
+  };
+}
+
+/** Returns when the newest announced checkpoint was taken, or 0 if there is none. */
+export function newestAnnouncedMs(notes: readonly CheckpointNote[], generation: number, nowMs: number): number {
+  return partsOfId(announcedIn(notes, generation, nowMs).newest ?? "")?.takenAtMs ?? 0;
+}

@@ -1,0 +1,37 @@
+/**
+ * Wraps an object store with a cache of one cluster's checkpoint listing and manifests, for the duration of one
+ * command. Several steps of a command such as a restore select checkpoints, and each would otherwise list 30,000 keys
+ * and read a thousand manifests. The cache also makes all steps agree on which checkpoint is `latest`.
+ */
+import { guardWrites } from "../guarded-object-store.js";
+import type { ObjectStore, StoredObject } from "../object-store.js";
+import { manifestPrefix } from "./keys.js";
+
+/** The size of the manifest cache. Once it is full, other manifests are read from the store each time. */
+const CACHE_BYTES_MAX = 64 * 2 ** 20;
+
+/** Checkpoints that are taken after the first complete listing do not appear in the wrapper's listings. */
+export function withManifestCache(objects: ObjectStore, cluster: string): ObjectStore {
+  const manifests = manifestPrefix(cluster);
+  const cached = new Map<string, Uint8Array>();
+  let cachedBytes = 0;
+  let listed: readonly StoredObject[] | undefined;
+  return {
+    // With a guard that permits everything, this simply forwards the remaining methods.
+    ...guardWrites(objects, async () => undefined),
+    list: async (prefix, range = {}) => {
+      const { after = "", most } = range;
+      if (prefix !== manifests) return objects.list(prefix, range);
+      if (after === "" && most === undefined) listed ??= await objects.list(prefix);
+      return listed?.filter(({ key }) => key > after).slice(0, most) ?? objects.list(prefix, range);
+    },
+    get: async (key) => {
+      const bytes = cached.get(key) ?? (await objects.get(key));
+      if (bytes !== undefined && key.startsWith(manifests) && !cached.has(key) && cachedBytes < CACHE_BYTES_MAX) {
+        cached.set(key, bytes);
+        cachedBytes += bytes.length;
+      }
+      return bytes;
+    },
+  };
+}

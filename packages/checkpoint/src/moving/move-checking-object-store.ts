@@ -1,0 +1,79 @@
+/**
+ * Wraps an object store, and fails requests once the fleet has moved to another store. `patina fleet move-store` leaves
+ * a move marker under `sealing/` in the old store. The encryption layer above this wrapper lists that folder before its
+ * first request anyway, so finding the marker costs no extra request.
+ *
+ * The wrapper also keeps a restore during a move from starting the same generation in both stores. It accepts a
+ * generation's record only if there is still no marker after the record was written or read. The move lists the records
+ * after writing the marker, so every accepted record reaches the new store. The new store in turn accepts no new
+ * generation until the move is done.
+ */
+import { generationOfKey } from "../manifest/keys.js";
+import type { ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
+import { SEALING } from "../sealing/store-key.js";
+import { readIncomingMove, readMoveMarker, movedError, unfinishedMove } from "./move-records.js";
+
+export class MoveCheckingObjectStore implements ObjectStore {
+  readonly url: string;
+  readonly #inner: ObjectStore;
+  #isMoved = false;
+
+  constructor(inner: ObjectStore) {
+    this.url = inner.url;
+    this.#inner = inner;
+  }
+
+  async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
+    if (generationOfKey(key) === undefined) return (await this.#storeUnlessMoved()).putIfAbsent(key, bytes);
+    await this.#checkForMove();
+    const arrival = await readIncomingMove(this.#inner);
+    if (arrival.state === "begun") throw unfinishedMove(this, arrival);
+    const outcome = await this.#inner.putIfAbsent(key, bytes);
+    await this.#checkForMove();
+    return outcome;
+  }
+
+  async get(key: string): Promise<Uint8Array | undefined> {
+    const bytes = await (await this.#storeUnlessMoved()).get(key);
+    if (bytes !== undefined && generationOfKey(key) !== undefined) await this.#checkForMove();
+    return bytes;
+  }
+
+  async head(key: string): Promise<ObjectFacts | undefined> {
+    return (await this.#storeUnlessMoved()).head(key);
+  }
+
+  async list(...request: Parameters<ObjectStore["list"]>): Promise<StoredObject[]> {
+    return request[0] === SEALING ? this.#checkForMove() : (await this.#storeUnlessMoved()).list(...request);
+  }
+
+  async delete(key: string): Promise<void> {
+    await (await this.#storeUnlessMoved()).delete(key);
+  }
+
+  async now(): Promise<number> {
+    return this.#inner.now();
+  }
+
+  contentName(sha256: string): string {
+    return this.#inner.contentName(sha256);
+  }
+
+  /**
+   * Returns the wrapped store. If a marker was seen earlier, it checks again, because an operator may have deleted a
+   * false marker.
+   */
+  async #storeUnlessMoved(): Promise<ObjectStore> {
+    if (this.#isMoved) await this.#checkForMove();
+    return this.#inner;
+  }
+
+  /** Lists `sealing/`, and throws `object-store-moved` if the folder has a move marker. */
+  async #checkForMove(): Promise<StoredObject[]> {
+    const listed = await this.#inner.list(SEALING);
+    const marker = await readMoveMarker(this.#inner, listed);
+    this.#isMoved = marker !== undefined;
+    if (marker !== undefined) throw movedError(this, marker);
+    return listed;
+  }
+}

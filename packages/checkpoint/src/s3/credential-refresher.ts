@@ -1,0 +1,70 @@
+/**
+ * Reloads an S3 client's credentials, so that an operator can replace an access key without restarting the agent. The
+ * AWS SDK refreshes only credentials that have an expiry time, and would keep those from a file for the life of the
+ * process.
+ */
+import type { S3Client } from "@aws-sdk/client-s3";
+import { messageOf } from "@patina/base";
+import { isCredentialError, RoleUnreachableError } from "./s3-error.js";
+
+type Source = S3Client["config"]["credentials"];
+type Keys = Awaited<ReturnType<Source>>;
+
+/**
+ * The profiles that have received expiring credentials, as from a cloud role. The set is global to the process, because
+ * an agent creates a new client for each check of its store.
+ */
+const profilesWithRole = new Set<string | undefined>();
+
+export class CredentialRefresher {
+  readonly #source: Source;
+  readonly #profile: string | undefined;
+  readonly #keptMs: number;
+  #reloadDue: AbortSignal;
+
+  constructor(source: Source, profile: string | undefined, keptMs: number) {
+    this.#source = source;
+    this.#profile = profile;
+    this.#keptMs = keptMs;
+    this.#reloadDue = AbortSignal.timeout(keptMs);
+  }
+
+  /** Runs a request. If the store rejects the credentials, and reloading gives different ones, it retries once. */
+  async use<T>(request: () => Promise<T>): Promise<T> {
+    let used = await this.#current();
+    // Reload even while the old key works, because operators delete a replaced key only after they see that it is
+    // unused.
+    if (this.#reloadDue.aborted && used.expiration === undefined) used = await this.#readAgain(used);
+    try {
+      return await request();
+    } catch (thrown) {
+      if (!isCredentialError(thrown) || textOf(await this.#readAgain(used)) === textOf(used)) throw thrown;
+      return request();
+    }
+  }
+
+  async #current(): Promise<Keys> {
+    try {
+      const keys = await this.#source();
+      if (keys.expiration !== undefined) profilesWithRole.add(this.#profile);
+      return keys;
+    } catch (thrown) {
+      // The SDK gives the same error for a provider that is down as for one that was never configured.
+      const isProviderDown =
+        thrown instanceof Error && thrown.name.endsWith("ProviderError") && profilesWithRole.has(this.#profile);
+      throw isProviderDown ? new RoleUnreachableError(messageOf(thrown), { cause: thrown }) : thrown;
+    }
+  }
+
+  /**
+   * Reloads the credentials. It keeps the previous ones if that fails, for example while their file is being rewritten.
+   */
+  async #readAgain(former: Keys): Promise<Keys> {
+    this.#reloadDue = AbortSignal.timeout(this.#keptMs);
+    return this.#source({ forceRefresh: true }).catch(() => former);
+  }
+}
+
+function textOf({ accessKeyId, secretAccessKey, sessionToken }: Keys): string {
+  return [accessKeyId, secretAccessKey, sessionToken].join(" ");
+}

@@ -1,0 +1,175 @@
+/**
+ * Finds the tokens, join tokens and client certificates that expire soon, so that `patina status` can warn about them.
+ * Tokens and certificates cause a warning only if a client still uses them. An agent that sees such a credential late
+ * in its lifetime therefore writes one replicated _use record_. The warnings are computed from these records, so they
+ * are the same at every agent and survive restarts.
+ */
+import {
+  countsAsUse,
+  type ExpiringCredential,
+  expiryWarningsText,
+  isNearExpiry,
+  type ValidityPeriod,
+  type TokenRules,
+  type UsedCredential,
+  WARN_BEFORE_MS,
+} from "@patina/api";
+import { Rng, type RowWrite, safeWallMsOf } from "@patina/base";
+import {
+  ACCESS_RECORDS,
+  type DetailsOf,
+  readRecords,
+  recordDeletion,
+  recordRow,
+  recordsById,
+  type ReplicatedDatabase,
+} from "@patina/database";
+import { newSeed, systemNow } from "@patina/system";
+import type { JoinTokens } from "./join-tokens.js";
+import type { Tokens } from "./tokens.js";
+
+const { use: USE, extension: EXTENSION } = ACCESS_RECORDS;
+/** The warnings are recomputed after this time, even if the table of tokens has not changed. */
+const FRESH_MS = 30_000;
+/**
+ * About this many agents, chosen at random, write records in one round. All agents may see the same token at the same
+ * moment, and would otherwise all write its record. The other agents receive the record by replication.
+ */
+const WRITERS = 10;
+/** The most records that one round writes, and the most that it deletes. The rest wait for a later round. */
+const ROWS_AT_ONCE_MAX = 100;
+/** The most credentials that can wait for the next round. Others are ignored until a later request uses them. */
+const SEEN_MAX = 10_000;
+
+type UseRecord = DetailsOf<typeof USE>;
+
+export interface ExpiryWatchParts {
+  readonly database: Pick<ReplicatedDatabase, "read">;
+  readonly commit: (rows: readonly RowWrite[]) => Promise<void>;
+  readonly rules: TokenRules;
+  readonly tokens: Pick<Tokens, "find" | "check">;
+  readonly joinTokens: Pick<JoinTokens, "list">;
+  /** Returns the number of members that are alive. */
+  readonly members: () => number;
+}
+
+export class ExpiryWatch {
+  readonly #parts: ExpiryWatchParts;
+  readonly #rng = new Rng(newSeed());
+  /** The credentials that requests have used since the last round, by id. */
+  readonly #seen = new Map<string, UsedCredential>();
+  /** The stored use records, keyed by `CREDENTIAL_ID:EXPIRY_MS`. */
+  #uses: ReadonlyMap<string, UseRecord> = new Map();
+  #obsoleteRecordDeletions: readonly RowWrite[] = [];
+  #expiring: readonly ExpiringCredential[] = [];
+  #readMs = -Infinity;
+
+  constructor(parts: ExpiryWatchParts) {
+    this.#parts = parts;
+  }
+
+  /** Notes that a request has used this credential. */
+  note(used: UsedCredential): void {
+    if (this.#seen.size < SEEN_MAX) this.#seen.set(used.id, used);
+  }
+
+  /** Makes the next `update` read the records again. Call it when the table of tokens has changed. */
+  invalidate(): void {
+    this.#readMs = -Infinity;
+  }
+
+  /** Returns a warning about the credentials of these kinds that expire soon, or undefined if there are none. */
+  fault(...kinds: readonly ExpiringCredential["kind"][]): string | undefined {
+    const { cluster, wallMs } = this.#parts.rules;
+    return expiryWarningsText(
+      this.#expiring.filter(({ kind }) => kinds.includes(kind)),
+      cluster,
+      wallMs(),
+    );
+  }
+
+  /**
+   * Runs one round: refreshes the warnings, writes new use records and deletes obsolete ones. Call it every few
+   * seconds.
+   */
+  async update(): Promise<void> {
+    const { rules, members, commit } = this.#parts;
+    const nowMs = Math.floor(rules.wallMs());
+    if (Math.abs(nowMs - this.#readMs) >= FRESH_MS) this.#read(nowMs);
+    if (this.#rng.float() * members() > WRITERS) return;
+    const rows = [...this.#newUses(nowMs), ...this.#obsoleteRecordDeletions.slice(0, ROWS_AT_ONCE_MAX)];
+    this.#obsoleteRecordDeletions = [];
+    if (rows.length > 0) await commit(rows);
+  }
+
+  #read(nowMs: number): void {
+    const { database, rules, tokens, joinTokens } = this.#parts;
+    this.#readMs = nowMs;
+    this.#uses = recordsById(database, USE);
+    const uses = [...this.#uses.values()];
+    const near = uses.filter((use) => countsAsUse(use, use.at) && isNearExpiry(use, nowMs));
+    const joins = joinTokens.list().filter((it) => it.defect === undefined && isNearExpiry(it, nowMs));
+    this.#expiring = [
+      ...joins.map(({ id, fromMs, endMs }) => ({ kind: "join token" as const, id, fromMs, endMs })),
+      ...near.flatMap((use): ExpiringCredential[] => {
+        // A token that was extended or revoked since the record was written needs no warning.
+        if (use.kind === "token") return this.#validityOf(use.id)?.endMs === use.endMs ? [use] : [];
+        const isReplaced = uses.some((it) => haveSameCertificateName(it, use) && it.endMs > use.endMs);
+        return isReplaced || rules.isRevoked(use.id) ? [] : [{ ...use, id: use.name }];
+      }),
+    ];
+    const pastMs = safeWallMsOf(systemNow()) - WARN_BEFORE_MS;
+    // Replication may deliver an extension before its token, so an extension without a token is deleted only after it
+    // has expired.
+    const isOrphaned = ([id = ""]: readonly string[], endMs = Infinity): boolean =>
+      endMs < pastMs && tokens.find(id) === undefined;
+    this.#obsoleteRecordDeletions = [
+      ...[...this.#uses].flatMap(([key, { endMs }]) => (endMs < pastMs ? recordDeletion(USE, [key]) : [])),
+      ...readRecords(database, EXTENSION).flatMap(({ parts, details }) =>
+        isOrphaned(parts, details?.expiresMs) ? recordDeletion(EXTENSION, parts) : [],
+      ),
+    ];
+  }
+
+  /**
+   * Returns use records for the credentials that were seen late in their lifetime. A new certificate is recorded right
+   * away if it replaces a recorded one of the same name, because that clears the warning about the old certificate.
+   */
+  #newUses(nowMs: number): RowWrite[] {
+    const rows: RowWrite[] = [];
+    for (const [id, used] of this.#seen) {
+      if (rows.length >= ROWS_AT_ONCE_MAX) break;
+      this.#seen.delete(id);
+      const span = used.kind === "token" ? this.#validityOf(id) : used;
+      if (span === undefined) continue;
+      const use = { ...span, kind: used.kind, id, at: nowMs };
+      const key = `${id}:${use.endMs}`;
+      const known = this.#uses.get(key);
+      const isRecordedLate = known !== undefined && countsAsUse(known, known.at);
+      const isLate = countsAsUse(use, nowMs) && !isRecordedLate;
+      const replaces =
+        known === undefined &&
+        [...this.#uses.values()].some((it) => haveSameCertificateName(it, use) && it.endMs < use.endMs);
+      if (isLate || replaces) rows.push(recordRow(USE, [key], use));
+    }
+    return rows;
+  }
+
+  /**
+   * Returns a token's validity period, or undefined if extending the token would not help, as after a revocation. A
+   * token whose creation time was not recorded is treated as long-lived.
+   */
+  #validityOf(id: string): (ValidityPeriod & { readonly name: string }) | undefined {
+    const { tokens } = this.#parts;
+    const token = tokens.find(id);
+    if (token === undefined) return undefined;
+    const { endMs, defect } = tokens.check(token);
+    const { name, origin, extension } = token;
+    const fromMs = extension?.expiresMs === endMs ? extension.at : (origin?.at ?? 0);
+    return defect() === undefined ? { name, fromMs, endMs } : undefined;
+  }
+}
+
+function haveSameCertificateName(one: UseRecord, other: UseRecord): boolean {
+  return one.kind === "certificate" && other.kind === "certificate" && one.name === other.name;
+}

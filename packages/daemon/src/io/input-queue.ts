@@ -1,0 +1,126 @@
+/**
+ * The queue through which all replication work reaches the agent: received frames, timers and groups of writes. Each
+ * piece of work is a _step_. A step normally runs immediately. It waits here, in order, if earlier steps have just used
+ * up their time slice, or if another thread needs exclusive access to the database. The main thread keeps serving
+ * requests meanwhile, whereas a step that waited for a lock inside SQLite would block the whole thread.
+ */
+import { AppError } from "@patina/base";
+import { yieldUntilIdle, monotonicMs, SLICE_MS } from "@patina/system";
+
+/** At either limit the queue is full. Steps then run without yielding, and exclusive work is asked to stop. */
+const WAITING_MAX = { steps: 10_000, bytes: 64 << 20 };
+
+interface Step {
+  readonly run: () => void;
+  /** The size of the frame that this step keeps in memory while it waits. */
+  readonly bytes: number;
+}
+
+export class InputQueue {
+  readonly #nowMs: () => number;
+  readonly #waiting: Step[] = [];
+  #waitingBytes = 0;
+  /** The time that steps have run since they last yielded to the event loop. */
+  #workedMs = 0;
+  #isYielding = false;
+  #isRunning = false;
+  #isDrained = false;
+  /** Aborts the exclusive work that is running. Undefined if there is none. */
+  #holder: AbortController | undefined;
+  /** The number of unfinished calls of `runExclusively`, including those that are still queued. */
+  #holds = 0;
+
+  constructor(nowMs = monotonicMs) {
+    this.#nowMs = nowMs;
+  }
+
+  /** Whether a step that is enqueued now would have to wait for work with exclusive access to the database. */
+  get isHeld(): boolean {
+    return this.#holds > 0;
+  }
+
+  enqueue(run: () => void, bytes = 0): void {
+    this.#waiting.push({ run, bytes });
+    this.#waitingBytes += bytes;
+    if (this.#isFull) this.#holder?.abort(queueFullError());
+    this.#runWaiting();
+  }
+
+  /**
+   * Starts `work` after the steps that are already queued, and makes all later steps wait until it has finished. The
+   * signal `full` aborts if the queue fills up, and the work must then stop without delay.
+   */
+  async runExclusively<T>(work: (full: AbortSignal) => Promise<T>): Promise<T> {
+    const holder = new AbortController();
+    this.#holds++;
+    await new Promise<void>((resolve) => {
+      this.enqueue(() => {
+        this.#holder = holder;
+        resolve();
+      });
+    });
+    try {
+      return await work(holder.signal);
+    } finally {
+      this.#holds--;
+      if (this.#holder === holder) this.#holder = undefined;
+      this.#runWaiting();
+    }
+  }
+
+  /** Runs all waiting steps now, and later steps without any wait. It is called when the agent stops. */
+  drain(): void {
+    this.#isDrained = true;
+    this.#runWaiting();
+  }
+
+  get #isFull(): boolean {
+    return this.#waiting.length >= WAITING_MAX.steps || this.#waitingBytes >= WAITING_MAX.bytes;
+  }
+
+  get #mayRun(): boolean {
+    return this.#isDrained || (this.#holder === undefined && (!this.#isYielding || this.#isFull));
+  }
+
+  /** Runs steps for as long as that is allowed. If a step enqueues another step, the first step finishes first. */
+  #runWaiting(): void {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    try {
+      for (let step; this.#mayRun && (step = this.#waiting.shift()) !== undefined;) this.#run(step);
+    } finally {
+      this.#isRunning = false;
+    }
+  }
+
+  #run({ run, bytes }: Step): void {
+    const beganMs = this.#nowMs();
+    this.#waitingBytes -= bytes;
+    run();
+    this.#workedMs += this.#nowMs() - beganMs;
+    if (this.#workedMs < SLICE_MS || this.#isYielding) return;
+    this.#isYielding = true;
+    const resume = (): void => {
+      [this.#isYielding, this.#workedMs] = [false, 0];
+      this.#runWaiting();
+    };
+    yieldUntilIdle(this.#workedMs, resume, this.#nowMs);
+  }
+}
+
+/**
+ * Waits until `work` finishes or the queue is full. Use it for exclusive work in another thread that cannot be
+ * interrupted: once too many steps are waiting, they resume although the work is still running.
+ */
+export async function untilFull(work: Promise<unknown>, full: AbortSignal): Promise<void> {
+  const overflow = new Promise((resolve) =>
+    full.aborted ? resolve(undefined) : full.addEventListener("abort", resolve),
+  );
+  await Promise.race([work, overflow]);
+}
+
+function queueFullError(): AppError {
+  return new AppError("store-busy", "the transaction was rolled back, because it kept too many other changes waiting", {
+    hint: "Split it, write by key, or try again when the region is less busy.",
+  });
+}

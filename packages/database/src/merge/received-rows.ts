@@ -1,0 +1,62 @@
+/**
+ * A compact set of the rows that a peer has sent during a full merge. Afterwards, the merge uses the set to find local
+ * rows that the peer has deleted.
+ *
+ * Rows are stored as sorted 53-bit hashes, which takes 8 MB for a million rows. A hash collision can make the merge
+ * keep a deleted row, but never remove a live one. With a million rows, this affects one deleted row in nine billion.
+ */
+import { hash32, type OriginId } from "@patina/base";
+
+const FIRST_SIZE = 1024;
+
+export class ReceivedRows {
+  #hashes = new Float64Array(FIRST_SIZE);
+  #count = 0;
+  #isSorted = true;
+  /** Caches the hashes of table names and origin ids, of which there are few. */
+  readonly #names = new Map<string, number>();
+
+  add(table: string, key: Uint8Array, origin: OriginId, version: number): void {
+    if (this.#count === this.#hashes.length) {
+      const grown = new Float64Array(this.#count * 2);
+      grown.set(this.#hashes);
+      this.#hashes = grown;
+    }
+    this.#hashes[this.#count++] = this.#hash(table, key, origin, version);
+    this.#isSorted = false;
+  }
+
+  has(table: string, key: Uint8Array, origin: OriginId, version: number): boolean {
+    if (!this.#isSorted) this.#hashes.subarray(0, this.#count).sort();
+    this.#isSorted = true;
+    const hash = this.#hash(table, key, origin, version);
+    let [low, high] = [0, this.#count];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#hashes[middle] as number) < hash) low = middle + 1;
+      else high = middle;
+    }
+    return low < this.#count && this.#hashes[low] === hash;
+  }
+
+  #hash(table: string, key: Uint8Array, origin: OriginId, version: number): number {
+    let a = mix(this.#hashOf(table), version, 0x85ebca6b);
+    let b = mix(this.#hashOf(origin), a, 0xc2b2ae35);
+    for (let i = 0; i < key.length; i++) {
+      a = mix(a, key[i] as number, 0x85ebca6b);
+      b = mix(b, key[i] as number, 0xc2b2ae35);
+    }
+    return (mix(a, b, 0x9e3779b1) >>> 11) * 2 ** 32 + (b >>> 0);
+  }
+
+  #hashOf(name: string): number {
+    let hash = this.#names.get(name);
+    if (hash === undefined) this.#names.set(name, (hash = hash32(name)));
+    return hash;
+  }
+}
+
+function mix(hash: number, value: number, prime: number): number {
+  const product = Math.imul(hash ^ value, prime);
+  return product ^ (product >>> 15);
+}

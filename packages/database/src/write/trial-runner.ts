@@ -1,0 +1,135 @@
+/**
+ * Gives a trial run to users' SQL that is too costly for the agent's main thread. The SQL runs on the real database,
+ * the changed rows are recorded, and the transaction is rolled back. The main thread then writes those rows by key, and
+ * never runs the original SQL.
+ *
+ * A trial can take arbitrarily long, so it runs in a separate process that the agent can kill. It holds the write lock,
+ * and nothing else may be written until its result has been committed.
+ */
+import { AppError, type Statement } from "@patina/base";
+import { Database } from "@patina/sqlite";
+import type { NeedsStamp, PendingRow } from "../rows/pending-row.js";
+import { rowsOf } from "../rows/rows.js";
+import { UnknownColumns } from "../rows/unknown-columns.js";
+import { UnknownRows } from "../rows/unknown-rows.js";
+import { foldName, quoteName } from "../sql/tokens.js";
+import { dropTemporaryObjects } from "../sqlite/temporary-objects.js";
+import { defaultDatabaseLimits as limits } from "../sqlite/limits.js";
+import { sqlError, transactionError } from "../sqlite/sqlite-error.js";
+import { tablesOf } from "../tables/hidden.js";
+import { readMeta, type Table } from "../tables/layout.js";
+import { parseSchema } from "../tables/schema.js";
+import { Capture } from "./capture.js";
+import { SHARED_NAMES } from "../tables/workers.js";
+import { CapturedWrites } from "./captured-writes.js";
+import { checkLimits } from "./local-writer.js";
+import { StatementCache } from "./statement-cache.js";
+
+/**
+ * The statement cache is kept small. Only the garbage collector frees a compiled statement, and it is slow to collect
+ * statements that have lived in a large cache for a while.
+ */
+const CACHED_MAX = 16;
+
+export interface TrialResult {
+  /** Simple writes by key that have the same effect as the user's SQL. */
+  readonly statements: readonly Statement[];
+  /** One entry for each of the user's statements. */
+  readonly rowsAffected: readonly number[];
+}
+
+/** The objects that are reused between trials until the schema changes. */
+interface ForSchema {
+  readonly version: string;
+  readonly capture: Capture;
+  readonly writes: CapturedWrites;
+}
+
+export class TrialRunner {
+  readonly #db: Database;
+  /** The worker names that several hosts have used. They are loaded on demand, once per trial. */
+  #sharedNames: ReadonlySet<unknown> | undefined;
+  #forSchema: ForSchema | undefined;
+
+  constructor(path: string) {
+    this.#db = new Database(path, { fileMustExist: true, timeout: 1000 });
+    // Changes stay in memory, where they count against the limit of the process, and never reach the file.
+    this.#db.pragma("cache_spill = OFF");
+    this.#db.pragma("temp_store = MEMORY");
+  }
+
+  /** Runs one trial. Throws the same errors as running the statements on the main thread would. */
+  run(statements: readonly Statement[]): TrialResult {
+    const { capture, writes } = this.#prepare();
+    this.#sharedNames = undefined;
+    if (statements.length === 0) return { statements, rowsAffected: [] };
+    try {
+      this.#db.exec("BEGIN IMMEDIATE");
+    } catch (thrown) {
+      throw transactionError(thrown);
+    }
+    try {
+      const { pending, rowsAffected } = writes.run(statements);
+      checkLimits(pending, limits);
+      return { statements: pending.map(writeByKey), rowsAffected };
+    } catch (thrown) {
+      throw thrown instanceof AppError ? thrown : sqlError(thrown);
+    } finally {
+      if (this.#db.inTransaction) this.#db.exec("ROLLBACK");
+      capture.restore();
+    }
+  }
+
+  #prepare(): ForSchema {
+    const db = this.#db;
+    const version = `${String(db.pragma("schema_version", { simple: true }))} ${readMeta(db, "schema")}`;
+    if (this.#forSchema?.version === version) return this.#forSchema;
+    dropTemporaryObjects(db);
+    const schema = parseSchema(readMeta(db, "schema") ?? "");
+    const names = new Set(schema.tables.map(({ name }) => name));
+    const tables = tablesOf(db, schema).filter(({ name }) => names.has(name));
+    const byName = new Map(tables.map((table) => [foldName(table.name), table]));
+    const capture = new Capture(db, tables, limits.touchesMax);
+    const cache = new StatementCache(db, (name) => byName.get(foldName(name)), {
+      ...limits,
+      statementsCachedMax: CACHED_MAX,
+    });
+    const originAt = db.prepare<[number], string>("SELECT origin FROM _patina_origins WHERE idx = ?").pluck();
+    const origins = { originOf: (index: number) => originAt.get(index) ?? "" };
+    const rows = rowsOf(db, tables, { columns: new UnknownColumns(db), rows: new UnknownRows(db) });
+    return (this.#forSchema = {
+      version,
+      capture,
+      writes: new CapturedWrites(capture, cache, origins, rows, this.#mayNeedStamp),
+    });
+  }
+
+  /**
+   * An unchanged row still needs a new timestamp if it came from another host with the same worker name. Only the main
+   * thread can decide that, so all touched rows with a shared worker name are passed on.
+   */
+  readonly #mayNeedStamp: NeedsStamp = (rows, key, { values }) => {
+    const worker = rows.workerOf(key, values);
+    return (
+      worker !== undefined && (this.#sharedNames ??= new Set(this.#db.prepare(SHARED_NAMES).pluck().all())).has(worker)
+    );
+  };
+}
+
+function writeByKey({ rows: { table }, key, values }: PendingRow): Statement {
+  if (values === undefined) return { sql: deletionOf(table), params: key };
+  const shown = table.values.flatMap(({ isHidden }, i) => (isHidden ? [] : [values[i] ?? null]));
+  return { sql: upsertOf(table), params: [...key, ...shown] };
+}
+
+function deletionOf({ name, key }: Table): string {
+  return `DELETE FROM ${quoteName(name)} WHERE ${key.map((column) => `${quoteName(column)} = ?`).join(" AND ")}`;
+}
+
+function upsertOf({ name, key, values }: Table): string {
+  const shown = values.filter(({ isHidden }) => !isHidden).map(({ column }) => quoteName(column));
+  const all = [...key.map(quoteName), ...shown];
+  const action = shown.length === 0 ? "NOTHING" : `UPDATE SET ${shown.map((it) => `${it} = excluded.${it}`).join()}`;
+  // Without the alias, `excluded` would be ambiguous in a table that is itself called "excluded".
+  return `INSERT INTO ${quoteName(name)} AS stored (${all.join()}) VALUES (${all.map(() => "?").join()}) ON CONFLICT DO ${action}`;
+}

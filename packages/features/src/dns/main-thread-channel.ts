@@ -1,0 +1,51 @@
+/**
+ * The main thread's side of the message channel to the DNS thread. It passes the DNS thread's questions about names to
+ * `NamePublisher`, and resolves machines' host names on that thread's behalf. It also sends a heartbeat every second,
+ * from which the DNS thread can tell whether the main thread is stalled.
+ */
+import type { MessagePort } from "node:worker_threads";
+import { everySeconds, type Stop } from "@patina/system";
+import { type Lookup, type LookupTurn, lookUpInTurn } from "../host-names.js";
+import type { AddressRewriter } from "../own-name.js";
+import { NamePublisher, type PublisherOptions } from "./name-publisher.js";
+import type { ToDnsThread, ToMainThread } from "./protocol.js";
+
+export interface MainThreadChannelOptions extends Omit<PublisherOptions, "send"> {
+  /** Looks up the machines that are registered by host name; by default with this host's resolver. */
+  readonly lookup?: Lookup | undefined;
+  /** Adjusts the resolved addresses so that other hosts can use them. */
+  readonly forOthers?: AddressRewriter;
+}
+
+export function serveNames(port: MessagePort, options: MainThreadChannelOptions): Stop {
+  const { lookup = lookUpInTurn, forOthers } = options;
+  const send = (message: ToDnsThread): void => port.postMessage(message);
+  const names = new NamePublisher({ ...options, send });
+  // `setImmediate` lets other overdue timers run first after a long stall. The names that they invalidate then reach
+  // the DNS thread before the heartbeat that makes it respond again.
+  const beat = (): void =>
+    void setImmediate(() => {
+      names.flush();
+      send({ kind: "heartbeat" });
+    });
+  const addressesOf = async (host: string, turn: LookupTurn): Promise<readonly string[]> => {
+    const found = (await lookup(host, turn)).map(({ address }) => address);
+    return forOthers?.(host, found) ?? found;
+  };
+  port.on("message", (message: ToMainThread) => {
+    if (message.kind === "question") names.answer(message.question);
+    else if (message.kind === "in-use") names.noteInUse(message.keys);
+    else if (message.kind === "heartbeat-wanted") setTimeout(beat);
+    else {
+      void addressesOf(message.host, message.turn)
+        .catch(() => undefined)
+        .then((addresses) => send({ kind: "addresses", id: message.id, addresses }));
+    }
+  });
+  const stopBeating = everySeconds(1, beat);
+  return () => {
+    stopBeating();
+    names.close();
+    port.close();
+  };
+}

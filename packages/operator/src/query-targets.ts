@@ -1,0 +1,122 @@
+/**
+ * Chooses the agents to which a command sends fleet-wide queries, such as listing all apps. These are normally the
+ * routers. A standalone fleet has one region and no routers, so its workers know the whole fleet. Any other worker
+ * knows only its own region, and its response must not be presented as complete.
+ */
+import { PatinaClient } from "@patina/api/client";
+import { AppError, asAppError } from "@patina/base";
+import { API } from "@patina/contract";
+import { findAgent, isDenied } from "./find-agent.js";
+import { entryAgentOf, type Fleet, type FleetAgent, GLOBAL_CLUSTER, outOfReach } from "./fleet-file.js";
+
+/** Workers are asked in groups of this size whether their region is standalone, until one answers. */
+const ASKED_AT_ONCE = 5;
+const ASKED_MAX = 15;
+const TIMEOUT_MS = 2000;
+
+/** The agents to query, and how much of the fleet they know. */
+export interface QueryTargets {
+  /** The agents in order of preference. */
+  readonly agents: readonly FleetAgent[];
+  /** How error messages refer to these agents, such as "the global tier". */
+  readonly what: string;
+  /**
+   * `routers` and the workers of a `standalone` fleet know the whole fleet. Other `workers` know only their region.
+   * They can still resolve an app, because they query their own routers, and flag an incomplete result.
+   */
+  readonly kind: "routers" | "standalone" | "workers";
+  /** For `workers`, the reason why they may not know the whole fleet. Undefined if none of them reported its setup. */
+  readonly partialViewError?: AppError;
+}
+
+/**
+ * Returns the best available agents, which may know only one region. A fleet without known routers counts as standalone
+ * only if its workers confirm that now, because a file or a cached result may predate its routers.
+ */
+export async function bestQueryTargets(fleet: Fleet): Promise<QueryTargets> {
+  const entryAgent = entryAgentOf(fleet);
+  if (fleet.global.length > 0) {
+    if (entryAgent === undefined || entryAgent.cluster === GLOBAL_CLUSTER) return routersIn(fleet);
+    return {
+      kind: "workers",
+      agents: [entryAgent],
+      what: "the fleet",
+      partialViewError: outOfReach(entryAgent, "the global tier"),
+    };
+  }
+  const workers = entryAgent === undefined ? Object.values(fleet.regions).flat() : [entryAgent];
+  const setups = await setupsOf(workers);
+  const best = setups.toSorted((a, b) => Number(b.isReady) - Number(a.isReady)).map(({ agent }) => agent);
+  const chosen = { agents: [...new Set([...best, ...workers])], what: "the fleet" };
+  if (setups.length === 0) return { kind: "workers", ...chosen };
+  const regions = Object.values(fleet.regions).filter((agents) => agents.length > 0);
+  if (regions.length === 1 && setups.every(({ isStandalone }) => isStandalone))
+    return { kind: "standalone", ...chosen };
+  return { kind: "workers", ...chosen, partialViewError: routersUnknown(setups.flatMap(({ routers }) => routers)) };
+}
+
+/**
+ * Returns agents that know the whole fleet, for queries that a worker would answer from its own region alone. Throws
+ * `region-unreachable` if the available workers may know only part of it.
+ */
+export async function wholeFleetTargets(fleet: Fleet): Promise<QueryTargets> {
+  // A caller that needs a tunnel to a worker may still reach the routers directly.
+  const targets = fleet.global.length > 0 ? routersIn(fleet) : await bestQueryTargets(fleet);
+  if (targets.partialViewError !== undefined) throw targets.partialViewError;
+  if (targets.kind !== "workers") return targets;
+  // No worker reported its setup, so retry to get an error with the cause. A denied request is tolerated: a `discover`
+  // token cannot read the setup, and workers do this check themselves on the routes that such a token can use.
+  const agent = await findAgent(targets.agents, targets.what);
+  const setup = await agent.call(API.getFleet).catch(asAppError);
+  if (setup instanceof AppError) {
+    if (isDenied(setup)) return targets;
+    throw setup;
+  }
+  if (setup.standalone !== true) throw routersUnknown(setup.global);
+  return { ...targets, kind: "standalone" };
+}
+
+/** Returns a client for an agent that knows the whole fleet. Throws `region-unreachable` if there is none. */
+export async function findFleetAgent(fleet: Fleet): Promise<PatinaClient> {
+  const { agents, what } = await wholeFleetTargets(fleet);
+  return findAgent(agents, what);
+}
+
+function routersIn({ global }: Fleet): QueryTargets {
+  return { kind: "routers", agents: global, what: "the global tier" };
+}
+
+interface WorkerSetup {
+  readonly agent: FleetAgent;
+  readonly isStandalone: boolean;
+  readonly isReady: boolean;
+  readonly routers: readonly string[];
+}
+
+async function setupsOf(workers: readonly FleetAgent[]): Promise<WorkerSetup[]> {
+  const ask = async (agent: FleetAgent): Promise<WorkerSetup> => {
+    const client = new PatinaClient(agent.api, { timeoutMs: TIMEOUT_MS });
+    const [{ standalone, global }, { ready }] = await Promise.all([
+      client.call(API.getFleet),
+      client.call(API.getReadiness),
+    ]);
+    return { agent, isStandalone: standalone === true, isReady: ready, routers: global };
+  };
+  for (let first = 0; first < Math.min(workers.length, ASKED_MAX); first += ASKED_AT_ONCE) {
+    const outcomes = await Promise.allSettled(workers.slice(first, first + ASKED_AT_ONCE).map(ask));
+    const setups = outcomes.flatMap((it) => (it.status === "fulfilled" ? it.value : []));
+    if (setups.length > 0) return setups;
+  }
+  return [];
+}
+
+function routersUnknown([router]: readonly string[]): AppError {
+  if (router !== undefined) {
+    return new AppError("region-unreachable", "the workers use routers that this command was not given", {
+      hint: `Add the routers to the fleet file, or name the fleet with --addr ${router}.`,
+    });
+  }
+  return new AppError("region-unreachable", "no router is known, and the fleet is not standalone", {
+    hint: "If the fleet has routers, name one with --addr, and check global.apis on the workers. If this region is the whole fleet, set global.standalone = true on all of its workers.",
+  });
+}

@@ -1,0 +1,56 @@
+/**
+ * Keeps one connection per region while `open-moves.ts` settles unfinished machine moves. A step of a move must read
+ * and write at the same agent, so a single request cannot simply fail over. If an agent fails, this class switches to
+ * another agent of its region, and runs the whole piece of work again.
+ */
+import { AppError } from "@patina/base";
+import type { Fleet } from "./fleet-file.js";
+import { isDefiniteRejection, openRegion, type Region } from "./move-regions.js";
+
+const ATTEMPTS_MAX = 4;
+/** The pause before retrying at an agent that has already failed. */
+const PAUSE_MS = 1000;
+
+export class RegionConnections {
+  /** The URLs of agents that have failed. */
+  readonly failed = new Set<string>();
+  readonly #fleet: Fleet;
+  readonly #regions = new Map<string, Region>();
+
+  constructor(fleet: Fleet) {
+    this.#fleet = fleet;
+  }
+
+  /**
+   * Runs `work` with a connection to each named region. It is rerun if an agent fails, so it must begin by reading the
+   * current state. Throws the last error if the attempts run out.
+   */
+  async inRegions<T>(names: readonly string[], work: (regions: readonly Region[]) => Promise<T>): Promise<T> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        const regions = await Promise.all(names.map(async (name) => this.#open(name)));
+        const isRepeated = attempt > 1 && regions.some(({ client }) => this.failed.has(client.url));
+        if (isRepeated) await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
+        return await work(regions);
+      } catch (thrown) {
+        if (!(thrown instanceof AppError) || isDefiniteRejection(thrown) || attempt === ATTEMPTS_MAX) throw thrown;
+        const { asked_region: name, asked_agent: url } = thrown.details;
+        if (typeof name !== "string" || typeof url !== "string") throw thrown;
+        this.failed.add(url);
+        if (this.#regions.get(name)?.client.url === url) this.#regions.delete(name);
+      }
+    }
+  }
+
+  async #open(name: string): Promise<Region> {
+    try {
+      const region = this.#regions.get(name) ?? (await openRegion(this.#fleet, name, this.failed));
+      this.#regions.set(name, region);
+      return region;
+    } catch (cause) {
+      if (!(cause instanceof AppError) || cause.code !== "region-unreachable") throw cause;
+      const { code, message, hint } = cause;
+      throw new AppError(code, message, { details: { asked_region: name }, ...(hint && { hint }) });
+    }
+  }
+}

@@ -1,0 +1,85 @@
+/**
+ * Works out the address at which other hosts can reach a container's port, so that the registrar can register it. By
+ * default that is the worker's address and the published port. With host networking it is the port itself, and with
+ * `--internal` it is the container's own IP address.
+ */
+import { isLoopback } from "@patina/system";
+import type { Container, ContainerSettings } from "./container.js";
+
+export interface ContainerAddress {
+  /** The IP address, or empty for the worker's own address. */
+  readonly address: string;
+  /** The port, or 0 if there is none. */
+  readonly port: number;
+}
+
+export interface AddressResult {
+  /** Undefined if no other host can connect. */
+  readonly place?: ContainerAddress;
+  readonly problem?: string;
+}
+
+/**
+ * Returns the container ports that could be a service's port, lowest first. It prefers reachable ports, and uses UDP
+ * only if there is no TCP port.
+ */
+export function usablePorts(container: Container, settings: ContainerSettings, unwanted: readonly number[]): number[] {
+  const { Config, NetworkSettings } = container;
+  const all = Object.keys({ ...Config.ExposedPorts, ...NetworkSettings?.Ports })
+    .filter((key) => !unwanted.includes(parseInt(key, 10)))
+    .filter((key) => isDirect(container, settings) || (NetworkSettings?.Ports?.[key] ?? []).length > 0);
+  const reached = preferring(
+    all,
+    (key) => reachableAddressOf(container, parseInt(key, 10), settings).place !== undefined,
+  );
+  const best = preferring(reached, (key) => !/\/(udp|sctp)$/.test(key));
+  return [...new Set(best.map((key) => parseInt(key, 10)))].sort((a, b) => a - b);
+}
+
+export function reachableAddressOf(
+  container: Container,
+  port: number | undefined,
+  settings: ContainerSettings,
+): AddressResult {
+  const { HostConfig, NetworkSettings } = container;
+  if (HostConfig?.NetworkMode === "host") return { place: { address: "", port: port ?? 0 } };
+  if (settings.isInternal) return inNetwork(container, port ?? 0, settings);
+  const bindings = ["tcp", "udp", "sctp"].map((protocol) => NetworkSettings?.Ports?.[`${port}/${protocol}`] ?? []);
+  const published = bindings.find(({ length }) => length > 0) ?? [];
+  const open = published.find(({ HostIp }) => HostIp === "" || !isLoopback(HostIp) || isLoopback(settings.host));
+  if (open !== undefined) {
+    const address = ["0.0.0.0", "::"].includes(open.HostIp) ? "" : open.HostIp;
+    return { place: { address, port: Number(open.HostPort) } };
+  }
+  if (published.length === 0) return { problem: "has no address: publish its port, or use --internal" };
+  return { problem: `has no address: port ${port} is published only on loopback, which no other host reaches` };
+}
+
+function inNetwork({ Config, NetworkSettings }: Container, port: number, settings: ContainerSettings): AddressResult {
+  const addresses = new Map(
+    Object.entries(NetworkSettings?.Networks ?? {}).flatMap(([name, { IPAddress, GlobalIPv6Address }]) => {
+      const address = IPAddress || GlobalIPv6Address;
+      return address ? [[name, address] as const] : [];
+    }),
+  );
+  const usual = addresses.has(settings.network ?? "") ? settings.network : undefined;
+  const named = Config.Labels?.["patina.network"] ?? usual;
+  const names = [...addresses.keys()];
+  const chosen = named ?? preferring(names, (name) => addresses.get(name)?.includes(":") === false)[0];
+  const address = addresses.get(chosen ?? "");
+  if (address === undefined)
+    return { problem: `has no address in ${named === undefined ? "any network" : `the network ${named}`}` };
+  if (named !== undefined || names.length === 1) return { place: { address, port } };
+  const problem = `is in the networks ${names.join(", ")}, and ${chosen} is used: choose with patina.network or --network`;
+  return { place: { address, port }, problem };
+}
+
+/** Whether clients connect to the container's ports directly, so that they need not be published. */
+function isDirect({ HostConfig }: Container, { isInternal }: ContainerSettings): boolean {
+  return isInternal || HostConfig?.NetworkMode === "host";
+}
+
+/** Returns the items that satisfy `isGood`, or all items if none does. */
+function preferring<T>(all: readonly T[], isGood: (it: T) => boolean): readonly T[] {
+  return all.some(isGood) ? all.filter(isGood) : all;
+}

@@ -1,0 +1,13 @@
+/** Waiting peers cause one further comparison, not one for each answer. */
+import { expect, test } from "vitest";
+import { FullReportLimiter } from "./full-report-limiter.js";
+
+const NOW = { monotonicMs: 0, wallMs: 0 };
+
+test("only the first answer of the asked peer leads to a comparison, and a match ends the wait", () => {
+  const reports = new FullReportLimiter(2000);
+  expect([reports.mayAsk("a", NOW), reports.mayAsk("b", NOW)]).toEqual([true, false]);
+  expect(["c", "a", "a"].map((peer) => reports.onAnswered(peer))).toEqual([false, true, false]);
+  expect([reports.mayAsk("a", NOW), reports.onAnswered("a")]).toEqual([true, false]);
+  expect([reports.onMatched("a"), reports.onMatched("a")]).toEqual([["b"], []]);
+});

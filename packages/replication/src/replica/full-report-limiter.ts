@@ -1,0 +1,61 @@
+/**
+ * Lets `Reconciliation` request a full version vector from only one peer at a time. Peers normally send short reports,
+ * which list only the writers (origins) that were active recently. A member that joins or returns differs from all its
+ * peers in the other origins too, and a hundred full reports would block it for seconds. The other peers are therefore
+ * postponed, and compared again once this member has caught up.
+ */
+import type { NodeId, Now } from "@patina/base";
+
+export class FullReportLimiter {
+  readonly #timeoutMs: number;
+  readonly #postponed = new Set<NodeId>();
+  /** The peer that was asked for a full report. `isAwaited` is true if other peers were postponed because of it. */
+  #asked: { readonly peer: NodeId; readonly untilMs: number; isAwaited: boolean } | undefined;
+
+  constructor(timeoutMs: number) {
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /**
+   * Called when a peer has sent all requested versions. Returns whether to compare with it again immediately, which may
+   * release the postponed peers. It returns true only once per wait, because a busy member gets dozens of responses a
+   * second.
+   */
+  onAnswered(peer: NodeId): boolean {
+    if (this.#asked?.peer !== peer) return false;
+    const { isAwaited } = this.#asked;
+    this.#asked = undefined;
+    return isAwaited;
+  }
+
+  /** Called when a peer's short report was not enough. Returns whether to request the full report now. */
+  mayAsk(peer: NodeId, { monotonicMs }: Now): boolean {
+    const asked = this.#asked;
+    if (asked !== undefined && asked.peer !== peer && asked.untilMs > monotonicMs) {
+      this.#postponed.add(peer);
+      asked.isAwaited = true;
+      return false;
+    }
+    this.#postponed.delete(peer);
+    this.#asked = { peer, untilMs: monotonicMs + this.#timeoutMs, isAwaited: asked?.peer === peer && asked.isAwaited };
+    return true;
+  }
+
+  /** Called when the peer's full report has arrived, and shows nothing to fetch. */
+  onDone(peer: NodeId): void {
+    if (this.#asked?.peer === peer) this.#asked = undefined;
+  }
+
+  /** Called when a peer's short report was enough. Returns the postponed peers, which should now be compared again. */
+  onMatched(peer: NodeId): NodeId[] {
+    this.onDone(peer);
+    const others = [...this.#postponed].filter((it) => it !== peer);
+    this.#postponed.clear();
+    return others;
+  }
+
+  forgetPeer(peer: NodeId): void {
+    this.onDone(peer);
+    this.#postponed.delete(peer);
+  }
+}

@@ -1,0 +1,60 @@
+/**
+ * Detects that a replica has missed a deletion which a peer has forgotten, meaning that the peer has purged its
+ * tombstone. Such a replica is outdated: it may still have the deleted row, and only merging the peer's snapshot can
+ * remove it (see `merge.ts`). Peers announce what they have purged before each response, and this file collects those
+ * announcements.
+ */
+import { type PurgeRecord, gaplessHead, type Heads, type Hlc, type HoldingLookup, type NodeId } from "@patina/base";
+import type { Frame } from "@patina/gossip";
+import type { DatabasePort } from "../ports.js";
+
+/** Some fields are optional, because earlier releases send no `settled` versions, and the first sends no `horizon`. */
+export type PurgeAnnouncement = Pick<PurgeRecord, "heads"> & Partial<PurgeRecord>;
+
+/**
+ * Whether a replica with these holdings lacks a version whose tombstones another replica has purged. Versions that the
+ * replica has itself recorded as purged do not count as lacking.
+ */
+export function isOutdated(holdings: HoldingLookup, purgedByReplica: Heads, purgedByOther: Heads): boolean {
+  for (const [origin, version] of purgedByOther) {
+    if (Math.max(gaplessHead(holdings.get(origin)), purgedByReplica.get(origin) ?? 0) < version) return true;
+  }
+  return false;
+}
+
+/** What each peer has announced for the response that it is currently sending. */
+export class PurgeAnnouncements {
+  readonly #database: DatabasePort;
+  readonly #horizons = new Map<NodeId, Hlc>();
+  readonly #announced = new Map<NodeId, PurgeAnnouncement>();
+  readonly #outdating = new Set<NodeId>();
+
+  constructor(database: DatabasePort) {
+    this.#database = database;
+  }
+
+  /** Throws `store-failed`. */
+  onFrame(from: NodeId, frame: Extract<Frame, { kind: "horizon" | "forgotten" | "settled" }>): void {
+    if (frame.kind === "horizon") return void this.#horizons.set(from, frame.stamp);
+    const { heads } = frame;
+    const [horizon, before] = [this.#horizons.get(from), this.#announced.get(from)];
+    if (frame.kind === "settled") {
+      if (before !== undefined) this.#announced.set(from, { ...before, settled: heads });
+      return;
+    }
+    this.#announced.set(from, horizon === undefined ? { heads } : { heads, horizon });
+    if (isOutdated(this.#database.held, this.#database.deletions.forgotten(), heads)) this.#outdating.add(from);
+  }
+
+  /** Whether the peer's current response omits deletions that are missing here. If so, its changes must be ignored. */
+  outdates(peer: NodeId): boolean {
+    return this.#outdating.has(peer);
+  }
+
+  /** Returns and clears the peer's announcement, at the end of its response. */
+  take(peer: NodeId): PurgeAnnouncement | undefined {
+    const announced = this.#announced.get(peer);
+    for (const each of [this.#horizons, this.#announced, this.#outdating]) each.delete(peer);
+    return announced;
+  }
+}

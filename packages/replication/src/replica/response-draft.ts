@@ -1,0 +1,95 @@
+/**
+ * Builds the response to a peer's request for missing versions (transactions). Old versions are rebuilt from the
+ * current rows, which can take a while. `RequestResponder` therefore reads a draft in short steps, so that the main
+ * thread stays responsive, and sends nothing until the last step is done.
+ */
+import { type Change, type EmptyVersions, must, type Range, Ranges } from "@patina/base";
+import { type Frame, type GossipConfig, type OriginRanges, packChanges } from "@patina/gossip";
+import type { DatabasePort } from "../ports.js";
+
+export class ResponseDraft {
+  readonly wants: readonly OriginRanges[];
+  readonly #database: DatabasePort;
+  readonly #config: GossipConfig;
+  /** The database's record of purged tombstones when the draft began. It is only compared by identity. */
+  readonly #forgotten: unknown;
+  /** A stack of the versions that remain to be read. */
+  readonly #unread: OriginRanges[] = [];
+  readonly #frames: Frame[] = [];
+  readonly #empties: EmptyVersions[] = [];
+  #bytesLeft: number;
+  #stepsLeft: number;
+  #lacksVersions = false;
+  /** Whether all changes are exactly as they were committed, so that the response needs no list of dependencies. */
+  #isExact = true;
+
+  constructor(database: DatabasePort, config: GossipConfig, wants: readonly OriginRanges[], steps: number) {
+    [this.#database, this.#config, this.wants] = [database, config, wants];
+    [this.#bytesLeft, this.#stepsLeft] = [config.repairBytesMax, steps];
+    this.#forgotten = database.deletions.forgotten();
+    let versionsLeft = config.wantVersionsMax;
+    for (const { origin, versions: wanted } of wants) {
+      const versions = wanted.take(versionsLeft);
+      this.#lacksVersions ||= versions.size < wanted.size;
+      versionsLeft -= versions.size;
+      if (!versions.isEmpty) this.#unread.push({ origin, versions });
+    }
+    this.#unread.reverse();
+  }
+
+  /**
+   * Whether tombstones were purged since the draft began, so that it must be discarded. A row in the draft may have
+   * been deleted meanwhile, and without its tombstone it would permanently reappear at the peer.
+   */
+  get isOutdated(): boolean {
+    return this.#forgotten !== this.#database.deletions.forgotten();
+  }
+
+  /** Performs one step, and returns true if the response is ready. Throws `store-failed`. */
+  readStep(): boolean {
+    const lookups = { left: this.#config.repairLookupsMax };
+    const mayRead = (): boolean => this.#bytesLeft > 0 && lookups.left > 0;
+    for (let next; mayRead() && (next = this.#unread.pop()) !== undefined;) {
+      const { origin, versions } = next;
+      const { changes, empty } = this.#database.extract(origin, versions, this.#bytesLeft, lookups);
+      this.#add(changes, { origin, versions: empty });
+      const rest = versions
+        .subtract(empty)
+        .subtract(Ranges.from(changes.map(({ version }): Range => [version, version])));
+      if (rest.isEmpty) continue;
+      // The read did not stop at a limit, so this replica does not hold the remaining versions.
+      if (mayRead()) this.#lacksVersions = true;
+      else this.#unread.push({ origin, versions: rest });
+    }
+    return --this.#stepsLeft === 0 || this.#bytesLeft <= 0 || this.#unread.length === 0;
+  }
+
+  /**
+   * Returns the frames of the response. Rebuilt changes are preceded by their dependencies: the versions that may have
+   * overwritten omitted rows. These only grow while the replica is complete, so the current ones also cover earlier
+   * steps.
+   */
+  frames(): Frame[] {
+    const before: Frame[] = this.#isExact ? [] : [{ kind: "repairing", dependencies: this.#database.dependencies() }];
+    const after: Frame[] = this.#empties.length === 0 ? [] : [{ kind: "empty", empties: this.#empties }];
+    const isComplete = !this.#lacksVersions && this.#unread.length === 0;
+    return [...before, ...this.#frames, ...after, { kind: "repaired", isComplete }];
+  }
+
+  #add(changes: readonly Change[], { origin, versions: empty }: EmptyVersions): void {
+    const { frameBytesMax, spansMax } = this.#config;
+    for (const versions of partsOf(empty, spansMax)) this.#empties.push({ origin, versions });
+    for (const batch of packChanges(changes, frameBytesMax)) this.#frames.push({ kind: "changes", changes: batch });
+    for (const { body } of changes) this.#bytesLeft -= body.length;
+    this.#isExact &&= empty.isEmpty && changes.every(({ chain }) => chain !== undefined);
+  }
+}
+
+/** Splits versions into parts that the decoder accepts. After many overwrites, each version may be a span of its own. */
+function partsOf(versions: Ranges, spansMax: number): Ranges[] {
+  const parts: Ranges[] = [];
+  for (let rest = versions; !rest.isEmpty; rest = rest.subtract(must(parts.at(-1), "a part"))) {
+    parts.push(rest.takeSpans(spansMax));
+  }
+  return parts;
+}

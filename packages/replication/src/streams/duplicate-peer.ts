@@ -1,0 +1,69 @@
+/**
+ * Detects that two of this member's peers have the same node id, which happens when a copied data directory is run
+ * twice. The process that started later wins. Frames from the older process are ignored, because the writes of two
+ * databases would otherwise be mistaken for those of one. The older process is told so on its stream, since its
+ * datagrams are discarded as replays.
+ *
+ * Only streams count as evidence, because they prove both a certificate and a running process. Datagrams can be
+ * replayed, or forged by anyone who has the cluster's key.
+ */
+import type { NodeId } from "@patina/base";
+import { encodeFrame, type ProcessStart } from "@patina/gossip";
+import { isGone, type Member } from "@patina/membership";
+import type { PeerStreams } from "./peer-streams.js";
+import type { Effect, StreamId } from "../protocol.js";
+
+export class DuplicatePeerDetector {
+  readonly #streams: PeerStreams;
+  /** For each node, the process start that each of its streams has announced. */
+  readonly #starts = new Map<NodeId, Map<StreamId, ProcessStart>>();
+
+  constructor(streams: PeerStreams) {
+    this.#streams = streams;
+  }
+
+  /**
+   * Handles a `start` frame, in which a peer announces its boot number. `member` is the failure detector's record of
+   * it.
+   */
+  onStart(stream: StreamId, node: NodeId, { boot, address }: ProcessStart, member: Member | undefined): Effect[] {
+    const starts = this.#starts.get(node) ?? new Map<StreamId, ProcessStart>();
+    this.#starts.set(node, starts.set(stream, { boot, address }));
+    const latest = [...starts.values()].reduce((a, b) => (isLater(b, a) ? b : a));
+    const older = [...starts].filter(([, start]) => isLater(latest, start));
+    if (older.length > 0) return older.flatMap(([it]) => this.#refuse(it, node, latest, true));
+    // If a later process of the node has died or left, this one must restart with a greater boot number. Otherwise its
+    // datagrams would be ignored for ever.
+    const isOlderThanGoneProcess = member !== undefined && isGone(member) && member.boot > boot;
+    return isOlderThanGoneProcess ? this.#refuse(stream, node, member, false) : [];
+  }
+
+  onClosed(stream: StreamId, node: NodeId): void {
+    const starts = this.#starts.get(node);
+    starts?.delete(stream);
+    if (starts?.size === 0) this.#starts.delete(node);
+  }
+
+  /** Whether a frame on this stream shows that the member is alive. It does not if it comes from an older process. */
+  isSignOfLife(stream: StreamId, member: Member | undefined): boolean {
+    const start = member === undefined ? undefined : this.#starts.get(member.nodeId)?.get(stream);
+    return start === undefined || member === undefined || start.boot >= member.boot;
+  }
+
+  #refuse(stream: StreamId, node: NodeId, { boot, address }: ProcessStart, isThere: boolean): Effect[] {
+    this.onClosed(stream, node);
+    const reason = `a newer start of its node ${isThere ? "runs" : "ran"} at ${address}`;
+    return [
+      ...this.#streams.refuse(stream, encodeFrame({ kind: "outlived", boot, address, isThere })),
+      { kind: "event", event: { kind: "refused", from: stream, code: "outlived-start", reason } },
+    ];
+  }
+}
+
+/**
+ * Whether `a` started after `b`. The address breaks ties, so that all members choose the same winner even if two copies
+ * started in the same millisecond.
+ */
+export function isLater(a: ProcessStart, b: ProcessStart): boolean {
+  return a.boot === b.boot ? a.address > b.address : a.boot > b.boot;
+}

@@ -1,0 +1,80 @@
+/**
+ * Detects another process with this node's own id when there is no third member to report it, for example because every
+ * host of a region was given the same certificate. Such processes meet because they all dial the seeds. The one that
+ * started later supersedes the other, which then stops accepting writes.
+ *
+ *   later ──hello, start──► earlier        the earlier process is superseded at once
+ *   later ◄──hello, start── earlier
+ *   later ◄──outlived────── earlier        only if it knows an even later process
+ *
+ * The superseded process keeps dialling the later one. If that stops responding, the superseded process is restarted
+ * with a higher boot number, and takes over.
+ */
+import type { Now } from "@patina/base";
+import { encodeFrame, type ProcessStart } from "@patina/gossip";
+import type { AgentConfig } from "../config.js";
+import { isLater } from "./duplicate-peer.js";
+import type { PeerStreams } from "./peer-streams.js";
+import type { AgentEvent, Effect, StreamId } from "../protocol.js";
+import type { SupersededState } from "./superseded-state.js";
+
+/** The later process counts as gone after this many dials without an answer. */
+const UNANSWERED_MAX = 5;
+
+export class DuplicateSelfDetector {
+  readonly #self: ProcessStart;
+  readonly #config: AgentConfig;
+  readonly #streams: PeerStreams;
+  readonly #supersededState: SupersededState;
+  /** The latest process that this one has met or heard of. */
+  #later: { readonly start: ProcessStart; dialedMs: number; unanswered: number } | undefined;
+
+  constructor(self: ProcessStart, streams: PeerStreams, supersededState: SupersededState, config: AgentConfig) {
+    this.#self = self;
+    this.#streams = streams;
+    this.#supersededState = supersededState;
+    this.#config = config;
+  }
+
+  /** Handles the `start` frame of a process that has greeted with this node's id. */
+  onStart(stream: StreamId, { boot, address }: ProcessStart, now: Now): Effect[] {
+    const start = { boot, address };
+    if (boot === this.#self.boot && address === this.#self.address) {
+      return this.#streams.close(stream, "it is this agent itself"); // The agent's own address can be among the seeds.
+    }
+    const events = this.#supersededState.onMet(start, now);
+    const { supersededBy } = this.#supersededState;
+    if (this.#later === undefined || !isLater(this.#later.start, start)) this.#watchIfLater(start, now);
+    const reason = `another agent with this node's id runs at ${address}`;
+    const refused: AgentEvent = { kind: "refused", from: stream, code: "own-node", reason };
+    const end =
+      supersededBy !== undefined && isLater(supersededBy, start)
+        ? this.#streams.refuse(stream, encodeFrame({ kind: "outlived", ...supersededBy, isThere: true }))
+        : this.#streams.closeAccepted(stream, reason);
+    return [...end, ...[refused, ...events].map((event): Effect => ({ kind: "event", event }))];
+  }
+
+  /** Handles a duplicate's report of an even later process. This process then dials that one directly. */
+  onOutlived({ boot, address }: ProcessStart, now: Now): void {
+    const start = { boot, address };
+    if (this.#later === undefined || isLater(start, this.#later.start)) this.#watchIfLater(start, now);
+  }
+
+  /** Dials the later process again if it is time, or reports that it is gone. */
+  onRound({ monotonicMs }: Now): Effect[] {
+    const later = this.#later;
+    if (later === undefined || monotonicMs - later.dialedMs < this.#config.dialSeedEveryMs) return [];
+    if (later.unanswered === UNANSWERED_MAX) {
+      this.#later = undefined;
+      return [{ kind: "event", event: { kind: "outlived", boot: later.start.boot } }];
+    }
+    later.dialedMs = monotonicMs;
+    later.unanswered++;
+    return this.#streams.dialOnce(later.start.address);
+  }
+
+  #watchIfLater(start: ProcessStart, now: Now): void {
+    if (!this.#supersededState.isCredible(start, now)) return;
+    this.#later = { start, dialedMs: now.monotonicMs, unanswered: 0 };
+  }
+}

@@ -1,0 +1,70 @@
+/**
+ * Tracks whether this process has been superseded by a later process with the same node id, such as one that runs from
+ * a copy of its disk. Members that know the later process reject this one's streams, and say why. A superseded process
+ * accepts no writes, and is not ready.
+ *
+ *   valid ──report: a later process is running──► contested ──same report after `supersededAfterMs`──► superseded
+ *   any state ──report: the later process is gone──► this process is restarted with a higher boot number
+ *
+ * The delay is needed because a dead process's streams look open for some seconds, and this process may be its
+ * replacement, started from an old copy of its disk. A superseded process takes over only when the other is gone. If it
+ * restarted earlier to win the id back, the two would displace each other for ever.
+ */
+import type { Now } from "@patina/base";
+import type { ProcessStart } from "@patina/gossip";
+import type { AgentConfig } from "../config.js";
+import { isLater } from "./duplicate-peer.js";
+import type { AgentEvent } from "../protocol.js";
+
+export class SupersededState {
+  readonly #self: ProcessStart;
+  readonly #config: AgentConfig;
+  #firstToldMs: number | undefined;
+  #supersededBy: ProcessStart | undefined;
+
+  constructor(self: ProcessStart, config: AgentConfig) {
+    this.#self = self;
+    this.#config = config;
+  }
+
+  /** The later process that has superseded this one, if any. */
+  get supersededBy(): ProcessStart | undefined {
+    return this.#supersededBy;
+  }
+
+  /**
+   * Whether any member has reported a later process. If so, a lack of responses does not mean that this agent is alone.
+   */
+  get isContested(): boolean {
+    return this.#firstToldMs !== undefined;
+  }
+
+  /**
+   * Handles a direct stream from another process with this node's id. A later one supersedes this one without delay.
+   */
+  onMet(other: ProcessStart, now: Now): AgentEvent[] {
+    if (this.isCredible(other, now)) this.#firstToldMs ??= -Infinity;
+    return this.onOutlived(other, true, now);
+  }
+
+  /** Handles a member's report of a later process, which is either still running (`isThere`) or gone. */
+  onOutlived(later: ProcessStart, isThere: boolean, now: Now): AgentEvent[] {
+    if (!this.isCredible(later, now)) return [];
+    const { monotonicMs } = now;
+    const { boot, address } = later;
+    if (!isThere) return [{ kind: "outlived", boot }];
+    this.#firstToldMs ??= monotonicMs;
+    if (monotonicMs - this.#firstToldMs < this.#config.supersededAfterMs) return [];
+    const isNews = this.#supersededBy === undefined;
+    if (this.#supersededBy === undefined || isLater(later, this.#supersededBy)) this.#supersededBy = { boot, address };
+    return isNews ? [{ kind: "doubled", boot, address }] : [];
+  }
+
+  /**
+   * Whether `start` is later than this process's start, but not in the future. If this node restarted with a boot
+   * number above one from the future, the other members would reject it permanently.
+   */
+  isCredible(start: ProcessStart, { wallMs }: Now): boolean {
+    return isLater(start, this.#self) && start.boot <= wallMs + this.#config.membership.bootAheadMs;
+  }
+}

@@ -1,0 +1,114 @@
+/**
+ * Keeps future times out of a restore. A host with a wrong clock can write rows with future timestamps, which would win
+ * against all correct writes until that time arrives. An operator's restore therefore lowers such timestamps to the
+ * present. This file also rejects a restore to a time that lies in the future.
+ */
+import { PatinaClient } from "@patina/api/client";
+import { AppError, messageOf, type RowWrite } from "@patina/base";
+import { type Chain, type ObjectStore, timeOf, UPLOAD_MS_MAX } from "@patina/checkpoint";
+import { API } from "@patina/contract";
+import { mapLimited } from "@patina/operator";
+import { deletionsBeatenIn, restampImage } from "@patina/database";
+import { newNodeId, systemNow } from "@patina/system";
+import { isAhead, type RestoreState, tipOf, withRestoredState } from "@patina/backup";
+import type { RunningAgent } from "./agents.js";
+
+/**
+ * How many agents with future timestamps, and how many without, are asked for a checkpoint. A few suffice, because the
+ * agents in each group have each other's writes.
+ */
+const AGENTS_PER_GROUP_MAX = 3;
+/** How far in the future a requested time may be. This allows for clock skew, but catches a wrong time zone. */
+const AHEAD_MS_MAX = 10 * 60_000;
+
+/**
+ * The later of the store's and this host's time, so that a store with a slow clock does not make correct timestamps
+ * look like future ones.
+ */
+export async function presentMs(objects: ObjectStore): Promise<number> {
+  return Math.floor(Math.max(await objects.now(), systemNow().wallMs));
+}
+
+/**
+ * Throws `bad-request` for a future time. It would select the latest checkpoint, which contains the very mistake that
+ * the operator wants to revert.
+ */
+export async function refuseFutureTime(objects: ObjectStore, which: string | undefined): Promise<void> {
+  const atMs = which === undefined ? undefined : await timeOf(objects, which);
+  if (atMs === undefined) return;
+  const nowMs = await presentMs(objects);
+  if (atMs - nowMs <= AHEAD_MS_MAX) return;
+  const [at, now] = [atMs, nowMs].map((ms) => new Date(ms).toISOString());
+  throw new AppError("bad-request", `${at} is in the future: it is ${now} now`, {
+    hint: "Nothing was changed. `Z` means UTC, so leave it out for your own time zone. For the newest state, write `latest`.",
+  });
+}
+
+/**
+ * Asks agents for a checkpoint if any of them has future timestamps. Agents that disagree about such writes may never
+ * count as caught up, and then take no checkpoints on their own.
+ */
+export async function checkpointIfAhead(
+  running: readonly RunningAgent[],
+  nowMs: number,
+  say: (message: string) => void,
+): Promise<void> {
+  const found = await mapLimited(running, async (agent) => {
+    // Ignore a failure, because an agent that is too busy for queries must not prevent a restore.
+    const answer = await new PatinaClient(agent.api)
+      .query("SELECT CAST(max(hlc) AS TEXT) FROM _patina_origins")
+      .catch(() => undefined);
+    const hlc = answer?.rows[0]?.[0];
+    return typeof hlc === "string" && isAhead(BigInt(hlc), nowMs) ? [agent] : [];
+  });
+  const ahead = found.flat();
+  if (ahead.length === 0) return;
+  const asked = [ahead, running.filter((agent) => !ahead.includes(agent))].flatMap((group) =>
+    group.slice(0, AGENTS_PER_GROUP_MAX),
+  );
+  say("agents have timestamps from the future: taking checkpoints of their current data");
+  await mapLimited(asked, async ({ api, name }) => {
+    try {
+      await new PatinaClient(api).call(API.createCheckpoint, { timeoutMs: UPLOAD_MS_MAX });
+    } catch (thrown) {
+      say(
+        `${name} could not take a checkpoint, so rows that only this agent has will be set aside: ${messageOf(thrown)}`,
+      );
+    }
+  });
+}
+
+/**
+ * Lowers the future timestamps in `database`, which was restored with the options `restore`. Returns false if it has
+ * none.
+ */
+export async function bringToPresent(
+  restore: RestoreState,
+  { database, branches }: { readonly database: string; readonly branches: readonly Chain[] },
+  nowMs: number,
+): Promise<boolean> {
+  if (!branches.some((chain) => isAhead(BigInt(tipOf(chain).hlc), nowMs))) return false;
+  restore.say?.("the data has timestamps from the future, which are lowered to the present");
+  const deletions = await overriddenDeletions(restore, database, nowMs);
+  for (const { table, values } of deletions)
+    restore.say?.(
+      `${table} (${Object.values(values).join(", ")}) has a future timestamp, and another member has deleted it: it stays deleted`,
+    );
+  restampImage(database, deletions, { node: newNodeId(), wallMs: nowMs });
+  return true;
+}
+
+/**
+ * Finds the deletions that lost against a future timestamp. They survive only in the checkpoints of members that did
+ * not apply the future writes, so this restores those checkpoints separately.
+ */
+async function overriddenDeletions(restore: RestoreState, database: string, nowMs: number): Promise<RowWrite[]> {
+  try {
+    const withoutFuture = { ...restore, stampsUntilMs: nowMs, say: () => undefined };
+    return await withRestoredState(withoutFuture, (state) => deletionsBeatenIn(database, state.database, nowMs));
+  } catch (thrown) {
+    if (!(thrown instanceof AppError && /^checkpoint-|^disk-full$/.test(thrown.code))) throw thrown;
+    restore.say?.(`cannot look for deletions that future timestamps have overridden: ${thrown.message}`);
+    return [];
+  }
+}

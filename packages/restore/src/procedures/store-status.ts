@@ -1,0 +1,50 @@
+/**
+ * Reads a cluster's status from its object store, for `patina status` when the cluster's agents are not responding. The
+ * store shows how old the newest checkpoint is, whether a restore is waiting for agents to start, and why empty agents
+ * cannot restore their data. Nothing is written to the store.
+ */
+import {
+  type GenerationRecord,
+  latestGeneration,
+  listCheckpoints,
+  newestAt,
+  newestGeneration,
+  readWaiting,
+} from "@patina/checkpoint";
+import type { Fleet } from "@patina/operator";
+import { systemNow } from "@patina/system";
+import { remedyForLoss } from "@patina/backup";
+import { namedStore, openFleetStore } from "./fleet-store.js";
+
+export interface StoreStatus {
+  /** The age of the newest checkpoint of the newest generation, if it was asked for and there is one. */
+  readonly ageMs: number | undefined;
+  /** The record of the latest restore, if no agent has taken a checkpoint since. */
+  readonly unstarted: GenerationRecord | undefined;
+  /** Why empty agents are waiting instead of starting, followed by the remedy. */
+  readonly waiting: string | undefined;
+}
+
+/** Returns undefined if the fleet has no store. The store's errors are passed on. */
+export async function readStoreStatus(
+  fleet: Fleet,
+  cluster: string,
+  wantsAge: boolean,
+): Promise<StoreStatus | undefined> {
+  if (namedStore(fleet, cluster) === undefined) return undefined;
+  const objects = await openFleetStore(fleet, cluster, { patience: "none" });
+  // Use this host's clock. Reading the time of a directory store requires a write, and the directory may not even exist
+  // on this host.
+  const nowMs = systemNow().wallMs;
+  const generation = Math.max(1, await newestGeneration(objects, cluster));
+  const waiting = await readWaiting(objects, cluster, { generation, nowMs });
+  const listed = wantsAge ? await listCheckpoints(objects, cluster, { generation }) : [];
+  // A new generation has no checkpoints of its own until its agents have started, so fall back to all checkpoints.
+  const newest = newestAt(wantsAge && listed.length === 0 ? await listCheckpoints(objects, cluster) : listed, nowMs);
+  const isUnstarted = wantsAge && generation > 1 && listed.length === 0;
+  return {
+    unstarted: isUnstarted ? await latestGeneration(objects, cluster) : undefined,
+    ageMs: newest && Math.max(0, nowMs - newest.takenAtMs),
+    waiting: waiting && `${waiting.reason}. ${remedyForLoss(cluster)}`,
+  };
+}

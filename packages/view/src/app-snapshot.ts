@@ -1,0 +1,191 @@
+/**
+ * Defines `AppSnapshot`, the state of one app at one moment in an agent's in-memory cache (the view). HTTP, DNS and xDS
+ * format their responses from a snapshot, and can reuse them for as long as it is current. The file also defines
+ * `ViewSource`, through which a router or a worker supplies the data for snapshots.
+ */
+import type { Endpoint, EndpointRules } from "@patina/endpoints";
+import { callerList, type Location, type Placement, type Spellings, type TooOld } from "@patina/placement";
+import type { Columns } from "./wire/parts.js";
+import { patchOf } from "./wire/patch.js";
+
+/**
+ * How much of an app a caller needs, from the cheapest to the most expensive:
+ * - `own`: the endpoints in a worker's own region, which need no router.
+ * - `endpoints`: the endpoints in all regions, which need only some columns.
+ * - `rows`: every column.
+ */
+export type Need = "own" | "endpoints" | "rows";
+
+/** The data that a source supplies for one snapshot. */
+export interface Composed {
+  /**
+   * The nearest region comes first. Ages are as of the snapshot's creation, and are 0 for a region that is sending its
+   * changes.
+   */
+  readonly placement: Omit<Placement, "endpoints">;
+  /** A region or a router has not sent the app's initial state yet, and may still do so. */
+  readonly isPending: boolean;
+  /** This agent's map of apps to regions is incomplete, so the app may run in further regions. */
+  readonly hasPartialMap: boolean;
+  /**
+   * The worker still has a router's last response about the app, or has no routers, so it need not wait for further
+   * regions.
+   */
+  readonly expectsNoOtherRegion?: boolean | undefined;
+  /** Other apps that a case-insensitive lookup of this name could mean. Set only for a lower-case name. */
+  readonly names: Spellings | undefined;
+  /** When the snapshot has to be rebuilt even if nothing changes, for example because a wait times out. */
+  readonly expiresAtMs: number;
+  /**
+   * How far out of date the data may be now, in all regions or in the given ones. Late workers are ignored in the
+   * regions in `withoutLate`.
+   */
+  readonly ageMs: (nowMs: number, regions?: readonly string[], withoutLate?: readonly string[]) => number;
+}
+
+/** Where a view gets its apps. A router reads them from the regions, and a worker from its own replica and a router. */
+export interface ViewSource {
+  /**
+   * Subscribes to the app for its callers' highest need, or unsubscribes if `need` is undefined. It is called before
+   * `compose`.
+   */
+  want(app: string, need: Need | undefined): void;
+  compose(app: string, need: Need): Composed;
+  /** Whether some region is known to have the app. It has to be cheap. */
+  isKnown(app: string): boolean;
+  /** Whether the cached machines could not be fetched again, because their sender is unreachable. */
+  isLastKnown(app: string): boolean;
+  /** The number of machines in all subscribed apps. */
+  readonly machines: number;
+  /** The same object until a region comes or goes. */
+  readonly regions: ReadonlyMap<string, Location | undefined>;
+  readonly rules: EndpointRules;
+  /** The columns that are available with the need `endpoints`. */
+  readonly columns: Columns;
+  /** The listener is called with an app that may have changed, or with undefined for all unknown names. */
+  onChanged(listener: (app: string | undefined) => void): void;
+}
+
+/** The view's record of one app and need. */
+export interface SnapshotOwner {
+  /** Whether this snapshot may still be served. The call counts as a request for the app. */
+  isPresent(seen: AppSnapshot, nowMs: number): boolean;
+  /** Rebuilds the app if this snapshot was invalidated by a change that may turn out not to affect it. */
+  tryToRenew(seen: AppSnapshot): void;
+  readonly seen: AppSnapshot | undefined;
+  readonly dependents: Set<(isDropped: boolean) => void>;
+  askedMs: number;
+}
+
+export class AppSnapshot implements Composed {
+  placement: Composed["placement"];
+  /** Callers should wait for `View.settled`. */
+  readonly isPending: boolean;
+  readonly hasPartialMap: boolean;
+  readonly expectsNoOtherRegion: boolean | undefined;
+  readonly names: Spellings | undefined;
+  readonly expiresAtMs: number;
+  readonly madeMs: number;
+  readonly #owner: SnapshotOwner;
+  readonly #rules: EndpointRules;
+  #ageMs: Composed["ageMs"];
+  /** Set once the app has changed, to the time up to which this snapshot includes every change. */
+  #currentAtMs: number | undefined;
+
+  constructor(composed: Composed, owner: SnapshotOwner, rules: EndpointRules, madeMs: number) {
+    this.#owner = owner;
+    this.#rules = rules;
+    this.placement = composed.placement;
+    this.isPending = composed.isPending;
+    this.hasPartialMap = composed.hasPartialMap;
+    this.expectsNoOtherRegion = composed.expectsNoOtherRegion;
+    this.names = composed.names;
+    this.expiresAtMs = composed.expiresAtMs;
+    this.#ageMs = composed.ageMs;
+    this.madeMs = madeMs;
+  }
+
+  ageMs(nowMs: number, regions?: readonly string[], withoutLate?: readonly string[]): number {
+    const ageMs = this.#ageMs(nowMs, regions, withoutLate);
+    return this.#currentAtMs === undefined ? ageMs : Math.max(ageMs, Math.ceil(nowMs - this.#currentAtMs));
+  }
+
+  /**
+   * Lists what is older than `maxAgeMs`, in all regions or the `wanted` ones. This is only a region's late workers if
+   * the rest is recent enough, and otherwise the whole region.
+   */
+  tooOld(nowMs: number, maxAgeMs: number, wanted?: readonly string[]): TooOld[] {
+    const { regions, missing } = this.placement;
+    return regions.flatMap(({ region, source, lateWorkers: workers }): TooOld[] => {
+      if (wanted?.includes(region) === false || this.ageMs(nowMs, [region]) <= maxAgeMs) return [];
+      // If a region is unreachable or its agent is stale, all its data is old, whichever workers it reported as late.
+      const isHeard = source === "region" && !missing.some((it) => it.region === region);
+      const isRestYoung = isHeard && workers !== undefined && this.ageMs(nowMs, [region], [region]) <= maxAgeMs;
+      return [isRestYoung ? { region, workers } : { region }];
+    });
+  }
+
+  /**
+   * Call it when the app has changed, but this snapshot will still be served for a moment. Its age grows from then on.
+   */
+  beginAgeing(nowMs: number): void {
+    this.#currentAtMs ??= nowMs - this.#ageMs(nowMs, []);
+  }
+
+  /** Computes the endpoint list. This evaluates every machine, so it is done on demand rather than for each change. */
+  endpoints(): readonly Endpoint[] | undefined {
+    return callerList(this, {}, { rules: this.#rules }).endpoints;
+  }
+
+  /** Whether `View.poll` would return this snapshot now. The call counts as a request, so the app stays subscribed. */
+  isCurrent(nowMs: number): boolean {
+    return this.#owner.isPresent(this, nowMs);
+  }
+
+  /**
+   * Whether the app is unchanged. Unlike `isCurrent`, this does not count as a request, and makes no exception for
+   * large apps.
+   */
+  isLatest(nowMs: number): boolean {
+    return this.#owner.seen === this && nowMs < this.expiresAtMs;
+  }
+
+  /** Like `isLatest`, but it takes the time to find out whether a change concerned only other columns. */
+  recheck(nowMs: number): boolean {
+    this.#owner.tryToRenew(this);
+    return this.isLatest(nowMs);
+  }
+
+  /** Keeps the app subscribed, for a caller that serves requests from its own cache. */
+  noteAsked(nowMs: number): void {
+    this.#owner.askedMs = nowMs;
+  }
+
+  /**
+   * Listeners that are called when the app changes or the view drops it. Unlike those of `View.watch`, they do not keep
+   * the app subscribed. They must not read it synchronously, because the change may be only half applied.
+   */
+  get dependents(): SnapshotOwner["dependents"] {
+    return this.#owner.dependents;
+  }
+
+  /**
+   * Adopts a later state if it differs only outside `columns`, so that responses cached for this snapshot stay valid.
+   * Returns whether it did.
+   */
+  renew(later: Composed, columns: Columns): boolean {
+    const factsOf = ({
+      placement: { complete, result },
+      isPending,
+      hasPartialMap,
+      expectsNoOtherRegion,
+      names,
+      expiresAtMs,
+    }: Composed): string =>
+      JSON.stringify([complete, result, isPending, hasPartialMap, expectsNoOtherRegion, names, String(expiresAtMs)]);
+    if (factsOf(this) !== factsOf(later) || patchOf(this.placement, later.placement, columns) !== undefined)
+      return false;
+    [this.placement, this.#ageMs, this.#currentAtMs] = [later.placement, later.ageMs, undefined];
+    return true;
+  }
+}

@@ -1,0 +1,97 @@
+/**
+ * Gives the publisher's state machine (`Border`) read access to its region. The state machine decides which agent
+ * publishes the region's apps to the routers, and what it publishes, but does no I/O itself. This adapter answers its
+ * questions from the agent's database and member list.
+ */
+import { type Hlc, isUpFor } from "@patina/base";
+import type { Daemon } from "@patina/daemon";
+import type { RegionMember, RegionView } from "@patina/border";
+import { AppReader, type PlacementClass } from "../machines/app-reader.js";
+
+/** The parts of a daemon that the view reads. */
+export interface ViewInputs extends Pick<Daemon, "nodeId" | "apiUrl" | "database" | "hasSynced" | "freshness"> {
+  members(): readonly (Pick<RegionMember, "nodeId" | "state"> & { readonly meta: { readonly api: string } })[];
+}
+
+export class DatabaseView implements RegionView {
+  readonly #daemon: ViewInputs;
+  readonly #appReader: AppReader;
+  /** How often the class of an app was read since the start. */
+  examined = 0;
+
+  constructor(daemon: ViewInputs) {
+    this.#daemon = daemon;
+    this.#appReader = new AppReader(daemon.database);
+  }
+
+  get nodeId(): string {
+    return this.#daemon.nodeId;
+  }
+
+  get api(): string {
+    return this.#daemon.apiUrl;
+  }
+
+  /**
+   * Whether this agent's replica is fit to publish from. An agent that cannot receive or save changes would freeze its
+   * region's part of the index, so it leaves publishing to the others.
+   */
+  get hasSynced(): boolean {
+    const { hasSynced, freshness, database } = this.#daemon;
+    if (!hasSynced || freshness.isStuck) return false;
+    return !(database.refusesWrites && this.#daemon.members().some(({ state }) => isUpFor("work", state)));
+  }
+
+  get definition(): number | undefined {
+    return this.#appReader.definition;
+  }
+
+  get schemaFault(): string | undefined {
+    return this.#appReader.schemaFault;
+  }
+
+  unpublishedTables(addressColumn: string): string | undefined {
+    return this.#appReader.unpublishedTables(addressColumn);
+  }
+
+  voters(): readonly string[] {
+    return this.#daemon.database.members.voters();
+  }
+
+  /**
+   * The region's members. Those whose replication is stuck or stalled are reported as dead, so that the next agent
+   * takes over publishing. If this agent's own replica is stale, it does not blame stalled members, because the fault
+   * may be its own.
+   */
+  members(): readonly RegionMember[] {
+    const { staleSinceMs, stalled, stuck } = this.#daemon.freshness;
+    const unfit = new Set([...stuck, ...(staleSinceMs === undefined ? stalled : [])]);
+    return this.#daemon
+      .members()
+      .map(({ nodeId, state, meta }) => ({ nodeId, state: unfit.has(nodeId) ? "dead" : state, api: meta.api }));
+  }
+
+  apps(): readonly string[] {
+    return this.#appReader.allNames();
+  }
+
+  classOf(app: string): PlacementClass | "unreadable" | undefined {
+    this.examined++;
+    return this.#appReader.classOf(app);
+  }
+
+  highWater(app: string): Hlc {
+    return this.#appReader.highWater(app);
+  }
+
+  regionHighWater(): Hlc {
+    return this.#daemon.database.highWater();
+  }
+
+  /** Whether this agent's replica may be missing changes. */
+  hasGaps(): boolean {
+    const { database, freshness } = this.#daemon;
+    if (freshness.staleSinceMs !== undefined) return true;
+    return !database.isComplete || [...database.holdings().values()].some(({ gaps }) => gaps.size > 0);
+  }
+}

@@ -1,0 +1,175 @@
+/**
+ * Reads which apps the region has, for the publisher and the API. The source is the SQL view `app_placement`, which
+ * gives each app a class: `serving` if it has a started machine, and otherwise `standby`. If the schema has no such
+ * view, an equivalent query is derived from its tables. This file also reads an app's high-water mark, which is the
+ * latest timestamp of its rows.
+ */
+import { AppError, type Hlc, type SqlValue } from "@patina/base";
+import { quoteName, sqlError, type ReplicatedDatabase } from "@patina/database";
+import { hasMovedLately } from "../moves/notes.js";
+import { PLACEMENT_VIEW } from "../tier.js";
+import { derivedView } from "./derived-view.js";
+import { ViewDefinition } from "./view-definition.js";
+
+export type PlacementClass = "serving" | "standby";
+
+export interface AppPlacement {
+  readonly app: string;
+  readonly class: PlacementClass;
+}
+
+/** Returns the class that an app had when it was last readable, or undefined if it never was. */
+export type LastClass = (app: string) => PlacementClass | undefined;
+
+/**
+ * Reads apps from the view. Users can define the view, so it may fail on some rows; the app then keeps its last class.
+ */
+export class AppReader {
+  readonly #database: ReplicatedDatabase;
+  readonly #lastClass: LastClass;
+  readonly #definition: ViewDefinition;
+  /** Caches `#source` for the current schema, because it is needed for every changed app. */
+  #view: { readonly schema: string; readonly source: string | undefined } | undefined;
+
+  constructor(database: ReplicatedDatabase, lastClass: LastClass = () => undefined) {
+    this.#database = database;
+    this.#lastClass = lastClass;
+    this.#definition = new ViewDefinition(database);
+  }
+
+  /**
+   * The schema's view or the derived query, for use in a FROM clause. Undefined while the schema has no machine tables
+   * and no view.
+   */
+  get #source(): string | undefined {
+    const schema = this.#database.schemas.sql;
+    if (this.#view?.schema !== schema) {
+      const sql = "SELECT 1 FROM sqlite_schema WHERE type = 'view' AND lower(name) = ?";
+      const isOwn = this.#database.read(sql, [PLACEMENT_VIEW]).length > 0;
+      const derived = derivedView(this.#database);
+      this.#view = { schema, source: isOwn ? PLACEMENT_VIEW : derived && `(${derived})` };
+    }
+    return this.#view.source;
+  }
+
+  /** Explains why the schema prevents the region from publishing any app. Undefined if the schema is fine. */
+  get schemaFault(): string | undefined {
+    if (this.#database.apps.tables().length === 0)
+      return `this region publishes no apps, because no table of its schema has the comment \`-- @app COLUMN\`: add it with \`patina schema apply FILE --region ${this.#database.cluster.name}\``;
+    if (this.#readView(`SELECT app, class FROM ${this.#source} LIMIT 0`) !== "unreadable") return undefined;
+    return `this region publishes no apps, because the view ${PLACEMENT_VIEW} does not give the columns app and class: correct or remove it with \`patina schema apply FILE --region ${this.#database.cluster.name}\``;
+  }
+
+  /**
+   * Returns a warning about tables whose machines have addresses, but which the schema's own view does not read.
+   * Undefined if there are none.
+   */
+  unpublishedTables(addressColumn: string): string | undefined {
+    if (this.#source !== PLACEMENT_VIEW) return undefined;
+    const hasAddress = (table: string): boolean =>
+      this.#database.columns(table).some((it) => it.toLowerCase() === addressColumn.toLowerCase());
+    const unread = this.#database.apps.machineTables().filter((it) => hasAddress(it) && !this.#definition.reads(it));
+    if (unread.length === 0) return undefined;
+    return `apps that have machines only in ${unread.join(", ")} are not published, because the view ${PLACEMENT_VIEW} does not read these tables: extend or remove the view with \`patina schema apply FILE --region ${this.#database.cluster.name}\`, or mark the tables of machines with \`-- @machines\``;
+  }
+
+  get allAppsQuery(): string {
+    return `SELECT app, class FROM ${this.#source} ORDER BY app`;
+  }
+
+  /**
+   * A number that changes whenever the view, or a column that it uses, changes. The publisher then re-examines all
+   * apps.
+   *
+   * It is 0 if the schema defines no apps: such a region must still send heartbeats, or `patina status` would not find
+   * it. It is undefined if this agent has no view only because it has not adopted the cluster's schema. The agent must
+   * then not publish, because it would withdraw the apps that the other agents have.
+   */
+  get definition(): number | undefined {
+    return this.#definition.version ?? (this.#database.schemas.unadopted === undefined ? 0 : undefined);
+  }
+
+  /** Lists every app that appears in a row, even if the view omits it. */
+  allNames(): string[] {
+    return [...new Set(this.nameQueries().flatMap((sql) => this.#database.read(sql).map(([app]) => String(app))))];
+  }
+
+  nameQueries(): string[] {
+    return this.#database.apps.tables().map((table) => {
+      const column = quoteName(this.#database.apps.column(table) ?? "app");
+      return `SELECT DISTINCT ${column} FROM ${quoteName(table)} WHERE ${column} IS NOT NULL`;
+    });
+  }
+
+  hasMoreAppsThan(count: number): boolean {
+    const beyond = this.#readView(`SELECT 1 FROM ${this.#source} LIMIT 1 OFFSET ?`, [BigInt(count)]);
+    return beyond !== "unreadable" && beyond.length > 0;
+  }
+
+  /**
+   * Lists all apps with their classes. If the view fails, it uses the last known classes, and omits apps that were
+   * never readable.
+   */
+  apps(): AppPlacement[] {
+    const rows = this.#readView(this.allAppsQuery);
+    if (rows !== "unreadable") return rows.map(placementOf);
+    return this.allNames().flatMap((app) => {
+      const last = this.#lastClass(app);
+      return last === undefined ? [] : { app, class: last };
+    });
+  }
+
+  /** Undefined if the app is absent. Throws `not-ready` if its class was never readable. */
+  app(app: string): AppPlacement | undefined {
+    const read = this.classOf(app);
+    // After an app's last machine has moved away, keep the app for a while. Subscribers then learn from this region
+    // where the machine went, until the other region's update reaches them.
+    if (read === undefined) return hasMovedLately(this.#database, app) ? { app, class: "standby" } : undefined;
+    const known = read === "unreadable" ? this.#lastClass(app) : read;
+    if (known !== undefined) return { app, class: known };
+    throw new AppError("not-ready", `${PLACEMENT_VIEW} fails on the rows of app ${app}`, {
+      hint: "Correct that row, or the view.",
+    });
+  }
+
+  classOf(app: string): PlacementClass | "unreadable" | undefined {
+    const read = (name: SqlValue) => this.#readView(`SELECT class FROM ${this.#source} WHERE app = ? LIMIT 1`, [name]);
+    const asText = read(app);
+    // Retry a numeric name as a number, because in a UNION SQLite compares a numeric column with text without
+    // converting either.
+    const rows = asText.length === 0 && /^(0|[1-9]\d{0,17})$/.test(app) ? read(BigInt(app)) : asText;
+    if (rows === "unreadable") return rows;
+    const [row] = rows;
+    return row === undefined ? undefined : classFrom(row[0]);
+  }
+
+  #readView(sql: string, params: SqlValue[] = []): SqlValue[][] | "unreadable" {
+    if (this.#source === undefined) return [];
+    try {
+      return this.#database.read(sql, params);
+    } catch (thrown) {
+      if (sqlError(thrown).code !== "sql-error") throw thrown;
+      return "unreadable";
+    }
+  }
+
+  /**
+   * The latest timestamp of the app's rows, including deleted rows. Agents with the same data compute the same value.
+   */
+  highWater(app: string): Hlc {
+    let high = 0n;
+    for (const table of this.#database.apps.tables()) {
+      const stamp = this.#database.apps.highWater(table, app);
+      if (stamp > high) high = stamp;
+    }
+    return high;
+  }
+}
+
+export function placementOf([app, cls]: readonly SqlValue[]): AppPlacement {
+  return { app: String(app), class: classFrom(cls) };
+}
+
+function classFrom(value: SqlValue | undefined): PlacementClass {
+  return value === "serving" ? "serving" : "standby";
+}

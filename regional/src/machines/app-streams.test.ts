@@ -1,0 +1,117 @@
+/** What the readers of these streams receive, also from an agent that has not caught up. */
+import { FRESH } from "@patina/daemon/testing";
+import type { AgentEvent } from "@patina/replication";
+import { defaultEndpointRules as rules } from "@patina/endpoints";
+import { systemClock } from "@patina/view-io";
+import { Feed } from "@patina/view";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { openRegionStore, type RegionStore } from "../testing/region-store.js";
+import { AppReader } from "./app-reader.js";
+import { RegionParts } from "./region-parts.js";
+import { AppStreams } from "./app-streams.js";
+
+let region: RegionStore;
+let daemon: {
+  database: RegionStore["database"];
+  hasSynced: boolean;
+  freshness: typeof FRESH;
+  members: () => [];
+  onEvent: (listener: (event: AgentEvent) => void) => void;
+};
+let onEvent: (event: AgentEvent) => void;
+let parts: RegionParts;
+let streams: AppStreams;
+let over: AbortController;
+
+beforeEach(() => {
+  region = openRegionStore();
+  const { database } = region;
+  over = new AbortController();
+  daemon = {
+    database,
+    hasSynced: false,
+    freshness: FRESH,
+    members: () => [],
+    onEvent: (listener) => void (onEvent = listener),
+  };
+  const detail = new AppReader(database);
+  parts = new RegionParts({
+    daemon,
+    appReader: detail,
+    availability: { about: () => ({ hosts: { worker: {} } }), onChanged: () => undefined },
+    rules,
+  });
+  const source = {
+    replyOf: (app: string) => parts.replyOf(app),
+    status: () => ({ generation: 1, lag_ms: 0 }),
+    apps: async () => detail.allNames(),
+  };
+  const feed = new Feed({ clock: systemClock, appsMax: 10, source });
+  parts.onChanged((app) => (app === undefined ? feed.changedAll() : feed.changed(app)));
+  streams = new AppStreams({
+    watchFeed: feed,
+    feed,
+    rules,
+    cluster: database.cluster,
+    hasSynced: () => daemon.hasSynced,
+  });
+});
+
+afterEach(() => {
+  over.abort();
+  parts.close();
+  region.close();
+});
+
+const next = async (lines: AsyncGenerator<string, void, void>): Promise<unknown> =>
+  JSON.parse((await lines.next()).value ?? "null");
+
+function put(id: string, state: string): void {
+  region.write({ table: "machines", values: { id, app: "web", state } });
+  onEvent({
+    kind: "changed",
+    source: "remote",
+    rows: [{ table: "machines", key: [], app: "web" }],
+  } as unknown as AgentEvent);
+}
+
+test("the watch ends instead of reporting an app as absent, so that the router asks another agent", async () => {
+  expect(await next(streams.watch("none", 10, over.signal))).toBeNull();
+  daemon.hasSynced = true;
+  expect(await next(streams.watch("none", 10, over.signal))).toEqual({
+    region: "iad",
+    generation: 1,
+    class: null,
+    machines: [],
+  });
+});
+
+test("data is sent with its age until the agent has caught up, and cut at the limit", async () => {
+  put("m1", "started");
+  const lines = streams.watch("web", 1, over.signal);
+  expect(((await next(lines)) as { age_ms: number }).age_ms).toBeGreaterThan(0);
+  daemon.hasSynced = true;
+  put("m2", "stopped");
+  expect(await next(lines)).toMatchObject({ class: "serving", age_ms: 0, machines: [{ id: "m1" }], left_out: 1 });
+});
+
+test("the catalog has the generation, every app without its destroyed machines, the mark, and then changes", async () => {
+  expect(() => streams.catalog(over.signal)).toThrow("not caught up");
+  daemon.hasSynced = true;
+  put("m1", "started");
+  put("m2", "destroyed");
+  const lines = streams.catalog(over.signal);
+  const first = [await next(lines), await next(lines), await next(lines)];
+  expect(first).toMatchObject([{ generation: 1 }, { app: "web", instances: [{ id: "m1" }] }, { synced: true }]);
+  put("m1", "destroyed");
+  expect(await next(lines)).toEqual({ app: "web" });
+});
+
+test("a caller that has all streams gives one up for another caller", async () => {
+  daemon.hasSynced = true;
+  const [oldest, ...others] = Array.from({ length: 64 }, () => streams.catalog(over.signal, "greedy"));
+  for (const lines of [oldest, ...others]) await lines?.next();
+  expect(() => streams.catalog(over.signal, "greedy")).toThrow("this caller has its share");
+  expect(await next(streams.catalog(over.signal, "modest"))).toEqual({ generation: 1 });
+  expect(await oldest?.next()).toMatchObject({ done: true });
+});

@@ -22,8 +22,8 @@ const ROUTER_CUT_MS = 15_000;
 /** Lets the router hear the region again. */
 const ROUTER_BACK_MS = 3000;
 const BULK = { rowsMax: 100_000, rowsMin: 5000, rowsPerWrite: 1000, apps: 20, lastsMs: 15_000 } as const;
-/** A megabyte, so that the room inside a database and its log is soon used up. */
-const FILLER = { rows: 20, bytes: 50_000 } as const;
+/** A megabyte, so that the room inside a database and its log is soon used up. The fault begins only then. */
+const FILLER = { rows: 20, bytes: 50_000, withinMs: 90_000 } as const;
 /** For requests that were under way when their machine ended. */
 const UNDER_WAY_MS = 1000;
 
@@ -118,7 +118,7 @@ const fullDisk: AtHost = async ({ fleet }, host) => {
     await writer.client.request("/v1/tables/machines/rows", { method: "PUT", body });
     return (await host.readiness()).warnings?.some((it) => it.includes("refuses writes")) === true;
   };
-  if (host.cluster !== GLOBAL) await until(`${host.name} refuses writes`, isRefusing);
+  if (host.cluster !== GLOBAL) await until(`${host.name} refuses writes`, isRefusing, FILLER.withinMs);
   return { prove: async () => untilReports([host], ["unwritable-disk"]), end: () => host.freeDisk() };
 };
 

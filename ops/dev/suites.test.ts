@@ -26,11 +26,16 @@ test("for every commit, CI runs the checks, and every file that is not a proof e
   );
   expect(commands).toEqual([
     "npm run build",
-    "node ops/dev/check.mjs",
+    "ops/dev/ci/background.sh",
     "npm test",
     "npm run proof:fleets",
     "finish_background",
     "npm run proof:turn",
+  ]);
+  expect(readFileSync(join(ROOT, ".ci/run"), "utf8")).toContain("proof:fleets -- --project '!computing'\n");
+  expect(readFileSync(join(ROOT, "ops/dev/ci/background.sh"), "utf8").match(/(?<=^node ).*(?= \|\|)/gm)).toEqual([
+    "ops/dev/check.mjs",
+    "ops/dev/test.mjs --fleets --project computing",
   ]);
 });
 

@@ -8,6 +8,8 @@ const GENERATED = ["dist", "node_modules"];
 const FLEET_TEST = /^ops\/(e2e|scenarios)\/|^ops\/sim\/src\/(?!explore\/)|\/src\/proof\/|\.(network|int)\./;
 /** These run real agents. The other fleet tests run in virtual time, or have no deadline. */
 const REAL_AGENTS = /^ops\/(e2e|scenarios|bench)\/|^packages\/daemon\/src\/proof\/|\/wedge\.int\./;
+const ONLY_COMPUTES =
+  /^ops\/sim\/|^packages\/(database|membership|replication|view|queries\/src\/engine)\/|^ops\/dev\/tidy\./;
 /** What a test that judges by seconds uses. One that only waits for conditions passes on a busy computer, too. */
 const JUDGES_BY_SECONDS =
   /Observer|SteadyRequests|expectWithin|toBeLessThan|performance\.now|monotonicMs|WITHIN_MS = 1?\d_?000\b/;
@@ -89,6 +91,11 @@ export function filesOf(suite: string | undefined, root: string): { include: str
 export function runsAlone(path: string, root: string): boolean {
   if (path.includes(".network.")) return true;
   return REAL_AGENTS.test(path) && (isProof(path) || JUDGES_BY_SECONDS.test(readFileSync(join(root, path), "utf8")));
+}
+
+/** These files only compute, in virtual time or against a model, so it does not matter how little of the CPU they get. */
+export function onlyComputes(path: string): boolean {
+  return ONLY_COMPUTES.test(path) && !path.includes(".int.") && !isQuick(path);
 }
 
 function testsIn(root: string, folder: string): string[] {

@@ -38,7 +38,7 @@ function readArguments() {
     const writtenAt = () => outputOf("git", "log", "-1", "--format=%at", values.commit ?? "HEAD", "--");
     const [turn, minutes] = [Number(values.turn ?? turnAt(Number(writtenAt()))), Number(values.minutes ?? Infinity)];
     if (!Number.isInteger(turn) || turn < 1 || turn > TURNS) throw new Error(`there is no turn ${values.turn}`);
-    if (!(minutes > 0)) throw new Error(`${values.minutes} is not a number of minutes`);
+    if (!(minutes >= 0)) throw new Error(`${values.minutes} is not a number of minutes`);
     return { turn, minutes, isList: values.list === true };
   } catch (thrown) {
     process.stderr.write(`${thrown.message}\n\n${USAGE}`);

@@ -168,7 +168,6 @@ test("an invalid history is refused", () => {
 /** These scopes take seconds. The others take minutes: `npm run explore`. */
 test.each(sized(["pairs"], ["pairs", "putback", "latecomer"]))(
   "scope %s is explored completely without findings",
-  { timeout: 300_000 },
   async (scope) => {
     const [fields, main] = ["readable-fields.js", "main.js"].map((name) =>
       fileURLToPath(new URL(`../../dist/explore/${name}`, import.meta.url)),

@@ -6,38 +6,26 @@ import { countFalseDeaths, measureDetection, measureMassRestart, ROUGH_CONDITION
 
 const MANY = sized(30, 100);
 
-test("all of ten nodes notice within eight seconds that a process has ended", { timeout: 60_000 }, () => {
+test("all of ten nodes notice within eight seconds that a process has ended", () => {
   expect(measureDetection(10, 40, "kill").p99Ms).toBeLessThan(8000);
 });
 
-test("all of ten nodes notice within eight seconds that a machine has ended", { timeout: 60_000 }, () => {
+test("all of ten nodes notice within eight seconds that a machine has ended", () => {
   expect(measureDetection(10, 40, "power").p99Ms).toBeLessThan(8000);
 });
 
-test.each(["kill", "power"] as const)(
-  `all of ${MANY} nodes notice an end by %s within twelve seconds`,
-  { timeout: 120_000 },
-  (failure) => {
-    expect(measureDetection(MANY, 2, failure).p99Ms).toBeLessThan(12_000);
-  },
-);
+test.each(["kill", "power"] as const)(`all of ${MANY} nodes notice an end by %s within twelve seconds`, (failure) => {
+  expect(measureDetection(MANY, 2, failure).p99Ms).toBeLessThan(12_000);
+});
 
-test(
-  "no running node is declared dead, though datagrams are lost and one node in twelve stalls again and again",
-  { timeout: 120_000 },
-  () => {
-    const cluster = new MembershipCluster({ size: MANY, seed: 7, conditions: ROUGH_CONDITIONS });
-    expect(countFalseDeaths(cluster, { share: 0.08, forMs: 4000, everyMs: 12_000 }, 60_000)).toBe(0);
-  },
-);
+test("no running node is declared dead, though datagrams are lost and one node in twelve stalls again and again", () => {
+  const cluster = new MembershipCluster({ size: MANY, seed: 7, conditions: ROUGH_CONDITIONS });
+  expect(countFalseDeaths(cluster, { share: 0.08, forMs: 4000, everyMs: 12_000 }, 60_000)).toBe(0);
+});
 
-test(
-  `${MANY} nodes that restart within five seconds see each other again ten seconds later`,
-  { timeout: 120_000 },
-  () => {
-    expect(measureMassRestart(MANY, 1, 5000)).toBeLessThan(10_000);
-  },
-);
+test(`${MANY} nodes that restart within five seconds see each other again ten seconds later`, () => {
+  expect(measureMassRestart(MANY, 1, 5000)).toBeLessThan(10_000);
+});
 
 test("the same seed gives the same run", () => {
   const trace = (): unknown => {

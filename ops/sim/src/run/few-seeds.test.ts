@@ -7,7 +7,7 @@ import { runSeed } from "./run-seed.js";
 
 const SEEDS = sized(4, 30);
 
-test("the first seeds pass", { timeout: 120_000 }, () => {
+test("the first seeds pass", () => {
   for (let seed = 1; seed <= SEEDS; seed++) expect(runSeed(seed).problems).toEqual([]);
 });
 

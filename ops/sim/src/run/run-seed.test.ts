@@ -21,7 +21,7 @@ import { shrinkFailure } from "./failure.js";
 import { runSeed } from "./run-seed.js";
 import type { WrapStore } from "../machine/process.js";
 
-test("the same seed gives the same trace", { timeout: 120_000 }, () => {
+test("the same seed gives the same trace", () => {
   for (const seed of sized([1], [1, 7, 42, 99])) expect(runSeed(seed).traceHash).toBe(runSeed(seed).traceHash);
   expect(runSeed(1).traceHash).not.toBe(runSeed(2).traceHash);
 });
@@ -140,11 +140,11 @@ const BUGS: [string, WrapStore][] = [
   ["a deletion forgotten too soon", forgetsTooSoon],
 ];
 
-test.each(BUGS)("the checkers find a planted bug: %s", { timeout: 120_000 }, (_name, wrapStore) => {
+test.each(BUGS)("the checkers find a planted bug: %s", (_name, wrapStore) => {
   expect(SEEDS.some((seed) => runSeed(seed, { wrapStore }).problems.length > 0)).toBe(true);
 });
 
-test("a failing plan is reduced to the faults that it needs", { timeout: 120_000 }, () => {
+test("a failing plan is reduced to the faults that it needs", () => {
   const wrapStore = tornApply;
   const isFailing = (seed: number): boolean =>
     planOf(seed).faults.length > 3 && runSeed(seed, { wrapStore }).problems.length > 0;

@@ -38,7 +38,7 @@ test("a change takes the same work and the same bytes, with the comparisons besi
   expectAlike(results.map(({ bytes }) => bytes));
 });
 
-test("a row of a snapshot takes the same bytes: only the first piece names the origins", { timeout: 180_000 }, () => {
+test("a row of a snapshot takes the same bytes: only the first piece names the origins", () => {
   const perRow = SIZES.map((size) => {
     const [full, empty] = [open(1, size), open(2, 0)];
     const rows = Array.from({ length: 3000 }, (_, n) => ({
@@ -57,19 +57,15 @@ test("a row of a snapshot takes the same bytes: only the first piece names the o
   expectAlike(perRow);
 });
 
-test(
-  "deletions are still forgotten among many origins, in rounds that are rarer by as much",
-  { timeout: 180_000 },
-  () => {
-    const stores = [open(1, 5000), open(2, 5000)] as const;
-    const net = netOf(stores, defaultAgentConfig);
-    const noteStable = vi.spyOn(stores[0].deletions, "noteStable");
-    for (let n = 0; n < 120; n++) {
-      net.put(1, n, "row", String(n));
-      net.run(1000);
-    }
-    const rounds = noteStable.mock.calls.length;
-    expect(rounds).toBeGreaterThanOrEqual(2);
-    expect(rounds).toBeLessThanOrEqual(120_000 / (5000 * defaultAgentConfig.restPerOriginMs));
-  },
-);
+test("deletions are still forgotten among many origins, in rounds that are rarer by as much", () => {
+  const stores = [open(1, 5000), open(2, 5000)] as const;
+  const net = netOf(stores, defaultAgentConfig);
+  const noteStable = vi.spyOn(stores[0].deletions, "noteStable");
+  for (let n = 0; n < 120; n++) {
+    net.put(1, n, "row", String(n));
+    net.run(1000);
+  }
+  const rounds = noteStable.mock.calls.length;
+  expect(rounds).toBeGreaterThanOrEqual(2);
+  expect(rounds).toBeLessThanOrEqual(120_000 / (5000 * defaultAgentConfig.restPerOriginMs));
+});

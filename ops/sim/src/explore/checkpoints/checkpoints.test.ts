@@ -20,6 +20,6 @@ test.each([
   });
 });
 
-test("all first steps of a scope", { timeout: 120_000 }, async () => {
+test("all first steps of a scope", async () => {
   expect((await exploreCheckpoints({ ...CHECKPOINT_SCOPES.emptystart, stepsMax: sized(1, 2) })).problems).toEqual([]);
 });

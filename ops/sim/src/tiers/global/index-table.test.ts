@@ -30,44 +30,40 @@ const write = fc.record({
 });
 const step = fc.oneof({ weight: 4, arbitrary: write }, { weight: 1, arbitrary: fc.constant("told" as const) });
 
-test(
-  "the model and the store have the same rows after any sequence of writes and exchanges",
-  { timeout: 60_000 },
-  () => {
-    const dir = mkdtempSync(join(SCRATCH_DIR, "patina-model-"));
-    let databases = 0;
-    const twice = (): Twice => {
-      const id = (++databases).toString(16);
-      const path = join(dir, `${id}.db`);
-      const cluster = { name: "global", generation: 1 };
-      const database = new ReplicatedDatabase({
-        path,
-        cluster,
-        node: id.padStart(32, "0"),
-        newDbId: () => id.padStart(16, "0"),
-        schemaSql,
-      });
-      return { database, table: new IndexTable(database.origin), changes: [], states: [] };
-    };
-    const property = fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
-      const both = [twice(), twice()] as const;
-      try {
-        for (const each of steps) {
-          if (each === "told") tell(both);
-          else publish(both[each.at === 0 ? 0 : 1], placementWrites("iad", each.generation, [each]));
-          for (const one of both) expect(ofTable(one)).toEqual(ofStore(one));
-        }
-        tell(both);
-        for (const one of both) expect(ofTable(one)).toEqual(ofStore(one));
-        expect(ofTable(both[0])).toEqual(ofTable(both[1]));
-      } finally {
-        for (const { database } of both) database.close();
-      }
+test("the model and the store have the same rows after any sequence of writes and exchanges", () => {
+  const dir = mkdtempSync(join(SCRATCH_DIR, "patina-model-"));
+  let databases = 0;
+  const twice = (): Twice => {
+    const id = (++databases).toString(16);
+    const path = join(dir, `${id}.db`);
+    const cluster = { name: "global", generation: 1 };
+    const database = new ReplicatedDatabase({
+      path,
+      cluster,
+      node: id.padStart(32, "0"),
+      newDbId: () => id.padStart(16, "0"),
+      schemaSql,
     });
-    fc.assert(property, { numRuns: 120 });
-    rmSync(dir, { recursive: true });
-  },
-);
+    return { database, table: new IndexTable(database.origin), changes: [], states: [] };
+  };
+  const property = fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
+    const both = [twice(), twice()] as const;
+    try {
+      for (const each of steps) {
+        if (each === "told") tell(both);
+        else publish(both[each.at === 0 ? 0 : 1], placementWrites("iad", each.generation, [each]));
+        for (const one of both) expect(ofTable(one)).toEqual(ofStore(one));
+      }
+      tell(both);
+      for (const one of both) expect(ofTable(one)).toEqual(ofStore(one));
+      expect(ofTable(both[0])).toEqual(ofTable(both[1]));
+    } finally {
+      for (const { database } of both) database.close();
+    }
+  });
+  fc.assert(property, { numRuns: 120 });
+  rmSync(dir, { recursive: true });
+});
 
 function publish({ database, table, changes, states }: Twice, rows: readonly RowWrite[]): void {
   const [outcome] = database.commit([{ kind: "rows", rows }], WALL_MS);

@@ -30,46 +30,42 @@ const write = fc.record({
 });
 const step = fc.oneof({ weight: 4, arbitrary: write }, { weight: 1, arbitrary: fc.constant("told" as const) });
 
-test(
-  "the model and the store give the same classes after any sequence of writes and exchanges",
-  { timeout: 60_000 },
-  () => {
-    const dir = mkdtempSync(join(SCRATCH_DIR, "patina-model-"));
-    let databases = 0;
-    const twice = (): Twice => {
-      const id = (++databases).toString(16);
-      const [node, db] = [id.padStart(32, "0"), id.padStart(16, "0")];
-      const cluster = { name: "iad", generation: 1 };
-      const database = new ReplicatedDatabase({
-        path: join(dir, `${id}.db`),
-        cluster,
-        node,
-        newDbId: () => db,
-        schemaSql,
-      });
-      return { database, detail: new Detail(), changes: [], entries: [] };
-    };
-    const property = fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
-      const both = [twice(), twice()] as const;
-      let revision = 0;
-      try {
-        for (const each of steps) {
-          if (each === "told") tell(both);
-          else writeBoth(both[each.at === 0 ? 0 : 1], each, ++revision);
-          for (const one of both) expect(ofDetail(one)).toEqual(ofStore(one));
-        }
-        tell(both);
-        expect(ofDetail(both[0])).toEqual(ofDetail(both[1]));
-        expect(both[0].detail.holdsAs(both[1].detail)).toBe(true);
-        for (const one of both) expect(ofDetail(one)).toEqual(ofStore(one));
-      } finally {
-        for (const { database } of both) database.close();
-      }
+test("the model and the store give the same classes after any sequence of writes and exchanges", () => {
+  const dir = mkdtempSync(join(SCRATCH_DIR, "patina-model-"));
+  let databases = 0;
+  const twice = (): Twice => {
+    const id = (++databases).toString(16);
+    const [node, db] = [id.padStart(32, "0"), id.padStart(16, "0")];
+    const cluster = { name: "iad", generation: 1 };
+    const database = new ReplicatedDatabase({
+      path: join(dir, `${id}.db`),
+      cluster,
+      node,
+      newDbId: () => db,
+      schemaSql,
     });
-    fc.assert(property, { numRuns: 120 });
-    rmSync(dir, { recursive: true });
-  },
-);
+    return { database, detail: new Detail(), changes: [], entries: [] };
+  };
+  const property = fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
+    const both = [twice(), twice()] as const;
+    let revision = 0;
+    try {
+      for (const each of steps) {
+        if (each === "told") tell(both);
+        else writeBoth(both[each.at === 0 ? 0 : 1], each, ++revision);
+        for (const one of both) expect(ofDetail(one)).toEqual(ofStore(one));
+      }
+      tell(both);
+      expect(ofDetail(both[0])).toEqual(ofDetail(both[1]));
+      expect(both[0].detail.holdsAs(both[1].detail)).toBe(true);
+      for (const one of both) expect(ofDetail(one)).toEqual(ofStore(one));
+    } finally {
+      for (const { database } of both) database.close();
+    }
+  });
+  fc.assert(property, { numRuns: 120 });
+  rmSync(dir, { recursive: true });
+});
 
 type Written = Pick<DetailEntry["row"], "app" | "state"> & { readonly machine: number; readonly laterMs: number };
 

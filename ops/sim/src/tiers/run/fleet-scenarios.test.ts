@@ -33,7 +33,7 @@ const QUIET_MS = 10_000;
 /** One in this many apps of the trace takes part. */
 const APPS_EVERY = sized(10, 1);
 
-test("after a month's trace on six regions, the index is correct at every quiet point", { timeout: 300_000 }, () => {
+test("after a month's trace on six regions, the index is correct at every quiet point", () => {
   const events = traceEvents(CALM.regions).filter(({ app }) => hash32(app) % APPS_EVERY === 0);
   const lastSeconds = events.at(-1)?.atSeconds ?? 1;
   const world = new TierWorld(1, CALM, { isEmpty: true });
@@ -72,24 +72,20 @@ function apply(world: TierWorld, { region, machine, app, isUp }: TraceEvent): vo
   if (agent !== undefined) site.write(agent, { id: machine, app, state: isUp ? "started" : "destroyed" });
 }
 
-test(
-  "every known app resolves while the agents that borders publish to are gone for ten minutes, under load",
-  { timeout: 300_000 },
-  () => {
-    const forMs = 600_000;
-    const loss = { kind: "tier-lost", disk: "lost", forMs } as const;
-    const plan = {
-      ...CALM,
-      updates: 2000,
-      resolves: 3000,
-      faults: [{ atMs: 20_000, fault: loss }],
-      faultsEndMs: 620_000,
-    };
-    const { problems, paths } = runTierSeed(1, plan);
-    expect(problems).toEqual([]); // T6 is this rule, and requires the age of each answer.
-    expect(paths).toContain("an app was found while all whom borders publish to were down");
-  },
-);
+test("every known app resolves while the agents that borders publish to are gone for ten minutes, under load", () => {
+  const forMs = 600_000;
+  const loss = { kind: "tier-lost", disk: "lost", forMs } as const;
+  const plan = {
+    ...CALM,
+    updates: 2000,
+    resolves: 3000,
+    faults: [{ atMs: 20_000, fault: loss }],
+    faultsEndMs: 620_000,
+  };
+  const { problems, paths } = runTierSeed(1, plan);
+  expect(problems).toEqual([]); // T6 is this rule, and requires the age of each answer.
+  expect(paths).toContain("an app was found while all whom borders publish to were down");
+});
 
 test("the last region of a fleet starts from its disks and answers", () => {
   const world = new TierWorld(3, CALM);

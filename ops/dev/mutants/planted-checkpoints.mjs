@@ -66,7 +66,7 @@ export const PLANTED_CHECKPOINTS = [
   {
     name: "retention deletes the parent of a kept delta",
     file: `${CHECKPOINT}/retention/retention.ts`,
-    from: 'whyById.set(parent, "a kept one is applied after it");',
+    from: 'whyById.set(parent, "a kept checkpoint builds on it");',
     to: "if (id === '') break;",
     test: RETENTION,
   },

@@ -16,8 +16,8 @@ export const PLANTED_DEMOTIONS = [
   {
     name: "demotion: a short delay is enough",
     file: CONFIRMATION,
-    from: "isLagging === true && reader.isCurrent",
-    to: "isLate && reader.isCurrent",
+    from: "isLagging === true && observer.isCurrent",
+    to: "isLate && observer.isCurrent",
   },
   {
     name: "demotion: a new process inherits the flaps of the last one",
@@ -79,7 +79,7 @@ export const PLANTED_HOSTS = [
   {
     name: "hosts: a new agent is ready before it holds its name",
     file: OWN_NAME,
-    from: "(this.#isNew ? this.dispute?.message : undefined)",
+    from: "this.#isNew ? this.nameConflict?.message : undefined",
     to: "undefined",
     complaint: /ready: /,
   },

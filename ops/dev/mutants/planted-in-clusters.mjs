@@ -21,8 +21,8 @@ export const PLANTED_IN_CLUSTERS = [
   {
     name: "agent: a report of a node's previous database counts for its new one",
     file: `${GOSSIP}/stability.ts`,
-    from: "copies.every((copy) => this.#reported.has(copy))",
-    to: "copies.every((copy) => [...this.#reported].some((it) => it.slice(0, 32) === copy.slice(0, 32)))",
+    from: "replicas.every((replica) => this.#reported.has(replica))",
+    to: "replicas.every((replica) => [...this.#reported].some((it) => it.slice(0, 32) === replica.slice(0, 32)))",
     test: `${AGENT}/replica/tombstone-gc.test.ts`,
   },
   {
@@ -57,7 +57,7 @@ export const PLANTED_IN_CLUSTERS = [
     name: "gossip: one answer settles every open request to a peer",
     file: `${GOSSIP}/anti-entropy.ts`,
     from: "this.#closeRequests(peer, oldest);",
-    to: "this.#closeRequests(peer, Math.max(...requests));",
+    to: "this.#closeRequests(peer, Infinity);",
     test: `${GOSSIP}/decide.test.ts`,
   },
   {
@@ -140,8 +140,8 @@ export const PLANTED_IN_CLUSTERS = [
   {
     name: "agent: a member without streams reports itself as synced",
     file: `${AGENT}/agent.ts`,
-    from: "&& !this.#peers.isAnyUp && !this.#selfConflict",
-    to: "&& !this.#selfConflict",
+    from: "&& !this.#peers.isAnyUp && !this.#supersededState",
+    to: "&& !this.#supersededState",
     test: `${AGENT}/agent.test.ts`,
   },
 ];

@@ -84,7 +84,7 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "lineage: an answer among many origins never fits its lane",
     file: "packages/replication/src/streams/lanes.ts",
-    from: "if (!isContinuation) queue",
+    from: "if (!isContinuation)\n      queue",
     to: "queue",
     test: "packages/replication/src/streams/lanes.test.ts",
   },

@@ -50,7 +50,7 @@ export const PLANTED_MOVES = [
   {
     name: "moves: a row is deleted without its successor",
     file: `${MOVES}/settle.ts`,
-    from: "!hasNotedRow(head) && !isSure",
+    from: "!hasNotedRow(head) && !isFinished",
     to: "false",
     test: RULES,
   },

@@ -10,7 +10,7 @@ export const PLANTED_TIERS = [
   {
     name: "an index row published again with the same class keeps its old stamp",
     file: `${STORE}/write/object-writes.ts`,
-    from: "if (update.length === 0 && !isRaised) return undefined;",
+    from: "if (update.length === 0 && !needsNewTimestamp) return undefined;",
     to: "if (update.length === 0) return undefined;",
     test: "ops/sim/src/machine/store-suite.test.ts",
   },
@@ -38,15 +38,15 @@ export const PLANTED_TIERS = [
   {
     name: "a border corrects no newer row while a member is dead",
     file: `${SUMMARY}/border/quorum.ts`,
-    from: "missing === 0 || missing * 2 < enlisted.length",
+    from: "missing === 0 || missing * 2 < voters.length",
     to: "missing === 0",
     test: HISTORIES,
   },
   {
     name: "the smaller part of a region removes apps that only the larger part has",
     file: `${SUMMARY}/border/quorum.ts`,
-    from: "missing === 0 || missing * 2 < enlisted.length",
-    to: "missing < enlisted.length",
+    from: "missing === 0 || missing * 2 < voters.length",
+    to: "missing < voters.length",
     test: AUDIT,
   },
   {
@@ -87,7 +87,7 @@ export const PLANTED_TIERS = [
   {
     name: "a border that takes the rest of its region for dead publishes beside them",
     file: `${SUMMARY}/border/border.ts`,
-    from: "(place === 0 && isAmongMost)",
+    from: "(place === 0 && reachesHalf)",
     to: "place === 0",
     test: `${SUMMARY}/border/publisher-failover.test.ts`,
   },
@@ -122,7 +122,7 @@ export const PLANTED_TIERS = [
   {
     name: "a row stays in quarantine after it was put right",
     file: `${ROUTER}/rib/rib.ts`,
-    from: "this.quarantine.release(told);\n      return",
+    from: "this.quarantine.release(validated);\n      return",
     to: "return",
     test: FLEETS,
   },

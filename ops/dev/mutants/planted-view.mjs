@@ -33,8 +33,8 @@ export const PLANTED_VIEW = [
   {
     name: "view: a frozen agent keeps the followed apps",
     file: `${VIEW}/link/link.ts`,
-    from: "!this.#isHeard(nowMs, leaveAfterMs))",
-    to: "!this.#isHeard(nowMs, leaveAfterMs * Infinity))",
+    from: "!this.#isPrimaryResponsive(nowMs, leaveAfterMs))",
+    to: "!this.#isPrimaryResponsive(nowMs, leaveAfterMs * Infinity))",
     test: LINK,
   },
   {
@@ -47,8 +47,8 @@ export const PLANTED_VIEW = [
   {
     name: "view: a changed app waits for its turn at a new agent",
     file: `${VIEW}/link/link.ts`,
-    from: "this.mirror.hurry(answer.recent ?? []);",
-    to: "this.mirror.hurry([]);",
+    from: "this.mirror.prioritize(answer.recent ?? []);",
+    to: "this.mirror.prioritize([]);",
     test: LINK,
   },
   {
@@ -89,7 +89,7 @@ export const PLANTED_VIEW = [
   {
     name: "view: an answer overtakes a change that was held back",
     file: `${VIEW}/feed/outbox.ts`,
-    from: "    this.#parts.topics.hurry(app);\n",
+    from: "    this.#parts.topics.flush(app);\n",
     to: "",
     test: LINK,
   },
@@ -145,7 +145,7 @@ export const PLANTED_VIEW = [
   {
     name: "view: a worker without routers calls an app absent",
     file: `${VIEW}/worker/worker-source.ts`,
-    from: "if (reason !== undefined) return { ...without(reason), regions, expiresAtMs, hasLastWord: blind !== true };",
+    from: "if (reason !== undefined) return { ...without(reason), regions, expiresAtMs, expectsNoOtherRegion: blind !== true };",
     to: "",
     test: VIEWS,
   },

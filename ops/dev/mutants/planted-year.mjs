@@ -89,8 +89,8 @@ export const PLANTED_YEAR = [
   {
     name: "year: status names the apps of a healthy region",
     file: FLEET_APPS,
-    from: "if (await isSilent(region)) silent.push(region);",
-    to: 'if (region === "ord" || (await isSilent(region))) silent.push(region);',
+    from: "if (await isSilent(region)) unreachable.push(region);",
+    to: 'if (region === "ord" || (await isSilent(region))) unreachable.push(region);',
     test: YEAR,
     env: ONE_EPISODE,
     complaint: /hurt-apps: status names \S+ wrongly/,

@@ -146,7 +146,7 @@ export const PLANTED = [
   {
     name: "owners: a worker may write another worker's row",
     file: `${STORE}/owners/ownership.ts`,
-    from: "if (isThere) this.#assertMayWrite(row, owner);",
+    from: "if (exists) this.#assertMayWrite(row, owner);",
     to: "",
     test: OWNERS,
   },
@@ -244,7 +244,7 @@ export const PLANTED = [
   {
     name: "rows of a snapshot replace the version's own entry in the log",
     file: `${STORE}/log/change-log.ts`,
-    from: "const part = Math.max(MORE_FROM, Number(this.#lastPart.get(origin, version)) + 1);",
+    from: "const part = Math.max(FIRST_EXTRA_PART, Number(this.#lastPart.get(origin, version)) + 1);",
     to: "const part = 0;",
     test: "ops/sim/src/machine/store-suite.test.ts",
   },

@@ -15,11 +15,15 @@ export async function commandsPage(): Promise<string> {
   const shared = new Set(uses.filter((use) => uses.filter((other) => other === use).length >= SHARED_BY));
   const groups = new Set(listedIn(program).map((command) => command.helpGroup()));
   return page("Commands", "the descriptions and examples in ops/cli/src", [
-    "`patina COMMAND --help` prints the same. [Installing](../operate/install.md#which-fleet-a-command-works-on) explains how a " +
-      "command finds its fleet, and [Errors](errors.md) has the exit statuses.",
+    "Use this page to look up the arguments and options of any `patina` command. To see the same information in a " +
+      "terminal, run `patina COMMAND --help`.",
+    "[Installing](../operate/install.md#which-fleet-a-command-works-on) explains how a command chooses the fleet " +
+      "that it works on, and [Errors](errors.md) lists the exit statuses.",
     "## Shared options",
+    "Many commands accept the following options. Each command's section lists the shared options that apply to " +
+      "it.",
     table(
-      ["option", "meaning"],
+      ["Option", "Meaning"],
       [...shared].map((row) => JSON.parse(row) as Row),
     ),
     ...[...groups].flatMap((group) => [
@@ -40,7 +44,7 @@ function blocksOf(command: Command, shared: ReadonlySet<string>): string[] {
     `### ${pathOf(command)}`,
     `${description}.`,
     code(help.commandUsage(command).replace(" [options]", "")),
-    rows.length === 0 ? "" : table(["argument or option", "meaning"], rows),
+    rows.length === 0 ? "" : table(["Argument or option", "Meaning"], rows),
     others.length === 0 ? "" : `Shared options: ${others.join(", ")}.`,
     listedIn(command).length > 0 ? "" : examplesOf(command),
   ];

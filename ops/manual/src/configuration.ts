@@ -17,20 +17,30 @@ interface Key {
   readonly about: string;
 }
 
-const INTRODUCTION = `An agent reads these three sources at its start. Each replaces single keys of the one before:
+const INTRODUCTION = `Use this page to look up an agent's configuration keys and their defaults. The page lists every
+setting, so any [limit](limits.md) that does not appear here is fixed.
 
-1. Its TOML file, such as \`/etc/patina/iad.toml\`. \`patina join\` writes it, and \`infra/config/\` has commented examples.
-2. [Local settings](../operate/install.md#local-settings) beside it, such as \`/etc/patina/iad.local.toml\`.
-3. Environment variables: \`PATINA__GOSSIP__ADVERTISE\` sets \`gossip.advertise\`, and \`PATINA__NODE_DIR\` sets \`node_dir\`.
+An agent reads its configuration at startup from three sources. If several sources set the same key, the later source
+in this list wins:
 
-An unknown key is an error, and \`patina config check FILE\` reports every mistake with its line. A required key of an optional section is needed only
-with that section. This page has all settings: the other [limits](limits.md) are fixed.`;
+1. The agent's TOML file, such as \`/etc/patina/iad.toml\`, which \`patina join\` writes. For commented examples, see
+   \`infra/config/\`.
+2. A file of [local settings](../operate/install.md#local-settings) in the same directory, such as
+   \`/etc/patina/iad.local.toml\`.
+3. Environment variables. For example, \`PATINA__GOSSIP__ADVERTISE\` sets \`gossip.advertise\`, and \`PATINA__NODE_DIR\`
+   sets \`node_dir\`.
+
+An agent rejects a configuration with an unknown key. To validate a file, run \`patina config check FILE\`, which reports
+every mistake with its line number.
+
+In the tables, the Agents column says whether a key applies to workers (regional agents), routers (global agents) or
+all agents. A required key in an optional section is needed only if you include that section.`;
 
 export function configurationPage(): string {
   const keys = keysOfBothTiers();
   const rowsIn = (section: string): string =>
     table(
-      ["key", "agents", "value", "default", "meaning"],
+      ["Key", "Agents", "Value", "Default", "Meaning"],
       keys
         .filter((key) => key.section === section && !key.isSection)
         .map(({ name, tiers, value, preset, about }) => [code(name), agentsOf(tiers), value, preset, about]),
@@ -38,11 +48,11 @@ export function configurationPage(): string {
   const sections = keys.filter(({ isSection }) => isSection).toSorted((a, b) => (a.name < b.name ? -1 : 1));
   return page("Configuration", "the descriptions in the configuration's schemas", [
     INTRODUCTION,
-    "## Outside a section",
+    "## Top-level keys",
     rowsIn(""),
     ...sections.flatMap(({ name, preset, about }) => [
       `## [${name}]`,
-      preset === "required" ? `${about} Required.` : about,
+      preset === "required" ? `${about} This section is required.` : about,
       rowsIn(name),
     ]),
   ]);
@@ -80,13 +90,13 @@ function keysIn({ properties = {}, required = [] }: Schema, section: string): Ke
 
 function valueOf({ type, enum: choices, minimum, exclusiveMinimum, maximum }: Schema): string {
   if (choices !== undefined) return choices.map((choice) => code(String(choice))).join(", ");
-  if (type === "array") return "list of texts";
-  if (type === "object") return "table of texts";
+  if (type === "array") return "list of strings";
+  if (type === "object") return "table of strings";
   if (type === "boolean") return "`true`, `false`";
-  if (type === "string") return "text";
+  if (type === "string") return "string";
   const least = minimum === undefined ? `above ${String(exclusiveMinimum)}` : `from ${written(minimum)}`;
   const most = maximum === undefined || maximum === Number.MAX_SAFE_INTEGER ? "" : ` to ${written(maximum)}`;
-  return `${type === "integer" ? "whole number" : "number"} ${least}${most}`;
+  return `${type === "integer" ? "integer" : "number"} ${least}${most}`;
 }
 
 const written = (amount: number): string => amount.toLocaleString("en-US");

@@ -5,53 +5,68 @@ import { code, page, table } from "./markdown.js";
 const SECTIONS: Readonly<Record<keyof typeof BOUNDARY, readonly [title: string, introduction: string]>> = {
   serviceDefinition: [
     "Fields of a service registration",
-    "The registrar accepts a service with a _reported_ or unknown field, and ignores that field. It names the field in its log and in " +
-      "`patina status`. [Registering services](../use/register.md#fields-of-services-and-checks) has the limits and the defaults.",
+    "If a service registration has an unknown field, or a field marked _reported_, the registrar accepts the " +
+      "service and ignores the field. The registrar names the ignored field in its log and in `patina status`. For " +
+      "limits and defaults, see [Registering services](../use/register.md#fields-of-services-and-checks).",
   ],
   checkDefinition: [
     "Fields of a check registration",
-    "A _refused_ field fails the whole registration with status 400, because a dead service would pass without its check. " +
-      "`ID` and `ServiceID` are carried in a check that is registered on its own.",
+    "If a check has a field marked _refused_, the registrar rejects the whole registration with status 400. " +
+      "Ignoring the check instead would let a dead service appear healthy. `ID` and `ServiceID` work as in Consul " +
+      "when you register a check separately from its service.",
   ],
   service: [
     "Fields of a service in the catalog",
-    "In the catalog, an unsupported field is missing or has Consul's default value. `/v1/catalog/service/NAME` returns these fields with the prefix `Service`.",
+    "Catalog responses either omit an unsupported field or give it Consul's default value. " +
+      "`/v1/catalog/service/NAME` adds the prefix `Service` to these field names, as in `ServicePort`.",
   ],
-  check: ["Fields of a check in the catalog", "The registrar lists the individual checks at `/v1/agent/checks`."],
+  check: [
+    "Fields of a check in the catalog",
+    "To see a service's individual checks, request `/v1/agent/checks` from its registrar.",
+  ],
   node: ["Fields of a node in the catalog", ""],
   lookupParameter: [
     "Lookup parameters",
-    "These apply below `/v1/catalog/` and `/v1/health/`. A _refused_ parameter gets status 400 unless it is empty. " +
-      "As in Consul, an unknown parameter is ignored.",
+    "The following parameters apply to the routes under `/v1/catalog/` and `/v1/health/`. If a parameter marked " +
+      "_refused_ has a non-empty value, Patina rejects the request with status 400. Like Consul, Patina ignores " +
+      "unknown parameters.",
   ],
   agentParameter: [
     "Parameters of the local agent",
-    "These apply at the registrar, below `/v1/agent/`. Those routes ignore namespaces and partitions. If a registration names one, " +
-      "the registrar reports that, and lists the service in the default namespace.",
+    "The following parameters apply to the routes under `/v1/agent/`, which the registrar serves. These routes " +
+      "ignore namespaces and partitions. If a registration specifies either, the registrar reports it, and lists " +
+      "the service in the default namespace.",
   ],
-  requestHeader: ["Request headers", "A parameter overrides the header for the namespace or the partition."],
+  requestHeader: [
+    "Request headers",
+    "If a request sets its namespace or partition in both a header and a parameter, the parameter wins.",
+  ],
   responseHeader: ["Response headers", ""],
   dnsName: [
     "DNS names",
-    "An _unanswered_ name gets NXDOMAIN, or SERVFAIL if you [set `dns.other_consul_names`](../operate/resolvers.md#consul-as-a-second-name-server). " +
-      "Patina takes `consul.service.consul` and the name of a prepared query for apps, so they get NXDOMAIN with either setting unless such an app exists.",
+    "A query for a name marked _unanswered_ gets NXDOMAIN, or SERVFAIL if you " +
+      "[set `dns.other_consul_names`](../operate/resolvers.md#consul-as-a-second-name-server). That setting does " +
+      "not affect `consul.service.consul` or the names of prepared queries. Patina treats those as app names, and " +
+      "returns NXDOMAIN unless the app exists.",
   ],
 };
 
 export function consulApiPage(): string {
   const sections = Object.entries(SECTIONS).flatMap(([part, [title, introduction]]) => {
     const entries: Entries = BOUNDARY[part as keyof typeof BOUNDARY];
-    return [`## ${title}`, introduction, table(["name", "support", "notes"], Object.entries(entries).map(rowOf))];
+    return [`## ${title}`, introduction, table(["Name", "Support", "Notes"], Object.entries(entries).map(rowOf))];
   });
   return page("Consul API support", "packages/consul-protocol/src/boundary.ts", [
-    "This page lists what Patina does with each part of Consul's discovery API. It covers the fields, parameters and headers of version 1.35 " +
-      "of Consul's Go client. [Coming from Consul](../integrate/consul.md) lists the routes and the differences in behaviour.",
+    "Use this page to check whether Patina supports the parts of Consul's discovery API that your clients use. It " +
+      "covers the fields, parameters and headers in version 1.35 of Consul's Go client. For the supported routes " +
+      "and the differences in behaviour, see [Coming from Consul](../integrate/consul.md).",
+    "Each entry on this page has one of three support levels:",
     table(
-      ["support", "meaning"],
+      ["Support", "Meaning"],
       [
-        ["carried", "It works as in Consul, apart from what the notes say."],
-        ["harmless", "Patina ignores or replaces it, and callers still get the same machines."],
-        ["unsupported", "A client that depends on it must change, or stay with Consul."],
+        ["carried", "The feature works as in Consul, except as described in the notes."],
+        ["harmless", "Patina ignores or replaces the feature, but clients still get the same machines."],
+        ["unsupported", "A client that depends on the feature must be changed, or keep using Consul."],
       ],
     ),
     ...sections,

@@ -3,16 +3,16 @@ import { ERRORS, EXIT } from "@patina/base";
 import { code, page, table } from "./markdown.js";
 
 const STATUSES: Readonly<Record<keyof typeof EXIT, string>> = {
-  ok: "done",
-  failed: "failed, for a reason without a status of its own",
-  usage: "wrong arguments",
-  absent: "the app, row, region or checkpoint does not exist",
-  unreachable: "an agent or a region does not answer, or is not ready",
-  unconfigured: "no fleet is named",
-  conflict: "the request conflicts with the present state",
-  findings: "a check ran, and found a problem",
-  internal: "a bug",
-  interrupted: "interrupted",
+  ok: "The command succeeded.",
+  failed: "The command failed, and no more specific status applies.",
+  usage: "The command's arguments are invalid.",
+  absent: "The app, row, region or checkpoint does not exist.",
+  unreachable: "An agent or a region is unreachable, or is not ready.",
+  unconfigured: "No fleet was specified.",
+  conflict: "The request conflicts with the current state.",
+  findings: "A check ran, and found a problem.",
+  internal: "An internal error occurred, which is a bug in Patina.",
+  interrupted: "The command was interrupted.",
 };
 
 export function errorsPage(): string {
@@ -21,15 +21,19 @@ export function errorsPage(): string {
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
     .map(([name, { http, exit, means, remedy }]) => [code(name), String(http), String(exit), means, linked(remedy)]);
   return page("Errors", "packages/base/src/error-codes.ts", [
-    "Every error has a code that never changes its meaning. The HTTP API sends it in a problem document (RFC 9457), with the cause in " +
-      "`detail` and often a remedy in `hint`. Commands print the same three. [The client](../use/client.md#when-an-agent-fails) adds " +
-      "the code `outcome-unknown`, for a write whose answer was lost.",
+    "Use this page to look up what an error code or an exit status means, and how to fix the error.",
+    "Every error has a code, whose meaning never changes. The HTTP API returns the code in a problem document " +
+      "(RFC 9457), with the cause in `detail` and often a remedy in `hint`. Commands also print the code, the cause " +
+      "and the remedy. [The TypeScript client](../use/client.md#when-an-agent-fails) has one additional code, " +
+      "`outcome-unknown`, for a write whose response was lost.",
     "## Exit statuses",
-    table(["status", "meaning"], statuses),
-    "Statuses from 20 to 41 are faults of an object store or its key. Each has its own, so that a script can retry one and page a person " +
-      "for another. An agent, `patina config check` and `patina join` end with 78 if the configuration cannot work.",
+    table(["Status", "Meaning"], statuses),
+    "Exit statuses 20 to 41 indicate a fault in the object store or its key. Each fault has its own status, so " +
+      "that a script can decide whether to retry or to page an operator.",
+    "If an agent's configuration is unusable, the agent, `patina config check` and `patina join` all exit with " +
+      "status 78.",
     "## Codes",
-    table(["code", "HTTP", "exit", "meaning", "remedy"], errors),
+    table(["Code", "HTTP status", "Exit status", "Meaning", "Remedy"], errors),
   ]);
 }
 

@@ -11,9 +11,12 @@ export function metricsPage(offers: Offers): string {
       return [code(name), type, agentsOf(tiers), help];
     });
   return page("Metrics", "the metrics' help texts", [
-    "Every agent serves these at `/metrics`, to callers with the right `discover`. The words after “by” are a metric's labels. The " +
-      "metrics of checkpoints need a store, and those of certificates and keys need TLS. " +
-      "[Prometheus and Grafana](../integrate/prometheus.md#scraping-patina) sets up scraping, alerts and the dashboard.",
-    table(["metric", "type", "agents", "meaning"], rows),
+    "Use this page to look up the Prometheus metrics that agents serve at `/metrics`. A scraper needs the " +
+      "`discover` permission. To set up scraping, alerts and a Grafana dashboard, see " +
+      "[Prometheus and Grafana](../integrate/prometheus.md#scraping-patina).",
+    "In a metric's description, the words after “by” name its labels. For example, “by code” means that the " +
+      "metric has a `code` label. An agent reports checkpoint metrics only if it has an object store, and " +
+      "certificate and key metrics only if it uses TLS.",
+    table(["Metric", "Type", "Agents", "Meaning"], rows),
   ]);
 }

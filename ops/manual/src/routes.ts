@@ -9,9 +9,12 @@ export function routesPage(offers: Offers): string {
     ...Object.values(routes).flatMap((route) => blocksOf(route, offers)),
   ]);
   return page("HTTP routes", "packages/contract/src/routes", [
-    "Each agent's `/v1/openapi.json` has the schemas of these routes' bodies and answers. [The HTTP API](../use/api.md) explains how to " +
-      "call them, [Security](../operate/security.md#who-may-call-the-api) the rights, and [Errors](errors.md) the codes. " +
-      "After a lost answer, a _repeatable_ request may be sent again.",
+    "Use this page to look up the routes of Patina's HTTP API. [The HTTP API](../use/api.md) explains how to call " +
+      "them, and [Errors](errors.md) lists the error codes. Each agent serves the schemas of its request and " +
+      "response bodies at `/v1/openapi.json`.",
+    "Each route's entry says which agents serve it, and which " +
+      "[permission](../operate/security.md#who-may-call-the-api) the caller needs. If a route is marked _safe to " +
+      "retry_, you can send a request again after its response was lost.",
     ...topics,
   ]);
 }
@@ -21,8 +24,8 @@ function blocksOf(route: Route, offers: Offers): string[] {
   const tiers = tiersWith(offers, ({ routes }) => routes.includes(name));
   const facts = [
     `Agents: ${agentsOf(tiers)}.`,
-    right === "public" ? "Needs no credential." : `Right: ${code(right)}.`,
-    isRepeatable ? "Repeatable." : "Not repeatable.",
+    right === "public" ? "Needs no credential." : `Permission: ${code(right)}.`,
+    isRepeatable ? "Safe to retry." : "Not safe to retry.",
     ...formatsOf(route),
   ];
   const rows = [
@@ -30,7 +33,7 @@ function blocksOf(route: Route, offers: Offers): string[] {
     ...Object.entries(headers).map(([header, { about }]) => [`header ${code(header)}`, about]),
     ...Object.entries(answers).map(([status, about]) => [`status ${status}`, about]),
   ];
-  const details = rows.length === 0 ? "" : table(["parameter or status", "meaning"], rows);
+  const details = rows.length === 0 ? "" : table(["Parameter, header or status", "Meaning"], rows);
   return [`### ${code(at)}`, `${summary}\n${facts.join(" ")}`, details];
 }
 
@@ -40,7 +43,7 @@ function formatsOf({ body, takes, answer, lines, gives, isEndless }: Route): str
     return named.length === 0 ? [] : [`${verb} ${named.join(" or ")}.`];
   };
   return [
-    ...sentence("Takes", body && "JSON", takes),
+    ...sentence("Accepts", body && "JSON", takes),
     ...sentence(isEndless ? "Streams" : "Returns", answer && "JSON", lines && NDJSON, gives),
   ];
 }

@@ -1,10 +1,10 @@
-# Two regions of three agents and a global tier of two, on one host, to try and to break:
+# Runs a fleet for experiments on one host, with two regions of three agents each, and two routers:
 #
 #   docker compose -f infra/compose/compose.yaml up --build
 #
-# The first agent of each cluster is reachable from the host: global-1 on 8080, iad-1 on 8081, fra-1 on 8082. Each
-# region has its own network, shared only with the global agents. The service `certificates` creates an authority for each
-# cluster, and a volume with a certificate for each agent.
+# The first agent of each cluster publishes its API on the host: global-1 on port 8080, iad-1 on 8081, and fra-1 on
+# 8082. Each region has its own network, which it shares only with the routers. The `certificates` service creates a CA
+# for each cluster, and puts each agent's certificate in its own volume.
 
 name: patina
 

@@ -1,14 +1,14 @@
 # syntax=docker/dockerfile:1
 #
-# One image for both tiers; the command selects the tier. Build it in the repository's root:
-# `docker build -f infra/images/Dockerfile -t patina .`
+# This image runs either a regional agent or a router, depending on the container's command. Build it from the
+# repository's root with `docker build -f infra/images/Dockerfile -t patina .`
 
 ARG BASE=docker.io/library/node:24-bookworm-slim
 
 FROM $BASE AS build
 WORKDIR /source
 COPY . .
-# The archive has all libraries, at the versions of the lock file.
+# The packed archive includes all dependencies, at the versions in the lock file.
 RUN npm pack --silent && mkdir /installed && tar -xzf patina-*.tgz -C /installed --strip-components=1 --no-same-owner
 
 FROM $BASE
@@ -21,13 +21,14 @@ RUN apt-get update && apt-get install --yes --no-install-recommends tini && rm -
 COPY --from=build /installed ./
 RUN ln -s /app/ops/cli/bin/patina.js /usr/local/bin/patina
 RUN mkdir -p /var/lib/patina /var/lib/patina-checkpoints && chown node:node /var/lib/patina /var/lib/patina-checkpoints
-# The user `node`. Kubernetes can verify `runAsNonRoot` only for a number.
+# 1000 is the user `node`. Kubernetes can verify `runAsNonRoot` only for a numeric user id.
 USER 1000
 VOLUME ["/var/lib/patina"]
 EXPOSE 7946/tcp 7946/udp 8080/tcp
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=3s --start-period=20s --retries=3 \
   CMD ["node", "-e", "fetch('http://127.0.0.1:8080/livez').then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"]
-# As process 1, Node would ignore every signal without a handler: SIGTERM during a start, and the watchdog's SIGABRT.
+# Node runs under tini, because as PID 1 it would ignore any signal that has no handler. That includes SIGTERM during
+# startup, and the watchdog's SIGABRT.
 ENTRYPOINT ["tini", "-s", "--", "node"]
 CMD ["regional/bundle/main.js", "--config", "/etc/patina/patina.toml"]

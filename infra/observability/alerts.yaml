@@ -1,9 +1,9 @@
-# Prometheus alert rules. Alerts with severity `page` must not wait until morning.
+# Prometheus alert rules for Patina. An alert with the severity `page` needs immediate attention, even at night.
 groups:
   - name: patina-checkpoints
     rules:
-      # Some member takes an incremental checkpoint every ten seconds. All members report the same age, so group these alerts by the
-      # label that names your cluster.
+      # One of a cluster's members takes an incremental checkpoint every ten seconds. All members report the same age,
+      # so group these alerts by the label that identifies your cluster.
       - alert: PatinaCheckpointBehind
         expr: patina_checkpoint_behind_seconds > 60
         for: 30s
@@ -15,7 +15,7 @@ groups:
             If the region were lost now, these changes would be lost, too. Check patina_checkpoint_failures_total, and run
             `patina checkpoint doctor` on the store.
 
-      # Without changes there is still a checkpoint every five minutes.
+      # A cluster takes a checkpoint every five minutes even if nothing has changed.
       - alert: PatinaCheckpointOld
         expr: patina_checkpoint_age_seconds > 600
         for: 1m
@@ -56,7 +56,7 @@ groups:
 
   - name: patina-members
     rules:
-      # The second term selects Patina's targets, whatever their job is called.
+      # The second term limits the alert to Patina's targets, whatever their job is called.
       - alert: PatinaAgentDown
         expr: up == 0 and on (job, instance) max_over_time(patina_synced[1d])
         for: 2m
@@ -97,7 +97,7 @@ groups:
           description: >-
             `patina quarantine list` has the reasons. Correct the rows or the schema, then run `patina quarantine retry`.
 
-      # Single refusals are normal around a restart.
+      # Agents normally reject a little gossip traffic around a restart.
       - alert: PatinaGossipRefused
         expr: rate(patina_refused_total[5m]) > 0
         for: 15m
@@ -119,7 +119,8 @@ groups:
           description: >-
             Enlarge the disk, or delete data directories that a restore moved aside. ops/guide/operate/sizing.md has the sizes.
 
-      # Members compare their data every few seconds. Different rows for the same versions mostly mean a damaged disk or a bug.
+      # Members compare their replicas every few seconds. If replicas differ after applying the same writes, the usual
+      # cause is a damaged disk or a bug.
       - alert: PatinaCopiesDiffer
         expr: increase(patina_divergence_total[10m]) > 0
         labels:
@@ -131,7 +132,8 @@ groups:
             `patina verify` names the odd copy, and `patina verify --repair` corrects it with the rows of the others. A full checkpoint
             follows on its own.
 
-      # The agent's log warns thirty days ahead. An expired certificate disconnects this member and no other.
+      # The agent starts logging warnings thirty days before its certificate expires. An expired certificate disconnects
+      # only that member.
       - alert: PatinaCertificateExpires
         expr: patina_certificate_expires_timestamp_seconds{of="member"} - time() < 14 * 86400
         labels:
@@ -140,7 +142,7 @@ groups:
           summary: A member's certificate expires in {{ $value | humanizeDuration }}.
           description: Replace it with `patina fleet renew` or `patina tls issue --ca DIR --out DIR --renew`. The agent reads the new files without a restart. An enrolled host needs a running signer.
 
-      # Every member needs the new authority before the old one expires. Otherwise all members refuse each other's connections.
+      # Every member needs the new CA before the old CA expires. Otherwise, all members reject each other's connections.
       - alert: PatinaAuthorityExpires
         expr: patina_certificate_expires_timestamp_seconds{of="authority"} - time() < 90 * 86400
         labels:
@@ -152,7 +154,7 @@ groups:
             borders.authorities of every global agent. Then renew all certificates (ops/guide/operate/keys.md). If that is done,
             remove the old authority from ca.crt and copy the file again.
 
-      # All agents of a cluster report the same credentials, thirty days ahead.
+      # All agents in a cluster report the same credentials, starting thirty days before the credentials expire.
       - alert: PatinaCredentialExpires
         expr: max by (job, fault) (patina_findings{fault=~"expiring-(tokens|clients)"}) == 1
         for: 15m
@@ -164,7 +166,8 @@ groups:
             `patina status` names each. `patina token extend ID --region REGION` moves a token's end without a new secret, and `patina tls client --ca DIR --out DIR --name NAME --right read` makes
             another certificate (ops/guide/operate/keys.md).
 
-      # The files do not match, are not valid now, or can be read by other users. The agent keeps using the loaded ones.
+      # The certificate and key files do not match, are not currently valid, or are readable by other users. The agent
+      # keeps using the files that it loaded earlier.
       - alert: PatinaSecurityFilesBad
         expr: patina_security_files_good == 0
         for: 10m
@@ -176,7 +179,8 @@ groups:
             Its log names the file and the problem. The agent runs with the old files, but would not start again. Run
             `patina tls issue --ca DIR --out DIR --renew` and copy all four files (ops/guide/operate/keys.md).
 
-      # The agent still hears that others are alive, but receives no changes: its data gets old.
+      # The agent still sees other members as alive, but receives no changes from them, so its replica is becoming
+      # stale.
       - alert: PatinaCutOff
         expr: patina_peers_reachable == 0 and on (instance) sum by (instance) (patina_members{state="alive"}) > 0
         for: 2m
@@ -188,7 +192,7 @@ groups:
             Usual causes are an expired certificate (`patina tls show FILE`), a blocked TCP port, or an incompatible release. The logs of
             both sides say which connection was refused, and why.
 
-      # The same findings make `patina status` fail, and the web page red.
+      # These findings also make `patina status` fail, and turn the dashboard red.
       - alert: PatinaProblem
         expr: patina_findings{level="problem"} == 1
         for: 2m
@@ -198,7 +202,8 @@ groups:
           summary: "An agent has a problem: {{ $labels.fault }}."
           description: Run `patina status` for the details and the remedy. ops/guide/operate/monitoring.md#findings lists all findings.
 
-      # The fault would be noticed only when a restart, a restore, a lost host or a client depends on it.
+      # Without this alert, a setup fault would go unnoticed until it affected a restart, a restore, the recovery from a
+      # lost host, or a client.
       - alert: PatinaSetupFault
         expr: patina_findings{level="warning", fault!~"open-api|failing-apps|expiring-(authority|tokens|clients)"} == 1
         for: 15m
@@ -208,8 +213,8 @@ groups:
           summary: "An agent has a warning: {{ $labels.fault }}."
           description: Run `patina status` for the details and the remedy. ops/guide/operate/monitoring.md#findings lists all findings.
 
-      # Every router reports the same count, so `max` makes one alert of them. An app whose machines were stopped or deleted does not
-      # count, because that may be an intended scale to zero.
+      # Every router reports the same count, so `max` combines them into one alert. An app whose machines were stopped
+      # or deleted does not count, because it may have been scaled to zero on purpose.
       - alert: PatinaAppDown
         expr: max without (instance) (patina_down_apps) > 0
         for: 1m
@@ -221,7 +226,7 @@ groups:
             Their machines are drained, unreachable or failing their health checks. Run `patina status` to see the apps, the cause and
             the remedy.
 
-      # A scale-down to zero, a drain and maintenance do not count.
+      # An app does not count as failing if it was scaled to zero, drained or put into maintenance.
       - alert: PatinaAppFails
         expr: patina_failing_apps > 0
         for: 2m
@@ -233,7 +238,7 @@ groups:
             Their traffic goes to other regions, or fails. `patina status` names the apps, and `patina apps explain APP` shows the
             checks. If all fail at once, look for something that they share, such as a database.
 
-      # Configurations of the first release have no api.access.
+      # The API is open if api.access is not set, as in configuration files written for the first release.
       - alert: PatinaOpenApi
         expr: patina_setup_faults{fault="open-api"} == 1
         for: 1h
@@ -243,7 +248,8 @@ groups:
           summary: Every host that reaches this agent can change data and settings.
           description: Set api.access, first to `report` and then to `enforce`. ops/guide/operate/upgrading.md#enforcing-access has the steps.
 
-      # A data directory was copied, so two agents run with one node id. The others accept only the agent that started later.
+      # Two agents are running with the same node id, because a data directory was copied. The other members accept only
+      # the agent that started later.
       - alert: PatinaMemberDoubled
         expr: patina_doubled == 1
         labels:
@@ -254,8 +260,8 @@ groups:
             This agent accepts no writes, and its data gets old. `GET /readyz` has the other agent's address. Stop the copy and delete
             its data directory: see ops/runbooks/copied-node.md.
 
-      # Members that are down for a day are evicted. So are members that are up but unreachable, for example with an expired
-      # certificate, except in clusters of more than 64 members.
+      # A member is evicted after it has been down for a day. In clusters of up to 64 members, this also applies to a
+      # member that is running but unreachable, for example because its certificate has expired.
       - alert: PatinaNothingForgotten
         expr: changes(patina_stable_rounds[6h]) == 0
         for: 1h
@@ -269,8 +275,8 @@ groups:
 
   - name: patina-regions
     rules:
-      # Regions send a heartbeat every five seconds, and are stale after fifteen. Every global agent reports the same count, so one
-      # alert is enough.
+      # Each region sends a heartbeat every five seconds, and counts as stale after fifteen seconds without one. Every
+      # router reports the same count, so `max` combines them into one alert.
       - alert: PatinaRegionSilent
         expr: max(patina_regions{grade=~"stale|expired"}) > 0
         for: 1m
@@ -295,7 +301,7 @@ groups:
 
   - name: patina-xds
     rules:
-      # The counter also shows clients that have accepted a later update, or have connected again.
+      # The second term catches clients that rejected an update, but have since accepted a later one or reconnected.
       - alert: PatinaXdsRefused
         expr: patina_xds_refusing_clients > 0 or increase(patina_xds_refused_updates_total[15m]) > 0
         for: 1m

@@ -1,13 +1,13 @@
-/** Prints Patina's Grafana dashboard: `node infra/observability/dashboard.mjs > patina.json`. Each panel is one line below. */
+/** Prints Patina's Grafana dashboard. Usage: `node infra/observability/dashboard.mjs > patina.json` */
 
-/** Agents name their cluster only in patina_info, so the dashboard needs no relabelling. */
+/** Adds the `cluster` label, which only patina_info has, so that the dashboard needs no relabelling rules. */
 const named = (expression) =>
   `(${expression}) * on (job, instance) group_left (cluster) max by (job, instance, cluster) (patina_info{cluster=~"$cluster"})`;
 const over = (how, expression, by = "cluster") => ({ expr: `${how} by (${by}) (${named(expression)})`, by });
 const rate = (counter, by) => over("sum", `rate(${counter}[$__rate_interval])`, by);
 const p99 = (buckets, by) => ({ expr: `histogram_quantile(0.99, ${rate(buckets, `le, ${by}`).expr})`, by });
 
-/** By row, the panels: title, unit, query. */
+/** The panels in each row of the dashboard, one per line. */
 /** @type {Record<string, [title: string, unit: string, query: { expr: string, by: string }][]>} */
 const ROWS = {
   Health: [

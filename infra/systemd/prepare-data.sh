@@ -1,20 +1,24 @@
 #!/bin/sh
-# prepare-data.sh /var/lib CLUSTER USER: gives an agent its directories. The units run it as root before each start.
+# Usage: prepare-data.sh /var/lib CLUSTER USER
+# Creates an agent's directories, and sets their owner. The systemd units run this script as root before each start.
 #
-# Units of earlier releases kept the data below /var/lib/private, on the root disk, behind a symbolic link. This moves it to its
-# place, also onto another disk. A move that is interrupted is finished at the next start, and a copied original stays as NAME.moved.
+# The units of earlier releases kept the data on the root disk, under /var/lib/private, behind a symbolic link. This
+# script moves that data to its proper directory, which may be on another disk. An interrupted move is finished at the
+# next start. If the data had to be copied, the original is kept as NAME.moved.
 set -eu
 lib=$1 cluster=$2 user=$3
 
 is_empty() { [ -z "$(find "$1" -mindepth 1 -maxdepth 1 ! -name lost+found)" ]; }
 
-# `mv` would copy across disks, and an interrupted copy would look like the data. A hard link shows whether it can rename.
+# Tests whether $1 can be renamed into the directory $2, by creating a hard link. Across disks, `mv` would copy instead,
+# and an interrupted copy would be mistaken for the complete data.
 can_rename() {
   probe=$(mktemp "$(dirname "$1")/.probe.XXXXXX")
   if ln "$probe" "$2/${probe##*/}" 2>/dev/null; then rm "$probe" "$2/${probe##*/}"; else rm "$probe" && false; fi
 }
 
-# $1 below /var/lib/private becomes $2. With `copy` as $3, it also goes into an empty directory, such as a new disk.
+# Moves $1, a directory under /var/lib/private, to $2. If $3 is `copy`, $2 may also be an existing empty directory, such
+# as a newly mounted disk.
 adopt() {
   private=$1 public=$2
   if [ -d "$private" ]; then
@@ -28,7 +32,7 @@ adopt() {
       mv -T --backup=numbered "$private" "$private.moved" && sync -f "$private.moved" || exit 1
     fi
   fi
-  rm -f "$public/.moving" 2>/dev/null || true # A shared store may refuse root.
+  rm -f "$public/.moving" 2>/dev/null || true # A shared store may deny access to root.
 }
 
 umask 022
@@ -36,18 +40,19 @@ mkdir -p "$lib/patina"
 data=$lib/patina/$cluster store=$lib/patina-checkpoints
 adopt "$lib/private/patina/$cluster" "$data" copy
 mkdir -p "$data"
-# The group may reach the sockets in it. `patina join` writes an enrolled host's keys here as root.
+# The group needs access to the sockets in the data directory. The files' owner is then corrected, because `patina join`
+# writes an enrolled host's keys here as root.
 chmod 750 "$data"
 find "$data/" -xdev ! -user "$user" -exec chown -h "$user:" {} +
 
-# A router on a worker's host must not take the store away from that worker.
+# If a router shares a host with a worker, the worker must remain the owner of the store.
 [ "$user" != patina-router ] || exit 0
 
-# A mounted store is shared with other hosts, so its content and its owner stay as they are.
+# A mounted store is shared with other hosts, so leave its content and its owner unchanged.
 if ! mountpoint -q "$store"; then
   adopt "$lib/private/patina-checkpoints" "$store" rename
   mkdir -p -m 750 "$store"
-  # So do those of a setgid directory that its group may write to, because other users rely on that group.
+  # Also keep the owner of a group-writable setgid directory, because other users rely on its group.
   if [ -z "$(find "$store/" -maxdepth 0 -perm -2070)" ]; then
     [ "$(stat -L -c %U "$store")" = "$user" ] || chown -hR "$user:" "$store/"
   fi

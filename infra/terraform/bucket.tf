@@ -1,4 +1,4 @@
-# The bucket: private, with versions, and reachable only over TLS.
+# The checkpoint bucket is private, versioned, and accessible only over TLS.
 resource "aws_s3_bucket" "checkpoints" {
   bucket        = var.bucket
   force_destroy = false
@@ -20,7 +20,7 @@ resource "aws_s3_bucket_ownership_controls" "checkpoints" {
   }
 }
 
-# Deleted or overwritten objects can be recovered for a while.
+# Versioning lets you recover a deleted or overwritten object for `undelete_days` days.
 resource "aws_s3_bucket_versioning" "checkpoints" {
   bucket = aws_s3_bucket.checkpoints.id
 
@@ -29,7 +29,7 @@ resource "aws_s3_bucket_versioning" "checkpoints" {
   }
 }
 
-# With S3's own key, an object's ETag is its MD5, which Patina checks at every read and write.
+# With S3-managed encryption keys, an object's ETag is its MD5 hash, which Patina verifies on every read and write.
 resource "aws_s3_bucket_server_side_encryption_configuration" "checkpoints" {
   bucket = aws_s3_bucket.checkpoints.id
 
@@ -40,8 +40,8 @@ resource "aws_s3_bucket_server_side_encryption_configuration" "checkpoints" {
   }
 }
 
-# Patina deletes old checkpoints, because only it knows which objects they share. S3 only removes unfinished uploads and old
-# versions.
+# These rules remove only unfinished uploads and old object versions. Patina deletes old checkpoints itself, because S3
+# cannot tell which objects they share.
 resource "aws_s3_bucket_lifecycle_configuration" "checkpoints" {
   bucket     = aws_s3_bucket.checkpoints.id
   depends_on = [aws_s3_bucket_versioning.checkpoints]
@@ -114,7 +114,7 @@ data "aws_iam_policy_document" "refusals" {
     }
   }
 
-  # Nobody may replace an object, which a request without If-None-Match could do.
+  # Rejects uploads without If-None-Match, because they could overwrite an existing object.
   statement {
     sid       = "RefuseOverwriting"
     effect    = "Deny"

@@ -1,5 +1,5 @@
-# Two policies. Agents read and write but cannot delete, so an attacker on an agent cannot destroy the checkpoints. Only the
-# pruner deletes, and it can write only lists of objects to delete.
+# The writer policy lets agents read and write but not delete, so a compromised agent cannot destroy the checkpoints.
+# The pruner policy allows deletion, but limits writes to the lists of objects to delete and one test object.
 resource "aws_iam_policy" "writer" {
   name_prefix = "patina-checkpoint-writer-"
   policy      = data.aws_iam_policy_document.writer.json
@@ -19,7 +19,7 @@ data "aws_iam_policy_document" "writer" {
     resources = ["${aws_s3_bucket.checkpoints.arn}/${var.prefix}/*"]
   }
 
-  # For `patina checkpoint doctor`.
+  # Lets `patina checkpoint doctor` inspect the bucket's settings.
   statement {
     sid       = "SeeSettings"
     actions   = ["s3:GetBucketVersioning", "s3:GetBucketObjectLockConfiguration", "s3:GetLifecycleConfiguration"]
@@ -41,13 +41,13 @@ data "aws_iam_policy_document" "pruner" {
     actions   = ["s3:PutObject"]
     resources = [
       "${aws_s3_bucket.checkpoints.arn}/${var.prefix}/v1/*/trash/*",
-      # A test object that shows whether the store refuses to overwrite.
+      # Patina writes this object to test whether the store rejects overwrites.
       "${aws_s3_bucket.checkpoints.arn}/${var.prefix}/.create-only",
     ]
   }
 }
 
-# Without the right to list, S3 answers 403 instead of 404 for a missing object.
+# Without the permission to list the bucket, a request for a missing object gets status 403 instead of 404.
 data "aws_iam_policy_document" "list" {
   statement {
     sid       = "List"

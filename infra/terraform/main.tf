@@ -10,12 +10,12 @@ terraform {
 }
 
 variable "bucket" {
-  description = "The bucket's name. The bucket is created, and never deleted while it has objects."
+  description = "The name of the bucket to create. Terraform never deletes the bucket while it contains objects."
   type        = string
 }
 
 variable "prefix" {
-  description = "The folder for checkpoints: the path in the store's URL, without slashes at its ends."
+  description = "The key prefix for checkpoints, without a leading or trailing slash. It becomes the path in the store's URL."
   type        = string
   default     = "patina"
 
@@ -26,27 +26,27 @@ variable "prefix" {
 }
 
 variable "undelete_days" {
-  description = "Days for which deleted objects can be recovered."
+  description = "The number of days for which a deleted object can be recovered."
   type        = number
   default     = 30
 }
 
 output "store" {
-  description = "The value for `patina fleet init --checkpoints`, or for `store` in the section [checkpoint]."
+  description = "The value for `patina fleet init --checkpoints`, or for `store` in the [checkpoint] section."
   value       = "s3://${aws_s3_bucket.checkpoints.bucket}/${var.prefix}?region=${aws_s3_bucket.checkpoints.region}"
 }
 
 output "retention" {
-  description = "The value for `patina fleet init --retention`. Agents may not delete, so run `patina checkpoint prune --yes` daily as the pruner."
+  description = "The value for `patina fleet init --retention`. Agents cannot delete objects, so run `patina checkpoint prune --yes` daily with the pruner policy."
   value       = "none"
 }
 
 output "writer_policy" {
-  description = "Attach it to the role of every agent, and of operators who restore."
+  description = "The ARN of the writer policy. Attach it to the roles of all agents, and of operators who run restores."
   value       = aws_iam_policy.writer.arn
 }
 
 output "pruner_policy" {
-  description = "Attach it to the identity that runs `patina checkpoint prune`, and to no agent's role."
+  description = "The ARN of the pruner policy. Attach it to the identity that runs `patina checkpoint prune`, and never to an agent's role."
   value       = aws_iam_policy.pruner.arn
 }

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: patina
-description: One region of Patina, or its global tier. See ops/guide/operate/kubernetes.md.
+description: Runs one Patina region, or the routers of the global tier. See ops/guide/operate/kubernetes.md.
 type: application
 version: 0.4.0
 appVersion: 0.4.0

@@ -1,54 +1,56 @@
-# The pods are named RELEASE-0, RELEASE-1, … The guide is ops/guide/operate/kubernetes.md.
+# See ops/guide/operate/kubernetes.md for how to install this chart. Its pods are named RELEASE-0, RELEASE-1 and so on.
 
-# Required. The region's name, or `global`.
+# Required. The region's name, or `global` for the routers.
 cluster: ""
-# Required. An image of infra/images/Dockerfile.
+# Required. An image built from infra/images/Dockerfile.
 image: ""
 imagePullSecrets: []
 replicas: 3
 
-# The Secret with a file POD.machine for each pod that has one, and with the join `token` for the others. Default: the release's name.
+# The Secret that pods use to join the fleet. A pod uses its join bundle, POD.machine, if the Secret has one, and
+# otherwise enrols with the join token in `token`. Default: the release's name.
 secret: ""
-# The URLs of signers outside this release. Default: its first three pods are asked.
+# The URLs of signers (agents that enrol new hosts) outside this release. Default: this release's first three pods.
 signers: []
-# Routers and agents call each pod as POD.DOMAIN. Default: RELEASE.NAMESPACE.svc.cluster.local.
+# Routers and other agents reach each pod at POD.DOMAIN. Default: RELEASE.NAMESPACE.svc.cluster.local.
 domain: ""
-# A Secret with variables for the agents, such as the keys for S3.
+# A Secret with environment variables for the agents, such as S3 credentials.
 envSecret: ""
-# Further variables. PATINA__SECTION__KEY sets a key of the configuration.
+# Additional environment variables. Use PATINA__SECTION__KEY to set a configuration key.
 env: {}
-# For the agents' service account, which has no rights. An annotation can give it a role for S3.
+# Annotations for the agents' service account, which has no permissions. An annotation can give it a role for S3.
 serviceAccountAnnotations: {}
 
-# The limit of an agent's container, at least 2048. Each of its nine processes for SQL may take a twelfth.
+# The memory limit of an agent's container, at least 2048. Each of the agent's nine SQL processes may use a twelfth.
 memoryMiB: 3072
 requests: { cpu: 250m, memory: 512Mi }
 storage: { size: 10Gi, className: "" }
 
-# Further volumes, and their places in the agents' containers. A Secret with a key needs `defaultMode: 0440`.
+# Additional volumes, and their mounts in the agents' containers. A Secret that holds a key needs `defaultMode: 0440`.
 extraVolumes: []
 extraVolumeMounts: []
 
-# For the pods of the agents and of the registrar.
+# These scheduling settings apply to both the agents and the registrar.
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
-# Only for the agents' pods. The registrar has its own, so that a rule which spreads the agents leaves it a node.
+# These settings apply only to the agents. The registrar has separate ones, so that a rule which spreads the agents
+# across nodes does not make the registrar unschedulable.
 podAnnotations: {}
 affinity: {}
 
 xds:
   # Serves Envoy and gRPC clients on port 18000.
   enabled: false
-  # `read` lets clients in without a credential.
+  # Set this to `read` to admit clients without a credential.
   anonymous: none
 
 registrar:
-  # Turns the registrar on. No other Kubernetes cluster of the region may have this name.
+  # To enable the registrar, set a name for this Kubernetes cluster. The name must be unique within the region.
   name: ""
-  # The Secret with the files of `patina tls client --right write`. Default: RELEASE-registrar.
+  # The Secret that holds the files created by `patina tls client --right write`. Default: RELEASE-registrar.
   secret: ""
-  # Follows only this namespace, and has rights only there. Default: all.
+  # Limits the registrar, and its permissions, to one namespace. Default: all namespaces.
   namespace: ""
   podAnnotations: {}
   affinity: {}

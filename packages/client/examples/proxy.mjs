@@ -1,13 +1,14 @@
 /**
- * An HTTP and WebSocket proxy for one app: node proxy.mjs APP PORT
- * PATINA_ADDR has the URLs of agents, the nearest first, with commas. A secured fleet also needs PATINA_TOKEN, and its ca.crt as PATINA_CA.
+ * An HTTP and WebSocket proxy for one app. Usage: node proxy.mjs APP PORT
+ * Set PATINA_ADDR to a comma-separated list of agent URLs, with the nearest agent first.
+ * For a secured fleet, also set PATINA_TOKEN to a token, and PATINA_CA to the path of the cluster's ca.crt.
  */
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import { createConnection } from "node:net";
 import { pipeline } from "node:stream/promises";
-import { connect, followApp } from "../bundle/index.js"; // In your own program: from "patina".
+import { connect, followApp } from "../bundle/index.js"; // In your code, import from "patina".
 
 const TRIES_MAX = 3;
 const CONNECT_WITHIN_MS = 1000;
@@ -18,7 +19,7 @@ const { PATINA_ADDR = "http://127.0.0.1:7107", PATINA_TOKEN: token, PATINA_CA } 
 const patina = connect(PATINA_ADDR.split(","), { token, ca: PATINA_CA && readFileSync(PATINA_CA) });
 const app = await followApp(patina, name);
 
-/** Only connections are tried again, so no request runs twice. */
+/** Connects to one of the app's machines. Only the connection is retried, so a request is never sent twice. */
 async function dial() {
   const tried = [];
   for (let machine = app.pick(); machine && tried.length < TRIES_MAX; machine = app.pick(tried)) {
@@ -28,7 +29,7 @@ async function dial() {
       return socket.setTimeout(SILENT_MAX_MS, () => socket.destroy());
     } catch {
       socket.destroy();
-      app.reportFailure(machine); // Later requests avoid it for a while.
+      app.reportFailure(machine); // Later requests avoid this machine for a while.
       tried.push(machine);
     }
   }
@@ -41,14 +42,14 @@ async function forward(asked, response) {
   response.once("close", () => socket.destroy());
   const { method, url: path, headers } = asked;
   const onward = request({ method, path, headers, createConnection: () => socket });
-  // A machine may answer and hang up before it has read the whole request.
+  // A machine may respond and close the connection before it has read the whole request.
   const [answer] = await once(asked.pipe(onward.on("error", () => asked.resume())), "response");
   await pipeline(answer, response.writeHead(answer.statusCode, answer.headers));
 }
 
 /** @param {import("node:http").IncomingMessage} asked @param {import("node:stream").Duplex} caller @param {Buffer} head */
 async function tunnel({ method, url, rawHeaders }, caller, head) {
-  // A WebSocket may be idle for long, so TCP keep-alives replace the timeout.
+  // A WebSocket may stay idle for a long time, so TCP keep-alives replace the timeout.
   const socket = (await dial()).setTimeout(0).setKeepAlive(true, SILENT_MAX_MS);
   const headers = rawHeaders.map((text, at) => (at % 2 === 0 ? `${text}: ` : `${text}\r\n`)).join("");
   socket.write(Buffer.concat([Buffer.from(`${method} ${url} HTTP/1.1\r\n${headers}\r\n`, "latin1"), head]));

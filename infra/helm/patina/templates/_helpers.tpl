@@ -2,14 +2,14 @@
 {{ .Values.domain | default (printf "%s.%s.svc.cluster.local" .Release.Name .Release.Namespace) }}
 {{- end }}
 
-{{/* The URLs of the first three pods, with commas. */}}
+{{/* Renders the URLs of the first three pods, separated by commas. */}}
 {{- define "patina.firstPods" -}}
 {{- range $n := until (int (min 3 .Values.replicas)) }}
 {{- if $n }},{{ end }}https://{{ $.Release.Name }}-{{ $n }}.{{ include "patina.domain" $ }}:8080
 {{- end }}
 {{- end }}
 
-{{/* Takes the root and the component. */}}
+{{/* Renders a component's labels. The argument is a list of the root context and the component's name. */}}
 {{- define "patina.labels" -}}
 { app.kubernetes.io/name: patina, app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}, app.kubernetes.io/component: {{ last . }} }
 {{- end }}
@@ -27,12 +27,13 @@ securityContext:
   runAsUser: 1000
   runAsGroup: 1000
   fsGroup: 1000
-  # Otherwise each mount changes the mode of every file. Some drivers do so anyway, and `join` then closes the keys again.
+  # Without this policy, every mount changes the mode of all files. Some drivers do that anyway, in which case `join`
+  # makes the key files private again.
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: { type: RuntimeDefault }
 {{- end }}
 
-{{/* Takes a list, and gives the further items of the list that it follows. */}}
+{{/* Renders the given items so that they continue the preceding YAML list. */}}
 {{- define "patina.items" -}}
 {{- range . }}
 - {{ toJson . }}
@@ -44,7 +45,7 @@ image: {{ required "Set image to a build of infra/images/Dockerfile." .Values.im
 securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
 {{- end }}
 
-{{/* `join` checks the configuration that the agent will have, so both containers get this. */}}
+{{/* Both containers share these settings, because `join` must check the configuration that the agent will use. */}}
 {{- define "patina.agent" -}}
 {{- include "patina.container" . }}
 resources:
@@ -56,12 +57,12 @@ envFrom: [{ secretRef: { name: {{ quote . }} } }]
 env:
   - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
   - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
-  # Members would look a name up again only after they have begun to suspect the pod.
+  # Advertise the IP address, because members resolve a host name again only after they suspect that the pod has failed.
   - { name: PATINA__GOSSIP__ADVERTISE, value: "$(POD_IP):7946" }
   {{- $api := printf "%s-api" .Release.Name }}
   {{- $qualified := printf "%s.%s" $api .Release.Namespace }}
   {{- $hosts := list $api $qualified (printf "%s.svc" $qualified) (printf "%s.svc.cluster.local" $qualified) }}
-  {{- /* Out of memory, Kubernetes ends the whole container, so all queries together must fit. */}}
+  {{- /* Kubernetes kills the whole container if it runs out of memory, so all queries together must fit. */}}
   {{- $env := dict "PATINA__API__HOSTS" (toJson $hosts) "PATINA__QUERY__MEMORY_MIB" (div .Values.memoryMiB 12) }}
   {{- if .Values.xds.enabled }}
   {{- $env = merge $env (dict "PATINA__XDS__ADDRESS" "0.0.0.0:18000" "PATINA__XDS__ANONYMOUS" .Values.xds.anonymous) }}

@@ -7,7 +7,8 @@ kind: ServiceAccount
 metadata: { name: {{ $name }}, labels: {{ $labels }}, annotations: {{ toJson .Values.serviceAccountAnnotations }} }
 automountServiceAccountToken: false
 ---
-# Gives each pod its name. Agents must find each other before any is ready.
+# This headless Service gives each pod a DNS name. It includes pods that are not ready, because agents must find each
+# other to become ready.
 apiVersion: v1
 kind: Service
 metadata: { name: {{ $name }}, labels: {{ $labels }} }
@@ -16,13 +17,13 @@ spec:
   publishNotReadyAddresses: true
   selector: {{ $labels }}
   ports: [{ name: api, port: 8080 }]
-{{- /* Every certificate has the shared name. A Service that has it already, of this release or not, keeps it. */}}
+{{- /* Every certificate includes the name patina-CLUSTER. Create a Service for it, unless another has that name. */}}
 {{- $shared := regexReplaceAll "-+$" (printf "patina-%s" .Values.cluster | trunc 63) "" }}
 {{- $there := lookup "v1" "Service" .Release.Namespace $shared }}
 {{- $isFree := and (ne $shared $name) (or (empty $there) (eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $there) $name)) }}
 {{- range list (printf "%s-api" $name) (ternary $shared "" $isFree) | compact | uniq }}
 ---
-# For clients: only agents that are ready.
+# This Service is for clients, and includes only the agents that are ready.
 apiVersion: v1
 kind: Service
 metadata: { name: {{ . }}, labels: {{ $labels }} }
@@ -48,7 +49,7 @@ metadata: { name: {{ $name }}, labels: {{ $labels }} }
 spec:
   serviceName: {{ $name }}
   replicas: {{ int .Values.replicas }}
-  # An empty agent is ready only once it has met another.
+  # Pods start in parallel, because an agent without data becomes ready only after it has reached another agent.
   podManagementPolicy: Parallel
   selector: { matchLabels: {{ $labels }} }
   template:
@@ -59,7 +60,7 @@ spec:
       affinity: {{ toJson . }}
       {{- end }}
       serviceAccountName: {{ $name }}
-      # The hook's five seconds count, and an agent's own stop takes up to ten.
+      # The grace period covers the five-second preStop hook, and up to ten seconds for the agent to shut down.
       terminationGracePeriodSeconds: 30
       topologySpreadConstraints:
         - { topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway, labelSelector: { matchLabels: {{ $labels }} } }
@@ -69,7 +70,8 @@ spec:
           command:
             - sh
             - -c
-            # The check of `join` also fails while a seed has no name yet, or the store is down. Neither may keep a member from starting.
+            # `join` also fails if a seed has no DNS name yet, or if the object store is down. An existing member must
+            # still start, so the failure is ignored if the pod already has a configuration file.
             - |
               if [ -f "/run/patina/$POD_NAME.machine" ]; then set -- "/run/patina/$POD_NAME.machine"
               else set -- "$@" --token-file /run/patina/token --name "$POD_NAME" --address "$POD_NAME.{{ include "patina.domain" . }}"; fi
@@ -78,7 +80,7 @@ spec:
           args: {{ .Values.signers | default (splitList "," (include "patina.firstPods" .)) | toJson }}
           volumeMounts:
             - { name: data, mountPath: /var/lib/patina }
-            # Only here, so that no agent can read the keys of another.
+            # Only the init container mounts the Secret, so that no agent can read another agent's keys.
             - { name: files, mountPath: /run/patina, readOnly: true }
             - { name: tmp, mountPath: /tmp }
             {{- include "patina.items" .Values.extraVolumeMounts | indent 12 }}
@@ -91,11 +93,13 @@ spec:
             - { name: api, containerPort: 8080 }
             - { name: gossip, containerPort: 7946 }
             - { name: gossip-udp, containerPort: 7946, protocol: UDP }
-          # Kubernetes stops a pod while its Services still lead there. Node waits, since the action `sleep` needs Kubernetes 1.30.
+          # Delay the shutdown, because Kubernetes stops a pod while its Services are still sending it requests. The
+          # hook uses Node, because the built-in `sleep` action needs Kubernetes 1.30.
           lifecycle: { preStop: { exec: { command: [node, -e, "setTimeout(() => {}, 5000)"] } } }
-          # The port opens only after a restore, or a wait for the store. Both may take any time, as under systemd, so this never gives up.
+          # The startup probe never gives up. The agent may have to wait for the object store or restore a checkpoint
+          # before it opens its port, and neither step has a time limit.
           startupProbe: { httpGet: { path: /livez, port: api }, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 2147483647 }
-          # Longer than the agent's own watchdog, which leaves a report.
+          # This probe waits longer than the agent's watchdog, so that the watchdog can write its crash record first.
           livenessProbe: { httpGet: { path: /livez, port: api }, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 9 }
           readinessProbe: { httpGet: { path: /readyz, port: api }, periodSeconds: 2, timeoutSeconds: 2 }
           volumeMounts:

@@ -14,7 +14,7 @@ kind: {{ $kind }}
 metadata: { name: {{ $role }}, {{ with $only }}namespace: {{ quote . }}, {{ end }}labels: {{ $labels }} }
 rules:
   - { apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch] }
-  # Only for the annotation patina/weight. The registrar works without it.
+  # This rule is optional. The registrar reads Services only for their patina/weight annotation.
   - { apiGroups: [""], resources: [services], verbs: [list, watch] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -27,7 +27,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata: { name: {{ $name }}, labels: {{ $labels }} }
 spec:
-  # Of two registrars, the slower one would delete the other's newest rows.
+  # Only one registrar may run at a time. With two, the slower one would delete the other's latest rows.
   replicas: 1
   strategy: { type: Recreate }
   selector: { matchLabels: {{ $labels }} }

@@ -56,7 +56,7 @@ test.each([
   "2026-12-29 19:33-19:40",
   "29 junk 2026 19:33",
 ])("%s is refused", (text) => {
-  expect(() => timeArgument(text)).toThrow("It must be a time such as");
+  expect(() => timeArgument(text)).toThrow(/(It must be|Write) a time such as/);
 });
 
 test.each([

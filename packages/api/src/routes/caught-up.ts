@@ -14,7 +14,7 @@ export function tellIfBehind(hasCaughtUp: () => boolean): MiddlewareHandler {
     if (hasCaughtUp()) return next();
     if (c.req.header(HEADER) === "required") {
       throw new AppError("not-ready", "this agent has not caught up with its cluster, so it may lack rows", {
-        hint: "Ask another agent, or again in a moment.",
+        hint: "Use another agent, or try again in a moment.",
       });
     }
     await next();

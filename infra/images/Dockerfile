@@ -13,7 +13,7 @@ RUN npm pack --silent && mkdir /installed && tar -xzf patina-*.tgz -C /installed
 
 FROM $BASE
 LABEL org.opencontainers.image.title="patina" \
-  org.opencontainers.image.description="A two-tier, regionalized cluster control plane" \
+  org.opencontainers.image.description="Multi-region service discovery without consensus" \
   org.opencontainers.image.licenses="Apache-2.0"
 ENV NODE_ENV=production
 WORKDIR /app

@@ -76,6 +76,7 @@ export class GlobalTier {
     const routerDriver: RouterDriver = new RouterDriver({
       map: () => {
         const { fib, regions } = rib;
+        // The index may lack changes if another router's writes are overdue, or if this router cannot save them.
         const isStale = daemon.freshness.late.size > 0 || daemon.database.refusesWrites;
         return { fib, regions, complete: daemon.hasSynced && reloads.isLoaded, expected: borders.regions, isStale };
       },
@@ -117,6 +118,7 @@ export class GlobalTier {
       direct,
       checkSigned: publicationCheck({ borders, metrics }),
     });
+    // The stack closes in reverse order, so the daemon stops serving before the components above are closed.
     this.#closing.add(() => daemon.stop());
     this.#closing.add(() => reloads.close());
     this.#closing.add(recordOwnName(daemon));

@@ -120,6 +120,7 @@ function standaloneRegion(daemon: Daemon, appReader: AppReader, routers: Routers
   };
 }
 
+/** Without `machine_owners`, the schema is that of the first release, whose rows have no owner, `tags` or `meta`. */
 function builtInSchema(hasOwners: boolean): string {
   const own = readSchema(SCHEMA_FILES);
   return hasOwners ? own : asFirstReleased(own);

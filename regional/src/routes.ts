@@ -132,6 +132,7 @@ function addInstancesRoute(app: Hono, { daemon, appReader, workers, worker: { wa
 function addBorderRoutes(app: Hono, { daemon, border, routers }: RegionalParts): void {
   const { name: region, generation } = daemon.database.cluster;
   serve(app, API.getBorder, () => ({ region, generation, ...border.counts }));
+  // "Doubts" are index rows that a router believes to be wrong. `taken` says whether this agent will repair them.
   serve(app, API.reportDoubts, async (c) => {
     return { taken: border.onWrongRows((await bodyOf(c, API.reportDoubts)).rows) };
   });
@@ -146,6 +147,7 @@ function addBorderRoutes(app: Hono, { daemon, border, routers }: RegionalParts):
   });
 }
 
+/** Streams lines of JSON. The signal that `open` receives fires when the client disconnects. */
 function streamLines(c: Context, open: (gone: AbortSignal) => AsyncIterable<string>): Response {
   const gone = new AbortController();
   const lines = open(gone.signal);

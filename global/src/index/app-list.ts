@@ -18,6 +18,7 @@ const NAMES_PER_TURN = 5000;
 export function addAppList(app: Hono, fib: Fib): void {
   serve(app, API.listIndexedApps, async (c) => {
     const limit = limitOf(c);
+    // One extra name shows whether another page follows.
     const names = await firstAfter(fib, c.req.query("after") ?? "", limit + 1, c.req.query("contains")?.toLowerCase());
     const page = names.slice(0, limit);
     const apps = page.map((name) => {

@@ -28,7 +28,8 @@ const BEFORE_ALL_ROWS = 1n - 10n ** 18n;
 
 export function addAuditRoutes(app: Hono, { index, rib, reloads }: AuditParts): void {
   serve(app, API.sumPlacements, (c) => {
-    const [region, count] = [c.req.query("region") ?? "", countIn(c)];
+    const region = c.req.query("region") ?? "";
+    const count = countIn(c);
     reloads.assertLoaded();
     return { rows: rib.fib.appsIn(region), sums: rib.sumsOf(region, count) };
   });
@@ -47,12 +48,14 @@ async function partsPage(c: Context, index: IndexRows): Promise<IndexPage> {
   const { app, row } = cursorIn(c);
   const { scannedPerStep, scannedPerPageMax, partBytesPerPage } = INDEX;
   const page = { withdrawn: [] as ReturnType<typeof withdrawnOf>[], rows: [] as ReturnType<typeof rowOf>[] };
-  let [bytes, scanned] = [0, 0];
+  let bytes = 0;
+  let scanned = 0;
   // Counts one scanned row, and its bytes if it is sent. Returns true if the page must end here.
   const fillsPage = (sent?: object): boolean => {
     if (sent !== undefined) bytes += Buffer.byteLength(JSON.stringify(sent));
     return bytes >= partBytesPerPage || ++scanned >= scannedPerPageMax;
   };
+  // A cursor with a rowid means that all withdrawn rows have been sent.
   const withdrawnBatches = row === undefined ? index.withdrawn(region, scannedPerStep, app) : [];
   for (const batch of withdrawnBatches) {
     for (const each of batch) {
@@ -77,6 +80,7 @@ async function partsPage(c: Context, index: IndexRows): Promise<IndexPage> {
 async function placementsPage(c: Context, index: IndexRows): Promise<IndexPage> {
   const region = c.req.query("region") ?? "";
   const after = c.req.query("after");
+  // Withdrawn rows are not paged here, and all come with the first page.
   const isWithdrawnAsked = c.req.query("withdrawn") === "true" && after === undefined;
   const withdrawn = isWithdrawnAsked ? await allWithdrawn(index, region) : undefined;
   const rows = (await index.placementsOf(region, after, INDEX.rowsPerPageMax)).map(rowOf);
@@ -114,6 +118,9 @@ function countIn(c: Context): number {
   });
 }
 
+/**
+ * Parses `wanted`, a list of part numbers separated by dots. Returns a test of whether an app is in one of those parts.
+ */
 function wantedIn(c: Context): (app: string) => boolean {
   const count = countIn(c);
   const texts = (c.req.query("wanted") ?? "0").split(".");

@@ -40,6 +40,7 @@ export class DirectoryWatch {
    */
   reloadWithin(delayMs: number): void {
     if (this.#isClosed) return;
+    // A short delay replaces a pending long one. In every other case, a pending timer stays.
     if (delayMs <= GATHER_MS && !this.#isSoon) this.#stopTimer();
     this.#isSoon ||= delayMs <= GATHER_MS;
     this.#timer ??= setTimeout(() => {
@@ -57,7 +58,8 @@ export class DirectoryWatch {
 
   #stopTimer(): void {
     clearTimeout(this.#timer);
-    [this.#timer, this.#isSoon] = [undefined, false];
+    this.#timer = undefined;
+    this.#isSoon = false;
   }
 
   /** Restarts the watch. This is done for each reload, because the directory itself may have been replaced. */

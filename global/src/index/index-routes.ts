@@ -104,12 +104,14 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
       const stamps = [BigInt(beat.high_water)];
       const sentMs = sender?.sentMs;
       assertAdmitted(parts, admission, sender?.region, { region, generation: beat.generation, stamps, sentMs });
+      // The signature's time was acceptable, so another host has confirmed this router's clock.
       if (sender !== undefined) daemon.confirmTime();
       const { high_water: highWater, location, ...rest } = beat;
       const apis = rest.apis.flatMap((api) => (typeof api === "string" ? (usableApi(api) ?? []) : []));
       const validated = { ...rest, apis, highWater: BigInt(highWater), location: location ?? undefined };
       const write = heartbeatWrite(region, validated, sentMs, systemNow().wallMs);
       const written = await writeRows(daemon, [write]);
+      // The digest lets the publisher notice that its list of revoked hosts differs from this router's.
       return { written, revoked: revokedDigest(daemon.access.revocations, region) };
     }),
   );
@@ -129,7 +131,8 @@ function assertAdmitted(
   what: Publication,
 ): void {
   const { region, sentMs } = what;
-  // Only a heartbeat has to be newer than the previous one. App rows are ordered by their own timestamps.
+  // Only a heartbeat has `sentMs`, and has to be newer than the previous one. App rows are ordered by their own
+  // timestamps.
   const [row] = sentMs === undefined ? [] : new IndexRows(daemon.database).regions(region);
   const heartbeat = row && lastHeartbeat(row);
   const known = { generation: rib.regions.get(region)?.generation ?? 0, rows: rib.fib.appsIn(region), heartbeat };
@@ -158,6 +161,7 @@ function validateRows(sent: readonly unknown[]): { rows: z.infer<typeof placemen
   return { rows, refused };
 }
 
+/** Writes the rows in one transaction, and returns how many have changed. */
 export async function writeRows(daemon: Daemon, rows: readonly RowWrite[]): Promise<number> {
   const outcome = await daemon.write({ kind: "rows", rows });
   if (!outcome.ok) throw outcome.error;

@@ -72,13 +72,18 @@ export class IndexRows implements RibRows {
     return this.#database.read(`${PLACEMENTS} WHERE app = ? ORDER BY region`, [app]).map(this.#placementOf);
   }
 
+  /**
+   * Reads the rows of the apps that follow `after`, without splitting an app. `next` is undefined once no rows remain.
+   */
   placementsPage(after: PageEnd | undefined, appsMax: number): PlacementsPage {
     const from = after === undefined ? { sql: "TRUE", params: [] } : bound(">", after);
     const next = this.#endOf(from, appsMax);
     if (next === undefined) return { rows: [], next };
     const to = bound("<=", next);
-    const [range, params] = [`${from.sql} AND ${to.sql}`, [...from.params, ...to.params]];
+    const range = `${from.sql} AND ${to.sql}`;
+    const params = [...from.params, ...to.params];
     const page = `${PLACEMENTS} WHERE ${range} ORDER BY app, region`;
+    // A damaged row may have a blob as its app's name, which the fast query cannot return.
     const quick = next.isText ? this.#readAsText(range, params) : undefined;
     return { rows: quick ?? this.#database.read(page, params).map(this.#placementOf), next };
   }
@@ -121,6 +126,7 @@ export class IndexRows implements RibRows {
       const end = this.#endOf(from, SCANNED_PER_STEP);
       if (end === undefined) break;
       const to = bound("<=", end);
+      // The unary `+` keeps SQLite from using the index on `region`, so that it scans only this range of apps.
       const page = `${PLACEMENTS} WHERE ${from.sql} AND ${to.sql} AND +region = ? ORDER BY app LIMIT ?`;
       const params = [...from.params, ...to.params, region, BigInt(rowsMax - rows.length)];
       rows.push(...this.#database.read(page, params).map(this.#placementOf));

@@ -36,6 +36,7 @@ export class Journal implements ApplyJournal {
     if (this.#file !== undefined) closeSync(this.#file);
   }
 
+  /** Runs `work` on the file, which is opened if necessary. Errors are ignored. */
   #attempt(work: (file: number) => void): void {
     try {
       work((this.#file ??= openSync(this.#path, "a+")));

@@ -20,6 +20,7 @@ export function addMapRoutes(app: Hono, { rib, reloads, files }: MapParts, event
   serve(app, API.listMapQuarantine, () => ({ rows: rib.quarantine.list().map(toDocument) }));
   serve(app, API.retryMapQuarantine, async () => {
     const before = rib.quarantine.size;
+    // Suspects are rows that appear to have crashed the process. The reload tries them again too.
     rib.quarantine.clearSuspects();
     await reloads.reload();
     files.saveQuarantine();

@@ -63,6 +63,7 @@ export class Reloads {
         handledCount = this.#requestCount;
         await slices.next();
         if (this.#isClosed) return;
+        // Each iteration applies one more batch of rows to the map.
         for (const _ of this.#rib.reloading()) {
           await slices.next();
           if (this.#isClosed) return;

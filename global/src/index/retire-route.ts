@@ -18,7 +18,8 @@ export function addRetireRoute(app: Hono, { daemon, rib, borders }: Omit<IndexPa
     const index = new IndexRows(daemon.database);
     const [heartbeat] = index.regions(region);
     if (heartbeat === undefined) throw new AppError("region-unknown", `there is no region ${region}`);
-    // A plaintext fleet has no CA to remove, so there only missing heartbeats show that a region has stopped.
+    // `borders.regions` lists the regions that the router still expects. In a plaintext fleet, any other region may
+    // publish too, so there only missing heartbeats show that it has stopped.
     const hasRecentHeartbeat = gradeOf(rib.regions.get(region), systemNow(), defaultRouterConfig).grade === "fresh";
     if (borders.regions.includes(region) || (borders.mayPublish(region) && hasRecentHeartbeat)) {
       throw new AppError("bad-request", `region ${region} may still publish`, {

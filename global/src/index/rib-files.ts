@@ -114,6 +114,7 @@ export class RibFiles {
     if (this.#saving !== undefined) this.#saveNow();
     this.journal.close();
     await this.#quarantineWriter.settled();
+    // A failure of the last write has scheduled a retry.
     clearTimeout(this.#saving);
   }
 
@@ -213,6 +214,7 @@ function toFile(rows: readonly QuarantinedRow[], suspects: readonly string[]): Q
   return { rows: rows.map((row) => ({ ...row, lastGood: toPlain(row.lastGood) })), suspects };
 }
 
+/** Converts a route's `highWater` to a string, because JSON cannot hold a bigint. */
 function toPlain(state: QuarantinedRow["lastGood"]): unknown {
   return state !== undefined && "highWater" in state ? { ...state, highWater: String(state.highWater) } : state;
 }

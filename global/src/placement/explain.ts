@@ -42,7 +42,9 @@ export async function explainApp(parts: ExplainParts, app: string): Promise<Expl
       peers: daemon.reachable().length,
       index: indexRows(daemon, app),
       map: rib.fib.lookup(app).map(({ highWater, ...route }) => ({ ...route, high_water: String(highWater) })),
+      // The regions that a lookup would ask first.
       asks: routerDriver.router.source.plan(app, {}).asks.map(({ region }) => region),
+      // A quarantined row without an app is a region's heartbeat, which can affect every app.
       quarantine: rib.quarantine
         .list()
         .filter((row) => row.app === app || row.app === undefined)

@@ -23,6 +23,7 @@ const REVALIDATED_SIZE_FACTOR = 3;
 
 /** A cached response that is served without asking the regions. */
 interface MaxAgeEntry {
+  /** The regions' present ages, or undefined once the entry is outdated or too old. */
   readonly agesAt: CachedPlacement["agesAt"];
   readonly text: AgedText;
 }
@@ -53,6 +54,7 @@ export function addPlacementRoute(
   const revalidate = (url: string, { options, placement: earlier, answer }: RevalidatedEntry, send: Send): void => {
     const beganMs = monotonicMs();
     const done = (placement: Placement): void => {
+      // If nothing has changed, the resolver returns the earlier object itself.
       const sent = placement === earlier ? answer : answerOf(placement);
       if (!isWorthKeeping(placement)) byUrl.delete(url);
       else if (placement !== earlier) byUrl.set(url, { options, placement, answer: sent });
@@ -62,7 +64,8 @@ export function addPlacementRoute(
     routerDriver.ask(earlier.app, options, done, earlier);
   };
   serve(app, API.getPlacement, async (c) => {
-    const [name, options] = [c.req.param("app"), resolveOptions((it) => c.req.query(it))];
+    const name = c.req.param("app");
+    const options = resolveOptions((it) => c.req.query(it));
     const { pathname, search } = new URL(c.req.url);
     const recalled = options.maxAgeMs === undefined ? undefined : routerDriver.router.resolver.fromCache(name, options);
     if (recalled !== undefined) {
@@ -78,6 +81,7 @@ export function addPlacementRoute(
     c.status(PLACEMENT_STATUS[placement.result]);
     return placement;
   });
+  // The direct route returns a response, a function that sends one later, or undefined to use the normal route.
   return (url) => {
     const prepared = byUrl.get(url);
     if (prepared === undefined) return undefined;

@@ -29,6 +29,7 @@ export function addRouterRoutes(app: Hono, parts: RouterParts): DirectRoute {
   serve(app, API.explain, async (c) => explainApp(parts, c.req.param("app")));
   const publishers = new Publishers();
   const rollCall = new RollCall(systemNow().monotonicMs);
+  // Record the sender of each heartbeat, whose URL comes first in `apis`, in order to detect competing publishers.
   rib.followRegions((region) =>
     publishers.note(
       region,
@@ -47,6 +48,7 @@ export function addRouterRoutes(app: Hono, parts: RouterParts): DirectRoute {
       ...publishers.of(region.region),
       trusted: parts.borders.regions.includes(region.region),
     }));
+    // A "guest" is an agent of another cluster. Answering its roll call also records that it is running.
     const isWorker = isGuest === true && cluster !== undefined && node !== undefined;
     const roll = isWorker ? rollCall.answer(cluster, node, now.monotonicMs) : undefined;
     return { regions: regions.sort((a, b) => (a.region < b.region ? -1 : 1)), roll };

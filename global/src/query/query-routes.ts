@@ -87,6 +87,7 @@ function targetsOf({ rib, router }: QueryParts, scope: string): Target[] {
     throw new AppError("region-unknown", `no region ${name} is known`, { hint: "GET /v1/regions lists them." });
   }
   if (kind === "app" && name !== undefined) {
+    // Include the app's regions that a lookup would skip (`unasked`).
     const { asks, unasked } = router.source.plan(name, {});
     const regions = [...asks, ...unasked.map(({ ask }) => ask)].map(({ region }) => region);
     if (regions.length > 0) return regions.map(toTarget);

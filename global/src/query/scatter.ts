@@ -20,6 +20,7 @@ export interface ScatterOptions {
   readonly targets: readonly Target[];
   /** The SQL statement, exactly as the client sent it. */
   readonly statement: unknown;
+  /** The timeout of the whole query, measured from its start. */
   readonly deadlineMs: number;
   /** Sends one line to the client, and resolves when the client can take more. */
   readonly write: (event: unknown) => Promise<void>;
@@ -28,6 +29,7 @@ export interface ScatterOptions {
 
 export interface Gathered {
   readonly answered: readonly string[];
+  /** The regions that failed. `rows` is the number of their rows that had already been forwarded. */
   readonly missing: readonly { readonly region: string; readonly reason: string; readonly rows: number }[];
   /** The query's own error, if no region could run it. */
   readonly error: AppError | undefined;
@@ -65,6 +67,7 @@ async function queryRegion(
   signal: AbortSignal,
 ): Promise<Failed | undefined> {
   const path = `/v1/queries?timeout=${Math.max(1, Math.ceil(deadlineMs / 1000))}`;
+  // Starts the query at one agent, and waits for the first event. `superseded` aborts if another agent responds first.
   const begin = async (api: string, lost: AbortSignal): Promise<Events> => {
     const options = { method: "POST", body: statement, timeoutMs: 0, signal: AbortSignal.any([signal, lost]) } as const;
     const events = new PatinaClient(api).events(path, options);
@@ -109,6 +112,7 @@ function checked(event: Event): Event {
 class RowMerger {
   readonly #write: (event: unknown) => Promise<void>;
   readonly #rowsByRegion = new Map<string, number>();
+  /** The first region's column names as JSON. Undefined until a region has sent them. */
   #columns: string | undefined;
   #rows = 0;
 
@@ -124,6 +128,7 @@ class RowMerger {
   async take(region: string, events: Events): Promise<void> {
     let isWhole = false;
     for await (const event of events) {
+      // A response consists of the columns, then one `[rowNumber, values]` per row, and finally `eoq` (end of query).
       const { columns, row, eoq } = checked(event);
       if (columns !== undefined) await this.#onColumns(columns as readonly string[]);
       if (row !== undefined) await this.#onRow(region, (row as readonly [number, readonly unknown[]])[1]);

@@ -23,6 +23,7 @@ const WORKERS_CALLED_MAX = 16;
 export function introduceRouters(daemon: Daemon, regions: () => Iterable<RegionState>): () => void {
   const rng = new Rng(newSeed());
   let timer: NodeJS.Timeout | undefined;
+  // The earliest time of the next round. It becomes `Infinity` when the router stops, so that no timer is set again.
   let notBeforeMs = systemNow().monotonicMs + EVERY_MS;
   const schedule = (): void => {
     clearTimeout(timer);

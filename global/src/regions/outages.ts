@@ -19,6 +19,7 @@ const CONTACT_LINES = {
  */
 export function logContacts(log: Daemon["log"], links: RegionLinks): void {
   links.onRegion((region, link) => {
+    // `contact` is `lost` or `returning`, and undefined while the region is live.
     let known = link?.contact;
     link?.onStatusChange(() => {
       if (link.contact === known) return;
@@ -36,9 +37,11 @@ export function recordRegionOutages(daemon: Daemon, links: RegionLinks, lost: ()
   };
   let since = new Map<string, number>();
   recordOutages(daemon, "region", () => {
+    // A region counts as lost only after `lostAfterMs` of silence, so a new outage began that long ago.
     const silentSinceMs = daemon.now().wallMs - defaultLinkConfig.lostAfterMs;
     since = new Map(lost().map((region) => [region, since.get(region) ?? silentSinceMs]));
     const isFirst = coordinatorOf(daemon.nodeId, daemon.members()) === daemon.nodeId;
+    // Returning undefined means that this router records nothing in this round.
     if (!isFirst || !daemon.hasSynced) return undefined;
     return { down: [...since].map(([name, sinceMs]) => ({ name, sinceMs, isStopped: false })), isUp };
   });

@@ -25,6 +25,7 @@ const TIMEOUT_MS = 2000;
 export class RepairRequests {
   readonly #apisOf: (region: string) => readonly string[];
   readonly #log: Logger;
+  /** The unsent rows by region, and then by app. The heartbeat row has the empty string as its key. */
   readonly #waiting = new Map<string, Map<string, WrongRow>>();
   #timer: NodeJS.Timeout | undefined;
 

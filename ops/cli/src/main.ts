@@ -32,6 +32,7 @@ try {
 if (process.getActiveResourcesInfo().includes("TCPSocketWrap"))
   (await import("@patina/api/client")).dropOpeningConnections();
 
+/** Prints the error, unless Commander has already done so, and returns the exit status. */
 function report(thrown: unknown): number {
   if (thrown instanceof CommanderError) return thrown.exitCode === 0 ? EXIT.ok : EXIT.usage;
   const error = asAppError(thrown);

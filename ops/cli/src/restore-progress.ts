@@ -30,6 +30,7 @@ interface Pace {
 }
 
 class Rate {
+  /** The first report for the current agent, from which the rate is measured. `done` is in bytes. */
   #first = { agent: "", atMs: 0, done: 0 };
 
   /** The rate of the agent that is being restored. */
@@ -53,8 +54,10 @@ class Lines implements RestoreProgress {
     const { phase, done, total } = progress;
     const { bytesPerSecond, remainingS } = this.#rate.of(agent, progress);
     const nowMs = systemNow().monotonicMs;
+    // A new agent or phase is printed at once. Only further reports of the same step are throttled.
     if (this.#lastStep === agent + phase && nowMs - this.#lastPrintedMs < LINE_EVERY_MS) return;
-    [this.#lastStep, this.#lastPrintedMs] = [agent + phase, nowMs];
+    this.#lastStep = agent + phase;
+    this.#lastPrintedMs = nowMs;
     note(JSON.stringify({ agent, phase, done, total, bytes_per_s: bytesPerSecond, remaining_s: remainingS }));
   }
 

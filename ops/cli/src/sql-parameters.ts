@@ -19,6 +19,7 @@ export function parametersOf(
 ): (client: PatinaClient | undefined) => Promise<unknown[]> {
   const values = texts.map(evidentValue);
   return async (client) => {
+    // An undefined value is one whose type depends on its column.
     if (!values.includes(undefined)) return values;
     if (client === undefined) {
       const text = texts[values.indexOf(undefined)];
@@ -69,16 +70,20 @@ async function textParameters(sql: string, schemaSql: string): Promise<Set<numbe
   const mentioned = new Set(tokens.map((token) => nameOf(token)?.toLowerCase()));
   const { tables, views } = parseSchema(schemaSql);
   const isMentioned = ({ name }: { readonly name: string }): boolean => mentioned.has(name.toLowerCase());
+  // A view may read any table, so all tables count if the statement mentions a view.
   const columns = (views.some(isMentioned) ? tables : tables.filter(isMentioned)).flatMap((table) => table.columns);
+  // The kind `other` covers declared types such as UUID, which also hold text.
   const isText = (name = ""): boolean =>
     columns.some((it) => it.name.toLowerCase() === name.toLowerCase() && ["text", "other"].includes(kindOf(it)));
+  // Find the tokens that make up the whole value of a text column. The callback supplies the columns for an INSERT
+  // without a column list.
   const stored = assignmentsOf(tokens, (table) => {
     const all = tables.find(({ name }) => name.toLowerCase() === table.toLowerCase())?.columns ?? [];
     return all.filter(({ isGenerated }) => !isGenerated).map(({ name }) => name);
   }).flatMap(({ column, expression }) => (expression.length === 1 && isText(column) ? expression : []));
   const compared = tokens.filter(({ kind }, i) => kind === "parameter" && isText(nameOf(comparedWith(tokens, i))));
-  const { numberOf: numbers } = numberParameters(tokens);
-  return new Set([...stored, ...compared].map((token) => numbers.get(token)));
+  const { numberOf: positions } = numberParameters(tokens);
+  return new Set([...stored, ...compared].map((token) => positions.get(token)));
 }
 
 /**
@@ -87,11 +92,14 @@ async function textParameters(sql: string, schemaSql: string): Promise<Set<numbe
  */
 function comparedWith(tokens: readonly Token[], at: number): Token | undefined {
   const isOperator = (i: number): boolean => /^([=<>!]|IS|NOT|IN|LIKE|GLOB)$/.test(tokens[i]?.value ?? "");
+  // Search to the right if an operator follows the parameter, and otherwise to the left.
   const step = isOperator(at + 1) ? 1 : -1;
   let i = at + step;
+  // Within an IN list, step back over the earlier items and the opening parenthesis.
   while (tokens[i]?.text === ",") i -= 2;
   if (tokens[i]?.text === "(") i--;
   if (!isOperator(i)) return undefined;
+  // An operator can consist of several tokens, as `NOT IN` does.
   while (isOperator(i)) i += step;
   return tokens[i];
 }

@@ -47,6 +47,7 @@ export class Connections extends Agent {
     this.#trust = trust;
   }
 
+  /** Node calls this when the pool needs a new connection. Returning undefined makes Node wait for `done`. */
   override createConnection(target: Target, done?: (error: Error | null, socket: Duplex) => void): undefined {
     const name = `${target.socketPath} ${target.host} ${target.port}`;
     const fail = (error: Error): void => (done as ((error: Error) => void) | undefined)?.(error);

@@ -23,8 +23,10 @@ export function ownError(cause: unknown): PatinaError {
   return new PatinaError(OWN, messageOf(cause), { status: 400, cause });
 }
 
+/** The error code that marks a wrapped local error. */
 const OWN = "own";
 
+/** Converts whatever a call has thrown. Anything but a `PatinaError` is treated as a failure to get a response. */
 export function appErrorOf(thrown: unknown, url: string, path: string): unknown {
   const { code, message, status, hint, cause } = thrown instanceof PatinaError ? thrown : unanswered(url, thrown).error;
   if (code === OWN) return cause;
@@ -32,6 +34,7 @@ export function appErrorOf(thrown: unknown, url: string, path: string): unknown 
   if (code === "outcome-unknown") return new AppError("agent-unreachable", message, hint === undefined ? {} : { hint });
   // Status 0 means that no response has arrived.
   if (status === 0) return cause instanceof AppError ? cause : unreachable(message, cause);
+  // The code `http` means that the response had no error document. Otherwise, `cause` is that document.
   if (code === "http") return new AppError("internal", `${url}${path} answered ${status}`);
   return errorOf({ ...(cause as object | undefined), code, detail: message, hint }, message);
 }

@@ -69,8 +69,9 @@ export async function authorizedFetch(url: string, init: RequestInit): Promise<R
 export function identifiedFetch(urls: readonly string[], sign: Sign | undefined): Fetch {
   const apis = urls.map((url) => url.replace(/\/$/, ""));
   const prepare = async (url: string, method: string, body: Uint8Array | undefined) => {
-    const named = apis.find((it) => url.startsWith(`${it}/`)) ?? "";
-    const [api, path] = [reachableUrlOf(named), url.slice(named.length)];
+    const advertisedUrl = apis.find((it) => url.startsWith(`${it}/`)) ?? "";
+    const api = reachableUrlOf(advertisedUrl);
+    const path = url.slice(advertisedUrl.length);
     const signed = await sign?.({ method, path, body: body ?? new Uint8Array() });
     const socketPath = socketOf(api);
     if (socketPath !== undefined)
@@ -79,11 +80,13 @@ export function identifiedFetch(urls: readonly string[], sign: Sign | undefined)
     return { pool: connectionsTo(api), to: api + path, authorization, socketPath };
   };
   return async (url, init) => {
-    const [{ method = "GET" }, body] = [init, init.body as Uint8Array | undefined];
+    const { method = "GET" } = init;
+    const body = init.body as Uint8Array | undefined;
     // An unreadable credential is a local error, so it must not make the client fail over to another agent.
     const { pool, to, authorization, socketPath } = await prepare(url, method, body).catch((thrown: unknown) =>
       Promise.reject(ownError(thrown)),
     );
+    // The operation's label lets the agent record all writes of one command as a single event.
     const operation = method === "GET" ? undefined : currentOperation();
     const headers = {
       ...(init.headers as Record<string, string>),
@@ -113,6 +116,7 @@ async function sendFollowing(
   const answer = await send(pool, url, sending);
   const location = answer.headers.get("location");
   const redirects = sending.method === "GET" ? [301, 302, 303, 307, 308] : [307, 308];
+  // A streamed body cannot be sent a second time. Redirects from a Unix socket are not followed either.
   const isRepeatable = sending.socketPath === undefined && (sending.body ?? new Uint8Array()) instanceof Uint8Array;
   if (left === 0 || location === null || !redirects.includes(answer.status) || !isRepeatable) return answer;
   if (!URL.canParse(location, url)) return answer;
@@ -129,11 +133,14 @@ function connectionsTo(api: string): Connections {
   const identity = currentIdentity();
   const authorities = identity?.authorities() ?? trusted?.authorities ?? "";
   if (trusted?.authorities !== authorities) trusted = { authorities, contexts: [], byCluster: new Map() };
-  const [cluster, name] = [identity?.clusterOf?.(api), expectedNameAt(api)];
-  const own = trusted;
-  const found = own.byCluster.get(`${cluster} ${name}`) ?? new Connections(() => trustFor(own, cluster, name));
-  own.byCluster.set(`${cluster} ${name}`, found);
-  return found;
+  const cluster = identity?.clusterOf?.(api);
+  const expectedName = expectedNameAt(api);
+  // The pool must keep these CAs, even if `trusted` is replaced later.
+  const poolTrust = trusted;
+  const poolKey = `${cluster} ${expectedName}`;
+  const pool = poolTrust.byCluster.get(poolKey) ?? new Connections(() => trustFor(poolTrust, cluster, expectedName));
+  poolTrust.byCluster.set(poolKey, pool);
+  return pool;
 }
 
 /**
@@ -147,10 +154,13 @@ function* trustFor(
 ): Generator<ConnectionOptions, void, void> {
   const tls = process.getBuiltinModule("node:tls");
   const checkServerIdentity = (host: string, certificate: PeerCertificate): Error | undefined => {
-    const other = clustersOf(certificate as DetailedPeerCertificate).find((named) => named !== (cluster ?? named));
+    // A cluster's credential must not be sent to a server of another cluster. If no cluster is expected, any is accepted.
+    const certifiedClusters = clustersOf(certificate as DetailedPeerCertificate);
+    const other = cluster === undefined ? undefined : certifiedClusters.find((it) => it !== cluster);
     if (other === undefined) return tls.checkServerIdentity(name ?? host, certificate);
     return new Error(`its certificate is from ${other}, so it gets no credential for ${cluster}`);
   };
+  // This process has no CAs of its own, so Node's default CAs apply.
   if (authorities === "") return yield { checkServerIdentity };
   yield { checkServerIdentity, secureContext: (contexts[0] ??= tls.createSecureContext({ ca: authorities })) };
   contexts[1] ??= tls.createSecureContext({ ca: [...tls.rootCertificates, authorities] });

@@ -42,8 +42,12 @@ export async function send(agent: Connections, url: string, outgoing: OutgoingRe
     isAbandoned: () => signal?.aborted === true,
   };
   return new Promise((resolve, reject) => {
-    const sent = request(target, (incoming) => resolve(new LightResponse((answer = incoming), signal)));
+    const sent = request(target, (incoming) => {
+      answer = incoming;
+      resolve(new LightResponse(incoming, signal));
+    });
     let answer: IncomingMessage | undefined;
+    // The pool assigns a socket only once it has connected, so a request without a socket has not been sent.
     const fail = (cause: unknown): void =>
       reject(new (sent.socket === null ? NotSent : Error)("fetch failed", { cause }));
     const abort = (): void => {
@@ -105,6 +109,7 @@ export class LightResponse {
     const { status } = this;
     const named = Object.entries(this.#incoming.headersDistinct);
     const headers = named.flatMap(([name, values = []]) => values.map((value): [string, string] => [name, value]));
+    // `Response` throws if it is given a body with one of these statuses.
     if (![204, 205, 304].includes(status)) return new Response(this.body, { status, headers });
     this.#incoming.resume();
     return new Response(null, { status, headers });

@@ -210,9 +210,12 @@ export class PatinaClient {
     }
   }
 
+  /** With `mayLackRoute`, returns undefined instead of throwing if the agent does not have the route. */
   async #call(route: Route, options: UrlParameters & RequestOptions = {}, mayLack = false): Promise<unknown> {
     const { method, isRepeatable, answers = {}, knownBy } = route;
     const path = urlOf(route, options);
+    // A route can declare error statuses that carry a normal result, such as 503 from `/readyz`. Only such a result has
+    // the field that `knownBy` names, which distinguishes it from a real error with the same status.
     const isAnswer = ({ status, text }: Answered): boolean => status in answers && hasField(text, knownBy);
     const read = (answer: Answered): unknown => this.#documentOf(answer, path);
     try {
@@ -230,12 +233,13 @@ export class PatinaClient {
     const { timeoutMs: wantedMs = this.#timeoutMs, signal } = options;
     const timeoutMs = wantedMs === 0 ? Infinity : wantedMs;
     const caller = { agents: this.#agents, timeoutMs, deadlineMs: timeoutMs + DEADLINE_MARGIN_MS, signal };
-    // A write never fails over, because the worker of the agent that receives it becomes the owner of new rows.
+    // A read goes on to the next agent if it got no response (status 0), or if the agent was unable to serve it. A
+    // write never fails over, because the worker of the agent that receives it becomes the owner of new rows.
     const goesOn = (error: PatinaError): boolean => !isWrite && (error.status === 0 || isRefusal(error));
     return call(caller, { ...this.#requestOf(path, options), ...(isWrite && { isWrite }), goesOn, ...handling });
   }
 
-  /** Throws like `call`. */
+  /** Like `#send`, but converts the client library's errors to `AppError`. */
   async #fetch<T>(path: string, options: RequestOptions, handling: CallHandling<T>): Promise<T> {
     return this.#send(path, options, handling).catch((thrown: unknown) => {
       throw appErrorOf(thrown, this.url, path);

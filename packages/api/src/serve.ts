@@ -49,7 +49,9 @@ export function declarationOf({ handler }: { readonly handler: object }): Route 
  * was not registered through `serve`.
  */
 export function routesOf(app: Hono): Route[] {
+  // Hono lists middleware under the method `ALL`.
   const handlers = app.routes.filter(({ method }) => method !== "ALL");
   const routes = handlers.map((it) => must(declarationOf(it), `a declaration of ${it.method} ${it.path}`));
+  // A declaration's `at` is its method and path.
   return routes.filter((route, place) => routes.findIndex(({ at }) => at === route.at) === place);
 }

@@ -92,6 +92,7 @@ export class Checkpoints implements CheckpointsPort {
     return writeProbe(objects, cluster);
   }
 
+  /** Awaits `outcome`, and reports its failure to `onFailed` unless only the request was at fault. */
   async #reporting<T>(work: "take" | "drill", outcome: Promise<T>): Promise<T> {
     try {
       return await outcome;

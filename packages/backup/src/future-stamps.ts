@@ -12,6 +12,7 @@ export function futureStampsFault(
   database: Pick<ReplicatedDatabase, "cluster" | "highWater">,
   nowMs: number,
 ): string | undefined {
+  // `highWater` is the latest timestamp in the database.
   if (!isAhead(database.highWater(), nowMs)) return undefined;
   const { name } = database.cluster;
   const where = name === GLOBAL_CLUSTER ? "--global" : `--region ${name}`;

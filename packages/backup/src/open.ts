@@ -40,7 +40,8 @@ export async function restoreIfNecessary(
   let damageAtStart: string | undefined;
   let whyUnread: string | undefined;
   const { store, key_file: keyFile } = config.checkpoint ?? {};
-  // While the agent waits, a local note says why. An earlier process may have left one, so the first call clears it.
+  // While the agent waits, a local note says why. Calling `setWaitNote` without an argument clears the note. That is
+  // also done at first, because an earlier process may have left one.
   let isNoted = true;
   const note = (wait?: Wait): void => {
     if (isNoted || wait !== undefined) noteWait(config.node_dir, wait);

@@ -23,14 +23,17 @@ export async function refuseForeignDatabase(
   path = join(nodeDir, DATABASE_FILE),
 ): Promise<void> {
   if (credentials === undefined) return;
-  const [mark, own] = [readFleetRecord(path), fleetIdentityOf(credentials)];
-  if (mark === undefined || mark.authorities.some((it) => own.authorities.includes(it))) return;
+  const recorded = readFleetRecord(path);
+  const own = fleetIdentityOf(credentials);
+  if (recorded === undefined || recorded.authorities.some((it) => own.authorities.includes(it))) return;
   // A host that was down during a CA rotation also has unknown CAs in its database. If the store cannot settle the
   // question, accept the database provided that its node id matches the certificate.
   const isKnown =
     objects &&
-    (await answerWithin(isKnownTo(objects, cluster.name, mark, own), ANSWER_WITHIN_MS, objects).catch(() => undefined));
-  const isOwnFleet = isKnown ?? mark.node === own.node;
+    (await answerWithin(isKnownTo(objects, cluster.name, recorded, own), ANSWER_WITHIN_MS, objects).catch(
+      () => undefined,
+    ));
+  const isOwnFleet = isKnown ?? recorded.node === own.node;
   if (isOwnFleet) return;
   throw new AppError(
     "data-dir-foreign",
@@ -53,6 +56,7 @@ async function isKnownTo(
 ): Promise<boolean | undefined> {
   const { known } = await authoritiesOf(objects, cluster);
   if (!own.authorities.some((it) => known.has(it))) return undefined;
+  // The recorded node's writes in the checkpoints count as evidence only if that node is this agent.
   const nodes = mark.node === own.node ? [mark.node] : [];
   return (await checkOwnership(objects, cluster, { authorities: mark.authorities, nodes })) === "own";
 }

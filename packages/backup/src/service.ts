@@ -107,6 +107,7 @@ export class CheckpointService {
     const onFailed = (err: unknown): void =>
       log.debug({ err }, "cannot read or write the fleet's records in the checkpoint store");
     this.ownership = new StoreOwnership({ ...options, cluster, onFailed });
+    // Every write through `objects` first checks that the store belongs to this fleet.
     const objects = guardWrites(options.objects, async () => this.ownership.permit());
     this.#deltas = new DeltaThread(options.databasePath);
     const deltas = this.#deltas;
@@ -125,6 +126,7 @@ export class CheckpointService {
       onUnread: (err) => log.warn({ err }, "cannot read the newest checkpoint: its age is unknown"),
     });
     this.#drills = new DrillRunner({ cluster, nodeDir, nodeId, livePath }, location);
+    // Test restores go through `Upkeep`, which remembers failures, and calls `#drill` to do the work.
     const drill = async (id: string): Promise<Proof> => this.upkeep.drill(id);
     const notes = (): readonly CheckpointNote[] => database.checkpoints.list();
     this.separateStore = new SeparateStoreWatch({
@@ -228,6 +230,7 @@ export class CheckpointService {
       deltas: this.#deltas,
       divergence: watchDivergence(driver, clock),
       takeBase: async (request) => {
+        // The child process opens the store without the write guard, so the ownership is checked here.
         await this.ownership.permit("afresh");
         return this.status.watchBase(this.#bases.run({ ...request, ...location, databasePath }) as Promise<string>);
       },
@@ -288,6 +291,7 @@ export class CheckpointService {
   }
 }
 
+/** Returns the node ids of the members that are up, and so can take a share of the work. */
 export function aliveIn(members: ReturnType<RunningAgent["members"]>): string[] {
   return members.flatMap(({ nodeId: node, state }) => (isUpFor("work", state) ? [node] : []));
 }
@@ -307,6 +311,7 @@ async function announceVerified(
   { base, atMs }: Proof,
 ): Promise<void> {
   const before = database.checkpoints.list().find(({ level }) => level === "verified")?.manifest ?? "";
+  // Ids sort by generation and time. A base that is dated in the future must not block later announcements.
   const isNewest = base >= before || isFutureDated(partsOfId(before)?.takenAtMs ?? 0, atMs);
   if (isNewest) await write(driver, database, { level: "verified", manifest: base, atMs });
 }

@@ -6,6 +6,7 @@
 export class SharedRuns<T> {
   readonly #work: () => Promise<T>;
   #running: Promise<T> | undefined;
+  /** The run that will start when the current one has finished, whether that succeeds or fails. */
   #next: Promise<T> | undefined;
 
   constructor(work: () => Promise<T>) {

@@ -67,6 +67,7 @@ export class ShutOutWatch {
     if (this.#fault === undefined) await this.#post();
   }
 
+  /** Asks the store whether this host is shut out. Returns the message for `patina status` if it is. */
   async #ask(): Promise<string | undefined> {
     const { objects, database, nodeId, claimant } = this.#options;
     const { issuer = "" } = claimant();
@@ -78,6 +79,7 @@ export class ShutOutWatch {
     return `this host is shut out: its CA was replaced at ${new Date(endedMs).toISOString()}, so members and restores refuse its writes. Give it new files with \`patina fleet renew\`, or enrol it as a new host`;
   }
 
+  /** Writes the revocation notices, if more hosts have been revoked since the last call. */
   async #post(): Promise<void> {
     const { objects, database, nodeId } = this.#options;
     const digest = database.tableDigests()[TOKENS.table];

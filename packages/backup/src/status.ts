@@ -42,13 +42,19 @@ export class CheckpointStatus {
   readonly #clock: Pick<StoreClock, "estimateMs" | "invalidate">;
   readonly #digestIn: (checkpoint: string) => Promise<string>;
   readonly #onUnread: (error: unknown) => void;
-  /** The id and digest of the newest checkpoint, and the time since which the data has differed from it. */
+  /**
+   * The id and digest of the newest checkpoint, and the time since which the data has differed from it. The id is ""
+   * while no checkpoint is known, and the time is undefined while the data matches.
+   */
   #covered = { manifest: "", digest: "", changedAtMs: undefined as number | undefined };
   /** The checkpoints that were dated in the future at the last measurement. */
   #datedAhead: readonly string[] = [];
   #lastDrill: Proof | undefined;
   #failures = { take: 0, drill: 0, prune: 0, check: 0 };
-  /** The newest checkpoint when this agent last failed to take one. */
+  /**
+   * The newest checkpoint when this agent last failed to take one. The failure is obsolete once there is a newer
+   * checkpoint.
+   */
   #failedAfter: string | undefined;
   /** The reason for that failure. */
   #failure = "";
@@ -79,7 +85,9 @@ export class CheckpointStatus {
     } catch (thrown) {
       const { code, message, hint = "" } = asAppError(thrown);
       const { after, atMs } = this.#failedBase ?? {};
+      // If no base has succeeded since the previous failure, this failure continues that series.
       const sinceMs = atMs !== undefined && after === this.#newestBase ? atMs : this.#clock.estimateMs();
+      // An agent that is still catching up has not really failed.
       if (code !== "not-ready")
         this.#failedBase = { after: this.#newestBase, atMs: sinceMs, reason: `${message}. ${hint}` };
       throw thrown;
@@ -166,6 +174,7 @@ export class CheckpointStatus {
     const { manifest = "", atMs = nowMs } = newest ?? {};
     const digest = this.#database.digest();
     if (manifest !== this.#covered.manifest) {
+      // The first checkpoint that this process sees may predate its start, so its real digest has to be read.
       if (this.#covered.manifest === "" && manifest !== "") this.#compare(manifest, atMs).catch(this.#onUnread);
       this.#covered = { manifest, digest, changedAtMs: undefined };
     } else if (digest === this.#covered.digest) this.#covered.changedAtMs = undefined;
@@ -192,6 +201,8 @@ function reasonOf(error: unknown): string {
   const { message, details } = asAppError(error);
   const [line = ""] = message.split("\n");
   const general = typeof details["object"] === "string" ? line.replace(/^cannot .*? in /, "cannot use ") : line;
+  // The first pattern reduces a file error, such as `EACCES: permission denied, open '/x'`, to `permission denied`. The
+  // other two remove secret values, and the credentials in a URL.
   return general
     .replace(/\bE[A-Z]+: ([^,]+), \w+ '.*/, "$1")
     .replaceAll(/(credential|signature|token)(=|:(?! ))[^\s&,)]+/gi, "$1$2…")

@@ -16,7 +16,9 @@ const STEP_MS_MAX = 15_000;
 export class StoreClock {
   readonly #objects: Pick<ObjectStore, "now">;
   readonly #wallMs: () => number;
+  /** The local time of the last measurement, and how far the store's clock was ahead of the local clock then. */
   #measured: { readonly atMs: number; readonly aheadMs: number } | undefined;
+  /** The local time of the last successful call of `nowMs`. */
   #readAtMs = 0;
   #isInvalidated = false;
 

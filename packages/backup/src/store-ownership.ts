@@ -20,6 +20,7 @@ const CHECK_EVERY_SECONDS = 5;
 export class StoreOwnership {
   readonly #options: StoreOwnershipOptions;
   readonly #stopChecking: Stop;
+  /** The result of the last check, and the CAs that the agent trusted at that time. */
   #known: { readonly verdict: OwnershipVerdict; readonly authorities: string } | undefined;
   #asking: Promise<OwnershipVerdict> | undefined;
 
@@ -47,6 +48,7 @@ export class StoreOwnership {
     if ((!isKnown || how === "afresh") && (await this.ask()) !== "own") throw foreignStore(objects, cluster);
   }
 
+  /** Checks the ownership at the store, and records any new CAs there. Concurrent callers share one check. */
   async ask(): Promise<OwnershipVerdict> {
     this.#asking ??= this.#claim().finally(() => (this.#asking = undefined));
     return this.#asking;

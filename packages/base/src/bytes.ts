@@ -242,6 +242,7 @@ export class ByteReader {
     return (this.#view ??= new DataView(buffer, byteOffset, byteLength));
   }
 
+  /** Consumes `count` bytes, and returns the offset at which they start. */
   #advance(count: number): number {
     const start = this.#at;
     if (count > this.#bytes.length - start) throw new MalformedError("truncated");

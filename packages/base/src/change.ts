@@ -27,7 +27,7 @@ export interface Change {
 /** The value that stands for an absent `chain` in the encoding. */
 const NO_CHAIN = 0n;
 
-/** The maximum encoded size of a change, excluding its body. */
+/** The maximum encoded size of a change, excluding its body: the origin, version, timestamp, chain and body length. */
 const HEADER_BYTES_MAX = ORIGIN_ID_LENGTH / 2 + 8 + 8 + 8 + 4;
 
 export function changeBytes(change: Change): number {

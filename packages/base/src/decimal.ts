@@ -22,6 +22,7 @@ export function isDecimal(text: string): boolean {
 /** Parses a signed 64-bit integer, or returns undefined. `4.0` and `1e3` count as integers. */
 export function exactInteger(text: string): bigint | undefined {
   const decimal = decimalOf(text);
+  // A negative exponent means a fraction, and a 64-bit integer has at most 19 digits.
   if (decimal === undefined || decimal.exponent < 0 || decimal.digits.length + decimal.exponent > 19) return undefined;
   const integer = BigInt(`${decimal.sign}0${decimal.digits}`) * 10n ** BigInt(decimal.exponent);
   return BigInt.asIntN(64, integer) === integer ? integer : undefined;
@@ -32,7 +33,8 @@ export function exactInteger(text: string): bigint | undefined {
  * `0.1` and `0.10000000000000001`, which is how C prints the same number, are accepted.
  */
 export function exactReal(text: string): number | undefined {
-  const [real, digits] = [Number(text), decimalOf(text)?.digits];
+  const real = Number(text);
+  const digits = decimalOf(text)?.digits;
   if (digits === undefined || digits.length > DIGITS_MAX || !Number.isFinite(real)) return undefined;
   if (decimalOf(String(real))?.digits === digits) return real;
   // If the value lies exactly halfway between two last digits, some programs round down where JavaScript rounds up.
@@ -55,6 +57,7 @@ function decimalOf(text: string): Decimal | undefined {
   const all = (whole + fraction).replace(/^0+/, "");
   let end = all.length;
   while (all[end - 1] === "0") end--;
+  // Each fractional digit lowers the exponent by one, and each trailing zero that is dropped raises it by one.
   const exponent = end === 0 ? 0 : Number(power) - fraction.length + all.length - end;
   return { sign: sign === "-" ? "-" : "", digits: all.slice(0, end), exponent };
 }

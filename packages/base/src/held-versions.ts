@@ -49,6 +49,7 @@ export class HeldTable implements HeldVersions {
   #newest: Entry | undefined;
   #revision = 0;
   #missingCount = 0;
+  /** The two halves of the hash of all origins, and the revision at which they were last brought up to date. */
   #hashed = { revision: 0, high: 0, low: 0 };
   #copy: Holdings | undefined;
 
@@ -72,6 +73,7 @@ export class HeldTable implements HeldVersions {
     return (this.#byNode.get(node) ?? []).filter((origin) => this.#holdings.has(origin));
   }
 
+  /** Replaces an origin's holding. `head` is the highest version, so a head of 0 removes the origin. */
   set(origin: OriginId, holding: Holding): void {
     const before = this.#holdings.get(origin);
     if (holding.head === (before?.head ?? 0) && holding.gaps.equals(before?.gaps ?? Ranges.empty)) return;

@@ -41,12 +41,14 @@ export function holds(holding: Holding | undefined, version: number): boolean {
 
 /** Whether all versions up to this one are held. */
 export function holdsUpTo({ head, gaps }: Holding, version: number): boolean {
-  return version <= head && (gaps.spans[0]?.[0] ?? Infinity) > version;
+  const firstMissing = gaps.spans[0]?.[0] ?? Infinity;
+  return version <= head && firstMissing > version;
 }
 
 /** The highest version that is held together with all versions before it. */
 export function gaplessHead({ head, gaps }: Holding = NO_HOLDING): number {
-  return (gaps.spans[0]?.[0] ?? head + 1) - 1;
+  const firstMissing = gaps.spans[0]?.[0] ?? head + 1;
+  return firstMissing - 1;
 }
 
 /** The versions of `holding` that `other` lacks. */
@@ -89,6 +91,7 @@ export function withVersions(holding: Holding, versions: Ranges): Holding {
   const last = versions.spans.at(-1);
   if (last === undefined) return holding;
   const head = Math.max(holding.head, last[1]);
+  // A span is `[low, high]`. In the common case, the new versions continue a holding without gaps, so no gap arises.
   if (holding.gaps.isEmpty && last[0] <= holding.head + 1) return { head, gaps: holding.gaps };
   const opened = Ranges.of(holding.head + 1, head);
   return { head, gaps: holding.gaps.union(opened).subtract(versions) };
@@ -187,7 +190,8 @@ export function readHoldings(reader: ByteReader, originsMax: number, spansMax: n
     const head = reader.varint();
     if (head > VERSION_MAX) throw new MalformedError(`head ${head}`);
     const gaps = readRanges(reader, spansMax);
-    if ((gaps.spans.at(-1)?.[1] ?? 0) >= head && !gaps.isEmpty) throw new MalformedError("a gap above its head");
+    const lastMissing = gaps.spans.at(-1)?.[1] ?? 0;
+    if (lastMissing >= head && !gaps.isEmpty) throw new MalformedError("a gap above its head");
     holdings.set(origin, { head, gaps });
   }
   return holdings;

@@ -61,6 +61,7 @@ export class PartSums {
 
   /** Adds a row to its part's checksum. With a `sign` of -1, removes a row that was added earlier. */
   add(app: string, row: SummedRow, sign: 1 | -1): void {
+    // The row's generation and class enter through the seed. Two 32-bit hashes of the name then make one of 48 bits.
     const seed = Math.imul(row.generation * 2 + (row.class === "serving" ? 1 : 0), SPREAD);
     const hash = hash32(app, seed) * 2 ** 16 + (hash32(app, ~seed) >>> 16);
     const part = partOf(app);

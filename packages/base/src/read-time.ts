@@ -45,6 +45,7 @@ export function readTime(typed: string, context: TimeContext): ParsedTime | unde
   const text = typed.trim().toLowerCase();
   const ageMs = ageIn(text);
   if (ageMs !== undefined) return ageMs <= AGE_MS_MAX ? { atMs: Math.floor(context.nowMs - ageMs), ageMs } : undefined;
+  // Ten digits are Unix seconds, and thirteen are Unix milliseconds.
   if (/^@?\d{10}(\.\d+)?$/.test(text)) return { atMs: Math.round(Number(text.replace("@", "")) * 1000) };
   if (/^\d{13}$/.test(text)) return { atMs: Number(text) };
   const atMs = calendarTime(typed, text.replace(COMPACT, "$1-$2-$3t$4:$5:$6"), context);
@@ -62,6 +63,7 @@ function ageIn(text: string): number | undefined {
   return units * unitMs;
 }
 
+/** Parses a date, a time of day, or both. `text` is the normalised input, and `typed` is the original for messages. */
 function calendarTime(typed: string, text: string, { nowMs, zoneMsAt }: TimeContext): number | undefined {
   const [dayText = "", year, month, day, word] = DAY.exec(text) ?? [];
   const dateMs = year === undefined ? undefined : dayMs(year, Number(month), Number(day), dayText);
@@ -70,6 +72,7 @@ function calendarTime(typed: string, text: string, { nowMs, zoneMsAt }: TimeCont
   const clock = clockIn(text.slice(dayText.length));
   if (clock === undefined) return undefined;
   const { ms, zoneMs } = clock;
+  // A time zone in the text takes precedence over the user's own.
   const zoneAt = zoneMs === undefined ? zoneMsAt : (): number => zoneMs;
   if (zoneAt === undefined) {
     throw new AppError("bad-request", `${typed} does not include a time zone`, {

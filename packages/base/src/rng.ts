@@ -23,6 +23,7 @@ export class Rng {
     this.#a = next();
     this.#b = next();
     this.#c = next();
+    // Discard the first outputs, so that the state is well mixed.
     for (let i = 0; i < 12; i++) this.u32();
   }
 

@@ -75,6 +75,7 @@ export class FairShares<Item> {
       for (const items of this.#paid.values()) if (items.size > most.size) most = items;
       const [oldest] = most;
       const held = oldest === undefined ? undefined : this.#held.get(oldest);
+      // If the largest share is only one item ahead of this client's, an eviction would merely swap their places.
       if (oldest === undefined || held === undefined || most.size <= this.itemsOf(client).size + 1) return undefined;
       const smallerHolder = [...held.holders.keys()].find((holder) => this.itemsOf(holder).size + 1 < most.size);
       if (smallerHolder === undefined) return oldest;

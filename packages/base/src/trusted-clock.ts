@@ -62,6 +62,7 @@ export class TrustedClock {
       ? host
       : { monotonicMs, wallMs: Math.floor(monotonicMs + this.#offsetMs) };
     if (this.#isConfirmed) return now;
+    // The time is unconfirmed, so only the earliest of the caps has certainly passed.
     const ceilingMs = Math.min(
       this.#beforeJumpMs ?? Infinity,
       this.#knownOffsetMs ?? Infinity,
@@ -79,6 +80,7 @@ export class TrustedClock {
     };
   }
 
+  /** Compares the host's clock with each time that could contradict it, and returns the first disagreement. */
   fault(host: Now): ClockFault | undefined {
     const others = [
       ["wrong", this.#offsetMs],
@@ -107,8 +109,11 @@ export class TrustedClock {
   /** Decides which time to use after a round of requests. Each report must come from a different member. */
   onReports(reports: readonly ClockReport[], host: Now): void {
     if (reports.length === 0) return;
-    const [own, theirs] = [offsetOf(host), reports.map(({ clockOffsetMs }) => clockOffsetMs)];
-    const winner = [own, this.#offsetMs, ...theirs].find((it) => this.#hasMajority(it, [own, ...theirs]));
+    const hostClock = offsetOf(host);
+    const peerClocks = reports.map(({ clockOffsetMs }) => clockOffsetMs);
+    // Look for a time that most system clocks agree with. The candidates are in order of preference.
+    const candidates = [hostClock, this.#offsetMs, ...peerClocks];
+    const winner = candidates.find((it) => this.#hasMajority(it, [hostClock, ...peerClocks]));
     if (winner !== undefined) return this.#trust(winner);
     // The system clocks have no majority, so look for one among the agents' corrected times. A single agreeing member
     // is not enough, because two clocks can be wrong in the same way.
@@ -120,7 +125,7 @@ export class TrustedClock {
     const trusted = reports.flatMap(({ trustedOffsetMs }) => trustedOffsetMs ?? []);
     if (this.#isConfirmed) this.#disputedOffsetMs = trusted.find((it) => !this.#agree(it, steady));
     else if (trusted.length > 0) this.#trust(Math.min(...trusted));
-    else this.#disputedOffsetMs = Math.min(...theirs);
+    else this.#disputedOffsetMs = Math.min(...peerClocks);
   }
 
   /**
@@ -131,11 +136,13 @@ export class TrustedClock {
     this.#disputedOffsetMs = undefined;
     if (this.#agree(offsetOf(host), this.#offsetMs)) return;
     this.#beforeJumpMs ??= this.#offsetMs;
-    [this.#offsetMs, this.#isConfirmed] = [offsetOf(host), false];
+    this.#offsetMs = offsetOf(host);
+    this.#isConfirmed = false;
   }
 
   #trust(offsetMs: number): void {
-    [this.#offsetMs, this.#isConfirmed] = [offsetMs, true];
+    this.#offsetMs = offsetMs;
+    this.#isConfirmed = true;
     this.#beforeJumpMs = this.#knownOffsetMs = this.#disputedOffsetMs = undefined;
   }
 

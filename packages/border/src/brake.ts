@@ -19,6 +19,8 @@ export class Brake {
     this.#recent = this.#recent.filter(({ atMs }) => nowMs < atMs + brakeWindowMs);
     const already = this.#recent.reduce((sum, withdrawal) => sum + withdrawal.apps, 0);
     const total = already + apps;
+    // A few removals are always allowed. Beyond those, the limit is a fraction of the rows before the window's
+    // removals.
     return total < withdrawFloor || total <= (advertised + already) * withdrawFractionMax;
   }
 

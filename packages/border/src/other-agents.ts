@@ -45,6 +45,10 @@ export class OtherAgents {
   mustJoin = false;
   /** This agent started empty, and has not yet ruled out that the region exists without it. */
   #isUnproven: boolean;
+  /**
+   * A possible rival. `sinceMs` is when it was first found publishing without being a live member here, and `beatMs` is
+   * the time of its last heartbeat. It counts only once it has sent a further heartbeat after `sinceMs`.
+   */
   #rival: { readonly api: string; readonly sinceMs: number; beatMs: number } | undefined;
   /** When each agent last joined or left, by its URL. Entries older than a minute are dropped. */
   readonly #metMs = new Map<string, number>();
@@ -72,6 +76,7 @@ export class OtherAgents {
     this.#isUnproven &&= !hasPast && this.unknownAgents.length > 0 && ageMs < LOST_AFTER_MS;
     this.mustJoin = this.#isUnproven;
     if (this.#rival !== undefined && apis.has(this.#rival.api)) this.#rival = undefined;
+    // A heartbeat lists its publisher first.
     const api = region?.apis[0];
     const isSole = api !== undefined && apis.has(api) && (region?.solePublisherMs ?? Infinity) >= SOLE_PUBLISHER_MS_MIN;
     this.#undividedAtMs = isSole ? nowMs : -Infinity;
@@ -80,8 +85,10 @@ export class OtherAgents {
     // about an agent that was just here.
     const isApart = (it = ""): boolean => !apis.has(it) && !this.#isMetLately(it, nowMs);
     const named = region?.rival === undefined ? undefined : [region.rival, api].find((it) => isApart(it));
+    // The router has already seen the heartbeats alternate, so this rival counts at once.
     if (named !== undefined) this.#rival = { api: named, sinceMs: -Infinity, beatMs: nowMs };
     if (named !== undefined || api === undefined || apis.has(api)) return;
+    // The publisher is not a live member here. Its next heartbeat will show whether it is a rival, or has died.
     if (this.#rival?.api !== api) this.#rival = { api, sinceMs: nowMs, beatMs: 0 };
     this.#rival.beatMs = nowMs - ageMs;
   }

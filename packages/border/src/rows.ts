@@ -50,6 +50,7 @@ export class Rows {
     return this.#rows.values();
   }
 
+  /** The checksums of the rows when they are divided into `count` parts. */
   sums(count: number): number[] {
     return this.#sums.folded(count);
   }

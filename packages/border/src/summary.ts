@@ -93,9 +93,11 @@ export class Summary {
   readonly #rows: Rows;
   readonly #overflow: Overflow;
   readonly #holdDown = new Map<Row, number>(); // The end of each hold-down.
+  /** The rows that are ready for removal, and wait only for the brake. */
   readonly #due = new Set<Row>();
   #effects: SummaryEffect[] = [];
   #isPublishing = false;
+  /** When the latest timer is due, or Infinity without one. */
   #armedMs = Infinity;
   #heldReported = 0;
   /** When an app last returned while others were held. */
@@ -132,6 +134,7 @@ export class Summary {
       case "confirm-withdrawals":
         this.#brake.reset();
         this.#withdrawDue(now);
+        // Reset again, so that the confirmed removals do not count against later ones.
         this.#brake.reset();
         this.#reportHeld();
         break;
@@ -174,8 +177,12 @@ export class Summary {
   }
 
   get counts(): SummaryCounts {
-    const [transitions, repaired, suppressed] = [this.#transitions, this.#repaired, this.#suppressed];
-    return { transitions, repaired, suppressed, held: this.#due.size };
+    return {
+      transitions: this.#transitions,
+      repaired: this.#repaired,
+      suppressed: this.#suppressed,
+      held: this.#due.size,
+    };
   }
 
   #onObserved(input: Extract<SummaryInput, { kind: "observed" }>, now: Now): void {
@@ -209,6 +216,7 @@ export class Summary {
 
   #onGone(row: Row, highWater: Hlc, isDeliberate: boolean, now: Now): void {
     row.highWater = greater(row.highWater, highWater);
+    // The app's disappearance is already known, so its hold-down is not restarted.
     if (!row.isObserved && !isDeliberate) return;
     row.isObserved = false;
     if (isDeliberate) {
@@ -255,6 +263,7 @@ export class Summary {
     const indexed = new Map(rows.map((row) => [row.app, row]));
     let missing = 0;
     let ghosts = 0;
+    // First, publish the rows that are missing or wrong in the index.
     for (const row of this.#rows.values()) {
       if (isRead?.(row.part) === false) continue;
       const held = indexed.get(row.app);
@@ -267,6 +276,7 @@ export class Summary {
       this.#emitPublish(row);
       missing++;
     }
+    // Then adopt the rows that only the index has, so that they can be withdrawn.
     for (const held of indexed.values()) {
       const { app, class: placement, detailHighWater = 0n } = held;
       if (placement === undefined || this.#rows.has(app) || isAhead(held)) continue;

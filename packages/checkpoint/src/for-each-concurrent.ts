@@ -25,10 +25,12 @@ export async function forEachConcurrent<T>(
   };
   const keep = (error: unknown): void => void failures.push(error);
   await Promise.all(Array.from({ length: concurrency }, () => worker().catch(keep)));
+  // Close the source, so that it releases its resources even if a failure has left items unread.
   await source.return(undefined);
   if (failures.length > 0) throw failures[0];
 }
 
+/** An async generator queues concurrent calls of `next`, so several workers can safely share it. */
 async function* toAsync<T>(items: AsyncIterable<T> | Iterable<T>): AsyncGenerator<T, void, void> {
   yield* items;
 }

@@ -91,6 +91,7 @@ export async function openCheckpointStore(url: string, options: OpenCheckpointSt
   return Object.assign(store, { createOnly: bare instanceof S3ObjectStore ? bare.createOnly : undefined });
 }
 
+/** Adds the signing or encryption layer. Without keys, the layer only checks that the store does not need any. */
 async function withSeal(
   objects: ObjectStore,
   { keyFile, ring: given, readsKeyLater = false, entropy, onKeyChanged }: OpenCheckpointStore,

@@ -49,7 +49,10 @@ export interface Call<T> extends Ask {
   readonly accept?: readonly number[];
   /** Recognises a response with such a status as a result, even if its body has an error code. */
   readonly isAnswer?: (answer: Answer) => boolean;
-  /** Whether to try the next agent after this error. By default, that happens after any retryable error or denial. */
+  /**
+   * Whether to try the next agent after this error. By default, that happens after any retryable error or denial. Only
+   * Patina's own programs set this, and it also turns off the special handling of denials and web pages.
+   */
   readonly goesOn?: (error: PatinaError) => boolean;
   /** Parses the response. If it throws a retryable error, the next agent is tried. */
   readonly read: (answer: Answer) => T;
@@ -68,26 +71,32 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
    * agents reject does not reorder them.
    */
   const denying: string[] = [];
-  for (const url of request.isNoWorse === undefined ? agents.urls : agents.preference.urls) {
+  const isLookup = request.isNoWorse !== undefined;
+  for (const url of isLookup ? agents.preference.urls : agents.urls) {
     signal?.throwIfAborted();
     const leftMs = Math.floor(deadlineMs - (performance.now() - beganMs));
+    // The negation also rejects a deadline that is NaN.
     if (!(leftMs > 1))
       throw failed ?? new PatinaError("agent-unreachable", "the deadline has passed, so no agent was asked");
     const outcome = await askOne(caller, url, request, leftMs);
     if ("value" in outcome) {
       for (const denier of denying) agents.demote(denier);
-      if (request.isNoWorse !== undefined) probePreferredAgents(caller, url, request, outcome.value);
+      if (isLookup) probePreferredAgents(caller, url, request, outcome.value);
       return outcome.value;
     }
     const { error, mayHaveRun } = outcome;
     const isAborted = signal?.aborted === true;
     const isDenied = request.goesOn === undefined && isDenial(error);
     const mayHaveWritten = request.isWrite === true && mayHaveRun;
-    if (!isAborted && (error.retryable || error.status >= 500 || (isDenied && mayHaveWritten))) agents.demote(url);
+    // A denial that may have written, such as a proxy's error, ends the call below, so its address is demoted now. A
+    // call that the application has aborted says nothing about the agent.
+    const hasAgentFailed = error.retryable || error.status >= 500 || (isDenied && mayHaveWritten);
+    if (!isAborted && hasAgentFailed) agents.demote(url);
     else if (isDenied) denying.push(url);
     if (mayHaveWritten) throw writeError(error);
     signal?.throwIfAborted();
-    if (!(request.goesOn?.(error) ?? (error.retryable || isDenied))) throw error;
+    const triesNextAgent = request.goesOn?.(error) ?? (error.retryable || isDenied);
+    if (!triesNextAgent) throw error;
     failed = moreInformative(failed, error);
   }
   throw failed ?? noAgent();
@@ -115,6 +124,9 @@ function probePreferredAgents<T>(caller: Caller, answered: string, request: Call
   });
 }
 
+/**
+ * Sends the request to one agent. A failure is returned rather than thrown, and says whether the request may have run.
+ */
 async function askOne<T>(
   { agents, timeoutMs, signal }: Caller,
   url: string,
@@ -129,6 +141,8 @@ async function askOne<T>(
     const answer = { status: response.status, headers: response.headers, text: await response.text() };
     if (answer.status >= 300 && request.isAnswer?.(answer) !== true) {
       const error = errorIn(answer, answer.text);
+      // An agent that is not ready or is overloaded has run nothing. That is an error even if its status is in
+      // `accept`.
       if (isRefusal(error)) return { error, mayHaveRun: false };
       // Only a denial by an agent proves that nothing ran. A proxy's error (code `http`) does not.
       const mayHaveRun = request.goesOn !== undefined || !isDenial(error) || error.code === "http";
@@ -138,6 +152,8 @@ async function askOne<T>(
       return { error: webPageAt(url, answer.status), mayHaveRun: true };
     return { value: request.read(answer) };
   } catch (thrown) {
+    // A `PatinaError` comes from encoding the request or from `read`. Any other error means that no usable response
+    // came.
     return thrown instanceof PatinaError ? { error: thrown, mayHaveRun: false } : unanswered(url, thrown);
   } finally {
     clearTimeout(timer);

@@ -41,6 +41,7 @@ export function isRefusal({ code }: PatinaError): boolean {
  * came from something other than an agent, such as a proxy.
  */
 export function isDenial({ code, status, retryable }: PatinaError): boolean {
+  // An agent responds like this to a route that it does not serve.
   const lacksRoute = status === 404 && code === "bad-request";
   return !retryable && (code === "http" || lacksRoute || status === 401 || DENIALS.includes(code));
 }
@@ -50,6 +51,7 @@ export function isDenial({ code, status, retryable }: PatinaError): boolean {
  * more informative than no response.
  */
 export function moreInformative(earlier: PatinaError | undefined, later: PatinaError): PatinaError {
+  // Status 0 means no response. A retryable error ranks highest, because the call could still succeed later.
   const rankOf = ({ status, code, retryable }: PatinaError): number => {
     if (status === 0) return 0;
     if (code === "http") return 1;
@@ -110,7 +112,9 @@ export function noAgent(): PatinaError {
  */
 export function writeError(error: PatinaError): PatinaError {
   const { code, message, status } = error;
-  if (code !== "agent-unreachable" && !(code === "http" && (status >= 500 || status < 300))) return error;
+  // A proxy's server error, or a web page with a success status, does not say whether the agent received the write.
+  const isUnclearProxyResponse = code === "http" && (status >= 500 || status < 300);
+  if (code !== "agent-unreachable" && !isUnclearProxyResponse) return error;
   const hint = "The write may have been committed. Read the rows before you repeat it.";
   return new PatinaError("outcome-unknown", `outcome unknown: ${message}`, { status, hint });
 }
@@ -128,6 +132,7 @@ function reasonOf(cause: unknown): string {
   return cause instanceof Error ? cause.message : String(cause);
 }
 
+/** Returns a hint for an untrusted certificate or an invalid URL, and undefined for any other error. */
 function remedyOf(cause: unknown): string | undefined {
   if (!(cause instanceof Error)) return undefined;
   const { code = "", message } = cause as Error & { code?: unknown };
@@ -141,5 +146,6 @@ function isUnsent(cause: unknown): boolean {
   if (!(cause instanceof Error)) return false;
   const { syscall, code = "", message } = cause as Error & { syscall?: string; code?: string };
   const isUnconnected = syscall === "connect" || syscall === "getaddrinfo" || UNSENT.test(code) || UNSENT.test(message);
+  // The errors that have a remedy, a wrong URL or certificate, also occur before anything is sent.
   return isUnconnected || remedyOf(cause) !== undefined;
 }

@@ -64,23 +64,31 @@ export async function followApp<Tables extends Schema>(
   app: string,
   options: WatchOptions = {},
 ): Promise<LiveApp> {
-  const [picker, age, reader] = [new Picker(), new ListAge(), readerOf(patina)];
+  const picker = new Picker();
+  const age = new ListAge();
+  // The client's internal settings, which a test double does not have.
+  const reader = readerOf(patina);
   const closing = new LinkedController(reader?.signal, options.signal);
   const { signal } = closing;
+  // The watch keeps `age` up to date.
   const watching = { ...options, signal, [AGE]: age };
-  let [hasList, isComplete] = [false, false];
+  let hasList = false;
+  let isComplete = false;
   /** A fallback for a test double's `watch`, which does not update `age`. */
   const estimate = new ListAge();
   let onList = (): void => undefined;
   const firstList = new Promise<void>((resolve) => (onList = resolve));
   const keepCurrent = async (): Promise<void> => {
+    // `isReported` limits the warnings to one per outage. Each failure sets it, and each new list clears it.
     for (let isReported = false; ; isReported = true) {
       try {
         for await (const placement of patina.watch(app, watching)) {
           if (placement.endpoints === undefined) continue;
           picker.take(placement.endpoints);
           estimate.set(estimatedAgeMs(placement, 0));
-          [hasList, isComplete, isReported] = [true, placement.complete === true, false];
+          hasList = true;
+          isComplete = placement.complete === true;
+          isReported = false;
           onList();
         }
         return; // A real watch never finishes, but a test double's may.
@@ -106,6 +114,7 @@ export async function followApp<Tables extends Schema>(
       return picker.endpoints;
     },
     get ageMs() {
+      // `age` is infinite until a watch has set it.
       return Number.isFinite(age.ms) ? age.ms : estimate.ms;
     },
     get complete() {

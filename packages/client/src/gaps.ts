@@ -71,7 +71,8 @@ export function compare(tried: Listing, present: Listing, hasNear: boolean): "be
   const isYounger = youngerMs > YOUNGER_BY_MS && present.endpoints.every(({ region }) => hasRegion(region));
   // Switching to an agent in another region must not draw traffic away from nearby machines that are healthy and up to
   // date.
-  const [near, first] = [present.endpoints[0], tried.endpoints[0]];
+  const near = present.endpoints[0];
+  const first = tried.endpoints[0];
   const isNearCurrent = present.regions?.some((it) => it.region === near?.region && isCurrent(it)) === true;
   const isNearUsable = near?.health === "passing" && isNearCurrent && hasRegion(near.region);
   const movesTraffic = !hasNear && isNearUsable && first?.region !== near.region;

@@ -44,10 +44,12 @@ export async function holdLease<Tables extends Schema>(patina: Patina<Tables>, n
   const closed = new LinkedController(reader.signal);
   const ended = closed.signal;
   const renewer = { ...reader, timeoutMs: Math.min(reader.timeoutMs, ANSWER_WITHIN_MS) };
+  // The renewal in progress, if any. No other renewal starts until it has finished.
   let renewal: Promise<void> | undefined;
   let isFailing = false;
   const keep = async (): Promise<void> => {
     try {
+      // With `worker`, the request is rejected if the URL now leads to another worker's agent.
       await renew(renewer, `${path}?worker=${encodeURIComponent(worker)}`);
       isFailing = false;
     } catch (thrown) {

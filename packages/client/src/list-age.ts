@@ -22,6 +22,9 @@ export const UNREPORTED_MS = 10_000;
 const DRIFT_MAX = 0.001;
 
 export class ListAge {
+  /**
+   * The last recorded age, and when it was recorded by the monotonic and the wall clock. It is infinite until `set`.
+   */
   #last = { ageMs: Infinity, atMs: 0, wallMs: 0 };
 
   /**
@@ -43,6 +46,7 @@ export class ListAge {
  * Estimates the age of a list for which the agent has sent no `AgeLine`. Its regions' ages were reported `sinceMs` ago.
  */
 export function estimatedAgeMs({ regions }: Partial<Pick<Placement, "regions">>, sinceMs: number): number {
+  // An age of 0 means that the region is live. A region known only from the index adds no machines to the list.
   const stated = (regions ?? []).filter(({ ageMs, source }) => ageMs > 0 && source !== "index");
   return UNREPORTED_MS + Math.max(0, ...stated.map(({ ageMs }) => ageMs + sinceMs));
 }
@@ -54,13 +58,17 @@ export class Transit {
    * 0).
    */
   #originMs: number;
+  /** The time that the request and the first line spent in transit together. No line's delay is taken to be shorter. */
   #roundTripMs: number | undefined;
+  /** The `openMs` of the previous line. */
   #openMs = 0;
 
+  /** `askedMs` is when the client sent the request. */
   constructor(askedMs: number) {
     this.#originMs = askedMs;
   }
 
+  /** Returns an upper bound for the time in transit of a line that arrived at `nowMs`. */
   delayMs({ openMs }: AgeLine, nowMs: number): number {
     this.#roundTripMs ??= Math.max(0, nowMs - openMs - this.#originMs);
     // Let the origin advance by at most the clocks' drift, so that drift does not add up to a false delay on a long

@@ -144,11 +144,13 @@ export function readerOf(patina: object): Reader | undefined {
 
 function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): Client<Tables> {
   const { timeoutMs = TIMEOUT_MS, deadlineMs = Infinity, acceptBehind = false, signal, onRetry } = options;
+  // The negation also rejects NaN.
   if (!(timeoutMs >= 0)) {
     const hint = "Pass milliseconds, or Infinity.";
     throw new PatinaError("bad-request", `timeoutMs cannot be ${timeoutMs}`, { status: 400, hint });
   }
   const reader: Reader = { agents, timeoutMs, deadlineMs, acceptBehind, signal, onRetry };
+  // Runs a call that is aborted by either the client's signal or its own.
   const withSignal = async <T>(own: AbortSignal | undefined, work: (reader: Reader) => Promise<T>): Promise<T> => {
     const over = new LinkedController(signal, own);
     return work({ ...reader, signal: over.signal }).finally(() => over.release());

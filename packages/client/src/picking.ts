@@ -62,6 +62,7 @@ export class Picker {
 
   reportFailure(machine: Endpoint): void {
     const address = addressOf(machine);
+    // Deleting the entry first moves it to the end of the map, which keeps the failures in order of time.
     this.#failures.delete(address);
     this.#failures.set(address, this.#now());
     const [oldest = ""] = this.#failures.keys();
@@ -72,9 +73,14 @@ export class Picker {
   /** `tried` lists the machines that this request has already used, and is empty for a first attempt. */
   pick(tried: readonly Endpoint[]): Endpoint | undefined {
     const nowMs = this.#now();
-    if (tried.length === 0) return machineAt(this.#firstWheel(nowMs), (this.#turn = (this.#turn + GOLDEN_STEP) % 1));
+    if (tried.length === 0) {
+      const wheel = this.#firstWheel(nowMs);
+      this.#turn = (this.#turn + GOLDEN_STEP) % 1;
+      return machineAt(wheel, this.#turn);
+    }
     const addresses = new Set(tried.map(addressOf));
     const left = slicesOf(this.#endpoints.filter((machine) => !addresses.has(addressOf(machine))));
+    // Filter in two steps, so that a region whose machines have all failed still avoids the most recent failures.
     const usable = this.#withoutFailed(left, nowMs - AVOID_FOR_MS);
     return machineAt(wheelOf(this.#withoutFailed(usable, nowMs - RETRIES_AVOID_FOR_MS)), Math.random());
   }
@@ -82,6 +88,7 @@ export class Picker {
   #firstWheel(nowMs: number): Wheel {
     if (this.#first === undefined || nowMs >= this.#first.untilMs) {
       const sinceMs = nowMs - AVOID_FOR_MS;
+      // The wheel is valid until the oldest failure that it avoids expires.
       const oldestMs = [...this.#failures.values()].find((failedMs) => failedMs > sinceMs) ?? Infinity;
       const wheel = wheelOf(this.#withoutFailed(slicesOf(this.#endpoints), sinceMs));
       this.#first = { wheel, untilMs: oldestMs + AVOID_FOR_MS };
@@ -128,10 +135,11 @@ function wheelOf(slices: readonly Slice[]): Wheel {
   return { machines: slices.map(({ machine }) => machine), ends: slices.map(({ part }) => (sum += part)) };
 }
 
-/** `turn` is at least 0, and below 1. */
+/** Finds the machine at a position on the wheel by binary search. `turn` is at least 0, and below 1. */
 function machineAt({ machines, ends }: Wheel, turn: number): Endpoint | undefined {
   const point = turn * (ends.at(-1) ?? 0);
-  let [low, high] = [0, machines.length - 1];
+  let low = 0;
+  let high = machines.length - 1;
   while (low < high) {
     const middle = (low + high) >> 1;
     if (point < (ends[middle] ?? 0)) high = middle;

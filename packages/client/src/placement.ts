@@ -44,23 +44,32 @@ interface Out {
 
 /** A machine's move between regions. */
 interface MoveNote {
+  /** Higher than that of every earlier move of this id. */
   readonly number: number;
   readonly state: "leaving" | "gone" | "here";
   /** The destination, or for `here` the source. */
   readonly region: string;
+  /** A copy of the machine's row at the destination. */
   readonly row?: Row;
+  /** When the machine's first move began. It tells apart machines that have had the same id. */
   readonly life?: number;
+  /** The region in which that first move began. */
   readonly origin?: string;
+  /** Set while the move is unfinished. */
   readonly open?: true;
+  /** When the row was restored from the copy, after its region had lost it. */
   readonly copied?: number;
+  /** Set once the index has had time to list the destination. */
   readonly late?: true;
 }
 
 export interface PlacedRegion {
   readonly region: string;
+  /** `serving` if the app has a started machine in the region, and otherwise `standby`. */
   readonly class?: "serving" | "standby";
   readonly grade: "live" | "fresh" | "stale" | "expired";
   readonly ageMs: number;
+  /** Where the data is from: the region now, an earlier response of the region, or the index, which has no rows. */
   readonly source: "region" | "kept" | "index";
   readonly instances: readonly Row[];
   /** The number of machines that were omitted because the app is too large. */
@@ -140,6 +149,7 @@ export function placementAfter(before: Placement | undefined, event: WatchEvent)
   const name = "gone" in event ? event.gone : event.region.region;
   const at = before.regions.findIndex(({ region }) => region === name);
   const regions = before.regions.filter(({ region }) => region !== name);
+  // A changed region keeps its position, and a new one goes to the end. Lost regions then move behind all others.
   if (!("gone" in event)) regions.splice(at === -1 ? regions.length : at, 0, event.region);
   regions.sort((a, b) => Number(a.contact === "lost") - Number(b.contact === "lost"));
   const { endpoints, complete } = event;

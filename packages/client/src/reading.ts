@@ -16,7 +16,9 @@ export interface Reader extends Follower {
 
 interface QueryEvent {
   readonly columns?: string[];
+  /** The row's number and its values. */
   readonly row?: [number, unknown[]];
+  /** Marks the end of the query's rows. */
   readonly eoq?: object;
   readonly error?: string;
   readonly code?: string;
@@ -55,7 +57,9 @@ export function resultIn({ text }: Answer): { columns: string[]; rows: unknown[]
  * the query.
  */
 export async function* live<Row>(reader: Reader, statement: Statement): AsyncGenerator<Row[], void, void> {
-  const [rows, headers] = [new LiveRows(), headersOf(reader)];
+  const rows = new LiveRows();
+  const headers = headersOf(reader);
+  // The query's id at the agent, and whether that agent sends `mark` events. Each new connection sets both.
   const opened: { id?: string | undefined; isMarked?: boolean } = {};
   const next = (): Ask => {
     const isKnown = opened.id !== undefined && rows.lastChange > 0;
@@ -67,6 +71,7 @@ export async function* live<Row>(reader: Reader, statement: Statement): AsyncGen
     if (id !== opened.id) rows.lastChange = 0; // Change numbers are valid only within one query.
     Object.assign(opened, { id, isMarked: answered.has("patina-marks") });
   };
+  // If the agent has forgotten the query, clearing its id makes the next request start it again there.
   const canRetrySameAgent = ({ code }: PatinaError): boolean => {
     const isForgotten = code === "subscription-unknown" && opened.id !== undefined;
     if (isForgotten) opened.id = undefined;
@@ -82,6 +87,7 @@ export async function* live<Row>(reader: Reader, statement: Statement): AsyncGen
     const last = opened.isMarked === true ? events.findLastIndex((event) => "mark" in event) : events.length - 1;
     for (const [at, event] of events.entries()) {
       rows.take(event);
+      // `takeNews` is true if the rows are complete, and differ from those that were last yielded.
       if (at === last && rows.takeNews()) yield rows.objects<Row>();
       if ("error" in event) throwIfPermanent(event);
     }
@@ -89,6 +95,7 @@ export async function* live<Row>(reader: Reader, statement: Statement): AsyncGen
 }
 
 function throwIfPermanent({ code = "sql-error", error, hint }: Extract<LiveEvent, { error: string }>): void {
+  // `lagged` means that this client has fallen too far behind, which reconnecting fixes.
   if (!TRANSIENT_CODES.includes(code) && !error.startsWith("lagged"))
     throw new PatinaError(code, error, { status: 400, hint });
 }
@@ -101,6 +108,7 @@ export async function getRow<Row>(
   return call(reader, {
     path: `${path}?${keyQueryOf(key)}`,
     headers: headersOf(reader),
+    // A missing row is a normal result. `read` tells it from other causes of a 404 by the error code.
     accept: [404],
     read: ({ status, headers, text }) => {
       if (status !== 404) return { row: JSON.parse(text) as Row, tag: headers.get("etag") ?? undefined };

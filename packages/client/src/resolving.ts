@@ -39,6 +39,7 @@ export async function endpoints(caller: Caller, app: string, options: EndpointsO
   return call(caller, listCall<EndpointList>(app, "endpoints", wanted));
 }
 
+/** Query parameters by name. A list repeats its parameter, and undefined omits it. */
 type Wanted = Readonly<Record<string, string | number | readonly string[] | undefined>>;
 
 export function selectionOf({ near, tags, regions }: WatchOptions): Wanted {
@@ -52,6 +53,7 @@ export function pathOf(app: string, route: string, wanted: Wanted): string {
   return `/v1/apps/${segmentOf(app)}/${route}${query.toString() === "" ? "" : "?"}${query.toString()}`;
 }
 
+/** Builds a lookup. Statuses 404 and 503 are accepted, because they come with the results `absent` and `unknown`. */
 export function listCall<T extends Listing>(app: string, route: string, wanted: Wanted): Call<T> {
   const read = (answer: Answer): T => resultIn(answer, app) as T;
   return { path: pathOf(app, route, wanted), isNoWorse, accept: [404, 503], read };
@@ -60,6 +62,7 @@ export function listCall<T extends Listing>(app: string, route: string, wanted: 
 function resultIn({ status, text }: Answer, app: string): object {
   const found = text.startsWith("{") ? (JSON.parse(text) as { readonly result?: string }) : undefined;
   if (found?.result === "found" || found?.result === "absent") return found;
+  // A body without a result is an ordinary error. The only remaining result is `unknown`.
   if (found?.result === undefined) throw errorOf(status, text);
   throw appUnknown(app);
 }

@@ -26,6 +26,7 @@ export class Scout {
   #present: Listing = {};
   #hasGaps = false;
   #pauseMs = TRIAL_EVERY_MS;
+  /** When the next search is due, by the monotonic clock. */
   #dueMs = 0;
 
   constructor(probes: AgentProbes) {
@@ -36,19 +37,26 @@ export class Scout {
   note(present: Listing): void {
     const known = gapsOf(this.#present);
     const hadGaps = this.#hasGaps;
-    [this.#present, this.#hasGaps] = [present, gapsOf(present).length > 0];
-    if (!this.#hasGaps || (hadGaps && gapsOf(present).every((gap) => known.includes(gap)))) return;
+    this.#present = present;
+    this.#hasGaps = gapsOf(present).length > 0;
+    const hasNewGap = this.#hasGaps && (!hadGaps || gapsOf(present).some((gap) => !known.includes(gap)));
+    if (!hasNewGap) return;
     const soonMs = performance.now() + TRIAL_EVERY_MS;
     // Wait before searching, so that a brief gap does not move the watch.
     this.#dueMs = hadGaps ? Math.min(this.#dueMs, soonMs) : soonMs;
     this.#pauseMs = TRIAL_EVERY_MS;
   }
 
-  /** Resolves with the agent to move to, if there is one. It asks nobody while no search is due. */
+  /**
+   * Resolves with the agent to move to, if there is one. `url` is the present agent. No request is sent until one is
+   * due.
+   */
   async look(caller: Caller, url: string): Promise<string | undefined> {
     const { preference } = caller.agents;
     const hasGaps = this.#hasGaps;
+    // If the list is complete and all agents listed earlier have failed, it is enough to test whether they are back.
     if (!hasGaps && !preference.hasBetter(url)) return this.#tryFailed(caller, url);
+    // `named` has all of the client's agents, in the user's order.
     if (preference.named.length < 2 || performance.now() < this.#dueMs) return undefined;
     const found = hasGaps ? await this.#compareAll(caller, url) : await this.#tryEarlier(caller, url);
     this.#dueMs = performance.now() + this.#pauseMs;
@@ -67,6 +75,7 @@ export class Scout {
     return caller.agents.preference.named.find((it) => passed.includes(it));
   }
 
+  /** Returns the first agent that the user listed before `url`, and whose list is at least as good. */
   async #tryEarlier(caller: Caller, url: string): Promise<string | undefined> {
     const earlier = caller.agents.preference.before(url);
     const passed = await Promise.all(earlier.map(async (it) => this.#isAsGood(caller, it)));
@@ -92,6 +101,7 @@ export class Scout {
       const tried = other === url ? undefined : await answer;
       if (tried === undefined) continue;
       const verdict = compare(tried, present, hasNear);
+      // An equally good agent is worth the move only if the user listed it earlier.
       const isWanted = verdict === "better" || (verdict === "same" && preference.before(url).includes(other));
       // An agent may serve lookups and still reject watches.
       if (isWanted && (await watched(caller, other).catch(() => undefined)) !== undefined) return other;

@@ -30,6 +30,7 @@ export class LinkedController extends AbortController {
   release(): void {
     for (const parent of this.#parents) {
       const children = CHILDREN.get(parent);
+      // The parent's listener is removed together with its last child.
       if (children?.all.delete(this) !== true || children.all.size > 0) continue;
       parent.removeEventListener("abort", children.onAbort);
       CHILDREN.delete(parent);

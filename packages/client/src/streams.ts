@@ -57,17 +57,21 @@ const CHECK_EVERY_MS = TRIAL_EVERY_MS / 4;
  */
 export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGenerator<T[], void, void> {
   const { agents, timeoutMs, signal, onRetry } = follower;
-  /**
-   * The agents whose latest response was a rejection, and those that have failed in this round. The round is tracked
-   * here because other streams reorder the shared list of agents.
-   */
-  const [refusals, tried] = [new Map<string, PatinaError>(), new Set<string>()];
-  let [hasOpened, failures] = [false, 0];
+  /** The agents whose latest response was a rejection. */
+  const refusals = new Map<string, PatinaError>();
+  /** The agents that have failed in this round. Other streams reorder the shared list, so it cannot show that. */
+  const tried = new Set<string>();
+  let hasOpened = false;
+  /** The number of failures since the stream last received anything. */
+  let failures = 0;
+  /** If set, the next attempt goes to this agent instead of the next one in order. */
   let chosen: string | undefined;
   for (;;) {
     if (tried.size === agents.urls.length) tried.clear();
+    // A watch follows the user's order of preference, whereas a live query stays with the agent that last worked.
     const url = chosen ?? (stream.scout ? agents.preference : agents).urls.find((it) => !tried.has(it));
     if (url === undefined) throw noAgent();
+    // This is the error if the stream simply ends.
     let error = new PatinaError("agent-unreachable", `${url} has ended the stream`);
     let isRefused = false;
     const leaving = new LinkedController(signal);
@@ -84,8 +88,10 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
       for await (const lines of open(staying, url, stream, withinMs)) {
         const events = lines.map((line): unknown => JSON.parse(line));
         const read = stream.read(events, url);
-        [failures, hasOpened] = [0, true];
-        for (const known of [refusals, tried]) known.clear();
+        failures = 0;
+        hasOpened = true;
+        refusals.clear();
+        tried.clear();
         if (stream.scout && read.length > 0) agents.preference.noteAnswer(url);
         yield read; // The consumer throws if the events include a permanent error.
         const reported = errorLineOf(events.at(-1));
@@ -100,14 +106,17 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
       chosen = stream.isMended?.(error) === true ? url : undefined;
       if (chosen !== undefined) continue; // This agent works, and will get a different request.
       // A watch has no SQL statement that could be at fault, so any of its errors may be specific to one agent.
-      if (!error.retryable && !isDenial(error) && error.status < 500 && !stream.scout) throw error;
-      // Once the stream has been open, a wrong certificate or a maintenance page may be only temporary.
+      const isStatementAtFault = !error.retryable && !isDenial(error) && error.status < 500 && !stream.scout;
+      if (isStatementAtFault) throw error;
+      // An error response is a rejection unless it is retryable. A wrong certificate or a web page counts as one only
+      // if the stream has never been open, because later it may be temporary.
       isRefused = error.status >= 300 ? !error.retryable : !hasOpened && (isSetUpWrongly(thrown) || isDenial(error));
     } finally {
       leaving.abort();
     }
     if (!isRefused) refusals.delete(url);
     else if (refusals.set(url, error).size === agents.urls.length) throw [...refusals.values()].reduce(moreInformative);
+    // Without `onRetry`, warn once per outage, when a whole round of the agents has not helped.
     if (onRetry !== undefined) onRetry(error);
     else if (failures === agents.urls.length) warn(error);
     agents.demote(url);
@@ -194,6 +203,10 @@ export function endable<T>(
   return generator;
 }
 
+/**
+ * Opens a stream at one agent, and yields its lines. Throws if no response arrives within `withinMs`, or if the stream
+ * later stays silent for too long.
+ */
 async function* open(
   { agents, signal }: Caller,
   url: string,

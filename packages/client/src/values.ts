@@ -12,7 +12,9 @@ const DEPTH_MAX = 100;
 
 /** Matches any whitespace and SQL comments. */
 const GAP = String.raw`(?:\s|--[^\n]*\n|/\*(?:[^*]|\*(?!/))*\*/)*`;
-const [LIST_START, LIST_END] = [new RegExp(String.raw`\bIN${GAP}\(${GAP}$`, "i"), new RegExp(String.raw`^${GAP}\)`)];
+/** These match the SQL before and after a value that is the whole content of `IN (…)`. */
+const LIST_START = new RegExp(String.raw`\bIN${GAP}\(${GAP}$`, "i");
+const LIST_END = new RegExp(String.raw`^${GAP}\)`);
 
 /**
  * The statements built so far. A statement is an array, so one that is nested in another would be mistaken for a list,
@@ -22,6 +24,7 @@ const statements = new WeakSet<object>();
 
 /** Values become parameters, so that they cannot change the statement. A list in `IN (…)` becomes one parameter for each item. */
 export function statementOf(sql: readonly (string | undefined)[], values: readonly unknown[]): Statement {
+  // A tagged template has undefined in place of any piece of text with an invalid escape sequence.
   if (sql.includes(undefined)) {
     const hint = "Write each backslash twice, or pass the text as a value.";
     throw new PatinaError("bad-request", "the statement has an escape that JavaScript cannot read", {
@@ -33,6 +36,7 @@ export function statementOf(sql: readonly (string | undefined)[], values: readon
     const hint = "Write the whole statement in one template.";
     throw new PatinaError("bad-request", "a statement cannot be a value of another one", { status: 400, hint });
   }
+  // Each value stands between `sql[i]` and `sql[i + 1]`.
   const lists = values.map((value, i): readonly unknown[] => {
     const isInList = Array.isArray(value) && LIST_START.test(sql[i] ?? "") && LIST_END.test(sql[i + 1] ?? "");
     return isInList ? Array.from(value) : [value];

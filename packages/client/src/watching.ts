@@ -35,15 +35,19 @@ class Watch implements Stream<Placement> {
   readonly scout: Scout;
   readonly #follower: Follower;
   readonly #app: string;
+  /** The query parameters of the watch's requests. */
   readonly #wanted: Parameters<typeof pathOf>[2];
   readonly #age: ListAge | undefined;
   /** The agents that could not supply an endpoint list since the last list arrived. */
   readonly #unable = new Set<string>();
+  /** The position from which the next connection resumes. If it is undefined, the agent starts with a snapshot. */
   #token: string | undefined;
+  /** The placement after the latest event, which may not have been yielded. Undefined until a snapshot arrives. */
   #state: Placement | undefined;
   /** The agent that sent `#state`, and when it did. */
   #statedBy: string | undefined;
   #statedMs = 0;
+  /** When the request for the current connection was sent. */
   #askedMs = 0;
   /**
    * Set while the agent sends lines with the list's age. Events are then buffered until the age line that follows them.
@@ -51,11 +55,13 @@ class Watch implements Stream<Placement> {
   #aged: { readonly transit: Transit; readonly waiting: unknown[] } | undefined;
   /** The last list that was yielded, its agent, and the time up to which its most current region had every change. */
   #lastYielded: { readonly state: Placement; readonly url: string; readonly newestMs: number } | undefined;
-  /** The first older list that has been held back since then. */
+  /** Set while older lists are held back: their agent, its first list as JSON, and when holding back began. */
   #withheld: { readonly url: string; readonly text: string; readonly sinceMs: number } | undefined;
 
   constructor(follower: Follower, app: string, options: WatchOptions, age: ListAge | undefined) {
-    [this.#follower, this.#app, this.#age] = [follower, app, age];
+    this.#follower = follower;
+    this.#app = app;
+    this.#age = age;
     const selection = selectionOf(options);
     const trial = { path: pathOf(app, "watch", { everywhere: "true", ...selection }) };
     this.#wanted = { everywhere: "true", ...selection, ages: age && "true" };
@@ -79,6 +85,7 @@ class Watch implements Stream<Placement> {
     if (this.#aged === undefined) return this.#take(events, url, undefined);
     const { transit, waiting } = this.#aged;
     waiting.push(...events);
+    // Take the events up to the last age line. Later ones stay in the buffer.
     const ready = waiting.splice(0, waiting.findLastIndex(isAgeLine) + 1);
     const line = ready.at(-1);
     if (!isAgeLine(line)) return [];
@@ -86,18 +93,24 @@ class Watch implements Stream<Placement> {
     return this.#take(ready, url, line.ageMs === undefined ? undefined : line.ageMs + delayMs);
   }
 
+  /** Applies the events, and returns the placements to yield. `ageMs` is undefined if the agent has reported no age. */
   #take(events: readonly unknown[], url: string, ageMs: number | undefined): Placement[] {
     const states = this.#apply(events, url);
-    const [state, lastYielded, nowMs] = [this.#state, this.#lastYielded, performance.now()];
+    const state = this.#state;
+    const lastYielded = this.#lastYielded;
+    const nowMs = performance.now();
     if (state?.endpoints === undefined) return states;
     const newestMs = nowMs - youngestMs(state, nowMs - this.#statedMs);
     // A keep-alive also confirms the list, but not if the list came from the previous agent.
     if (this.#statedBy !== url) return [];
+    // After a change of agent, check whether the new agent's data is clearly older than what was last yielded.
     const isOlder =
       lastYielded !== undefined && lastYielded.url !== url && newestMs < lastYielded.newestMs - YOUNGER_BY_MS;
     if (isOlder && this.#withholds(state, url, nowMs)) return [];
+    // A list that was held back is yielded now, even if these events have not changed it.
     if (states.length === 0 && state !== lastYielded?.state) states.push(state);
-    [this.#lastYielded, this.#withheld] = [{ state, url, newestMs }, undefined];
+    this.#lastYielded = { state, url, newestMs };
+    this.#withheld = undefined;
     this.#age?.set(ageMs ?? estimatedAgeMs(state, nowMs - this.#statedMs));
     return states;
   }
@@ -120,18 +133,23 @@ class Watch implements Stream<Placement> {
     this.#token = undefined; // After an error below, the watch starts over with a snapshot.
     for (const event of events as readonly WatchEvent[]) {
       if (Object.keys(event).length === 0 || isAgeLine(event)) continue; // These lines do not change the placement.
+      // An old worker ignores `everywhere`, and sends its own region's lines, in which `region` is just a name.
       if ("region" in event && typeof event.region === "string") throw agentTooOld(url);
       this.#state = placementAfter(this.#state, event);
       reached = "token" in event ? event.token : undefined;
       if (this.#state !== undefined && !isUnknown(event)) states.push(this.#state);
     }
-    const [state, last] = [this.#state, states.at(-1)];
+    const state = this.#state;
+    const last = states.at(-1);
+    // Only old agents omit `complete`.
     if (last !== undefined && last.complete === undefined) {
       this.#state = undefined;
       throw agentTooOld(url);
     }
     if (state !== before && state !== undefined) {
-      [this.#statedBy, this.#statedMs] = [url, performance.now()];
+      this.#statedBy = url;
+      this.#statedMs = performance.now();
+      // The two states differ if the latest event said that no region could tell where the app is.
       if (state === last && state.endpoints !== undefined) this.#unable.clear();
       else this.#noteUnable(url);
       this.scout.note(state);
@@ -162,6 +180,7 @@ function youngestMs({ regions }: Placement, sinceMs: number): number {
   return ages.length === 0 ? 0 : Math.min(...ages);
 }
 
+/** Returns the list in a watch's first event, or undefined if there is none or the agent is too old. */
 function listIn(event: unknown): Listing | undefined {
   const state = placementAfter(undefined, (event ?? {}) as WatchEvent);
   return state?.endpoints === undefined || state.complete === undefined ? undefined : state;

@@ -35,17 +35,21 @@ function entriesOf(fields: Fields): Entries {
   return Object.fromEntries(ofConsul.map(([key, handling]) => [spelt(key), entryOf(key, handling)]));
 }
 
+/** Describes one field of a definition, according to how the parsers handle it (see `fields.ts`). */
 function entryOf(key: string, handling: Fields[string]): Entry {
   if (handling.kind === "followed") return carried(key === "weights" ? LISTED_FIELDS.service["Weights"]?.note : "");
   if (handling.kind === "of-kind") return carried(`only in a check with \`${handling.check.toUpperCase()}\``);
+  // `only` lists where a field is ignored. If requests are not in that list, the field works in a request.
   if (handling.kind === "reported" && handling.only?.includes("request") === false)
     return carried(`only in a request, since ${handling.why}`);
   return { ...(HARMLESS_FIELDS.includes(key) ? harmless : unsupported)(handling.why), reaction: handling.kind };
 }
 
+/** Returns an entry for each parameter, or each header, that selects a scope such as a namespace. */
 function scopeEntries(part: "parameters" | "header"): Entries {
   return Object.fromEntries(
     Object.values(SCOPES).flatMap(({ [part]: names = [], own, why }) => {
+      // `own` has the values that select Patina's own services, such as `default`.
       const accepted = own.length === 0 ? "" : `, so it accepts ${own.map((it) => `\`${it}\``).join(" and ")}`;
       return [names].flat().map((name) => [name, refused(why + accepted)]);
     }),

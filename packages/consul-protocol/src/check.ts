@@ -33,6 +33,7 @@ export interface Check {
   readonly isTlsVerified: boolean;
   /** The server name for TLS, or empty to use the target's host. */
   readonly tlsName: string;
+  /** The status before the first result, if the definition sets one. */
   readonly initial: CheckStatus | undefined;
   /** These three thresholds are the numbers of consecutive results that change the status. */
   readonly successesToPass: number;
@@ -63,10 +64,14 @@ const UNTUNED_INTERVAL_MS = 3000;
  */
 const REMOVE_AFTER_MIN_MS = 60_000;
 const OUTPUT_CHARS_MAX = 4096;
-/** The maximum is Go's longest duration, about 292 years. */
-const [DURATION_MIN_MS, DURATION_MAX_MS] = [100, 2 ** 63 / 1e6];
+const DURATION_MIN_MS = 100;
+/** Go's longest duration, about 292 years. */
+const DURATION_MAX_MS = 2 ** 63 / 1e6;
 
-/** Go clients may send a number of nanoseconds, and 0 for none. */
+/**
+ * Parses a duration such as `10s` into milliseconds. Go clients may send a number of nanoseconds, and 0 for none.
+ * Invalid text becomes -1, so that it fails the range check.
+ */
 const duration = z
   .union([z.string().transform((text) => durationMs(text) ?? -1), z.number().transform((ns) => ns / 1e6)])
   .refine(
@@ -79,6 +84,7 @@ const count = z.number().int().min(0).optional();
 const hasPort = (text: string): boolean => parseAddress(text)?.port !== undefined;
 export const identifier = z.string().regex(/^[^\p{C}\uFFFD]{1,200}$/u);
 
+/** The keys are in lower case and have no underscores, because `parsed` normalises a definition's keys first. */
 const schema = z.object({
   checkid: z.string().optional(),
   id: z.string().optional(),
@@ -128,6 +134,7 @@ export function readCheck(
 ): { check: Check; unfollowed: string[] } {
   const unfollowed = ignoredFieldWarnings(document, CHECK_FIELDS, dialect);
   const fields = checkFields(document, unfollowed);
+  // A file may call the check's id `id`, whereas a request must call it `CheckID`.
   const id = fields.checkid ?? (dialect === "request" ? undefined : fields.id) ?? usualId;
   return { check: checkFrom(fields, id, dialect), unfollowed };
 }
@@ -145,6 +152,7 @@ export function readSeparateCheck(document: unknown, dialect: Dialect): Separate
 
 /** Fills in the fields that are missing from a check which an earlier release saved. */
 export function completeCheck(saved: Pick<Check, "id"> & Partial<Check>): Check {
+  // Parsing a minimal definition gives the default for every field.
   const { check } = readCheck({ tcp: true }, saved.id, "request");
   return { ...check, ...saved, removeAfterMs: atLeastAMinute(saved.removeAfterMs) };
 }
@@ -194,6 +202,7 @@ function checkFrom(it: z.output<typeof schema>, id: string, dialect: Dialect): C
     successesToPass: it.successbeforepassing || 1,
     failuresToWarn: it.failuresbeforewarning || failuresToFail,
     failuresToFail,
+    // In Patina's dialect, a check that starts as healthy keeps that status until its failures reach the threshold.
     isFirstResultFinal: dialect !== "patina" || (it.status ?? "critical") === "critical",
     outputCharsMax: Math.min(it.outputmaxsize || OUTPUT_CHARS_MAX, OUTPUT_CHARS_MAX),
     removeAfterMs: dialect === "request" ? atLeastAMinute(it.deregistercriticalserviceafter) : undefined,

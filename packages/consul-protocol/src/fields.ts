@@ -124,19 +124,23 @@ const NO_EFFECT_VALUES = [...UNSET, "false", "0", "[]"];
 export function ignoredFieldWarnings(document: unknown, fields: Fields, dialect: Dialect): string[] {
   if (!isRecord(document)) return [];
   const set = Object.keys(document).filter((name) => !UNSET.includes(JSON.stringify(document[name])));
+  // A field can appear in several spellings, such as `CheckID` and `check_id`, of which the last one counts.
   const lastOf = new Map(set.map((name) => [plainKey(name), name]));
   return set.flatMap((name) => {
-    const [text, last = name] = [JSON.stringify(document[name]) ?? "null", lastOf.get(plainKey(name))];
+    const text = JSON.stringify(document[name]) ?? "null";
+    const last = lastOf.get(plainKey(name)) ?? name;
     if (last !== name) return [`${quoted(name)} is ignored: ${quoted(last)} is the same field, and the last counts`];
     if (NO_EFFECT_VALUES.includes(text)) return [];
     const handling = Object.hasOwn(fields, plainKey(name)) ? fields[plainKey(name)] : undefined;
     if (handling === undefined) return [`${quoted(name)} is ignored: there is no such field`];
     if (handling.kind === "refused")
       throw new UnsupportedCheck(400, `Invalid check: ${quoted(name)}: ${handling.why}. Use HTTP, TCP, GRPC or TTL`);
+    // A check's kind is given by the field of that name, so `method`, for example, needs the field `http`.
     if (handling.kind === "of-kind")
       return lastOf.has(handling.check)
         ? []
         : [`${quoted(name)} is ignored: only a check with "${handling.check}" has it`];
+    // No warning is needed if the field is always honoured, has its usual value, or is honoured in this dialect.
     if (handling.kind === "followed" || handling.usual?.test(text) || handling.only?.includes(dialect) === false)
       return [];
     return [`${quoted(name)} is ignored: ${handling.why}`];

@@ -42,6 +42,7 @@ export function consulApp(admit: (c: Context) => Promise<void> | void): Hono {
     const { code, message, hint = "" } = asAppError(thrown);
     const { http } = ERRORS[code];
     const said = `${code}: ${message}. ${hint}`.trim();
+    // As in Consul, every authentication failure gets status 403, and every server error gets 500.
     return http === 401 || http === 403 ? text(403, `Permission denied: ${said}`) : text(Math.min(http, 500), said);
   });
   app.notFound(({ req }) => {

@@ -27,6 +27,7 @@ export function addIdentityRoutes(app: Hono, self: Self): void {
     Server: true,
     Version: "1.16.0",
   };
+  // 8301 is Consul's gossip port, and status 1 means that the member is alive.
   const Member = { Name: node, Port: 8301, Tags: { dc: datacenter, role: "consul" }, Status: 1 };
   route(app, "GET", "/v1/agent/self", (c) =>
     json(c, { Config, DebugConfig: {}, Coord: null, Member: { ...Member, Addr: self.host }, Stats: {}, Meta: {} }),

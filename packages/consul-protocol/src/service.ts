@@ -77,6 +77,7 @@ export function readService(document: unknown, dialect: Dialect): { service: Ser
   // Some clients send an empty check to mean that there is none.
   const defined = [check, checks].flat().filter((it) => JSON.stringify(plainKeys(it)) !== "{}");
   if (defined.length > CHECKS_MAX) throw new ConsulError(400, `Invalid service: more than ${CHECKS_MAX} checks`);
+  // As in Consul, a check's default id is `service:ID`, followed by a number if the service has several checks.
   const read = defined.map((it, at) =>
     readCheck(it, `service:${id}${defined.length === 1 ? "" : `:${at + 1}`}`, dialect),
   );
@@ -87,6 +88,7 @@ export function readService(document: unknown, dialect: Dialect): { service: Ser
       id,
       app: name,
       host: place.host,
+      // Port 0 means that none was given. A named port is used then, or else the port in the address.
       port: port || (defaultPort(fields.ports) ?? place.port),
       tags,
       ...(warningWeight === undefined ? {} : { warningWeight }),
@@ -114,7 +116,8 @@ export function defaultPort(ports: unknown): number | undefined {
  * Patina's catalog returns the same ones, so nothing is lost.
  */
 function handlingOf({ address, port, taggedaddresses }: z.output<typeof schema>): Fields {
-  const [given, usual] = [Object.entries(taggedaddresses), tagged(address, { Address: address, Port: port })];
+  const given = Object.entries(taggedaddresses);
+  const usual = tagged(address, { Address: address, Port: port });
   const areUsual = given.length > 0 && given.every(([tag, value]) => isDeepStrictEqual(value, usual[tag]));
   return areUsual ? { ...SERVICE_FIELDS, taggedaddresses: { kind: "followed" } } : SERVICE_FIELDS;
 }

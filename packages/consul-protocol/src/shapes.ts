@@ -36,6 +36,7 @@ export function registered(
   };
 }
 
+/** Builds a check as Consul lists it. Without `service`, it is a check of the node. */
 export function checkOf(
   Node: string,
   CheckID: string,

@@ -28,13 +28,11 @@ export function weightTags(weight: number | undefined): string[] {
   return weight === undefined || weight === WEIGHTS.usual ? [] : [`${WEIGHT_TAG}${weight}`];
 }
 
-/**
- * Uses the first valid one of these: Patina's field `weight` (`own`), Consul's `Weights.Passing`, and the last weight
- * tag.
- */
+/** Uses the first valid one of these: Patina's field `weight`, Consul's `Weights.Passing`, and the last weight tag. */
 export function resolveWeight(tags: readonly string[], own: unknown, weights: unknown): ResolvedWeight {
   const { passing, warning, unfollowed } = consulWeights(weights);
   const tag = tags.findLast((it) => it.startsWith(WEIGHT_TAG))?.slice(WEIGHT_TAG.length);
+  // The candidates are in order of precedence, and their keys name them in the warnings.
   const given = Object.entries({ '"weight"': own, '"weights.passing"': passing, [`the tag ${WEIGHT_TAG}`]: tag });
   let weight: number | undefined;
   for (const [name, value] of given.filter(([, it]) => it !== undefined)) {
@@ -57,6 +55,7 @@ function consulWeights(weights: unknown): { passing?: unknown; warning?: unknown
   const unfollowed = Object.keys(others).length > 0 ? ['"weights" has fields other than "passing" and "warning"'] : [];
   // Go and .NET send zeros for weights that nobody has set.
   if (passing === 0 && (warning ?? 0) === 0) return { unfollowed };
+  // Ignoring the warning weight is worth reporting only if it was set on purpose, and differs from the passing weight.
   if (![undefined, 0, WEIGHTS.usual, passing].includes(warning))
     unfollowed.push('"weights.warning" is ignored: a machine keeps its weight while a check warns');
   // Other clients send 1 for an unset weight, and that must not override a weight tag.

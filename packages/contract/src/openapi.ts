@@ -21,6 +21,7 @@ export function openApiDocument(routes: readonly Route[], tier: Tier): Json {
   const schemas: Json = {};
   const paths: Record<string, Json> = {};
   for (const route of routes) {
+    // OpenAPI writes the path parameter `:name` as `{name}`.
     const item = (paths[route.path.replaceAll(/:(\w+)/g, "{$1}")] ??= {});
     item[route.method.toLowerCase()] = operationOf(route, tier, schemas);
   }
@@ -47,6 +48,7 @@ function operationOf(route: Route, tier: Tier, named: Json): Json {
     return { name: parameter, in: "path", required: true, schema: { type: "string" } };
   });
   const parameters = [...inPath, ...parametersIn("query", query), ...parametersIn("header", headers)];
+  // `takes` is a media type other than JSON that the request's body can have.
   const content = {
     ...(body && { [JSON_TYPE]: { schema: jsonSchemaOf(body, "input", named) } }),
     ...(takes !== undefined && { [takes]: { schema: { type: "string" } } }),
@@ -74,6 +76,10 @@ function parametersIn(place: string, parameters: Readonly<Record<string, Paramet
   }));
 }
 
+/**
+ * Describes a route's responses. A successful one has JSON (`answer`), NDJSON (`lines`) or another media type
+ * (`gives`). `answers` lists further statuses, which can come with either the normal body or an error.
+ */
 function responsesOf({ answer, lines, gives, status, answers = {} }: Route, named: Json): Json {
   const content = {
     ...(answer && { [JSON_TYPE]: { schema: jsonSchemaOf(answer, "output", named) } }),
@@ -92,7 +98,7 @@ function responsesOf({ answer, lines, gives, status, answers = {} }: Route, name
   };
 }
 
-/** Converts a zod schema to JSON Schema, and adds the named schemas that it uses to `named`. */
+/** Converts a zod schema to JSON Schema, and adds the named schemas that it uses to `namedSchemas`. */
 function jsonSchemaOf(schema: Schema, io: "input" | "output", named: Json): unknown {
   // The schema is wrapped in a list, so that zod emits a reference for it if it is named, instead of inlining it.
   const list = z.toJSONSchema(z.array(schema()), {
@@ -108,6 +114,7 @@ function jsonSchemaOf(schema: Schema, io: "input" | "output", named: Json): unkn
         jsonSchema.maxItems = def.items.length;
         delete jsonSchema.items;
       }
+      // zod adds these bounds to every integer, where they only clutter the document.
       if (jsonSchema.minimum === Number.MIN_SAFE_INTEGER) delete jsonSchema.minimum;
       if (jsonSchema.maximum === Number.MAX_SAFE_INTEGER) delete jsonSchema.maximum;
     },

@@ -87,6 +87,7 @@ export interface RouteIdentity {
 
 export type Route = RouteDescription & RouteIdentity & { readonly at: string };
 
+/** Adds each route's name, method and path. `isRepeatable` defaults to true, because only a GET may omit it. */
 export function declare<const T extends Readonly<Record<string, Declaration>>>(
   declarations: T,
 ): { readonly [Name in keyof T]: T[Name] & RouteIdentity } {
@@ -99,6 +100,7 @@ export function declare<const T extends Readonly<Record<string, Declaration>>>(
 
 export type PathOf<R extends Route> = R["at"] extends `${Method} ${infer Path}` ? Path : string;
 
+/** The names of a path's parameters, such as `"app"` for `/v1/apps/:app/watch`. */
 type NamesIn<Path> = Path extends `${string}:${infer Name}/${infer Rest}`
   ? Name | NamesIn<Rest>
   : Path extends `${string}:${infer Name}`

@@ -65,6 +65,7 @@ export class AgentDriver {
     const wasMember = database.held.originsOf(dataDir.identity.nodeId).length > 0;
     const hasNoKnownCluster = remembered.length === 0 && !wasMember && !gossip.seeds.includes(gossip.advertise);
     const isNew = database.held.size === 0 || (database.deletions.isFromCheckpoint && hasNoKnownCluster);
+    // `isJoining` is set if an earlier run stopped before it had finished joining.
     const isNewcomer = isNew || dataDir.isJoining;
     this.beganEmpty = isNewcomer;
     dataDir.noteJoining(isNewcomer);
@@ -209,6 +210,7 @@ export class AgentDriver {
       if (this.#isStopped) throw stoppingError();
       const ticketed = this.#writes.newTicket();
       this.#handle({ kind: "write", writes: [{ ticket: ticketed.ticket, write }] });
+      // The outcome's promise is returned inside an object, so that exclusive access ends without waiting for it.
       return ticketed;
     });
     return outcome;
@@ -216,6 +218,7 @@ export class AgentDriver {
 
   /** Resolves when all inputs so far are handled, and a write would be committed at once. Rejects like `write`. */
   async earlierWrites(): Promise<void> {
+    // An empty write changes nothing, but waits in the same queues as any other.
     do await this.write({ kind: "rows", rows: [] });
     while (this.#agent.defersWrites);
   }
@@ -249,7 +252,7 @@ export class AgentDriver {
     return this.#reportingFailure(() => this.database.discardQuarantined(change));
   }
 
-  /** Repairs a bucket with a peer's copy of its rows, and reports the changed rows. */
+  /** Repairs a bucket (one part of a table) with a peer's copy of its rows, and reports the changed rows. */
   repair(table: string, mine: readonly BucketRow[], theirs: readonly BucketRow[]): Repaired {
     const repaired = this.#reportingFailure(() => this.database.repairs.repair(table, mine, theirs));
     if (repaired.rows.length > 0) this.#emit({ kind: "changed", source: "remote", rows: repaired.rows });
@@ -286,11 +289,13 @@ export class AgentDriver {
     return Streams.open(gossip.address, events, security?.credentials);
   }
 
+  /** Queues an input behind the earlier ones. */
   #step(input: Input): void {
     if (this.#isStopped) return;
     this.#inputQueue.enqueue(() => this.#handle(input), input.kind === "stream-frame" ? input.bytes.length : 0);
   }
 
+  /** Handles an input immediately, without queueing it. */
   #handle(input: Input, now = systemNow()): void {
     if (this.#isStopped) return;
     this.#noteStep(input);
@@ -361,6 +366,7 @@ export class AgentDriver {
     });
   }
 
+  /** Records the input in shared memory, so that the watchdog can report it if this step blocks the thread. */
   #noteStep(input: Input): void {
     if (input.kind === "stream-frame") this.#blackBox.noteStep(`frame of ${input.stream}`, input.bytes);
     else this.#blackBox.noteStep(input.kind === "wake" ? `wake: ${input.timer.kind}` : input.kind);
@@ -419,6 +425,8 @@ export class AgentDriver {
       saved = this.members().length;
     };
     const maintain = (): boolean => !this.database.refusesWrites && this.database.maintain(SWEEP_ENTRIES);
+    // Returns whether housekeeping may be left to do. That includes a batch that has failed, or that was skipped
+    // because other work has exclusive access to the database.
     const sweep = (): boolean => this.#inputQueue.isHeld || this.#runInBackground(maintain) !== false;
     this.#periodicTasks.push(
       everySeconds(1, () => this.#wakeForRound()),
@@ -430,11 +438,12 @@ export class AgentDriver {
 
   /** Records in the data directory whether the agent is still joining, so that a restart does not end the wait. */
   #noteWhenJoined(): void {
-    let isNoted = true;
+    let wasJoining = true;
     this.observe(() => {
-      if (isNoted === this.#agent.isJoining) return;
-      isNoted = !isNoted;
-      this.#dataDir.noteJoining(isNoted);
+      const { isJoining } = this.#agent;
+      if (isJoining === wasJoining) return;
+      wasJoining = isJoining;
+      this.#dataDir.noteJoining(isJoining);
     });
   }
 }

@@ -108,6 +108,8 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
   const security = await openTransport(config, tier.role);
   const time = await openTime(config, security, closing);
   const opened = await openData({ config, log, closing }, security);
+  // `objects` is the checkpoint store, if there is one, and `atStart` is the result of checking whether a restore was
+  // needed. `standIn` is a temporary copy of the database, which is used only if the disk is unwritable.
   const { agentStore, objects, generation, atStart, dataDir, standIn } = opened;
   const blackBox = new BlackBox();
   const schemaFiles = new SchemaFiles(config.schema?.paths, tier.schemaSql);
@@ -123,6 +125,7 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
   const driver = await startDriver({ config, dataDir, database, apiUrl, blackBox, security, time });
   closing.add(() => driver.stop());
   const maintenance = openMaintenance({ dataDir, driver, closing });
+  // `watch` reloads the certificates and keys when their files change. A cluster that uses plaintext has none.
   const watch = security === undefined ? undefined : watchSecurity({ config, role: tier.role, driver, security, log });
   closing.add(() => watch?.close());
   if (watch !== undefined) keepFleetIdentityRecorded(dataDir.databasePath, watch, log);
@@ -191,6 +194,7 @@ function fleetPortOf(
   return { role, globalApis, isStandalone, store };
 }
 
+/** Opens the cluster's event log. If this start has restored a checkpoint, the restore is recorded there. */
 function openEvents(
   { config, dataDir, driver, log }: Pick<DaemonParts, "config" | "dataDir" | "driver" | "log">,
   restored: Restored | undefined,
@@ -204,6 +208,7 @@ function openEvents(
   return events;
 }
 
+/** Checks this host's clock against the seeds, and against the members that were alive when this agent last ran. */
 async function openTime(
   config: DaemonConfig,
   security: Security | undefined,
@@ -267,6 +272,7 @@ function watchParts(
   metrics.watchFindings(ALERTED_SEVERITIES, () => findings.found);
 }
 
+/** Creates a pool of query processes. They run the default reader unless `program` is given. */
 export function openReaders(
   { config, dataDir, closing }: Pick<DaemonParts, "config" | "dataDir" | "closing">,
   program?: URL,
@@ -321,6 +327,7 @@ function actOnEvents(parts: {
       schemas.onChanged(event.rows);
     }
     if (event.kind === "store-failed") onFatal(event.error);
+    // The cluster has seen a later start of this node, so the process must restart with a higher boot number.
     if (event.kind === "outlived") onFatal(startAbove(dataDir, event.boot));
   });
 }
@@ -365,8 +372,10 @@ function openDatabase(parts: {
     node: dataDir.identity.nodeId,
     worker: config.worker ?? dataDir.identity.nodeId,
     newDbId,
+    // A clone runs at another address or in another directory, so a change of this text reveals it.
     place: `${config.gossip.advertise ?? config.gossip.address} ${dataDir.inode}`,
     schemaSql: () => schemaFiles.read(),
+    // `Maintenance` writes the log back in a background thread instead.
     walAutocheckpointPages: 0,
     onRow: (table, key) => blackBox.noteRow(table, key),
   });
@@ -382,7 +391,8 @@ async function startDriver(parts: {
   readonly time: Timekeeper;
 }): Promise<AgentDriver> {
   const { config, dataDir, database, apiUrl, blackBox, security, time } = parts;
-  time.limitTimestamps(database, dataDir.isJoining || database.held.size === 0, security?.credentials.validFromMs ?? 0);
+  const isJoining = dataDir.isJoining || database.held.size === 0;
+  time.limitTimestamps(database, isJoining, security?.credentials.validFromMs ?? 0);
   const { address, advertise = address, seeds } = config.gossip;
   return AgentDriver.start({
     dataDir,

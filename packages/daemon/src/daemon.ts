@@ -298,6 +298,7 @@ export class Daemon {
     this.#assertTierAllows(write);
   }
 
+  /** Records any large deletions of a client's write in the event log, and then returns the outcome unchanged. */
   #recordDeletions(outcome: WriteOutcome, asker: Requester): WriteOutcome | Promise<WriteOutcome> {
     const large = outcome.ok
       ? largeDeletions(outcome.rows, (table, app) => this.database.apps.hasRows(table, app))
@@ -325,7 +326,7 @@ export class Daemon {
     const driver = this.#driver;
     const { readers, userWrites, derivedTables, findings } = this.#parts;
     const start = { boot: this.#dataDir.identity.boot, hasSeeds: this.config.gossip.seeds.length > 0 };
-    const lag = { reasons: () => whyUnready(connectivityOf(driver), start) };
+    const connectivityReasons = (): string[] => whyUnready(connectivityOf(driver), start);
     return {
       cluster: database.cluster,
       nodeId: this.nodeId,
@@ -338,6 +339,7 @@ export class Daemon {
         refuseDerived(write, derivedTables);
         this.#assertMayWrite(write);
         const written = write.kind === "statements" ? userWrites.write(write.statements, asker) : driver.write(write);
+        // `asker` identifies the client. A write without one is not recorded in the event log.
         return asker === undefined ? written : written.then((outcome) => this.#recordDeletions(outcome, asker));
       },
       object: (table, key) => database.readObject(table, key),
@@ -346,6 +348,7 @@ export class Daemon {
       members: () => driver.members(),
       digest: (bucketsOf) => {
         const report = digestReport(database);
+        // If a table is named, the report also has the digest of each of its parts (buckets).
         return bucketsOf === undefined ? report : { ...report, buckets: database.bucketDigests(bucketsOf) };
       },
       schema: () => database.schemas.current(),
@@ -358,7 +361,7 @@ export class Daemon {
       },
       eviction: (node) => database.members.eviction(node),
       readiness: () => {
-        const others = [...lag.reasons(), ...this.#tierReasons()];
+        const others = [...connectivityReasons(), ...this.#tierReasons()];
         const { shutOut, security, version } = this.#parts;
         return { ...readinessOf(driver, database, others, findings, shutOut(), security?.expiredAt), version };
       },

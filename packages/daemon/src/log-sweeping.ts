@@ -19,6 +19,7 @@ export function sweepPauseMs(tookMs: number): number {
 
 /** Calls `sweep` every second, and more often while it returns true because work is left. */
 export function startSweeping(sweep: () => boolean): Stop {
+  // The timer is set only while work is left. The check that runs every second does nothing during that time.
   let pause: NodeJS.Timeout | undefined;
   const run = (): void => {
     const startMs = monotonicMs();

@@ -54,6 +54,7 @@ export async function runProgram({ argv, start }: ProgramInput): Promise<void> {
   };
   raiseConnectAttemptTimeout();
   lowerHelperThreadPriority();
+  // The inner call returns the previous mask, to which the outer call adds the bits.
   process.umask(process.umask(UMASK_OTHERS) | UMASK_OTHERS);
   let running: Stoppable | undefined;
   let isStopping = false;

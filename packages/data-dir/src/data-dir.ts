@@ -43,6 +43,7 @@ export class DataDir {
   /** The files that could not be saved. `text` is the content to write, or undefined if the file is to be deleted. */
   readonly #unsaved = new Map<string, { readonly text: string | undefined; readonly reason: string }>();
   readonly #peersFile: BackgroundFile;
+  /** The latest list of peers that was passed to `#peersFile`, whether or not it has been saved. */
   #peersText: string | undefined;
   #whyPeersUnsaved: string | undefined;
 
@@ -154,6 +155,7 @@ export class DataDir {
     this.#lock.close();
   }
 
+  /** Writes a file, or deletes it if `text` is undefined. A failure is recorded for `saveAgain`, and is not thrown. */
   #save(name: string, text: string | undefined): void {
     const path = join(this.path, name);
     try {

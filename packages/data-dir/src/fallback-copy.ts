@@ -37,6 +37,7 @@ export class FallbackCopy {
     const node = DataDir.nodeIdIn(nodeDir);
     if (node === undefined || !existsSync(join(nodeDir, "state.db"))) return undefined;
     DataDir.assertUnused(nodeDir);
+    // The name is the same at every start of this agent, so that a leftover copy can be found.
     const name = createHash("sha256")
       .update(`${node} ${resolve(nodeDir)}`)
       .digest("hex")

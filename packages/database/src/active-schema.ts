@@ -35,11 +35,13 @@ export class ActiveSchema {
     const [latest] = schemaHistory(plain);
     if (latest === undefined) return [];
     try {
+      // `adopt` does not throw if existing rows violate the schema. It sets `problem`, and returns the current schema.
       this.rebuild(guard.read(() => this.#adoption.adopt(latest.sql, engine.schema)));
       return this.#adoption.problem === undefined ? this.retryAll() : [];
     } catch (thrown) {
       if (!(thrown instanceof AppError && guard.isOfDisk(thrown))) throw thrown;
-      // The caller's transaction is already committed. Its schema is adopted when the database is next opened.
+      // The disk has failed, but the caller's transaction is already committed. Refuse further writes until the
+      // database is reopened, which also adopts the schema.
       guard.giveUp(thrown);
       return [];
     }
@@ -88,6 +90,7 @@ export class ActiveSchema {
     do {
       const { outcome, next } = this.retrySome(at);
       rows.push(...outcome.rows);
+      // Only rows are returned, so ownership conflicts are queued for the next `ApplyOutcome` to report.
       owners.unreported.push(...outcome.conflicts);
       at = next;
     } while (at !== undefined);

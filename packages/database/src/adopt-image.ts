@@ -52,8 +52,9 @@ export function adoptImage(imagePath: string, adopt: AdoptImage): void {
   extendSchema(imagePath, adopt);
   inImage(imagePath, (image) => {
     checkFacts(image, { cluster, digest: deltas.at(-1)?.digest ?? digest });
-    // This check reads all rows, so it runs only on the final result. Any damaged row must come from the image, because
-    // rows from deltas were hashed as they were applied.
+    // Hash all rows again, unless the image was already verified and its stored hashes still match the digest. That is
+    // slow, so it is done only for the final result. Any damaged row must come from the image, because rows from deltas
+    // were hashed as they were applied.
     if (adopt.isScrubbed !== true || !storedHashesAddUp(image, new Digest(image))) checkRows(image);
     openGeneration(image, adopt);
   });
@@ -72,6 +73,7 @@ function schemaIn(imagePath: string): string {
   return schemaSql;
 }
 
+/** Opens the image as a database. As a side effect, the image adopts `schemaSql` if that extends its own schema. */
 function openWith(imagePath: string, { cluster: name, generation }: AdoptImage, schemaSql: string): ReplicatedDatabase {
   return new ReplicatedDatabase({
     path: imagePath,
@@ -95,7 +97,7 @@ function extendSchema(imagePath: string, adopt: AdoptImage): void {
   for (const sql of distinct) if (sql !== schemaIn(imagePath)) openWith(imagePath, adopt, sql).close();
 }
 
-function applyDeltas(imagePath: string, adopt: AdoptImage, deltas: AdoptImage["deltas"] & {}): void {
+function applyDeltas(imagePath: string, adopt: AdoptImage, deltas: NonNullable<AdoptImage["deltas"]>): void {
   const database = openWith(imagePath, adopt, schemaIn(imagePath));
   try {
     for (const [index, { path, digest }] of deltas.entries()) {
@@ -106,7 +108,8 @@ function applyDeltas(imagePath: string, adopt: AdoptImage, deltas: AdoptImage["d
           ? damaged(thrown.message, index + 1)
           : thrown;
       }
-      while (database.schemas.isErasing) database.maintain(ERASED_AT_ONCE); // The delta's digest was taken after dropped data was erased.
+      // The delta's digest was taken after the data of dropped tables and columns had been erased.
+      while (database.schemas.isErasing) database.maintain(ERASED_AT_ONCE);
       const found = database.digest();
       if (found !== digest)
         throw damaged(`its rows do not follow from the checkpoint before: digest ${found}, not ${digest}`, index + 1);

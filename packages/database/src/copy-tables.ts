@@ -58,7 +58,10 @@ export async function schemaAt(select: Select): Promise<string> {
   return String(row?.[0] ?? "");
 }
 
-/** Throws what `select` throws, and `schema-invalid` for rows that the latest schema does not allow. */
+/**
+ * Copies the source into the database file at `path`. Throws what `select` throws, and `schema-invalid` for rows that
+ * the latest schema does not allow.
+ */
 export async function copyTables(path: string, copy: TableCopy): Promise<void> {
   const database = openImage(path);
   const layout = new Database(":memory:");
@@ -67,6 +70,7 @@ export async function copyTables(path: string, copy: TableCopy): Promise<void> {
     let version = 0;
     for await (const page of pagesOf(copy, layout))
       for (const rows of splitIntoChanges(page)) applyRows(database, { origin, version: ++version }, rows);
+    // Finish erasing the data of tables and columns that the copied schema history has dropped.
     while (database.schemas.isErasing) database.maintain(ERASED_AT_ONCE);
     database.makeDurable();
   } finally {
@@ -75,7 +79,10 @@ export async function copyTables(path: string, copy: TableCopy): Promise<void> {
   }
 }
 
-/** Deletions come last, so that a row which is deleted during the copy stays deleted. */
+/**
+ * Yields everything that is copied, one page of rows at a time. Deletions come last, so that a row which is deleted
+ * during the copy stays deleted.
+ */
 async function* pagesOf({ select, except }: TableCopy, layout: Database): AsyncGenerator<RowChange[]> {
   const isWanted = (table: string): boolean => !isReserved(table) && !except.includes(table);
   await copyLayout(select, layout);
@@ -83,6 +90,7 @@ async function* pagesOf({ select, except }: TableCopy, layout: Database): AsyncG
   for (const table of tablesOf(layout, parseSchema(await schemaAt(select)))) {
     const isOfSchemas = table.name === SCHEMAS_TABLE_NAME;
     if (!isOfSchemas && !isWanted(table.name)) continue;
+    // The first two clock columns are `epoch` and `hlc`. `rowOf` expects them between the key and the values.
     const columns = [...CLOCK_COLUMNS.slice(0, 2), ...table.values.map(({ column }) => quoteName(column))];
     const source = { from: quoteName(table.rowsTable), key: table.key.map(quoteName), columns };
     for await (const page of pages(select, source)) {
@@ -92,6 +100,7 @@ async function* pagesOf({ select, except }: TableCopy, layout: Database): AsyncG
       yield* isOfSchemas ? rows.map((row) => [row]) : [rows];
     }
   }
+  // Rows of unknown tables (`_patina_aside`) and deletions are already stored in encoded form.
   const where = `tbl NOT IN (${except.map((name) => `'${name}'`).join()})`;
   for (const [from, state] of [
     ["_patina_aside", "state"],
@@ -127,6 +136,7 @@ interface Source {
 
 /** Reads a table page by page, in key order. Each row has the key columns first, followed by `columns`. */
 async function* pages(select: Select, { from, key, columns, where = "1" }: Source): AsyncGenerator<SqlValue[][]> {
+  // The key of the last row read. It is empty before the first page, and undefined after a page that was not full.
   let after: SqlValue[] | undefined = [];
   while (after !== undefined) {
     const range = after.length === 0 ? "1" : `(${key.join()}) > (${key.map(() => "?").join()})`;
@@ -151,6 +161,7 @@ function encodedRowOf([table, key, epoch, hlc, state]: readonly SqlValue[]): Row
 
 function splitIntoChanges(page: readonly RowChange[]): RowChange[][] {
   const changes: RowChange[][] = [];
+  // Starting at Infinity makes the first row open a change.
   let bytes = Infinity;
   for (const row of page) {
     if (bytes >= CHANGE_BYTES) {

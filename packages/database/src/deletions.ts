@@ -28,6 +28,7 @@ export class Deletions {
   readonly #context: DatabaseContext;
   readonly #read: PreparedStatement;
   #isFromCheckpoint: boolean;
+  /** The cached result of `forgotten`, which is valid until the collector's `revision` changes. */
   #forgotten: { readonly revision: number; readonly heads: Heads } | undefined;
 
   constructor(context: DatabaseContext) {
@@ -36,6 +37,7 @@ export class Deletions {
     this.collector = new TombstoneCollector(plain, limits.deletionsKeptMax);
     this.#read = plain.prepare("SELECT origin, version FROM _patina_collected").raw();
     this.#isFromCheckpoint = readMeta(plain, FROM_CHECKPOINT) !== undefined;
+    // A recreated row must get a later timestamp than its deletion, even if the tombstone has been purged.
     context.clock.observe(this.collector.horizon);
   }
 
@@ -46,8 +48,11 @@ export class Deletions {
    */
   noteStable(heads: Heads, before: Hlc, beforeIfMany: Hlc, settled = heads): void {
     const { origins, quarantine } = this.#context;
+    // Tombstones that are newer than a quarantined change must stay, because that change may still be retried. A cutoff
+    // of 0 purges nothing.
     const cutoff = quarantine.capAtOldest(this.keepsOldTombstones ? 0n : before);
     const cutoffIfMany = quarantine.capAtOldest(beforeIfMany);
+    // Rows that a merge delivered ahead of their version keep their tombstones too.
     const unheld = new Set(this.#context.engine.log.unheld().map(({ table, key }) => rowId(table, key)));
     this.collector.begin(origins.byIndex(heads), cutoff, cutoffIfMany, { heads: settled, unheld });
   }

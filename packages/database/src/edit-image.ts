@@ -123,6 +123,7 @@ export function mergeImages(path: string, otherPath: string): void {
   openImage(path, PLACEHOLDER_NODE_ID, schema.sql).close();
 }
 
+/** Gives `target` all changes that only `source` has, including deletions whose tombstones `source` has purged. */
 function pullInto(target: ReplicatedDatabase, source: ReplicatedDatabase): void {
   const held = new Map(target.holdings());
   const { deletions: known } = source;
@@ -132,10 +133,12 @@ function pullInto(target: ReplicatedDatabase, source: ReplicatedDatabase): void 
   );
   if (hasMissedPurgedDeletions) applyPurgedDeletions(target, source, forgetting);
   pullVersions(target, source, () => true);
+  // The target lacks those tombstones too, so it adopts the source's record of what was purged.
   if (hasMissedPurgedDeletions) target.merges.finish(new Map(), forgetting);
   while (target.schemas.isErasing) target.maintain(ROWS_AT_ONCE);
 }
 
+/** Applies the versions (transactions) that `source` has and `target` lacks, for each wanted origin (writer). */
 function pullVersions(
   target: ReplicatedDatabase,
   source: ReplicatedDatabase,
@@ -146,6 +149,7 @@ function pullVersions(
     if (!isWanted(origin)) continue;
     let wanted = heldVersions(holding).subtract(heldVersions(held.get(origin) ?? NO_HOLDING));
     while (!wanted.isEmpty) {
+      // Each round copies one batch. `empty` are the versions whose rows have all been overwritten.
       const { changes, empty } = source.extract(origin, wanted, PART_BYTES);
       target.apply(changes, empty.isEmpty ? [] : [{ origin, versions: empty }]);
       wanted = wanted.subtract(empty).subtract(Ranges.from(changes.map(({ version }) => [version, version])));
@@ -169,7 +173,10 @@ export function mergeOrigins(path: string, otherPath: string, admits: (origin: s
   withDatabase(path, (target) => withDatabase(otherPath, (source) => pull(target, source)));
 }
 
-/** Returns the deletions that `soundPath` has, but that lost to rows with future timestamps in `path`. */
+/**
+ * Returns the deletions that lost to rows with future timestamps in `path`. They are taken from `soundPath`, a database
+ * without such timestamps.
+ */
 export function deletionsBeatenIn(path: string, soundPath: string, nowMs: number): RowWrite[] {
   return withConnection(path, (db) =>
     withConnection(soundPath, (sound) => beatenDeletions(db, sound, hlcFromMs(nowMs))),
@@ -191,12 +198,14 @@ function applyPurgedDeletions(
   source: ReplicatedDatabase,
   { settled, horizon }: PurgeRecord,
 ): void {
+  // First mark every row that the source still has.
   let after: Uint8Array | undefined;
   do {
     const { changes, next } = source.snapshot(after, PART_BYTES);
     target.merges.mark(changes);
     after = next;
   } while (after !== undefined);
+  // Then sweep away the unmarked rows, but only of versions that the source had applied when it purged.
   const versions = new Map(
     [...source.holdings()].map(([origin, holding]) => {
       const applied = heldVersions(holding).subtract(source.quarantinedIn(origin));
@@ -233,6 +242,8 @@ export function prepareNextGeneration(path: string, state: CarriedOverState): st
     const valid = tokens === undefined ? existing : new Set(tokens.map((token) => String(token["id"])));
     const added = (tokens ?? []).filter((token) => existing.get(String(token["id"])) !== token["hash"]);
     const dropped = isCopy ? [] : database.members.voters().filter((node) => !members.has(node));
+    // For each restore policy, a test of whether the record with a given key is kept. Among the tables below, only the
+    // token table uses the last two policies.
     const stays: Record<RestorePolicy, (key: string) => boolean> = {
       "as-checkpointed": () => true,
       "in-same-store": () => !isCopy,
@@ -251,6 +262,7 @@ export function prepareNextGeneration(path: string, state: CarriedOverState): st
       ...(orders === undefined ? [] : cancellationsOfOrders(database, wallMs)),
       ...(orders ?? []).map((values) => ({ table: ORDERS.table, values })),
     ]);
+    // This is a second commit, because the removed workers are looked up in the orders that were just written.
     commit(database, wallMs, [
       ...dropped.map((node) => database.members.dropping(node)),
       ...deletionsForRemovedWorkers(database),
@@ -277,6 +289,7 @@ export function copyTokens(path: string, otherPath: string, ids: ReadonlySet<str
   if (rows.length > 0) withDatabase(path, (database) => commit(database, wallMs, rows), node);
 }
 
+/** Deletes the tokens with these ids from the image. */
 export function revokeIn(path: string, tokens: ReadonlySet<string>, { node, wallMs }: Editor): void {
   const isRevoked = (id: string): boolean => tokens.has(id);
   const edit = (database: ReplicatedDatabase): void =>
@@ -310,6 +323,7 @@ function keysIn(database: ReplicatedDatabase, table: string, key: string): strin
   return database.read(`SELECT ${key} FROM ${rowsTable(table)}`).map(([value]) => String(value));
 }
 
+/** Returns a deletion for each row whose value in the key column `key` satisfies `isGone`. */
 function deletions(
   database: ReplicatedDatabase,
   table: string,
@@ -335,10 +349,9 @@ function commit(database: ReplicatedDatabase, wallMs: number, rows: readonly Row
 export function keepDroppedRows(path: string, formerPath: string): void {
   const hasOrders =
     queryImage(path, `SELECT 1 FROM sqlite_schema WHERE name = '${rowsTable(ORDERS.table)}'`).length > 0;
-  if (
-    !hasOrders ||
-    queryImage(path, `SELECT 1 FROM ${ORDERS.rows} WHERE ${ORDER_RECORDS.drop.key.sql} LIMIT 1`).length === 0
-  )
-    return;
+  if (!hasOrders) return;
+  const hasDropRecords =
+    queryImage(path, `SELECT 1 FROM ${ORDERS.rows} WHERE ${ORDER_RECORDS.drop.key.sql} LIMIT 1`).length > 0;
+  if (!hasDropRecords) return;
   withConnection(formerPath, (former) => withDatabase(path, (database) => database.droppedRows.keepFrom(former)));
 }

@@ -82,18 +82,22 @@ export class Engine {
   readonly transactions: Transactions;
   /** All tables on the `plain` connection, hidden ones included. */
   readonly rows: ReadonlyMap<string, TableRows>;
+  /** Decides whether a user's SQL is cheap enough to run on the main thread. */
   readonly cheap = new CheapWrites((name) => this.findTable(name));
   readonly #tables: ReadonlyMap<string, Table>;
 
   constructor(schema: Schema, drops: Drops, parts: EngineParts) {
     const { sql, plain: db, unknownData, origins, quarantine, digest, clock, sync, self, owners, limits } = parts;
     this.schema = schema;
+    // Remove the previous engine's triggers and temporary tables.
     dropTemporaryObjects(sql);
     dropTemporaryObjects(db);
+    // `tables` includes system tables and hidden tables. Users' SQL can write only to those in the schema.
     const tables = tablesOf(db, schema);
     const named = byName(tables);
     const visible = schema.tables.flatMap(({ name }) => named.get(name) ?? []);
     this.#tables = byName(visible);
+    // These objects mirror tables in memory. Each transaction saves them on commit, and reloads them on rollback.
     const mirrors = [origins, digest, quarantine];
     const captured = { transactions: new Transactions(sql, mirrors, sync), rows: rowsOf(sql, tables, unknownData) };
     const plain = { transactions: new Transactions(db, mirrors, sync), rows: rowsOf(db, tables, unknownData) };

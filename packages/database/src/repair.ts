@@ -64,8 +64,10 @@ function repairRows(parts: Parts, rows: TableRows, mine: readonly BucketRow[], t
   const offered = new Map(theirs.filter(({ isSound }) => isSound).map((row) => [rowId(rows.table.name, row.key), row]));
   const changed: ChangedRow[] = [];
   let unresolved = 0;
+  // Check the damaged local rows, and all of the peer's rows, since any of those may be missing here.
   const suspects = [...mine.filter(({ isSound }) => !isSound), ...theirs];
-  for (const { key } of new Map(suspects.map((row) => [rowId(rows.table.name, row.key), row])).values()) {
+  const distinctSuspects = new Map(suspects.map((row) => [rowId(rows.table.name, row.key), row]));
+  for (const { key } of distinctSuspects.values()) {
     const outcome = repairRow(parts, rows, key, offered.get(rowId(rows.table.name, key)));
     if (outcome === "unresolved") unresolved++;
     else if (outcome !== undefined) changed.push(outcome);
@@ -73,6 +75,10 @@ function repairRows(parts: Parts, rows: TableRows, mine: readonly BucketRow[], t
   return { rows: changed, unresolved };
 }
 
+/**
+ * Repairs one row, given the peer's intact copy if there is one. Returns the change that was made, `unresolved` if the
+ * row stays damaged, or undefined if nothing needed to be done.
+ */
 function repairRow(
   parts: Parts,
   rows: TableRows,
@@ -86,7 +92,8 @@ function repairRow(
   const stamp = local?.clock && { ...local.clock, origin: origins.originOf(local.clock.origin) };
   if (local !== undefined && isSound(rows, keyBytes, local, stamp)) return undefined;
   const theirs = offered?.stamp;
-  // The peer's row must not be older than the local one, nor of a version that is not held yet.
+  // The peer's row is usable if it is not older than the local one, this replica has already received its version, and
+  // the row has not been deleted here.
   const isNewer = theirs !== undefined && (stamp === undefined || compareStamps(theirs, stamp) >= 0);
   const isHeld = theirs !== undefined && holds(origins.holding(theirs.origin), theirs.version);
   const isDeleted = local === undefined && rows.tombstone(keyBytes) !== undefined;
@@ -108,13 +115,15 @@ function repairRow(
     digest.add(table.name, keyBytes, local?.clock === undefined ? 0n : hash - local.clock.hash);
     return { table: table.name, key, kind: "upsert", appBefore, app: rows.appOf(key, values) };
   }
-  if (local === undefined) return undefined; // The row has not arrived here yet: anti-entropy will fetch it.
+  if (local === undefined) return undefined; // The row was deleted here, or replication has yet to deliver it.
   if (local.clock !== undefined) return "unresolved";
+  // A row without a timestamp was inserted directly into the file, so it is removed.
   rows.delete(key);
   rows.clearUnknown(keyBytes);
   return { table: table.name, key, kind: "delete", appBefore, app: undefined };
 }
 
+/** Whether the row's values and timestamp still match its stored hash. */
 function isSound(
   rows: TableRows,
   key: Uint8Array,

@@ -93,10 +93,12 @@ export class ReplicatedDatabase {
   readonly deletions: Deletions;
   readonly repairs: Repairs;
   readonly apps: Apps;
+  /** The hash chains over each origin's transactions. Together with `lineage`, they detect clones of this database. */
   readonly chains: Chains;
   readonly lineage: Lineage;
   readonly checkpoints: CheckpointNotes;
   readonly workers: Workers;
+  /** Administrative state, such as drains and removals. */
   readonly orders: WorkerOrders;
   readonly workerRows: WorkerRows;
   readonly droppedRows: DroppedRows;
@@ -106,6 +108,7 @@ export class ReplicatedDatabase {
   readonly #active: ActiveSchema;
   /** Counts the calls of `maintain`, so that its tasks can take turns. */
   #turn = 0;
+  /** The value of `writeMark` up to which another thread has synced the file (see `noteFlushed`). */
   #writeCountAtSync: number | undefined;
 
   /**
@@ -142,12 +145,14 @@ export class ReplicatedDatabase {
       const sync = { isDurable: false };
       const origins = new Origins(sql);
       const fence = new GenerationFence(sql, origins);
+      // New timestamps must exceed all stored ones, and also the floor that the last restore has set.
       const clock = new HlcClock(origins.highWater());
       clock.observe(fence.floor);
       const quarantine = new Quarantine(plain, origins);
       const digest = new Digest(sql);
       const { worker = options.node, onRow = () => undefined } = options;
       this.owners = new Owners(plain, { node: options.node, worker }, origins, limits.conflictsKeptMax);
+      // A row from another host with this worker's name gets a new timestamp even if a write changes no value.
       const needsStamp: DatabaseContext["needsStamp"] = (...row) => this.workerRows.isFromOtherHost(...row);
       const data = { unknownData, origins, fence, quarantine, digest, needsStamp };
       const parts = { sql, plain, ...data, clock, sync, owners: this.owners, moves: this.moves, limits, onRow, self };
@@ -163,6 +168,7 @@ export class ReplicatedDatabase {
       this.chains = new Chains(context);
       this.lineage = new Lineage(plain, this.#guard, options.place);
       this.merges = new Merges(context, this.deletions.collector, (rows) => this.#onSystemRows(rows));
+      // A new schema may accept changes that are in quarantine.
       if (before !== schema.sql) this.#active.retryAll();
     } catch (thrown) {
       this.close();
@@ -179,6 +185,7 @@ export class ReplicatedDatabase {
     return this.#context.self;
   }
 
+  /** Tells whether and how the disk has failed. */
   get disk(): Pick<WriteGuard, "trouble" | "failure" | "isOfDisk" | "giveUp"> {
     return this.#guard;
   }
@@ -208,7 +215,8 @@ export class ReplicatedDatabase {
    * writer. Throws like `commit`.
    */
   renew(): void {
-    const [node, id] = [originNode(this.origin), this.#newDbId()];
+    const node = originNode(this.origin);
+    const id = this.#newDbId();
     const rename = (db: Database): void => {
       nameDatabase(db, node, id);
       this.lineage.notePlace(db);
@@ -237,14 +245,17 @@ export class ReplicatedDatabase {
   }
 
   /**
-   * Whether these statements are simple enough for `commit` to limit their cost while they run. The limit applies only
-   * to a write with `isLate`. Without `isLate`, `commit` runs any statement, and nothing can interrupt it.
+   * Whether these statements are simple enough for `commit` to limit their cost while they run. `commit` does so only
+   * for a write that has a deadline (`Write.isLate`). It runs any other write to the end, however costly.
    */
   isCountable(statements: readonly Statement[]): boolean {
     return this.#engine.cheap.includes(statements);
   }
 
-  /** Merges changes of other origins, and marks them as held in the same transaction. Throws like `commit`. */
+  /**
+   * Merges changes of other origins, and marks them as held in the same transaction. `empties` are versions whose rows
+   * have all been overwritten, and `dependencies` come from the sender's method of that name. Throws like `commit`.
+   */
   apply(
     changes: readonly Change[],
     empties: readonly EmptyVersions[] = [],
@@ -273,6 +284,7 @@ export class ReplicatedDatabase {
     const { sync, plain } = this.#context;
     if (sync.isDurable) return;
     this.#guard.write(() => {
+      // Unless another thread has already synced every write, force a sync by committing a dummy write.
       if (this.#writeCountAtSync === this.writeMark) sync.isDurable = true;
       else this.#engine.transactions.run("FULL", () => countSync(plain));
     });
@@ -377,7 +389,8 @@ export class ReplicatedDatabase {
   maintain(keysMax: number): boolean {
     this.#active.adoptIfPostponed();
     const { eraser, quarantineSweep, log, transactions } = this.#engine;
-    // The tombstone collector keeps revisiting tombstones that must stay, so it takes turns with the log's sweep.
+    // Erasing dropped data has priority. Otherwise the tombstone collector takes turns with the log's sweep, because it
+    // keeps revisiting tombstones that must stay.
     const due = eraser.isDue ? [eraser] : [this.deletions.collector, log].filter(({ isDue }) => isDue);
     const sweeper = due[this.#turn++ % due.length];
     // The quarantine is always due under a flood of writes, so it runs beside the others, not in turn.
@@ -408,6 +421,7 @@ export class ReplicatedDatabase {
   /** The digest of each bucket that has rows, by its number. Throws `table-unknown`. */
   bucketDigests(table: string): Record<number, string> {
     const { digest } = this.#context;
+    // A table that the schema lacks can still have replicated rows, and then appears in the digest.
     const isThere = this.#engine.rows.has(table) || digest.tables().some(([name]) => name === table);
     if (!isThere) throw tableUnknown(table, this.#engine.rows);
     return digest.bucketsWithRows(table);

@@ -79,10 +79,13 @@ export class AbsenceTracker {
     this.#counts = new Map();
     return missed.flatMap((host): [T, AbsenceRecord][] => {
       const { id, sinceMs, record } = host;
+      // The host's rows have already been dropped, and no restore has brought them back.
       if (record?.droppedIn === this.#generation) return [];
+      // The previous count applies only if it is about the same loss of contact.
       const last = before.get(id)?.sinceMs === sinceMs ? before.get(id) : undefined;
       const recordedMs = record?.awayMs ?? 0;
-      // If the record has been cleared since the last call, the count starts again.
+      // If the record has been cleared since the last call, the count starts again. Otherwise, the longer of the
+      // observed and the recorded absence counts.
       const wasCleared = record === undefined && (last?.recordedMs ?? 0) > 0;
       const beganMs = wasCleared ? nowMs : Math.min(last?.beganMs ?? sinceMs, nowMs - recordedMs);
       this.#counts.set(id, { sinceMs, recordedMs, beganMs });
@@ -91,6 +94,7 @@ export class AbsenceTracker {
     });
   }
 
+  /** Returns the record for the host's next stage, or a periodic update of its total. Undefined if neither is due. */
   #nextRecord(
     { record, isDeparted }: AbsentHost,
     awayMs: number,

@@ -41,6 +41,7 @@ export function isIpv4(host: string): boolean {
 }
 
 export function isIpv6(host: string): boolean {
+  // An IPv6 address has at least two colons.
   if (host.indexOf(":") === host.lastIndexOf(":")) return false;
   const [head = "", tail, ...more] = host.split("::");
   if (more.length > 0) return false;
@@ -49,6 +50,7 @@ export function isIpv6(host: string): boolean {
   const hasIpv4 = last.includes(".");
   if (hasIpv4 && !IPV4.test(last)) return false;
   const hex = hasIpv4 ? groups.slice(0, -1) : groups;
+  // An embedded IPv4 address counts as two of the eight groups, and `::` stands for at least one.
   const length = hex.length + (hasIpv4 ? 2 : 0);
   return hex.every((group) => /^[0-9a-f]{1,4}$/i.test(group)) && (tail === undefined ? length === 8 : length < 8);
 }

@@ -19,6 +19,7 @@ export function healthOf(machines: readonly ListedMachine[], before = NO_MACHINE
   const health = { ...before };
   for (const { isStarted, check, reason } of machines) {
     if (!isStarted && !isFailing(check)) continue;
+    // `reason` is set if the machine's worker, registrar or region makes it unhealthy, whatever its own state is.
     if (reason === undefined) health[isStarted ? "passing" : "failing"]++;
     else if (canFailOpen(reason) || reason === "unconfirmed") health.silent++;
   }

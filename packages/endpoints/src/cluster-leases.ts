@@ -37,6 +37,7 @@ export function sourceOfCluster(cluster: string, namespace?: string): string | u
 /** Returns the Kubernetes cluster that a source names, or undefined for a worker's source such as `docker`. */
 export function clusterOfSource(source: string): string | undefined {
   const [cluster = "", namespace] = source.slice(SOURCE_PREFIX.length).split(":");
+  // Rebuilding the source checks its prefix and both names.
   return sourceOfCluster(cluster, namespace) === source ? cluster : undefined;
 }
 
@@ -95,9 +96,9 @@ export class ClusterLeases {
     this.#quiet.delete(source);
     const renewed = { source, isLapsed: false, boot: this.#self, report: JSON.stringify(report) };
     const previous = stored.find((it) => it.source === source);
-    return previous?.isLapsed === false && previous.boot === renewed.boot && previous.report === renewed.report
-      ? []
-      : [renewed];
+    const isUnchanged =
+      previous?.isLapsed === false && previous.boot === renewed.boot && previous.report === renewed.report;
+    return isUnchanged ? [] : [renewed];
   }
 
   /** Counts the time without renewals. Call it every second. */
@@ -105,6 +106,7 @@ export class ClusterLeases {
     const before = new Map(this.#quiet);
     this.#quiet.clear();
     for (const { source, isLapsed, boot: holder } of stored) {
+      // A lease that another reachable agent holds is timed by that agent.
       if (isLapsed || (holder !== this.#self && isUp(holder))) continue;
       const last = before.get(source);
       this.#quiet.set(source, { holder, ticks: last?.holder === holder ? last.ticks + 1 : 1 });
@@ -116,6 +118,7 @@ export class ClusterLeases {
     return stored.flatMap((state) => {
       const quiet = this.#quiet.get(state.source);
       const isOverdue = !state.isLapsed && quiet?.holder === state.boot && quiet.ticks > LEASE_TICKS;
+      // An overdue lease is handled by its holder or, if the holder is unreachable, by the coordinator.
       if (!isOverdue || !(state.boot === this.#self || isCoordinator())) return [];
       const report = reportIn(state.report);
       if (report.silentSinceMs === undefined)

@@ -46,7 +46,9 @@ export interface Observer {
 /** What this agent remembers of a peer that has had trouble lately. */
 interface Trouble {
   boot: number;
+  /** Since when this agent has found the peer's changes overdue. */
   lateSinceMs?: number | undefined;
+  /** Whether the delay is large enough, and has lasted long enough, to make the worker `late`. */
   isLagging?: boolean;
   /** When the peer was last seen dead. Cleared once its changes up to that time have arrived. */
   deadAtMs?: number | undefined;
@@ -76,6 +78,7 @@ export class Confirmation {
       if (cause !== undefined) unconfirmed.set(peer.worker, cause);
       else if (peer.state !== "left") confirmed.add(peer.worker);
     }
+    // Several agents can have the same worker name, and one confirmed agent is enough.
     for (const worker of confirmed) unconfirmed.delete(worker);
     const isTooMany = unconfirmed.size > (unconfirmed.size + confirmed.size) * CONFIRMATION.shareMax;
     return isTooMany ? new Map<string, Unconfirmed>() : unconfirmed;
@@ -92,6 +95,7 @@ export class Confirmation {
     noteLag(trouble, peer, observer, nowMs);
     noteContact(trouble, peer, observer, nowMs);
     const { lateSinceMs, deadAtMs, backAtMs, isOut, isFlapping, isLagging } = trouble;
+    // A peer is remembered only while it is out of contact, late, catching up, or not yet steady.
     if (isOut === true || (lateSinceMs ?? deadAtMs ?? backAtMs) !== undefined) this.#troubles.set(node, trouble);
     else this.#troubles.delete(node);
     if (isFlapping === true) return "flapping";
@@ -100,6 +104,7 @@ export class Confirmation {
   }
 }
 
+/** Updates the fields of `trouble` that decide whether the peer is `late` or `returning`. */
 function noteLag(trouble: Trouble, { node, state, isLate }: Peer, observer: Observer, nowMs: number): void {
   trouble.lateSinceMs = isLate ? (trouble.lateSinceMs ?? nowMs) : undefined;
   const isSeen = nowMs - (trouble.lateSinceMs ?? Infinity) >= CONFIRMATION.seenLateMs;
@@ -110,13 +115,17 @@ function noteLag(trouble: Trouble, { node, state, isLate }: Peer, observer: Obse
     trouble.deadAtMs = undefined;
 }
 
+/** Updates the fields of `trouble` that decide whether the peer is `flapping`. */
 function noteContact(trouble: Trouble, { state, isLate }: Peer, observer: Observer, nowMs: number): void {
   if (observer.isCutOff) {
+    // The fault may be at this agent, so the loss of contact is not held against the peer.
     Object.assign(trouble, { isOut: false, backAtMs: undefined, isFlapping: false });
   } else if (state === "dead" || (state === "suspect" && isLate)) {
+    // A new loss of contact is a flap if the peer has returned only recently.
     trouble.isFlapping ||= trouble.isOut !== true && trouble.backAtMs !== undefined;
     trouble.isOut = true;
   } else if (trouble.isOut === true) {
+    // The peer counts as back only once it responds and its changes have arrived.
     if (state === "alive" && !isLate && trouble.deadAtMs === undefined)
       Object.assign(trouble, { isOut: false, backAtMs: nowMs });
   } else if (nowMs - (trouble.backAtMs ?? Infinity) >= CONFIRMATION.steadyMs) {

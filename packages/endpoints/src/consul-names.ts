@@ -22,6 +22,7 @@ const PROTOCOLS = ["_tcp", "_udp"];
 /** Parses the labels that precede the domain. Returns undefined if they match none of Consul's forms. */
 export function readConsulName(labels: readonly string[]): ConsulName | undefined {
   const lower = labels.map((label) => label.toLowerCase());
+  // Ignore the optional label `dc` after a region.
   const end = lower.at(-1) === "dc" && lower.at(-3) === "service" ? lower.length - 1 : lower.length;
   // The kind is the label `service` or `query`. If it is not the last label, a region follows it.
   const endsWithKind = ["service", "query"].includes(lower[end - 1] ?? "");
@@ -30,6 +31,7 @@ export function readConsulName(labels: readonly string[]): ConsulName | undefine
   const scopeOfKind = lower[kindAt] === "query" ? "shared" : "own";
   const scope = endsWithKind ? scopeOfKind : { region: lower[end - 1] ?? "" };
   const [first = "", second = ""] = labels;
+  // This is RFC 2782's form `_APP._TAG`, in which the app comes first.
   if (kindAt === 2 && first.startsWith("_") && second.startsWith("_")) {
     const tag = second.toLowerCase();
     return { app: first.slice(1), tags: PROTOCOLS.includes(tag) ? [] : [tag.slice(1)], scope };

@@ -66,6 +66,7 @@ export function lastDisruption(changes: readonly HistoryChange[], startedState: 
     const effect = effectOnEndpoint(change, startedState);
     if (effect === undefined) continue;
     const pauseMs = Date.parse(run.at(-1)?.at ?? change.at) - Date.parse(change.at);
+    // A run has at most one change per machine, so it also ends at an earlier change of the same machine.
     if (effect === "added" || pauseMs > DEPLOY_PAUSE_MS || machines.has(change.id)) break;
     run.push(change);
     machines.add(change.id);

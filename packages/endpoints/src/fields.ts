@@ -64,6 +64,7 @@ export const ENDPOINT_FIELDS = {
 } as const satisfies Record<string, Field>;
 
 type Fields = typeof ENDPOINT_FIELDS;
+/** The names of the fields whose declarations match `Trait`. */
 type NamesWith<Trait> = { [Name in keyof Fields]: Fields[Name] extends Trait ? Name : never }[keyof Fields];
 type ValuesOf<Names extends keyof Fields> = { readonly [Name in Names]: FieldKinds[Fields[Name]["kind"]] };
 

@@ -50,6 +50,7 @@ export interface PastMachines extends HistoryEnd {
   readonly machines: readonly (MachineState & { readonly region: string; readonly id: string })[];
 }
 
+/** Returns the value of `HistoryChange.change`. If the new state is empty, the change is called `added`. */
 export function changeBetween(from: MachineState | null, to: MachineState | null): string {
   if (to === null) return "removed";
   return from?.state === to.state ? "moved" : to.state || "added";

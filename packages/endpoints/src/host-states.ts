@@ -123,6 +123,7 @@ export function lastKnownStateOf({ state, departure, wasDead }: AgentSeen): Agen
 export function presenceOf(agent: AgentSeen, { awayForMs, wasEvicted }: AbsenceMemory): Exclude<Presence, "doubted"> {
   const { isEnlisted, departure, awaitedForMs = Infinity } = agent;
   const last = lastKnownStateOf(agent);
+  // A host that was evicted gets no traffic until its changes have arrived.
   const unlessBehind = <T>(state: T) => (wasEvicted && agent.isBehind === true ? "catching-up" : state);
   if (isAgentReachable(agent)) return unlessBehind("up" as const);
   // An evicted agent is not expected back, so it gets no grace period unless a restore evicted it.
@@ -130,6 +131,7 @@ export function presenceOf(agent: AgentSeen, { awayForMs, wasEvicted }: AbsenceM
     return last === undefined && awaitedForMs < GRACE_MS.unheard ? unlessBehind("awaited" as const) : "gone";
   if (last === "dead") return "silent";
   if (last === undefined) return awayForMs < GRACE_MS.unheard ? unlessBehind("awaited" as const) : "silent";
+  // The only remaining case is `left`, which means that the agent stopped cleanly.
   const isRestarting = agent.isInTransfer === true || Math.max(awayForMs, departure?.agoMs ?? 0) < GRACE_MS.left;
   return isRestarting ? unlessBehind("restarting" as const) : "stopped";
 }
@@ -138,6 +140,7 @@ export function presenceOf(agent: AgentSeen, { awayForMs, wasEvicted }: AbsenceM
 export function stateOf(agent: AgentSeen, presences: ReadonlyMap<string, Presence>): HostState {
   const presence = presences.get(agent.node) ?? "gone";
   if (agent.isRemoved === true) return "removed";
+  // A reachable host waits until its name is recorded, and no older host holds that name.
   return presence === "up" && (agent.isUnnamed === true || holderAmong(agent.olderNodes, presences))
     ? "waiting"
     : presence;

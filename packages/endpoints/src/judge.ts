@@ -136,6 +136,7 @@ export function troubleOf(
   rules: EndpointRules,
 ): Cause | "passing" | undefined {
   const { id, reason } = assessRow({ region: region.region, row, hosts: region.hosts }, region.out, rules);
+  // A machine that is not started counts as unhealthy only if a failed check has stopped it.
   if (firstUnmetColumn(row, rules) !== undefined)
     return isFailing(failedCheck(id, region.out, row)) ? (reason ?? "failed-check") : undefined;
   return reason ?? (namesAddress(row, rules) && addressOf(row, rules) === undefined ? "invalid-address" : "passing");
@@ -186,7 +187,8 @@ export function truncationRankOf(
   if (typeof address !== "string" || address === "") return isStarted ? 4 : 5;
   if (!isStarted) return 3;
   const { reason } = assessRow({ region: "", row, hosts }, out, rules);
-  return reason === undefined ? 0 : 2 - Number(canFailOpen(reason));
+  if (reason === undefined) return 0;
+  return canFailOpen(reason) ? 1 : 2;
 }
 
 interface PlacedMachine {
@@ -217,6 +219,7 @@ function judgeAll(
 ): Judged[] {
   const outs = new Map(regions.map(({ region, out }) => [region, out]));
   const wanted = typeof only === "string" ? [only] : only;
+  // `placesOf` lists each machine once, even while two regions have a row for it during a move.
   const all = placesOf(regions)
     .filter(({ region }) => wanted?.includes(region) ?? true)
     .flatMap((place) => judge(place, outs.get(place.region), rules) ?? []);
@@ -230,6 +233,7 @@ function judgeAll(
  */
 function withLostRegions(all: Judged[], lost: readonly RegionMachines[]): Judged[] {
   const ages = new Map(lost.map(({ region, ageMs = 0 }) => [region, ageMs]));
+  // A live region gets -Infinity, so that it beats every lost region by more than `LOST_TOGETHER_MS`.
   const silenceOf = ({ endpoint }: Judged): number => ages.get(endpoint.region) ?? -Infinity;
   const usable = all.filter(({ isStarted, reason }) => isStarted && (reason === undefined || canFailOpen(reason)));
   const leastMs = usable.reduce((least, it) => Math.min(least, silenceOf(it)), Infinity);
@@ -309,6 +313,7 @@ function judge(place: PlacedMachine, out: Out | undefined, rules: EndpointRules)
 
 /** Finds a row's id and worker, and any reason that its region reports for not using the machine. */
 function assessRow({ row, hosts }: PlacedMachine, out: Out | undefined, rules: EndpointRules) {
+  // The keys of `hosts` are the columns that can name a worker. The first one that is set in this row counts.
   const columns = hosts === undefined ? [WORKER_COLUMN] : Object.keys(hosts);
   const column = columns.find((name) => typeof row[name] === "string" && row[name] !== "");
   const worker = column === undefined ? undefined : String(row[column]);
@@ -328,7 +333,7 @@ export function machineIdOf(row: MachineRow, { addressColumn }: EndpointRules): 
   return typeof address === "string" && address !== "" ? address : "(no id)";
 }
 
-/** The first column without the value that the rules ask for. */
+/** The first column without the value that the rules ask for. A column that the row lacks is ignored. */
 function firstUnmetColumn(row: MachineRow, { only }: EndpointRules): string | undefined {
   return Object.keys(only).find((column) => {
     const value = valueOf(row, column);

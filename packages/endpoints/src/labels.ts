@@ -30,6 +30,7 @@ export function tagsOf(row: MachineRow): string[] {
 
 export function hasFailingTag(row: MachineRow): boolean {
   const { tags } = row;
+  // The search in the raw text saves parsing the tags of most rows.
   return typeof tags === "string" && tags.includes(FAILING_TAG) && allTagsOf(row).includes(FAILING_TAG);
 }
 

@@ -107,6 +107,8 @@ function isCurrentRow(
 ): boolean {
   if (notes === undefined) return true;
   const own = notes.find((it) => it.region === region);
+  // Find the latest note about the life of this row. A row without a note can only belong to a life that began in its
+  // own region.
   const latest = notes.find((it) => (own === undefined ? originOf(it) === region : isSameLife(own.note, it.note)));
   if (latest === undefined || homeOf(latest) === region) return true;
   // A region that has not learnt of a cancellation lets the app create the row again. An open move whose own row has
@@ -139,9 +141,12 @@ function isCopyNeeded(
   regions: readonly RegionMachines[],
 ): boolean {
   const { note } = noted;
+  // Only the latest note of a life counts, and only if it says that the machine has left.
   if (note.state !== "gone" || notes.find((it) => isSameLife(note, it.note)) !== noted) return false;
   const home = regions.find(({ region }) => region === note.region);
+  // The destination has not responded. With `late`, that is because the app no longer runs there.
   if (home === undefined) return note.late !== true;
+  // If the destination's response already knows of this move or a later one, its own rows decide.
   if ((notes.find(({ region }) => region === home.region)?.note.number ?? 0) >= note.number) return false;
   return !hasRow(home, id);
 }

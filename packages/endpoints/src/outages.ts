@@ -10,7 +10,7 @@ export interface Outage {
   readonly names: readonly string[];
   /** The names that have not returned yet. */
   readonly away: readonly string[];
-  /** They stopped cleanly, rather than becoming unreachable. */
+  /** The workers or regions stopped cleanly, rather than becoming unreachable. */
   readonly isStopped: boolean;
   /** How often they went down. */
   readonly times: number;
@@ -71,6 +71,8 @@ export function outageWrites(
   const fresh = new Map(
     down.flatMap((it) => (recorded.has(it.name) || it.sinceMs <= horizonMs ? [] : [[it.name, it]])),
   );
+  // The newest records are tried first, so that a flap reopens the latest record of its names. `flapped` removes those
+  // names from `unrecorded`, so that they get no new record below.
   const changed = oldestFirst
     .toReversed()
     .flatMap((record) => returned(record, isUp, nowMs) ?? flapped(record, fresh) ?? [])
@@ -78,6 +80,7 @@ export function outageWrites(
   const begun = groupsOf([...fresh.values()])
     .slice(0, recordsAtOnce)
     .map((group) => begin(group, newKey()));
+  // Old records are dropped only to make room for new ones.
   const surplus = begun.length === 0 ? 0 : Math.min(records.length + begun.length - kept, 2 * recordsAtOnce);
   const dropped = oldestFirst.filter(({ key }) => !changed.some((it) => it.key === key)).slice(0, Math.max(0, surplus));
   return { written: [...changed, ...begun], dropped: dropped.map(({ key }) => key) };
@@ -90,8 +93,8 @@ function returned(record: Outage, isUp: OutageObservation["isUp"], nowMs: number
 }
 
 /**
- * Reopens a record if all of its names have gone down again soon, and removes them from `fresh`. A single host that
- * fails after a mass outage does not reopen the whole group's record.
+ * Reopens a record if all of its names have gone down again soon, and removes them from `unrecorded`. A single host
+ * that fails after a mass outage does not reopen the whole group's record.
  */
 function flapped(record: Outage, fresh: Map<string, Down>): Outage | undefined {
   const { names, away, times, lastMs } = record;
@@ -106,6 +109,7 @@ function flapped(record: Outage, fresh: Map<string, Down>): Outage | undefined {
   return { ...record, away: names, isStopped, times: times + 1, downMs: againMs, lastMs: againMs };
 }
 
+/** Divides new outages into groups that each get one record. Clean stops never share a record with failures. */
 function groupsOf(fresh: readonly Down[]): Down[][] {
   const { apart, namesPerRecord } = OUTAGE_LIMITS;
   const size = fresh.length <= apart ? 1 : namesPerRecord;

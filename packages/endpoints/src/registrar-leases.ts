@@ -59,6 +59,7 @@ export const GATHER_TICKS = 3;
 
 export class RegistrarLeases {
   readonly #boot: string;
+  /** The last renewal of each source (the name of a lease, such as `docker`) since this agent started. */
   readonly #leases = new Map<string, { readonly report: string; readonly tick: number }>();
   /**
    * The scheduler leases found at startup. An automatic removal may delete them with the worker's rows. The agent
@@ -140,21 +141,22 @@ export class RegistrarLeases {
   #changedStates(stored: readonly RegistrarState[]): RegistrarState[] {
     const known = new Map(stored.map((state) => [state.source, state]));
     return this.#sources(stored).flatMap((source) => {
-      const [previous, current] = [known.get(source), this.#stateOf(source, known.get(source))];
-      return previous?.isLapsed === current.isLapsed &&
-        previous.boot === current.boot &&
-        previous.report === current.report
-        ? []
-        : [current];
+      const previous = known.get(source);
+      const current = this.#stateOf(source, previous);
+      const isUnchanged =
+        previous?.isLapsed === current.isLapsed && previous.boot === current.boot && previous.report === current.report;
+      return isUnchanged ? [] : [current];
     });
   }
 
   #stateOf(source: string, stored: RegistrarState | undefined): RegistrarState {
     const lease = this.#leases.get(source);
+    // Without a renewal, the lease's time counts from the agent's start.
     const isOverdue = this.#tick - (lease?.tick ?? 0) > LEASE_TICKS;
     // A stored lease survives a restart of the agent, so that the registrar has time to reconnect, but not a reboot.
     const isCarriedOver = stored?.isLapsed === false && stored.boot === this.#boot;
     const isLapsed = isOverdue || (lease === undefined && !isCarriedOver);
+    // An expired lease keeps its stored boot id, so a reboot alone does not change its state.
     const boot = isLapsed && stored !== undefined ? stored.boot : this.#boot;
     return { source, isLapsed, boot, report: lease?.report ?? stored?.report ?? "" };
   }

@@ -42,6 +42,7 @@ export class RollCall {
     const asked = this.#askedMs.get(region) ?? new Map<string, number>();
     asked.delete(node);
     this.#askedMs.set(region, asked.set(node, nowMs));
+    // Forget the agents that have stopped polling. One entry beyond the limit is kept, to show that it is exceeded.
     for (const [other, atMs] of asked) {
       if (nowMs - atMs <= ROLL_CALL.heardMs && asked.size <= ROLL_CALL.agentsMax + 1) break;
       asked.delete(other);
@@ -53,8 +54,10 @@ export class RollCall {
 
 /** The worker's side, which keeps the latest roll from each router. */
 export class Rolls {
+  /** `atMs` is when the roll arrived, and `sinceMs` is since when the router has responded without a break. */
   readonly #byRouter = new Map<string, { readonly roll: Roll; readonly atMs: number; readonly sinceMs: number }>();
 
+  /** Records a router's response. `roll` is undefined if the router provided none. */
   note(router: string, roll: Roll | undefined, atMs: number): void {
     if (roll === undefined) return void this.#byRouter.delete(router);
     const last = this.#byRouter.get(router);

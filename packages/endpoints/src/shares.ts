@@ -70,6 +70,7 @@ export interface RegionShare {
 }
 
 interface Tally extends SteeredRegion {
+  /** The number of machines that may get traffic, including those to which the app fails open. */
   readonly used: number;
   /** Includes the demoted machines of unconfirmed workers, which keep their capacity slots. */
   readonly passing: number;
@@ -92,6 +93,8 @@ export function sharesOf(regions: readonly SteeredRegion[], spills: boolean): Re
 
 function tallyOf(region: SteeredRegion): Tally {
   const departed = new Set(region.out?.departed);
+  // A machine counts as capacity if it is meant to serve, and is at worst failing or unreachable. Machines on drained
+  // workers do not count, nor do those on workers that have been unreachable for over an hour (`departed`).
   const isCounted = ({ isStarted, check, reason, worker = "" }: ListedMachine): boolean =>
     (isStarted || isFailing(check)) &&
     (reason === undefined ||
@@ -118,6 +121,8 @@ function addressesIn(machines: readonly ListedMachine[]): number {
 }
 
 function assignSlots(tallies: readonly Tally[], spills: boolean): Map<Tally, Pick<RegionShare, "seats" | "reason">> {
+  // Only live regions (those without `contact`) that have healthy machines qualify. If there is none, the first region
+  // with any usable machine gets all traffic.
   const [first, ...further] = tallies.filter(({ passing, contact }) => passing > 0 && contact === undefined);
   if (first === undefined) {
     const last = tallies.find(({ used }) => used > 0);
@@ -132,6 +137,7 @@ function assignSlots(tallies: readonly Tally[], spills: boolean): Map<Tally, Pic
   // traffic too widely only costs latency, but sending a large region's traffic to a tiny neighbour takes that
   // neighbour down.
   const lostSize = largest(lost.some(({ isUncounted }) => isUncounted) ? tallies : lost);
+  // A live region's normal size counts only if the region may spill over.
   const size = Math.max(lostSize, largest(usual.filter(({ isMinority }) => spills || isMinority === true)));
   const reason = size === lostSize ? "for-lost" : "spill";
   const assigned = new Map<Tally, Pick<RegionShare, "seats" | "reason">>([

@@ -32,7 +32,9 @@ export interface Timeline {
   readonly entries: readonly TimelineEntry[];
   /** For each kind, a lower bound on the number of earlier entries that were left out. */
   readonly more: Readonly<Partial<Record<TimelineKind, number>>>;
+  /** The clusters that did not respond. */
   readonly missing: readonly ClusterGap[];
+  /** The clusters whose history of app changes is incomplete for this period. */
   readonly gaps: readonly ClusterGap[];
 }
 

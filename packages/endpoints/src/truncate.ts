@@ -25,8 +25,11 @@ export function truncateMachines(
 ): readonly MachineRow[] {
   const { instances, hosts, out } = region;
   if (instances.length <= max) return instances;
-  const [key, last] = [[max, rules, hosts, out], lastTruncations.get(instances)];
+  const key = [max, rules, hosts, out];
+  const last = lastTruncations.get(instances);
   if (last?.key.every((it, at) => it === key[at]) === true) return last.rows;
+  // A machine's turn is the number of earlier machines with the same rank and tag. With several tags, its earliest turn
+  // counts.
   const turns = new Map<string, number>();
   const takeTurn = (tag: string): number => {
     const turn = turns.get(tag) ?? 0;
@@ -37,7 +40,8 @@ export function truncateMachines(
   const counts = new Map<string, number>();
   for (const tags of tagged) for (const tag of tags) counts.set(tag, (counts.get(tag) ?? 0) + 1);
   const judged = instances.map((row, at) => {
-    const [rank, tags = []] = [truncationRankOf(region, row, rules), tagged[at]];
+    const rank = truncationRankOf(region, row, rules); // Lower is more useful, and 0 is healthy.
+    const tags = tagged[at] ?? [];
     const ofTags = (tags.length === 0 ? [""] : tags).map((tag) => takeTurn(`${rank} ${tag}`));
     // If every machine also has a unique tag, all machines get the first turn. Rarer tags then break the tie.
     const rarity = tags.reduce((sum, tag) => sum + 1 / (counts.get(tag) ?? 1), 0);

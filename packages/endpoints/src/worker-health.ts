@@ -126,11 +126,14 @@ export class WorkerHealth {
     this.#minoritySinceMs = isMinority ? (this.#minoritySinceMs ?? nowMs) : undefined;
     this.#hasRollCall = isMinority && roll !== undefined;
     this.#isWaiting = isAsking;
+    // First settle every host's presence, because one host's state can depend on that of another with its name.
     for (const it of seen) {
       const { node, departure } = it.agent;
       const isUnrecorded = it.presence === "silent" && departure === undefined;
       if (isUnrecorded && this.#isDefinitelyDown(node, roll, nowMs)) this.#surelySilent.add(node);
       else this.#surelySilent.delete(node);
+      // An unreachable host may still be running if its departure is neither recorded nor certain, or if it has
+      // contacted a router despite a recorded departure.
       const isUnsure = isUnrecorded ? !this.#surelySilent.has(node) : isOnlyOnRoll(it, roll);
       if (isUnsure && isMinority && !this.#staysSilent(node, roll, nowMs)) it.presence = "doubted";
       this.#isWaiting ||= isUnsure || ["awaited", "restarting", "catching-up"].includes(it.presence);
@@ -148,6 +151,7 @@ export class WorkerHealth {
       if (absence === undefined) up.add(agent.worker);
       else if (isLikelier(absence, down.get(agent.worker))) down.set(agent.worker, absence);
     }
+    // A worker is up if any agent with its name is.
     for (const worker of up) down.delete(worker);
     return down;
   }
@@ -185,6 +189,8 @@ export class WorkerHealth {
       awayForMs: nowMs - (known.unheardSinceMs ?? nowMs),
       wasEvicted: known.wasEvicted,
     });
+    // Remember an eviction until the host is back and has caught up. A change of name or a restore also makes a host
+    // `gone`, but does not count as such an eviction.
     if (presence === "gone") known.wasEvicted ||= agent.isFormerName !== true && agent.awaitedForMs === undefined;
     else if (!HOST_STATES[presence].isMissed) known.wasEvicted = presence === "catching-up";
     return presence;
@@ -230,6 +236,7 @@ function isOnlyOnRoll({ agent, presence }: Seen, roll: Roll | undefined): boolea
 }
 
 function absenceOf(agent: AgentSeen, presence: Presence): Absence {
+  // Until its changes have arrived, a returning host is still reported as evicted.
   if (presence === "catching-up") return { state: "dead", exclusion: "evicted", isRecorded: true };
   const state = lastKnownStateOf(agent) === "left" ? "left" : "dead";
   if (presence === "gone")
@@ -239,6 +246,7 @@ function absenceOf(agent: AgentSeen, presence: Presence): Absence {
   return { state, exclusion: undefined, isRecorded: agent.departure !== undefined, ...(isLongGone && { isLongGone }) };
 }
 
+/** Whether the agent with the absence `one` is likelier to return than the one with `other`. */
 function isLikelier(one: Absence, other: Absence | undefined): boolean {
   if (other === undefined) return true;
   if (one.exclusion === other.exclusion)

@@ -46,6 +46,7 @@ export function hostOfRow(hosts: readonly NamedHost[], writer: string, writtenMs
  */
 export function claimantsOfRow(hosts: readonly NamedHost[], writer: string, writtenMs: number): NamedHost[] {
   const own = hostOfRow(hosts, writer, writtenMs);
+  // If the row's host did not write the row itself, every host that had the name by then is a claimant too.
   return hosts.filter((host) => host === own || (own?.nodes.includes(writer) === false && host.namedMs <= writtenMs));
 }
 

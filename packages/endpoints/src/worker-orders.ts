@@ -71,8 +71,10 @@ export function removedNodes({ removal }: Orders): readonly string[] {
  */
 export function replacedNodes(workers: ReadonlyMap<string, string>, ordersOf: (worker: string) => Orders): Set<string> {
   const isRemoved = ([node, worker]: [string, string]): boolean => removedNodes(ordersOf(worker)).includes(node);
-  const taken = new Set([...workers].flatMap((it) => (isRemoved(it) ? [] : it[1])));
-  return new Set([...workers].flatMap((it) => (isRemoved(it) && taken.has(it[1]) ? it[0] : [])));
+  const namesInUse = new Set([...workers].filter((it) => !isRemoved(it)).map(([, worker]) => worker));
+  return new Set(
+    [...workers].flatMap(([node, worker]) => (isRemoved([node, worker]) && namesInUse.has(worker) ? node : [])),
+  );
 }
 
 /**

@@ -34,7 +34,7 @@ interface CachedHost extends Job {
   readonly name: string;
   addresses: readonly string[];
   wasSlow: boolean;
-  /** When the next lookup is due. Infinity while a lookup is running. */
+  /** When the next lookup is due. It is -Infinity before the first lookup, and Infinity while a lookup is running. */
   dueMs: number;
   /** Set while responses are waiting for the first lookup. Calling `end` resolves `over`. */
   first: { readonly over: Promise<void>; readonly end: () => void } | undefined;
@@ -46,6 +46,7 @@ export interface HostNamesOptions {
   /** The form in which addresses are kept. Default: as text. */
   readonly encode?: (ip: string) => string;
   readonly onChanged?: (name: string) => void;
+  /** How long a lookup's result is used before the next lookup is due. */
   readonly keepMs: number;
   readonly nowMs: () => number;
   readonly lookup?: Lookup | undefined;
@@ -64,6 +65,7 @@ export class HostNames {
   readonly #options: HostNamesOptions;
   readonly #lookup: Lookup;
   readonly #known = new Map<string, CachedHost>();
+  /** Charges each name to an app (its "payer"), so that one app cannot fill the cache. */
   readonly #shares = new FairShares<CachedHost>();
   readonly #turns: LookupTurns;
   #edition = 0;
@@ -92,8 +94,11 @@ export class HostNames {
     const { domain, nowMs } = this.#options;
     if (domain !== undefined && (name === domain || name.endsWith(`.${domain}`))) return NONE;
     const known = this.#known.get(name) ?? this.#add(name, app ?? "");
-    if (nowMs() >= known.dueMs)
-      this.#turns.add(known, app ?? this.#shares.payerOf(known) ?? "", known.dueMs === -Infinity);
+    if (nowMs() >= known.dueMs) {
+      const payer = app ?? this.#shares.payerOf(known) ?? "";
+      const isFirstLookup = known.dueMs === -Infinity;
+      this.#turns.add(known, payer, isFirstLookup);
+    }
     return known.addresses;
   }
 
@@ -110,9 +115,11 @@ export class HostNames {
     for (const known of this.#known.values()) this.#turns.delete(known);
   }
 
+  /** Makes room for a name of `app`. An app that already has its fair share loses its own oldest name. */
   #forgetOne(app: string): void {
-    const [[own], [oldest]] = [this.#shares.itemsOf(app), this.#known.values()];
-    const loser = this.#shares.itemToEvictFor(app) ?? own ?? oldest;
+    const [oldestOfApp] = this.#shares.itemsOf(app);
+    const [oldestOverall] = this.#known.values();
+    const loser = this.#shares.itemToEvictFor(app) ?? oldestOfApp ?? oldestOverall;
     if (loser === undefined) return;
     this.#known.delete(loser.name);
     this.#shares.delete(loser);

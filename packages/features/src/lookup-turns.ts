@@ -32,6 +32,7 @@ export class LookupTurns {
    */
   readonly #waiting = new Map<Job, Set<string>>();
   #running = 0;
+  /** Whether the one slot for lookups that are likely to be slow is taken. */
   #isSlowRunning = false;
 
   add(job: Job, app: string, isUrgent: boolean): void {
@@ -66,12 +67,14 @@ export class LookupTurns {
     queue.isRunning = true;
     this.#running++;
     this.#isSlowRunning ||= isSlow;
+    // Remove the job from the queue of every app that was waiting for it.
     this.delete(job);
     await job.run(app);
     queue.isRunning = false;
     queue.wasSlow = job.wasSlow;
     this.#running--;
     if (isSlow) this.#isSlowRunning = false;
+    // Move this app to the end of the order, and then offer the free slot to each app in turn.
     this.#queues.delete(app);
     if (nextOf(queue) !== undefined) this.#queues.set(app, queue);
     for (const [next, itsQueue] of this.#queues) {

@@ -58,6 +58,8 @@ function firstLoading(daemon: Daemon, catalog: Catalog): () => Promise<void> {
   const loaded = lazy(async () => {
     for (let ms = 0; ms < LOADING_MS_MAX && isLoading(); ms += POLL_EVERY_MS) await delay(POLL_EVERY_MS);
   });
+  // An agent that is still catching up does not use up the single wait. One whose database rejects writes cannot catch
+  // up, so it waits for what it has.
   return async () => (daemon.hasSynced || daemon.database.refusesWrites ? loaded() : undefined);
 }
 

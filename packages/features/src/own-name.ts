@@ -26,6 +26,7 @@ export function addressesForOthers(daemon: Pick<Daemon, "config" | "members">): 
   const names = [advertised.replace(/\.$/, ""), hostname().toLowerCase()];
   const own = new OwnAddresses(() => daemon.members().map((member) => member.address));
   return async (name, found) => {
+    // Rewrite only the names of this host, and not a name such as `localhost`, which is meant to be loopback.
     if (isLoopback(name) || !(names.includes(name) || found.includes(DEBIAN_HOSTNAME_ADDRESS))) return found;
     const real = found.filter((ip) => !isLoopback(ip));
     return real.length > 0 ? real : (await own.find()).slice(0, 1);

@@ -16,12 +16,12 @@ interface OpenRequest {
   readonly request: number;
   readonly versions: Ranges;
   /** After this time, other peers may be asked for the same versions. */
-  readonly untilMs: number;
+  readonly askOthersAtMs: number;
   /**
-   * After this time, the same peer may be asked again. It can be later than `untilMs`, as the peer may have a long
-   * queue.
+   * After this time, the same peer may be asked again. It can be later than `askOthersAtMs`, as the peer may have a
+   * long queue.
    */
-  readonly answeredByMs: number;
+  readonly askAgainAtMs: number;
 }
 
 export class AntiEntropy {
@@ -38,7 +38,9 @@ export class AntiEntropy {
   readonly #silent = new Set<NodeId>();
   readonly #requested = new Map<OriginId, OpenRequest[]>();
   #requestCount = 0;
+  /** The number of consecutive rounds in which there was no news and no response was outstanding. */
   #quietRounds = 0;
+  /** The round that is waiting for a peer's response, and when it times out. Undefined if no round is waiting. */
   #round: { readonly peer: NodeId; readonly untilMs: number } | undefined;
 
   constructor(config: GossipConfig, rng: Rng) {
@@ -64,6 +66,7 @@ export class AntiEntropy {
   pickPeer(connected: readonly NodeId[], now: Now): NodeId | undefined {
     if (this.#round !== undefined) {
       if (this.#round.untilMs > now.monotonicMs) return undefined;
+      // The previous round has timed out without a response.
       this.#silent.add(this.#round.peer);
     }
     const byLastTry = connected.toSorted((a, b) => this.#lastTried(a) - this.#lastTried(b));
@@ -87,14 +90,14 @@ export class AntiEntropy {
 
   /** Records the versions requested from a peer, so that no other peer is asked for them at the same time. */
   noteRequested(peer: NodeId, wants: readonly OriginRanges[], now: Now, timeoutMs: number): void {
-    const untilMs = now.monotonicMs + timeoutMs;
-    const answeredByMs = Math.max(untilMs, now.monotonicMs + this.#config.wantTimeoutMs);
+    const askOthersAtMs = now.monotonicMs + timeoutMs;
+    const askAgainAtMs = Math.max(askOthersAtMs, now.monotonicMs + this.#config.wantTimeoutMs);
     const request = ++this.#requestCount;
     for (const { origin, versions } of wants) {
       const asked = this.#requested.get(origin) ?? [];
       this.#requested.set(origin, [
-        ...asked.filter((it) => it.answeredByMs > now.monotonicMs),
-        { peer, request, versions, untilMs, answeredByMs },
+        ...asked.filter((it) => it.askAgainAtMs > now.monotonicMs),
+        { peer, request, versions, askOthersAtMs, askAgainAtMs },
       ]);
     }
   }
@@ -111,6 +114,7 @@ export class AntiEntropy {
     this.#closeRequests(peer, oldest);
   }
 
+  /** Closes the peer's requests whose sequence number is at most `upTo`. */
   #closeRequests(peer: NodeId, upTo: number): void {
     for (const [origin, asked] of this.#requested) {
       if (!asked.some((it) => it.peer === peer)) continue;
@@ -121,13 +125,14 @@ export class AntiEntropy {
   }
 
   /**
-   * Returns the origin's versions that have already been requested. Requests to the peer `of` count until their longer
-   * deadline, `answeredByMs`.
+   * Returns the origin's versions that have been requested, and should not be requested again yet. `peerToAsk` is the
+   * peer that the caller is about to ask. Earlier requests to that peer count until their later deadline.
    */
-  requested(origin: OriginId, now: Now, of?: NodeId): Ranges {
+  requested(origin: OriginId, now: Now, peerToAsk?: NodeId): Ranges {
     let ranges = Ranges.empty;
-    for (const { peer, versions, untilMs, answeredByMs } of this.#requested.get(origin) ?? []) {
-      if ((peer === of ? answeredByMs : untilMs) > now.monotonicMs) ranges = ranges.union(versions);
+    for (const { peer, versions, askOthersAtMs, askAgainAtMs } of this.#requested.get(origin) ?? []) {
+      const expiresAtMs = peer === peerToAsk ? askAgainAtMs : askOthersAtMs;
+      if (expiresAtMs > now.monotonicMs) ranges = ranges.union(versions);
     }
     return ranges;
   }

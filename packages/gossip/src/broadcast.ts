@@ -14,7 +14,7 @@ export interface BroadcastStep {
   readonly batches: readonly (readonly Change[])[];
   /** Some of the changes delete rows. */
   readonly isUrgent: boolean;
-  /** Call `onWake` after this delay. */
+  /** Call `onWake` after this delay. Undefined means that no new timer is needed. */
   readonly wakeAfterMs: number | undefined;
 }
 
@@ -44,6 +44,7 @@ export class Broadcast {
       this.#isOpen = true;
       return this.#take(this.#windowMs);
     }
+    // A batch that is sent before the window ends needs no new timer, because the window's timer is still pending.
     const isDue = this.#gatheredBytes >= this.#config.coalesceBytesMax || (isUrgent && isBusy);
     return isDue ? this.#take(undefined) : NOTHING;
   }
@@ -73,6 +74,7 @@ const NOTHING: BroadcastStep = { batches: [], isUrgent: false, wakeAfterMs: unde
 /** Splits changes into frames of about `bytesMax`. Every frame has at least one change. */
 export function packChanges(changes: readonly Change[], bytesMax: number): Change[][] {
   const frames: Change[][] = [];
+  // The size of the current frame. Infinity makes the first change start a new frame.
   let bytes = Infinity;
   for (const change of changes) {
     const size = changeBytes(change);

@@ -90,6 +90,7 @@ export function encodeFrame(frame: Frame): Uint8Array {
     case "changes":
       return writeChanges(writer, frame.changes).done();
     case "relay":
+      // The interval's end is exclusive, and can be 2^32. It is sent minus one, so that it fits in 32 bits.
       return writeChanges(writer.u32(frame.interval.low).u32(frame.interval.high - 1), frame.changes).done();
     case "sum":
       return writer.hex(frame.holdingsHash).hex(frame.digest).u8(flagsOf(frame)).done();

@@ -20,6 +20,7 @@ const SLACK_HIGH = 1.4;
 
 /** A power of two near √N. Keeps `current` while it is about right, so that groups do not flap. */
 export function groupCount(members: number, current: number): number {
+  // A count of g groups is ideal for g²/2 to 2g² members.
   const isAboutRight = members >= (SLACK_LOW * current ** 2) / 2 && members <= SLACK_HIGH * 2 * current ** 2;
   if (current > 1 && isAboutRight) return current;
   return 2 ** Math.max(0, Math.round(Math.log2(Math.sqrt(Math.max(1, members)))));

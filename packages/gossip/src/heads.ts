@@ -11,10 +11,14 @@
 import type { Heads, NodeId, Now, OriginId } from "@patina/base";
 import type { GossipConfig } from "./config.js";
 
+/** An origin's versions, up to `head`, that other members have announced and this member lacks. */
 interface MissingVersions {
   head: number;
+  /** The members that announced them, in the order in which they will be asked. */
   readonly holders: Set<NodeId>;
+  /** How many requests have been sent for this head. */
   tries: number;
+  /** When the next request is due. */
   dueMs: number;
 }
 
@@ -109,6 +113,7 @@ export class HeadGossip {
     for (const missing of this.#missing.values()) missing.holders.delete(peer);
   }
 
+  /** Adds a request to `pulls`. If no holder or attempt is left, it leaves the origin to anti-entropy instead. */
   #ask(origin: OriginId, missing: MissingVersions, pulls: Pull[], now: Now): void {
     const [holder] = missing.holders;
     if (holder === undefined || missing.tries >= this.#config.pullAfterMs.length) {

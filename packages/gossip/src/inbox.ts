@@ -85,6 +85,7 @@ export class Inbox {
   offerEmpty({ origin, versions }: OriginRanges, holdings: HoldingLookup): void {
     const parked = this.#parkedOf(origin);
     const all = parked.empties.union(versions);
+    // The limit on ranges is shared by all origins, so this origin may use what the others have left.
     const room = this.#config.parkedVersionsMax - (this.#emptySpans - parked.emptySpans);
     const kept = all.takeSpans(Math.max(0, room));
     if (kept.spanCount < all.spanCount) this.#dropped++;
@@ -154,6 +155,7 @@ export class Inbox {
     return gaps;
   }
 
+  /** Returns the origin's buffer or a new one. `#update` stores a new buffer once it has content. */
   #parkedOf(origin: OriginId): ReorderBuffer {
     return this.#byOrigin.get(origin) ?? new ReorderBuffer(origin, this.#slices);
   }
@@ -165,10 +167,12 @@ export class Inbox {
     const waiting = [...this.#byOrigin].filter(
       ([, { servedInSlice }]) => served === "all" || servedInSlice === undefined,
     );
+    // The half ranks a new origin just ahead of those that were served in the last slice before it appeared.
     const rank = ({ createdInSlice, servedInSlice }: ReorderBuffer): number => servedInSlice ?? createdInSlice - 0.5;
     return waiting.sort(([, a], [, b]) => rank(a) - rank(b));
   }
 
+  /** Gives one origin its turn in the current slice. */
   #serve({ origin, parked, next, last }: OriginQueue, room: SliceRoom, latest: Hlc): Turn {
     return this.#update(parked, origin, () => {
       parked.forgetBelow(next);
@@ -219,6 +223,7 @@ function nextRangeOf(holding: Holding = NO_HOLDING): { next: number; last: numbe
   return { next: nextVersion(holding), last: holding.gaps.spans[0]?.[1] ?? Infinity };
 }
 
+/** The first version that is not held: the start of the first gap, or else the one after the head. */
 function nextVersion(holding: Holding): number {
   return holding.gaps.spans[0]?.[0] ?? holding.head + 1;
 }

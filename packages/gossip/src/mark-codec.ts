@@ -59,6 +59,7 @@ export function readMarkFrame(kind: MarkFrame["kind"], reader: ByteReader): Mark
   if (kind === "lapses")
     return { kind, stamp, lapses: Array.from({ length: reader.count(LAPSES_MAX) }, () => readLapse(reader)) };
   const flags = reader.u8();
+  // The sender's own mark comes in addition to those for other members.
   const marks = Array.from({ length: reader.count(MARKS_MAX + 1) }, () => readMark(reader));
   const heads = readHeads(reader, MARKS_MAX);
   const lapses = { leases: (flags >> LEASES.shift) & LEASES.mask, isPartial: (flags & PARTIAL) !== 0 };

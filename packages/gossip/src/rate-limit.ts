@@ -29,7 +29,8 @@ export class RateLimit {
     this.#left = Math.min(this.#burstBytes, this.#left + seconds * this.#bytesPerSecond);
     // A batch that is larger than the whole bucket may be sent when the bucket is full. The balance then goes negative.
     const hasEnough = this.#left >= Math.min(bytes, this.#burstBytes);
-    this.#isOver = !hasEnough || (this.#isOver && this.#left < this.#burstBytes / 2);
+    const isStillRefilling = this.#isOver && this.#left < this.#burstBytes / 2;
+    this.#isOver = !hasEnough || isStillRefilling;
     if (this.#isOver) return false;
     this.#left -= bytes;
     return true;

@@ -37,6 +37,8 @@ export class RecentOrigins {
   }): { readonly holdings: Holdings; readonly restHash: string } | undefined {
     const { wholeOriginsMax, spansMax } = this.#config;
     if (this.#held.size <= wholeOriginsMax) return undefined;
+    // The hash of the unlisted origins is always the current one. A report of an `earlier` copy must therefore list
+    // every origin that has changed since that copy.
     const origins = this.#held.changedSince(Math.min(this.#periodRevisions[0], earlier?.revision ?? Infinity));
     if (origins.length >= this.#held.size) return undefined;
     const source = earlier?.holdings ?? this.#held;

@@ -139,6 +139,7 @@ export class ReorderBuffer {
       const isFirstOfSlice = isFirst && bytes === 0;
       isFull = bytes >= turnBytes || (bytes + sizeBytes > roomBytes && !isFirstOfSlice);
       if (isFull) break;
+      // A version without a change may lie in a range of empty versions. Otherwise it is missing, which ends the turn.
       const arrival = change === undefined ? this.#emptyFrom(version, last) : ({ kind: "change", change } as const);
       if (arrival === undefined) break;
       arrivals.push(arrival);
@@ -147,6 +148,8 @@ export class ReorderBuffer {
       else version = (arrival.empty.versions.spans.at(-1)?.[1] ?? version) + 1;
     }
     this.forgetBelow(version);
+    // Once `last` is passed, anything that remains may be ready. Before that, more is ready only if a size limit ended
+    // the turn.
     const more = version > last ? !this.isEmpty : isFull && this.#isBuffered(version);
     return { arrivals, bytes, early, next: version, more };
   }

@@ -78,13 +78,15 @@ export class Stability {
     if (!this.#round.hasReportsFrom(replicas)) return undefined;
     const { heldByAll, heldByAny } = this.#round.end();
     this.#round = new Round();
-    const before = this.#candidate;
-    const isStable = before !== undefined && coversHeads(heldByAll, before.heldByAny);
-    const isOverdue = before !== undefined && monotonicMs - before.sinceMs >= this.#patienceMs;
-    if (before === undefined || isStable || (++before.failures >= FAILURES_MAX && isOverdue)) {
+    const candidate = this.#candidate;
+    const isStable = candidate !== undefined && coversHeads(heldByAll, candidate.heldByAny);
+    const isOverdue = candidate !== undefined && monotonicMs - candidate.sinceMs >= this.#patienceMs;
+    if (candidate !== undefined && !isStable) candidate.failures++;
+    // This round's result becomes the next candidate, unless the current one may still become stable.
+    if (candidate === undefined || isStable || (candidate.failures >= FAILURES_MAX && isOverdue)) {
       this.#candidate = { heldByAll, heldByAny, sinceMs: monotonicMs, failures: 0 };
     }
-    return isStable ? before.heldByAll : undefined;
+    return isStable ? candidate.heldByAll : undefined;
   }
 }
 
@@ -125,6 +127,7 @@ class Round {
     return this;
   }
 
+  /** Merges a complete report. The first report sets `heldByAll`, and later reports can only lower it. */
   #add(holdings: Holdings): void {
     if (holdings === this.#last) return;
     const isFirst = this.#last === undefined;

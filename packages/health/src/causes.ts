@@ -35,11 +35,13 @@ const REPORTS_OF_LOST_REGION: readonly string[] = ["lost-region", "partial-catal
 
 /** Returns the top-level findings, each with the findings that it causes in `effects`. */
 export function byCause(findings: readonly Finding[], clusters: readonly string[]): Finding[] {
+  // A finding means that a whole cluster is lost only if its subject is the cluster, rather than one agent.
   const losses = findings.filter(({ name, cluster, subject }) => name === lossOf(cluster) && subject === cluster);
   const running = new Set(clusters.filter((cluster) => !losses.some((it) => it.cluster === cluster)));
   const firsts = new Map(findings.toReversed().map((it) => [`${it.cluster} ${it.name}`, it]));
   const causeOf = (it: Finding): Finding | undefined => {
     const own = (name: string): Finding | undefined => firsts.get(`${it.cluster} ${name}`);
+    // A lost cluster has only one known cause: its agents are waiting for their data.
     if (losses.includes(it)) return own("waiting-agents");
     const causes = EFFECTS.flatMap(([cause, effects]) =>
       cause !== it.name && effects.some((name) => name === it.name) ? (own(cause) ?? []) : [],
@@ -48,6 +50,7 @@ export function byCause(findings: readonly Finding[], clusters: readonly string[
       (cause) => cause !== undefined && rankOf(cause) <= rankOf(it),
     );
   };
+  // The findings without a cause are collected under the key `undefined`, and become the top level.
   const effectsByCause = new Map<Finding | undefined, Finding[]>();
   for (const it of findings) append(effectsByCause, causeOf(it), it);
   const treeOf = (it: Finding): Finding => ({ ...it, effects: (effectsByCause.get(it) ?? []).map(treeOf) });
@@ -82,6 +85,7 @@ function lossBehind(it: Finding, losses: readonly Finding[], running: ReadonlySe
 function joinRepeats(findings: readonly Finding[]): Finding[] {
   const alike = new Map<string, Finding[]>();
   for (const it of findings) {
+    // Unreachable agents are grouped whatever their text, which differs in details such as the outage's duration.
     const isSilent = it.name === "silent-agent";
     append(alike, `${it.cluster} ${it.name} ${it.severity} ${isSilent ? "" : it.detail || it.text}`, it);
   }
@@ -92,6 +96,7 @@ function joinRepeats(findings: readonly Finding[]): Finding[] {
   });
 }
 
+/** Builds one finding for a group, modelled on the group's first finding. The originals become its `effects`. */
 function joined({ name, cluster, subject, severity, detail, runbook }: Finding, same: readonly Finding[]): Finding {
   const agents = same.reduce((sum, it) => sum + it.count, 0);
   const names = someOf(
@@ -101,7 +106,8 @@ function joined({ name, cluster, subject, severity, detail, runbook }: Finding, 
       .map((it) => it.subject),
     agents,
   );
-  const title = titleOf(cluster, subject, agents, kindOf(name)[1]);
+  const [, kindTitle] = kindOf(name);
+  const title = titleOf(cluster, subject, agents, kindTitle);
   const words =
     name === "silent-agent"
       ? { text: `${title}: ${names}`, detail: names }

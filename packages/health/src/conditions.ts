@@ -57,12 +57,15 @@ export function lossOf(cluster: string): FindingName {
 
 /** Findings about a cluster that has never reported, is not responding, or has stopped sending heartbeats. */
 function ofContact({ cluster, agents, isAllAsked, failure, unheardMs }: ClusterFacts): Found[] {
+  // `unheardMs` is the age of an overdue heartbeat. It is null if there has never been a heartbeat, and undefined if
+  // none is overdue. `failure` is set if the routers get no response from the region.
   if (unheardMs === null) {
     const detail = "The routers trust this region, and are waiting for its first agent";
     return [["unstarted-region", { detail, text: `${cluster} has not reported to the routers yet` }]];
   }
   const found: Found[] = [];
   const heartbeat = unheardMs === undefined ? "" : `Its last heartbeat is ${duration(unheardMs)} old`;
+  // `agents` may omit healthy agents, unless the observer has asked every agent itself (`isAllAsked`).
   const isAllSilent = isAllAsked === true && agents.length > 0 && agents.every(({ state }) => state === "silent");
   if (isAllSilent || failure !== undefined) {
     const [only, ...others] = agents;
@@ -113,6 +116,7 @@ function ofState(cluster: string, facts: AgentFacts): Found[] {
         title: titleOf(cluster, agent, agents, "is stopped"),
       });
     case "silent": {
+      // `through` is the tunnel by which the agent was contacted, and `successor` is a running host with the same name.
       const way = through === undefined ? "" : ` at ${through}: either the agent or the network path is down`;
       if (successor === undefined) return about("silent-agent", `does not answer${way}${since}`, absent);
       const duplicateNote = `Its name is also used by ${successor}, which is running. If the unreachable host is permanently gone, run \`${removal}\``;
@@ -134,6 +138,9 @@ function ofRefusal({ cluster, agents }: ClusterFacts, { name: agent, refusal }: 
   return isAccepted || refusal.includes("is a clock wrong?") ? [["refusing-agent", { agent, text }]] : [];
 }
 
+/**
+ * Findings about revoked agents that are still running, members without any contact, and a network partition (`cut`).
+ */
 function ofMembers({ cluster, revoked = [], unheard = [], cut }: ClusterFacts): Found[] {
   const divided = cut && `${cluster} is divided: ${cut.by} cannot reach ${cut.names.join(", ")}, so their rows differ`;
   return [
@@ -151,7 +158,8 @@ function ofMembers({ cluster, revoked = [], unheard = [], cut }: ClusterFacts): 
 }
 
 function ofStore({ cluster, backup, waiting, pendingRestore, unstartedRestore }: ClusterFacts): Found[] {
-  const [waitingMs, ageMs] = [backup?.waitingMs ?? 0, backup?.ageMs ?? 0];
+  const waitingMs = backup?.waitingMs ?? 0;
+  const ageMs = backup?.ageMs ?? 0;
   const unsaved = `the backup of ${cluster} is ${duration(waitingMs)} behind`;
   return [
     ...given("waiting-agents", waiting && `${cluster} has agents that are waiting for their data, because ${waiting}`),
@@ -178,6 +186,7 @@ function ofObserver({ cluster, storeFailure, refusal, ownEnding, unreached, part
     ...given("partial-view", partialView && `other regions may be missing from this report, because ${partialView}`),
     ...given("unread-store", storeFailure && `${unread}: ${storeFailure}`),
     ...given("unchecked-cluster", refusal && `${unchecked}: ${refusal}`),
+    // `ownEnding` is a warning that the observer's own certificate expires soon.
     ...given("expiring-clients", ownEnding && `${cluster}: ${ownEnding}`),
     ...given(
       "unreached-agents",

@@ -55,6 +55,7 @@ export function changedText({ deleted, stopped, addressChanged }: ChangedMachine
  * apps run elsewhere.
  */
 export function ofEmptied(cluster: string, emptied: EmptiedApps | undefined): Finding[] {
+  // `emptied.first` lists only the few most urgent of the `emptied.count` apps.
   const first = emptied?.first[0];
   if (emptied === undefined || first === undefined) return [];
   const where = cluster === GLOBAL ? "" : ` in ${cluster}`;

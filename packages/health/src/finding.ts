@@ -39,6 +39,7 @@ export type FindingDetails = Pick<Finding, "text"> &
 
 export const APPS = "apps";
 
+/** Builds a finding about `agent`, or about the whole cluster if no agent is given. */
 export function findingOf(name: string, cluster: string, { agent, ...own }: FindingDetails): Finding {
   const [severity, title] = kindOf(name);
   const isOne = agent !== undefined && (own.count ?? 1) === 1;
@@ -69,6 +70,7 @@ export function runbookIn(text: string): { readonly runbook?: string } {
   return runbook === undefined ? {} : { runbook };
 }
 
+/** Moves a trailing runbook reference out of the text and the detail, and into the field `runbook`. */
 function withOwnRunbook({ text, detail = "" }: FindingDetails): Partial<Finding> {
   return { ...runbookIn(text), text: text.replace(OWN_RUNBOOK, ""), detail: detail.replace(OWN_RUNBOOK, "") };
 }
@@ -105,6 +107,7 @@ export function adviceOf(
   };
 }
 
+/** Replaces the placeholder `CLUSTER` in a remedy with the flag that selects the cluster. */
 export function remedyIn(cluster: string, remedy: string): string {
   return remedy.replace("CLUSTER", clusterFlag(cluster));
 }
@@ -114,6 +117,7 @@ export function clusterFlag(cluster: string): string {
   return cluster === GLOBAL ? "--global" : `--region ${cluster}`;
 }
 
+/** Words a title such as `iad-1 in iad is stopped`, or `3 workers in iad are stopped` for several agents. */
 export function titleOf(cluster: string, agent: string, agents: number, predicate: string): string {
   const [place, noun] = cluster === GLOBAL ? ["the global tier", "router"] : [cluster, "worker"];
   return `${agents === 1 ? agent : count(agents, noun)} in ${place} ${agreeing(predicate, agents)}`;

@@ -26,12 +26,14 @@ const ORDER = new Map(Object.keys(KINDS).map((name, at) => [name, at]));
  * its other effects nested under it.
  */
 export function judgeFleet({ clusters, hurt }: FleetFacts): Finding[] {
+  // The fleet-wide summary of unhealthy apps is preferred. Without it, each region's own list is reported.
   const ofRegions = clusters.flatMap((it) =>
     it.hurt ? ofApps("hurt-apps", it.cluster, it.hurt, it.hurt.isWhole) : [],
   );
   const apps = hurt === undefined ? ofRegions : ofFleet(hurt, clusters);
   const emptied = [...ofEmptied(GLOBAL, hurt?.emptied), ...clusters.flatMap((it) => ofEmptied(it.cluster, it.emptied))];
   const uncounted = clusters.flatMap(({ cluster, hurt: own }) => {
+    // The fleet-wide summary names the regions with incomplete counts. Without it, the region's own list says so.
     const isUncounted = hurt?.uncounted.includes(cluster) ?? own?.isWhole === false;
     if (!isUncounted) return [];
     const detail = "More apps may be unhealthy there";
@@ -59,7 +61,8 @@ function sortOrderOf({ name, cluster, subject }: Finding): number {
 
 function ofFleet({ down, degraded, uncounted }: UnhealthyApps, clusters: readonly ClusterFacts[]): Finding[] {
   const isWhole = uncounted.length === 0;
-  // A region that answers the observer and not the routers may still serve its apps.
+  // A region that the routers have lost may still be serving its apps. That is likely if the observer has contacted the
+  // region's agents itself (`isAllAsked`), and found one running.
   const isOnlyCutOff = ({ region, cause }: Apps["causes"][number]): boolean =>
     cause === "region-lost" &&
     clusters.some(
@@ -73,6 +76,10 @@ function ofFleet({ down, degraded, uncounted }: UnhealthyApps, clusters: readonl
   ];
 }
 
+/**
+ * Builds one finding for a group of unhealthy apps, or none if the group is empty. `isWhole` is false if the count may
+ * be too low. `predicate` completes "1 app …", and defaults to the title of the finding's kind.
+ */
 function ofApps(
   name: FindingName,
   cluster: string,

@@ -210,7 +210,8 @@ export const ALERTED_SEVERITIES: Readonly<Record<string, Severity>> = Object.fro
 );
 
 export function severityOf(name: FindingName): Severity {
-  return KINDS[name][0];
+  const [severity] = KINDS[name];
+  return severity;
 }
 
 /** Looks up a kind. An unknown name, which an agent of another release may report, gets a generic entry. */

@@ -53,8 +53,11 @@ export interface Overview {
   readonly region: string;
   /** `fresh` unless the region's heartbeat is overdue. */
   readonly grade: string;
+  /** The age of the region's last heartbeat, or null if there has never been one. */
   readonly heardAgeMs: number | null;
+  /** Why the router gets no response from the region, or null if it does. */
   readonly failure: string | null;
+  /** Why the region's empty agents are waiting instead of restoring their data. */
   readonly waiting?: string | undefined;
   readonly report: Report | null;
 }
@@ -89,6 +92,7 @@ export function factsOfReport(
       unwell
         ?.filter((it) => it.state === reportedState)
         .map(({ worker, ...rest }) => ({ ...rest, name: worker, state })) ?? [];
+    // The workers that the report counts but does not name are combined into one entry, such as "7 agents".
     const agents = (workers[reportedState] ?? 0) - named.length;
     return agents <= 0 ? named : [...named, { name: count(agents, "agent"), state, agents }];
   });

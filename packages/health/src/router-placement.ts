@@ -30,11 +30,13 @@ function hostOf(api: string | undefined): string | undefined {
 
 export function ofRouterPlacement(clusters: readonly ClusterFacts[]): Finding[] {
   const hosts = clusters.find(({ cluster }) => cluster === GLOBAL)?.routerHosts ?? [];
-  // Ignore regions that have not started, because they have no host on which a router could run.
+  // Ignore regions that have not started, because they have no host on which a router could run. Such a region has
+  // never sent a heartbeat (`unheardMs` is null), or has a complete list of agents (`isAllAsked`) that is empty.
   const regions = clusters.filter(
     ({ cluster, unheardMs, isAllAsked, agents }) =>
       cluster !== GLOBAL && unheardMs !== null && (isAllAsked !== true || agents.length > 0),
   );
+  // Warn only if the fleet has several regions, exactly one of them hosts routers, and that region hosts all of them.
   const [home, ...others] = regions.filter(({ routerHosts }) => hosts.some((host) => routerHosts?.includes(host)));
   if (regions.length < 2 || home === undefined || others.length > 0) return [];
   if (!hosts.every((host) => home.routerHosts?.includes(host))) return [];

@@ -46,6 +46,7 @@ export class ColumnNames {
     }
   }
 
+  /** Finds a field's column, trying the exact name first, then ignoring case, and finally ignoring separators too. */
   find(name: string): ImportColumn | undefined {
     return this.#exact.get(name) ?? this.#exact.get(name.trim().toLowerCase()) ?? this.#plain.get(plainName(name));
   }

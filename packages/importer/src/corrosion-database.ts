@@ -45,11 +45,13 @@ export async function copyCorrosion(
   const { db, names } = open(path);
   try {
     checkGaps(db, path, options);
-    const { tables } = parseSchema((await (await connect()).call(API.getSchema)).sql);
+    const client = await connect();
+    const { tables } = parseSchema((await client.call(API.getSchema)).sql);
     const copied: CopiedTable[] = [];
     const matches = matchAll(db, chosenOf(names, options.without), tables);
     assertRealsAreKept(db, path, matches);
     if (options.isPruned && options.confirm !== undefined) {
+      // A first pass only counts the rows to delete, so that the user can confirm before anything is written.
       const deletions = new Map<string, number>();
       for (const { table } of matches) deletions.set(table.name, await prune(db, table, await connect(), false));
       if (!(await options.confirm(deletions))) return [];
@@ -84,6 +86,7 @@ export async function copyCorrosion(
   }
 }
 
+/** Opens the database in a read transaction, and returns it with the names of its replicated tables. */
 function open(path: string): { db: Database; names: string[] } {
   try {
     const db = new Database(path, { readonly: true, fileMustExist: true }).defaultSafeIntegers().exec("BEGIN");
@@ -98,6 +101,9 @@ function open(path: string): { db: Database; names: string[] } {
   }
 }
 
+/**
+ * If the Corrosion agent has not caught up, this warns the user, or throws if pruning would delete its missing rows.
+ */
 function checkGaps(db: Database, path: string, { isPruned, allowsGaps, onNote }: CopyOptions): void {
   const gaps = gapsIn(db);
   if (gaps === undefined) return;
@@ -138,7 +144,8 @@ function match(db: Database, name: string, tables: readonly TableSchema[]): Matc
     name: string;
     pk: bigint;
   }[];
-  const [table, columns] = [tables.find((it) => it.name === name), found.map((it) => it.name)];
+  const table = tables.find((it) => it.name === name);
+  const columns = found.map((it) => it.name);
   if (table === undefined) return `the table ${name}`;
   const missing = columns.filter((column) => !table.columns.some((it) => it.name === column && !it.isGenerated));
   if (missing.length > 0) return `these columns of ${name}: ${missing.join(", ")}`;
@@ -149,6 +156,7 @@ function match(db: Database, name: string, tables: readonly TableSchema[]): Matc
   return key === table.key.join(", ") ? { table, columns } : `the primary key (${key}) of ${name}`;
 }
 
+/** Yields a table's rows as lines of JSON, as if they came from an import file. */
 async function* linesOf(db: Database, table: string, columns: readonly string[]): LoadOptions["lines"] {
   let number = 0;
   const rows = db
@@ -167,7 +175,9 @@ async function* linesOf(db: Database, table: string, columns: readonly string[])
  * SQL literals, which preserve their types.
  */
 async function prune(db: Database, table: TableSchema, client: PatinaClient, mayWrite: boolean): Promise<number> {
-  const [name, key] = [quoteName(table.name), table.key.map(quoteName).join(", ")];
+  const name = quoteName(table.name);
+  const key = table.key.map(quoteName).join(", ");
+  // Each result row is a single text with the whole key, such as `'web', 3`.
   const select = `SELECT ${table.key.map((column) => `quote(${quoteName(column)})`).join(" || ', ' || ")} FROM ${name}`;
   let deleted = 0;
   for (let after = ""; ;) {

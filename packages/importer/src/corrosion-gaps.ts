@@ -5,6 +5,7 @@
  */
 import type { Database } from "@patina/sqlite";
 
+/** The queries that count unapplied transactions. `VERSION` is a placeholder for the name of the version column. */
 const COUNTS = [
   {
     table: "__corro_bookkeeping_gaps",

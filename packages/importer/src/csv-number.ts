@@ -11,6 +11,10 @@ export interface NumberStyle extends Pick<ReadFlags, "decimal"> {
   readonly delimiter: string;
 }
 
+/**
+ * The pattern for each decimal sign. It captures the whole part with any thousands separators, the fraction, and the
+ * exponent.
+ */
 const NUMBER_PATTERNS = {
   point: /^([+-]?(?:\d*|[1-9]\d{0,2}(?:[,'’\s]\d{2,3})*[,'’\s]\d{3}))(?:\.(\d*))?(e[+-]?\d+)?$/i,
   comma: /^([+-]?(?:\d*|[1-9]\d{0,2}(?:[.'’\s]\d{3})+))(?:,(\d*))?(e[+-]?\d+)?$/i,
@@ -26,13 +30,17 @@ const DECIMAL_HINT = "Say how the file writes numbers: --decimal point for 1,234
 export function csvNumber({ name, kind }: TypedColumn, field: string, { decimal, delimiter }: NumberStyle): string {
   const refuse = (why: string, hint: string): AppError =>
     new AppError("bad-request", `${name} is ${quoted(field)}, ${why}`, { hint, details: { field: name } });
+  // U+2212 is the typographic minus sign.
   const text = field.trim().replace(/^\u2212/, "-");
   if (/^-?\d+$/.test(text)) return text;
-  const [byPoint, byComma] = [readAs("point", text), readAs("comma", text)];
+  const byPoint = readAs("point", text);
+  const byComma = readAs("comma", text);
   if (byPoint === undefined && byComma === undefined) return text;
+  // 1.234 normally has a decimal point. But in a file with semicolons, or in an integer column, it may mean 1234.
   if (decimal === undefined && AMBIGUOUS.test(text) && (delimiter === ";" || kind === "integer")) {
     throw refuse("which may have decimals or thousands", DECIMAL_HINT);
   }
+  // Without `--decimal`, accept a number that needs no rewriting, or a decimal comma in a file with semicolons.
   let number: string | undefined;
   if (decimal !== undefined) number = decimal === "point" ? byPoint : byComma;
   else if (byPoint === text) number = text;
@@ -48,6 +56,7 @@ export function csvNumber({ name, kind }: TypedColumn, field: string, { decimal,
   return number;
 }
 
+/** Reads the text with this decimal sign, and returns it in plain form. Returns undefined if it does not match. */
 function readAs(decimal: keyof typeof NUMBER_PATTERNS, text: string): string | undefined {
   const [, whole, fraction, exponent = ""] = NUMBER_PATTERNS[decimal].exec(text) ?? [];
   return whole?.replace(/[^\d+-]/g, "").concat(fraction === undefined ? "" : `.${fraction}`, exponent);

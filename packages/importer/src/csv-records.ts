@@ -63,7 +63,9 @@ export class CsvReader {
   readonly #delimiter: number;
   readonly #isPadded: boolean;
   #bytes = Buffer.alloc(0);
+  /** The offset in `#bytes` at which the next record begins. */
   #at = 0;
+  /** The number of lines consumed so far. */
   #line = 0;
   #isLast = false;
 
@@ -72,6 +74,7 @@ export class CsvReader {
     this.#isPadded = isPadded;
   }
 
+  /** Returns the records that this chunk completes, and keeps the remaining bytes for the next call. */
   read(chunk: Uint8Array, isLast: boolean, recordsMax = Infinity): CsvRecord[] {
     this.#bytes = Buffer.concat([this.#bytes.subarray(this.#at), chunk]);
     this.#at = 0;
@@ -95,6 +98,7 @@ export class CsvReader {
     return end === undefined ? undefined : { ...this.#take(end, []), ...scanned };
   }
 
+  /** Consumes the record that ends at `end`, together with its line ending. */
   #take(end: number, fields: readonly CsvField[]): CsvRecord {
     const bytes = this.#bytes.subarray(this.#at, end);
     const isPair = this.#bytes[end] === CARRIAGE_RETURN && this.#bytes[end + 1] === LINE_FEED;
@@ -104,6 +108,9 @@ export class CsvReader {
     return { line: this.#line, bytes, fields };
   }
 
+  /**
+   * Scans the next record without consuming it. Each round of the loop reads one field, and steps over its delimiter.
+   */
   #scan(): Scanned {
     const delimiter = this.#delimiter;
     const fields: CsvField[] = [];
@@ -133,6 +140,7 @@ export class CsvReader {
     return { text, isQuoted: true, offset: start - this.#at, end: close + 1 };
   }
 
+  /** Scans an unquoted field, with the same results as `#scanQuoted`. */
   #plain(start: number, delimiter: number): (CsvField & { readonly end: number }) | string | undefined {
     const bytes = this.#bytes;
     for (let end = start; end <= bytes.length; end++) {
@@ -153,6 +161,7 @@ export class CsvReader {
     return at;
   }
 
+  /** Asks for more bytes, unless the record has already exceeded the size limit. */
   #unlessTooLong(offset: number): Scanned {
     if (this.#bytes.length - this.#at <= RECORD_BYTES_MAX) return "incomplete";
     const isOneLine = (this.#lineEnd() ?? Infinity) - this.#at > RECORD_BYTES_MAX;

@@ -39,6 +39,8 @@ export async function* csvRows(
   };
   options.onHeader(header.bytes);
   if (titleLines.length > 0) options.onNote(`line ${header.line} names the columns; the text above it is left out`);
+  // A fully quoted header suggests an exporter that quotes everything, even NULL. Warn about the first such field,
+  // unless `--null ''` has already settled its meaning.
   let mayQuoteAll = header.fields.every(({ isQuoted }) => isQuoted) && options.null?.includes("") !== true;
   for await (const records of rows) {
     const unclear = mayQuoteAll ? records.find((record) => hasAmbiguousEmptyField(record, layout)) : undefined;
@@ -61,16 +63,25 @@ function hasAmbiguousEmptyField({ fields }: CsvRecord, { targets }: Layout): boo
   );
 }
 
+/**
+ * Returns the columns that a field fills: those that `--map` assigns to it, and the column of the same name, unless
+ * `--map` fills that one.
+ */
 function columnsFor(name: string, names: ColumnNames): ImportColumn[] {
   const mapped = [...names.mapped].flatMap(([column, field]) => (plainName(field) === plainName(name) ? [column] : []));
   const own = names.find(name);
   return own === undefined || names.mapped.has(own) ? mapped : [own, ...mapped];
 }
 
+/**
+ * Returns the columns for each field of the header. Throws if a name is unknown or repeated, or a needed one is
+ * missing.
+ */
 function targetsOf(header: CsvRecord, names: ColumnNames, { ignoreUnknown }: ReadOptions): ImportColumn[][] {
   const seen = new Set<ImportColumn>();
   const targets = header.fields.map(({ text, offset }) => {
     const columns = columnsFor(text, names);
+    // A field may fill no column if it has no name, or if `--map` fills its column from another field.
     const isUnknown = columns.length === 0 && text.trim() !== "" && names.find(text) === undefined;
     if (isUnknown && text.includes(REPLACEMENT)) throw atOffset(header, offset, notUtf8("the header"));
     if (isUnknown && ignoreUnknown !== true) throw atOffset(header, offset, names.unknown(text, "bad-request"));
@@ -104,6 +115,7 @@ function rowOf(record: CsvRecord, layout: Layout): Uint8Array {
       throw atOffset(record, field.offset, thrown);
     }
   });
+  // This throws if the record is a spreadsheet's row of totals.
   layout.totals.add(
     record,
     values.map(([, value]) => value),

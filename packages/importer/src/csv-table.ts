@@ -32,6 +32,7 @@ const HEADER_WITHIN = 50;
  * that the caller can report its unknown names.
  */
 export function csvTable({ start, chunks }: TextStream, isExpected: (name: string) => boolean): CsvTable {
+  // If the file begins with a line such as `sep=;`, only that separator is tried, and the line itself is skipped.
   const declared = /^"?sep=([\t!#-~])"?[\r\n]/i.exec(start.toString("latin1", 0, 16))?.[1];
   const candidates = (declared === undefined ? DELIMITERS : [declared]).flatMap((delimiter) => {
     const records = new CsvReader({ delimiter, isPadded: true })
@@ -43,6 +44,7 @@ export function csvTable({ start, chunks }: TextStream, isExpected: (name: strin
       return { delimiter, header, above: records.slice(0, i), score: names.size };
     });
   });
+  // Ties go to the earlier line, and then to the separator that gives more fields.
   const [best] = candidates.sort(
     (a, b) => b.score - a.score || a.header.line - b.header.line || b.header.fields.length - a.header.fields.length,
   );
@@ -64,14 +66,17 @@ export function csvTable({ start, chunks }: TextStream, isExpected: (name: strin
 export function assertReadable(record: CsvRecord, { fields: names }: CsvRecord): void {
   const { line, fields, bytes, problem, offset = 0 } = record;
   if (bytes.length > RECORD_BYTES_MAX) throw atPlace({ line }, tooLarge("bad-request"));
-  // An extra field is rejected even if it is empty, because an unquoted separator may have shifted the other fields.
+  // Trailing fields may be missing only where the header has no name. An extra field is rejected even if it is empty,
+  // because an unquoted separator may have shifted the other fields.
   const isComplete = fields.length <= names.length && names.slice(fields.length).every(({ text }) => text === "");
   if (problem === undefined && isComplete) return;
   const why = problem ?? `it has ${fields.length} fields, and the header has ${names.length}`;
   const error = new AppError("bad-request", `the record cannot be read: ${why}`, {
     hint: "A record has as many fields as the header; a field with a separator, a quote or a line end is quoted.",
   });
-  throw atOffset(record, problem === undefined ? (fields[names.length]?.offset ?? bytes.length) : offset, error);
+  // A wrong number of fields is reported at the first extra field, or else at the end of the record.
+  const errorOffset = problem === undefined ? (fields[names.length]?.offset ?? bytes.length) : offset;
+  throw atOffset(record, errorOffset, error);
 }
 
 /** Adds a position to an error: the file's line and column for the byte at `offset` in the record. */
@@ -79,7 +84,9 @@ export function atOffset({ line: last, bytes }: CsvRecord, offset: number, throw
   const upTo = (end: number): ReturnType<typeof textPositionOf> =>
     textPositionOf(Buffer.from(bytes.subarray(0, end)).toString(), end);
   const { line, column } = upTo(offset);
-  return atPlace({ line: last - upTo(bytes.length).line + line, column }, thrown);
+  // A record can span several lines, and knows only the number of its last one.
+  const linesBeforeRecord = last - upTo(bytes.length).line;
+  return atPlace({ line: linesBeforeRecord + line, column }, thrown);
 }
 
 /**
@@ -103,12 +110,12 @@ function refuseRowsAbove(header: CsvRecord, above: readonly CsvRecord[]): void {
 /** Spaces around fields count as padding only if the header has a space beside every separator. */
 function isPadded({ bytes }: CsvRecord, delimiter: string): boolean {
   const names = Buffer.from(bytes).toString().split(delimiter);
-  return (
-    names.length > 1 &&
-    names
-      .slice(1)
-      .every((name, i) => name.startsWith(" ") || names[i]?.endsWith(" ") === true || (name === "" && i > 0))
-  );
+  if (names.length <= 1) return false;
+  return names.slice(1).every((name, i) => {
+    const previousName = names[i];
+    // An empty name, as after a trailing separator, needs no space unless it follows the first separator.
+    return name.startsWith(" ") || previousName?.endsWith(" ") === true || (name === "" && i > 0);
+  });
 }
 
 async function* rowsBelow(header: CsvRecord, pages: CsvTable["rows"]): CsvTable["rows"] {
@@ -118,7 +125,8 @@ async function* rowsBelow(header: CsvRecord, pages: CsvTable["rows"]): CsvTable[
     if (line <= header.line || isEmpty(record)) return false;
     if (names.length === 1) return true; // With one column, a comment or a second header cannot be told from a value.
     if (fields.length === 1) return !isComment(record);
-    return !names.every((name, i) => fields[i]?.text.trim() === name);
+    const repeatsHeader = names.every((name, i) => fields[i]?.text.trim() === name);
+    return !repeatsHeader;
   };
   for await (const records of pages) yield records.filter(isRow);
 }

@@ -23,6 +23,7 @@ const MISSING = /^(null|none|nan|#?n\/?a|\\N|-)$/i;
 export function csvValue(column: ImportColumn, { text, isQuoted }: Omit<CsvField, "offset">, style: CsvStyle): unknown {
   const { kind, isNullable } = column;
   const absent = isNullable ? null : undefined;
+  // `style.null` lists the texts that stand for NULL. In a text column, quotes make such a text an ordinary value.
   const isQuotedText = isQuoted && text !== "" && kind === "text";
   if (!isQuotedText && style.null?.includes(text) === true) return absent;
   if (kind === "text") return text === "" && !isQuoted && isNullable ? null : text;

@@ -47,14 +47,17 @@ class ObjectSplitter {
   #column = 0;
   /** The offset in `#text` at which the current object starts. */
   #start = 0;
+  /** The line and the column at which the current object starts. */
   #place: TextPosition = { line: 1, column: 1 };
   /** The number of open brackets in the current object, or 0 between objects. */
   #depth = 0;
+  /** Whether the scanner is outside a string, inside one, or directly after a backslash in one. */
   #state: "outside" | "string" | "escape" = "outside";
   /** Where the latest string began, counted from the object's start. */
   #stringAt = 0;
   /** The property names seen so far in the current top-level object. */
   #names: string[] = [];
+  /** Whether the scanner is inside the array of rows. */
   #isInList = false;
   /** Set if the top-level object is not a row, but a wrapper around the array of rows. */
   #isWrapped = false;
@@ -73,8 +76,10 @@ class ObjectSplitter {
       const character = this.#text.charAt(at);
       if (character < "\x80" || character >= "\xc0") this.#column++; // UTF-8 continuation bytes do not count.
       if (this.#state !== "outside") this.#inString(character);
-      else if (character === "\n") [this.#line, this.#column] = [this.#line + 1, 0];
-      else if (this.#depth > 0) this.#inObject(character, at);
+      else if (character === "\n") {
+        this.#line++;
+        this.#column = 0;
+      } else if (this.#depth > 0) this.#inObject(character, at);
       else this.#betweenObjects(character, at);
     }
   }
@@ -102,29 +107,34 @@ class ObjectSplitter {
       this.#state = "string";
       this.#stringAt = at - this.#start;
     } else if (character === ":" && isOutermost) {
-      this.#names.push(
-        this.#bytes(this.#start + this.#stringAt, at)
-          .toString()
-          .trim()
-          .slice(1, -1),
-      );
+      const quotedName = this.#bytes(this.#start + this.#stringAt, at)
+        .toString()
+        .trim();
+      this.#names.push(quotedName.slice(1, -1));
     } else if (character === "[" && isOutermost && this.#isRowList(this.#names.at(-1) ?? "", this.#names)) {
+      // The object has turned out to be a wrapper, so its array is read as if it were at the top level.
       this.#isInList = true;
       this.#isWrapped = true;
       this.#depth = 0;
     } else if (character === "{" || character === "[") {
       this.#depth++;
-    } else if ((character === "}" || character === "]") && --this.#depth === 0) {
+    } else if (character === "}" || character === "]") {
+      this.#depth--;
+      if (this.#depth !== 0) return;
+      // The object is complete. It is a row, unless this is the end of the wrapper.
       if (isOutermost && this.#isWrapped) this.#isWrapped = false;
       else this.objects.push({ bytes: this.#bytes(this.#start, at + 1), place: this.#place });
     }
   }
 
   #betweenObjects(character: string, at: number): void {
+    // U+001A is the Ctrl-Z with which old Windows programs end a file.
     if (" \t\r,\u001a".includes(character)) return;
+    // This bracket opens or closes the array of rows.
     if (character === (this.#isInList ? "]" : "[")) {
       this.#isInList = !this.#isInList;
-      if (!this.#isWrapped) return; // Otherwise the rest of the wrapping object follows.
+      // After a wrapper's array, the rest of the wrapper is scanned like a new object, and then discarded.
+      if (!this.#isWrapped) return;
     } else if (character !== "{") {
       throw broken(
         this.#here,

@@ -15,7 +15,9 @@ import { atPlace, converted, ENCODING_HINT, type ReadOptions, type SourceLine, t
 
 /** Property names under which a wrapper object commonly lists its rows. The table's own name is accepted too. */
 const ROW_LISTS = ["items", "rows", "data", "records", "results"];
-const [LINE_FEED, CARRIAGE_RETURN, SPACE] = [0x0a, 0x0d, 0x20];
+const LINE_FEED = 0x0a;
+const CARRIAGE_RETURN = 0x0d;
+const SPACE = 0x20;
 
 export async function* jsonRows(
   text: TextStream,
@@ -24,6 +26,8 @@ export async function* jsonRows(
 ): AsyncGenerator<readonly SourceLine[], void, void> {
   const objects = new ObjectRows(names, options);
   const chunks = text.start.includes(LINE_FEED) ? text.chunks : withLineFeeds(text);
+  // An array holds the rows if it has one of the usual names, unless the object around it looks like a row itself:
+  // either that name is a column, or a key column came earlier.
   const isRowList = (name: string, before: readonly string[]): boolean =>
     [...ROW_LISTS, names.table.name].includes(name) &&
     names.find(name) === undefined &&
@@ -32,10 +36,12 @@ export async function* jsonRows(
   const first = /\S.*/.exec(text.start.toString())?.[0] ?? "";
   // Find the name of the first array on the first line, as in `{"kind": "List", "items": [`.
   const wrapper = /^\{[^[{]*?(?:\{[^[{]*?)?"(\w+)"\s*:\s*\[/.exec(first.slice(0, 1000))?.[1] ?? "";
-  if (options.format === "json" || /^(\[|\{\s*$)/.test(first) || isRowList(wrapper, [])) {
+  const startsArrayOrMultilineObject = /^(\[|\{\s*$)/.test(first);
+  if (options.format === "json" || startsArrayOrMultilineObject || isRowList(wrapper, [])) {
     let number = 0;
     for await (const page of jsonObjects(chunks, isRowList)) {
       yield page.map(({ bytes, place }) => {
+        // Put the object's text on one line, so that it can be saved as NDJSON if it is rejected.
         const source = bytes.map((byte) => (byte === LINE_FEED || byte === CARRIAGE_RETURN ? SPACE : byte));
         return converted({ number: ++number, place, source }, () => objects.rowOf(bytes, place));
       });
@@ -65,6 +71,7 @@ class ObjectRows {
   readonly #options: ReadOptions;
   /** Fields of `--map` that no object has had so far. */
   readonly #unseen: Set<string>;
+  /** Whether the user has been told which columns a tool's output fills. That note is shown only once. */
   #isToolNoted = false;
 
   constructor(names: ColumnNames, options: ReadOptions) {
@@ -105,6 +112,7 @@ class ObjectRows {
     return values;
   }
 
+  /** Whether `--map` uses this field, either directly or through a path such as `name.child`. */
   #isMapped(name: string): boolean {
     return [...this.#names.mapped.values()].some((path) => `${path}.`.startsWith(`${name}.`));
   }
@@ -136,6 +144,10 @@ class ObjectRows {
 /** This decoder strips a byte order mark, which can appear at the start of any line in concatenated files. */
 const utf8 = new TextDecoder();
 
+/**
+ * Parses an object that begins at the position `start` in the file. Returns undefined for a blank line, or for the
+ * Ctrl-Z with which old Windows programs end a file.
+ */
 function parseObject(bytes: Uint8Array, start: TextPosition): Fields | undefined {
   const text = utf8.decode(bytes);
   const refuse = ({ line, column }: TextPosition, what: string, hint: string): AppError => {

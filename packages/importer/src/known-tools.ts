@@ -44,7 +44,9 @@ export function valueAt(value: unknown, path: string): unknown {
 
 function ofKubernetes(object: Fields, isMachine: boolean): Fields {
   const at = (path: string): unknown => valueAt(object, path);
-  const [phase, ip, port] = ["status.phase", "status.podIP", "spec.containers.0.ports.0.containerPort"].map(at);
+  const phase = at("status.phase");
+  const ip = at("status.podIP");
+  const port = at("spec.containers.0.ports.0.containerPort");
   const conditions = at("status.conditions");
   const isUnready =
     Array.isArray(conditions) &&
@@ -78,6 +80,7 @@ function ofContainer({ Names: names, Labels: labels, State: state }: Fields, isM
   return { name, app: service ?? name, state: isMachine ? stateOf(state) : state };
 }
 
+/** Translates a tool's state to a machine's state. An unknown state is returned unchanged. */
 function stateOf(toolState: unknown): unknown {
   return (typeof toolState === "string" && STATES.get(toolState.toLowerCase())) || toolState;
 }

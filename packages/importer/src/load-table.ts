@@ -90,6 +90,7 @@ class TableLoad {
     return this.#state;
   }
 
+  /** Adds a row to the batch, and sends the batch once it is full. */
   async take(line: SourceLine): Promise<void> {
     if (this.#options.isStopped()) return;
     if (line.problem !== undefined && this.#options.onRejected === undefined) throw line.problem;
@@ -104,6 +105,7 @@ class TableLoad {
     this.#bytes = 0;
     if (batch.length === 0) return;
     const lineFeed = Buffer.from("\n");
+    // An unreadable row is sent as an empty line, so line n of the request is always row n of the batch.
     const text = Buffer.concat(batch.flatMap(({ bytes }) => [bytes, lineFeed]));
     let result: LoadResult;
     try {
@@ -113,6 +115,7 @@ class TableLoad {
       // When invalid rows are being skipped, the error does not say which rows those were. No progress is recorded
       // then, so that a resumed import repeats the whole batch.
       if (this.#options.onRejected === undefined) this.#advance(batch, doneBefore(error));
+      // Translate the agent's line number within the request to a position in the file.
       const { line } = error.details;
       const row = batch[Number(line) - 1];
       throw row === undefined ? error : atPlace(placeIn(row, error.details["field"]), error);
@@ -130,11 +133,13 @@ class TableLoad {
       const error = problem === undefined ? byLine.get(i + 1) : rejectedLine(problem);
       if (error === undefined) return;
       count++;
+      // A problem that was found here already has its position in the file, whereas the agent's error still needs it.
       this.#options.onRejected?.(problem === undefined ? { ...error, ...placeIn(row, error.field) } : error, source);
     });
     return count;
   }
 
+  /** Adds the committed part of a batch to the totals, and reports the progress. */
   #advance(batch: readonly SourceLine[], done: Omit<LoadResult, "versions">, rejected = 0): void {
     this.#state = {
       line: batch[done.committed_lines - 1]?.number ?? this.#state.line,
@@ -182,11 +187,8 @@ function rejectedLine({ code, message, hint = "", details }: AppError): Rejected
 
 /** Returns a rejected row's position in the file. In NDJSON, it points to the field that the agent rejected. */
 function placeIn({ number: line, place, source }: SourceLine, field: unknown): SourcePlace {
-  const at =
-    typeof field === "string"
-      ? Buffer.from(source)
-          .toString()
-          .indexOf(`${JSON.stringify(field)}:`)
-      : -1;
-  return place ?? (at === -1 ? { line } : { line, column: at + 1 });
+  const text = Buffer.from(source).toString();
+  const fieldAt = typeof field === "string" ? text.indexOf(`${JSON.stringify(field)}:`) : -1;
+  // Only the objects of a JSON document have a `place`.
+  return place ?? (fieldAt === -1 ? { line } : { line, column: fieldAt + 1 });
 }

@@ -17,8 +17,11 @@ export class Totals {
    * contains the sum of some column. The label alone is not enough, because it could be an ordinary key.
    */
   add(record: CsvRecord, values: readonly unknown[]): void {
+    // The tolerance allows for rounding. A column of text sums to NaN, and so never matches.
     const isSum = (sum: number, i: number): boolean => Math.abs(Number(values[i]) - sum) < Math.abs(sum) * 1e-6;
-    if (this.#rows++ > 1 && LABEL.test(record.fields[0]?.text ?? "") && this.#sums.some(isSum)) {
+    const hasSeveralRowsAbove = this.#rows > 1;
+    this.#rows++;
+    if (hasSeveralRowsAbove && LABEL.test(record.fields[0]?.text ?? "") && this.#sums.some(isSum)) {
       const hint = "Delete the line. If it is a row like the others, move it to the top.";
       throw atOffset(record, 0, new AppError("bad-request", "it holds the totals of the rows above", { hint }));
     }

@@ -60,6 +60,7 @@ export class FlapDetector {
     return record;
   }
 
+  /** Recomputes whether the member is fit, and reports it if that has changed. */
   #update(node: NodeId, record: FitnessRecord, now: Now): void {
     const { flapWindowMs, flapsMax } = this.#config;
     // Keep only enough entries to detect flapping, so that a node that keeps flapping cannot grow the list.

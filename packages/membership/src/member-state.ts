@@ -55,6 +55,7 @@ export class MemberStateMachine {
    * it, the sender is told, because it cannot refute a record that it does not know about.
    */
   hearSender(sender: Member, now: Now): void {
+    // `true` marks the record as first-hand, which lets it revive a member that was declared dead.
     const offer = this.#roster.offer({ kind: "rumour", member: sender }, true, now);
     if (offer.kind === "applied") this.#onApplied(sender, offer.previous, undefined, now);
     if (offer.kind !== "stale") return;
@@ -74,7 +75,9 @@ export class MemberStateMachine {
     if (member.state === "dead" && this.#hearReportedDeath(member, reporter, now)) return true;
     const offer = this.#roster.offer(rumour, false, now);
     if (offer.kind === "applied") this.#onApplied(member, offer.previous, accuser, now);
+    // A known suspicion may come from a new accuser, who thereby confirms it.
     if (offer.kind === "known" && accuser !== undefined) this.#confirm(member.nodeId, accuser, now);
+    // A third party says that a dead or departed member is back. Ping that member, so that it can say so itself.
     if (offer.kind === "unverified") this.#outbox.accuse(member.nodeId, undefined, now);
     return true;
   }
@@ -88,11 +91,16 @@ export class MemberStateMachine {
       this.#confirm(current.nodeId, self, now);
       return;
     }
+    // If the incarnation has changed since the probe began, the member has just shown that it is running.
     if (current.incarnation !== silent.incarnation || !this.#health.mayAccuse(now.monotonicMs)) return;
     this.#install({ ...current, state: "suspect" }, self, now);
     this.#outbox.accuse(current.nodeId, self, now);
   }
 
+  /**
+   * Handles a suspicion's timer. The suspect is declared dead, unless the deadline has been extended (`wait`), or the
+   * suspect has shown a sign of life, in which case the suspicion starts again (`renewed`).
+   */
   onSuspicionWake(node: NodeId, atMs: number, now: Now): void {
     const known = this.#roster.get(node);
     const accuser = this.accuserOf(node);
@@ -119,11 +127,13 @@ export class MemberStateMachine {
     if (offer.kind === "applied") this.#onApplied(member, offer.previous, accuser, now);
   }
 
+  /** Follows up a record that the roster has accepted: starts or stops the suspicion, and spreads the news. */
   #onApplied(member: Member, previous: Member | undefined, accuser: NodeId | undefined, now: Now): void {
     const { nodeId } = member;
     if (member.state !== "suspect") this.#suspicions.stop(nodeId);
     else this.#suspect(nodeId, accuser ?? nodeId, now);
     this.#outbox.spread(nodeId, accuser, now);
+    // A change of the incarnation alone is not reported outside the protocol.
     const isNews =
       previous === undefined ||
       previous.state !== member.state ||
@@ -150,11 +160,14 @@ export class MemberStateMachine {
   #hearAboutSelf(member: Member, reporter: Member, now: Now): boolean {
     const self = this.#roster.self;
     if (member.boot > self.boot) {
+      // The others ignore this process in favour of a later start that is gone, so it must restart with a higher boot
+      // number.
       if (isGone(member)) this.#outbox.outlived(member.boot);
       // A later start that is still alive must be a clone of this node, and no record from this process could override
       // it.
       return isGone(member);
     }
+    // A record that does not win against this node's own needs no refutation.
     if (compareMembers(member, self) <= 0 || member.boot < self.boot) return true;
     this.#health.worsen();
     this.#roster.refute(member.incarnation);
@@ -168,6 +181,10 @@ export class MemberStateMachine {
     this.#arm(node, this.#suspicions.start(node, accuser, this.#roster.clusterSize, now, this.#health.slowdown), now);
   }
 
+  /**
+   * Adds an accuser to a suspicion. If that counts as a new confirmation, it brings the timer forward and spreads the
+   * news.
+   */
   #confirm(node: NodeId, accuser: NodeId, now: Now): void {
     const atMs = this.#suspicions.confirm(node, accuser);
     if (atMs === undefined) return;

@@ -91,6 +91,7 @@ function isV6(host: string): boolean {
   if (dotted !== undefined && !V4.test(dotted)) return false;
   const halves = host.replace(/[^:]*\.[^:]*$/, "0:0").split("::"); // The dotted part stands for two groups.
   const groups = halves.flatMap((half) => (half === "" ? [] : half.split(":")));
+  // An address has eight groups, or fewer if a single `::` stands for the rest.
   const hasValidGroupCount = halves.length === 1 ? groups.length === 8 : halves.length === 2 && groups.length < 8;
   return hasValidGroupCount && groups.every((group) => /^[0-9a-f]{1,4}$/i.test(group));
 }

@@ -185,6 +185,7 @@ export class Membership {
       if (offer.kind === "applied") this.#outbox.member(member, undefined);
     }
     this.#join(now);
+    // No member is suspect yet, so there are no accusers.
     this.#probe.beginRound(now, () => undefined);
     this.#outbox.arm("reconnect", this.#config.reconnectIntervalMs, now);
     this.#outbox.arm("reap", this.#config.reapIntervalMs, now);
@@ -230,6 +231,7 @@ export class Membership {
     if (typeof datagram === "string") return datagram;
     const self = this.#roster.self;
     if (!this.#roster.isPlausible(datagram.sender, now)) return "implausible";
+    // A later boot with this node's own id can only be a clone.
     if (datagram.sender.nodeId === self.nodeId && datagram.sender.boot > self.boot) return "implausible";
     const isMisdirected = datagram.messages.some((each) => each.kind === "ping" && each.target !== self.nodeId);
     return isMisdirected ? "misdirected" : datagram;
@@ -318,6 +320,7 @@ export class Membership {
 
   #gossip(now: Now): void {
     const peers = this.#rng.shuffle(this.#roster.present()).slice(0, this.#config.gossipFanout);
+    // The outbox fills each empty datagram with rumours. Once none are left, the next rumour restarts the timer.
     for (const { address } of peers) if (this.#outbox.hasRumours) this.#outbox.send(address, [], now);
     if (!this.#outbox.hasRumours || peers.length === 0) return;
     this.#outbox.arm("gossip", this.#config.gossipIntervalMs * this.#health.slowdown, now);
@@ -349,6 +352,7 @@ export class Membership {
     const known = this.#roster.get(node);
     if (known === undefined) return;
     this.#noteSignOfLife(node, known.member.boot, now);
+    // The member is evidently running, but only it can refute its record, so it is told what that record says.
     if (known.member.state !== "alive") this.#outbox.accuse(node, this.#memberStates.accuserOf(node), now);
   }
 
@@ -381,6 +385,7 @@ export class Membership {
    */
   #checkLate(timer: MembershipTimer, now: Now): void {
     const lateMs = now.monotonicMs - timer.atMs;
+    // The reconnect timer has a fixed interval, so its delays give a regular sample of this host's load.
     if (timer.kind === "reconnect") this.#noteDelay(lateMs);
     if (lateMs <= this.#config.lateTickMs || timer.atMs <= this.#stallHandledMs) return;
     this.#stallHandledMs = now.monotonicMs;

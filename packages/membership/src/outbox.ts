@@ -44,6 +44,7 @@ export class Outbox {
   readonly #cluster: ClusterId;
   readonly #roster: Roster;
   readonly #rumours: Dissemination;
+  /** When the latest timer of each periodic task is due. A task without an entry has no pending timer. */
   readonly #currentMs = new Map<Periodic, number>();
   #effects: MembershipEffect[] = [];
   // The next ping's number. It starts at random, so that acks for an earlier process or another node do not match.
@@ -151,6 +152,7 @@ export class Outbox {
       assert(fits, "one step's messages fit into a datagram");
     }
     const alreadySent = new Set(messages.map((message) => (message.kind === "rumour" ? message.member.nodeId : "")));
+    // The callback returns true if the rumour counts as sent, and false if the datagram is full.
     this.#rumours.fill(this.#roster.clusterSize, (node, accuser) => {
       const known = this.#roster.get(node);
       if (alreadySent.has(node)) return true;
@@ -189,6 +191,8 @@ export class Outbox {
   accuse(node: NodeId, accuser: NodeId | undefined, now: Now): void {
     const known = this.#roster.get(node);
     if (known === undefined || !this.#roster.may("accuse", node, this.#config.accusationIntervalMs, now)) return;
+    // A ping carries the accusation with it. A node that is recorded as alive only gets its record, from which an
+    // outdated process learns of a later start.
     if (known.member.state === "suspect" || isGone(known.member)) {
       this.ping(node, known.member.address, now, accuser);
     } else this.send(known.member.address, [this.#roster.rumourOf(known, now)], now);
@@ -208,6 +212,7 @@ class DatagramBuilder {
     this.#length = header.length;
   }
 
+  /** Appends a message. Returns false, and changes nothing, if the message does not fit. */
   add(message: Uint8Array): boolean {
     if (this.#length + message.length > this.#bytesMax) return false;
     this.#parts.push(message);

@@ -25,6 +25,7 @@ export class ProbeOrder {
       const member = byNode.get(this.#order[this.#next++] ?? "");
       if (member !== undefined) return member;
     }
+    // The cycle is complete. Start another in a new order, and return its first member.
     this.#order = this.#rng.shuffle(present).map(({ nodeId }) => nodeId);
     this.#inCycle = new Set(this.#order);
     this.#next = 1;

@@ -23,7 +23,9 @@ import { ProbeOrder } from "./probe-order.js";
 interface Pending {
   readonly target: Member;
   readonly startedMs: number;
+  /** The helpers that have reported that they cannot reach the target either. */
   readonly nacked: Set<NodeId>;
+  /** The members that were asked to probe the target. The list is empty until the direct ping times out. */
   helpers: readonly NodeId[];
   answered: boolean;
 }
@@ -52,6 +54,7 @@ export class Probe {
     const silent = [...this.#pending.values()].filter(({ answered }) => !answered);
     this.#pending.clear();
     for (const { helpers, nacked } of silent) {
+      // Each helper that sent no nack counts against this node's health. A probe without helpers counts once.
       this.#health.probeFailed(helpers.length === 0 ? 1 : helpers.length - nacked.size);
     }
     return silent.map(({ target }) => target);
@@ -66,6 +69,7 @@ export class Probe {
     const present = this.#roster.present();
     for (let left = Math.min(this.#config.probesPerInterval, present.length); left > 0; left--) {
       const target = this.#probeOrder.next(present);
+      // A new cycle can begin within a round, and may return a member that is already being probed.
       if (target !== undefined && this.#pendingOf(target.nodeId) === undefined) this.#ping(target, now, accuserOf);
     }
   }

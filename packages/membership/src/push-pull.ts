@@ -46,6 +46,7 @@ export class PushPull {
       this.#sendRoster(peer.address, [], now);
   }
 
+  /** Starts at a random member, so that repeated exchanges cover a roster that is too large to send at once. */
   #sendRoster(to: string, first: readonly Message[], now: Now): void {
     const count = this.#roster.size;
     this.#outbox.sendRoster(to, count === 0 ? 0 : this.#rng.below(count), first, now);

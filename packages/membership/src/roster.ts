@@ -35,6 +35,10 @@ export interface RosterEntry {
 /** Actions that are limited to one per interval and peer. */
 export type LimitedAction = "accuse" | "exchange" | "roster";
 
+/**
+ * The outcome of `offer`. `known` means that the roster has the same record, `stale` that it has a greater one, and
+ * `full` that it has no room. The other rejections are described at the top of this file.
+ */
 export type OfferResult =
   | { readonly kind: "applied"; readonly previous: Member | undefined }
   | { readonly kind: "known" | "stale" | "unverified" | "implausible" | "expired" | "full" };
@@ -105,6 +109,7 @@ export class Roster {
     if (known === undefined) return this.#add(member, ageMs, now);
     const order = compareMembers(member, known.member);
     if (order === 0) {
+      // Keep the earliest reported time of death, so that all members expire the tombstone at about the same time.
       known.goneSinceMs = Math.min(known.goneSinceMs, now.monotonicMs - ageMs);
       return { kind: "known" };
     }
@@ -114,7 +119,9 @@ export class Roster {
     const sameBoot = member.boot === known.member.boot;
     if (!firstHand && sameBoot && isGone(known.member) && !isGone(member)) return { kind: "unverified" };
     const previous = known.member;
+    // A restarted node is not held to the rate limits of its previous process.
     if (!sameBoot) for (const action of ["accuse", "exchange", "roster"] as const) known.lastMs[action] = -Infinity;
+    // A tombstone keeps its age when it is updated within the same boot.
     if (!isGone(previous) || !sameBoot) known.goneSinceMs = now.monotonicMs - ageMs;
     known.member = member;
     this.#swapHash(previous, member);
@@ -127,6 +134,7 @@ export class Roster {
     // A boot number that was accepted once stays valid if our clock is set back. Otherwise that node could never be declared
     // dead.
     if (this.#isAhead(member, now) && member.boot > (known?.boot ?? 0)) return false;
+    // Each boot counts its incarnations from 0.
     const base = known?.boot === member.boot ? known.incarnation : 0;
     return member.incarnation - base <= this.#config.incarnationJumpMax;
   }
@@ -193,6 +201,7 @@ export class Roster {
     return { kind: "applied", previous: undefined };
   }
 
+  /** Drops the oldest tombstone. Returns false if there is none. */
   #makeRoom(): boolean {
     const gone = [...this.#known.values()].filter(({ member }) => isGone(member));
     const oldest = gone.sort((a, b) => a.goneSinceMs - b.goneSinceMs)[0];

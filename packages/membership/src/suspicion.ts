@@ -107,6 +107,7 @@ export class Suspicions {
     return { kind: "renewed" };
   }
 
+  /** Recomputes the deadline, and records it as the time of the only valid timer. The caller sets that timer. */
   #arm(suspicion: Suspicion): number {
     suspicion.armedMs = this.#deadlineMs(suspicion);
     return suspicion.armedMs;

@@ -30,6 +30,7 @@ export interface StoredNote {
   readonly atMs: number;
 }
 
+/** A move is unfinished from its `leaving` note until the destination's note is no longer `open`. */
 export function isUnfinished({ state, open }: MoveNote): boolean {
   return state === "leaving" || open === true;
 }
@@ -44,8 +45,10 @@ export function visibleNote(stored: StoredNote, nowMs: number): MoveNote | undef
   if (isExpired(stored, nowMs)) return undefined;
   const { row, origin, ...note } = stored.note;
   const ageMs = nowMs - stored.atMs;
+  // `late` tells readers that the index has had time to list the destination.
   const late = ageMs >= MOVE_INDEXED_AFTER_MS ? ({ late: true } as const) : {};
-  // `origin` is omitted after this time, so that the machine's first region can reuse the id for a new machine.
+  // `life` is when the machine's first move began, and `origin` is the region that it left. `origin` is eventually
+  // omitted, so that this region can reuse the id for a new machine.
   const isYoung = origin !== undefined && nowMs - (note.life ?? 0) < MOVE_NOTES_FOR_MS;
   return {
     ...note,

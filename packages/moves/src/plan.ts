@@ -38,6 +38,7 @@ export type MovePlan =
   /** The machine is already moving to a different region than the requested one. */
   | { readonly kind: "underway"; readonly from: string; readonly to: string };
 
+/** `places` has each region's row and note for the machine's id. A note's `region` is the other end of its move. */
 export function planMove(places: readonly MachineAt[], request: MoveRequest): MovePlan {
   const survey = new Survey(places, request.isWhole);
   const to = survey.at(request.to);
@@ -46,11 +47,15 @@ export function planMove(places: readonly MachineAt[], request: MoveRequest): Mo
   if (machine !== undefined && more.length > 0)
     return { kind: "ambiguous", regions: [machine, ...more].map(({ region }) => region) };
   const app = request.app ?? machine?.app;
+  // An id can be reused. A "head" is the latest note of one of the machines ("lives") that have had the id.
   const heads = survey.heads().filter((head) => isSameApp(appOfNote(head), app));
+  // Continue a move that the source has already begun.
   const leaving = heads.find((head) => head === machine && head.note.state === "leaving" && hasNotedRow(head));
   if (leaving !== undefined && leaving.region !== to.region) return arrive(survey, leaving, to);
+  // The request is for the region that the machine is leaving. Cancel that move, although its destination was not read.
   if (leaving !== undefined && survey.at(leaving.note.region) === undefined)
     return stay(survey, leaving, leaving, leaving.note.region);
+  // Earlier moves have to be finished or cancelled before a new one begins.
   const settling = settleLives(survey, heads);
   // A request to move the machine implies that it is running, so its old row can count again.
   if (settling?.kind === "orphaned") return step(settling.revival);
@@ -70,9 +75,12 @@ function isCancelledBy({ kind, region, note }: MoveStep, to: MachineAt, machine:
   return to.note.state === "leaving" && to.note.number === note.number && to.note.region === note.region;
 }
 
+/** The first step of a move, in which the source notes that the machine is leaving. */
 function leave(survey: Survey, from: MachineAt, to: MachineAt): MovePlan {
+  // The move is blocked by a row in the destination, or if another app still needs either region's note.
   const taken = to.row === undefined ? [from, to].find((it) => survey.isReserved(it, from.app)) : to;
   if (taken !== undefined) return { kind: "occupied", region: taken.region };
+  // A machine that has moved recently continues its life. Any other begins a new one.
   const note =
     isNoted(from) && hasUnexpiredNotedRow(from) && from.note.life !== undefined
       ? noteOf(from, survey.nextNumber, "leaving", to.region)
@@ -80,6 +88,9 @@ function leave(survey: Survey, from: MachineAt, to: MachineAt): MovePlan {
   return step({ ...stepAt(from, from.app, true), kind: "leave", note });
 }
 
+/**
+ * The second step, in which the destination creates the row. Its note stays `open` until the old row has been deleted.
+ */
 function arrive(survey: Survey, from: NotedAt, to: MachineAt): MovePlan {
   const { region, note, app } = from;
   if (note.region !== to.region) return { kind: "underway", from: region, to: note.region };

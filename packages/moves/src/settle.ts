@@ -42,7 +42,10 @@ export type Settling =
   /** The next step depends on a region that has not answered. */
   | { readonly kind: "unread" };
 
-/** Returns the next step, or else what keeps a move open. Returns undefined if all moves of this id are finished. */
+/**
+ * Returns the next step, or else what keeps a move open. Returns undefined if all moves of this id are finished.
+ * `isWhole` means that `places` covers every region of the fleet.
+ */
 export function planSettling(places: readonly MachineAt[], isWhole: boolean): Settling | undefined {
   const survey = new Survey(places, isWhole);
   const moved = survey.machines().filter(hasUnexpiredNotedRow);
@@ -52,6 +55,7 @@ export function planSettling(places: readonly MachineAt[], isWhole: boolean): Se
   return settleLives(survey, survey.heads()) ?? (twins.length > 0 ? { kind: "ambiguous", regions } : undefined);
 }
 
+/** Settles each life according to its head's state. Returns the first possible step, or else the first obstacle. */
 export function settleLives(survey: Survey, heads: readonly NotedAt[]): Settling | undefined {
   const settlers = { leaving: cancel, gone: recoverArrival, here: finishMove };
   // Handle arrivals that a region has lost first, because any new note in that region would hide the loss.
@@ -70,7 +74,7 @@ function cancel(survey: Survey, head: NotedAt): Settling {
   return isUnread ? { kind: "unread" } : stay(survey, head, head, head.note.region);
 }
 
-/** Makes the row of `place` the one that counts. */
+/** Makes the row of `place` the one that counts. A `stay` step writes only a note, which names `from` as the source. */
 export function stay(survey: Survey, head: NotedAt, place: MachineAt, from: string): Stepping {
   const note = { ...noteOf(head, survey.nextNumber, "here", from), open: true } as const;
   return step({ ...stepAt(place, appOfNote(head)), kind: "stay", note });
@@ -82,19 +86,23 @@ export function stay(survey: Survey, head: NotedAt, place: MachineAt, from: stri
  */
 function recoverArrival(survey: Survey, head: NotedAt): Settling | undefined {
   const { number, region, row } = head.note;
-  const [home, app] = [survey.at(region), appOfNote(head)];
+  const home = survey.at(region);
+  const app = appOfNote(head);
   if (home === undefined || !survey.isLost(head)) return undefined;
+  // An expired note matters only if the new region still has an unfinished note about the same machine.
   if (hasExpired(head) && !(isNoted(home) && isOneLife(home, head) && isUnfinished(home.note))) return undefined;
   const note = { ...noteOf(head, number, "here", head.region), open: true } as const;
   // The region had no row when the machine arrived, so one from before then has returned with the restore.
   const isStale = isSameApp(home.app, app) && (home.writtenMs ?? Infinity) < (head.notedMs ?? 0);
   if (home.row === undefined || isStale || isRowOf(home, head)) {
+    // Restore the row from the copy. Without a valid copy, only the note is restored.
     const isCopied = row !== undefined && !hasExpired(head);
     return step({
       ...stepAt(home, app),
       ...(isCopied ? { kind: "arrive", row, note: { ...note, copied: home.nowMs ?? 0 } } : { kind: "stay", note }),
     });
   }
+  // Another app now uses the id, which is a conflict only if there is a copy to restore.
   if (!isSameApp(home.app, app)) return row === undefined ? undefined : { kind: "occupied", region };
   // Its worker has written the row again, which is newer than the copy.
   return step({ ...stepAt(home, app), kind: "stay", note });
@@ -107,10 +115,12 @@ function recoverArrival(survey: Survey, head: NotedAt): Settling | undefined {
 function finishMove(survey: Survey, head: NotedAt): Settling | undefined {
   const others = survey.places.filter((place) => place !== head);
   const old = others.find((place) => isRowOf(place, head));
+  // A note without `life` is from an earlier release, and is not taken as proof that its move finished.
   const isFinished = head.note.life !== undefined && head.note.open !== true;
   // Two moves are open, and the later one's row was deleted. Endpoint lists already show the other row, so keep it.
   if (old !== undefined && isNoted(old) && isOpenHere(old) && isOpenHere(head) && !hasNotedRow(head))
     return stay(survey, head, old, head.region);
+  // The new row was deleted before the move finished, so the old row may be the machine's only one.
   if (old !== undefined && !hasNotedRow(head) && !isFinished)
     return {
       kind: "orphaned",
@@ -130,12 +140,15 @@ function finishMove(survey: Survey, head: NotedAt): Settling | undefined {
   if (old !== undefined) return depart(head, old, "depart");
   const unaware = others.find((place) => lacksGoneNote(survey, place, head));
   if (unaware !== undefined) return depart(head, unaware, "stay");
+  // A new machine has reused the id in the first region. If the moved machine is gone, a note of its own makes the new
+  // one visible.
   const hidden = others.find((place) => isMistakenForOldRow(place, head));
   if (hidden !== undefined && hasNotedRow(head)) return { kind: "ambiguous", regions: [hidden.region, head.region] };
   if (hidden !== undefined) {
     const note = firstNote(hidden, survey.nextNumber, "here", hidden.region);
     return step({ ...stepAt(hidden, hidden.app), kind: "stay", note });
   }
+  // Only closing the move remains. That needs every region, because an unread one may still have an old row.
   const { open, ...closed } = head.note;
   if (open !== true) return undefined;
   return survey.isWhole ? step({ ...stepAt(head, appOfNote(head)), kind: "stay", note: closed }) : { kind: "unread" };
@@ -165,8 +178,10 @@ function depart(head: NotedAt, place: MachineAt, kind: "depart" | "stay"): Settl
  */
 function lacksGoneNote(survey: Survey, place: MachineAt, head: NotedAt): boolean {
   if (isNoted(place) && isOneLife(place, head) && isUnfinished(place.note)) return true;
+  // Leave the region alone if the app has another machine with this id there, or if its present note is still needed.
   if (place.row !== undefined && isSameApp(place.app, appOfNote(head))) return false;
   if (hasExpired(head) || hasNotedRow(place) || survey.isReserved(place, appOfNote(head))) return false;
+  // Only two regions need the note: the source of the last move, and the machine's first region.
   if (place.region === head.note.region) return (place.note?.number ?? 0) < head.note.number;
   return place.region === visibleOrigin(head) && (!isNoted(place) || hasExpired(place));
 }
@@ -180,6 +195,7 @@ function isMistakenForOldRow(place: MachineAt, head: NotedAt): boolean {
   return isAtOrigin && place.row !== undefined && !hasUnexpiredNotedRow(place);
 }
 
+/** The region in which the machine's life began, for as long as responses still include it. */
 function visibleOrigin(head: NotedAt): string | undefined {
   const note = visibleNoteAt(head);
   return note && originOf({ region: head.region, note });

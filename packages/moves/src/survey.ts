@@ -28,6 +28,7 @@ export type MoveStep = {
   readonly region: string;
   readonly note: MoveNote;
   readonly app: string | undefined;
+  /** The row on which the step was planned, or null if the region had none. */
   readonly read: RowRead;
 } & (
   | { /** These change the note only. */ readonly kind: "leave" | "stay" }
@@ -35,6 +36,7 @@ export type MoveStep = {
   | { /** Deletes the row. */ readonly kind: "depart" }
 );
 
+/** A region that has a note for the id. `region` is its own name, and `note.region` is the other end of the move. */
 export type NotedAt = MachineAt & RegionNote;
 
 export class Survey {
@@ -67,6 +69,7 @@ export class Survey {
   machines(): MachineAt[] {
     return this.places.filter((place) => {
       const latest = this.notes.find((noted) => isRowOf(place, noted));
+      // `homeOf` is the region in which the machine counts according to the note.
       return place.row !== undefined && (latest === undefined || homeOf(latest) === place.region);
     });
   }
@@ -83,10 +86,12 @@ export class Survey {
    */
   isReserved(place: MachineAt, app: string | undefined): boolean {
     const isOthers = (noted: NotedAt): boolean => !isSameApp(appOfNote(noted), app) && !hasExpired(noted);
+    // Both ends of a lost arrival are reserved until the arrival has been repeated.
     const lost = this.heads().filter((head) => isOthers(head) && this.isLost(head));
     if (lost.some((head) => head === place || head.note.region === place.region)) return true;
     if (!isNoted(place) || !isOthers(place)) return false;
     if (isUnfinished(place.note) || isRecentMove(storedNoteAt(place), place.nowMs ?? Infinity)) return true;
+    // The note is also needed while any response names this region as a machine's first region.
     return this.notes.some((it) => visibleNoteAt(it)?.origin === place.region);
   }
 }
@@ -95,10 +100,12 @@ export function isNoted(place: MachineAt): place is NotedAt {
   return place.note !== undefined;
 }
 
+/** An undefined app is unknown, and matches any other. */
 export function isSameApp(a: string | undefined, b: string | undefined): boolean {
   return a === undefined || b === undefined || a === b;
 }
 
+/** Notes of earlier releases name no app, so the row's app is used for them. */
 export function appOfNote({ noteApp, app }: MachineAt): string | undefined {
   return noteApp === undefined || noteApp === "" ? app : noteApp;
 }
@@ -145,6 +152,7 @@ export function hasUnexpiredNotedRow(place: MachineAt): boolean {
 export function isRowOf(place: MachineAt, noted: NotedAt): boolean {
   if (isNoted(place) && hasNotedRow(place) && isOneLife(place, noted)) return true;
   if (hasUnexpiredNotedRow(place)) return false;
+  // A note's `life` is the time at which the machine's first move began.
   const isOlder = (place.writtenMs ?? 0) <= (noted.note.life ?? noted.notedMs ?? Infinity);
   const isAtOrigin = originOf(noted) === place.region && isSameApp(place.app, appOfNote(noted));
   return place.row !== undefined && isAtOrigin && isOlder;

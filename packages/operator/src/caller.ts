@@ -62,6 +62,7 @@ export function learnApi(api: string, cluster: string): void {
   clusters.set(api.replace(/\/$/, ""), cluster);
 }
 
+/** Returns the identity for API clients, or undefined if the environment has neither a credential nor a CA. */
 function callerIn(env: Environment): Identity | undefined {
   const [dir, ca] = [env["PATINA_IDENTITY"], env["PATINA_CA"]].map((path) => (path === "" ? undefined : path));
   const tokens = Object.entries(env).filter(([name]) => name.startsWith("PATINA_TOKEN"));
@@ -74,6 +75,7 @@ function callerIn(env: Environment): Identity | undefined {
   }
   if (dir === undefined && ca === undefined && tokens.length === 0) return undefined;
   let texts: string | undefined;
+  // The latest signed header for each cluster and host. `header` is undefined if there is no certificate to sign with.
   const signed = new Map<string, { readonly header: Promise<string> | undefined; readonly atMs: number }>();
   return {
     authorities: () => (texts ??= authoritiesIn(dir) + (ca === undefined ? "" : textOf(ca, "PATINA_CA"))),
@@ -82,7 +84,9 @@ function callerIn(env: Environment): Identity | undefined {
       const cluster = clusters.get(url) ?? "";
       const token = tokenFor(cluster, env);
       if (token !== undefined) return `Bearer ${token}`;
-      const [host, { monotonicMs, wallMs }] = [expectedNameAt(url) ?? new URL(url).hostname, systemNow()];
+      // A signature is valid only for the agent's own host name, which differs from the URL's behind a tunnel.
+      const host = expectedNameAt(url) ?? new URL(url).hostname;
+      const { monotonicMs, wallMs } = systemNow();
       const before = signed.get(`${cluster} ${host}`);
       if (before !== undefined && monotonicMs - before.atMs < SIGN_EVERY_MS) return before.header;
       const pair = pairIn(dir, cluster);

@@ -15,7 +15,9 @@ export interface AgentDigest {
   readonly cluster: string;
   /** Undefined if the agent did not answer. */
   readonly digest: string | undefined;
+  /** The number of transactions that the agent knows to be missing. */
   readonly gaps: number;
+  /** The number of replicated changes that the agent could not apply. */
   readonly quarantined: number;
 }
 
@@ -30,6 +32,7 @@ export async function digestsOf(cluster: string, agents: readonly FleetAgent[]):
   );
 }
 
+/** Whether all agents have responded, and have the same digest. */
 export function isEqual(digests: readonly AgentDigest[]): boolean {
   const [first] = digests;
   return first?.digest !== undefined && digests.every(({ digest }) => digest === first.digest);
@@ -50,6 +53,7 @@ export async function checkIndex(fleet: Fleet, router: PatinaClient): Promise<In
   const inRegions = new Set<string>();
   const answered = new Set<string>();
   for (const [region, agents] of Object.entries(fleet.regions)) {
+    // Use the first of the region's agents that responds.
     for (const { api } of agents) {
       const client = new PatinaClient(api, { timeoutMs: 3000 });
       // A quick liveness probe skips unreachable agents, so that the list of a large region can have a long timeout.
@@ -96,11 +100,11 @@ export function isIndexCorrect({ ghosts, missing }: IndexCheck): boolean {
 
 /** Keeps the earlier errors that still exist, or that could not be rechecked because their region did not respond. */
 function commonErrors(before: IndexCheck, now: IndexCheck): IndexCheck {
-  const bothOf = (was: readonly string[], is: readonly string[]): string[] => {
-    const found = new Set(is);
-    return was.filter((entry) => found.has(entry) || !now.answered.includes(regionOfEntry(entry)));
+  const stillWrong = (earlierEntries: readonly string[], currentEntries: readonly string[]): string[] => {
+    const current = new Set(currentEntries);
+    return earlierEntries.filter((entry) => current.has(entry) || !now.answered.includes(regionOfEntry(entry)));
   };
-  return { ...now, ghosts: bothOf(before.ghosts, now.ghosts), missing: bothOf(before.missing, now.missing) };
+  return { ...now, ghosts: stillWrong(before.ghosts, now.ghosts), missing: stillWrong(before.missing, now.missing) };
 }
 
 /** Extracts the region from `app@region:class`. It searches from the end, because app names may contain `@` and `:`. */

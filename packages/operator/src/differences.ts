@@ -81,6 +81,7 @@ async function differencesOf(agents: readonly FleetAgent[]): Promise<Differences
   return { sameHoldings, buckets };
 }
 
+/** Fetches an agent's digests. `buckets` is the name of a table whose buckets should be included. */
 async function reportOf({ api }: FleetAgent, buckets?: string): Promise<Report> {
   return new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.getDigest, { query: { buckets } });
 }
@@ -94,6 +95,7 @@ function byName(a: readonly [string, unknown], b: readonly [string, unknown]): n
   return a[0] < b[0] ? -1 : 1;
 }
 
+/** `reports` has one report for each of `agents`, in the same order. */
 function differingBuckets(table: string, agents: readonly FleetAgent[], reports: readonly Report[]): DifferingBucket[] {
   const numbers = new Set(reports.flatMap(({ buckets = {} }) => Object.keys(buckets).map(Number)));
   return [...numbers]

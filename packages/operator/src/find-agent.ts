@@ -21,6 +21,7 @@ const PROBE_TIMEOUT_MS = 2000;
 /** The maximum number of agents that the returned client tries for one request. */
 const AGENTS_MAX = 3;
 
+/** The agent at the other end of the tunnel or local socket, or undefined if the fleet is reached directly. */
 let entryAgent: ReturnType<typeof entryAgentOf>;
 
 /**
@@ -48,6 +49,7 @@ export async function findAgent(agents: readonly FleetAgent[], what: string): Pr
       tried.push(`${name}: ${messageOf(thrown)}`);
     }
   }
+  // `through` marks an agent that the tunnel or socket leads to. A cluster without one may be up, but out of reach.
   if (entryAgent !== undefined && !agents.some(({ through }) => through !== undefined))
     throw outOfReach(entryAgent, what);
   throw new AppError("region-unreachable", `no agent of ${what} answers\n  ${tried.join("\n  ")}`, { hint });

@@ -59,6 +59,7 @@ export interface MovedMachine {
 
 /** How far a move had come when it failed. */
 interface Progress {
+  /** Whether the move is known to have begun, and so must be continued or settled. */
   isOpen: boolean;
   /** The step that has been sent, but not confirmed. */
   sent?: MoveStep | undefined;
@@ -97,6 +98,7 @@ export async function moveMachines(
     const error = outage ?? (await moveAmong(regions, { ...move, id }).then(() => undefined, asAppError));
     if (error === undefined) return onMoved(id);
     failures.set(id, error);
+    // A rejection of one machine does not stop the other moves. Denied access or an outage would affect them all.
     if (isDenied(error) || !isDefiniteRejection(error)) outage = error;
   };
   await mapLimited(ids, moveOne, MOVED_AT_ONCE_MAX);
@@ -105,6 +107,7 @@ export async function moveMachines(
 
 async function moveAmong(answering: readonly Region[], move: MoveMachine): Promise<MovedMachine> {
   const target = targetOf(answering, move);
+  // Use the new worker's agent in the destination, and elsewhere the agent of the machine's owner if it is up.
   const regions = await Promise.all(
     answering.map(async (it) => (it.name === target.name ? target : atOwner(it, move))),
   );
@@ -134,11 +137,14 @@ async function takeSteps(
     const plan = planMove(found.map(toMachineAt), { to: target.name, app: move.app, isWhole: hasAllRegions });
     if (plan.kind === "done") return found;
     if (plan.kind !== "step") throw refusalOf(plan, move, hasAllRegions, found);
+    // The values of `--set` are applied when the destination inserts the row.
     const step = plan.step.kind === "arrive" ? { ...plan.step, row: { ...plan.step.row, ...move.set } } : plan.step;
     if (step.kind === "leave") await assertMayWrite(target);
     progress.sent = step;
+    // `performStep` returns false if the state has changed since it was read. The next round then plans again.
     const effect = (await performStep(step, move, regions, found)) ? effectOf(step) : undefined;
-    [progress.isOpen, progress.sent] = [true, undefined];
+    progress.isOpen = true;
+    progress.sent = undefined;
     if (effect !== undefined) move.say(effect);
   }
   throw new AppError("version-mismatch", `${move.id} keeps changing, so it was not moved`, {
@@ -168,6 +174,7 @@ async function afterFailure(error: AppError, move: MoveMachine, { isOpen, sent }
   if (details["asked_region"] === undefined || !(isOpen || mayBeApplied)) return error;
   const withHint = (text: string): AppError =>
     new AppError(code, message, { cause, details, hint: `${hint ?? ""} ${text}`.trim() });
+  // `copied` marks a step that restores a lost row of an earlier move, which cannot be cancelled.
   if (sent?.kind === "arrive" && sent.note.copied === undefined && !mayBeApplied) {
     const { open, unread } = await settleMoves({ fleet: move.fleet, mayWrite: true, only: [move] });
     if (open.length + unread.length === 0)
@@ -184,13 +191,17 @@ async function afterFailure(error: AppError, move: MoveMachine, { isOpen, sent }
 function cancelledBy(first: readonly MoveState[], { name }: Region): MovedMachine["cancelled"] {
   const { row = null, note = null, worker = null } = first.find(({ region }) => region === name) ?? {};
   if (row === null || note === null) return undefined;
-  const other = first.find(({ region }) => region === note.region)?.note;
-  const hasArrived = other?.state === "here" && other.region === name;
-  const isUndone = note.open === true && hasArrived && other.number < note.number;
+  // A note's `region` is the other end of its move, and each later move has a higher `number`.
+  const otherNote = first.find(({ region }) => region === note.region)?.note;
+  const hasArrived = otherNote?.state === "here" && otherNote.region === name;
+  // The machine had arrived there, but a newer, unfinished note here shows that a cancellation had already begun.
+  const isUndone = note.open === true && hasArrived && otherNote.number < note.number;
+  // The machine was leaving this region, and no region knows of a later move.
   const isLeaving = note.state === "leaving" && first.every((it) => (it.note?.number ?? 0) <= note.number);
   return isLeaving || isUndone ? { to: note.region, worker } : undefined;
 }
 
+/** Returns the reasons why the machine gets no traffic on its new worker. A failed request only omits a warning. */
 async function warningsOf({ name, client, drained }: Region, worker: string): Promise<string[]> {
   const unlisted = "so the machine is in no endpoint list";
   const ofRegion =
@@ -199,6 +210,7 @@ async function warningsOf({ name, client, drained }: Region, worker: string): Pr
       : [];
   try {
     const { out } = await client.call(API.getWorker, { path: { name: worker } });
+    // `out` says why the worker gets no traffic, and is null if it does.
     if (typeof out !== "string" || out === "region-drained") return ofRegion;
     const remedy = `If it is drained or removed, \`patina workers resume ${worker}\` restores its traffic`;
     return [...ofRegion, `worker ${worker} gets no traffic (${out}), ${unlisted}. ${remedy}`];
@@ -220,6 +232,7 @@ function refuseFixedColumns(found: readonly MoveState[], { set }: MoveMachine): 
   }
 }
 
+/** Connects to each region of the fleet, and leaves out those that are unreachable. */
 async function openRegions({ fleet, say }: Pick<MoveMachine, "fleet" | "say">): Promise<Region[]> {
   const opened = Object.keys(fleet.regions).map(async (name) => {
     try {
@@ -235,6 +248,7 @@ async function openRegions({ fleet, say }: Pick<MoveMachine, "fleet" | "say">): 
   return (await Promise.all(opened)).flat();
 }
 
+/** Returns the destination region, with a client for the agent of the worker `to`. Throws unless that agent is up. */
 function targetOf(regions: readonly Region[], { to, region, fleet }: MoveMachine): Region {
   const candidates = regions.filter(
     (it) => (region ?? it.name) === it.name && it.workers.some(({ worker }) => worker === to),
@@ -309,6 +323,7 @@ function refusalOf(
 ): AppError {
   switch (plan.kind) {
     case "absent": {
+      // A move note without any row shows that the machine did exist.
       const hasEnded = found.some(({ note }) => note !== null);
       const ended = hasEnded
         ? { hint: "The machine was deleted after its last move. The destination worker can create it again." }

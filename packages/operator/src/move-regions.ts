@@ -108,12 +108,14 @@ export async function readMoveState(region: Region, key: MachineKey): Promise<Mo
 
 async function readAt(client: PatinaClient, { id, table }: MachineKey): Promise<MoveState> {
   const found = await client.call(API.getMove, { path: { id }, query: { table } });
+  // Every release after 0.1.0 includes the region's clock in its response.
   if (found.now !== undefined) return found;
   throw new AppError("bad-request", `${client.url} runs version 0.1.0, which cannot move machines safely`, {
     hint: "Upgrade that agent, and run the command again.",
   });
 }
 
+/** Converts an agent's response to the form from which the next step of a move is planned. */
 export function toMachineAt(found: MoveState): MachineAt {
   const { region, row, note, written_at: writtenMs, note_app: noteApp, noted_at: notedMs, now } = found;
   const app = found.app ?? (typeof row?.[APP_COLUMN] === "string" ? row[APP_COLUMN] : undefined);
@@ -121,8 +123,8 @@ export function toMachineAt(found: MoveState): MachineAt {
 }
 
 /**
- * Performs one step. Returns false, with nothing changed, if the state has changed since it was read. The caller must
- * then read and plan again.
+ * Performs one step. `states` has the machine's state in each of `regions`, in the same order. Returns false, with
+ * nothing changed, if the state has changed since it was read. The caller must then read and plan again.
  */
 export async function performStep(
   step: MoveStep,
@@ -131,7 +133,9 @@ export async function performStep(
   all: readonly MoveState[],
 ): Promise<boolean> {
   const at = regions.findIndex(({ name }) => name === step.region);
-  const [place, { seen }] = [must(regions[at], "the region of a step"), must(all[at], "its answer")];
+  const place = must(regions[at], "the region of a step");
+  // The step is conditional on the note's version (`seen`), and on the row as it was when the step was planned (`read`).
+  const { seen } = must(all[at], "its answer");
   const { kind, note, app, read: row } = step;
   const common = { id, table, seen, note, app, read: row && { app: row.app, written_at: row.writtenMs } };
   const body: Step = kind === "arrive" ? { ...common, kind, row: step.row } : { ...common, kind };
@@ -149,7 +153,7 @@ export async function sendStep(region: Region, body: Step): Promise<void> {
   await callRegion(region, async (client) => client.call(API.stepMove, { body }));
 }
 
-/** Describes a step's effect on the machine, for progress messages. */
+/** Describes a step's effect on the machine, for progress messages. A `stay` step changes only a note, and has none. */
 export function effectOf({ kind, region }: MoveStep): string | undefined {
   const effects = { leave: "it prepares to leave", arrive: "it runs in", depart: "its old row is gone from" };
   return kind === "stay" ? undefined : `${effects[kind]} ${region}`;

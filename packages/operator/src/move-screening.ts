@@ -52,6 +52,7 @@ export async function unfinishedIn(
   const statesByRegion = await Promise.all(
     regions.map(async (it) => statesIn(it, table, ids, notes.get(it.name) ?? [])),
   );
+  // Each region's states are in the order of `ids`. `planSettling` returns undefined if nothing is left to do.
   const statesOf = (i: number): MachineAt[] => statesByRegion.flatMap((all) => all[i] ?? []);
   return ids.filter((_, i) => planSettling(statesOf(i), hasAllRegions) !== undefined);
 }
@@ -70,6 +71,7 @@ async function statesIn(
   return ids.map((id) => {
     const { row = null, writtenMs = 0 } = rows.get(id) ?? {};
     const app = row?.[column ?? ""];
+    // These two fields are present only if the region has the row. Spreading `false` adds nothing.
     const written = row !== null && { written_at: writtenMs };
     const named = row !== null && column !== undefined && { app: isName(app) ? String(app) : "" };
     const found = { region: name, row, worker: null, note: null, seen: null, ...(now !== undefined && { now }) };
@@ -85,6 +87,8 @@ type RowsRead = Map<string, { readonly row: MoveState["row"]; readonly writtenMs
 
 async function rowsIn(client: PatinaClient, table: string, ids: readonly string[]): Promise<RowsRead> {
   const found: RowsRead = new Map();
+  // The underlying table also has each row's timestamp, `_patina_hlc`. The query returns the id and that timestamp
+  // first, and then the whole row.
   const stored = `"_patina_rows_${table.replaceAll('"', '""')}"`;
   for (let from = 0; from < ids.length; from += IDS_PER_QUERY) {
     const page = ids.slice(from, from + IDS_PER_QUERY);

@@ -74,7 +74,8 @@ export async function settleMoves(settle: SettleMoves): Promise<MovesFound> {
   const notes = await readNotes(run);
   const keys = settle.only ?? (await unfinishedMoves(run, notes));
   const names = [...notes.keys()];
-  const [settled, open]: [SettledMove[], OpenMove[]] = [[], []];
+  const settled: SettledMove[] = [];
+  const open: OpenMove[] = [];
   await mapLimited(keys, async ({ table, id }) => {
     const steps: MoveStep[] = [];
     try {
@@ -92,7 +93,10 @@ export async function settleMoves(settle: SettleMoves): Promise<MovesFound> {
   return { settled: settled.sort(byId), open: open.sort(byId), unread };
 }
 
-/** Returns the move notes of each region that responds. */
+/**
+ * Returns the move notes of each region that responds, and adds the other regions to `unread`. With `only`, no notes
+ * are needed, so each region's list is empty.
+ */
 async function readNotes({ fleet, only, table, connections, unread }: Run): Promise<Map<string, readonly NoteRead[]>> {
   const reading = Object.keys(fleet.regions).map(async (name) => {
     try {
@@ -135,6 +139,7 @@ async function unfinishedMoves(run: Run, notes: Map<string, readonly NoteRead[]>
         for (const name of run.unread.keys()) notes.delete(name);
         return unfinishedMoves(run, notes);
       }
+      // A region has rejected the bulk read, so every machine of this table must be checked individually.
       for (const id of ids) keys.push({ table, id });
     }
   }
@@ -182,6 +187,7 @@ async function settleOne(
   for (let round = 0; round < STEPS_MAX; round++) {
     const found = await Promise.all(regions.map(async (region) => readMoveState(region, key)));
     const plan = planSettling(found.map(toMachineAt), hasAllRegions);
+    // No plan means that the move is settled. Any plan other than a step is a problem for the operator.
     if (plan?.kind !== "step") return plan && problemOfPlan(plan, key);
     const owner = await ownerFor(plan.step, key, regions, found, connections);
     if (owner === undefined && abandons !== true) return lostRowProblem(plan.step, key);
@@ -192,6 +198,7 @@ async function settleOne(
       regions = regions.with(at, owner);
       continue;
     }
+    // Without an owner, the lost row is abandoned: `stay` writes the step's note, but does not restore the row.
     const step: MoveStep = owner === undefined ? { ...plan.step, kind: "stay" } : plan.step;
     if (await performStep(step, key, regions, found)) taken.push(step);
   }
@@ -211,10 +218,12 @@ async function ownerFor(
 ): Promise<Region | undefined> {
   const at = regions.findIndex(({ name }) => name === step.region);
   const region = must(regions[at], "the region of a step");
+  // Prefer the row's owner, unless its agent has already failed in this run.
   if (step.kind !== "arrive") {
     const owner = await atOwner(region, key);
     return failed.has(owner.client.url) ? region : owner;
   }
+  // `arrive` restores a row, which only its own worker's agent may write. Any agent may write a row without a worker.
   const worker = step.row[found[at]?.worker_column ?? WORKER_COLUMN];
   return typeof worker === "string" && worker !== "" ? atWorker(region, worker) : region;
 }

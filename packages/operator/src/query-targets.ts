@@ -34,6 +34,7 @@ export interface QueryTargets {
  * only if its workers confirm that now, because a file or a cached result may predate its routers.
  */
 export async function bestQueryTargets(fleet: Fleet): Promise<QueryTargets> {
+  // An entry agent is the one at the other end of a tunnel or local socket, and may be the only one within reach.
   const entryAgent = entryAgentOf(fleet);
   if (fleet.global.length > 0) {
     if (entryAgent === undefined || entryAgent.cluster === GLOBAL_CLUSTER) return routersIn(fleet);
@@ -46,6 +47,7 @@ export async function bestQueryTargets(fleet: Fleet): Promise<QueryTargets> {
   }
   const workers = entryAgent === undefined ? Object.values(fleet.regions).flat() : [entryAgent];
   const setups = await setupsOf(workers);
+  // Put the workers that have responded first, beginning with those that are ready.
   const best = setups.toSorted((a, b) => Number(b.isReady) - Number(a.isReady)).map(({ agent }) => agent);
   const chosen = { agents: [...new Set([...best, ...workers])], what: "the fleet" };
   if (setups.length === 0) return { kind: "workers", ...chosen };
@@ -93,6 +95,7 @@ interface WorkerSetup {
   readonly routers: readonly string[];
 }
 
+/** Returns the setups of the first group of workers in which any responds, or an empty list if none does. */
 async function setupsOf(workers: readonly FleetAgent[]): Promise<WorkerSetup[]> {
   const ask = async (agent: FleetAgent): Promise<WorkerSetup> => {
     const client = new PatinaClient(agent.api, { timeoutMs: TIMEOUT_MS });

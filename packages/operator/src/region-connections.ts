@@ -34,9 +34,11 @@ export class RegionConnections {
         return await work(regions);
       } catch (thrown) {
         if (!(thrown instanceof AppError) || isDefiniteRejection(thrown) || attempt === ATTEMPTS_MAX) throw thrown;
+        // `callRegion` adds these details to an error. Without them, there is no failed agent to replace.
         const { asked_region: name, asked_agent: url } = thrown.details;
         if (typeof name !== "string" || typeof url !== "string") throw thrown;
         this.failed.add(url);
+        // Concurrent work may already have switched this region to another agent.
         if (this.#regions.get(name)?.client.url === url) this.#regions.delete(name);
       }
     }
@@ -49,6 +51,7 @@ export class RegionConnections {
       return region;
     } catch (cause) {
       if (!(cause instanceof AppError) || cause.code !== "region-unreachable") throw cause;
+      // Name the region in the error's details, so that the caller can record it as unread.
       const { code, message, hint } = cause;
       throw new AppError(code, message, { details: { asked_region: name }, ...(hint && { hint }) });
     }

@@ -28,6 +28,7 @@ export async function persistentFindings<T>(
   let found: T = await check();
   while (!isCertain(found) && systemNow().monotonicMs < untilMs) {
     await sleep(PAUSE_MS);
+    // The result is wrapped, so that undefined can only mean that the check has failed.
     const again = await check().then(
       (now) => ({ now }),
       () => undefined,

@@ -29,6 +29,7 @@ export class AppNames {
   set(app: string, isThere: boolean): void {
     if (app.length > APP_CHARS_MAX) return; // No caller can ask for it.
     const lower = app.toLowerCase();
+    // An empty value adds the key to a table, and undefined removes it.
     const value = isThere ? NOTHING : undefined;
     for (const name of namesAbove(lower)) this.#appsBelow.set(keyOf(name) + app, value);
     if (lower !== app) this.#capitalized.set(keyOf(lower) + app, value);
@@ -51,6 +52,7 @@ function keyOf(lower: string): string {
 function appsOf(table: NameTable, lower: string, count: number): string[] {
   if (table.size === 0) return [];
   const start = keyOf(lower);
+  // `names` returns the keys from `start` on. Most names have no entry, which reading a single key reveals.
   if (table.names(start, 1)[0]?.startsWith(start) !== true) return [];
   return table.names(start, count).flatMap((key) => (key.startsWith(start) ? key.slice(start.length) : []));
 }

@@ -176,6 +176,7 @@ function inOrder(placement: KnownApp["placement"], judged: Candidates, question:
       own === distances[otherPlace] ? byRouter.includes(other.region) : own < (distances[otherPlace] ?? 0);
     const isUnheard = grade === "stale" || grade === "expired" || placement.missing.some((it) => it.region === region);
     const farther = ranked.slice(0, place).filter(isFarther);
+    // The source `index` means that only the index lists the region, so its machines are unknown.
     const isUncounted = source === "index" && cls === "serving";
     const nearerThan = farther.map((it) => it.region);
     const reachability = { contact: contactIn(placed), isMinority: placed.minority === true };
@@ -208,8 +209,9 @@ function withShares(all: readonly Steered[], question: Question, { spills = fals
   const first = () => sharesOf(all, spills).find(({ seats }) => seats > 0)?.region;
   const names = question.regions === "first" ? [first() ?? all[0]?.region] : question.regions;
   const regions = names === undefined ? all : all.filter(({ region }) => names.includes(region));
-  return sharesOf(regions, spills).map((share, at) => {
-    const machines = regions[at]?.machines ?? [];
+  // `sharesOf` returns one share for each region, in the same order.
+  return sharesOf(regions, spills).map((share, index) => {
+    const machines = regions[index]?.machines ?? [];
     const unused = machines.filter(({ isStarted, isUsed, isTooOld }) => isStarted && !isUsed && isTooOld !== true);
     return {
       used: machines.filter(({ isUsed }) => isUsed).map(({ endpoint }) => endpoint),
@@ -221,6 +223,7 @@ function withShares(all: readonly Steered[], question: Question, { spills = fals
   });
 }
 
+/** Lists the used machines in the order of their regions, followed by the machines of lost regions. */
 function byRank(regions: readonly ListedRegion[], isPlain: boolean, { omitsLost }: Question): Endpoint[] {
   // A tag must not select only a lost region's machines, because that region's primary may have been replaced.
   const hasLost = omitsLost !== true && regions.some(({ used }) => used.length > 0);
@@ -269,6 +272,7 @@ function gapIn(
   at: Viewpoint,
 ): "named" | "unnamed" | undefined {
   const sourceOf = (name: string) => placement.regions.find(({ region }) => region === name)?.source;
+  // `region` is a current response and `kept` a cached one, whereas `index` means that the machines are unknown.
   const hasReported = (name: string): boolean => sourceOf(name) === "region" || sourceOf(name) === "kept";
   if (named?.every(hasReported) === true) return undefined;
   // A region for which the index is merely unreliable makes the list incomplete, but not unknown. Otherwise, proxies in

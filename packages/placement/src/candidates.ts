@@ -41,7 +41,8 @@ const cache = new WeakMap<readonly PlacedRegion[], Map<string, Candidates>>();
 export function candidatesOf(regions: readonly PlacedRegion[], options: EvaluationOptions): Candidates {
   if (regions.reduce((sum, { instances }) => sum + instances.length, 0) < CACHE_LIMITS.machinesMin)
     return evaluate(regions, options);
-  const [key, byOptions] = [JSON.stringify(options), cache.get(regions) ?? new Map<string, Candidates>()];
+  const key = JSON.stringify(options);
+  const byOptions = cache.get(regions) ?? new Map<string, Candidates>();
   const candidates = byOptions.get(key) ?? evaluate(regions, options);
   if (byOptions.size < CACHE_LIMITS.waysMax) cache.set(regions, byOptions.set(key, candidates));
   return candidates;

@@ -57,6 +57,7 @@ export class Fib {
     for (const route of routes) this.#count(app, route, 1);
     for (const route of before === undefined ? NO_ROUTES : this.#codec.decode(before)) {
       this.#count(app, route, -1);
+      // The codec counts the routes that use each of its codes, so that it can reuse a code.
       this.#codec.release(route);
     }
     const hadRoutes = before !== undefined;
@@ -72,6 +73,7 @@ export class Fib {
 
   /** The next `count` apps after this name, in the order of names. */
   appsAfter(after: string, count: number): string[] {
+    // Appending a NUL gives the smallest name that sorts after `after`.
     return this.#table.names(`${after}\0`, count);
   }
 

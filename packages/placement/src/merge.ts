@@ -160,6 +160,7 @@ export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: 
   const answered = firstByRegion(answers);
   const elapsedMs = Math.max(0, now.monotonicMs - plan.plannedMs);
   const usesFallback = plan.fallback.length + plan.unverified.length > 0 && needsFallback(plan, answers);
+  // If the fallback is not needed, its regions are included only if they have reported the app anyway.
   const fallback = usesFallback
     ? plan.fallback
     : plan.fallback.filter((it) => answered.get(it.region)?.outcome === "here");
@@ -200,6 +201,7 @@ export function correctionsOf(plan: Plan, answers: readonly RegionAnswer[]): Cor
   const answered = firstByRegion(answers);
   return plan.asks.flatMap((ask) => {
     const answer = answered.get(ask.region);
+    // Only a region that the index lists can contradict it, and only with data that no restore has replaced.
     if (ask.reason !== "index" || answer?.outcome !== "not-here" || answer.generation < ask.generation) return [];
     return [{ app: plan.app, region: ask.region, generation: answer.generation }];
   });
@@ -246,6 +248,7 @@ function contactOf(
   { contact, nearerThan, isMinority }: Ask,
   { endpointRules }: Plan,
 ): Pick<PlacedRegion, "contact" | "minority" | "nearerThan"> {
+  // `nearerThan` matters only if traffic can spill over from this region, and is omitted otherwise.
   const isSteering = contact !== undefined || isMinority === true || endpointRules.spills === true;
   return {
     ...(contact && { contact }),
@@ -288,6 +291,7 @@ function partFromLast(
 /** Describes a region that did not respond from its index entry, if the caller accepts that entry's age. */
 function partFromIndex(plan: Plan, ask: Ask, note: string, elapsedMs: number): Part {
   const { region, grade } = ask;
+  // A probed region has no index entry for the app.
   if (ask.reason === "probe") return { missing: { region, reason: note } };
   const ageMs = Math.ceil(ask.ageMs + elapsedMs);
   if (plan.requireLive) return { missing: { region, reason: `${note}; only live answers were asked for` } };

@@ -59,7 +59,9 @@ export function contactIn({ contact, minority }: Pick<Ranked, "contact" | "minor
  * all later ones.
  */
 export function rankOf(region: Ranked): number {
-  const [{ source, class: cls }, contact] = [region, contactIn(region)];
+  const contact = contactIn(region);
+  const { source, class: cls } = region;
+  // The source `index` means that the region has not reported its machines.
   const flaws = [source === "index", contact === "lost", cls === "standby", contact === "returning"];
   return flaws.reduce((rank, hasFlaw) => 2 * rank + Number(hasFlaw), 0);
 }
@@ -71,6 +73,7 @@ export function nearestFirst<T extends Ranked>(
   locationOf: (region: string) => Location | undefined,
 ): readonly T[] {
   if (near === undefined || regions.length < 2) return regions;
+  // The distance is capped, because subtracting two infinite distances would give NaN.
   const distance = ({ region }: T): number => Math.min(Number.MAX_VALUE, distanceTo(region, near, locationOf));
   return regions.toSorted((a, b) => rankOf(a) - rankOf(b) || distance(a) - distance(b));
 }

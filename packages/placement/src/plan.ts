@@ -140,9 +140,11 @@ export function planResolve(
   return {
     app,
     regions: options.regions,
+    // If there is no other region to ask, the fallback regions are asked straight away.
     asks: asks.length > 0 ? asks : probes.asks,
     fallback: asks.length > 0 ? probes.asks : [],
     unasked: unasked.filter(({ ask }) => ask.reason === "index"),
+    // If the caller has named its regions, the gaps always count as missing, and otherwise only with the fallback.
     unverified: [...unprobed(probes.unasked), ...(wanted === undefined ? gaps : [])],
     missing: [...unprobed([...unasked, ...urgent.unasked]), ...(wanted === undefined ? [] : gaps)],
     complete: view.complete && view.regions.size > 0, // Without any known region the map is empty, not complete.
@@ -191,6 +193,10 @@ export function isPartial({ fib, regions }: RouterView, region: string): boolean
   return fib.appsIn(region) < (regions.get(region)?.apps ?? 0);
 }
 
+/**
+ * Lists the regions that the lookup cannot cover. Without `wanted`, these are the expected regions that have never
+ * published. With it, they are the wanted regions that are unknown, and the unwanted regions that have the app.
+ */
 function gapsOf(view: RouterView, routes: readonly Route[], wanted: ReadonlySet<string> | undefined): Missing[] {
   const routed = new Set(routes.map(({ region }) => region));
   const silent = (view.expected ?? []).filter((region) => !view.regions.has(region) && !routed.has(region));
@@ -217,6 +223,7 @@ function askOf(view: RouterView, region: string, route: Route | undefined, now: 
   };
 }
 
+/** Selects the first `asksMax` regions that have an address, and notes why each of the others is not asked. */
 function divide(ordered: readonly Ask[], asksMax: number): Pick<Plan, "asks" | "unasked"> {
   const reachable = ordered.filter(({ apis }) => apis.length > 0);
   const asks = reachable.slice(0, asksMax);
@@ -253,6 +260,7 @@ function order(view: RouterView, app: string, asks: readonly Ask[], near: Near |
     .sort((a, b) => compareKeys(a.key, b.key))
     .map(({ ask, key }, at) => {
       if (ask.contact === undefined && ask.class !== "standby") return ask;
+      // `keyed` was sorted in place, so its first `at` entries are the regions that rank before this one.
       const farther = keyed.slice(0, at).filter((other) => compareKeys(placeOf(key), placeOf(other.key)) < 0);
       return farther.length === 0 ? ask : { ...ask, nearerThan: farther.map((other) => other.ask.region) };
     });

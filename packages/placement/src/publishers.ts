@@ -17,7 +17,9 @@ const CHANGES_MIN = 3;
 /** The heartbeats that one agent has sent in a row. */
 interface Run {
   readonly api: string | undefined;
+  /** When the latest heartbeat arrived. */
   readonly heardMs: number;
+  /** How long this agent has been the sole publisher. */
   readonly forMs: number;
   readonly beats: number;
   /** The previous publisher. `changes` counts how often the two have alternated. */
@@ -46,6 +48,7 @@ export class Publishers {
       this.#runs.set(region, { ...run, heardMs, forMs, beats: run.beats + 1 });
       return;
     }
+    // The publisher has changed. That is an alternation if the previous publisher is back after only a few heartbeats.
     const isBack = run !== undefined && run.former === api && run.beats <= BEATS_IN_TURN_MAX;
     this.#runs.set(region, {
       api,

@@ -58,6 +58,7 @@ export class RouteCodec {
       let number = 0;
       for (let piece = MORE, weight = 1; piece >= MORE; weight *= MORE) {
         piece = bytes[at++] ?? 0;
+        // `appendLength` writes a digit below 128 as one byte, and any other as two bytes with the top bit set.
         if (piece >= 0x80) piece = ((piece & 0x7f) << 8) | (bytes[at++] ?? 0);
         number += (piece % MORE) * weight;
       }

@@ -17,7 +17,9 @@ const ANSWER_WITHIN_MS = 4000;
  * The agent's limits for a report. Beyond them, failing rows are only tagged, problems are only counted, and texts are
  * truncated.
  */
-const [FAILING_MAX, PROBLEMS_MAX, TEXT_CHARS_MAX] = [100, 20, 300];
+const FAILING_MAX = 100;
+const PROBLEMS_MAX = 20;
+const TEXT_CHARS_MAX = 300;
 
 export interface LeaseReport {
   /** The reason why each failing row is stopped, by row id. */
@@ -36,6 +38,7 @@ export function leaseReportOf(failing: ReadonlyMap<string, string>, problems: It
   };
 }
 
+/** Turns a text into one printable line within the limit, without cutting a surrogate pair in half. */
 export function shortLine(text: string): string {
   const line = printable(text.replaceAll(/\s+/g, " ").trim());
   return line.length <= TEXT_CHARS_MAX ? line : `${line.slice(0, TEXT_CHARS_MAX - 1).replace(/[\uD800-\uDBFF]$/, "")}…`;
@@ -44,8 +47,10 @@ export function shortLine(text: string): string {
 export class Lease {
   readonly #client: PatinaClient;
   readonly #path: { readonly source: string };
+  /** The report that each renewal sends. While it is undefined, the lease is not renewed. */
   #report: LeaseReport | undefined;
   #hasAsked = false;
+  /** Aborting this ends the pause before the next renewal. */
   #woken = new AbortController();
 
   constructor(client: PatinaClient, source: string) {
@@ -81,7 +86,8 @@ export class Lease {
   async run(stop: AbortSignal, onRenewal: (failure: string | undefined) => void): Promise<void> {
     stop.addEventListener("abort", () => this.#woken.abort());
     while (!stop.aborted) {
-      const { signal } = (this.#woken = new AbortController());
+      this.#woken = new AbortController();
+      const { signal } = this.#woken;
       const pause = delay(RENEW_EVERY_MS, undefined, { signal }).catch(() => undefined); // A new report ends the pause.
       if (this.#report !== undefined) onRenewal(await this.#send(this.#report).then(() => undefined, messageOf));
       await pause;

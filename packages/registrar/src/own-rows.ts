@@ -85,7 +85,10 @@ export class OwnRows {
   async write(wanted: ReadonlyMap<string, Row>, say: Say, onNoneStale?: () => Promise<void>): Promise<string[]> {
     const { columns, rows } = await this.read();
     await this.#guard?.(columns);
-    const [ending, moving, others]: [Change[], Change[], Change[]] = [[], [], []];
+    // `ending` stops or deletes rows, and `moving` changes a started row's address or app. Both are written first.
+    const ending: Change[] = [];
+    const moving: Change[] = [];
+    const others: Change[] = [];
     for (const [id, row] of wanted) {
       const stored = rows.get(id);
       const cells = Object.entries(row).filter(([name]) => columns.includes(name) || !OPTIONAL.includes(name));
@@ -126,6 +129,7 @@ export class OwnRows {
         const { results } = await this.#client.transact(
           batch.map(({ id, sql, values }) => [sql, [this.idOf(id), this.#worker, ...values]]),
         );
+        // The results are in the order of the batch. A statement changes nothing if its row belongs to another worker.
         for (const [nth, { id, done }] of batch.entries())
           if (results[nth]?.rows_affected !== 0) say(`${this.idOf(id)}: ${done}`);
       } catch (thrown) {

@@ -39,6 +39,7 @@ export interface Worker {
 
 export interface Sources {
   readonly docker: ({ readonly socket: string } & Omit<ContainerSettings, "host">) | undefined;
+  /** The directory of service files. This and the other sources are undefined if they are not in use. */
   readonly servicesDir: string | undefined;
   readonly consul: { readonly address: string; readonly catalog: string | undefined } | undefined;
   /**
@@ -56,6 +57,7 @@ interface WatchedSource extends Source {
 
 interface Opened {
   readonly sources: ReadonlyMap<SourceName, WatchedSource>;
+  /** The server that imitates a local Consul agent, if the registrar runs with `--consul`. */
   readonly agent: ConsulAgent | undefined;
   /** The rows of each source at the start. */
   readonly stored: ReadonlyMap<SourceName, StoredRows>;
@@ -75,6 +77,7 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
   const statesIn = (rows: StoredRows): Map<string, string> =>
     new Map([...rows].map(([id, { state }]) => [id, String(state)]));
   const earlier = new Map([...stored].map(([name, rows]) => [name, statesIn(rows)]));
+  // Maintenance mode that was set through the Consul API stays in effect, even if this run has no Consul source.
   const keptMaintenance = sources.has("consul") ? undefined : new Registrations(place).listing().maintenance;
   const health = new HealthChecks({ worker: address, earlier, keptMaintenance, reports: new TtlReports(place, say) });
   const registrars = [...sources].map(([name, source]) => {
@@ -157,6 +160,7 @@ export async function leave({ client, self, stateDir, say }: Worker): Promise<vo
   forgetState({ dir: stateDir, worker: self.node });
 }
 
+/** Deletes all rows of one source, and then ends its lease. */
 export async function leaveSource(
   { client, say }: Pick<Worker, "client" | "say">,
   worker: string,

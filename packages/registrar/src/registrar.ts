@@ -50,8 +50,9 @@ export class Registrar {
    * which it cannot read.
    */
   readonly #unlisted: Set<string>;
-  /** The worker's host at startup, by which those rows' addresses are recognised as the worker's own. */
+  /** The worker's host at startup. An unlisted row with this host in its address follows the worker's address. */
   readonly #firstHost: string;
+  /** Why each failing row was stopped in the last pass, by row id. */
   #reasons = new Map<string, Reason>();
   /**
    * The problems of the last write. They are reported until the next write has finished, so that the lease's report
@@ -63,6 +64,7 @@ export class Registrar {
   /** Set if `untilListed` has timed out since the last successful pass. Further callers then do not wait. */
   #isStalled = false;
   #hasListed = false;
+  /** Aborting this ends the pause before the next pass. */
   #woken = new AbortController();
 
   constructor(options: RegistrarOptions) {
@@ -103,17 +105,22 @@ export class Registrar {
       failed = failure;
     });
     for (let said = new Set<string>(); !stop.aborted;) {
+      // This pass releases only the callers that are already waiting, because it may miss a later caller's change.
       const waiting = [...this.#waiting];
-      const { signal } = (this.#woken = new AbortController());
-      let [problems, pauseMs] = [new Set<string>(), FULL_PASS_EVERY_MS];
+      this.#woken = new AbortController();
+      const { signal } = this.#woken;
+      let problems = new Set<string>();
+      let pauseMs = FULL_PASS_EVERY_MS;
       try {
         problems = new Set(await this.#pass(stop));
         this.#isStalled = false;
       } catch (thrown) {
+        // Suspend the renewals, because the rows may now be out of date.
         lease.renewWith(undefined);
         if (isFatal?.(thrown) === true) throw thrown;
         const problem = `the rows stay as they are, and their lease is not being renewed: ${messageOf(thrown)}`;
-        [problems, pauseMs] = [new Set([problem]), RETRY_AFTER_MS];
+        problems = new Set([problem]);
+        pauseMs = RETRY_AFTER_MS;
       }
       for (const problem of problems) if (!said.has(problem)) say(problem, "warning");
       said = problems;
@@ -128,6 +135,7 @@ export class Registrar {
   async #pass(stop: AbortSignal): Promise<string[]> {
     const { name, source, rows, health, lease, say } = this.#options;
     const listing = this.#withUnlisted(await source.list());
+    // Start and stop health checks to match the listing.
     health.follow(name, listing);
     if (!this.#hasListed) await health.untilFirstResults(name, stop);
     this.#hasListed = true;
@@ -140,6 +148,8 @@ export class Registrar {
     );
     const failing = this.#failing(judged);
     const problems = (): string[] => [...listing.problems, ...warnings, ...health.sharedIds(name), ...this.#unwritten];
+    // `write` calls back once it has corrected the stale rows, so the lease is taken before any new row is added.
+    // Afterwards, the lease's report is updated with the problems of this write.
     this.#unwritten = await rows.write(wanted, say, async () => lease.take(leaseReportOf(failing, problems())));
     lease.renewWith(leaseReportOf(failing, problems()));
     return problems();
@@ -159,7 +169,7 @@ export class Registrar {
     return new Map([...this.#reasons].map(([id, reason]) => [id, reasonText(reason)]));
   }
 
-  /** Adds a service for each row in `#unlisted`, so that an unreadable file or container does not lose its rows. */
+  /** Adds a service for each row in `#unlistedIds`, so that an unreadable file or container does not lose its rows. */
   #withUnlisted(listing: Listing): Listing {
     for (const { id } of listing.services) this.#unlisted.delete(id);
     for (const id of this.#unlisted) if (listing.mayHave?.(id) !== true) this.#unlisted.delete(id);
@@ -168,6 +178,7 @@ export class Registrar {
     return { ...listing, services: [...listing.services, ...kept] };
   }
 
+  /** Decides a service's state from the registrar's checks, the source's own check results, and maintenance mode. */
   #judge(service: DiscoveredService, all: readonly WatchedCheck[]): Verdict {
     const { name, health, earlier, isOnlyPassing } = this.#options;
     const checks = all

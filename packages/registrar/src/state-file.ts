@@ -17,6 +17,7 @@ const KINDS = ["registered", "additions", "reports", "files", "follows"] as cons
 
 export class StateFile<T> {
   readonly path: string;
+  /** The file's content when it was last read or written, so that an unchanged value is not written again. */
   #written: string | undefined;
 
   constructor({ dir, worker }: StateLocation, kind: (typeof KINDS)[number]) {

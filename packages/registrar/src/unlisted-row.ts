@@ -24,6 +24,7 @@ export function serviceOfRow(
       ...service,
       host,
       state: state === "started" ? state : "stopped",
+      // Undefined, unlike false, lets `countsAsFailing` decide from the service's state.
       isFailing: hasFailingTag(row) || undefined,
       isUnreachable: address === "",
     };

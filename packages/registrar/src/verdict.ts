@@ -37,6 +37,8 @@ export interface Verdict {
 
 export function verdictOn({ service, maintenance, checks, earlier, isOnlyPassing }: Evidence): Verdict {
   const { state = "started", failure } = service;
+  // `failure` is the output of a check that the source runs itself. Without one, a service that its source has not
+  // started needs no reason.
   if (state !== "started" && failure === undefined) return { state };
   if (maintenance !== undefined)
     return { state: "stopped", reason: { cause: `maintenance: ${maintenance}`, output: "" } };
@@ -44,11 +46,13 @@ export function verdictOn({ service, maintenance, checks, earlier, isOnlyPassing
   // After a restart, an existing row keeps its state until its checks have results, so that no traffic is dropped.
   const known = earlier === undefined ? checks : checks.filter(({ isAwaited }) => !isAwaited);
   const failing = known.filter(({ status }) => status === "critical" || (isOnlyPassing && status === "warning"));
+  // Prefer a check with an output, which explains the failure. A check that has not run yet has none.
   const failed = failing.find(({ output }) => output !== "") ?? failing[0];
   if (failed !== undefined) {
     const cause = `check ${failed.name} ${failed.output === "" ? "has not passed" : "fails"}`;
     return { state: "stopped", reason: { cause, output: failed.output } };
   }
+  // While some results are still awaited, a row that was not started before stays stopped.
   if (known.length < checks.length && earlier !== "started") return { state: "stopped" };
   const warned = known.find(({ status }) => status === "warning");
   if (warned === undefined) return { state };
@@ -64,6 +68,7 @@ export function countsAsFailing(
   { state, reason }: Verdict,
   service: Pick<DiscoveredService, "state" | "isFailing">,
 ): boolean {
+  // Every reason except maintenance mode counts as a failure.
   if (reason !== undefined) return isFailing(reason.cause);
   if (state !== "stopped") return false;
   const isStartedAtSource = (service.state ?? "started") === "started";

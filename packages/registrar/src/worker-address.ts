@@ -37,6 +37,7 @@ export class WorkerAddress implements WorkerLocation {
   readonly #client: PatinaClient;
   readonly #isFixed: boolean;
   readonly #events = new EventEmitter();
+  /** Finds the addresses of the interface through which this host reaches the cluster's other members. */
   readonly #own = new OwnAddresses(() => this.#peers);
   #peers: readonly string[] = [];
   /** The names whose DNS lookup is in progress. */
@@ -65,9 +66,13 @@ export class WorkerAddress implements WorkerLocation {
     const host = await this.#askAgent();
     const isChanged = host !== this.host;
     const found = await Promise.race([this.#lookUp(host), delay(FIRST_LOOKUP_WITHIN_MS, [], { ref: false })]);
+    // If the lookup fails or is slow, keep the previous addresses, unless they belong to a previous host.
     const resolved = found.length > 0 || isChanged ? found : this.resolved;
+    // The interface's addresses are needed only if the advertised host does not lead straight to this computer.
     const inner = isLoopback(host) || (await areOwn(resolved)) ? [] : await this.#own.find();
-    [this.host, this.resolved, this.inner] = [host, resolved, inner.filter((ip) => !resolved.includes(ip))];
+    this.host = host;
+    this.resolved = resolved;
+    this.inner = inner.filter((ip) => !resolved.includes(ip));
     if (isChanged) this.#events.emit("changed");
   }
 
@@ -99,6 +104,7 @@ export class WorkerAddress implements WorkerLocation {
 
 /** Whether there are addresses, and all of them belong to this host's own interfaces, other than loopback. */
 async function areOwn(addresses: readonly string[]): Promise<boolean> {
+  // An address belongs to this host if the kernel would use it as the source for reaching that same address.
   for (const ip of addresses) if (isLoopback(ip) || (await sourceTowards(ip)) !== ip) return false;
   return addresses.length > 0;
 }

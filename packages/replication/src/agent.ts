@@ -218,6 +218,7 @@ export class Agent {
       case "own-seed":
         return this.#onMember(input);
       case "doubted":
+        // `isDoubted` means that the routers know agents of this region of which this database has no record.
         this.#joining.clusterMayExist = input.isDoubted;
         return [];
       case "stream-opened":
@@ -225,6 +226,7 @@ export class Agent {
       case "stream-frame":
         return this.#onFrame(input.stream, input.bytes, now);
       case "stream-flushed": {
+        // `caughtUp` is a peer whose overflowed send queue has now drained. It has missed changes, so compare with it.
         const { effects, caughtUp } = this.#streams.onFlushed(input.stream, input.bytes);
         if (caughtUp === undefined) return effects;
         return [...effects, ...this.#toAgentEffects(this.#replica.compareWith(caughtUp, now))];
@@ -252,6 +254,7 @@ export class Agent {
           this.#delivery.isRelayed && isUp(member) && isSameProcess(this.#peers.up().get(member.nodeId), member);
         this.#peers.onMember(member);
         const closed = isUp(member) ? [] : this.#streams.disconnect(member.nodeId);
+        // If a dead member is back, the network path to other members may be working again too.
         const isHealed = previous === "dead" && isUp(member);
         return [
           ...closed,
@@ -283,6 +286,8 @@ export class Agent {
         this.#joining.noteWaited();
         if (this.isJoining) return this.#awaitPeers();
         // Assume that this agent is alone only if no member is up. A live member without a stream may have newer data.
+        // If a later process with this node's id has been reported (`isContested`), the members may simply be ignoring
+        // this one.
         if (this.#streams.reachable().length === 0 && !this.#peers.isAnyUp && !this.#supersededState.isContested)
           this.#hasSynced = true;
         return this.#awaitPeers();
@@ -340,6 +345,7 @@ export class Agent {
     );
   }
 
+  /** Sets the timer that checks whether this agent is alone, unless it has already caught up. */
   #awaitPeers(): Effect[] {
     return this.#hasSynced ? [] : [{ kind: "wake", afterMs: this.#config.aloneAfterMs, timer: { kind: "alone" } }];
   }
@@ -351,9 +357,11 @@ export class Agent {
    */
   #evictGone(now: Now): Effect[] {
     const up = this.#delivery.isRelayed ? [] : [...this.#peers.up().keys()];
+    // When each live member was last heard from, without those that neither this agent nor a responding peer can reach.
     const heardOf = this.#peers.lastHeardOfLive(now);
     for (const node of this.#reachability.unreached(up)) heardOf.delete(node);
     const isGone = (node: NodeId): boolean => !up.includes(node) || this.#reachability.isUnreachedByAll(node);
+    // Only the connected member with the lowest id asks the others which members they can reach.
     const hasLowestId = coordinatorAmong(this.#node, this.#streams.reachable()) === this.#node;
     const isMissed = (node: NodeId): boolean => this.#peers.isMissed(node);
     const stateOf = (node: NodeId): MemberState | undefined => this.#peers.member(node)?.state;
@@ -383,6 +391,7 @@ export class Agent {
       return [...effects, ...this.#toAgentEffects(this.#replica.greet(node, now))];
     }
     if (this.#streams.isRefused(stream)) return [];
+    // The other end claims this node's own id. Only the frames that settle which process is the later one matter.
     if (this.#streams.hasOwnNodeId(stream)) {
       if (frame.kind === "start") return this.#duplicateSelf.onStart(stream, frame, now);
       if (frame.kind !== "outlived") return [];
@@ -397,6 +406,7 @@ export class Agent {
     return this.#onFrameOf(from, stream, frame, now);
   }
 
+  /** Handles a frame from a member that has identified itself on this stream. */
   #onFrameOf(from: NodeId, stream: StreamId, frame: Exclude<ReadFrame, { kind: "hello" }>, now: Now): Effect[] {
     const member = this.#peers.member(from);
     switch (frame.kind) {
@@ -410,6 +420,7 @@ export class Agent {
         this.#reachability.onAnswer(from, frame);
         return [];
       default: {
+        // These effects tell the failure detector that the sender is alive.
         const heard = this.#duplicatePeers.isSignOfLife(stream, member) ? this.#peers.heard(from, now) : [];
         if (frame.kind === "mark-want") return [...heard, ...this.#freshnessMonitor.answer(from, frame, now)];
         if (frame.kind === "mark" || frame.kind === "lapses")
@@ -438,6 +449,7 @@ export class Agent {
     const { effects, node } = this.#streams.onClosed(stream, isRefused);
     if (node === undefined) return effects;
     this.#duplicatePeers.onClosed(stream, node);
+    // The member may still be connected through another stream.
     if (this.#streams.isReachable(node)) return effects;
     this.#peers.onUnreachable(node);
     this.#reachability.forgetPeer(node);
@@ -447,6 +459,7 @@ export class Agent {
 
   /** Converts the replica's effects, which address members, into the agent's effects, which address streams. */
   #toAgentEffects(effects: readonly ReplicaEffect[]): Effect[] {
+    // `sendFrame` uses this set to treat this step's frames for one peer and queue as one message.
     const begun = new Set<string>();
     return effects.flatMap((effect): Effect[] => {
       switch (effect.kind) {
@@ -465,6 +478,9 @@ export class Agent {
         default:
           if (effect.kind === "event" && effect.event.kind === "synced") {
             this.#joining.onSynced(() => [...this.#peers.up().keys()]);
+            // A newcomer may only have caught up with another empty agent, so the event is withheld. If the routers'
+            // doubt (`clusterMayExist`) is set, the event counts, and `isJoining` still keeps the agent from being
+            // ready.
             if (this.isJoining && !this.#joining.clusterMayExist) return [];
             this.#hasSynced = true;
           }

@@ -11,6 +11,7 @@ export const JOINED: JoinState = { isWaiting: false };
 
 export class Joining {
   readonly #database: DatabasePort;
+  /** The database was empty at startup, and has not yet caught up with the cluster. */
   #isNew: boolean;
   /** The seeds that may be other members. An agent creates a cluster alone only if there are none. */
   #seeds: readonly string[];
@@ -18,6 +19,7 @@ export class Joining {
    * The routers know agents of this region that this database has no record of, so the region seems to exist already.
    */
   clusterMayExist = false;
+  /** A peer holds writes of this node that the database lacks. See `onHoldings`. */
   #hasLostDisk = false;
   #hasWaited = false;
 
@@ -31,6 +33,7 @@ export class Joining {
     return this.clusterMayExist || (this.#isNew && (this.#seeds.length > 0 || this.#hasLostDisk));
   }
 
+  /** Removes a seed that has turned out to be this agent's own address. */
   noteOwnSeed(own: string): void {
     this.#seeds = this.#seeds.filter((seed) => seed !== own);
   }
@@ -46,7 +49,8 @@ export class Joining {
    */
   onHoldings(theirs: Holdings): void {
     if (!this.#isNew) return;
-    const [node, mine] = [originNode(this.#database.origin), this.#database.held];
+    const node = originNode(this.#database.origin);
+    const mine = this.#database.held;
     this.#hasLostDisk ||= [...theirs.keys()].some(
       (origin) => originNode(origin) === node && mine.get(origin) === undefined,
     );
@@ -60,8 +64,9 @@ export class Joining {
    */
   onSynced(up: () => readonly NodeId[]): void {
     if (!this.#isNew) return;
-    const [enlisted, live] = [new Set(this.#database.members.roster()), up()];
-    const known = live.filter((node) => enlisted.has(node)).length;
-    if (known === live.length || (this.#hasWaited && known > live.length / 2)) this.#isNew = false;
+    const enlisted = new Set(this.#database.members.roster());
+    const live = up();
+    const enlistedCount = live.filter((node) => enlisted.has(node)).length;
+    if (enlistedCount === live.length || (this.#hasWaited && enlistedCount > live.length / 2)) this.#isNew = false;
   }
 }

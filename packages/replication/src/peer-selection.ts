@@ -47,6 +47,7 @@ export class PeerSelection {
     this.#former.delete(member.nodeId);
   }
 
+  /** Remembers a member that is not in the member list, unless it left cleanly. Only the latest ones are kept. */
   noteFormer(member: Member): void {
     // Save the member as suspect, so that membership contacts its address after a restart. A saved dead member would be
     // added to the member list again as a new tombstone.
@@ -59,6 +60,7 @@ export class PeerSelection {
     return [...this.#former.values()];
   }
 
+  /** Called when membership has dropped a node from its member list. */
   onForgotten(node: NodeId): void {
     const member = this.#members.get(node);
     if (member !== undefined) this.noteFormer(member);
@@ -108,6 +110,7 @@ export class PeerSelection {
     return this.up().size > 0;
   }
 
+  /** The live members, including suspected ones. */
   up(): ReadonlyMap<NodeId, Member> {
     return (this.#up ??= new Map([...this.#members].filter(([, member]) => isUp(member))));
   }
@@ -155,6 +158,7 @@ export class PeerSelection {
   }
 }
 
+/** Whether the member may still be running: it is either alive or suspected. */
 export function isUp({ state }: Member): boolean {
   return isUpFor("presence", state);
 }

@@ -23,18 +23,30 @@ import type { Freshness } from "./freshness/verdict.js";
  */
 export type StreamId = string;
 
+/** The timers that the agent sets with a `wake` effect. The driver returns each in a `wake` input when it fires. */
 export type AgentTimer =
+  /** Push the local changes that are waiting to be sent. */
   | { readonly kind: "flush" }
+  /** Announce the latest version numbers of the writers. */
   | { readonly kind: "heads" }
+  /** Request versions that a peer has announced, but that have not arrived. */
   | { readonly kind: "pull" }
   | { readonly kind: "update-streams" }
+  /** Continue with the next batch of database work. */
   | { readonly kind: "apply" }
+  /** Continue building a long response to a peer's request. */
   | { readonly kind: "answer" }
+  /** Apply the received changes that were collected to share one transaction. */
   | { readonly kind: "gathered" }
+  /** Retry the changes whose timestamps were in the future. */
   | { readonly kind: "due" }
+  /** Start a round of anti-entropy, the periodic comparison with a peer. */
   | { readonly kind: "sync" }
+  /** The agent has waited `aloneAfterMs` for its peers. */
   | { readonly kind: "alone" }
+  /** Check whether the replica is stale, and start the dials that are waiting. */
   | { readonly kind: "marks" }
+  /** Close this stream if its greeting has not arrived. */
   | { readonly kind: "greeting"; readonly stream: StreamId }
   | { readonly kind: "redial"; readonly node: NodeId };
 

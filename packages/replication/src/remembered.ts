@@ -16,6 +16,7 @@ export function isRemembered(value: unknown): value is RememberedMember {
   return typeof goneForMs === "number" && goneForMs >= 0;
 }
 
+/** Returns only the fields that describe the member, without `goneForMs`. */
 export function memberOf({ nodeId, boot, incarnation, state, address, meta }: RememberedMember): Member {
   return { nodeId, boot, incarnation, state, address, meta };
 }

@@ -18,6 +18,7 @@ export type PreparedStatement<Params extends unknown[] | object = unknown[], Row
   Row
 >;
 
+/** The Node-API version that better-sqlite3 13 needs. */
 const NODE_API_MIN = 10;
 const STEM = `native/${process.platform}-${process.arch}-${process.versions.modules}/better_sqlite3-12.11.1`;
 /** Written by ops/dev/build/sqlite.mjs. The fully optimised module is preferred. */

@@ -11,6 +11,7 @@ export class BackgroundFile {
   readonly #onWritten: (failure: Error | undefined) => void;
   /** The text to write next. If several texts arrive during a write, only the latest is kept. */
   #waiting: string | undefined;
+  /** The running write loop. Undefined while there is nothing to write. */
   #writing: Promise<void> | undefined;
 
   /** `onWritten` is called after each attempt, with its error if it has failed. */

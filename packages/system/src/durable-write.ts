@@ -53,6 +53,7 @@ export function moveDurably(from: string, to: string): void {
 export function makeDirectoryDurably(path: string, mode?: number): void {
   const first = mkdirSync(resolve(path), { recursive: true, mode });
   if (first === undefined) return;
+  // A new directory is an entry of its parent, so sync the parent of each one that was created.
   for (let made = resolve(path); made.length >= first.length; made = dirname(made)) syncToDisk(dirname(made));
 }
 

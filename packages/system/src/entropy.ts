@@ -20,6 +20,7 @@ export function newKey(): Uint8Array {
 
 /** A random initial value for a counter. It is below 2^52, so the counter never outgrows JavaScript's safe integers. */
 export function newCounter(): number {
+  // Combine 32 high bits with 20 low bits.
   return randomBytes(4).readUInt32LE() * 2 ** 20 + (randomBytes(4).readUInt32LE() >>> 12);
 }
 

@@ -39,13 +39,16 @@ const CANNOT_LINK = ["EPERM", "EACCES", "EROFS", "ENOTSUP", "ENOSYS", "EXDEV"];
 export function writeTogether(dir: string, set: string, files: readonly NamedFile[]): void {
   makeDirectoryDurably(dir);
   const swap = new Swap(dir, `.${set}.swap`);
+  // Clean up after any earlier call that was interrupted.
   swap.settle();
   const changed = files.filter(({ name, text }) => !hasText(join(dir, name), text));
+  // A single changed file needs no swap, because an ordinary replacement is already atomic.
   const swapped = changed.length > 1 && swap.replace(changed) ? changed : [];
   // An unchanged file is written too, which corrects its mode.
   for (const file of files) if (!swapped.includes(file)) writerOf(file.secret)(join(dir, file.name), file.text);
 }
 
+/** The swap directory of one group of files. */
 class Swap {
   readonly #dir: string;
   readonly #name: string;
@@ -61,6 +64,7 @@ class Swap {
       if (!this.#keepOld(files)) return false;
       for (const { name, text, secret } of files)
         writeInPlaceOf(join(this.#dir, name), this.#path("new", name), text, secret);
+      // The new links still lead to the old contents, until `current` is switched in the next step.
       for (const { name } of files) this.#link(this.#throughCurrent(name), join(this.#dir, name));
       this.#link("new", this.#path("current"));
       return true;
@@ -78,8 +82,11 @@ class Swap {
   }
 
   #settleOne(name: string): void {
-    const [path, current, old] = [join(this.#dir, name), this.#path("current", name), this.#path("old", name)];
+    const path = join(this.#dir, name);
+    const current = this.#path("current", name);
+    const old = this.#path("old", name);
     const operatorLink = linkTextOf(old);
+    // If the link leads nowhere, the file did not exist before, and the switch has not happened.
     if (operatorLink === undefined) return existsSync(current) ? moveDurably(current, path) : removeDurably(path);
     // The operator had linked this file to another location. Write the new content there, and restore that link.
     if (linkTextOf(this.#path("current")) === "new") writeInPlaceOf(current, old, readFileSync(current, "utf8"), false);
@@ -96,8 +103,10 @@ class Swap {
         chmodSync(made, DIRECTORY_MODE);
       }
       for (const { name } of files) {
-        const [path, old] = [join(this.#dir, name), this.#path("old", name)];
+        const path = join(this.#dir, name);
+        const old = this.#path("old", name);
         const operatorLink = linkTextOf(path);
+        // A symbolic link is copied, and a relative target is adjusted for the deeper directory.
         if (operatorLink !== undefined) symlinkSync(isAbsolute(operatorLink) ? operatorLink : UP + operatorLink, old);
         else if (existsSync(path)) linkSync(path, old);
       }
@@ -122,6 +131,7 @@ class Swap {
     return join(this.#name, "current", name);
   }
 
+  /** A path inside the swap directory, or that directory itself if there are no arguments. */
   #path(...below: readonly string[]): string {
     return join(this.#dir, this.#name, ...below);
   }

@@ -20,6 +20,7 @@ const DIRECTORIES = ["/etc/ssl/certs", "/etc/pki/tls/certs"];
 const FILE_BYTES_MAX = 4 << 20;
 const CERTIFICATE = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]+-----END (TRUSTED )?CERTIFICATE-----/g;
 
+/** The last context, and the environment settings (`places`) from which it was built. */
 let last: { readonly places: string; readonly context: SecureContext } | undefined;
 
 /**

@@ -60,6 +60,7 @@ export class OwnAddresses {
   readonly #peers: () => readonly string[];
   /** One peer's resolved address. It is reused for as long as it has a route, so that a DNS outage has no effect. */
   #peerIp: string | undefined;
+  /** The running search for a peer's address, which concurrent callers share. */
   #search: Promise<void> | undefined;
 
   /** `peers` gives the `HOST:PORT` of other members. */
@@ -81,6 +82,7 @@ export class OwnAddresses {
     return this.#peerIp === undefined ? undefined : sourceTowards(this.#peerIp);
   }
 
+  /** Sets `#peerIp` to the first address of a peer that has a route and is not a loopback address. */
   async #searchPeer(): Promise<void> {
     const hosts = this.#peers().flatMap((peer) => addressIn(peer)?.host ?? []);
     for (const host of hosts.slice(0, PEERS_MAX)) {

@@ -61,8 +61,9 @@ export interface WorkBudget {
 export async function inSlices(step: () => boolean, budget: WorkBudget, nowMs = monotonicMs): Promise<void> {
   for (let leftMs = budget.workMs; ; await delay(budget.pauseMs, undefined, { ref: false })) {
     const beganMs = nowMs();
-    do if (!step()) return;
-    while (nowMs() - beganMs < SLICE_MS);
+    do {
+      if (!step()) return;
+    } while (nowMs() - beganMs < SLICE_MS);
     leftMs -= nowMs() - beganMs;
     if (leftMs <= 0) return;
   }

@@ -26,6 +26,7 @@ export function writeLogLine(line: string): void {
   const priority = PRIORITIES[/^\{"level":(\d+)/.exec(line)?.[1] ?? ""] ?? "debug";
   const text = printableJson(before === 0 ? line : `{"linesLost":${before},${line.slice(1)}`);
   stderr.write(withPriority(priority, text), (error) => {
+    // The failed line carried the earlier count, so that count has to be reported again.
     if (error) lost += before + 1;
   });
 }

@@ -109,6 +109,7 @@ export function logEvent(log: Logger, event: AgentEvent): void {
 function logOwnerConflict(log: Logger, event: Extract<AgentEvent, { kind: "fenced" | "doubtful" }>): void {
   const { kind: _kind, key, ...rest } = event;
   const row = { ...rest, key: key.map(valueToJson) };
+  // `doubtful` means concurrent claims. `fenced` means that a previous owner's write lost to the new owner's.
   if (event.kind === "doubtful") log.warn(row, "two workers claimed the same row at the same time");
   else if (event.isOurs)
     log.warn(

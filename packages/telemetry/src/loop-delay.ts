@@ -25,13 +25,15 @@ export class LoopDelay {
 
   /** The 99th percentile since the last call. */
   takeP99Seconds(): number {
+    // Subtract the 1 that `#record` adds.
     const seconds = Math.max(0, this.#micros.percentile(99) - 1) / 1e6;
     this.#micros.reset();
     return seconds;
   }
 
   #onSecond(): void {
-    const [before, used] = [this.#atLastSecond, performance.eventLoopUtilization()];
+    const before = this.#atLastSecond;
+    const used = performance.eventLoopUtilization();
     const { utilization, active } = performance.eventLoopUtilization(used, before);
     this.#atLastSecond = used;
     if (this.#sampler === undefined) {
@@ -52,6 +54,7 @@ export class LoopDelay {
     const before = this.#atLastSample;
     this.#atLastSample = performance.eventLoopUtilization();
     const { idle, active } = performance.eventLoopUtilization(this.#atLastSample, before);
+    // The idle and active times add up to the milliseconds since the last sample.
     this.#record(idle + active - SAMPLE_EVERY_MS);
   }
 

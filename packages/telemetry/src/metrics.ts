@@ -30,6 +30,7 @@ export interface MetricsSources {
     quarantinedCount(): number;
     readonly isComplete: boolean;
     readonly owners: { doubtfulCount(): number };
+    /** The versions that this replica has. `size` is the number of their origins. */
     readonly held: { readonly size: number; readonly missingCount: number };
   };
   /** Undefined if the cluster runs without encryption. */
@@ -125,6 +126,7 @@ export class AgentMetrics {
   );
 
   readonly #membership: MetricsSources["membership"];
+  /** The total of UDP bytes at the last scrape. */
   #datagramBytes = 0;
   /** Callbacks that copy other components' counts into counters before each scrape. */
   readonly #beforeText: (() => void)[] = [];
@@ -142,6 +144,7 @@ export class AgentMetrics {
     this.#addGauges(sources);
     if (sources.security !== undefined) this.#addSecurityGauges(sources.security);
     this.#addProcessGauges();
+    // Start these series at 0, so that they exist before their first event.
     this.#divergence.inc(0);
     this.#doubtful.inc(0);
     for (const writer of ["self", "other"]) this.#fenced.inc({ writer }, 0);
@@ -200,6 +203,7 @@ export class AgentMetrics {
       "Failed checkpoint work of this agent, by work: take, drill, check or prune.",
       "work",
     );
+    // The statistics hold totals, but a counter takes only increments.
     const counted: Record<string, number> = {};
     this.#beforeText.push(() => {
       for (const [work, times] of Object.entries(readStats().failures)) {

@@ -66,6 +66,7 @@ export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute
     if (prepared.result === "found") byUrl.set(pathname + search, prepared);
     const { status, json, headers = [] } = answerOf(prepared, monotonicMs(), c.req.header("if-none-match"));
     onAnswered?.(status === PLACEMENT_STATUS.unknown ? "unknown" : prepared.result);
+    // `headers` is a flat list in which names and values alternate.
     const named = headers.flatMap((name, at): [string, string][] =>
       at % 2 === 0 ? [[name, headers[at + 1] ?? ""]] : [],
     );
@@ -74,6 +75,7 @@ export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute
       headers: [["content-type", "application/json"], ...named],
     });
   });
+  // The direct route returns undefined to pass a request on to the framework.
   return (url, request) => {
     const prepared = byUrl.get(url);
     if (prepared === undefined) return undefined;
@@ -133,6 +135,7 @@ function ageingOf(
   if (endpoints === undefined || endpoints.length === 0) return { regions: query.regions, withoutLate: [] };
   const withoutLate = tooOld.map(({ region }) => region);
   if (query.nearest !== undefined) return { regions: [...new Set(endpoints.map(({ region }) => region))], withoutLate };
+  // An entry of `tooOld` without `workers` excludes its whole region.
   const isListed = (name: string): boolean => !tooOld.some((it) => it.region === name && it.workers === undefined);
   const listed = tooOld.length === 0 ? query.regions : regions.map(({ region }) => region).filter(isListed);
   return { regions: listed, withoutLate };
@@ -158,6 +161,7 @@ function answerOf(
   const json = `${head}${age}}`;
   const bytes = headBytes + age.length + 1;
   if (result !== "found") return { status: PLACEMENT_STATUS[result], json, bytes };
+  // The comparison ignores the `W/` prefix of a weak ETag.
   if (known?.includes(etag.slice(2)) === true || known === "*")
     return { status: 304, json: "", bytes: 0, headers: ["ETag", etag, AGE_HEADER, age] };
   return { status: 200, json, bytes, headers: ["ETag", etag] };

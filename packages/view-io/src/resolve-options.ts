@@ -36,6 +36,7 @@ function maxAgeMsOf(text: string): number {
   throw new AppError("bad-request", `max_age=${text} is not a number of seconds`, { hint: "Write ?max_age=5." });
 }
 
+/** Parses either a region's name or `LATITUDE,LONGITUDE`. */
 function nearOf(text: string): Near {
   if (!text.includes(",")) return text;
   const [lat = NaN, lon = NaN, ...more] = text.split(",").map((part) => (part.trim() === "" ? NaN : Number(part)));
@@ -45,6 +46,7 @@ function nearOf(text: string): Near {
   });
 }
 
+/** Parses `ORIGIN:VERSION`, which identifies the write that the lookup has to wait for. */
 function tokenOf(text: string): Token {
   const [, origin, version] = /^([0-9a-f]{48}):(\d{1,15})$/.exec(text) ?? [];
   if (origin !== undefined) return { origin, version: Number(version) };

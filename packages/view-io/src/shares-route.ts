@@ -27,6 +27,7 @@ export function addSharesRoute(
       complete,
       regions,
     } = callerList(seen, { near, tags }, { rules, ownRegion, places: view.regions });
+    // `seats` are a region's capacity slots. A region without any gets no traffic.
     const all = regions
       .flatMap((it) => (it.seats > 0 ? machineShares(it) : []))
       .map(({ id, region, weight = WEIGHTS.usual, share }) => ({ id, region, weight, share }));

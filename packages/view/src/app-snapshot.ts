@@ -72,8 +72,10 @@ export interface SnapshotOwner {
   isPresent(seen: AppSnapshot, nowMs: number): boolean;
   /** Rebuilds the app if this snapshot was invalidated by a change that may turn out not to affect it. */
   tryToRenew(seen: AppSnapshot): void;
+  /** The current snapshot, or undefined if the app has changed since it was built. */
   readonly seen: AppSnapshot | undefined;
   readonly dependents: Set<(isDropped: boolean) => void>;
+  /** When a client last requested the app. */
   askedMs: number;
 }
 
@@ -88,6 +90,7 @@ export class AppSnapshot implements Composed {
   readonly madeMs: number;
   readonly #owner: SnapshotOwner;
   readonly #rules: EndpointRules;
+  /** The source's function for the age of its data, which takes the same arguments as `ageMs`. */
   #ageMs: Composed["ageMs"];
   /** Set once the app has changed, to the time up to which this snapshot includes every change. */
   #currentAtMs: number | undefined;
@@ -105,6 +108,10 @@ export class AppSnapshot implements Composed {
     this.madeMs = madeMs;
   }
 
+  /**
+   * How far out of date the snapshot may be, in all regions or in the given `regions`. For the regions in
+   * `withoutLate`, the delay of late workers is left out.
+   */
   ageMs(nowMs: number, regions?: readonly string[], withoutLate?: readonly string[]): number {
     const ageMs = this.#ageMs(nowMs, regions, withoutLate);
     return this.#currentAtMs === undefined ? ageMs : Math.max(ageMs, Math.ceil(nowMs - this.#currentAtMs));
@@ -129,6 +136,7 @@ export class AppSnapshot implements Composed {
    * Call it when the app has changed, but this snapshot will still be served for a moment. Its age grows from then on.
    */
   beginAgeing(nowMs: number): void {
+    // An empty list of regions gives only the age of the links over which the data arrives.
     this.#currentAtMs ??= nowMs - this.#ageMs(nowMs, []);
   }
 
@@ -183,9 +191,12 @@ export class AppSnapshot implements Composed {
       expiresAtMs,
     }: Composed): string =>
       JSON.stringify([complete, result, isPending, hasPartialMap, expectsNoOtherRegion, names, String(expiresAtMs)]);
+    // `patchOf` returns undefined if the two placements do not differ in these columns.
     if (factsOf(this) !== factsOf(later) || patchOf(this.placement, later.placement, columns) !== undefined)
       return false;
-    [this.placement, this.#ageMs, this.#currentAtMs] = [later.placement, later.ageMs, undefined];
+    this.placement = later.placement;
+    this.#ageMs = later.ageMs;
+    this.#currentAtMs = undefined;
     return true;
   }
 }

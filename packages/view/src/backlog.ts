@@ -27,8 +27,10 @@ export class Backlog {
   readonly #options: BacklogOptions;
   /** Since when each app has waited, the oldest first. */
   readonly #sinceMs = new Map<string, number>();
+  /** Cancels the next slice. It is set while a slice is scheduled or running. */
   #cancel: Cancel | undefined;
   #leftInRound = 0;
+  /** The time that the current round has taken so far. */
   #workedMs = 0;
   #pausedUntilMs = -Infinity;
 
@@ -77,7 +79,10 @@ export class Backlog {
 
   #run(): void {
     const { clock, work, rests = false } = this.#options;
-    if (this.#leftInRound <= 0) [this.#leftInRound, this.#workedMs] = [this.#sinceMs.size, 0];
+    if (this.#leftInRound <= 0) {
+      this.#leftInRound = this.#sinceMs.size;
+      this.#workedMs = 0;
+    }
     const beganMs = clock.monotonicMs();
     for (const [app, sinceMs] of this.#sinceMs) {
       this.#sinceMs.delete(app);

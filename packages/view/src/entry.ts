@@ -33,7 +33,9 @@ export class Entry implements SnapshotOwner {
   seen: AppSnapshot | undefined;
   /** The invalidated snapshot, kept in case the change turns out not to affect it. */
   #outdated: AppSnapshot | undefined;
+  /** The pinned snapshot of a large app, and when the pin expires. */
   #polled: { readonly seen: AppSnapshot; readonly untilMs: number } | undefined;
+  /** The regions and their locations when the last snapshot was built. */
   #regions: ViewSource["regions"] | undefined;
   /** A snapshot has been ready before. From then on, an app with endpoints does not wait for an additional region. */
   #hasSettled = false;
@@ -48,6 +50,7 @@ export class Entry implements SnapshotOwner {
     this.#refresh = refresh;
   }
 
+  /** Whether this snapshot may still be served. The call counts as a request for the app. */
   isPresent(seen: AppSnapshot, nowMs: number): boolean {
     this.askedMs = nowMs;
     if (this.pinned(nowMs) === seen) return true;
@@ -68,6 +71,9 @@ export class Entry implements SnapshotOwner {
     return this.#polled?.seen;
   }
 
+  /**
+   * Pins the snapshot that a polling client has received, if the app is large and the snapshot is current and ready.
+   */
   notePolled(seen: AppSnapshot, nowMs: number): void {
     const machines = machineCount(seen.placement);
     if (machines < POLLED.machinesMin || seen.isPending || this.need === "rows" || seen !== this.seen) return;
@@ -77,6 +83,7 @@ export class Entry implements SnapshotOwner {
     };
   }
 
+  /** Builds the app's current snapshot, or reuses the outdated one if no relevant column has changed. */
   compose(source: ViewSource, nowMs: number): AppSnapshot {
     const composed = source.compose(this.app, this.need);
     // Cached responses also depend on the regions' locations, so the old snapshot is reusable only if those are the
@@ -102,11 +109,15 @@ export class Entry implements SnapshotOwner {
     this.seen = undefined;
     if (this.need !== "rows" && machineCount(seen.placement) >= RENEWED_MACHINES_MIN) this.#outdated = seen;
     for (const listener of this.listeners ?? []) listener();
+    // The argument says whether the view has dropped the app.
     for (const dependent of this.#dependents ?? []) dependent(false);
   }
 
+  /** Call it when the view drops this entry. */
   end(): void {
-    [this.seen, this.#outdated, this.#polled] = [undefined, undefined, undefined];
+    this.seen = undefined;
+    this.#outdated = undefined;
+    this.#polled = undefined;
     for (const dependent of this.#dependents ?? []) dependent(true);
   }
 }

@@ -84,6 +84,7 @@ export class View {
     const entry = this.#entryOf(app, need);
     const nowMs = this.#options.clock.monotonicMs();
     if (!this.#isInBackground) entry.askedMs = nowMs;
+    // `entry.seen` is the entry's cached snapshot.
     const seen = entry.seen !== undefined && nowMs < entry.seen.expiresAtMs ? entry.seen : this.#compose(entry);
     // Only the other region can tell whether a machine that moves still counts here.
     const isMoving = need === "own" && Object.keys(seen.placement.regions[0]?.moves ?? {}).length > 0;
@@ -93,7 +94,8 @@ export class View {
   /** Like `peek`, for clients that poll. The snapshot of a large app that changes constantly may be slightly older. */
   poll(app: string, need: Need): AppSnapshot {
     if (this.#isInBackground) return this.peek(app, need);
-    const [entry, nowMs] = [this.#entryOf(app, need), this.#options.clock.monotonicMs()];
+    const entry = this.#entryOf(app, need);
+    const nowMs = this.#options.clock.monotonicMs();
     const pinned = entry.pinned(nowMs);
     if (pinned !== undefined) return pinned;
     const seen = this.peek(app, need);
@@ -126,6 +128,7 @@ export class View {
     const isFollowed = (): boolean =>
       this.#needOf(name) !== undefined && this.peek(name, need).placement.regions.length > 0;
     if (name !== lower && placement.result === "unknown" && isFollowed()) return name;
+    // An exact match is final even while regions are awaited, because no other spelling could be preferred to it.
     const isSure = !isPending || (hasLower && name === lower) || names?.others?.includes(name) === true;
     return isSure ? appNamed(name, hasLower, names) : undefined;
   }
@@ -172,6 +175,7 @@ export class View {
    */
   watch(app: string, listener: () => void, need: Exclude<Need, "own"> = "rows"): () => void {
     const entry = this.#entryOf(app, need);
+    // The wrapper lets the same listener be added twice, and removed separately.
     const own = (): void => listener();
     (entry.listeners ??= new Set()).add(own);
     this.#classify(entry, entry.isKnown);
@@ -187,6 +191,7 @@ export class View {
     this.#cancelSweep?.();
   }
 
+  /** The highest need for which the app has an entry, or undefined if it is not subscribed. */
   #needOf(app: string): Need | undefined {
     return NEEDS.find((need) => this.#entries[need].has(app));
   }
@@ -195,6 +200,7 @@ export class View {
     for (const need of NEEDS) yield* this.#entries[need].values();
   }
 
+  /** Returns the app's entry for this need. If there is none, it creates the entry and subscribes to the app. */
   #entryOf(app: string, need: Need): Entry {
     const known = this.#entries[need].get(app);
     if (known !== undefined) return known;
@@ -208,6 +214,7 @@ export class View {
     return entry;
   }
 
+  /** Validates a new app's name, and counts the app in `#size`. A full view drops unknown names first. */
   #makeRoomFor(app: string): void {
     const { config } = this.#options;
     const problem = appNameProblem(app);
@@ -228,6 +235,7 @@ export class View {
     return seen;
   }
 
+  /** Adds the entry to `#unknown` and `#expiring`, or removes it, according to its present state. */
   #classify(entry: Entry, isKnown: boolean): void {
     entry.isKnown = isKnown;
     if (isKnown || entry.listeners !== undefined) this.#unknown.delete(entry);
@@ -258,6 +266,7 @@ export class View {
     if (source.machines > config.machinesMax) this.#dropOldest(this.#all());
     for (const entry of ++this.#sweeps % IDLE_EVERY_SWEEPS === 0 ? this.#all() : []) {
       const isIdle = nowMs - entry.askedMs > (entry.isKnown ? config.idleMs : config.unknownIdleMs);
+      // An idle app stays if its machines could not be fetched again, because their sender is unreachable.
       if (isIdle && entry.listeners === undefined && !source.isLastKnown(entry.app)) this.#drop(entry);
     }
     this.#cancelSweep = this.#size === 0 ? undefined : clock.after(SWEEP_EVERY_MS, () => this.#sweep());

@@ -145,6 +145,7 @@ export class BorderDriver {
     this.#daemon.onEvent((event) => {
       if (mayChangeRole(event)) this.#step({ kind: "region-changed" });
       if (event.kind !== "changed" || !this.#border.keepsSummary) return;
+      // A row that has moved from one app to another affects both.
       const apps = event.rows.flatMap(({ app, appBefore }) => [app ?? [], appBefore ?? []].flat());
       if (apps.length > 0) this.#step({ kind: "touched", apps });
     });
@@ -263,6 +264,7 @@ export class BorderDriver {
   #logFailure(thrown: unknown, failureMessage: string): void {
     const { log } = this.#daemon;
     const verdict = this.#replacementBackoff.onFailed(thrown, systemNow().monotonicMs);
+    // Nothing is logged if a concurrent request has already reported the replacement.
     if (verdict === "other") log.warn({ err: thrown }, failureMessage);
     if (verdict === "replaced")
       log.error(
@@ -290,6 +292,7 @@ type AgentEvent = Parameters<Parameters<Daemon["onEvent"]>[0]>[0];
 
 function mayChangeRole(event: AgentEvent): boolean {
   if (event.kind === "changed") return event.rows.some(({ table }) => ROLE_TABLES.has(table));
+  // These events can change which members are running, or whether this agent's replica is fit to publish from.
   return ["member", "synced", "doubled", "merge", "freshness"].includes(event.kind);
 }
 

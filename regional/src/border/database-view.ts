@@ -39,9 +39,14 @@ export class DatabaseView implements RegionView {
   get hasSynced(): boolean {
     const { hasSynced, freshness, database } = this.#daemon;
     if (!hasSynced || freshness.isStuck) return false;
+    // An agent that cannot save changes steps back only if another member is available to publish.
     return !(database.refusesWrites && this.#daemon.members().some(({ state }) => isUpFor("work", state)));
   }
 
+  /**
+   * The version of the schema's definition of an app. It is undefined while this agent must not publish for lack of
+   * one.
+   */
   get definition(): number | undefined {
     return this.#appReader.definition;
   }
@@ -80,6 +85,7 @@ export class DatabaseView implements RegionView {
     return this.#appReader.classOf(app);
   }
 
+  /** The latest timestamp of the app's rows, including deleted ones. */
   highWater(app: string): Hlc {
     return this.#appReader.highWater(app);
   }

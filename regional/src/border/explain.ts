@@ -49,6 +49,7 @@ export function explainApp(
   const problem = border.problemOf(app);
   const { machines, leftOut, ...about } = machinesOf(database, availability, app, { limit: EXAMINED_MAX });
   const regionalState = { ...about, region, instances: machines };
+  // These machines are passed over because this agent may lack their workers' latest writes.
   const demoted = demotedRows(regionalState, endpointRules);
   const listed = new Map(listMachines([regionalState], endpointRules).map((it) => [it.row, it]));
   const unhealthy = machines.flatMap((row) => {
@@ -58,7 +59,8 @@ export function explainApp(
   });
   const named = unhealthy.slice(0, NAMED_MAX).map(({ row, why }) => {
     const cause = demoted.has(row) ? "unconfirmed" : troubleOf(regionalState, row, endpointRules);
-    const [worker, address] = [listed.get(row)?.worker, row[endpointRules.addressColumn]];
+    const worker = listed.get(row)?.worker;
+    const address = row[endpointRules.addressColumn];
     return {
       id: machineIdOf(row, endpointRules),
       why,
@@ -67,6 +69,7 @@ export function explainApp(
       address: typeof address === "string" ? address.slice(0, ADDRESS_CHARS_MAX) : undefined,
     };
   });
+  // The column that holds the app's name is reported only if all tables use the same one.
   const [appColumn, ...otherColumns] = new Set(database.apps.tables().map((table) => database.apps.column(table)));
   let gaps = 0;
   for (const holding of database.holdings().values()) gaps += holding.gaps.size;
@@ -85,6 +88,7 @@ export function explainApp(
     advertised: border.advertised(app) ?? null,
     ...(problem === undefined ? {} : { problem }),
     publishes: isPublishing,
+    // The number of index rows that routers have reported as wrong.
     doubts,
     synced: hasSynced,
     peers: daemon.reachable().length,

@@ -61,6 +61,8 @@ export class GlobalClient {
     const client = this.#client(to);
     const { revoked } = await client.call(API.heartbeat, { path: { region }, body });
     this.#options.onAccepted();
+    // `revoked` is a digest of the router's revoked hosts. If it differs here, the lists are exchanged in the
+    // background.
     void this.#options.revokedHosts.compare(client.url, revoked);
   }
 
@@ -73,6 +75,7 @@ export class GlobalClient {
     const { regions } = await this.#client(to).call(API.listRegions);
     const known = regions.find((each) => each.region === region);
     if (known === undefined || known.generation < generation) return undefined;
+    // A heartbeat lists its sender's URL first.
     return { ageMs: known.ageMs, by: known.apis[0] ?? "" };
   }
 

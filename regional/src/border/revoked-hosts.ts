@@ -39,7 +39,8 @@ export class RevokedHosts {
       const client = new PatinaClient(router, { timeoutMs: BORDER.answerMs });
       const { nodes } = API.exchangeRevokedHosts.answer().parse(await client.call(API.exchangeRevokedHosts, { body }));
       await access.learnRevoked(GLOBAL_CLUSTER, nodes, router);
-      [this.#exchanged, this.#problem] = [ours + theirs, ""];
+      this.#exchanged = ours + theirs;
+      this.#problem = "";
     } catch (thrown) {
       const problem = messageOf(thrown);
       if (problem !== this.#problem) log.warn({ router, problem }, "cannot exchange revoked hosts with the routers");

@@ -38,6 +38,7 @@ export async function appCount(daemon: Daemon, appReader: AppReader): Promise<Gi
       for await (const rows of batchesOf(daemon, `SELECT count(*) FROM (${appReader.allAppsQuery})`))
         count ??= Number(rows[0]?.[0]);
   } catch (thrown) {
+    // If the SQL view fails on a row, count the result of `apps()`, which falls back to the last known classes.
     if (asAppError(thrown).code !== "sql-error") throw thrown;
   }
   return { region, generation, apps: [], count: count ?? appReader.apps().length };
@@ -72,6 +73,7 @@ export async function appClasses(daemon: Daemon, appReader: AppReader): Promise<
     else for await (const rows of batchesOf(daemon, appReader.allAppsQuery)) add(rows.map(placementOf));
   } catch (thrown) {
     if (asAppError(thrown).code !== "sql-error") throw thrown;
+    // The SQL view has failed on a row, and `apps()` falls back to the last known classes.
     add(appReader.apps());
   }
   return classes;
@@ -90,6 +92,7 @@ export async function appNames(daemon: Daemon, appReader: AppReader): Promise<st
 /** Runs a query in a reader process, and parses its lines of JSON into batches of rows. */
 async function* batchesOf(daemon: Daemon, sql: string): AsyncGenerator<SqlValue[][], void, void> {
   for await (const lines of (await daemon.query(sql, DEADLINE_MS)).batches) {
+    // Each line holds a row's number, followed by its values.
     const events = JSON.parse(`[${lines.trimEnd().replaceAll("\n", ",")}]`) as { row: [number, SqlValue[]] }[];
     yield events.map(({ row }) => row[1]);
   }

@@ -132,6 +132,7 @@ export class AppReader {
     });
   }
 
+  /** Returns undefined if the app is absent, and `unreadable` if the view fails on its rows. */
   classOf(app: string): PlacementClass | "unreadable" | undefined {
     const read = (name: SqlValue) => this.#readView(`SELECT class FROM ${this.#source} WHERE app = ? LIMIT 1`, [name]);
     const asText = read(app);

@@ -54,6 +54,10 @@ export class AppRows {
   bytes = 0;
   readonly #database: RowSource;
   readonly #app: string;
+  /**
+   * The machine tables, split into started and other rows. The started rows come first, and so are the last to be left
+   * out.
+   */
   readonly #groups: readonly Group[];
   readonly #kept = new Map<string, CachedRow>();
   #destroyed = 0;
@@ -67,7 +71,9 @@ export class AppRows {
     if (this.#readAll(budget)) return;
     this.exceededBudget = budget < APP_BYTES_MAX && this.#kept.size < ROWS_MAX ? budget : undefined;
     this.#kept.clear();
-    [this.isShortened, this.bytes, this.#destroyed] = [true, 0, 0];
+    this.isShortened = true;
+    this.bytes = 0;
+    this.#destroyed = 0;
     this.isPartial = !this.#readAll(budget);
   }
 
@@ -83,7 +89,8 @@ export class AppRows {
   /** The rows as a list. The same objects are returned until a row changes. */
   get listed(): ListedRows {
     if (this.#listed !== undefined) return this.#listed;
-    const [started, others]: [Instance[], Instance[]] = [[], []];
+    const started: Instance[] = [];
+    const others: Instance[] = [];
     let spare = WITH_DESTROYED_MAX - (this.#kept.size - this.#destroyed);
     for (const { row } of this.#kept.values()) {
       if (isStarted(row)) started.push(row);
@@ -104,8 +111,12 @@ export class AppRows {
     const byKey = group.key.map((name) => ` AND ${quoteName(name)} = ?`).join("");
     const [values] = this.#database.read(`${this.#select(group)}${byKey}`, [this.#app, ...key]);
     const id = idOf(table, key);
-    if (values === undefined) this.#set(id, undefined);
-    if (values === undefined || this.#add(group, values, budget)) return true;
+    if (values === undefined) {
+      this.#set(id, undefined);
+      return true;
+    }
+    if (this.#add(group, values, budget)) return true;
+    // The row does not fit. If the rows are already shortened, reading them again would not help, so it is left out.
     this.isPartial = this.isShortened;
     return this.isShortened;
   }

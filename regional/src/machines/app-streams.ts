@@ -65,6 +65,7 @@ export class AppStreams {
   async *#watch(app: string, limit: number, signal: AbortSignal): Lines {
     let previousLine = "";
     for await (const sent of this.#replies({ follow: app }, WATCH_KEEPALIVE_MS, signal)) {
+      // A timeout counts as an unchanged state, for which only a keepalive is sent.
       const line = sent === undefined ? previousLine : this.#watchLineOf(sent, limit);
       if (line === undefined) return;
       yield line === previousLine ? lineOf({}) : line;
@@ -88,6 +89,7 @@ export class AppStreams {
     yield lineOf({ generation: this.#inputs.cluster.generation });
     for await (const sent of this.#replies({ all: true }, CATALOG_KEEPALIVE_MS, signal)) {
       const reply = sent === undefined ? undefined : (JSON.parse(sent) as LinkReply<RegionPart>);
+      // The only reply without an app says that every app has been sent once. An app's failure is not passed on.
       if (reply === undefined) yield lineOf({});
       else if (!("app" in reply)) yield lineOf({ synced: true });
       else if (reply.part !== undefined) yield lineOf(catalogLineOf(reply.app, reply.part));
@@ -117,6 +119,7 @@ export class AppStreams {
     try {
       while (!state.isOver && !signal.aborted) {
         let timer: NodeJS.Timeout | undefined;
+        // Sleep until a line arrives, the stream ends, or `quietMs` has passed.
         if (state.waiting.length === 0)
           await new Promise<void>((wake) => (timer = setTimeout((state.wake = wake), quietMs)));
         clearTimeout(timer);
@@ -158,6 +161,7 @@ async function* counted(
 
 /** Reduces an app's state to at most `limit` machines, and to the fields that a watch sends. */
 function truncatedPart({ nodes: _nodes, ...part }: RegionPart, limit: number, rules: EndpointRules): RegionPart {
+  // A null class means that the region does not have the app.
   if (part.class === null) return part;
   const machines = truncateMachines({ ...part, instances: part.machines }, limit, rules);
   const leftOut = (part.left_out ?? 0) + part.machines.length - machines.length;

@@ -51,10 +51,14 @@ export class FormerHosts {
     this.#apps.delete(worker);
   }
 
+  /**
+   * The worker's waiting machines. There are none if only one node has had the name, or if the whole worker is down.
+   */
   waiting(worker: string): readonly WaitingMachine[] {
     const { database, hasSynced } = this.#daemon;
     if (database.workers.nodesNamed(worker).length < 2 || this.#workers.down.has(worker)) return [];
-    const [known, atMs] = [this.#known.get(worker), this.#daemon.now().monotonicMs];
+    const known = this.#known.get(worker);
+    const atMs = this.#daemon.now().monotonicMs;
     if (known !== undefined && atMs - known.atMs < READ_AGAIN_MS) return known.machines;
     const found = this.#machinesAmong(this.#rowsOf(worker));
     const machines = found.map(({ id, row }) => ({ id, isAutoRemoved: this.#awaitsDrop(worker, row) }));
@@ -69,6 +73,7 @@ export class FormerHosts {
    */
   adoptable(worker: string): WorkerRow[] {
     const hosts = this.#daemon.database.workerRows.hosts(worker);
+    // A host is identified by its node ids. The holder at the time `Infinity` is the name's latest one.
     const previous = previousHolder(hosts)?.nodes ?? [];
     const present = holderAt(hosts, Infinity)?.nodes ?? [];
     const isOf = (row: WorkerRow, host: readonly string[]): boolean => row.nodes.some((node) => host.includes(node));
@@ -105,6 +110,7 @@ export class FormerHosts {
     return areAutoRemoved(orders, nodes) && areAllRemoved(orders, claimants);
   }
 
+  /** Keeps the rows that are existing machines, and looks up their ids and apps. */
   #machinesAmong(rows: readonly WorkerRow[]): { id: string; app: string; row: WorkerRow }[] {
     const { database } = this.#daemon;
     const tables = database.apps.machineTables();

@@ -53,7 +53,8 @@ export function listInstances(database: ReplicatedDatabase, app: string, limit: 
     if (index < cursor.group || isFull()) continue;
     const { rows, bytes, lastKey } = read(database, group, app, { from: cursor.key, ...remaining });
     machines.push(...rows);
-    [remaining.rows, remaining.bytes] = [remaining.rows - rows.length, remaining.bytes - bytes];
+    remaining.rows -= rows.length;
+    remaining.bytes -= bytes;
     cursor = lastKey === undefined ? { group: index + 1, key: [] } : { group: index, key: lastKey };
   }
   const leftOut = isFull() ? countFrom(database, groups, app, cursor) : 0;
@@ -68,13 +69,15 @@ export function listInstances(database: ReplicatedDatabase, app: string, limit: 
 export function* scanInstances(database: ReplicatedDatabase, app: string, pageRows: number): Generator<Instance[]> {
   let page: Instance[] = [];
   for (const table of database.apps.machineTables()) {
-    const [names, ofApp] = [database.apps.key(table).map(quoteName).join(), appCondition(database, table)];
+    const names = database.apps.key(table).map(quoteName).join();
+    const ofApp = appCondition(database, table);
     const keys = database.read(`SELECT ${names} ${ofApp}`, [app]);
     const byKey = `SELECT * FROM ${quoteName(table)} WHERE (${names}) = (${database.apps
       .key(table)
       .map(() => "?")
       .join()})`;
     for (let first = 0; first < keys.length; first += pageRows) {
+      // A page is yielded only when another follows. The last page, which may be empty, is yielded after the loops.
       if (page.length > 0) yield page;
       const rows =
         keys.length <= pageRows
@@ -143,13 +146,14 @@ function read(
     for (const row of found) {
       if (page.rows.length >= remaining.rows || page.bytes >= remaining.bytes) return page;
       page.rows.push(instanceOf(columns, row));
-      [page.bytes, page.lastKey] = [page.bytes + bytesOf(row), key.map((name) => row[columns.indexOf(name)] ?? null)];
+      page.bytes += bytesOf(row);
+      page.lastKey = key.map((name) => row[columns.indexOf(name)] ?? null);
     }
     return { ...page, lastKey: undefined };
   };
   const unsorted = take(database.rows(`SELECT * ${sql}`, params));
   if (unsorted.lastKey === undefined) return unsorted;
-  // Only the keys are sorted, since the rows may be large.
+  // Only the keys are sorted, since the rows may be large. One extra key shows whether any rows remain.
   const names = key.map(quoteName);
   const keys = database.read(`SELECT ${names.join()} ${sql} ORDER BY ${names.join()} ${LIMIT}`, [
     ...params,

@@ -84,6 +84,8 @@ export class MachineAvailability {
     });
     daemon.onEvent((event) => {
       if (event.kind !== "changed") return;
+      // Orders are administrative states, such as drains. Like the registrars' leases, they are keyed by the worker's
+      // name.
       const rows = event.rows.filter(
         ({ table }) => table === ORDERS.table || table === this.#database.registrars.table,
       );
@@ -116,6 +118,7 @@ export class MachineAvailability {
       const worker = this.#database.workers.all().get(node);
       const { holdsName, writes } = HOST_STATES[this.#workers.stateOf(node)];
       if (worker === undefined || !writes) return [];
+      // A host that does not hold the name counts only while no agent with that name is reachable.
       return holdsName || this.#workers.reachableNodesOf(worker).length === 0 ? [[worker, sources] as const] : [];
     });
     this.#unwritten = new Map(held);
@@ -213,6 +216,7 @@ export class MachineAvailability {
     const hosts = Object.fromEntries(
       [...names].map(([column, workers]) => [column, Object.fromEntries(entriesOf(workers, stateOf))]),
     );
+    // Workers that have been unreachable for so long that their machines no longer count towards the region's capacity.
     const departed = all.filter(
       (worker) => this.#workers.down.get(worker)?.isLongGone === true && !exclusions.has(worker),
     );
@@ -239,6 +243,7 @@ export class MachineAvailability {
   }
 
   #ofFormerHosts(machines: readonly MachineRow[], workers: readonly string[]): Pick<Out, "former"> {
+    // The set is built only on demand, because few workers have machines from a former host.
     let ids: ReadonlySet<string> | undefined;
     const former = entriesOf(workers, (worker) => {
       const waiting = this.formerHosts.waiting(worker).filter(({ id }) => {
@@ -250,9 +255,11 @@ export class MachineAvailability {
     return former.length === 0 ? {} : { former: Object.fromEntries(former) };
   }
 
+  /** The expired leases and the failing health checks that concern these machines. */
   #ofRegistrars(machines: readonly MachineRow[], workers: readonly string[]): Pick<Out, "registrars" | "checks"> {
     const registered = workers.map((worker) => this.#leaseSummaryOf(worker));
-    const [silent, failing] = [registered.flatMap((it) => it.silent), registered.flatMap((it) => [...it.failing])];
+    const silent = registered.flatMap((it) => it.silent);
+    const failing = registered.flatMap((it) => [...it.failing]);
     if (silent.length + failing.length === 0) return {};
     const ids = new Set(machines.map(({ id }) => String(id)));
     const registrars = registered.flatMap((it) =>

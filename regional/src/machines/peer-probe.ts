@@ -49,6 +49,7 @@ export class PeerProbe {
   async #probe(): Promise<boolean> {
     const peers = this.#daemon.members().filter((it) => it.nodeId !== this.#daemon.nodeId && it.state !== "left");
     const from = this.#nextPeerIndex % Math.max(1, peers.length);
+    // The list is doubled, so that a round can wrap around its end.
     const round = [...peers, ...peers].slice(from, from + Math.min(PEERS_MAX, peers.length));
     const tries = round.map(async ({ meta }, at) => {
       const { hostname, port, protocol } = new URL(meta.api);

@@ -37,6 +37,7 @@ const RECHECK_EVERY_TICKS = 15;
 export class RegionParts {
   readonly #inputs: RegionPartsInputs;
   readonly #listeners = new Set<(app: string | undefined) => void>();
+  /** Tracks the apps whose move notes will change with time alone. */
   readonly #aging = new AgingNotes();
   readonly #rows: RowCache;
   readonly #late: LateWorkers;
@@ -98,9 +99,9 @@ export class RegionParts {
       this.#stopTicking = everySeconds(1, () => this.#tick());
     }
     return this.#inputs.daemon.hasSynced;
-    /** Reads the app's current state. An error is returned as `failure` rather than thrown. */
   }
 
+  /** Reads the app's current state. An error is returned as `failure` rather than thrown. */
   replyOf(app: string): AppReply<RegionPart> {
     try {
       return this.#read(app);
@@ -124,7 +125,9 @@ export class RegionParts {
   #ageOf(machines: readonly MachineRow[]): Pick<RegionPart, "age_ms" | "late_workers"> {
     const { daemon } = this.#inputs;
     this.hasSynced(); // The first call starts the timer, which finds the late workers.
-    const [behindMs, late] = [ageMsOf(daemon), this.#late.of(machines, workerColumns(daemon.database))];
+    const behindMs = ageMsOf(daemon);
+    const late = this.#late.of(machines, workerColumns(daemon.database));
+    // `late_workers` limits the age to those workers' machines, so it is omitted if the whole replica is behind.
     if (behindMs > 0) return { age_ms: Math.max(behindMs, late.ageMs) };
     return late.ageMs > 0 ? { age_ms: late.ageMs, late_workers: late.workers } : {};
   }
@@ -139,6 +142,7 @@ export class RegionParts {
       }
     }
     if (rows.some(({ table }) => table === SCHEMAS_TABLE_NAME)) {
+      // Clear the cache's flag, so that the next tick does not announce the same change again.
       this.#rows.takeSchemaChange();
       this.#notify(undefined);
     } else {
@@ -158,13 +162,15 @@ export class RegionParts {
     if (placement === undefined) {
       this.#oversized.delete(app);
       this.#rows.forget(app);
+      // A null class states that the app is absent, which only an agent that has caught up can know.
       if (!hasSynced) return { app, failure: `this agent has not caught up with region ${name} yet` };
       return { app, part: { generation, class: null, machines: [] } };
     }
     const { machines: all, leftOut: unread, isShortened } = this.#rows.listed(app);
     const unavailable = availability.about(all, workerColumns(database));
     const machines = truncateMachines({ instances: all, ...unavailable }, defaultViewConfig.appMachinesMax, rules);
-    const [leftOut, moves] = [unread + all.length - machines.length, movesOf(database, app)];
+    const leftOut = unread + all.length - machines.length;
+    const moves = movesOf(database, app);
     if (leftOut > 0) this.#oversized.set(app, `${leftOut} machines are left out`);
     else if (isShortened) this.#oversized.set(app, "its rows lack their long values");
     else this.#oversized.delete(app);
@@ -196,6 +202,7 @@ export class RegionParts {
     this.#unchecked.clear();
   }
 
+  /** Announces a change of all apps when the agent catches up with its region, or stops being caught up. */
   #noteSynced(): void {
     if (this.#hadSynced === this.#inputs.daemon.hasSynced) return;
     this.#hadSynced = !this.#hadSynced;

@@ -31,8 +31,10 @@ const BUDGET_GROWTH_FACTOR = 1.1;
 
 interface Cached {
   readonly rows: AppRows;
+  /** When the app was last read in full. */
   readonly readMs: number;
   usedMs: number;
+  /** Whether any row has changed since `readMs`. */
   hasChanged: boolean;
   /** The rows that have to be read again before the app is next listed. */
   readonly changed: Map<string, Pick<ChangedRow, "table" | "key">>;
@@ -64,8 +66,11 @@ export class RowCache {
     cached.usedMs = nowMs;
     this.#charge(app, rows.excess);
     while (this.#excessBytes > BUDGET_BYTES) this.#displaceLargest();
+    // Reinserting the app makes it the most recently used. A shortened app is always kept, so that `takeDue` can retry
+    // it.
     this.#cached.delete(app);
     if (rows.size >= KEPT_ROWS_MIN || rows.isShortened) this.#cached.set(app, cached);
+    // The cache's total size is checked only after an app has been read in full.
     if (cached.readMs === nowMs && this.#cached.has(app)) this.#shrink();
     return { ...rows.listed, isShortened: rows.isShortened };
   }
@@ -98,7 +103,8 @@ export class RowCache {
 
   #followSchema(): void {
     if (this.#schema === this.#database.schemas.sql) return;
-    [this.#schema, this.#hasSchemaChanged] = [this.#database.schemas.sql, true];
+    this.#schema = this.#database.schemas.sql;
+    this.#hasSchemaChanged = true;
     this.#cached.clear();
   }
 
@@ -130,6 +136,7 @@ export class RowCache {
     return { rows, readMs, usedMs: readMs, hasChanged: false, changed: new Map() };
   }
 
+  /** Applies the changed rows to the app's entry. Returns undefined if the app has to be read in full. */
   #updated(app: string): Cached | undefined {
     const cached = this.#cached.get(app);
     if (cached === undefined) return undefined;

@@ -34,6 +34,7 @@ export class UnconfirmedWorkers {
       const worker = node === nodeId ? undefined : names.get(node);
       return worker === undefined ? [] : [{ node, worker, state, boot, isLate: freshness.late.has(node) }];
     });
+    // This agent's own state. It is cut off while it can reach less than half of its region.
     const reader = {
       worker: database.owners.self.worker,
       isCurrent: hasSynced && freshness.staleSinceMs === undefined,

@@ -81,6 +81,7 @@ export class ViewDefinition {
     const columns = [...tables].sort().flatMap((table) => {
       const all = this.#database.read(`PRAGMA table_xinfo(${quoteName(table)})`);
       const used = all.filter(([, name]) => usesAll || words.has(String(name).toLowerCase()));
+      // Leave out each column's first field, its position, which does not affect the view.
       return used.map(([, ...facts]) => `${table}.${facts.map(String).join(" ")}`);
     });
     return [...texts, ...columns].join("\n");

@@ -42,6 +42,7 @@ export class WorkerAddresses {
     for (const column of Object.keys(hosts)) {
       for (const { [column]: worker, [addressColumn]: address } of machines) {
         const host = typeof worker === "string" && !found.has(worker) ? this.#hosts.get(worker) : undefined;
+        // The colons make the comparison match the whole host, whether or not the address has a port.
         if (host !== undefined && !`${String(address)}:`.startsWith(`${host}:`)) found.set(String(worker), host);
       }
     }
@@ -53,9 +54,11 @@ export class WorkerAddresses {
    * known address, so that a dead host does not override the host that has taken over its name.
    */
   #learn(members: ReturnType<Daemon["members"]>): string[] {
-    const [hosts, { workers, owners }] = [this.#hosts, this.#daemon.database];
+    const hosts = this.#hosts;
+    const { workers, owners } = this.#daemon.database;
     return members.flatMap(({ nodeId, address, state }) => {
-      const [worker, host] = [workers.all().get(nodeId), parseAddress(address)?.host];
+      const worker = workers.all().get(nodeId);
+      const host = parseAddress(address)?.host;
       if (worker === undefined || host === undefined || hosts.get(worker) === host) return [];
       if (hosts.has(worker) && (!isUpFor("work", state) || worker === owners.self.worker)) return [];
       hosts.set(worker, host);

@@ -43,6 +43,8 @@ const AGEING_TICKS = 30;
  * (transfers).
  */
 function affectsWorkerNames({ table, key }: ChangedRow): boolean {
+  // The key of an order (a row of administrative state) is the worker's name and the order's kind. `partsIn` matches
+  // the kind.
   const { removal, transfer, tenure } = ORDER_RECORDS;
   return (
     table === WORKERS_TABLE_NAME ||
@@ -106,7 +108,8 @@ export class Workers {
 
   /** Whether the node is in a state in which its machines can be healthy. */
   getsTraffic(node: string): boolean {
-    const [{ workers, owners }, state] = [this.#daemon.database, this.stateOf(node)];
+    const { workers, owners } = this.#daemon.database;
+    const state = this.stateOf(node);
     // An unreachable host normally keeps its traffic while this agent is in a minority (`doubted`). But if this agent
     // has taken over that host's worker name, it must not list the machines of both hosts.
     return (
@@ -152,6 +155,7 @@ export class Workers {
     return agents.map((agent) => {
       const { departure } = agent;
       if (departure === undefined) return agent;
+      // The departure's age was computed at the last refresh, so add the time since then.
       return { ...agent, departure: { ...departure, agoMs: departure.agoMs + this.#daemon.now().wallMs - wallMs } };
     });
   }
@@ -221,6 +225,7 @@ export class Workers {
     const { cutOffSinceMs, hasRollCall } = this;
     const silent = this.#health.surelySilent;
     const down = this.#health.evaluate(agents, nowMs, () => this.#routerReports.roll());
+    // Save the nodes that are definitely down, so that they are remembered after a restart.
     if (!isDeepStrictEqual(silent, this.#health.surelySilent)) this.#silent.keep(this.#health.surelySilent);
     const byWorker = new Map([...this.#workersToRefresh].map((worker): [string, AgentSeen[]] => [worker, []]));
     for (const agent of agents) if (agent.worker !== undefined) byWorker.get(agent.worker)?.push(agent);
@@ -242,6 +247,7 @@ export class Workers {
   #update(worker: string, agents: readonly AgentSeen[], absence: Absence | undefined, wallMs: number): boolean {
     if (agents.length === 0) this.#byWorker.delete(worker);
     else this.#byWorker.set(worker, { agents, wallMs });
+    // A worker that is down and has no agent on the roster needs no further refresh until its records change.
     const isSettled = agents.length === 0 || (absence !== undefined && agents.every(({ isEnlisted }) => !isEnlisted));
     if (isSettled) this.#workersToRefresh.delete(worker);
     const absent = agents
@@ -258,7 +264,9 @@ export class Workers {
     return true;
   }
 
+  /** Marks the worker that a changed row concerns for the next refresh. */
   #noteRow({ table, key }: ChangedRow): void {
+    // In these two tables, the first part of each record's key is a node id.
     if (table === MEMBERS_TABLE_NAME || table === WORKERS_TABLE_NAME)
       this.#noteNode(recordKindOf(table, String(key[0]))?.key.partsIn(String(key[0]))?.[0] ?? "");
     else if (table === ORDERS.table && key[1] === "removal") this.#workersToRefresh.add(String(key[0]));
@@ -291,6 +299,7 @@ export class Workers {
         database.workers.nodesNamed(worker).map((node) => [node, worker] as const),
       ),
     );
+    // A removed node no longer represents its worker once a new host has taken the name.
     const replaced = replacedNodes(workers, (worker) => database.orders.of(worker));
     this.#isReplaced = replaced.has(nodeId) && workers.get(nodeId) === database.owners.self.worker;
     const states = new Map(this.#daemon.members().map(({ nodeId: node, state }) => [node, state]));
@@ -302,9 +311,11 @@ export class Workers {
       const departure = gone && { how: gone.how, agoMs: wallMs - hlcToMs(gone.hlc) };
       const wasDead = deadAtLastStop.has(node);
       const worker = replaced.has(node) ? undefined : workers.get(node);
+      // A restore has taken the node off the roster, but its host is expected back.
       const isAwaited = database.members.wasDropped(node) && !database.members.isNodeEvicted(node);
       const awaitedForMs = isAwaited ? restoredForMs : undefined;
       const isBehind = node !== nodeId && !this.#daemon.hasCaughtUpWith(node);
+      // Unlike `worker`, this is also set for a replaced node, and for this agent before its name is recorded.
       const name = node === nodeId ? own : workers.get(node);
       const records = {
         isEnlisted: enlisted.has(node),
@@ -315,6 +326,7 @@ export class Workers {
       };
       return { node, worker, state, departure, wasDead, awaitedForMs, isBehind, ...records };
     });
+    // Each former name of a renamed node appears as a separate agent that is gone, so that its machines get no traffic.
     const former = formerNames.map(({ node, worker }): AgentSeen => {
       return { node: `${node}/${worker}`, worker, state: undefined, isEnlisted: false, isFormerName: true };
     });
@@ -330,6 +342,7 @@ export class Workers {
     if (database.workers.nodesNamed(worker).every((it) => it === node)) return [];
     const hosts = database.workerRows.hosts(worker);
     const own = hosts.findIndex(({ nodes }) => nodes.includes(node));
+    // An unrecorded host follows all recorded ones, unless it is assumed to be one of them with a new disk.
     const older = own === -1 ? hosts.filter(() => this.isDistinct) : hosts.slice(0, own);
     const removed = removedNodes(database.orders.of(worker));
     return older.flatMap(({ nodes }) => nodes).filter((it) => !removed.includes(it));

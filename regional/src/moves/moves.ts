@@ -1,7 +1,7 @@
 /**
  * The routes that move a machine's row between workers or regions, one step at a time. `patina move` plans the steps
- * (see `packages/endpoints/src/moves-plan.ts`) and sends each to one region, where it runs as a single transaction. A
- * region records its side of a move as a "note" in `_patina_moves`, so that an interrupted move can be finished later.
+ * (see `packages/moves/src/plan.ts`) and sends each to one region, where it runs as a single transaction. A region
+ * records its side of a move as a "note" in `_patina_moves`, so that an interrupted move can be finished later.
  *
  * The step that gives the machine to a worker must be sent to that worker's agent, which then owns the row.
  */
@@ -26,6 +26,7 @@ import type { Hono } from "hono";
 const MOVES = "_patina_moves";
 /** The most expired notes that one step deletes. */
 const EXPIRED_NOTES_MAX = 100;
+/** A move that stays in one state for longer than this is reported in `unfinished-moves`. */
 const UNFINISHED_AFTER_MS = 600_000;
 const NAMED_MAX = 5;
 
@@ -54,6 +55,7 @@ function stateOf({ database }: Daemon, table: string, id: string): GivenAnswer<t
     row: row ?? null,
     worker: typeof worker === "string" && worker !== "" ? worker : null,
     note: note ?? null,
+    // The note's version tag. The next step sends it back, and fails if the note has changed since.
     seen: database.readObject(MOVES, { tbl: table, id })?.tag ?? null,
     app,
     written_at: writtenMs,
@@ -139,6 +141,7 @@ function assertSameId(wanted: Step): void {
 
 /** Rejects a step if the row has changed since the command read it and planned the step. */
 function assertRowUnchanged(database: AgentDatabase, { kind, table, id, note, read }: NotedStep, at: MachineAt): void {
+  // `read` describes the row on which the step was planned, and is null if there was none.
   if (read !== undefined) {
     if (isAsRead(read && { app: read.app, writtenMs: read.written_at }, at)) return;
     throw new AppError("version-mismatch", `the row of ${id} has changed since it was read`, { hint: "Try again." });

@@ -29,8 +29,9 @@ export function directPlacement(finder: PlacementFinder, parts: Pick<RegionParts
     const app = PLAIN.exec(url)?.[1];
     if (app === undefined || !finder.isCurrent) return undefined;
     const cached = byApp.get(app);
-    const placement = cached === undefined ? finder.cacheablePlacement(app) : undefined;
-    if (placement === undefined) return cached;
+    if (cached !== undefined) return cached;
+    const placement = finder.cacheablePlacement(app);
+    if (placement === undefined) return undefined;
     const json = JSON.stringify(placement);
     const answer = { status: PLACEMENT_STATUS.found, json, bytes: Buffer.byteLength(json) };
     byApp.set(app, answer);

@@ -63,6 +63,7 @@ export interface FollowedFileOptions {
   readonly view: View;
   /** How long an app's machines remain usable without contact to a router. */
   readonly keepMs: number;
+  /** Checkpoints and restarts a database's write-ahead log in another thread. */
   readonly restartLog: Daemon["restartLogOf"];
 }
 
@@ -87,8 +88,13 @@ export class FollowedFile {
   /** The apps in the file. Only apps that are saved as patches have a value. */
   readonly #saved = new Map<string, Patched | undefined>();
   #db: Database | undefined;
+  /** The monotonic time up to which the file has all of the router's changes. */
   #savedContactMs = -Infinity;
   #timer: NodeJS.Timeout | undefined;
+  /**
+   * When the next save is due. It is Infinity if none is scheduled, and -Infinity after `close`, which prevents any
+   * more.
+   */
   #dueMs = Infinity;
   /**
    * True if a failed file could not be deleted yet. It must not be reused, or its outdated apps would count as current
@@ -137,6 +143,7 @@ export class FollowedFile {
     // Converts a saved time to the monotonic clock. If the wall clock was set back, the result must still not lie in
     // the future.
     const toMonotonic = (ms: number): number => nowMs - Math.max(0, wallMs - ms);
+    // The apps that were current in the previous process have been stale since its last contact with a router.
     for (const table of ["apps", "patches"])
       db.exec(`UPDATE ${table} SET stale_since = (SELECT current_at FROM link) WHERE stale_since IS NULL`);
     db.exec("DELETE FROM patches WHERE base IS NOT (SELECT arrived FROM apps WHERE app = patches.app)");
@@ -157,6 +164,7 @@ export class FollowedFile {
         JSON.parse(text) as FleetPart,
       );
       const [, , arrivedMs, staleSinceMs] = later.at(-1) ?? first;
+      // A `short` part has only the columns that endpoints need.
       const need = part.short === true ? "endpoints" : "rows";
       source.link.follow(app, need === "rows", {
         part,
@@ -192,12 +200,15 @@ export class FollowedFile {
         this.#save(monotonicMs() + SAVING_MS_MAX);
         this.#restartLongLog();
       });
+      // Continue at once if the time slice left apps unsaved. Otherwise, come back to save the contact time, or to
+      // retry.
       if (this.#unsaved.size + this.#saved.size > 0)
         this.#saveWithin(isSaved && this.#unsaved.size > 0 ? 0 : CONTACT_EVERY_MS);
     }, ms).unref();
   }
 
   #restartLongLog(): void {
+    // `NOOP` only reports the log's length in pages.
     const [state] = (this.#db?.pragma("wal_checkpoint(NOOP)") ?? []) as { log: number }[];
     if (state === undefined || state.log < LOG_PAGES_MAX) return;
     // A failure can be ignored here: the next save either tries again, or runs into the same error itself.
@@ -205,6 +216,7 @@ export class FollowedFile {
     this.#restartingLog = this.#options.restartLog(this.#path).then(goOn, goOn);
   }
 
+  /** Saves the changed apps and the contact time. It stops at `untilMs`, but only after saving at least one app. */
   #save(untilMs: number): void {
     const { source } = this.#options;
     const { mirror } = source.link;
@@ -218,7 +230,8 @@ export class FollowedFile {
       const waiting = this.#unsaved.size;
       for (const app of this.#unsaved) {
         if (this.#unsaved.size < waiting && monotonicMs() > untilMs) break;
-        const [held, part] = [mirror.get(app), this.#partOf(app)];
+        const held = mirror.get(app);
+        const part = this.#partOf(app);
         this.#unsaved.delete(app);
         if (held === undefined || part === undefined) {
           file.remove(app);
@@ -241,16 +254,19 @@ export class FollowedFile {
     const saved = this.#saved.get(app);
     if (saved === undefined) return false;
     const text = JSON.stringify(patchOf(saved.part, part) ?? {});
-    [saved.part, saved.charsLeft] = [part, saved.charsLeft - Math.max(PATCH_CHARS_MIN, text.length)];
+    saved.part = part;
+    saved.charsLeft -= Math.max(PATCH_CHARS_MIN, text.length);
     if (saved.charsLeft >= 0) file.append.run(app, saved.base, text, ...times);
     return saved.charsLeft >= 0;
   }
 
   #replace(file: Statements, app: string, part: FleetPart, times: Times, currentAtMs: number): void {
-    const [text, [base]] = [JSON.stringify(part), times];
+    const text = JSON.stringify(part);
+    const [base, staleSinceMs] = times;
     if (this.#saved.has(app)) file.remove(app);
     const isPatched = text.length >= PATCHED_CHARS_MIN;
-    file.put.run(app, text, base, isPatched ? currentAtMs : times[1]);
+    // A large app is flagged as stale in `apps`, and an empty patch carries its real times (see `SCHEMA`).
+    file.put.run(app, text, base, isPatched ? currentAtMs : staleSinceMs);
     if (isPatched) file.append.run(app, base, "{}", ...times);
     this.#saved.set(app, isPatched ? { part, base, charsLeft: text.length } : undefined);
   }

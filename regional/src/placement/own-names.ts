@@ -28,6 +28,7 @@ export class OwnNames {
     parts.onChanged((app) => {
       if (!this.#isStarted) return;
       if (app === undefined) this.#load();
+      // An app's related names are its lower-case form and its parent names. A plain name has none, and is not tracked.
       else if (relatedNames(app).length > 0) this.#unchecked.add(app);
     });
     daemon.onStop(() => {
@@ -53,6 +54,7 @@ export class OwnNames {
     );
   }
 
+  /** Updates the spellings if the app has appeared or disappeared since its last check. */
   #check(app: string): void {
     const isThere = this.#appReader.classOf(app) !== undefined;
     if (isThere === this.#apps.has(app)) return;

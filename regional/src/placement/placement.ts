@@ -91,6 +91,7 @@ export class PlacementFinder {
     const { region, source, staleMs, view } = this.#options;
     const { link } = source;
     if (this.#options.isWholeFleet()) return this.#inOnlyRegion(app, optionsOf(query));
+    // A stale worker reads its own region through a router, so wait until that data has arrived.
     if (staleMs() > 0 && this.#subscribe(app, "own")?.isPending === true) await settled(view, app, "own");
     const placed = isEverywhere ? undefined : this.#inOwnRegion(app);
     // Skip the local rows if they are too old for the client. A router may reach a more current agent of this region.
@@ -102,6 +103,7 @@ export class PlacementFinder {
     const options = optionsOf(query);
     const cached = this.#fromCache(this.#subscribe(app), options);
     if (cached !== undefined) return cached;
+    // Routers that are known to be unresponsive are not asked, because the request would only time out.
     const answer = link.isSilent ? { reason: link.failure ?? "" } : await this.#askRouters(app, query);
     if (!("result" in answer)) return this.#lastKnown(app, options, answer.reason);
     // For its own region, the worker's assessment replaces the router's.
@@ -175,6 +177,7 @@ export class PlacementFinder {
     options: ResolveOptions,
     prefersOwn: boolean,
   ): readonly PlacedRegion[] {
+    // A region whose source is `index` is only known to have the app, and comes without machines.
     const unreached = missing
       .map(({ region }) => region)
       .filter((region) => !regions.some((it) => it.region === region && it.source !== "index"));
@@ -206,8 +209,11 @@ export class PlacementFinder {
   ): Placement | undefined {
     if (seen?.placement.complete !== true || requireLive === true || wait !== undefined || regions !== undefined)
       return undefined;
+    // Cached data is at least 1 ms old, so a request without `max_age` is never served from the cache.
     const ageMs = Math.max(1, seen.ageMs(monotonicMs()));
     if (ageMs > maxAgeMs) return undefined;
+    // A current local region, and any stale region, keeps its own age. The rest are marked as cached, with the view's
+    // age.
     const kept = seen.placement.regions.map((it): PlacedRegion =>
       (it.region === this.#options.region && this.#options.staleMs() === 0) || it.grade === "stale"
         ? aged(it, monotonicMs() - seen.madeMs)
@@ -222,12 +228,7 @@ export class PlacementFinder {
     const seen = this.#subscribe(app);
     const expectsNoOtherRegion = seen?.hasPartialMap === false || seen?.expectsNoOtherRegion;
     const missing = [{ region: ALL_OTHERS, reason }];
-    return this.#placement(
-      app,
-      regions,
-      { complete: false, missing, expectsNoOtherRegion: expectsNoOtherRegion },
-      options,
-    );
+    return this.#placement(app, regions, { complete: false, missing, expectsNoOtherRegion }, options);
   }
 
   /**
@@ -236,10 +237,12 @@ export class PlacementFinder {
   #known(app: string, options: ResolveOptions, reason: string): PlacedRegion[] {
     const { maxAgeMs = Infinity, requireLive, regions } = options;
     const { region: own } = this.#options;
-    const [seen, nowMs] = [this.#subscribe(app), monotonicMs()];
+    const seen = this.#subscribe(app);
+    const nowMs = monotonicMs();
     const remote = (requireLive === true ? [] : (seen?.placement.regions ?? []))
       .filter(({ region }) => region !== own && regions?.includes(region) !== false)
       .map((it): PlacedRegion => {
+        // A region with an age only grows older. One that was live is now reported as last known, with the view's age.
         if (it.ageMs > 0 || seen === undefined) return aged(it, nowMs - (seen?.madeMs ?? nowMs));
         return { ...it, grade: "stale", source: "kept", ageMs: seen.ageMs(nowMs), note: reason };
       })
@@ -248,6 +251,7 @@ export class PlacementFinder {
     return here === undefined || !accepts(options, here) ? remote : [here, ...remote];
   }
 
+  /** Orders the regions by distance, limits their machines, and adds the lookup's result and its endpoint list. */
   #placement(
     app: string,
     all: readonly PlacedRegion[],
@@ -261,9 +265,9 @@ export class PlacementFinder {
     const resultIfEmpty = complete ? "absent" : "unknown";
     const result = regions.length > 0 ? "found" : resultIfEmpty;
     const placement = { app, result, complete, regions, missing: known.missing } as const;
-    const { expectsNoOtherRegion: expectsNoOtherRegion } = known;
+    const { expectsNoOtherRegion } = known;
     return withEndpoints(
-      { placement, expectsNoOtherRegion: expectsNoOtherRegion },
+      { placement, expectsNoOtherRegion },
       { near, regions: named },
       { rules, places: view.regions, ownRegion },
     );
@@ -298,6 +302,7 @@ function optionsOf(query: URLSearchParams): ResolveOptions {
   return resolveOptions((name) => query.get(name) ?? undefined);
 }
 
+/** Whether the region's data is recent enough for the request. */
 function accepts({ requireLive, maxAgeMs = Infinity }: ResolveOptions, { ageMs }: PlacedRegion): boolean {
   return ageMs <= (requireLive === true ? 0 : maxAgeMs);
 }

@@ -40,6 +40,7 @@ export class WriteWaiter {
     const deadlineMs = systemNow().monotonicMs + Math.min(withinMs, WAIT_MS_MAX);
     this.#waiters++;
     try {
+      // `database.held` records which versions of each origin this replica has.
       while (!holds(this.#daemon.database.held.get(origin), version)) {
         if (systemNow().monotonicMs >= deadlineMs) throw notYet(origin, version);
         await new Promise((resolve) => setTimeout(resolve, POLL_EVERY_MS));

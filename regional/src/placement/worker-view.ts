@@ -151,6 +151,8 @@ function feedOf(
     appsMax: viewConfig.appsMax,
     source: {
       replyOf: (app) => parts.replyOf(app),
+      // `unreached` tells the router that this worker reaches less than half of its region, and `witnessed` that it
+      // still knows which hosts are running. `uneven` means that some member is late or stale.
       status: () => ({
         generation,
         lag_ms: 0,
@@ -171,6 +173,7 @@ function feedOf(
   return feed;
 }
 
+/** `borrowed` holds the apps that a stale worker reads through a router. No reply is sent while one is on its way. */
 function watchFeedOf(parts: RegionParts, { borrowed }: WorkerSource, generation: number): Feed {
   const replyOf = (app: string): AppReply<RegionPart> | undefined => {
     if (borrowed.isAwaited(app)) return undefined;
@@ -247,6 +250,7 @@ function follow(view: View, app: string): Promise<unknown> | undefined {
   return settled(view, app, "own").catch(() => undefined);
 }
 
+/** Supplies the catalog of this region's machines, by subscribing to the worker's own feed as a router would. */
 function ownCatalog(
   { daemon, rules }: WorkerViewOptions,
   { feed, source, view }: Pick<WorkerView, "feed" | "source" | "view">,

@@ -69,11 +69,13 @@ export class RegionFinder implements RouterReports {
     this.#daemon.onStop(() => this.#stopped.abort());
     this.#daemon.watchFinding("divided-region", () => this.#fault());
     this.#daemon.onEvent((event) => {
+      // `mustJoin` means that this agent started empty, and is waiting for peers that the routers have listed.
       if (event.kind === "synced" && this.#others.mustJoin) setImmediate(() => this.#reassess());
       if (event.kind !== "member" || !(isLive(event.member.state) || isLive(event.previous))) return;
       const api = usableApi(event.member.meta.api);
       if (api !== undefined) this.#others.noteMet(api, systemNow().monotonicMs);
     });
+    // `isUnproven` means that this agent started empty, and has not yet ruled out that its region already exists.
     if (this.#others.isUnproven) await this.#askRouters();
     void this.#pollUntilStopped();
   }
@@ -112,7 +114,8 @@ export class RegionFinder implements RouterReports {
       const nowMs = systemNow().monotonicMs;
       const pauseMs = this.#isWanted ? ROLL_CALL.askEveryMs : this.#liveAgentCount * PAUSE_MS;
       if (this.#others.mustJoin || nowMs - polledMs >= pauseMs) {
-        [polledMs, this.#isWanted] = [nowMs, false];
+        polledMs = nowMs;
+        this.#isWanted = false;
         await this.#askRouters();
         // This is not awaited: a peer behind a partition takes the whole timeout, and this agent must stay in the
         // routers' roll call.
@@ -151,9 +154,10 @@ export class RegionFinder implements RouterReports {
 
   #assess(region: RegionAtRouter | undefined): void {
     if (this.#stopped.signal.aborted) return;
-    const { mustJoin } = this.#others;
+    const hadToJoin = this.#others.mustJoin;
     this.#others.update(region, this.#known(), systemNow().monotonicMs);
-    if (mustJoin !== this.#others.mustJoin) this.#daemon.joining.setMustJoin(!mustJoin);
+    const { mustJoin } = this.#others;
+    if (mustJoin !== hadToJoin) this.#daemon.joining.setMustJoin(mustJoin);
   }
 
   /**
@@ -170,6 +174,9 @@ export class RegionFinder implements RouterReports {
       joining.call(found.self.address);
   }
 
+  /**
+   * The URLs of this agent and its live peers. `hasPast` is true if the database also lists absent or evicted members.
+   */
   #known(): KnownHere {
     const { database, apiUrl, nodeId } = this.#daemon;
     const enlisted = new Set(database.members.roster()).add(nodeId);
@@ -178,6 +185,7 @@ export class RegionFinder implements RouterReports {
     return { apis, hasPast: enlisted.size + database.members.evicted().length > live.length + 1 };
   }
 
+  /** The text of the finding `divided-region`. */
   #fault(): string | undefined {
     const { unknownAgents, mustJoin } = this.#others;
     // Every new agent waits for a moment, which is not worth reporting.

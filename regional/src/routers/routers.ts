@@ -92,6 +92,7 @@ export class Routers {
   onIntroduced(apis: readonly string[]): void {
     const { configured, learned, silent } = this.#list;
     this.noteFailure();
+    // `silent` has the routers that did not respond in the last round.
     if (this.#learnsRouters && [...configured, ...learned].every((api) => silent.includes(api)))
       this.#use(withRouters(this.#list, apis));
   }
@@ -129,6 +130,7 @@ export class Routers {
     };
     void follow().then(() => {
       if (this.#stopped.signal.aborted) return;
+      // `everySecondsWithoutOverlap` starts the timer now, and returns the function that stops it.
       this.#stopped.signal.addEventListener("abort", everySecondsWithoutOverlap(PAUSE_MIN_SECONDS, follow));
     });
   }
@@ -159,6 +161,7 @@ export class Routers {
     for (const listener of this.#wholeFleetListeners) listener();
   }
 
+  /** Asks every known router which routers are running. If none responds, it asks a random peer instead. */
   async #round(agent: Agent): Promise<void> {
     const answers = await this.#askRouters();
     this.#use(afterAnswers(this.#list, answers));

@@ -71,10 +71,12 @@ export class AutoRemoval {
     return [...this.#workers.withAbsentHosts].flatMap((worker) => {
       const orders = database.orders.of(worker);
       return database.workerRows.hosts(worker).flatMap(({ nodes }): AbsentWorkerHost[] => {
+        // A host may have had several node ids, and is absent only if all of them are.
         const absences = nodes.flatMap((node) => this.#workers.absenceOf(node) ?? []);
         const isHandledByOperator =
           orders.drain !== undefined || nodes.every((node) => removedNodes(orders).includes(node));
         if (isHandledByOperator || absences.length < nodes.length) return [];
+        // Unlike `absences`, which this agent has observed, these are the region's replicated records of the absence.
         const records = nodes.map((node) => absenceOf(orders, node));
         const sinceMs = Math.max(this.#cutOffUntilMs, ...absences.map((it) => it.sinceMs));
         const isDeparted = absences.every(({ isRecorded }) => isRecorded);
@@ -101,9 +103,11 @@ export class AutoRemoval {
     }
   }
 
+  /** Advances the host's absence record to `next`, and carries out the eviction or deletion that this implies. */
   async #write(host: AbsentWorkerHost, next: AbsenceRecord): Promise<void> {
     const { database, log, events } = this.#daemon;
     const { worker, nodes, record } = host;
+    // `droppedIn` is the generation in which the rows are deleted. A new value means that the deletion is due.
     const leftovers = next.droppedIn === record?.droppedIn ? [] : await this.#dropRows(host);
     await writeRows(this.#daemon, [
       ...nodes.map((node) => database.orders.ordering(worker, `absence/${node}`, this.#daemon.now().wallMs, next)),
@@ -121,7 +125,8 @@ export class AutoRemoval {
    */
   async #dropRows({ nodes, worker }: AbsentWorkerHost): Promise<RowWrite[]> {
     const { database, log, events } = this.#daemon;
-    const [all, orders] = [database.workerRows.of(worker), database.orders.of(worker)];
+    const all = database.workerRows.of(worker);
+    const orders = database.orders.of(worker);
     // A row that another worker wrote may be meant for any of several hosts (`claimants`), so it is deleted only with
     // the last of them.
     const isGone = (node: string): boolean =>

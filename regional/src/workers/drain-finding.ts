@@ -24,10 +24,8 @@ const SEARCH_EVERY_MS = 30_000;
 export function watchDrains(daemon: HostAgent, availability: MachineAvailability, lifeCycle: LifeCycle): void {
   const { worker } = daemon.database.owners.self;
   const region = daemon.database.cluster.name;
-  const [ofWorker, ofRegion] = [
-    drainOrigin(daemon, worker, worker),
-    drainOrigin(daemon, WHOLE_REGION, `region ${region}`),
-  ];
+  const ofWorker = drainOrigin(daemon, worker, worker);
+  const ofRegion = drainOrigin(daemon, WHOLE_REGION, `region ${region}`);
   daemon.watchFinding("drained", () => {
     const texts = [
       availability.isRegionDrained &&
@@ -46,6 +44,7 @@ export function watchDrains(daemon: HostAgent, availability: MachineAvailability
  */
 function drainOrigin(daemon: HostAgent, worker: string, subject: string): () => string {
   const { database } = daemon;
+  // `atMs` identifies the drain that the text describes, and `untilMs` is when the text expires.
   let known: { readonly atMs: number; readonly text: string; readonly untilMs: number } | undefined;
   return () => {
     const atMs = database.orders.of(worker).drain?.atMs;

@@ -15,7 +15,7 @@ import { monotonicMs } from "@patina/system";
 export interface DrainProgress {
   /** The URLs of the agents that are still listing drained machines. */
   readonly listing: readonly string[];
-  /** An error message for each agent that could not be asked. */
+  /** An error message for each agent whose check failed. */
   readonly unasked: readonly string[];
   /** No router could be asked. */
   readonly unconfirmed?: true;
@@ -59,6 +59,8 @@ export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
   const routerChecks = checksOfRouters(wait);
   const isUnconfirmed = (): boolean => routerChecks.length > 0 && wait.routers.every((api) => unasked.has(api));
   let pending = [...checksOfMembers(wait), ...routerChecks];
+  // An agent whose check fails is reported, but no longer awaited. After the deadline, checks stay pending without
+  // being run.
   const isPending = async ({ api, isListing }: DrainCheck): Promise<boolean> => {
     if (unasked.has(api)) return false;
     if (monotonicMs() > deadlineMs) return true;
@@ -99,6 +101,8 @@ function pathOf(worker: string): string {
  */
 function checksOfMembers({ daemon, worker }: DrainWait): DrainCheck[] {
   const path = pathOf(worker);
+  // A member that does not know the worker yet responds with 404. It lacks the drain's record too, so polling
+  // continues.
   const isListing = async (client: PatinaClient): Promise<boolean> =>
     (await client.request<{ drained?: boolean }>(path, { accept: [404] })).drained !== true;
   const running = daemon.members().filter(({ state }) => isUpFor("presence", state));

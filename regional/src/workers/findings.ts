@@ -55,16 +55,15 @@ export function watchWorkers(
   const startedMs = daemon.now().wallMs;
   const resume = `patina workers resume ${shellWord(self)}`;
   const region = database.cluster.name;
-  const [renamed, abandoned] = [
-    new WorkersWithMachines(daemon, availability),
-    new WorkersWithMachines(daemon, availability),
-  ];
+  const renamed = new WorkersWithMachines(daemon, availability);
+  const abandoned = new WorkersWithMachines(daemon, availability);
   daemon.watchFinding(
     "silent-registrar",
     () => silentRegistrars(daemon, availability) ?? silentClusters(daemon, workers, lifeCycle),
   );
   daemon.watchFinding("expired-lease", () => expiredLeases(daemon, availability));
   daemon.watchFinding("registrar-problems", () => {
+    // Kubernetes leases belong to no worker. Their `boot` field names the worker whose agent holds them.
     const held = [
       ...database.registrars.of(self),
       ...database.registrars.of(NO_WORKER).filter(({ boot }) => boot === self),
@@ -90,6 +89,7 @@ export function watchWorkers(
   });
   daemon.watchFinding("abandoned-rows", () => {
     if (!lifeCycle.isCoordinator) return undefined;
+    // Rows that the automatic removal is still going to delete need no operator.
     const awaitsDrop = (worker: string): boolean =>
       database.orders.of(WHOLE_REGION)["auto-remove"] !== undefined &&
       availability.isAutoRemoved(worker) &&
@@ -104,6 +104,7 @@ export function watchWorkers(
   watchHidden(daemon, workers, availability, lifeCycle);
   watchUnconfirmed(daemon, availability);
   daemon.watchFinding("unfinished-shutdown", () => {
+    // Without a shutdown, this is Infinity, and nothing is reported.
     const sinceMs = Math.max(startedMs, database.orders.of(self).shutdown?.atMs ?? Infinity);
     return daemon.now().wallMs - sinceMs < SHUTDOWN_MS_MAX
       ? undefined
@@ -123,6 +124,7 @@ export function watchOwnHost(
   const name = shellWord(worker);
   daemon.watchFinding("duplicate-worker", () => {
     const { nameConflict, runningDuplicates: others } = ownName;
+    // `removed-worker` already reports a host that has been replaced.
     if (nameConflict !== undefined)
       return nameConflict.message === REPLACED ? undefined : `${nameConflict.message}. ${nameConflict.hint}`;
     return others.length === 0
@@ -164,6 +166,7 @@ function watchHidden(
 ): void {
   const { members } = daemon.database;
   const hidden = new WorkersWithMachines(daemon, availability);
+  // The worker was neither removed nor drained, and its nodes were evicted after one had been dead for about a day.
   const wasAutoEvicted = (worker: string): boolean =>
     availability.exclusionOf(worker) !== "removed" &&
     availability.requestedExclusionOf(worker) === undefined &&
@@ -223,6 +226,7 @@ function expiredLeases({ database }: HostAgent, availability: MachineAvailabilit
     names.map((name) => rowPrefix(worker, name)),
     " or ",
   );
+  // `--` keeps a lease name that begins with a hyphen from being read as a flag.
   const release = `patina workers release --region ${database.cluster.name} ${first.startsWith("-") ? "-- " : ""}${shellWord(worker)} ${first}`;
   const remedy = database.refusesWrites
     ? "Make sure that your scheduler runs, and that the disk is writable again"
@@ -252,10 +256,12 @@ function silentClusters({ database }: HostAgent, workers: Workers, lifeCycle: Li
       ? holder === database.owners.self.worker
       : lifeCycle.isCoordinator;
   const running = leases.flatMap((it) => (isSilent(it) ? [] : rowPrefix(NO_WORKER, it.source)));
+  // A lease that is not being renewed matters only if it covers rows that no renewed lease covers.
   const silent = leases
     .filter((it) => isSilent(it) && isReportedHere(it))
     .filter(({ source }) => withMachines(database, [NO_WORKER], rowPrefix(NO_WORKER, source), running).length > 0);
   if (silent.length === 0) return undefined;
+  // One phrase for the expired leases, and one for those in their grace period. A source is `k8s:CLUSTER[:NAMESPACE]`.
   const fates = [true, false].flatMap((isLapsed) => {
     const sources = silent.flatMap((it) => (it.isLapsed === isLapsed ? it.source : []));
     const clusters = sources.map((source) => source.split(":").slice(1).join(" in the namespace "));

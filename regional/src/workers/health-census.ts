@@ -98,6 +98,7 @@ export function watchHealth(inputs: CensusInputs): HealthWatch {
       census = undefined;
     }
   };
+  // Concurrent callers share one run.
   const count = async (): Promise<void> => (counting ??= countOnce().finally(() => (counting = undefined)));
   const stop = everySecondsWithoutOverlap(1, count);
   daemon.onStop(() => {
@@ -107,7 +108,8 @@ export function watchHealth(inputs: CensusInputs): HealthWatch {
   const coordinatorCensus = (): Census | undefined => (census !== undefined && isCoordinator() ? census : undefined);
   reportChecks(daemon, coordinatorCensus);
   const countUnhealthy = async (): Promise<UnhealthyApps> => {
-    const beganMs = (askedMs = monotonicMs());
+    const beganMs = monotonicMs();
+    askedMs = beganMs;
     do {
       void count();
       await delay(POLL_EVERY_MS);
@@ -148,6 +150,7 @@ class Census {
   /** The apps that remain in the current round over all apps. */
   #round: string[] = [];
   #isRoundDue = true;
+  /** True while the names of the apps for a new round are being read. */
   #isListing = false;
   #hasCountedAll = false;
   readonly #steps = this.#countForEver();
@@ -170,6 +173,7 @@ class Census {
       if (room-- === 0) break;
       (byCause[cause] ??= []).push(app);
     }
+    // `room` is negative only if an app had to be left out.
     return { byCause, isWhole: room >= 0 && this.isWithin(LAGGING_APPS_MAX) };
   }
 
@@ -209,8 +213,10 @@ class Census {
   }
 
   async #beginRound(): Promise<void> {
-    [this.#isRoundDue, this.#isListing] = [false, true];
+    this.#isRoundDue = false;
+    this.#isListing = true;
     try {
+      // Include the apps counted earlier, so that those which have disappeared are removed from the results.
       this.#round = [...new Set([...(await this.#inputs.apps()), ...this.#byApp.keys(), ...this.#unhealthy.keys()])];
       this.#hasCountedAll ||= this.#round.length === 0;
     } catch (err) {

@@ -20,7 +20,8 @@ import type { OwnRegistrars } from "./own-registrars.js";
 /** `self` is the name of this agent's worker. */
 export function addLeaseRoutes(app: Hono, registrars: OwnRegistrars, self: string): void {
   serve(app, API.renewRegistrar, async (c) => {
-    const [source, report] = [sourceOf(c, self), await bodyOf(c, API.renewRegistrar)];
+    const source = sourceOf(c, self);
+    const report = await bodyOf(c, API.renewRegistrar);
     if (isSchedulerLease(source)) assertValidSchedulerLease(self, report);
     await registrars.renew(source, report);
     return { worker: self };
@@ -42,6 +43,7 @@ function sourceOf(c: Context, self: string): string {
       hint: "Use the address of that worker's own agent, and not one that several agents share.",
     });
   }
+  // The lease may belong to a scheduler, to a worker's registrar, or to a Kubernetes registrar.
   if (isSchedulerLease(source) || WORKER_SOURCES.includes(source) || clusterOfSource(source) !== undefined)
     return source;
   if (/^k8s(:|$)/.test(source)) {

@@ -78,6 +78,7 @@ export class LifeCycle {
    */
   async resume(worker: string): Promise<void> {
     const isRemoved = this.#availability.requestedExclusionOf(worker) === "removed";
+    // `clearing/NODE` asks a removed host to delete its rows, and `absence/NODE` counts towards an automatic removal.
     const removal = isRemoved ? ["removal" as const, ...this.#activeOrders(worker, "clearing/")] : [];
     const absences = this.#workers.down.has(worker) ? this.#activeOrders(worker, "absence/") : [];
     await this.lift(worker, ["drain", "shutdown", ...this.#activeOrders(worker, "transfer"), ...removal, ...absences]);
@@ -96,6 +97,7 @@ export class LifeCycle {
       });
     }
     const hosts = this.#daemon.database.workerRows.hosts(worker);
+    // If no host is running, the order waits for the name's latest holder.
     const holder = running ?? holderAt(hosts, Infinity)?.nodes.at(-1);
     if (holder === undefined || hosts.length < 2) return undefined;
     await this.order(worker, `adoption/${holder}`, undefined);
@@ -105,10 +107,12 @@ export class LifeCycle {
   /** Carries out an adoption order that is addressed to this host. Call it every second. */
   tick(): void {
     const { database, nodeId, hasSynced, log } = this.#daemon;
-    const [{ worker }, kind] = [database.owners.self, `adoption/${nodeId}`] as const;
+    const { worker } = database.owners.self;
+    const kind = `adoption/${nodeId}` as const;
     const order = database.orders.of(worker)[kind];
     if (order === undefined || !hasSynced || this.#isAdopting) return;
     const isInTime = Math.abs(this.#daemon.now().wallMs - order.atMs) < ADOPTION_MS_MAX;
+    // A valid order waits until this host has taken over. An expired one is lifted without adopting anything.
     if (isInTime && !this.#hasTakenOver(worker, nodeId)) return;
     this.#isAdopting = true;
     void this.#rewrite(isInTime ? this.#availability.formerHosts.adoptable(worker) : [])
@@ -142,6 +146,7 @@ export class LifeCycle {
           rows.flatMap((row) => database.workerRows.rewriting(row) ?? []),
         );
       } catch (err) {
+        // The agent is at fault rather than the rows, so splitting the batch would not help.
         if (ERRORS[asAppError(err).code].http >= 500) throw err;
         if (rows.length === 1) return log.warn({ err, table: rows[0]?.table }, "cannot adopt a row of a former host");
       }
@@ -199,6 +204,9 @@ export class LifeCycle {
     );
   }
 
+  /**
+   * Records the removal as of `atMs`, evicts the nodes, and deletes the rows. `extraWrites` join the first transaction.
+   */
   async #remove(
     worker: string,
     nodes: readonly string[],
@@ -211,6 +219,7 @@ export class LifeCycle {
     const [first = [], ...rest] = inTransactions(rows.map(deletionOf));
     await writeRows(this.#daemon, [
       orders.ordering(worker, "removal", atMs, [...new Set([...removedNodes(orders.of(worker)), ...nodes])]),
+      // If a host returns, this order makes it delete the rows that it has written in the meantime.
       ...nodes.map((node) => orders.ordering(worker, `clearing/${node}`, this.#daemon.now().wallMs, undefined)),
       ...more,
       ...evictions,

@@ -27,6 +27,7 @@ function downIn(daemon: Daemon, workers: Workers): Down[] {
       // The departure record may show that the outage began before this process started.
       return absence === undefined ? [] : Math.max(monotonicMs - absence.sinceMs, departure?.agoMs ?? 0);
     });
+    // The worker has been down since the last of its agents went away.
     return agoMs.length === 0 ? [] : { name, sinceMs: wallMs - Math.min(...agoMs), isStopped: state === "left" };
   });
 }

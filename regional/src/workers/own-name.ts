@@ -116,12 +116,17 @@ export class OwnName {
     return `this agent is recording its worker's name, ${this.#worker}`;
   }
 
+  /**
+   * The writes that are due: first the record of this node's name, and later those for taking over from another host.
+   */
   #pendingWrites(): RowWrite[] {
     const { database, nodeId } = this.#daemon;
-    const [worker, kind] = [this.#worker, `tenure/${nodeId}`] as const;
+    const worker = this.#worker;
+    const kind = `tenure/${nodeId}` as const;
     const tenure = database.orders.of(worker)[kind];
     // Use a time after every row in the replica, even if this host's clock is behind.
     const nowMs = Math.max(Math.floor(safeWallMsOf(this.#daemon.now())), hlcToMs(database.highWater()) + 1);
+    // Empty once the region has recorded this node under this name.
     const naming = database.workers.naming(nodeId, worker);
     if (naming.length > 0) {
       // Catch up first. A host that has lost its disk would otherwise record itself as a new host.
@@ -135,6 +140,7 @@ export class OwnName {
     const own = hosts.find(({ nodes }) => nodes.includes(nodeId));
     // A removed host never takes over, or two removed hosts would take the name from each other for ever.
     if (own === undefined || hosts.length === 1 || this.#workers.stateOf(nodeId) === "removed") return [];
+    // The holder at the time `Infinity` is the host with the latest takeover, or else the oldest.
     const isTakingOver = holderAt(hosts, Infinity) !== own && this.#mayTakeOver();
     return [
       ...this.#endingShutdownOf(
@@ -150,7 +156,8 @@ export class OwnName {
    * that is handed to this name in the meantime is meant for this host.
    */
   #mayTakeOver(): boolean {
-    const [{ database }, { olderNodes }] = [this.#daemon, this.#workers];
+    const { database } = this.#daemon;
+    const { olderNodes } = this.#workers;
     const mayRun = (node: string): boolean =>
       this.runningDuplicates.includes(node) || this.#workers.stateOf(node) === "awaited";
     if (olderNodes.some(mayRun)) return false;
@@ -158,6 +165,7 @@ export class OwnName {
     // each other, would otherwise pass the name back and forth.
     const isGone = (node: string): boolean =>
       database.members.departure(node) !== undefined || !database.members.roster().includes(node);
+    // The `detail` of a name record lists the times of the host's takeovers.
     const hasTakenOver = (database.orders.of(this.#worker)[`tenure/${this.#daemon.nodeId}`]?.detail.length ?? 0) > 0;
     return !hasTakenOver || olderNodes.every(isGone);
   }

@@ -82,6 +82,8 @@ export class OwnRegistrars {
     this.#leases.tick(database.refusesWrites);
     this.#clusters.tick(database.registrars.of(NO_WORKER), this.#holders);
     if (!database.refusesWrites) this.#writeDue();
+    // Agents exchange their unwritten expiries as bit masks. `lapses.own` is this agent's report, `heard` has the
+    // reports of its peers, and `asked` lists the peers from which it requests them.
     lapses.own = this.#leases.unwritten(this.#stored());
     const own = lapses.own.leases === 0 ? [] : [[nodeId, lapses.own.leases] as const];
     return this.#unwritten.tick(new Map([...lapses.heard, ...own]), new Set([...lapses.asked, nodeId]));
@@ -168,6 +170,7 @@ export class OwnRegistrars {
     );
   }
 
+  /** The writes that bring the leases' rows up to date with their state in memory. */
   #due(): RowWrite[] {
     const { registrars, owners } = this.#daemon.database;
     const { worker } = owners.self;

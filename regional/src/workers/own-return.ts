@@ -46,7 +46,8 @@ export class OwnReturn {
    */
   tick(): void {
     if (!this.#isDue || this.#isWorking) return;
-    [this.#isDue, this.#isWorking] = [false, true];
+    this.#isDue = false;
+    this.#isWorking = true;
     void this.#work()
       .catch((err: unknown) => {
         this.#isDue = true;
@@ -75,6 +76,7 @@ export class OwnReturn {
         );
       }
     }
+    // Clearing the record of this host's absence also cancels an automatic removal.
     const absence = absenceOf(database.orders.of(worker), nodeId);
     if (absence === undefined) return;
     await writeRows(this.#daemon, [database.orders.lifting(worker, `absence/${nodeId}`, this.#daemon.now().wallMs)]);
@@ -90,6 +92,7 @@ export class OwnReturn {
       const next = database.droppedRows.nextRewrites(RESCUES_AT_ONCE_MAX);
       const failures = await Promise.all(next.rewrites.map(async (rescue) => this.#rescue(rescue)));
       const done = next.rewrites.filter((_, at) => failures[at] === undefined);
+      // `kept` identifies the local copy of a deleted row, which is no longer needed.
       database.droppedRows.forget(done.map(({ kept }) => kept));
       rows += done.length;
       failure ??= failures.find((it) => it !== undefined);

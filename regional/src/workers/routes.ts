@@ -47,6 +47,7 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
   };
   const change = async (c: Context, action: string, work: (worker: string) => Promise<void>): Promise<WorkerState> => {
     const worker = requestedWorker(c);
+    // `leaseOf(c)` identifies the client for the event log, and is unrelated to the registrars' leases.
     await events.during(leaseOf(c), { action, subject: worker }, async () => work(worker));
     return workerState(parts, worker);
   };
@@ -71,6 +72,7 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
     remove(c, "former hosts of ", async (worker) => lifeCycle.removeFormer(worker)),
   );
   serve(app, API.listNamesakeMachines, () => ({ ids: availability.formerHosts.idsFromOtherHosts() }));
+  // A host drains and resumes itself around a reboot, which it may do only while it holds its worker name.
   serve(app, API.drainHost, async (c) => {
     if (ownName.refusal !== undefined) throw ownName.refusal;
     return drain(c, parts, self, "shutdown", workerState);
@@ -94,6 +96,7 @@ async function adopt({ daemon, workers }: WorkerRouteParts, worker: string): Pro
   const holder = await workers.lifeCycle.adopt(worker);
   if (holder === undefined) return;
   const deadlineMs = monotonicMs() + ADOPTED_WITHIN_MS;
+  // The host clears the order once it has adopted the rows.
   while (daemon.database.orders.of(worker)[`adoption/${holder}`] !== undefined) {
     if (monotonicMs() > deadlineMs) {
       throw new AppError("not-ready", `the host of worker ${worker} has not finished adopting the machines yet`, {
@@ -177,6 +180,7 @@ function workerState(
   const states = workers.agentsOf(worker).map(({ state }) => state);
   const isRunning = workers.reachableNodesOf(worker).length > 0;
   const isDown = workers.down.has(worker);
+  // A worker that does not count as down yet has either just stopped, or has had no contact with this agent.
   const away = workers.down.get(worker)?.state ?? (states.includes("left") ? "left" : "unheard");
   const agentState = isRunning ? "running" : away;
   const downReason = isDown ? "down" : null;
@@ -186,6 +190,7 @@ function workerState(
     agent: states.length === 0 ? "none" : agentState,
     hosts: workers.nodesOf(worker).map((node) => ({ node, state: workers.stateOf(node) })),
     drained: availability.requestedExclusionOf(worker) !== undefined || availability.isAutoRemoved(worker),
+    // `out` says why the worker gets no traffic, and `avoided` why other workers are merely preferred.
     out: availability.exclusionOf(worker) ?? (availability.isRegionDrained ? "region-drained" : downReason),
     avoided: availability.unconfirmed.get(worker),
     registrars: Object.fromEntries(

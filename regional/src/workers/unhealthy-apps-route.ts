@@ -48,6 +48,7 @@ export function serveHealth(
     apps: async () => appNames(daemon, appReader),
   });
   serve(app, API.listHurtApps, async (c) => {
+    // A forwarded request has `own=true`, so that it is not forwarded again.
     const counted = c.req.query("own") === "true" ? undefined : await askCoordinator(daemon);
     return counted ?? (await health.countUnhealthy());
   });

@@ -39,9 +39,11 @@ export function machinesOn(
   const found: { app: string; row: Instance }[] = [];
   let total = 0;
   for (const { table, column } of tablesIn(database)) {
-    const [columns, from] = [database.columns(table), `FROM ${quoteName(table)} WHERE ${quoteName(column)} = ?`];
+    const columns = database.columns(table);
+    const from = `FROM ${quoteName(table)} WHERE ${quoteName(column)} = ?`;
     const order = columns.includes(STATE) ? `ORDER BY ${STATE} IS NOT 'started'` : "";
     total += Number(database.read(`SELECT count(*) ${from}`, [worker])[0]?.[0]);
+    // With a bare parameter as the limit, SQLite would recompile the statement on every run, hence the `+ 0`.
     for (const values of database.read(`SELECT * ${from} ${order} LIMIT ? + 0`, [
       worker,
       BigInt(limit - found.length),

@@ -34,6 +34,7 @@ function programOf(config: string): string {
 
 async function runAgent(config: string): Promise<void> {
   const main = programOf(config);
+  // The agent's program starts when it is imported, and reads its flags from `process.argv`.
   process.argv = [process.execPath, main, "--config", config];
   await import(pathToFileURL(main).href);
 }
@@ -47,9 +48,11 @@ export async function keepAgentRunning(config: string): Promise<void> {
   const args = [programOf(config), "--config", config, "--exit-with-parent"];
   for (let shouldStart = true; shouldStart;) {
     const agent = spawn(process.execPath, args, { stdio: ["pipe", "inherit", "pipe"] });
-    let [stderrTail, isStopped] = ["", false];
+    let stderrTail = "";
+    let isStopped = false;
     const stop = (): void => {
       isStopped = true;
+      // With `--exit-with-parent`, the agent shuts down when its standard input closes.
       agent.stdin.end();
     };
     agent.stdin.on("error", () => undefined); // The agent has already exited.

@@ -51,6 +51,7 @@ async function listApps(options: Flags): Promise<void> {
   const query = { limit, after, order, ...(health && { health: health === "unhealthy" ? "hurt" : health }) };
   const page = await agent.call(API.listAppHealth, { query });
   print(options.output, page, () => renderTable(["app", "regions", "health"], page.apps.map(rowOf)));
+  // `hurt` summarises the unhealthy apps of the whole fleet, not just those on this page.
   const { down, degraded, emptied, uncounted } = page.hurt;
   const unhealthy = down.count + (health === "down" ? 0 : degraded.count);
   const more =

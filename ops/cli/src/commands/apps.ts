@@ -72,6 +72,7 @@ export function addApps(program: Command): void {
       .description("print an app's endpoints now, and after every change")
       .argument("<app>"),
   ).action(watchApp);
+  // These two also work without `apps`, as in `patina explain`.
   for (const add of [addExplain, addHistory]) {
     add(apps);
     add(program, { hidden: true });
@@ -95,6 +96,7 @@ async function withdrawApps(options: CommonOptions & DestructiveFlags & { region
   const publishers = await Promise.allSettled(
     agents.map(async ({ api }) => new PatinaClient(api).call(API.getBorder, { timeoutMs: COUNT_TIMEOUT_MS })),
   );
+  // Each agent reports how many removals it is holding back. These are the same apps, so the counts are not added up.
   const held = Math.max(0, ...publishers.map((it) => (it.status === "fulfilled" ? it.value.held : 0)));
   if (!(await confirmPlan(options, [`remove ${counted(held, "app")} of ${options.region} from the index`]))) return;
   const asked = agents.map(async ({ api }) => new PatinaClient(api).call(API.confirmWithdrawals));
@@ -128,6 +130,7 @@ async function resolveApp(app: string, options: ResolveFlags): Promise<void> {
   const fleet = await fleetToRead(options);
   const { agent, kind } = await resolvingAgent(fleet, app, options.near);
   const query = {
+    // A worker looks only in its own region unless it is asked to look everywhere.
     ...(kind === "routers" ? {} : { everywhere: "true" }),
     ...(options.near === undefined ? {} : { near: options.near }),
     ...(options.regions === undefined ? {} : { regions: options.regions }),
@@ -146,6 +149,8 @@ async function resolveApp(app: string, options: ResolveFlags): Promise<void> {
   if (options.output === "table" && (placement.endpoints?.length ?? 0) === 0)
     note(`No endpoints were found. To see why, run \`${onSameFleet(explainCommand(app), options)}\`.`);
   const { near } = options;
+  // A place without a comma is a region's name. It cannot be checked if the answer came from a worker that may know
+  // only part of the fleet.
   if (near !== undefined && !near.includes(",") && kind !== "workers" && !(near in fleet.regions))
     note(`there is no region ${near}, so --near had no effect`);
   if (placement.result === "absent") process.exitCode = EXIT.absent;
@@ -159,6 +164,7 @@ async function resolveApp(app: string, options: ResolveFlags): Promise<void> {
 async function watchApp(app: string, { near, regions, ...options }: ResolveFlags): Promise<void> {
   urlOf(API.watchApp, { path: { app } }); // Throws if the name cannot be part of a URL.
   const fleet = await fleetToRead(options);
+  // Through a tunnel or a local socket, only the entry agent is reachable, so there is no other agent to switch to.
   const entryAgent = entryAgentOf(fleet);
   const { agents } = await resolvingAgent(fleet, app, near);
   const client = connect(
@@ -209,6 +215,7 @@ function instancesText(regions: PlacementDocument["regions"]): string {
   const rows = regions.flatMap((of) => {
     const { region, instances } = of;
     const demoted = demotedRows(of, defaultEndpointRules);
+    // The worker's name is followed by the reason, if any, why its machine gets no traffic, as in `iad-1 (drained)`.
     const workerCell = (row: MachineRow): unknown => {
       const reason = demoted.has(row) ? "unconfirmed" : reasonFor(of, row)?.replace("worker-", "").replace("-", " ");
       const { worker } = row;

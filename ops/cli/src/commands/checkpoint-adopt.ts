@@ -32,6 +32,7 @@ async function adopt(
   url: string,
   { ca, plaintext, keyFile }: { ca?: string; plaintext?: boolean; keyFile?: string },
 ): Promise<void> {
+  // A claimant is a fleet's evidence of ownership. `authoritiesIn` returns no CAs if the file does not exist.
   const claimant = plaintext === true ? PLAINTEXT : { authorities: authoritiesIn(ca ?? ""), nodes: [] };
   if (claimant.authorities.length === 0) {
     throw new AppError("bad-request", ca === undefined ? "--ca is missing" : `--ca: there is no file ${ca}`, {
@@ -39,6 +40,7 @@ async function adopt(
     });
   }
   const objects = await openStore({ store: url, keyFile });
+  // The last argument forces the claim, even though the store's records name another owner.
   await claimStore(objects, cluster, claimant, true);
   note(
     `This fleet may now write the checkpoints of ${cluster} in ${objects.url}. Make sure that no agent of the former fleet still uses them.`,

@@ -128,6 +128,7 @@ async function infoOf(fleet: Fleet, cluster: string): Promise<Info> {
   const newest = listed.at(-1);
   const proofs = await readProofs(objects, cluster);
   const verified = listed.filter(({ id }) => proofs.has(id)).at(-1);
+  // `chain` is the newest checkpoint and those it builds on. Their objects are checked without reading the data.
   const { chain = [], findings = [] } =
     newest === undefined ? {} : await verifyCheckpoint(objects, cluster, newest.id, { data: false });
   const tookMs = verified === undefined ? undefined : proofs.get(verified.id)?.tookMs;

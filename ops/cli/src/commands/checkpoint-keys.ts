@@ -75,10 +75,13 @@ async function rotate(given: string | undefined, options: RotateFlags): Promise<
   const { url, keyFile } = await rotationTarget(given, options);
   const objects = openKeyRecords(url);
   const ring = await readKeyRing(keyFile);
+  // An earlier rotation is unfinished if the file's current key does not open the store yet.
   const isFinished = await isRotated(objects, ring);
   if (options.retire === true && !isFinished) throw rotationUnfinishedError(url, keyFile);
+  // This throws if none of the file's keys opens the store. Only an empty store has no key.
   const isOpened = (await findStoreKey(objects, ring)) !== undefined;
   const owner = await ownerOf(keyFile, options);
+  // Rotating the wrong store would later retire the keys that the fleet's real store needs.
   if (owner !== undefined) await refuseUnusedStore(objects, ring, owner);
   if (!(await hasCheckpoints(objects)))
     note(
@@ -120,12 +123,14 @@ async function rotationTarget(
   const fleet =
     (await directoryWith(options.keyFile)) ??
     (await fleetOf(options).catch((thrown: unknown) => {
+      // A user who gave a URL may have no fleet at all, so ask for the key file instead.
       throw url !== undefined && asAppError(thrown).code === "fleet-unknown" ? noKeyFile() : thrown;
     }));
   const located = await Promise.all(
     [GLOBAL_CLUSTER, ...Object.keys(fleet.regions)].map(async (it) => locateFleetStore(fleet, it)),
   );
-  const [stores, first] = [new Set(located.map(({ store }) => store)), must(located[0], "the global tier's store")];
+  const stores = new Set(located.map(({ store }) => store));
+  const first = must(located[0], "the global tier's store");
   if (url === undefined && stores.size > 1)
     throw new AppError("bad-request", `the fleet has several stores: ${[...stores].join(", ")}`, {
       hint: "Run the command once for each store, with its URL.",
@@ -144,11 +149,13 @@ function noKeyFile(): AppError {
 /** Returns the fleet whose directory holds this file as its current checkpoint key, if there is one. */
 async function directoryWith(keyFile: string | undefined): Promise<Fleet | undefined> {
   if (keyFile === undefined || !existsSync(keyFile)) return undefined;
+  // The file may be a symbolic link, with the fleet directory at either end.
   for (const path of [keyFile, realpathSync(keyFile)]) {
     if (basename(path) !== "checkpoint-key.json" || !existsSync(join(dirname(path), "fleet.json"))) continue;
     const fleet = await fleetInFiles(dirname(path));
     if (fleet.checkpoint_key_file === undefined || realpathSync(fleet.checkpoint_key_file) !== realpathSync(path))
       continue;
+    // Later requests to this fleet's agents need its credentials.
     useCaller(fleet, process.env);
     return fleet;
   }
@@ -165,6 +172,10 @@ async function ownerOf(keyFile: string, options: RotateFlags): Promise<KeyOwner 
   return fleet && { fleet, isCertain: directory !== undefined };
 }
 
+/**
+ * Returns the fleet whose agents must have the new key before the old ones are retired. Returns undefined if the user
+ * specified none, or if it cannot be loaded and `--force` is set.
+ */
 async function fleetToCheck(options: CommonOptions & { force?: boolean }): Promise<Fleet | undefined> {
   return namedFleet(options).catch((thrown: unknown) => {
     const isUnnamed = asAppError(thrown).code === "fleet-unknown" && options.fleet === undefined;
@@ -201,6 +212,7 @@ export async function noteKeyCopies(fleet: Fleet, clusters: readonly string[]): 
   for (const [url, keyFile] of new Map(located.map((it) => [it.store, it.keyFile]))) {
     if (keyFile === undefined) continue;
     const { intactAtMs, damaged, newest } = await keyCopiesIn(openKeyRecords(url), await readKeyRing(keyFile));
+    // `newest` is the highest record number, so 0 means that the store has no key records yet.
     if (newest === 0 || intactAtMs.length === KEY_COPIES) continue;
     const which = damaged.length === 0 ? "" : ` (damaged: ${damaged.join(", ")})`;
     note(

@@ -48,11 +48,13 @@ async function run(options: PruneFlags): Promise<void> {
   const reports: PruneReport[] = [];
   for (const cluster of clustersOf(fleet, options)) {
     const claimant = operatorClaimant(fleet, cluster);
+    // With `change`, opening the store also checks that its checkpoints belong to this fleet.
     const change = yes ? ({ work: "prune", claimant, running: await askAgents(fleet, cluster) } as const) : undefined;
     const objects = await openFleetStore(fleet, cluster, { change });
     const notes = await notesOf(fleet, cluster);
     if (notes === undefined && yes && !force) throw noMemberError(cluster);
     const noted = (notes ?? []).map(({ manifest }) => manifest);
+    // A random id identifies this run.
     const by = newDbId().slice(0, 8);
     const event = new ReportedEvent(fleet, cluster, "prune", `by the policy ${policy}`);
     if (yes) await event.begin("Some checkpoints may already be deleted. Those that the policy keeps are intact.");
@@ -61,6 +63,7 @@ async function run(options: PruneFlags): Promise<void> {
     reports.push(await event.around(work, (report) => eventOutcomeOf(report, force)));
   }
   print(options.output, reports, () => reports.map(textOf).join("\n"));
+  // An objection is a reason why pruning is unsafe, such as a missing checkpoint. `--force` overrides it.
   if (reports.some(({ objections }) => objections.length > 0 && !force)) process.exitCode = EXIT.findings;
 }
 

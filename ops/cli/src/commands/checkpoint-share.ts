@@ -23,7 +23,8 @@ export function addCheckpointShare(checkpoint: Command): void {
 }
 
 async function share(url: string, { group, output }: { group: string; output: OutputFormat }): Promise<void> {
-  const [directory, gid] = [directoryOf(url), groupIdOf(group)];
+  const directory = directoryOf(url);
+  const gid = groupIdOf(group);
   const sharing = await shareDirectory(directory, gid);
   print(output, { directory, gid, ...sharing }, () => textOf(directory, gid, sharing));
   if (sharing.skipped.length > 0) process.exitCode = EXIT.findings;

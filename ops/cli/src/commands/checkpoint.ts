@@ -122,7 +122,8 @@ async function list(url: string | undefined, options: ClusterFlags & { keyFile?:
 }
 
 async function listOfFleet(options: ClusterFlags): Promise<Map<string, CatalogEntry[]>> {
-  const [fleet, byCluster] = [await fleetToRead(options), new Map<string, CatalogEntry[]>()];
+  const fleet = await fleetToRead(options);
+  const byCluster = new Map<string, CatalogEntry[]>();
   // When the command uses a host's local socket, it gets the list from the agent, because only the agent has the
   // store's key and credentials.
   const isOnHost = isLocalSocket(entryAgentOf(fleet)?.through);
@@ -175,6 +176,7 @@ async function verify(id: string, options: ClusterFlags & { quick?: boolean }): 
         : verifyByRestore(objects, cluster, id, async (chain) =>
             restoreAside({ objects, chain, prefix: testRestorePrefix(), isTest: true }, () => undefined),
           );
+    // If the store has lost checkpoints, report those instead of verifying what is left.
     const found =
       lost.length > 0
         ? { objects: 0, findings: lost, spared: [] }
@@ -253,6 +255,7 @@ async function findCheckpoint(
 }
 
 function manifestRow({ cluster, id, tables, content, digest }: Manifest): unknown[] {
+  // Only a full checkpoint counts its rows. A delta has null instead.
   const counted = Object.values(tables).map(({ rows: each }) => each);
   const rows = counted.includes(null) ? null : counted.reduce<number>((sum, each) => sum + (each ?? 0), 0);
   return [

@@ -19,6 +19,7 @@ export function withCluster(command: Command): Command {
 }
 
 export function clusterOf({ region, global }: ClusterOptions): string {
+  // `--global` may be combined with `--region global`, but with no other region.
   if (global === true && (region ?? GLOBAL_CLUSTER) === GLOBAL_CLUSTER) return GLOBAL_CLUSTER;
   if (region !== undefined && global !== true) return region;
   throw new AppError("bad-request", "name one cluster: --region REGION, or --global");

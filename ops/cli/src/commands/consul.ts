@@ -48,8 +48,10 @@ export function addConsul(program: Command): void {
 async function compare(services: readonly string[], flags: CompareFlags): Promise<void> {
   if (flags.datacenter !== undefined && flags.region === undefined)
     throw new AppError("bad-request", "--datacenter needs a region", { hint: "Add --region REGION." });
-  const [consul, fleet] = [new ConsulApi(process.env), await fleetOf(flags)];
-  const [all, named] = [await datacentersOf(consul), flags.datacenter ?? flags.region];
+  const consul = new ConsulApi(process.env);
+  const fleet = await fleetOf(flags);
+  const all = await datacentersOf(consul);
+  const named = flags.datacenter ?? flags.region;
   if (named !== undefined && !all.includes(named))
     throw new AppError("bad-request", `Consul has no datacenter ${named}`, {
       hint: `Name one of ${all.join(", ")} with --datacenter, or set CONSUL_HTTP_ADDR to an agent of that datacenter.`,
@@ -58,6 +60,7 @@ async function compare(services: readonly string[], flags: CompareFlags): Promis
   const { accept = [] } = flags;
   const results: Result[] = [];
   for (const datacenter of named === undefined ? all : [named]) {
+    // By default, a datacenter is compared with the region of the same name. Null means that Patina has no such region.
     const region = flags.region ?? (Object.hasOwn(fleet.regions, datacenter) ? datacenter : null);
     const agent = region === null ? undefined : await findRegionAgent(fleet, region);
     const pair = { consul, datacenter, region: agent, isOfConsulNodes: flags.consulNodes === true, accept };
@@ -85,6 +88,7 @@ function textOf({ datacenter, services, instances, differences, accepted }: Resu
   const successText = accepted.length > 0 ? "only accepted differences" : "no difference";
   const verdict = differences.length === 0 ? pc.green(successText) : pc.red(counted(differences.length, "difference"));
   const line = `${datacenter}: ${verdict} in ${counted(services, "service")} with ${counted(instances, "passing instance")}\n`;
+  // These differences concern no single instance, so they get a table of their own.
   const isGeneral = ({ field }: { field: string }): boolean => field === "unsupported" || field === "hidden";
   const ofInstances = differences
     .filter((it) => !isGeneral(it))

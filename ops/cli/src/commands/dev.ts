@@ -117,12 +117,14 @@ async function loadSample(file: Fleet, machines: number): Promise<void> {
   let reported = 0;
   await new Loader(file).write(jobs, (count) => {
     written += count;
+    // Report progress about every 800 machines, and at the end.
     if (written < reported + 800 && written < jobs.length) return;
     reported = written;
     note(pc.dim(`  ${written} of ${jobs.length} machines`));
   });
 }
 
+/** Watches for Ctrl-C and SIGTERM. Either one resolves `promise` and sets `happened`. */
 function interruption(): { readonly promise: Promise<undefined>; readonly happened: boolean } {
   let happened = false;
   const promise = new Promise<undefined>((resolve) => {

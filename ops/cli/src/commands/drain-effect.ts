@@ -79,6 +79,7 @@ export function effectOnApp(app: string, endpoints: readonly Endpoint[], { regio
   const lostNames = [...new Set(namesOf(local.filter(isDrained)))].filter((name) => !staying.has(name));
   return {
     isStranded: endpoints.some(isDrained) && !endpoints.some(stays),
+    // If the app's own name is lost, so are all its tagged names, which are then not worth listing.
     names: (lostNames.includes(app) ? [app] : lostNames).map((name) => `${name}.service.${CONSUL_DOMAIN}`),
   };
 }
@@ -92,24 +93,28 @@ export async function effectOf(
   drained: DrainTarget,
 ): Promise<Effect> {
   const names = apps.filter((app) => appNameProblem(app) === undefined);
+  // The agent is found on first use, and shared by all lookups.
   let agent: Promise<PatinaClient> | undefined;
-  let [unanswered, reason] = [0, ""];
+  let unanswered = 0;
+  let firstFailure = "";
+  // Returns undefined if the app could not be checked.
   const endpointsOf = async (app: string): Promise<readonly Endpoint[] | undefined> => {
     for (let attempt = 0; attempt < ATTEMPTS_PER_APP && unanswered < UNANSWERED_MAX; attempt++) {
       try {
-        const found = await (
-          await (agent ??= find())
-        ).call(API.getPlacement, { path: { app }, query: { everywhere: true } });
+        agent ??= find();
+        const client = await agent;
+        const found = await client.call(API.getPlacement, { path: { app }, query: { everywhere: true } });
         unanswered = 0;
         const { result, endpoints = [], missing } = found;
+        // A worker without a router cannot see other regions. That matters only if the app looks stranded without them.
         const mayRunElsewhere =
           missing.some(({ region }) => region === ALL_OTHERS) && effectOnApp(app, endpoints, drained).isStranded;
         if (result !== "unknown" && !mayRunElsewhere) return endpoints;
-        reason ||= missing.map((it) => `${it.region}: ${it.reason}`).join("; ");
+        firstFailure ||= missing.map((it) => `${it.region}: ${it.reason}`).join("; ");
       } catch (thrown) {
         if (!isUnreachable(thrown)) throw thrown;
         unanswered++;
-        reason ||= messageOf(thrown);
+        firstFailure ||= messageOf(thrown);
       }
     }
     return undefined;
@@ -124,7 +129,9 @@ export async function effectOf(
   return {
     only_here: known(effects.flatMap(({ app, effect }) => (effect?.isStranded === true ? app : []))),
     consul_names: known(effects.flatMap(({ effect }) => effect?.names ?? [])),
-    ...(unchecked.length > 0 && { unchecked: { apps: unchecked, checked: names.length - unchecked.length, reason } }),
+    ...(unchecked.length > 0 && {
+      unchecked: { apps: unchecked, checked: names.length - unchecked.length, reason: firstFailure },
+    }),
   };
 }
 

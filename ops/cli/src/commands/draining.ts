@@ -19,6 +19,14 @@ export interface WaitFlags {
   readonly timeout: number;
 }
 
+/**
+ * How far a drain has spread, according to the agent that recorded it:
+ *
+ * - `listing` has the agents that still list the machines.
+ * - `unasked` has the reasons why some agents could not be checked.
+ * - `silent` has the members that this agent considers dead, and the path at which to ask them about the drain.
+ * - `unconfirmed` is set if no router has confirmed the drain.
+ */
 type Progress = Pick<Answer<typeof API.drainRegion>, "listing" | "unasked" | "silent" | "unconfirmed">;
 
 /** Sends the drain request with the given options. It is called repeatedly while waiting. */
@@ -82,17 +90,18 @@ export async function wellConnectedAgent(fleet: Fleet, region: string, own?: Own
 
 /**
  * Directly queries the agents that the draining agent could not reach, since this host may still reach them. Returns
- * those that still list the machines (`listing`), and the errors of failed requests (`unasked`).
+ * those that still list the machines (`listing`), and the errors of failed requests.
  */
-async function queryPartitionedAgents({ silent }: Progress): Promise<{ listing: string[]; unasked: string[] }> {
-  const found = { listing: [] as string[], unasked: [] as string[] };
+async function queryPartitionedAgents({ silent }: Progress): Promise<{ listing: string[]; errors: string[] }> {
+  const found = { listing: [] as string[], errors: [] as string[] };
   await mapLimited(silent?.apis ?? [], async (api) => {
     try {
       const client = new PatinaClient(api, { timeoutMs: PROBE_TIMEOUT_MS });
+      // An agent that responds with 404 is running but does not know of the drain, so it counts as still listing.
       const { drained } = await client.request<{ drained?: boolean }>(silent?.path ?? "", { accept: [404] });
       if (drained !== true) found.listing.push(api);
     } catch (thrown) {
-      found.unasked.push(messageOf(thrown));
+      found.errors.push(messageOf(thrown));
     }
   });
   return found;
@@ -110,12 +119,10 @@ export async function drainWith<T extends Progress>(sendDrain: SendDrain<T>, fla
     const waitMs = Math.ceil(Math.max(1, Math.min(DRAIN_WAIT_MS_MAX, deadlineMs - monotonicMs())));
     const answer = await sendDrain({ query: { wait_ms: waitMs }, timeoutMs: waitMs + REQUEST_TIMEOUT_MS });
     const partitioned = await queryPartitionedAgents(answer);
-    const [listing, unasked] = [
-      [...(answer.listing ?? []), ...partitioned.listing],
-      [...(answer.unasked ?? []), ...partitioned.unasked],
-    ];
+    const listing = [...(answer.listing ?? []), ...partitioned.listing];
+    const errors = [...(answer.unasked ?? []), ...partitioned.errors];
     if (listing.length === 0) {
-      for (const reason of unasked) note(`${pc.yellow("not confirmed")} ${reason}`);
+      for (const reason of errors) note(`${pc.yellow("not confirmed")} ${reason}`);
       if (answer.unconfirmed === true)
         note(`${pc.yellow("warning")} no router has confirmed the drain, so other regions may still list the machines`);
       await delay(flags.grace);

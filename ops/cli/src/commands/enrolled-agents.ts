@@ -34,10 +34,12 @@ export async function withEnrolled(fleet: Fleet, region: string, distrusted: str
   const enrolled = [...new Set(running)]
     .filter((api) => !apis.includes(api))
     .map((api) => ({ name: new URL(api).host, api }));
+  // Record each new agent's region, so that requests to it use that region's credential.
   for (const { api } of enrolled) learnApi(api, region);
   return { ...fleet, regions: { ...fleet.regions, [region]: [...listed, ...enrolled] } };
 }
 
+/** Returns the API URLs of the members that this agent sees running. Throws if it belongs to another cluster. */
 async function membersAt(api: string, region: string): Promise<string[]> {
   learnApi(api, region);
   const { cluster, self, members } = await new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.listMembers);
@@ -47,6 +49,7 @@ async function membersAt(api: string, region: string): Promise<string[]> {
   );
 }
 
+/** Returns the API URLs that the region has published to the routers. */
 async function publishedBy(routers: readonly FleetAgent[], region: string): Promise<string[]> {
   const answers = await mapLimited(routers, async ({ api }) =>
     new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.listRegions).catch(() => undefined),

@@ -23,6 +23,8 @@ export function adviseOn(facts: Explained, nowMs: number, tag?: string): Advice 
   const causes = causesOf(facts);
   const disruptions = facts.regions.flatMap((it) => disruptionIn(facts, it, nowMs) ?? []);
   const [state, summary] = verdictOf(facts, causes, disruptions, tag);
+  // If the app has no endpoints left, even an old or routine change is worth undoing. With a tag, the list may be empty
+  // merely because no machine has that tag.
   const suspects = disruptions.filter(({ isSuspect }) => isSuspect || (state === "empty" && tag === undefined));
   const remedies = causes.map(remedyFor);
   if (facts.verdict.missing.length > 0 || state === "unknown") remedies.push(CHECK_FLEET);
@@ -45,6 +47,7 @@ function causesOf({ regions }: Explained) {
   );
 }
 
+/** Returns the app's state and a sentence that describes it. The first case that applies wins. */
 function verdictOf(
   facts: Explained,
   causes: ReturnType<typeof causesOf>,
@@ -65,10 +68,12 @@ function verdictOf(
   const because = why === "" ? "" : ` (${why})`;
   if (healthy.length > 0) {
     const has = `${count(healthy.length, "endpoint")} in ${listed(healthy.map(({ region }) => region))}`;
+    // The app is degraded only if a region with a fault has no healthy endpoint left.
     const lost = [...unreachable, ...causes].some(({ region }) => !healthy.some((it) => it.region === region));
     if (lost) return ["degraded", `${app} is degraded${because}. It still has ${has}.`];
     return ["up", `${app} has ${has}.${why === "" ? "" : ` Other machines get no traffic${because}.`}`];
   }
+  // None of these endpoints is healthy. They are still returned because their machines may be running.
   if (endpoints.length > 0) {
     const returned = `Lookups return ${count(endpoints.length, "last known endpoint")}, which may still be running`;
     return ["down", `${app} may be down${because}. ${returned}.`];
@@ -77,6 +82,8 @@ function verdictOf(
     return ["empty", `${app} has no endpoints with the tag ${printable(tag)}${because}.`];
   if (causes.length > 0) return ["down", `${app} is down${because}. Lookups return no endpoints.`];
   const reports = regions.flatMap(({ says }) => says ?? []);
+  // If a region reports healthy machines that the lookup did not find, the fault lies between that region and the
+  // router.
   const usable = reports.filter((it) => it.class === "serving" && it.machines > (it.not_passing ?? 0));
   if (usable.length > 0 && verdict.result !== "found") {
     const where = listed(usable.map(({ region }) => region));

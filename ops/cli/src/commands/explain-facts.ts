@@ -54,6 +54,7 @@ export async function gatherFacts(fleet: Fleet, app: string, { near, tag }: Expl
  * worker may still reach a router directly.
  */
 async function preferRouter(fleet: Fleet, resolving: ResolvingAgent): Promise<ResolvingAgent> {
+  // `workers` is set if the routers have already been tried, and were unreachable.
   if (resolving.kind !== "workers" || resolving.workers !== undefined) return resolving;
   const router = await findRouter(fleet).catch(() => undefined);
   return router === undefined ? resolving : { kind: "routers", agent: router, agents: fleet.global };
@@ -75,6 +76,7 @@ async function explainFromWorkers({ agent, workers = new Map() }: ResolvingAgent
     ),
   ]);
   const { region, node, synced, peers } = own;
+  // In a router's format, `asks` lists the regions that a lookup of the app queries.
   const asks = [...new Set([region, ...regions.map((it) => it.region)])];
   return {
     app,
@@ -101,6 +103,8 @@ async function historyOf(fleet: Fleet, { agent, kind, workers }: ResolvingAgent,
   const missing = (region: string, thrown: unknown): History => {
     return { changes: [], regions: [], missing: [{ region, reason: messageOf(thrown) }], more: false };
   };
+  // One agent normally returns the history of all regions. During a router outage, each region's worker is asked
+  // instead.
   if (workers === undefined) {
     const asked = kind === "standalone" ? askJournals(fleet, ask, hasNoGaps) : ask(agent);
     return asked.catch((thrown: unknown) => missing("the fleet", thrown));

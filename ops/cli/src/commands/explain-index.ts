@@ -51,6 +51,7 @@ function quarantineLines({ app, router, regions }: Explained): string[] {
   return [...ofIndex, ...ofRegions].map((text) => `${pc.red("quarantined")} ${text}`);
 }
 
+/** Renders the app's index rows, and shows for each whether the router's map has the same class and timestamp. */
 function mapText({ index, map }: Explained["router"]): string {
   const inMap = new Map(map.map((route) => [route.region, route]));
   const rows = index.map(

@@ -63,6 +63,7 @@ function tableOfSome(head: readonly string[], rows: readonly (readonly unknown[]
 }
 
 function endpointsText(facts: Explained, shownMax: number): string {
+  // A lease covers the machines whose ids start with its prefix, and its holder is what monitors them.
   const watcherOf = ({ id, region }: Endpoint): keyof typeof WATCHERS => {
     const leases = facts.regions.find((it) => it.region === region)?.says?.leases;
     return leases === undefined ? "unknown" : (leases.find(({ prefix }) => id.startsWith(prefix))?.holder ?? "nothing");
@@ -115,6 +116,7 @@ function changesText({ history: { changes, regions, missing } }: Explained, nowM
     const when = `${it.at.replace(/\.\d+Z$/, "Z")} (${ago(nowMs - Date.parse(it.at))})`;
     return [when, it.region, it.id, changeText(it), beforeAndAfter(it, "address")];
   });
+  // "No change" can be claimed only for the period that every region's history covers.
   const sinceMs = Math.max(nowMs - HISTORY_DAYS * 86_400_000, ...regions.map((it) => Date.parse(it.complete_since)));
   const where = missing.length === 0 ? "" : " in the other regions";
   return [

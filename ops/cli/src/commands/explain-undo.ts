@@ -45,7 +45,8 @@ export function disruptionIn(
   { region, says }: Explained["regions"][number],
   nowMs: number,
 ): Disruption | undefined {
-  // Agents of 0.4.0 do not report which state counts as started, so the default is assumed.
+  // `says` is the region's own report on the app. Agents of 0.4.0 do not report which state counts as started, so the
+  // default is assumed. Null means that machines in any state get traffic.
   const started =
     says?.started_state === undefined ? startedStateOf(defaultEndpointRules) : (says.started_state ?? undefined);
   const changes = facts.history.changes.filter((it) => it.region === region);
@@ -57,10 +58,12 @@ export function disruptionIn(
 
   const machines = run.reduce((sum, it) => countEffect(sum, effectOnEndpoint(it, started)), NONE_CHANGED);
   const agoMs = nowMs - Date.parse(last.at);
+  // If the run reaches the end of a history that was cut off, it may have begun earlier.
   const isTruncated = facts.history.more && first === changes.at(-1);
   const spanMs = Date.parse(last.at) - Date.parse(first.at);
   const when = spanMs < 1000 ? ago(agoMs) : `over ${duration(spanMs)}, until ${ago(agoMs)}`;
   const text = `${isTruncated ? "at least " : ""}${changedText(machines)} in ${region} ${when}`;
+  // A change is routine if it restored earlier addresses, or if other machines replaced the removed ones.
   const isRoutine = machines.addressChanged > 0 ? isRevert(last, changes) : isReplaced(facts, run, started);
 
   const [flags, scope] = selectionOf(run, changes, whereFlag(facts.app, says?.app_column), agoMs <= RECENT_MS);
@@ -96,6 +99,7 @@ function selectionOf(
   const ids = new Set(run.map(({ id }) => id));
   const newest = changes.find(({ id }) => ids.has(id));
   const until = ` --until ${newest?.at}`;
+  // Without a --where flag for the app, the rows can be selected only by time.
   if (where === "")
     return [until, "It covers every app that changed at the same time, so add --where if the preview shows too much."];
   // One wrong DELETE usually hits many apps, and those that keep some machines show no other sign of it.

@@ -126,6 +126,7 @@ export async function deliverOverSsh(deliveries: readonly Delivery[], { sshUser 
       script: "patina join -",
       input: JSON.stringify(file),
     };
+    // `runOn` returns undefined on success, so the host joins only if its preparation has not failed.
     const failure =
       (preparation && (await runOn(machine, sshUser, preparation))) ?? (await runOn(machine, sshUser, joining));
     if (failure === undefined) undelivered.delete(delivery);

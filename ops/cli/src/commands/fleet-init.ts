@@ -21,6 +21,7 @@ export interface InitFlags extends KeyFlags {
   readonly retention?: RetentionName | "none";
   readonly location: readonly string[];
   readonly standalone?: boolean;
+  /** Here and in the next two fields, false comes from the flag's `--no-` form, and removes the setting. */
   readonly dns?: string | false;
   readonly register?: string | false;
   readonly env?: readonly string[] | false;
@@ -53,6 +54,7 @@ export async function init(flags: InitFlags): Promise<void> {
   const settings = { checkpoints, retention, locations, standalone, dns, register };
   fleet.planWith(regions, settings); // Rejects invalid settings before anything is written.
   if (before !== undefined) checkSecondRegion(before, regions);
+  // `--no-env` clears the saved variables, and `--env` adds to them. Undefined leaves them as they are.
   const variables = env === false ? {} : env && { ...fleet.variables(), ...Object.fromEntries(env.map(variableOf)) };
   const key = await keyOf(fleet, before, flags);
   // The key is saved first. Otherwise an interruption could leave a fleet that appears to use no key.
@@ -75,6 +77,7 @@ export async function init(flags: InitFlags): Promise<void> {
       "Run `patina fleet renew --global --ssh`, or join the routers again by hand, so that the global tier accepts the new regions.",
     );
   }
+  // Suggest the next step. A new fleet that is not standalone needs its routers first.
   const cluster = isStandalone === true || machines.length > 0 ? `--region ${regions[0]}` : "--global";
   note(pc.dim(`  patina fleet add NAME ${cluster} --address HOST --ssh`));
   note(pc.dim(`  export PATINA_IDENTITY=${resolve(fleet.operator)}     # for --addr and contexts`));
@@ -90,7 +93,9 @@ function checkSecondRegion(
   added: readonly string[],
 ): void {
   const [only = "", ...others] = regions;
-  if (others.length > 0 || existing?.includes(only) !== true || added.every((region) => region === only)) return;
+  // `existing_regions` lists the regions that were running before the fleet got routers.
+  const wasStandalone = others.length === 0 && existing?.includes(only) === true;
+  if (!wasStandalone || added.every((region) => region === only)) return;
   if (machines.every(({ cluster }) => cluster !== GLOBAL_CLUSTER)) {
     throw new AppError("bad-request", `${only} ran standalone, and a second region needs routers`, {
       hint: "Add routers first: `patina fleet add router-1 --global --address HOST --ssh`.",
@@ -157,8 +162,8 @@ async function keyOf(
   if (ring === undefined) return undefined;
   if (url === undefined) throw new AppError("bad-request", "a key needs a store", { hint: "Add --checkpoints URL." });
   const isInUse = before !== undefined && before.machines.length > 0 && isSameStore(before.checkpoints, url);
-  // If the directory has no key, `--checkpoint-key` is accepted, because hosts may already have that key in their local
-  // settings.
+  // Two rings with the same `names` are versions of the same key file. If the directory has no key, `--checkpoint-key`
+  // is accepted, because hosts may already have that key in their local settings.
   const isKnown = present === undefined ? flags.checkpointKey !== undefined : present.names === ring.names;
   if (!isInUse || isKnown) return { store: openObjectStore(url).url, ring };
   throw new AppError(

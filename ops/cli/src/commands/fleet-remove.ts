@@ -62,6 +62,7 @@ async function revoke(dir: FleetDir, host: FleetHost, node: string): Promise<voi
   const { cluster, name } = host;
   const listed = dir.agents();
   useCaller(listed, process.env);
+  // A region with signers may have hosts that enrolled themselves. They are not listed, but need the revocation too.
   const isEnrolling = cluster !== GLOBAL_CLUSTER && (await signersAuthorityIn(dir.authorityDir(cluster))) !== undefined;
   try {
     const fleet = isEnrolling ? await withEnrolled(listed, cluster, apiOf(host)) : listed;

@@ -73,6 +73,7 @@ export function addMoveStore(fleet: Command): void {
     .action(async (url: string, flags: MoveFlags) => {
       const agents = new FleetDir(flags.dir).agents();
       useCaller(agents, process.env);
+      // The audit event is recorded in the global tier, or in the first region if the fleet has no routers.
       const [recorder = GLOBAL_CLUSTER] = agents.global.length === 0 ? Object.keys(agents.regions) : [];
       const event = new ReportedEvent(agents, recorder, "move-store", `to ${openObjectStore(url).url}`);
       await event.begin("Nothing was deleted in either store. Run the command again to continue the move.");
@@ -116,6 +117,7 @@ async function moveStore(url: string, flags: MoveFlags): Promise<void> {
     if (copied !== undefined) noteCopied(copied);
     dir.write({ ...dir.read(), checkpoints: url });
   }
+  // The key that was prepared for the new store now becomes the fleet's current key.
   dir.adoptKey(store);
   note(pc.dim("switching the agents"));
   const { switched, left } = await switchAgents(fleet, to);
@@ -136,7 +138,7 @@ async function moveStore(url: string, flags: MoveFlags): Promise<void> {
 
 /**
  * Chooses the key for the new store, and saves it. Without a key option, this is the key that an earlier run prepared,
- * or else the fleet's current key.
+ * or else the fleet's current key, `present`. `isThere` means that the fleet directory already names the new store.
  */
 async function keyFor(
   { keys }: FleetDir,
@@ -146,7 +148,9 @@ async function keyFor(
 ): Promise<KeyRing | undefined> {
   const existing = keys.prepared(store) ?? (isThere ? present : undefined);
   const ring = (await chosenKey(flags, existing)) ?? existing ?? present;
-  if (ring?.names !== existing?.names && (existing !== undefined || isThere)) {
+  // Once a run has prepared a key or filled the store, the choice is final, even if it was to use no key.
+  const isChoiceFinal = existing !== undefined || isThere;
+  if (ring?.names !== existing?.names && isChoiceFinal) {
     throw new AppError("sealing-mismatch", `${store} has ${existing === undefined ? "no" : "another"} key already`, {
       hint: "Objects are never overwritten, so a different key needs an empty bucket or prefix. To continue with this store, omit the key option.",
     });

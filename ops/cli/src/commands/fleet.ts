@@ -123,9 +123,11 @@ async function addHost(cluster: string, name: string, flags: AddFlags): Promise<
   const before = plan.machines.find((each) => each.cluster === cluster && each.name === name);
   // A signer that is added again remains a signer, because its host still has the signing key.
   const { signer = before?.signer, days = before?.days } = flags;
+  // A host that is added again at the same address keeps the other fields of its entry.
   const kept = before?.address === address ? before : {};
   const { plan: next, machine } = withHost(plan, { ...kept, cluster, name, address, signer, days });
   const isNewSigner = signer === true && (before?.signer !== true || before.address !== address);
+  // Other hosts need new join bundles to learn of a new signer, or of a signer's new address.
   const others = isNewSigner
     ? (await prepareSigner(fleet, cluster)).filter((each) => each.cluster !== cluster || each.name !== name)
     : [];
@@ -133,6 +135,7 @@ async function addHost(cluster: string, name: string, flags: AddFlags): Promise<
     note(
       "The fleet has no routers yet. Add them and run `patina fleet renew`, or declare a single region with `patina fleet init --standalone`.",
     );
+  // The last argument reissues the certificate if its lifetime has changed.
   const file = await joinBundleFor(fleet, next, machine, days !== before?.days);
   if (flags.ssh !== true) writeSecret(out, `${JSON.stringify(file)}\n`);
   fleet.write(next);

@@ -95,6 +95,7 @@ async function handOver(table: string, key: string[], options: HandoffFlags): Pr
     } catch (thrown) {
       // Only the owner's agent can give a row away, so the next agent is tried.
       if (!(thrown instanceof AppError) || !/^(not-owner|agent-unreachable)$/.test(thrown.code)) throw thrown;
+      // If every agent fails, `not-owner` is the more useful error, so it takes precedence.
       if (thrown.code === "not-owner" || refused === undefined) refused = thrown;
       tried.push(`${name}: ${messageOf(thrown)}`);
     }

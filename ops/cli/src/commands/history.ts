@@ -88,6 +88,7 @@ export function beforeAndAfter({ from, to }: HistoryChange, field: "worker" | "a
 }
 
 function noteLimits({ regions, missing, more }: HistoryEnd): void {
+  // The history is complete only from the latest time at which any region's journal begins.
   const since = regions
     .map((it) => it.complete_since)
     .sort()

@@ -38,19 +38,24 @@ export async function hostOf(fleet: Fleet, dir: FleetDir | undefined, name: stri
   const listedIn = (cluster: string | undefined): FleetHost[] =>
     machines.filter((it) => it.name === name && it.cluster === (cluster ?? it.cluster));
   try {
+    // Routers are not workers, so go straight to the member lookup in the `catch` block.
     if (flags.region === GLOBAL_CLUSTER) throw new AppError("member-unknown", `there is no router ${name}`);
     const worker = await workerOf(fleet, name, flags);
     return { ...worker, listed: listedIn(worker.cluster)[0] };
   } catch (thrown) {
     // The name is not a known worker, so try the cluster's members and the fleet directory.
     const [listed, ...others] = listedIn(flags.region);
+    // Without --region, the cluster is known only if exactly one host in the directory has this name.
     const cluster = flags.region ?? (others.length === 0 ? listed?.cluster : undefined);
     const isUnknown = ["member-unknown", "region-unreachable", "region-unknown"].includes(asAppError(thrown).code);
+    // `--former` applies only to worker names, so it has no fallback.
     if (!isUnknown || cluster === undefined || flags.former === true) throw thrown;
     const known = { name, cluster, machines: undefined, wasRemoved: false, listed };
     const node = listed && dir?.nodeOf(listed);
     const member = await memberOf(fleet, cluster, node ?? name).catch(async (missing: unknown) => {
+      // The host is not in the directory either. For a region, the worker lookup's error is the more helpful one.
       if (listed === undefined) throw cluster === GLOBAL_CLUSTER ? missing : thrown;
+      // A host that only the directory knows can be removed, unless its cluster may be running out of reach.
       if (flags.force === true || !isUnreachable(missing) || !(await mayBeRunningOutOfReach(fleet, cluster)))
         return undefined;
       throw new AppError("region-unreachable", `this host cannot reach ${cluster}, so ${name} may still be running`, {
@@ -61,6 +66,7 @@ export async function hostOf(fleet: Fleet, dir: FleetDir | undefined, name: stri
     if (member === undefined) return { ...known, nodes, client: undefined, isRunning: false };
     const { worker: workerName, ...found } = member;
     const own = machines.find((it) => it.cluster === cluster && dir?.nodeOf(it) === found.nodes[0]?.node);
+    // A member that was given by address or node id may still be a worker, whose rows have to be deleted too.
     const worker =
       workerName === undefined || flags.keepRows === true
         ? undefined
@@ -101,8 +107,10 @@ async function mayBeRunningOutOfReach(fleet: Fleet, cluster: string): Promise<bo
   const routerView = await findRouter(fleet)
     .then(async (router) => router.call(API.listRegions))
     .catch(() => undefined);
+  // No router can say. If this command runs through a tunnel or a local socket, that alone may explain the silence.
   if (routerView === undefined) return entryAgentOf(fleet) !== undefined;
   const region = routerView.regions.find((it) => it.region === cluster);
+  // If the routers have no recent heartbeat from the region either, it really is down.
   if (region?.grade !== "fresh") return false;
   // If one of the published addresses responds, the region is reachable, and only the agents in the fleet directory are
   // down.

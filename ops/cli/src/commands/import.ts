@@ -215,8 +215,10 @@ function report({ output }: ImportFlags, state: LoadState, beganMs: number, end:
     );
 }
 
+/** Returns a function that finds a reachable agent in the target cluster. */
 function connectorOf(fleet: Fleet, { region, global }: ImportFlags): () => Promise<PatinaClient> {
-  if ((region === undefined) === (global !== true)) {
+  const hasOneTarget = region === undefined ? global === true : global !== true;
+  if (!hasOneTarget) {
     throw new AppError("bad-request", "the target is missing: --region REGION or --global", {
       hint: "Give one of the two.",
     });
@@ -269,6 +271,10 @@ function open(file: string): Opened {
   }
 }
 
+/**
+ * Adds the file's name to errors about the input. Other errors from Patina, such as an unreachable agent, are
+ * unchanged.
+ */
 function unreadableFile(thrown: unknown, file: string): AppError {
   if (thrown instanceof AppError)
     return thrown.code === "bad-request" || "line" in thrown.details ? withFile(file, thrown) : thrown;

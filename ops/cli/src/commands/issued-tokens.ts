@@ -27,6 +27,7 @@ export interface KeepFlags {
 export async function tokensRevokedWith(fleet: Fleet, cluster: string, ids: readonly string[]): Promise<IssuedToken[]> {
   const client = await findAgent(agentsOfCluster(fleet, cluster), cluster);
   const { tokens, join_tokens: joins = [] } = await client.call(API.listTokens);
+  // A token with a `problem` is already being rejected. `issuers` lists the credentials that a token depends on.
   return [...tokens, ...joins].filter(
     ({ issuers = [], problem }) => problem === undefined && issuers.some((id) => ids.includes(id)),
   );
@@ -84,6 +85,7 @@ export async function takeOverTokens(
     await extendToken(fleet, cluster, id, Math.ceil((Date.parse(expires) - wallMs) / 1000) + 1);
   return kept.flatMap(({ id, right, expires, fingerprint }): Kept => {
     if (right === "join") return [];
+    // Only an `operate` token carries its issuer's signature, and only an operator with a certificate can sign.
     if (right !== "operate" || pair === undefined) return [{ id }];
     if (fingerprint === undefined)
       throw new AppError("switched-off", `an agent of ${cluster} runs a release that cannot keep the token ${id}`, {

@@ -114,12 +114,14 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
   const environment = resolve(etc, `${cluster}.env`);
   const closed = restrictEnvironmentFiles(etc, joined.shares_host);
   const variables = joined.variables && installVariables(environment, joined.variables);
+  // If the configuration or the variables have changed, a running agent needs a restart.
   const isNew = joined.isNew || variables?.isNew === true;
   const environmentFindings = [
     ...closed,
     ...(variables?.findings ?? []),
     ...useAgentsEnvironment(environment, hasSystemd() || !start),
   ];
+  // The systemd units expect the default directories.
   const startsUnits = start && hasSystemd() && etc === DEFAULT_DIRECTORIES.etc && data === DEFAULT_DIRECTORIES.data;
   if (startsUnits) createUser(); // The check below tests the store as the agent's user.
   if (joined.shares_host === true) {
@@ -232,6 +234,7 @@ async function tokenOf({ token, tokenFile }: JoinFlags): Promise<string> {
  */
 function useAgentsEnvironment(file: string, hasUnit: boolean): readonly Finding[] {
   const { variables, meant, findings } = readEnvironmentFile(bytesOf(file), file);
+  // Warn of variables that are set only in this shell, because a systemd unit will not inherit them.
   const unshared = hasSystemd() ? onlyInShell(process.env, variables, file) : [];
   Object.assign(process.env, hasUnit ? variables : meant);
   return [...findings, ...unshared];

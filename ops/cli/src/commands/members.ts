@@ -37,6 +37,7 @@ async function evict(
     const { members: known, unheard = [] } = await client.call(API.listMembers);
     const { workers = [] } = (await client.callIfThere(API.listWorkers)) ?? {};
     const named = workers.filter(({ worker }) => worker === prefix).map(({ node: id }) => id);
+    // A worker's name takes precedence over a prefix of a node id.
     const isMeant = (id: string): boolean => (named.length > 0 ? named.includes(id) : id.startsWith(prefix));
     const [node, ...others] = [...known, ...unheard].map(({ nodeId }) => nodeId).filter(isMeant);
     if (node === undefined) continue;
@@ -66,6 +67,7 @@ async function members(options: CommonOptions & { region?: string; global?: bool
       const client = cluster === "global" ? await findRouter(fleet) : await findRegionAgent(fleet, cluster);
       const document = await client.call(API.listMembers);
       documents.push(document);
+      // The member list names only routers. Workers' names take another request, and only the table shows them.
       for (const [node, name] of Object.entries(document.names ?? {})) names.set(node, name);
       const named = cluster === "global" || options.output === "json" ? undefined : await client.call(API.listWorkers);
       for (const { node, worker } of named?.workers ?? []) names.set(node, worker);

@@ -89,6 +89,7 @@ export async function namedFleet({ fleet, addr }: CommonOptions): Promise<Fleet 
   rememberEntryAgent(found);
   const keyFile = process.env["PATINA_CHECKPOINT_KEY_FILE"];
   if (named === undefined) return { ...found, checkpoint_key_file: keyFile ?? found.checkpoint_key_file };
+  // Agents do not reveal the checkpoint key, so a discovered fleet gets it from the operator's local files.
   return withStoreOf(await storeOfIdentity(process.env["PATINA_IDENTITY"], found), found, keyFile);
 }
 

@@ -92,6 +92,8 @@ interface Parts {
 export function rewritePrintedTime(typed: string, localZone: string): string | undefined {
   const parts: Parts = { zoneMinutes: new Set() };
   let clock: string | undefined;
+  // Cut the numeric date, the clock time and any UTC offsets out of the text, recording each on the way. The words that
+  // remain are then classified one by one.
   const rest = typed
     .toLowerCase()
     .replaceAll("\u2212", "-")
@@ -115,6 +117,7 @@ export function rewritePrintedTime(typed: string, localZone: string): string | u
   const words = rest.split(/[ ,()]+|\.(?: |$)/).filter((word) => word !== "" && word !== "at");
   if (!words.every((word) => assignWord(word, parts, localZone))) return undefined;
   const day = dayOf(typed, parts);
+  // The text must have a clock time or a date with a year. A date alone means midnight.
   if (day === undefined || (clock === undefined && parts.year === undefined)) return undefined;
   return `${day} ${clock ?? "00:00"}${zoneOf(typed, parts)}`.trim();
 }
@@ -130,7 +133,11 @@ function assignWord(word: string, parts: Parts, localZone: string): boolean {
   };
   if (AMBIGUOUS_ZONES.has(word) || AMBIGUOUS_IN_LOCAL_ZONE[localZone] === word) return set("ambiguousZone", word);
   const zone = ZONE_MINUTES.get(word);
-  if (zone !== undefined) return parts.zoneMinutes.add(zone).size > 0;
+  if (zone !== undefined) {
+    // A zone may be named twice, as in `+01:00 CET`. `zoneOf` rejects offsets that disagree.
+    parts.zoneMinutes.add(zone);
+    return true;
+  }
   if (word === "today" || word === "yesterday") return set("relativeDay", word);
   if (/^\d{4}$/.test(word)) return set("year", word);
   if (/^\d\d?$/.test(word)) return set("day", word);
@@ -149,6 +156,9 @@ function dayOf(typed: string, { year, month, day, weekday, relativeDay }: Parts)
   throw ambiguityError(`the day of the week in ${typed} does not match ${date}`, "Correct one of them.");
 }
 
+/**
+ * Returns the UTC offset, or "" if the text has no zone. An ambiguous abbreviation is accepted only next to an offset.
+ */
 function zoneOf(typed: string, { zoneMinutes, ambiguousZone }: Parts): string {
   const [minutes, other] = zoneMinutes;
   const remedy = "Use a single UTC offset instead, such as +08:00.";

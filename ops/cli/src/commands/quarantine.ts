@@ -139,6 +139,7 @@ async function findChange(
   client: PatinaClient,
   { origin, version }: { readonly origin: string; readonly version: number },
 ): Promise<QuarantinedChange | undefined> {
+  // The cursor is undefined for the first page, and null after the last one.
   let after: string | null | undefined;
   while (after !== null) {
     const page = await client.call(API.listQuarantine, { query: { limit: LISTED_MAX, after } });

@@ -37,6 +37,7 @@ async function drain(region: string, options: DrainFlags): Promise<void> {
   const effect = await effectOf(async () => findFleetAgent(fleet), names, { region });
   if (options.dryRun === true) return printEffect(options, { region }, effect);
   const { only_here: stranded } = effect;
+  // `stranded` lists the apps that run nowhere else. It is null if none was found, but some could not be checked.
   if (stranded?.length !== 0 && options.force !== true) {
     throw new AppError(
       stranded === null ? "agent-unreachable" : "bad-request",

@@ -38,6 +38,7 @@ export function withRegion(command: Command, use: RegionUse = {}): Command {
     const extra = words.length - command.registeredArguments.length;
     if (extra > 1) command.error(`error: too many arguments for '${command.name()}'`);
     if (extra === 1) command.parseOptions(["--region", ...words.splice(formerPlace, 1)]);
+    // Commander passes `processedArgs` to the action, which must not receive the region as an argument.
     command.processedArgs = words;
     if (!isOptional && command.opts<RegionFlags>().region === undefined) throw regionMissing(orGlobal);
   });

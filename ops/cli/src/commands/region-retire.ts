@@ -52,6 +52,7 @@ export function addRegionForget(parent: Command, name: string): void {
 async function retire(region: string, flags: CommonOptions & ForgetFlags): Promise<void> {
   const fleet = await fleetOf(flags);
   const dir = await directoryOf(fleet, flags.dir);
+  // If the directory no longer lists the region, this is the second run. Without a directory, there is no first run.
   if (dir?.read().regions.includes(region) !== true) return removeApps(fleet, region, flags, dir !== undefined);
   // If the operator has already removed the region's CA from the routers by hand, no join bundles are needed.
   if ((await findRouter(fleet).then(async (router) => isTrusted(router, region))) === false)
@@ -75,9 +76,10 @@ async function isTrusted(router: PatinaClient, region: string): Promise<boolean 
   return (await router.call(API.listRegions)).regions.find((it) => it.region === region)?.trusted;
 }
 
+/** Names the region's agents that still respond, among those in the directory and in the discovered fleet. */
 async function runningIn(dir: FleetDir, region: string, found?: Fleet): Promise<string[]> {
   if (region === GLOBAL_CLUSTER) throw new AppError("bad-request", "the global tier cannot be retired");
-  dir.read(region);
+  dir.read(region); // Throws if the directory has no such region.
   const listed = dir.agents();
   useCaller(listed, process.env);
   const agents = [...(found?.regions[region] ?? []), ...(listed.regions[region] ?? [])];
@@ -88,6 +90,7 @@ async function runningIn(dir: FleetDir, region: string, found?: Fleet): Promise<
   return answers.flat();
 }
 
+/** The first run, which takes the region out of the directory and creates the routers' new join bundles. */
 async function distrustRegion(
   dir: FleetDir,
   region: string,
@@ -115,6 +118,10 @@ async function distrustRegion(
   );
 }
 
+/**
+ * The second run, which removes the region's apps from the index. `hasNewBundles` means that the first run has created
+ * join bundles, which the routers may have installed only just now, or not at all.
+ */
 async function removeApps(
   fleet: Fleet,
   region: string,

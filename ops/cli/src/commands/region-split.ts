@@ -74,6 +74,7 @@ export function addRegionSplit(region: Command): void {
     );
 }
 
+/** The first run, with `--worker`. */
 async function prepare({ fleet, from, to, flags }: Split, workers: readonly string[]): Promise<void> {
   const dir = await directoryOf(fleet, flags.dir);
   const listed = dir?.read(to).machines.filter(({ cluster }) => cluster === from || cluster === to) ?? [];
@@ -82,6 +83,7 @@ async function prepare({ fleet, from, to, flags }: Split, workers: readonly stri
   for (const name of workers) {
     const { drained } = await agent.call(API.getWorker, { path: { name } });
     const own = listed.filter((it) => it.name === name);
+    // The directory lists this name in both regions.
     if (own.length > 1)
       throw new AppError("bad-request", `${to} has a host ${name} already`, { hint: "Remove that host first." });
     plan.push(`keep the machines of ${name} listed in ${from} for an hour after its agent has stopped`);
@@ -120,6 +122,7 @@ async function prepare({ fleet, from, to, flags }: Split, workers: readonly stri
   note(`Stop each worker's agent of ${from}, join it to ${to}, and run: patina region split ${to} --region ${from}`);
 }
 
+/** The second run, without `--worker`. */
 async function moveAll(found: Split): Promise<void> {
   const { split, workers } = await arrivedWorkers(found);
   const { fleet, from, to, flags } = split;
@@ -159,9 +162,12 @@ async function arrivedWorkers(found: Split): Promise<{ split: Split; workers: st
   const { from, to, flags } = found;
   const source = await findRegionAgent(found.fleet, from);
   const { details = [] } = await source.call(API.listWorkers, { query: { details: true } });
+  // A worker in transfer has stopped its agent, but its machines still get traffic (`out` is null).
   const awaited = details.filter(({ agent, out }) => agent === "left" && out === null).map(({ worker }) => worker);
   const staying = new Set(await runningWorkers(source));
-  let [{ fleet }, workers, failure] = [found, [] as string[], undefined as AppError | undefined];
+  let { fleet } = found;
+  let workers: string[] = [];
+  let failure = undefined as AppError | undefined;
   const checkArrival = async (): Promise<boolean> => {
     try {
       workers = (await runningWorkers(await findRegionAgent(fleet, to))).filter((worker) => !staying.has(worker));
@@ -171,6 +177,7 @@ async function arrivedWorkers(found: Split): Promise<{ split: Split; workers: st
       if (failure.code !== "region-unknown" && !isUnreachable(thrown)) throw thrown;
     }
     if (awaited.length === 0 || awaited.some((worker) => workers.includes(worker))) return true;
+    // Discover the fleet again, because the new region or its workers may only just have appeared.
     fleet = await fleetOf(flags);
     return false;
   };
@@ -215,6 +222,7 @@ async function moveMachinesOf(
   );
   for (let at = 0; at < duplicates.length; at += DELETED_AT_ONCE) {
     const some = duplicates.slice(at, at + DELETED_AT_ONCE);
+    // Only a row's owner may delete it, and that worker has left, so this agent claims the rows first.
     await source.call(API.handOff, { body: some.map((id) => ({ table, key: [id], claim: true as const })) });
     await source.call(API.deleteObjects, { path: { table }, body: some.map((id) => ({ id })) });
     for (const id of some) failures.delete(id);
@@ -233,6 +241,7 @@ async function moveMachinesOf(
 async function revokeAndEvict({ fleet, from, flags }: Split, source: PatinaClient, worker: string): Promise<void> {
   const { workers } = await source.call(API.listWorkers);
   const nodes = workers.filter((it) => it.worker === worker).map(({ node }) => node);
+  // The worker's address now belongs to its agent in the new region, so it is left out of the old region's agents.
   const others = {
     ...fleet,
     regions: { ...fleet.regions, [from]: (fleet.regions[from] ?? []).filter(({ name }) => name !== worker) },

@@ -84,6 +84,7 @@ function actionsOf(text: string, before: readonly Action[] = []): Action[] {
 
 async function undo(region: string, flags: UndoFlags): Promise<void> {
   const { to, until: untilMs, table: tables, where, only = [...UNDONE_BY.values()] } = flags;
+  // `to` is a checkpoint id, which contains its time, or a time. `latest` parses as NaN, and so passes this check.
   if (untilMs !== undefined && untilMs < (partsOfId(to)?.takenAtMs ?? Date.parse(to))) {
     const hint = "--to is a time before the mistake, and --until a time after it.";
     throw new AppError("bad-request", "--until is earlier than --to", { hint });
@@ -111,6 +112,7 @@ async function undo(region: string, flags: UndoFlags): Promise<void> {
     return `${region} compared with ${checkpoint}, taken ${takenAt}\n${differenceText(result)}${end}`;
   });
   if (written) failIfUnwritten(result);
+  // A checkpoint that is older than --to cannot bring back rows that were written in between.
   else if (changes === 0 && Date.parse(to) > Date.parse(takenAt))
     note(
       `There is nothing to undo. The checkpoint lacks rows that were written between ${takenAt} and ${to}, so write those again yourself. An app's history shows its former machines and their addresses.`,

@@ -97,6 +97,7 @@ function withRollbackOptions(command: Command): Command {
 
 async function restore(cluster: string, options: RestoreFlags): Promise<void> {
   const { from, replace, dryRun, output } = options;
+  // A rollback without `to` rebuilds the index from the regions.
   if (from === REGIONS && cluster === GLOBAL_CLUSTER) return rollback(cluster, options);
   const source =
     options.source === undefined
@@ -133,7 +134,7 @@ async function rollback(cluster: string, options: RollbackFlags): Promise<void> 
  * no checkpoint.
  */
 async function readmit(region: string, options: Flags): Promise<void> {
-  agentsOf(await fleetOf(options), region);
+  agentsOf(await fleetOf(options), region); // Throws if the region is unknown.
   const plan = [
     `take a checkpoint of ${region}, and restart all its agents from it as a new generation`,
     "set aside any writes made between the checkpoint and the restart",
@@ -150,6 +151,10 @@ interface RestoreOutcome {
   readonly moves: MovesFound | undefined;
 }
 
+/**
+ * Runs a restore procedure with progress output and confirmation, and then settles the machine moves that it affected.
+ * `isConfirmed` means that the caller has already shown its own plan.
+ */
 async function run(
   { cluster, action, isConfirmed = false }: { cluster: string; action: string; isConfirmed?: boolean },
   options: Flags,
@@ -158,6 +163,7 @@ async function run(
   const { store, dryRun, output, reason } = options;
   const began = systemNow().monotonicMs;
   const found = await fleetOf(options);
+  // `--store` also clears `successors`, the other stores to which the fleet may have moved.
   const fleet =
     store === undefined ? found : { ...found, checkpoints_by_cluster: { [cluster]: store }, successors: {} };
   const progress = restoreProgress(output, dryRun === true);
@@ -165,10 +171,12 @@ async function run(
     fleet,
     cluster,
     isDryRun: dryRun === true,
+    // Who requested the restore and why, for the audit log.
     asked: { action, by: callerName(fleet, cluster, process.env), user: userAtHost(), reason },
     confirm: async (plan) => {
       progress.end();
       if (!isConfirmed) await announcePlan(options, planLines(plan, fleet, "source" in options));
+      // Set the message that Ctrl-C prints. `onStage` replaces it once the restore starts to take effect.
       onInterrupt(`${cluster} stays as it is.`);
     },
     onStage: (stage, generation) => onInterrupt(interruptedText(cluster, stage, generation)),

@@ -165,9 +165,10 @@ async function register(flags: RegisterFlags): Promise<void> {
   if ((docker ?? services ?? consul ?? flags.fromConsul ?? flags.leave) === undefined)
     throw new AppError("bad-request", "there is nothing to register", { hint: NAME_A_SOURCE });
   const client = new PatinaClient(flags.agent ?? localAgent());
+  // `--leave` runs once and exits, so it has no `stop`. Otherwise the registrar runs until a signal arrives.
   const stop = flags.leave === true ? undefined : stopAtSignals();
   const self = await askAgent(async () => identify(client, flags.address), stop);
-  if (self === undefined) return;
+  if (self === undefined) return; // A signal arrived while waiting for the agent.
   const worker = {
     client,
     self,
@@ -192,6 +193,7 @@ async function registerCluster(name: string, flags: RegisterFlags): Promise<void
     throw new AppError("bad-request", `--kubernetes ${name}: cannot be a cluster's name`, {
       hint: "Use up to 63 lower-case letters, digits, dots or dashes.",
     });
+  // `--leave` only deletes rows and exits, so it needs neither the API server's `url` nor a `stop`.
   const url = flags.leave === true ? undefined : apiServerOf(flags);
   const { namespace } = flags;
   const source = sourceOfCluster(name, namespace);
@@ -201,10 +203,11 @@ async function registerCluster(name: string, flags: RegisterFlags): Promise<void
     });
   const agents = agentsIn(flags.agent ?? localAgent());
   const client = new PatinaClient(agents);
+  // Load the user's credentials. The fleet is empty because the agents' region is not known yet.
   useCaller({ regions: {}, global: [] }, process.env);
   const stop = url === undefined ? undefined : stopAtSignals();
   const region = await askAgent(async () => identifyRegion(client, agents), stop);
-  if (region === undefined) return;
+  if (region === undefined) return; // A signal arrived while waiting for an agent.
   const parts = { client, source, stateDir: flags.state ?? configDir(), say };
   if (url === undefined || stop === undefined) return leaveCluster(parts);
   say(`registering the pods of ${name} in ${region}. The rows stay when this command exits.`);
@@ -232,6 +235,7 @@ async function askAgent<T>(ask: () => Promise<T>, stop: AbortController | undefi
 async function identifyRegion(client: PatinaClient, agents: readonly string[]): Promise<string> {
   const region = await regionAt(client, agents.length);
   for (const agent of agents) learnApi(agent, region);
+  // Only a worker's agent reports a worker name as `self`.
   if ((await client.callIfThere(API.listWorkers))?.self === undefined)
     throw notRegional(client, "Name agents of the cluster's region.");
   return region;
@@ -274,7 +278,9 @@ function notRegional({ url }: PatinaClient, hint: string): AppError {
   return new AppError("bad-request", `${url} is not a regional agent of this release`, { hint });
 }
 
+/** Asks the agent for its region, worker name and address, and returns them under the names that Consul uses. */
 async function identify(client: PatinaClient, address: string | undefined): Promise<Worker["self"]> {
+  // Load the user's credentials. Once the agent has named its region, `learnApi` selects the one to send.
   useCaller({ regions: {}, global: [] }, process.env);
   const { cluster: region = "" } = await client.call(API.getLiveness);
   learnApi(client.url, region);

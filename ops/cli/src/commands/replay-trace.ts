@@ -28,6 +28,7 @@ export async function replayTrace(
     speed,
     () => systemNow().monotonicMs,
     ({ events: done, of, traceSeconds }) => {
+      // Report progress after every twentieth of the events, and at the end.
       if (done < reported + of / 20 && done < of) return;
       reported = done;
       note(pc.dim(`  ${done} of ${of} events, day ${(traceSeconds / 86_400).toFixed(1)}`));
@@ -60,7 +61,8 @@ async function misresolved(fleet: Fleet, apps: ReadonlySet<string>): Promise<str
   const wrong: string[] = [];
   for (const app of apps) {
     const { regions } = await router.call(API.getPlacement, { path: { app } });
-    const [actual, shouldBe] = [regions.map(({ region }) => region).sort(), (regionsByApp.get(app) ?? []).toSorted()];
+    const actual = regions.map(({ region }) => region).sort();
+    const shouldBe = (regionsByApp.get(app) ?? []).toSorted();
     if (actual.join() !== shouldBe.join())
       wrong.push(`${app} in ${actual.join(" ") || "none"}, not ${shouldBe.join(" ") || "none"}`);
   }

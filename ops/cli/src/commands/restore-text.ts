@@ -12,7 +12,8 @@ const NO_ROWS = "none";
 
 /**
  * Returns the plan that the operator sees before the restore begins. If the command runs through a tunnel, the plan
- * warns that unreachable agents may be running, and would lose their later writes.
+ * warns that unreachable agents may be running, and would lose their later writes. `isCopy` means that the data comes
+ * from another fleet's store.
  */
 export function planLines(plan: RestorePlan, fleet: Fleet, isCopy: boolean): string[] {
   const { cluster, checkpoint, takenAt, lostSeconds, rows, changed, running, damaged } = plan;
@@ -67,7 +68,10 @@ function rowsText(counts: Readonly<Record<string, number>>): string {
   return own.map(([table, rows]) => `${counted(rows, "row")} in ${table}`).join(", ") || "no rows";
 }
 
-/** The result of a run that found that the agents had already completed an earlier, interrupted restore. */
+/**
+ * The result of a run that found that the agents had already completed an earlier, interrupted restore. Such a result
+ * has `resumed: "followed"`.
+ */
 function alreadyRestoredText({ cluster, generation }: RestoredCluster): string {
   return `This run has reverted nothing: ${cluster} was already in generation ${generation}, which an interrupted run had started.
 Writes since then are kept. To revert them too, run the command once more.\n`;
@@ -125,6 +129,7 @@ function countsText(counts: Readonly<Record<string, number>>): string {
   return own.map(([table, rows]) => `${table} ${rows}`).join(", ") || NO_ROWS;
 }
 
+/** Describes the other checkpoints that were merged into the restore, and newer ones that were skipped as damaged. */
 function remarks({ cluster, merged, damaged, takenAt }: RestoredCluster): string {
   const names = damaged.map(({ checkpoint }) => checkpoint).join(", ");
   const missing =

@@ -59,7 +59,9 @@ export function addRevoke(program: Command): void {
 }
 
 async function token(given: string, options: Flags & { join?: boolean; keepIssued?: boolean }): Promise<void> {
-  const [fleet, cluster] = [await fleetOf(options), clusterOf(options)];
+  const fleet = await fleetOf(options);
+  const cluster = clusterOf(options);
+  // A revocation also invalidates the tokens that this one issued. Keeping those takes the route of `token revoke`.
   if (options.keepIssued === true && idInJoinToken(given) === undefined) {
     // In a real run, the agents report an unknown id.
     if (options.dryRun === true) await assertKnown(fleet, cluster, idInToken(given) ?? given);
@@ -67,6 +69,8 @@ async function token(given: string, options: Flags & { join?: boolean; keepIssue
   }
   const joining = idInJoinToken(given) === undefined ? undefined : await readJoinToken(given);
   const id = joining?.id ?? idInToken(given) ?? given;
+  // A join token is created offline, so the cluster may not know it. Only its region can be checked, and only if the
+  // whole token was given.
   if (joining === undefined && options.join !== true) await assertKnown(fleet, cluster, id);
   else if (cluster === GLOBAL_CLUSTER || cluster !== (joining?.region ?? cluster)) {
     const region = joining?.region ?? "REGION";
@@ -94,7 +98,8 @@ async function assertKnown(fleet: Fleet, cluster: string, id: string): Promise<v
 }
 
 async function certificate(given: string, options: Flags & KeepFlags): Promise<void> {
-  const [fleet, cluster] = [await fleetOf(options), clusterOf(options)];
+  const fleet = await fleetOf(options);
+  const cluster = clusterOf(options);
   const isSerial = !existsSync(given) && SERIAL.test(given);
   const serial = isSerial ? given : await serialIn(given, cluster);
   // The earlier certificates that this one replaced are revoked too. The newest comes last, because this command may be
@@ -130,7 +135,8 @@ async function serialIn(path: string, cluster: string): Promise<string> {
 }
 
 async function host(given: string, options: Flags): Promise<void> {
-  const [fleet, cluster] = [await fleetOf(options), clusterOf(options)];
+  const fleet = await fleetOf(options);
+  const cluster = clusterOf(options);
   const { node, api, worker = "NAME" } = await findHost(fleet, cluster, given);
   if (!(await confirmPlan(options, [`shut ${given} (node ${node}) out of the fleet permanently`]))) return;
   const hostIndex = await WorkerHostIndex.at(fleet.regions[cluster]?.filter((it) => it.api !== api) ?? []);

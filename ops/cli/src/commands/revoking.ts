@@ -51,6 +51,7 @@ export async function revokeHost(
 ): Promise<Revoked> {
   const request = revocationOf(hostId(cluster, node));
   const others = agentsOfCluster(fleet, cluster).filter((agent) => agent.api !== api);
+  // A failure in the host's own cluster is thrown only at the end, so that the other tier is still notified.
   const [own] = await Promise.allSettled([revokeAtEach(others, cluster, request)]);
   const otherTier = cluster === GLOBAL_CLUSTER ? Object.values(fleet.regions).flat() : fleet.global;
   await notifyEach(otherTier, request, "until the next heartbeat between the tiers");
@@ -88,6 +89,7 @@ function revocationOf(id: string, keep: Kept = []): Request {
   return async (client) => client.call(API.revoke, { body: { id, ...(keep.length > 0 && { keep }) } });
 }
 
+/** `until` completes the warning for an agent that was not reached, and says how long it may accept the credential. */
 async function notifyEach(agents: readonly FleetAgent[], request: Request, until: string): Promise<void> {
   await mapLimited(agents, async ({ name, api }) => {
     await request(new PatinaClient(api, { timeoutMs: NOTIFY_TIMEOUT_MS })).catch((thrown: unknown) => {
@@ -110,6 +112,7 @@ export async function findHost(
   given: string,
 ): Promise<{ node: string; api: string | undefined; worker: string | undefined }> {
   const agents = agentsOfCluster(fleet, cluster);
+  // The host in question is asked last, because it may be down or compromised.
   const client = await findAgent(
     agents.toSorted((a, b) => Number(a.name === given) - Number(b.name === given)),
     cluster,
@@ -118,11 +121,13 @@ export async function findHost(
   const { workers = [] } = (await client.callIfThere(API.listWorkers)) ?? {};
   const apis = new Map([self, ...members].map(({ nodeId, meta }) => [nodeId, meta.api]));
   const namedApi = agents.find(({ name }) => name === given)?.api;
+  // Match the argument against workers' names, routers' names, and addresses.
   const named = [
     ...workers.flatMap(({ worker, node }) => (worker === given ? node : [])),
     ...Object.keys(names).filter((node) => names[node] === given),
     ...[...apis].flatMap(([node, api]) => (api === namedApi || URL.parse(api)?.hostname === given ? node : [])),
   ];
+  // A full node id is accepted even if the cluster no longer knows it.
   const all = [...apis.keys(), ...unheard.map(({ nodeId }) => nodeId), ...evicted, ...(isNodeId(given) ? [given] : [])];
   // A prefix needs eight digits, because a shorter one could be a mistyped name, and a revocation cannot be reverted.
   const nodes = [...new Set(named.length > 0 ? named : all.filter((id) => given.length >= 8 && id.startsWith(given)))];

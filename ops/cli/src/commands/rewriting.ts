@@ -91,6 +91,10 @@ export function differenceText({ counts, shown }: Difference): string {
   return first + renderTable(["table", "outcome", "rows", "meaning"], sums);
 }
 
+/**
+ * Formats a row's differing columns as `name: present → wanted`. A side on which the row does not exist is null, and is
+ * left out. A `detail` from the rewrite is shown instead, if there is one.
+ */
 function changeText({ key, present, wanted, detail }: ShownRow): string {
   const states = [present, wanted].filter((state) => state !== null);
   const text = Object.keys(states[0] ?? {})

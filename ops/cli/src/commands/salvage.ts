@@ -143,6 +143,7 @@ async function replay(
   });
   if (dryRun) return;
   failIfUnwritten(result);
+  // Dismiss the `finished` files, in which every row is now in the cluster or superseded by a newer write.
   try {
     for (const file of await originalsOf(fleet, region, finished)) await dismissFile(file);
   } catch (thrown) {
@@ -196,6 +197,8 @@ async function selectedFiles(fleet: Fleet, { region, agent, rollback }: RegionFl
     const hint = `Its agents are ${all.map(({ name }) => name).join(", ")}.`;
     throw new AppError("member-unknown", `${region} has no agent ${agent}`, { hint });
   }
+  // `silent` has a message for each agent that did not respond. A file's `rollback` is the generation that its rollback
+  // started, or null if the file does not come from a rollback.
   const { files, silent } = await heldFiles(agents);
   for (const text of silent) note(text);
   if (silent.length > 0) process.exitCode = EXIT.unreachable;
@@ -215,6 +218,7 @@ async function selectedFiles(fleet: Fleet, { region, agent, rollback }: RegionFl
  * reading it again, so pipes are skipped.
  */
 async function originalsOf(fleet: Fleet, region: string, sources: readonly Source[]): Promise<HeldFile[]> {
+  // The sources are either all local paths, or all files that agents hold.
   const paths = sources.filter((source) => typeof source === "string");
   if (paths.length === 0) return sources.filter((source) => typeof source !== "string");
   const ids = new Set(await Promise.all(paths.filter((path) => statSync(path).isFile()).map(salvageId)));

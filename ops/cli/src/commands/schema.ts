@@ -18,6 +18,7 @@ import { clusterOf, withCluster } from "./cluster-option.js";
 import { type CommonOptions, fleetOf, fleetToRead } from "./options.js";
 import { addSchemaTypes, printTypes } from "./schema-types.js";
 
+/** `bestConnected` compares at most this many agents, and gives each `COMPARE_WITHIN_MS` to respond. */
 const COMPARED_MAX = 8;
 const COMPARE_WITHIN_MS = 2000;
 
@@ -80,6 +81,7 @@ async function drop(names: readonly string[], options: SchemaFlags): Promise<voi
   const { name, agents } = targetOf(fleet, options);
   const versions = new Set((await adoptions(agents)).map(({ version }) => version));
   if (versions.size > 1 || versions.has(undefined)) {
+    // Through a tunnel, an agent that does not respond may merely be out of reach, which needs a different remedy.
     if (versions.has(undefined) && entryAgentOf(fleet) !== undefined)
       throw new AppError(
         "agent-unreachable",
@@ -154,6 +156,7 @@ async function send(
     warnWithoutApps(answer, options);
     return answer;
   } catch (thrown) {
+    // `locate` adds the place in the user's files to an error in the combined SQL.
     throw locate(thrown);
   }
 }
@@ -169,6 +172,7 @@ async function apply(files: readonly string[], options: SchemaFlags): Promise<vo
   const answer = await send(await bestConnected(agents, name), {}, files, options);
   if (!answer.applied) return print(options.output, { ...answer, adopted: [] }, () => planText(answer));
   note(planText(answer).trimEnd());
+  // `through` marks an agent that is reached through a tunnel. The others cannot be polled then.
   const reached = agents.filter(({ through }) => through !== undefined);
   if (reached.length > 0) note(`This host reaches only one agent of ${name}. The others get the schema from that one.`);
   const adopted = await waitForAll(reached.length > 0 ? reached : agents, answer, waitMs(options));
@@ -203,6 +207,7 @@ async function adoptions(agents: readonly FleetAgent[]): Promise<Adoption[]> {
   return Promise.all(
     agents.map(async ({ name: agent, api }) => {
       const document = await new PatinaClient(api).call(API.getSchema).catch(() => undefined);
+      // The history lists the newest version first. An agent without any history counts as version 0.
       return { agent, version: document && (document.history[0]?.version ?? 0), hash: document?.hash };
     }),
   );
@@ -211,6 +216,7 @@ async function adoptions(agents: readonly FleetAgent[]): Promise<Adoption[]> {
 function planText({ plan: { adds, removes }, applied, version }: Applied): string {
   const lines = [
     ...adds.map(printable).map((it) => pc.green(`+ ${it}`)),
+    // A name with `.@` is a table's annotation, such as `@app`, which has no data to keep.
     ...removes.map(printable).map((it) => pc.yellow(it.includes(".@") ? `- ${it}` : `- ${it} (hidden, data kept)`)),
   ];
   if (lines.length > 0) return `${lines.join("\n")}\n`;

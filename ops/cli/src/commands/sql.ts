@@ -75,6 +75,7 @@ async function query(given: string | undefined, options: QueryFlags): Promise<vo
   const parameters = parametersOf(sql, options.param);
   const ask = async ({ client: find, scope }: Target): Promise<Omit<RegionRows, "region">> => {
     const client = await find();
+    // Typing a parameter may need the region's schema. A router does not have it, so its client is not passed.
     const statement = [sql, await parameters(scope === undefined ? client : undefined)];
     return scope === undefined ? client.query(statement) : throughRouter(client, scope, statement);
   };
@@ -123,7 +124,7 @@ async function throughRouter(router: PatinaClient, region: string, body: unknown
 /** One line of a router's streamed response. `eoq` marks the end of the query. */
 interface ScopedLine {
   readonly columns?: string[];
-  readonly row?: [number, unknown[]];
+  readonly row?: [rowNumber: number, cells: unknown[]];
   readonly eoq?: { readonly missing: readonly { readonly reason: string }[] };
   readonly error?: string;
   readonly code?: ErrorCode;
@@ -170,6 +171,7 @@ interface ExecFlags extends CommonOptions {
 export async function writerOf({ region, worker, ...options }: ExecFlags): Promise<PatinaClient> {
   const agents = agentsOf(await fleetOf(options), region);
   if (worker === undefined) {
+    // Try the agent that --addr names first.
     const isNamed = ({ api }: FleetAgent): number => Number(api === options.addr?.replace(/\/$/, ""));
     return findAgent(
       agents.toSorted((a, b) => isNamed(b) - isNamed(a)),

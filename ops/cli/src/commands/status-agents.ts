@@ -14,7 +14,9 @@ import { isExpired } from "./status-expiry.js";
 const TIMEOUT_MS = 3000;
 
 export interface AgentState {
+  /** The agent's name. */
   readonly agent: string;
+  /** The agent's entry in the fleet, which has its URL. */
   readonly of: FleetAgent;
   /** Undefined if the agent does not answer. */
   readonly readiness: Answer<typeof API.getReadiness> | undefined;
@@ -58,8 +60,8 @@ export function agentFacts(cluster: string, state: AgentState, hostIndex: Worker
     const { ready, reasons } = readiness;
     return { name, state: ready ? "running" : "unready", reasons, reported: reportedIn(readiness), refusal };
   }
-  // In that case the worker name must match too. An earlier host at this address may have had another name, and the
-  // suggested command would remove the wrong worker.
+  // The agent did not respond, so find the node to suggest for removal. If several hosts have used its address, the
+  // worker name must match too, or the suggested command could remove the wrong worker.
   const own = soleNode ?? hostIndex.nodesAt(of.api, agent)[0];
   const successor = soleNode && hostIndex.successorOf(soleNode);
   return {

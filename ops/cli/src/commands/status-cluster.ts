@@ -63,6 +63,7 @@ export async function gatherClusterStatus(
   // The list of a large region's workers is long, so a healthy region is not asked for it.
   const isHealthy = probed.every(({ readiness, refusal }) => readiness?.ready === true && refusal === undefined);
   const hostIndex = isHealthy || cluster === GLOBAL_CLUSTER ? new WorkerHostIndex() : await WorkerHostIndex.at(up);
+  // A host that an operator has removed is not expected to respond, so it is not counted as down.
   const states = probed.filter(({ of, readiness }) => readiness !== undefined || !hostIndex.isRemoved(of.api));
   const agents = states.map((state) => agentFacts(cluster, state, hostIndex));
   const isAllDown = down === "all" || (up.length === 0 && states.length > 0);
@@ -85,12 +86,15 @@ export async function gatherClusterStatus(
     ...(isUnread === true && { checkpoint_unknown: true }),
     ...(ofAgents.refusal !== undefined && { refused: true }),
   };
+  // `isAllAsked` says that this command has probed every agent itself, so that `agents` is complete.
   const facts = { cluster, agents, isAllAsked: true, ...ofAgents, ...ofMembers, ...stored, pendingRestore };
   return { figures, facts: { ...facts, ownEnding: ownCertificateWarning(fleet, cluster, reportedTexts) }, up };
 }
 
 interface StoreFacts extends Pick<ClusterFacts, "waiting" | "unstartedRestore" | "storeFailure"> {
+  /** The age of the newest checkpoint in the store. */
   readonly ageMs?: number | undefined;
+  /** Set if the store could not be read while all agents are down, so that nothing is known about the backup. */
   readonly isUnread?: boolean;
 }
 
@@ -102,6 +106,7 @@ async function askStore(fleet: Fleet, cluster: string, isAllDown: boolean): Prom
   // This package is loaded on demand, because a healthy fleet does not need it.
   const { readStoreStatus } = await import("@patina/restore");
   const storeStatus = await readStoreStatus(fleet, cluster, isAllDown).catch(asAppError);
+  // An unreadable store matters only if no agent is left to report on the backup.
   if (storeStatus === undefined || storeStatus instanceof AppError)
     return isAllDown ? { isUnread: true, storeFailure: storeStatus?.message } : {};
   const { ageMs, waiting, unstarted } = storeStatus;
@@ -130,6 +135,7 @@ async function appsIn(cluster: string, agents: readonly FleetAgent[]): Promise<n
   return null;
 }
 
+/** Returns the state of the backup from the first agent that reports it, or else the reason why access was denied. */
 async function backupAt(agents: readonly FleetAgent[]): Promise<Pick<ClusterFacts, "backup" | "refusal">> {
   let refusal: string | undefined;
   for (const { api } of agents) {
@@ -139,6 +145,7 @@ async function backupAt(agents: readonly FleetAgent[]): Promise<Pick<ClusterFact
       if (isDenied(answer)) refusal = answer.message;
       continue;
     }
+    // A `verified` note records a test restore rather than a new checkpoint.
     const taken = answer.notes.filter(({ level }) => level !== "verified").map(({ atMs }) => atMs);
     const ageMs = taken.length === 0 ? null : Math.max(0, systemNow().wallMs - Math.max(...taken));
     return { backup: { ageMs, waitingMs: answer.waitingMs } };

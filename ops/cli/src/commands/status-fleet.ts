@@ -28,6 +28,7 @@ const POLL_EVERY_MS = 500;
 /** The maximum number of agents in a cluster that are tried, one after another, for the list of unhealthy apps. */
 const ASKED_MAX = 3;
 
+/** Returns the status of every cluster (`seen`), and the fleet's unhealthy apps, if any agent could list them. */
 export async function gatherFleetStatus(
   fleet: Fleet,
 ): Promise<{ seen: ClusterStatus[]; hurt: UnhealthyApps | undefined }> {
@@ -42,23 +43,27 @@ export async function gatherFleetStatus(
   };
   const routers = gather([GLOBAL_CLUSTER, fleet.global]);
   const answering = bestQueryTargets(fleet);
+  // The routers know every app. In a standalone fleet, the workers do.
   const fleetWideAgents = answering.then(async ({ kind, agents }) =>
     kind === "standalone" ? agents : (await routers).up,
   );
   const [regions, hurt] = await Promise.all([
     Promise.all(Object.entries(fleet.regions).map(gather)),
+    // The smallest page is enough, because each page also summarises the whole fleet.
     fleetWideAgents.then(async (agents) =>
       firstResponse(agents, async (it) => it.call(API.listAppHealth, { query: { limit: 1 } })),
     ),
   ]);
   const unheard = await overdueHeartbeats((await routers).up, regions);
   const completed = regions.map(async (it): Promise<ClusterStatus> => {
+    // Keep a heartbeat age that an entry agent has already reported.
     const { cluster, unheardMs = unheard.get(cluster) } = it.facts;
     return { ...it, facts: { ...it.facts, unheardMs, ...(hurt === undefined && (await ownAppsOf(it))) } };
   });
   const [{ kind, partialViewError }, { figures, facts, up }] = await Promise.all([answering, routers]);
   const global: ClusterStatus = {
     figures: kind === "standalone" ? { ...figures, apps: hurt?.total ?? null, standalone: true } : figures,
+    // If no router responds, `partialView` says why some regions may be missing from the result.
     facts: { ...facts, partialView: up.length === 0 ? partialViewError?.message : undefined },
     up,
   };
@@ -72,6 +77,8 @@ async function ownAppsOf({ up, facts }: ClusterStatus): Promise<Pick<ClusterFact
     firstResponse(up, async (it) => it.call(API.listHurtApps)),
     firstResponse(up, async (it) => it.call(API.listEmptiedApps)),
   ]);
+  // An app that is already listed as unhealthy is not reported again as emptied. `isWhole` says that a list is
+  // complete.
   const unhealthy = new Set(Object.values(byCause).flat());
   const apps = emptied?.apps.filter(({ app }) => !unhealthy.has(app)) ?? [];
   const reason = emptied === undefined ? "its history is unavailable" : emptied.limitation;

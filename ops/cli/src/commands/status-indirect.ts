@@ -40,10 +40,13 @@ export async function gatherStatusIndirectly(
   states: readonly AgentState[],
   indirectReports: Promise<ReadonlyMap<string, IndirectReport>>,
 ): Promise<ClusterStatus> {
+  // An entry agent (`through`) counts even without a response, because its silence does show that it is down.
   const reached = states.filter(({ of, readiness }) => readiness !== undefined || of.through !== undefined);
   const unreached = states.length - reached.length;
   if (unreached === 0) return gatherClusterStatus(fleet, cluster, states);
   const indirect = (await indirectReports).get(cluster);
+  // `failure` means that the routers get no answer from the region. If agents are down, the store is read for the
+  // reason.
   let down: "some" | "all" | undefined;
   if (indirect?.facts.failure !== undefined) down = "all";
   else if (indirect?.ready !== indirect?.agents) down = "some";
@@ -61,15 +64,19 @@ export async function gatherStatusIndirectly(
     unreached,
     ...(indirect?.ready === undefined && { ready_unknown: true as const }),
   };
+  // `waiting` is the reason that agents have left in the store for not restoring yet. If it is known, it does not
+  // matter that this host cannot read the store.
   const waiting = direct.facts.waiting ?? indirect?.facts.waiting;
   const facts = {
     ...indirect?.facts,
     ...direct.facts,
     agents: mergeWithoutDuplicates(direct.facts.agents, indirect?.facts.agents ?? []),
+    // This command has not probed every agent, so `agents` may leave out healthy ones.
     isAllAsked: false,
     backup,
     waiting,
     storeFailure: waiting === undefined ? direct.facts.storeFailure : undefined,
+    // A command that uses a local socket does not even try the other agents, which `isUnasked` records.
     unreached: { agents: unreached, seenBy: indirect?.by, isUnasked: isLocalSocket(entryAgentOf(fleet)?.through) },
   };
   return { figures, facts, up: direct.up };
@@ -128,6 +135,7 @@ async function reportsFromRouter(router: PatinaClient): Promise<IndirectReport[]
   return [...indirect, { facts: factsOfReport(GLOBAL_CLUSTER, routers), ...countsOf(routers) }];
 }
 
+/** `workers` maps each state to the number of agents in it. */
 function countsOf({ workers }: Report): Pick<IndirectReport, "agents" | "ready"> {
   return { agents: Object.values(workers).reduce((sum, some) => sum + some, 0), ready: workers.alive ?? 0 };
 }

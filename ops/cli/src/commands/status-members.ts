@@ -32,6 +32,7 @@ export async function membershipFacts(
     if (answer === undefined) continue;
     const revoked = await revokedIn(cluster, client, answer);
     const others = answer.members.filter((member) => !revoked.includes(member));
+    // A responding agent counts as revoked only if no valid member has taken over its address.
     const running = up.filter(({ api }) => revoked.some(isAt(api)) && ![answer.self, ...others].some(isAt(api)));
     const names = runningButDeclaredDead([answer.self, ...others], up);
     return {

@@ -46,31 +46,39 @@ export function addStatus(program: Command): void {
 async function status(options: StatusFlags): Promise<void> {
   const { seen, hurt } = await gatherFleetStatus(await fleetToRead(options));
   const findings = judgeFleet({ clusters: seen.map(({ facts }) => facts), hurt });
+  // A finding holds the further findings that it causes. This list has both.
   const all = withEffects(findings);
   // Scripts treat any entry of `warnings` as something to fix, and scaling an app to zero must not fail them.
   const listed = all.filter(({ name }) => name !== "emptied-apps");
   const clusters = seen.map(({ figures }) => {
     const isOwn = ({ cluster }: Finding): boolean => cluster === figures.cluster;
-    const textsOf = (isProblem: boolean): string[] =>
-      listed.flatMap((it) => (isOwn(it) && (it.severity === "problem") === isProblem ? it.text : []));
-    return { ...figures, problems: textsOf(true), warnings: textsOf(false), findings: findings.filter(isOwn) };
+    const clusterFindings = listed.filter(isOwn);
+    const problems = clusterFindings.filter(({ severity }) => severity === "problem").map(({ text }) => text);
+    const warnings = clusterFindings.filter(({ severity }) => severity !== "problem").map(({ text }) => text);
+    return { ...figures, problems, warnings, findings: findings.filter(isOwn) };
   });
   print(options.output, clusters, () => {
-    const linesOf = (isOfApps: boolean): string =>
-      findings.flatMap((it) => ((it.subject === APPS) === isOfApps ? findingText(it, options) : [])).join("");
+    const appFindings = findings.filter(({ subject }) => subject === APPS);
+    const otherFindings = findings.filter(({ subject }) => subject !== APPS);
+    const linesOf = (group: readonly Finding[]): string => group.map((it) => findingText(it, options)).join("");
     const table = renderTable(
       ["cluster", "agents ready", "apps", "backup"],
       clusters.filter((it) => it.standalone !== true).map(rowOf),
     );
     const healthy = findings.length === 0 ? `${pc.green("The fleet is healthy.")}\n` : "";
+    // Collect the regions that could not be checked for apps that recently lost their last endpoint. `hurt` is the
+    // router's report on apps, which lacks this check in older releases.
     const ofRouter = hurt === undefined ? [] : (hurt.emptied?.unchecked ?? [OLD_ROUTER]);
     // An unreachable region is left out here, because it is already reported as a finding.
     const unchecked = [...ofRouter, ...seen.flatMap(({ facts }) => facts.emptied?.unchecked ?? [])].filter(
       ({ region }) => !all.some(({ name, cluster }) => name === "lost-region" && cluster === region),
     );
     const limits = unchecked.length === 0 ? "" : `${pc.dim(`${uncheckedText(unchecked)}.`)}\n`;
-    return [linesOf(true), table, linesOf(false), healthy + limits].filter((part) => part !== "").join("\n");
+    return [linesOf(appFindings), table, linesOf(otherFindings), healthy + limits]
+      .filter((part) => part !== "")
+      .join("\n");
   });
+  // `SEVERITIES` starts with the most severe.
   if (all.some(({ severity }) => SEVERITIES.indexOf(severity) <= SEVERITIES.indexOf(options.failOn)))
     process.exitCode = EXIT.findings;
 }

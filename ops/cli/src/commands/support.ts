@@ -63,6 +63,8 @@ async function answersOf({ api }: FleetAgent, paths: readonly string[]): Promise
   const answers: Record<string, unknown> = {};
   for (const path of paths) {
     try {
+      // Metrics are kept without their comment lines. A 503 is accepted because its body says why the agent is not
+      // ready.
       answers[path] =
         path === "/metrics"
           ? (await client.text(path)).split("\n").filter((line) => /^\w/.test(line))

@@ -71,6 +71,7 @@ async function fleetTimeline(fleet: Fleet, flags: Flags): Promise<Timeline> {
     async (agent) => agentTimeline(agent, flags),
     ({ gaps }) => gaps.length === 0,
   ).catch((thrown: unknown) => missing(GLOBAL_CLUSTER, thrown));
+  // The result has no `entries` if the request failed, and only then are the regions asked.
   const regions = (whole.entries === undefined ? Object.keys(fleet.regions) : []).map(async (region) =>
     clusterTimeline(fleet, region, flags).catch((thrown: unknown) => missing(region, thrown)),
   );

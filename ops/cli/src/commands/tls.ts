@@ -169,6 +169,7 @@ async function issue({ ca, out, role, node, nodeDir, days, host: hosts, renew }:
       : await issueMember(out, authority, { role, node: known, days: daysOf(days), hosts: hosts ?? [] });
   const paths = memberPathsIn(out);
   note(`${out} is ${pc.bold(memberUri(member))}`);
+  // The default lifetime is expected to end with the CA's, so only a shortened explicit --days is worth a note.
   if (member.isCutShort && daysOf(days) !== MEMBER_DAYS) {
     note(
       `The certificate is valid only until ${new Date(member.untilMs).toISOString()}, when its CA expires: see patina tls ca --replace`,

@@ -96,7 +96,8 @@ async function createSigned(
   pair: KeyPair,
 ): Promise<TokenDocument> {
   const { id, token } = newTokenText(newBytes);
-  const [hash, at] = [hashOf(token), Math.floor(systemNow().wallMs)];
+  const hash = hashOf(token);
+  const at = Math.floor(systemNow().wallMs);
   const grant = signGrant(pair, { id, hash, expiresMs: at + wanted.expires_in_seconds * 1000 }, at);
   const body = { ...wanted, signed: { id, hash, ...grant } };
   return { ...(await client.call(API.createToken, { body })), token };
@@ -117,7 +118,8 @@ async function list(options: ClusterOptions): Promise<void> {
 }
 
 async function extend(given: string, options: ClusterOptions & { readonly expires: string }): Promise<void> {
-  const [id, seconds] = [idInToken(given) ?? idInJoinToken(given) ?? given, secondsIn(options.expires)];
+  const id = idInToken(given) ?? idInJoinToken(given) ?? given;
+  const seconds = secondsIn(options.expires);
   const extended = await extendToken(await fleetOf(options), clusterOf(options), id, seconds);
   print(options.output, extended, () => `${id} is valid until ${extended.expires}\n`);
 }
@@ -126,7 +128,8 @@ export async function revokeToken(
   given: string,
   options: ClusterOptions & DestructiveFlags & { keepIssued?: boolean },
 ): Promise<void> {
-  const [id, cluster] = [idInToken(given) ?? idInJoinToken(given) ?? given, clusterOf(options)];
+  const id = idInToken(given) ?? idInJoinToken(given) ?? given;
+  const cluster = clusterOf(options);
   const asked = { path: { id }, query: { issued: options.keepIssued === true ? "keep" : undefined } };
   const fleet = await fleetOf(options);
   const agents = agentsOfCluster(fleet, cluster);

@@ -109,6 +109,7 @@ class Tour {
     check(regionsText(after) === regionsText(before), "the app runs in the same regions, with as many machines");
   }
 
+  /** Loads the sample machines, and returns the name of an app to resolve. */
   async #load(fleet: LocalFleet): Promise<string> {
     const { fleet: file } = fleet.layout;
     const machines = sampleFleet(MACHINES);
@@ -122,6 +123,7 @@ class Tour {
     return must(machines[0], "a machine").app;
   }
 
+  /** Resolves the app as a step called `what`, and waits for a live answer from every region except `lostRegion`. */
   async #resolve(fleet: LocalFleet, app: string, what: string, gone?: string): Promise<Placement> {
     const router = await findRouter(fleet.layout.fleet);
     const ask = async (): Promise<Placement> =>

@@ -43,18 +43,22 @@ async function ui(options: CommonOptions & { readonly port: string }): Promise<v
   const key = Buffer.from(newKey()).toString("base64url");
   const app = new Hono().onError((thrown) => problemResponse(thrown));
   app.get("*", async (c) => {
-    const [cookie, given] = [`patina-${server.port}`, c.req.query("key")];
+    // Browsers share cookies between ports, so the cookie's name includes the port.
+    const cookie = `patina-${server.port}`;
+    const given = c.req.query("key");
     if (!(await timingSafeEqual(given ?? getCookie(c, cookie) ?? "", key))) {
       throw new AppError("credential-missing", "the key is missing", {
         hint: "Open the whole address that `patina ui` has printed.",
       });
     }
     const { pathname, search } = new URL(c.req.url);
+    // On the first visit, move the key into a cookie, and redirect so that it leaves the address bar.
     if (given !== undefined) setCookie(c, cookie, key, { httpOnly: true, sameSite: "Strict" });
     if (given !== undefined || pathname === "/") return c.redirect("/ui/");
     if (!DASHBOARD_PATHS.test(pathname)) return c.notFound();
     const ask = async (): Promise<Response> =>
       authorizedFetch(agent.url + pathname + search, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+    // If the agent has failed, find another one, and retry once.
     const { body, status, headers } = await ask().catch(async () => {
       agent = await findFleetAgent(fleet);
       return ask();

@@ -166,9 +166,11 @@ async function check(cluster: string, agents: readonly FleetAgent[], options: Ve
   // Scrubs before the digests are compared, since a repair may change them.
   const scrubs = options.scrub === true || options.repair === true ? await scrubAll(agents, options) : undefined;
   const digests = await digestsOf(cluster, agents);
+  // `digests` and `scrubs` have one entry per agent, in the order of `agents`. A missing digest means no response.
   const answers = digests.filter(({ digest }) => digest !== undefined);
   const answering = agents.filter((_, i) => digests[i]?.digest !== undefined);
   const isSettled = answers.length === 0 || isEqual(answers);
+  // Unequal digests may only be replication lag, so keep comparing for a while to see which differences persist.
   const found = isSettled ? undefined : await persistentDifferences(answering, options.within * 1000);
   const differences = found?.buckets.length === 0 ? undefined : found;
   // A host that an operator has removed is not expected to respond, and is left out of the result.
@@ -224,6 +226,8 @@ function exitStatusOf(
   if (differs || isWrong || scrubs.some(({ findings }) => findings.length > 0)) return EXIT.findings;
   const { open = [], unread = [] } = moves ?? {};
   if (open.length > 0) return EXIT.findings;
+  // Nothing wrong was found, so a cluster that is not `equal` has an agent that did not respond. `unread` lists the
+  // regions whose moves could not be checked.
   const isPartial =
     unread.length > 0 || clusters.some(({ equal }) => !equal) || scrubs.some(({ error }) => error !== undefined);
   return isPartial ? EXIT.unreachable : EXIT.ok;
@@ -235,6 +239,7 @@ function differenceTexts({ cluster, differences }: ClusterCheck): string[] {
     const each = Object.entries(sums).map(([agent, sum]) => `${agent} ${sum?.slice(0, 8) ?? "none"}`);
     return `${cluster}: ${pc.red(`${table}, bucket ${bucket} differs`)}: ${each.join(", ")}\n`;
   });
+  // `sameHoldings` means that all agents have received the same transactions, so lag cannot explain the difference.
   const lag = differences.sameHoldings
     ? []
     : [`${cluster}: ${pc.yellow("not all versions are everywhere yet")}: this may only be replication lag\n`];

@@ -56,7 +56,10 @@ async function remove(names: readonly string[], flags: Flags): Promise<void> {
   const hosts: Host[] = [];
   for (const name of names) hosts.push(await hostOf(fleet, dir, name, flags));
   const running = hosts.find(({ isRunning }) => isRunning);
-  if (running !== undefined && flags.former !== true && (flags.revoke !== true || flags.force !== true)) {
+  // `--former` spares the running host, and `--revoke --force` is meant to shut one out.
+  const allowsRunning = flags.former === true || (flags.revoke === true && flags.force === true);
+  if (running !== undefined && !allowsRunning) {
+    // Only a worker has a count of `machines`, and only a worker can be drained.
     const drain =
       running.machines === undefined ? "Stop" : `Run \`patina workers drain ${running.name} --wait\`, and stop`;
     throw new AppError(
@@ -69,7 +72,8 @@ async function remove(names: readonly string[], flags: Flags): Promise<void> {
   }
   const plans = hosts.map(async (host) => [...planOf(host, flags), ...(await lastMachineWarnings(fleet, host, flags))]);
   if (!(await confirmPlan(flags, (await Promise.all(plans)).flat()))) return;
-  const [removed, lines] = [[] as Removed[], [] as string[]];
+  const removed: Removed[] = [];
+  const lines: string[] = [];
   try {
     for (const host of hosts) {
       if (flags.revoke === true) await revoke(fleet, dir, host);
@@ -78,6 +82,7 @@ async function remove(names: readonly string[], flags: Flags): Promise<void> {
       lines.push(`${printable(host.name)} in ${host.cluster} ${resultText(host, done, flags)}\n`);
     }
   } finally {
+    // Report the hosts that were removed, even if a later one has failed.
     if (removed.length > 0) print(flags.output, removed, () => lines.join(""));
   }
   if (flags.former !== true && flags.revoke !== true)
@@ -98,6 +103,10 @@ async function lastMachineWarnings(fleet: Fleet, host: Host, flags: Flags): Prom
   return strandedTexts(effect).map((text) => `risk leaving apps without a healthy machine (${text})`);
 }
 
+/**
+ * Lists the steps for one host. `listed` is its entry in the fleet directory. It has no `client` if only that directory
+ * knows it, and no `machines` if it is not a worker.
+ */
 function planOf({ name, cluster, nodes, client, machines, isRunning, listed }: Host, flags: Flags): string[] {
   if (flags.former === true) return [`evict the former hosts of ${name} from ${cluster}, and delete their rows`];
   const hasRows = machines !== undefined && flags.keepRows !== true;
@@ -120,6 +129,7 @@ async function revoke(fleet: Fleet, dir: FleetDir | undefined, host: Host): Prom
       note(revokedText(`${name} (node ${node})`, await revokeHost(fleet, cluster, node, api)).trimEnd());
   }
   if (dir !== undefined && listed !== undefined) {
+    // The directory may hold the certificate of a node that the cluster did not list, which still has to be revoked.
     const isRevoked = client !== undefined && nodes.some(({ node }) => node === dir.nodeOf(listed));
     await (await import("./fleet-remove.js")).removeFromDirectory(dir, listed, isRevoked ? "revoked" : "revoke");
   }
@@ -127,6 +137,7 @@ async function revoke(fleet: Fleet, dir: FleetDir | undefined, host: Host): Prom
     await waitUntil(async () => !(await isAlive(client, nodes)), SHUT_OUT_WITHIN_MS);
 }
 
+/** Removes a worker together with its rows. Any other host, or a worker with `--keep-rows`, is only evicted. */
 async function removeOne({ name, cluster, nodes, client, machines }: Host, flags: Flags): Promise<Removed> {
   if (client !== undefined && machines !== undefined && flags.keepRows !== true) {
     const route = flags.former === true ? API.removeFormerHosts : API.removeWorker;

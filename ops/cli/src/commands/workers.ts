@@ -91,6 +91,7 @@ async function list(options: Flags & { readonly all?: boolean }): Promise<void> 
     client.call(API.listWorkers, { query: { details: true } }),
   );
   if (answers.isAnyMissing) process.exitCode = EXIT.unreachable;
+  // Without --all, hide the workers that are gone for good and have left no machines behind.
   const isShown = ({ agent, out, machines }: WorkerState & { readonly machines: number }): boolean =>
     options.all === true ||
     machines > 0 ||
@@ -103,7 +104,8 @@ async function list(options: Flags & { readonly all?: boolean }): Promise<void> 
   });
   const rows = regions.flatMap(({ region, workers }) =>
     workers.map((state) => {
-      const [{ worker, agent, out, machines, registrars }, hosts] = [state, hostsText(state)];
+      const { worker, agent, out, machines, registrars } = state;
+      const hosts = hostsText(state);
       const why = out ?? undefined;
       const yes = state.avoided === undefined ? pc.green("yes") : pc.yellow(`avoided: ${state.avoided}`);
       const sources = Object.entries(registrars).map(([name, is]) =>
@@ -171,6 +173,7 @@ async function resumeSelf(options: Flags): Promise<WorkerState> {
       return await (await ownAgent(options)).call(API.resumeHost);
     } catch (thrown) {
       const { code } = asAppError(thrown);
+      // An agent that is starting has no socket yet (`fleet-unknown`), does not respond, or is not ready (503).
       const isStarting = code === "fleet-unknown" || isUnreachable(thrown) || ERRORS[code].http === 503;
       if (!isStarting || monotonicMs() > deadlineMs) throw thrown;
     }
@@ -193,13 +196,15 @@ async function autoRemove(region: string, time: string, options: CommonOptions):
 
 /** Returns the worker's name, or undefined for `--self`. Throws unless exactly one of the two is given. */
 function nameOrSelf(name: string | undefined, { self = false }: Flags): string | undefined {
-  if (self === (name === undefined) && name !== "") return name;
+  const hasOneTarget = self ? name === undefined : name !== undefined && name !== "";
+  if (hasOneTarget) return name;
   throw new AppError("bad-request", "the command needs either a worker's name or --self", {
     hint: "`patina workers list` shows the names.",
   });
 }
 
 async function ownAgent({ agent }: Flags): Promise<PatinaClient> {
+  // Load the user's credentials. The fleet is empty because the agent's cluster is not known yet.
   useCaller({ regions: {}, global: [] }, process.env);
   const client = new PatinaClient(agent ?? localAgent());
   const { cluster = "" } = await client.call(API.getLiveness);

@@ -20,6 +20,7 @@ export function wordsOf(program: Command): Words {
     const put = (last: string, offered: readonly string[]): unknown => words.set(`${pathOf(command)} ${last}`, offered);
     const options = optionsOf(command);
     put("-", [...options.flatMap(({ long, hidden }) => (hidden ? [] : (long ?? []))), "--help"]);
+    // In Commander, `required` means that the flag takes a value.
     for (const { short, long, required, argChoices = [] } of options)
       for (const flag of [short, long]) if (required && flag !== undefined) put(flag, argChoices);
     for (const [place, { argChoices }] of command.registeredArguments.entries())

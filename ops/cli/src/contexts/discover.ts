@@ -45,6 +45,7 @@ interface Cluster {
   readonly routers: readonly string[];
   /** The URL of the agent that responded, if any did. */
   readonly answered: string | undefined;
+  /** The member that responded. */
   readonly self?: Member;
   readonly isStandalone?: boolean;
 }
@@ -53,6 +54,7 @@ interface Cluster {
 export async function discoverFleet(url: string): Promise<Fleet> {
   const api = url.replace(/\/$/, "");
   const remembered = rememberedFleet(api);
+  // Load the user's credentials before the first request.
   useCaller(remembered ?? { regions: {}, global: [] }, process.env);
   const timeoutMs = remembered === undefined ? ONLY_AGENT_TIMEOUT_MS : TIMEOUT_MS;
   const first = await clusterAtGivenUrl(api, timeoutMs).catch(async (thrown: unknown) => {
@@ -72,6 +74,7 @@ export async function discoverFleet(url: string): Promise<Fleet> {
       `${first.name} says that it is standalone, but it had routers earlier. If you have set the fleet up anew, delete ${rememberedFileOf(api)}.`,
     );
   const fleet = await discoverRemaining(first === undefined ? [] : [first], remembered, timeoutMs);
+  // `successors` depends on which clusters are down right now, so it is not saved.
   const { successors: _, ...toRemember } = fleet;
   if (!isDeepStrictEqual(toRemember, remembered)) rememberFleet(api, toRemember);
   return fleet;
@@ -118,6 +121,8 @@ async function discoverRemaining(
   const published = await regionsAt(global, timeoutMs).catch((thrown: unknown) => {
     if (remembered === undefined || !isUnreachable(thrown)) throw thrown;
   });
+  // Without an answer from the routers, fall back to the remembered regions. A region that was queried directly is
+  // included even if it has published nothing.
   const named = published ?? new Map(Object.keys(remembered?.regions ?? {}).map((name) => [name, []]));
   for (const { name } of asked) if (name !== GLOBAL_CLUSTER && !named.has(name)) named.set(name, []);
   learnPublished(named);
@@ -231,6 +236,7 @@ async function withUnheard(cluster: Cluster, apis: readonly string[], known: rea
   for (const { api } of [...up, ...down]) unlisted.delete(api);
   const nodes = new Map(await mapLimited([...unlisted], async (api) => [api, await nodeAt(api)] as const));
   for (const [node, name] of missing) {
+    // A member is up if some address responds with its node id, and down if its remembered address does not respond.
     const running = [...unlisted].find((api) => nodes.get(api) === node);
     const silent = known.find((it) => it.name === name && unlisted.has(it.api) && nodes.get(it.api) === undefined);
     if (running !== undefined) up.push({ name, api: running });
@@ -298,9 +304,11 @@ async function clusterAt(api: string, timeoutMs: number, signal?: AbortSignal): 
       .map(({ nodeId, meta }) => ({ name: nameOf(nodeId), api: meta.api }))
       .toSorted((a, b) => a.name.localeCompare(b.name));
   const up = [self, ...members.filter(({ state }) => isUpFor("presence", state))];
+  // Of the members that are not running, list only those that the cluster still expects to return.
   const awaited = new Set(setup?.down);
   const down = members.filter(({ nodeId }) => awaited.has(nodeId));
-  const [store, routers] = [setup?.checkpoints ?? undefined, setup?.global ?? []];
+  const store = setup?.checkpoints ?? undefined;
+  const routers = setup?.global ?? [];
   return {
     name: cluster.name,
     up: agentsOf(up),

@@ -31,11 +31,17 @@ export async function fleetInFiles(path: string | undefined): Promise<Fleet> {
  */
 export async function storeOfIdentity(identity: string | undefined, fleet: Fleet): Promise<StoreLocation | undefined> {
   if (identity === undefined) return undefined;
-  const [key, plan] = [join(identity, "../checkpoint-key.json"), join(identity, "../fleet.json")];
-  const [keyFile, isAnyDown] = [existsSync(key) ? key : undefined, Object.keys(fleet.successors ?? {}).length > 0];
+  const key = join(identity, "../checkpoint-key.json");
+  const plan = join(identity, "../fleet.json");
+  const keyFile = existsSync(key) ? key : undefined;
+  // `successors` has an entry for each cluster that is down.
+  const isAnyDown = Object.keys(fleet.successors ?? {}).length > 0;
+  // The directory is needed only for its key, or to find the store of a cluster that is down.
   if (!existsSync(plan) || (keyFile === undefined && !isAnyDown)) return undefined;
   const { checkpoints: store } = Object(readJsonFile(plan, { code: "config-invalid" })) as { checkpoints?: unknown };
   if (typeof store !== "string") return undefined;
+  // The directory belongs to this fleet if it names the same store. A cluster that is down may be remembered with a
+  // former store, so matching agents' URLs are then enough.
   const isOwn =
     isSameStore(store, fleet.checkpoints) || (isAnyDown && (await directoryOf(fleet, dirname(plan))) !== undefined);
   return isOwn ? { store, keyFile } : undefined;

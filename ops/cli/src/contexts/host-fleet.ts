@@ -22,6 +22,7 @@ export async function fleetOfHost(): Promise<Fleet> {
     const { code, message } = asAppError(thrown);
     throw new AppError(code, message, { cause: thrown, hint: CHECK_AGENT });
   });
+  // Later errors can then say that other agents are out of reach, rather than down.
   rememberEntryAgent(fleet);
   const clusters = entryAgentsOf(fleet).map(({ cluster }) => cluster);
   if (fleet.global.length > 0 && !clusters.includes(GLOBAL_CLUSTER))

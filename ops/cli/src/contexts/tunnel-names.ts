@@ -19,8 +19,10 @@ const NAMES_MAX = 4;
  */
 export async function namesBehind(url: string): Promise<string[]> {
   const { protocol, hostname, port } = new URL(url);
-  const [host, ca] = [hostname.replace(/^\[|]$/g, ""), authoritiesOfCaller(process.env)];
+  const host = hostname.replace(/^\[|]$/g, ""); // A URL has brackets around an IPv6 address.
+  const ca = authoritiesOfCaller(process.env);
   if (protocol !== "https:" || ca === "" || (isIP(host) === 0 && host !== "localhost")) return [];
+  // Only the name check is skipped. The certificate must still be signed by one of the user's CAs.
   const socket = connect({ host, port: Number(port || 443), ca, checkServerIdentity: () => undefined });
   try {
     await once(socket, "secureConnect", { signal: AbortSignal.timeout(CONNECTED_WITHIN_MS) });

@@ -106,6 +106,7 @@ export function layoutOf(shape: FleetShape): Layout {
     regions: Object.fromEntries(regions),
     global,
   };
+  // Two passes keep a cluster's DNS ports consecutive, and likewise its Consul ports.
   const withListeners = (placed: readonly PlacedAgent[]): PlacedAgent[] =>
     placed
       .map((agent) => ({ ...agent, dns: `${HOST}:${port++}` }))
@@ -167,6 +168,7 @@ export function writeLayout(
         ...(layout.fleet.checkpoint_key_file === undefined ? {} : { key_file: layout.fleet.checkpoint_key_file }),
       },
       query: { readers: 1 },
+      // `featureSections` drops the sections that this tier's configuration schema does not have.
       ...(hasIntegrations === true ? featureSections(agent.role, integrationsOf(agent)) : {}),
       ...(agent.role === "regional"
         ? { global: { apis: globalApis }, ...(hasOwners(agent) ? { machine_owners: true } : {}) }

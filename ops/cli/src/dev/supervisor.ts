@@ -120,7 +120,9 @@ export class Supervisor {
   }
 
   #restart(child: Child): void {
-    const [{ name, log }, report] = [child.agent, this.#report];
+    const { name, log } = child.agent;
+    const report = this.#report;
+    // Note where the log ends, so that only the new process's lines are searched for a restore.
     const logged = existsSync(log) ? statSync(log).size : 0;
     this.#spawn(child);
     if (report === undefined) return;
@@ -133,6 +135,7 @@ export class Supervisor {
 
   async #readyOne(child: Child): Promise<void> {
     const client = new PatinaClient(child.agent.api, { timeoutMs: 1000 });
+    // Forget earlier exits. The exit handler sets this again if the process dies during the wait.
     child.failure = undefined;
     for (let waitedMs = 0; waitedMs < READY_WITHIN_MS && child.wanted === "running"; waitedMs += POLL_MS) {
       if (child.failure !== undefined) throw new AppError("agent-unreachable", child.failure);
@@ -165,6 +168,7 @@ function restoreNoteIn(log: string): string {
 /** The last lines of an agent's log, which say why it exited. */
 function lastLines(path: string): string {
   const lines = readFileSync(path, "utf8").trimEnd().split("\n");
+  // Ordinary log lines are JSON, whereas a fatal error is printed as plain text.
   const plainLines = lines.slice(-6).filter((line) => !line.startsWith("{"));
   return plainLines.length > 0 ? plainLines.join("\n  ") : (lines.at(-1) ?? "(no output)");
 }

@@ -34,6 +34,7 @@ const PREFIX_CHARS_MIN = 4;
 export function expandShorthands(argv: readonly string[]): string[] {
   const [node = "", script = "", first = "", ...rest] = argv;
   if (first === "version") return [node, script, "--version", ...rest];
+  // A command is bare if only options follow it. A request for help must still show the help of the whole group.
   const isBare = (rest[0] ?? "-").startsWith("-") && !rest.includes("--help") && !rest.includes("-h");
   return ["apps", "workers"].includes(first) && isBare ? [node, script, first, "list", ...rest] : [...argv];
 }
@@ -60,6 +61,10 @@ function withApp(guess: string, typed = ""): string {
   return /^\w[\w.:-]*$/.test(typed) ? guess.replace("APP", typed) : guess;
 }
 
+/**
+ * Returns the commands below `command` that `word` may stand for, according to `GUESSES` or to their names. Only if
+ * there are none is `word` tried as a prefix.
+ */
 function suggestionsFor(command: Command, word: string): string[] {
   const below = (parent: Command): Command[] => listedIn(parent).flatMap((child) => [child, ...below(child)]);
   const pathsOf = (isMeant: (name: string) => boolean): string[] =>

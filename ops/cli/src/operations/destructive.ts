@@ -81,6 +81,7 @@ export function isOnTerminal(): boolean {
   return process.stdin.isTTY && process.stderr.isTTY;
 }
 
+/** `skippedBy` is the flag that skips the countdown, such as `--yes`. */
 export async function countDownOnTerminal(skippedBy: string): Promise<void> {
   if (!isOnTerminal()) return;
   for (let left = COUNTDOWN_SECONDS; left > 0; left--) {

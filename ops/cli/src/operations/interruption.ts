@@ -12,6 +12,7 @@ import { note } from "../output.js";
 const DUPLICATE_SIGNAL_MS = 500;
 const LAST_STEP_WITHIN_MS = 2000;
 
+/** The arguments of the latest call to `onInterrupt`. It is undefined until the first call installs the handler. */
 let pending: { readonly text: string; readonly lastStep: (() => Promise<void>) | undefined } | undefined;
 
 /** Calls `handle` on the first Ctrl-C. Returns a function that removes the handler. */
@@ -20,6 +21,7 @@ export function onCtrlC(handle: () => void): () => void {
   const stopListening = (): void => void process.off("SIGINT", listener);
   const listener = (): void => {
     if (duplicateTimer !== undefined) return;
+    // Once the listener is removed, a second Ctrl-C has its default effect, and terminates the process.
     duplicateTimer = setTimeout(stopListening, DUPLICATE_SIGNAL_MS).unref();
     handle();
   };

@@ -16,6 +16,7 @@ import { onInterrupt } from "./interruption.js";
 
 /** Agents truncate longer reasons anyway, and would reject a request with a huge header. */
 const REASON_CHARS_MAX = 300;
+/** Up to this many agents are contacted at once, and the first to respond records the event. */
 const ASKED_MAX = 5;
 const TIMEOUT_MS = 3000;
 
@@ -56,6 +57,7 @@ interface EventOutcome {
 export class ReportedEvent {
   readonly #apis: readonly string[];
   readonly #event: { readonly action: ReportedAction; readonly subject: string };
+  /** The agent that records the event. It is undefined before `begin`, and if no agent has responded. */
   #agent: PatinaClient | undefined;
 
   constructor(fleet: Fleet, cluster: string, action: ReportedAction, subject: string) {
@@ -96,6 +98,7 @@ export class ReportedEvent {
     return result;
   }
 
+  /** Reports the event's outcome, or its start if `end` is empty. */
   async #report(end: Partial<EventOutcome>): Promise<void> {
     await this.#agent
       ?.call(API.reportEvent, { body: { ...this.#event, ...end } })

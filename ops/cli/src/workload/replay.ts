@@ -12,7 +12,9 @@ import type { TraceEvent } from "./trace.js";
 const TICK_MS = 50;
 
 export interface ReplayProgress {
+  /** The number of events written so far. */
   readonly events: number;
+  /** The total number of events in the trace. */
   readonly of: number;
   readonly traceSeconds: number;
 }

@@ -55,6 +55,7 @@ export async function readTrace(path: string, regions: readonly string[]): Promi
   return events.sort((a, b) => a.atSeconds - b.atSeconds);
 }
 
+/** `size` is the number of instances of the row's app. */
 function eventsOf(row: Row, size: number, regions: readonly string[]): TraceEvent[] {
   // The `machines` table counts whole processors, so fractional requests are rounded up.
   const gpus = Math.ceil(Number(row.gpu_request));
@@ -67,6 +68,7 @@ function eventsOf(row: Row, size: number, regions: readonly string[]): TraceEven
     gpus,
   };
   const region = regionOfInstance(instance, size, regions);
+  // An empty creation time becomes 0, the start of the trace.
   const createdAt = Number(row.creation_time);
   const startedAt = row.scheduled_time === "" ? createdAt : Number(row.scheduled_time);
   const events: TraceEvent[] = [];
@@ -80,6 +82,7 @@ async function readRows(path: string): Promise<Row[]> {
   const expected = COLUMNS.map(plainName);
   const table = csvTable(await openText(createReadStream(path)), (name) => expected.includes(plainName(name)));
   const names = table.header.fields.map(({ text }) => plainName(text));
+  // For each entry of `COLUMNS`, find its position in the file. `plainName` makes this ignore case and separators.
   const at = expected.map((name) => names.indexOf(name));
   const absent = COLUMNS.filter((_, i) => at[i] === -1);
   if (absent.length > 0) {
@@ -102,6 +105,7 @@ async function readRows(path: string): Promise<Row[]> {
           throw atOffset(record, offset, thrown);
         }
       });
+      // This throws if the line is a spreadsheet's row of totals, rather than an instance.
       totals.add(
         record,
         cells.map(([, cell]) => cell),

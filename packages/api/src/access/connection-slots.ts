@@ -21,6 +21,7 @@ export class ConnectionSlots<Connection> {
     this.#max = max;
   }
 
+  /** Adds a waiting connection. As many may wait as there are free slots, and at least `WAITING_MIN`. */
   open(connection: Connection): Connection | undefined {
     this.#waiting.add(connection);
     if (this.#waiting.size <= Math.max(WAITING_MIN, this.#max - this.#admitted.size)) return undefined;
@@ -58,8 +59,10 @@ export class ConnectionSlots<Connection> {
  * so a request does not see the object that was accepted.
  */
 const waiting = new Map<string | Socket, { readonly places: ConnectionSlots<Socket>; readonly socket: Socket }>();
+/** The sockets that already have a slot, in the wrapped form that requests see. */
 const admitted = new WeakSet<Socket>();
 
+/** A socket without a remote address, such as a Unix socket, is its own key. */
 function keyOf(socket: Socket): string | Socket {
   const { localAddress, localPort, remoteAddress, remotePort } = socket;
   return remoteAddress === undefined ? socket : `${localAddress} ${localPort} ${remoteAddress} ${remotePort}`;
@@ -81,6 +84,8 @@ export function noteCaller(wrapped: Socket, share: string): boolean {
   if (admitted.has(wrapped)) return true;
   const key = keyOf(wrapped);
   const { places, socket } = waiting.get(key) ?? {};
+  // `admit` returns the connection that has to give way, which is this one if it gets no slot. A socket that was never
+  // registered is admitted without a slot.
   const loser = socket && places?.admit(socket, share);
   if (loser !== undefined && loser === socket) return false;
   loser?.destroy();

@@ -31,6 +31,7 @@ export interface ExpiringCredential extends ValidityPeriod {
   readonly name?: string;
 }
 
+/** How long before its expiry a credential starts to cause a warning, or 0 if it never does. */
 function warningMs({ fromMs, endMs }: ValidityPeriod): number {
   return endMs - fromMs <= BRIEF_MS ? 0 : Math.min(WARN_BEFORE_MS, (endMs - fromMs) / 3);
 }

@@ -153,11 +153,14 @@ export class Guard {
     if (origin !== undefined || this.#options.shutOut?.() !== undefined) return false;
     const isStrict = mode !== "open";
     if (foreignProblem({ host, origin, userAgent }, (name) => this.#isOurs(name), isStrict) !== undefined) return false;
+    // In `open` mode, everybody may resolve apps, so a credential is not even examined.
     const hasCredential = isStrict && authorization !== undefined;
     const caller = hasCredential ? this.#identifier.identifySync(authorization) : ANONYMOUS;
     if (caller === undefined || "refused" in caller) return false;
+    // Otherwise, a caller without a credential needs the listener's anonymous permission, and any level is enough.
     const mayResolve = hasCredential ? mayCall(caller, RESOLVING) : !isStrict || anonymous !== undefined;
     if (!mayResolve) return false;
+    // `noteCaller` claims one of the listener's connection slots, and returns false if it gets none.
     return socket === undefined || noteCaller(socket, shareOf(caller, from));
   }
 
@@ -170,8 +173,13 @@ export class Guard {
     this.#options.onOperated({ who, from, method, path, status, ...(detail === undefined ? {} : { detail }) });
   }
 
+  /**
+   * Creates the lease of an admitted request. It also claims a connection slot, and has the request closed if its
+   * credential becomes invalid. Throws `too-many` if there is no slot.
+   */
   #lease({ socket, held, from, operation }: ApiRequest, known: Caller, asked: RequestedAccess): Lease {
     const isEnforcing = this.isEnforced || asked.isStrict === true;
+    // A token's restriction to certain apps applies only if access is enforced.
     const caller = isEnforcing ? known : { ...known, apps: undefined };
     const share = shareOf(caller, from);
     // A caller without any permission gets no connection slot. Otherwise anybody could take slots by calling a public
@@ -194,6 +202,10 @@ export class Guard {
     return error;
   }
 
+  /**
+   * Returns an error for a request from another site's page, or for an unknown host name. Without `isStrict`, the host
+   * name is checked only for browsers.
+   */
   #foreignRefusal(request: ApiRequest, isStrict: boolean): AppError | undefined {
     const problem = foreignProblem(request, (name) => this.#isOurs(name), isStrict);
     if (problem === undefined) return undefined;
@@ -220,6 +232,7 @@ function shareOf({ ids }: Caller, from: string | undefined): string {
   return ids?.[0] ?? from ?? "this host";
 }
 
+/** A caller without a credential gets the listener's anonymous permission. One with a rejected credential gets none. */
 function callerOf(identified: Identified, { anonymous }: ApiRequest): Caller {
   if ("refused" in identified) return ANONYMOUS;
   return identified.name === undefined ? { ...ANONYMOUS, level: anonymous } : identified;
@@ -251,6 +264,7 @@ export function rightMissing(caller: Caller, need: Need): AppError {
   const { name, isGuest, apps = [] } = caller;
   const { right, app } = need;
   const details = { right };
+  // If the caller has the permission, the cause must be its token's restriction to certain apps.
   if (hasRight(caller, need)) {
     const asked =
       app === undefined ? "this route is about all apps" : `this request is about ${app.slice(0, PATH_CHARS_MAX)}`;

@@ -113,6 +113,8 @@ export class Identifier {
     const { right, apps } = parseScope(stored.right);
     let last = { stored, problem };
     const used = { kind: "token", id: stored.id } as const;
+    // Returns why the token is no longer valid, if so, and records its use. The costly `checkToken` is repeated only
+    // when `tokenOf` returns a new object.
     const whyEnded = (): string | undefined => {
       const now = tokenOf(stored.id);
       if (now?.hash !== stored.hash || now.right !== stored.right) return UNKNOWN_TOKEN;
@@ -139,6 +141,7 @@ export class Identifier {
   async #bySignature(authorization: string, { method, url, isCalled }: Presented): Promise<Identified> {
     const { authoritiesOf, cluster, isNeighbour, wallMs } = this.#options;
     if (!authorization.startsWith(SIGNED)) return { refused: "its kind of credential is unknown" };
+    // An identity header is signed for a host instead of for one request, so its result can be cached.
     if (isIdentity(authorization)) {
       // Routers send their signed headers to workers. If a worker replays such a header to a router on its own host,
       // the worker must not be taken for a member of the global tier.
@@ -179,6 +182,10 @@ function ifStillValid(caller: Caller): Identified {
   return refused === undefined ? caller : { refused };
 }
 
+/**
+ * Builds the caller for a verified certificate. `node` is set for a member, and undefined for an API client. A member
+ * of another cluster is a guest.
+ */
 function callerOf(owner: CertificateOwner, rules: IdentifierOptions): Caller {
   const { name, right = "", cluster, node, id, authority, validFromMs, expiresMs } = owner;
   const used = { kind: "certificate", id, name, fromMs: validFromMs, endMs: expiresMs } as const;

@@ -48,6 +48,7 @@ export function leaseOn(held: RequestHandle | undefined, terms: Omit<Lease, "sig
 }
 
 interface Watched {
+  /** Returns why the credential has become invalid, or undefined while it is valid. */
   readonly whyEnded: Caller["whyEnded"];
   /** The connection is checked too, because a pipelined response gets no `close` event when its connection closes. */
   readonly socket: Pick<RequestHandle, "destroyed"> | undefined;

@@ -38,6 +38,7 @@ export interface TierAccess {
 
 export function guardRoutes(guard: Guard, tier: Tier, { checkSigned }: TierAccess): MiddlewareHandler {
   return async (c, next) => {
+    // Middleware is registered for the method `ALL`, so the first other match is the route itself.
     const matched = matchedRoutes(c).find(({ method }) => method !== "ALL");
     const declared = matched && declarationOf(matched);
     if (declared === undefined) return c.notFound(); // The request's body is never read.
@@ -56,6 +57,7 @@ export function guardRoutes(guard: Guard, tier: Tier, { checkSigned }: TierAcces
       route,
       checksApps,
       app,
+      // Guests are members of other clusters. `guestsAt` names the tier whose agents let them use this route.
       isForGuests: guestsAt === tier,
     });
     c.set(LEASE, lease);

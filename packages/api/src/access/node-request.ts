@@ -52,7 +52,8 @@ export function quickRequestOf(
     }
   }
   const { host, origin, authorization } = named;
-  const [from, to] = [socket.remoteAddress, socket.localAddress];
+  const from = socket.remoteAddress;
+  const to = socket.localAddress;
   const userAgent = named["user-agent"];
   return { method: "GET", url: "", host, origin, userAgent, authorization, from, to, anonymous, socket };
 }

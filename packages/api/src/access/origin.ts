@@ -1,6 +1,6 @@
 /**
  * Prevents web pages from using the API through a browser that can reach an agent, such as a browser on a worker. The
- * access guard checks every request for two cases. A page of another site sends its own address in the `ClusterIdentity` header.
+ * access guard checks every request for two cases. A page of another site sends its own address in the `Origin` header.
  * A page whose domain has been pointed at this host (DNS rebinding) sends that domain in the `Host` header.
  */
 import { isIP } from "node:net";

@@ -76,6 +76,7 @@ export function checkToken(stored: StoredToken, rules: TokenRules): CheckedToken
   const isNeeded = needsGrant(stored, rules);
   const signer = grant === undefined ? { refused: "it has none" } : grantedBy(grant, stored, cluster, authoritiesOf);
   const takeover = takeoverTermOf(stored, rules);
+  // An operator who has taken the token over replaces the original signer, whose revocation then no longer affects it.
   const signers = takeover?.signers ?? ("refused" in signer ? [] : [signer.id]);
   const term = termOf(stored.id, takeover?.endMs ?? stored.expiresMs, stored.extension, isNeeded, rules);
   const { endMs } = term;

@@ -91,6 +91,7 @@ export class BulkLoad {
   readonly #rejected: RejectedLines;
   #slice: SlicedRow[] = [];
   #sliceBytes = 0;
+  /** The number of the last line that was read or rejected. */
   #lastLine = 0;
 
   constructor(parts: BulkParts) {
@@ -130,6 +131,7 @@ export class BulkLoad {
       return this.#reject(atLine(line, asAppError(thrown)));
     }
     this.#lastLine = line;
+    // A blank line has no values.
     if (values === undefined) return;
     const { table, row, limits } = this.#parts;
     this.#slice.push({ line, write: { table, values, ...row } });
@@ -137,6 +139,10 @@ export class BulkLoad {
     if (this.#slice.length >= limits.sliceRowsMax || this.#sliceBytes >= limits.sliceBytesMax) await this.#commit();
   }
 
+  /**
+   * Writes the current slice. If it has an invalid row and the load continues after errors, the rows are retried
+   * singly.
+   */
   async #commit(): Promise<void> {
     const slice = this.#slice;
     this.#slice = [];
@@ -161,7 +167,8 @@ export class BulkLoad {
       else if (outcome !== undefined && LINE_ERRORS.has(outcome.error.code)) {
         this.#reject(atLine(row.line, outcome.error, row.write));
       } else {
-        // Rows after this one are written again, since one of them may be a later state of the same object.
+        // The error is not this line's fault, so retry from here. The later rows are written again too, since one of
+        // them may be a later state of the same object.
         return this.#writeInOrder(rows.slice(i));
       }
     }
@@ -202,6 +209,7 @@ export class BulkLoad {
     }
   }
 
+  /** Adds a committed transaction to the progress. `change` is undefined if the transaction changed no rows. */
   #count(written: readonly SlicedRow[], { change, rows }: Extract<WriteOutcome, { ok: true }>): undefined {
     const { progress } = this;
     progress.committedLines = written.at(-1)?.line ?? progress.committedLines;

@@ -55,6 +55,7 @@ export function checkedItems<Item>(route: ListRoute<Item>, value: unknown): Item
     const parsed = schema.safeParse(part);
     if (parsed.success) return parsed.data;
     const wrongAt = Array.isArray(part) ? part.findIndex((item) => !schema.safeParse([item]).success) : -1;
+    // The value is not a list, or no single item is at fault.
     if (wrongAt === -1) throw mismatch(route, parsed.error);
     // Validate again from the start of the whole list, so that the error has the item's real index.
     const upToWrong = (value as unknown[]).slice(0, n * CHECKED_AT_ONCE + wrongAt + 1);

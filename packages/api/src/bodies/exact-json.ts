@@ -51,6 +51,7 @@ export interface ListLimit {
 
 /** Throws JSON.parse's own errors, and `bad-request` for a value that is nested too deeply or has too many parts. */
 export function parseExactly(text: string, lists?: ListLimit): unknown {
+  // A text this short cannot be nested too deeply, so the scan is skipped.
   if (text.length > JSON_DEPTH_MAX) assertShallow(text, lists);
   const rounded: unknown = JSON.parse(text);
   if (!LONG.test(text)) return rounded;
@@ -87,18 +88,30 @@ export function assertShallow(text: string, lists?: ListLimit, valuesMax = Infin
    * applies to it.
    */
   const items: number[] = [];
-  for (let at = 0, depth = 0, parts = 0, values = 1; at < text.length; at++) {
+  let depth = 0;
+  let containerCount = 0;
+  let valueCount = 1;
+  for (let at = 0; at < text.length; at++) {
     const character = text[at];
-    if (character === '"') at = endOfString(text, at) - 1;
-    else if (character === ":" && (names[depth] = (names[depth] ?? 0) + 1) > NAMES_MAX)
-      throw tooManyParts("names in one object", NAMES_MAX);
-    else if (character === "," && ++values > valuesMax) throw tooManyParts("values", valuesMax);
-    else if (character === "," && lists?.appliesAt(depth) === true) {
-      if ((items[depth] = (items[depth] ?? 0) + 1) > lists.itemsMax) throw lists.refusal();
-    } else if (character === "]" || character === "}") depth--;
-    else if (character === "[" || character === "{") {
-      if (++parts > PARTS_MAX) throw tooManyParts("lists and objects");
-      names[++depth] = 0;
+    if (character === '"') {
+      at = endOfString(text, at) - 1;
+    } else if (character === ":") {
+      const nameCount = (names[depth] ?? 0) + 1;
+      names[depth] = nameCount;
+      if (nameCount > NAMES_MAX) throw tooManyParts("names in one object", NAMES_MAX);
+    } else if (character === ",") {
+      if (++valueCount > valuesMax) throw tooManyParts("values", valuesMax);
+      if (lists?.appliesAt(depth) === true) {
+        const itemCount = (items[depth] ?? 0) + 1;
+        items[depth] = itemCount;
+        if (itemCount > lists.itemsMax) throw lists.refusal();
+      }
+    } else if (character === "]" || character === "}") {
+      depth--;
+    } else if (character === "[" || character === "{") {
+      if (++containerCount > PARTS_MAX) throw tooManyParts("lists and objects");
+      depth++;
+      names[depth] = 0;
       items[depth] = character === "[" ? 1 : -Infinity;
       if (depth <= JSON_DEPTH_MAX) continue;
       throw new AppError("bad-request", `the JSON is nested more than ${JSON_DEPTH_MAX} levels deep`, {
@@ -125,8 +138,8 @@ function markNumbers(text: string, suspect: RegExp, needsMark: (number: string) 
     const between = text.slice(at, end);
     for (const { 0: number, index } of suspect.test(between) ? between.matchAll(NUMBERS) : []) {
       if (!needsMark(number)) continue;
-      if (pieces.push(`${text.slice(from, at + index)}"${MARK}${number}"`) > PARTS_MAX)
-        throw tooManyParts("numbers that have to be kept as they are written");
+      pieces.push(`${text.slice(from, at + index)}"${MARK}${number}"`);
+      if (pieces.length > PARTS_MAX) throw tooManyParts("numbers that have to be kept as they are written");
       from = at + index + number.length;
     }
     at = quote === -1 ? end : endOfString(text, quote);
@@ -152,12 +165,14 @@ function isKeptAsReal(text: string): boolean {
 function endOfString(text: string, quote: number): number {
   for (let end = text.indexOf('"', quote + 1); ; end = text.indexOf('"', end + 1)) {
     if (end === -1) return text.length;
+    // A quote is escaped if an odd number of backslashes precedes it.
     let escapes = end;
     while (text.charAt(escapes - 1) === "\\") escapes--;
     if ((end - escapes) % 2 === 0) return end + 1;
   }
 }
 
+/** Replaces each marked string in a parsed value with the result of `numberOf` for the number's text. */
 function unmark(value: unknown, numberOf: (text: string) => unknown): unknown {
   if (typeof value === "string") return MARKED.test(value) ? numberOf(value.slice(1)) : value;
   if (Array.isArray(value)) return value.map((it) => unmark(it, numberOf));

@@ -24,6 +24,7 @@ export function readObjectLine(bytes: Uint8Array): Record<string, SqlValue> | un
   } catch (cause) {
     throw cause instanceof AppError ? cause : malformed(text, cause);
   }
+  // The test for `{` excludes lists, and also very long numbers, which `parseExactly` returns as objects.
   if (typeof value === "object" && value !== null && text.trimStart().startsWith("{")) return toValues(value);
   throw new AppError("bad-request", "it is not a JSON object", {
     hint: "Send one object of column names and values per line, without a list around them.",

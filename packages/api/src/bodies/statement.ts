@@ -30,6 +30,7 @@ export function parseTransaction(body: unknown, parametersMax: number): Statemen
   // The statements are validated one at a time, because validating the whole list would describe every mistake in it.
   const items = Array.isArray(body) && body.length > 0 ? (body as unknown[]) : checked(API.transact, body);
   assertFewStatements(items.length);
+  // With `typed`, each value is converted to the type of its target column, or rejected.
   return items.map((item, at) => ({ ...toStatement(statementAt(item, at), parametersMax), typed: true }));
 }
 
@@ -48,9 +49,8 @@ function statementAt(item: unknown, at: number): Body<typeof API.query> {
 
 function toStatement(item: Body<typeof API.query>, parametersMax: number): Statement {
   if (typeof item === "string") return { sql: item, params: [] };
-  const [sql, given] = Array.isArray(item)
-    ? [item[0], item[1] ?? []]
-    : [item.query, item.params ?? item.named_params ?? []];
+  const sql = Array.isArray(item) ? item[0] : item.query;
+  const given = Array.isArray(item) ? (item[1] ?? []) : (item.params ?? item.named_params ?? []);
   const count = Array.isArray(given) ? given.length : Object.keys(given).length;
   if (count > parametersMax) {
     const message = `the statement has ${count} parameters; at most ${parametersMax} are allowed`;
@@ -67,7 +67,9 @@ function toStatement(item: Body<typeof API.query>, parametersMax: number): State
  */
 function toParameter(value: unknown): SqlValue {
   if (!(value instanceof LongNumber)) return toSqlValue(value);
-  if (String(Number(value.text)) === value.text) return Number(value.text); // JavaScript writes 1e20 with all its zeros.
+  // A `LongNumber` keeps a JSON number as its text. If that text survives the round trip through a double, nothing is
+  // lost. For example, JavaScript writes 1e20 with all its zeros.
+  if (String(Number(value.text)) === value.text) return Number(value.text);
   throw new AppError(
     "bad-request",
     `the parameter ${quoted(value.text)} cannot be stored as a number without rounding`,

@@ -88,6 +88,7 @@ export function addAccessRoutes(app: Hono, access: AccessPort, events: EventsPor
     audit(c, keep === undefined ? id : `${id}, keeping ${keep.length} of its tokens`);
     const ended = await access.revoke(id, leaseOf(c).caller, keep);
     const kept = keep?.length ? `kept the tokens ${keep.map((it) => it.id).join(", ")}` : undefined;
+    // The credential itself is the event's subject, so the detail names only the other tokens.
     const detail = [revokedTokensText(ended.filter((it) => `token:${it.id}` !== id)), kept]
       .filter((it) => it !== undefined)
       .join("; ");
@@ -119,6 +120,7 @@ function addTokenRoutes(app: Hono, { tokens, joinTokens }: AccessPort, events: E
     return { ...shown(stored), token };
   });
   serve(app, API.revokeToken, async (c) => {
+    // The path may contain either a token's id or its full text.
     const given = c.req.param("id");
     const id = idInToken(given) ?? given;
     const ended = await tokens.revoke(id, leaseOf(c).caller, c.req.query("issued") === "keep");
@@ -128,7 +130,9 @@ function addTokenRoutes(app: Hono, { tokens, joinTokens }: AccessPort, events: E
   });
   serve(app, API.extendToken, async (c) => {
     const given = c.req.param("id");
-    const [id, wanted] = [idInToken(given) ?? given, await bodyOf(c, API.extendToken)];
+    const id = idInToken(given) ?? given;
+    const wanted = await bodyOf(c, API.extendToken);
+    // The id belongs either to an API token or to a join token.
     const token = await tokens.extend(id, wanted);
     const joinToken = token === undefined ? await joinTokens.extend(id, wanted) : undefined;
     const extended = (token && shown(token)) ?? (joinToken && joinDocumentOf(joinToken));
@@ -165,11 +169,13 @@ function unknownTokenError(id: string): AppError {
 type TokenDocument = GivenAnswer<typeof API.createToken>;
 
 function documentOf({ id, name, right, origin }: StoredToken, { ids, endMs }: CheckedToken): TokenDocument {
+  // `ids` starts with the token's own id, which is followed by those of its issuers.
   const made = origin && { created: new Date(origin.at).toISOString(), by: origin.by, issuers: ids.slice(1) };
   return { id, name, ...parseScope(right), expires: new Date(endMs).toISOString(), ...made };
 }
 
 function joinDocumentOf({ id, networks, createdMs, endMs, signers, problem }: ListedJoinToken): TokenDocument {
-  const [created, expires] = [new Date(createdMs).toISOString(), new Date(endMs).toISOString()];
+  const created = new Date(createdMs).toISOString();
+  const expires = new Date(endMs).toISOString();
   return { id, name: "", right: "join", networks, created, expires, issuers: signers, problem };
 }

@@ -115,6 +115,7 @@ function addDocumentRoute(app: Hono, tier: Tier): void {
     text ??= JSON.stringify(openApiDocument(routes, tier));
     return c.body(text, 200, { "content-type": "application/json" });
   });
+  // The routes are listed last, so that the document includes its own route.
   const routes = routesOf(app);
 }
 
@@ -143,6 +144,8 @@ function addSqlRoutes(app: Hono, { agent, monotonicMs }: AgentRoutes, limits: Ap
         for await (const lines of batches) await out.write(lines);
         await out.write(`${JSON.stringify({ eoq: { time: (monotonicMs() - began) / 1000 } })}\n`);
       } catch (thrown) {
+        // The status has already been sent, so the error becomes the stream's last line instead of `eoq` (end of
+        // query).
         const { detail, code, hint } = problemOf(thrown);
         await out.write(`${JSON.stringify({ error: detail, code, hint })}\n`);
       }

@@ -18,6 +18,7 @@ export function addEventRoutes(app: Hono, events: EventsPort, wallMs: () => numb
   });
   serve(app, API.reportEvent, async (c) => {
     const { outcome, detail, ...reported } = await bodyOf(c, API.reportEvent);
+    // A report without an outcome marks the start of the operation.
     return { id: await events.report(leaseOf(c), reported, outcome && { outcome, detail }) };
   });
 }

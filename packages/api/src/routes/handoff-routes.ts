@@ -25,6 +25,7 @@ export function addHandoffRoutes(
     const handoffs = checkedItems(API.handOff, await jsonBody(c, INNER_LISTS)).map(toHandoff);
     const outcome = await agent.write({ kind: "handoffs", handoffs });
     if (!outcome.ok) throw outcome.error;
+    // A handoff without `to` is a claim. Only claims are recorded in the event log.
     const claimed = handoffs.find(({ to }) => to === undefined);
     if (claimed !== undefined && outcome.rows.length > 0)
       await agent.events.count(leaseOf(c), { action: "claim", subject: claimed.table }, outcome.rows.length);

@@ -19,6 +19,7 @@ export function addIntegrityRoutes(app: Hono, integrity: IntegrityPort, events: 
     const found = integrity.quarantined(cursorOf(c), limit);
     const last = found.at(-1);
     const changes = found.map(({ hlc, ...entry }) => ({ ...entry, written_ms: hlcToMs(hlc) }));
+    // `next` is the cursor of the following page. A page that is not full is the last one.
     const next = last === undefined || found.length < limit ? null : `${last.origin}:${last.version}`;
     return { changes, next };
   });
@@ -32,6 +33,7 @@ export function addIntegrityRoutes(app: Hono, integrity: IntegrityPort, events: 
   });
   serve(app, API.scrub, async () => ({ findings: await integrity.scrub() }));
   serve(app, API.getBucket, async (c) => {
+    // The path's parameters have the same constraints as the body of a repair, so that route's schema validates them.
     const asked = { table: c.req.param("table"), bucket: Number(c.req.param("bucket")) };
     const { table, bucket } = checked(API.repairBucket, asked);
     return await integrity.bucket(table, bucket);

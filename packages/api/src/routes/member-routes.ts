@@ -18,10 +18,12 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
     // These nodes are on the roster but unknown to gossip, which forgets a member after two days, and never learns of
     // members from before a restore. The cluster still waits for them.
     const unheard = agent.enlisted().filter(({ nodeId }) => !known.has(nodeId));
-    // `eviction` returns undefined for a node that is no longer on the roster.
+    // These members are dead or have left, and are no longer on the roster. `eviction` only prepares a write, and
+    // returns undefined for a node that is not on the roster.
     const evicted = members
       .filter((it) => !isUpFor("presence", it.state) && agent.eviction(it.nodeId) === undefined)
       .map(({ nodeId }) => nodeId);
+    // In the global tier, the roster's `worker` field holds the router's name.
     const routers = agent.fleet.role === "global" ? agent.enlisted() : [];
     const named = routers.flatMap(({ nodeId, worker }) => (worker === null ? [] : [[nodeId, worker] as const]));
     const names = named.length === 0 ? {} : { names: Object.fromEntries(named) };
@@ -50,6 +52,7 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
   // If the member returns, it adds itself to the roster again.
   serve(app, API.evictMember, async (c) => {
     const node = c.req.param("node");
+    // Only a member in the state `alive` is protected. A member that is merely suspected may be evicted.
     const isUp = agent.members().some(({ nodeId, state }) => nodeId === node && isUpFor("eviction", state));
     if (isUp || node === agent.nodeId) {
       throw new AppError("bad-request", `member ${node} is alive`, {

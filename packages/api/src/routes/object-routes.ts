@@ -82,6 +82,7 @@ async function writeObjects(c: Context, agent: ObjectsPort, deleted: boolean): P
     });
   }
   const objects = checkedItems(API.putObjects, await jsonBody(c));
+  // An ETag in `If-Match` identifies a version of one object, so it cannot apply to several.
   if (objects.length > 1) refuseTagsOfMany(condition);
   const row = rowOptions(c, deleted, condition);
   const rows = objects.map((values): RowWrite => ({ table, values: toValues(values), ...row }));
@@ -116,8 +117,9 @@ function rowOptions(
 class Loads {
   readonly #agent: ObjectsPort;
   readonly #limits: BulkLimits;
+  /** Makes the loads take turns, so that only one of them is writing at a time. */
   readonly #turns = pLimit(1);
-  /** The caller of each load. */
+  /** One entry for each running load: the key that identifies its caller (`share`). */
   readonly #running: string[] = [];
 
   constructor(agent: ObjectsPort, limits: BulkLimits) {
@@ -132,7 +134,9 @@ class Loads {
     const onError = onErrorOf(c);
     const { share } = leaseOf(c);
     // A caller's first load may exceed the limit, so that one caller's loads cannot lock out all other callers.
-    if (this.#running.length >= limits.loadsMax * (this.#running.includes(share) ? 1 : 2)) {
+    const callerHasLoad = this.#running.includes(share);
+    const loadsMax = callerHasLoad ? limits.loadsMax : 2 * limits.loadsMax;
+    if (this.#running.length >= loadsMax) {
       throw new AppError("too-many", `${this.#running.length} loads are under way on this agent`, {
         hint: "Wait for one of them, or ask another agent.",
       });
@@ -155,6 +159,7 @@ class Loads {
       const error = asAppError(thrown);
       const line = error.details["line"];
       const at = line === undefined ? error.message : `line ${String(line)}: ${error.message}`;
+      // Earlier transactions of the load stay committed, so the error also reports how far the load got.
       return problemResponse(error, { detail: at, ...summary() });
     } finally {
       this.#running.splice(this.#running.indexOf(share), 1);

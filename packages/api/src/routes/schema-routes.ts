@@ -16,6 +16,7 @@ export function addSchemaRoutes(app: Hono, agent: AgentPort): void {
   serve(app, API.applySchema, async (c) => {
     const { sql, ignore } = await bodyOf(c, API.applySchema);
     const { plan, version, write } = await agent.planSchema(sql, ignore);
+    // There is no write if the schema is unchanged, and `plan=true` requests only a preview.
     const isApplied = write !== undefined && c.req.query("plan") !== "true";
     if (isApplied) {
       const outcome = await agent.write({ kind: "rows", rows: [write] });

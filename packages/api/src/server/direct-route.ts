@@ -71,7 +71,7 @@ function isPlain({ method, httpVersion, rawHeaders }: IncomingMessage): boolean 
   return true;
 }
 
-/** False if the request is left to the normal route. */
+/** Tries the direct route. Returns false if the request is left to the normal route. */
 function attempt(direct: DirectRoute, request: IncomingMessage, response: ServerResponse): boolean {
   let answer: ReturnType<DirectRoute>;
   try {

@@ -150,6 +150,7 @@ class OptionalTls {
     const drop = (): void => void socket.destroy();
     const startTls = (): void => void this.#server.emit("connection", socket);
     socket.setTimeout(this.#silentMs, drop).once("data", (first: Buffer) => {
+      // The first chunk is only inspected, and is put back for TLS or the protocol to read.
       socket.pause();
       socket.setTimeout(0).removeListener("timeout", drop);
       socket.unshift(first);

@@ -63,7 +63,8 @@ export function serveSockets(
   );
   const closeWaiting = takeUpgrades(server, upgradeWaitMs, async (request, stream, head) => {
     const [path = "/"] = (request.url ?? "/").split("?");
-    const [handler, served] = [handlers.get(path), servers.get(path)];
+    const handler = handlers.get(path);
+    const served = servers.get(path);
     if (handler === undefined || served === undefined || !isWebSocketUpgrade(request))
       return answerWithoutUpgrade(server, request, stream);
     try {
@@ -92,6 +93,8 @@ export function serveSockets(
 function takeSlot(places: ConnectionSlots<Socket>, stream: Socket, share: string): boolean {
   if (stream.destroyed) return false;
   stream.once("close", () => places.close(stream));
+  // `open` and `admit` each return the connection that must make room, if there is one. `admit` returns the new
+  // connection itself if it gets no slot.
   places.open(stream)?.destroy();
   const loser = places.admit(stream, share);
   if (loser !== stream) loser?.destroy();
@@ -115,6 +118,7 @@ function isWebSocketUpgrade({ headers }: IncomingMessage): boolean {
 function answerWithoutUpgrade(server: Server, request: IncomingMessage, stream: Socket): void {
   const hasBody =
     request.headers["transfer-encoding"] !== undefined || Number(request.headers["content-length"] ?? 0) > 0;
+  // A WebSocket upgrade gets here only if its path has no handler, hence the 404.
   if (hasBody || isWebSocketUpgrade(request)) {
     const status = hasBody ? "400 Bad Request" : "404 Not Found";
     stream.end(`HTTP/1.1 ${status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`, () => stream.destroy());

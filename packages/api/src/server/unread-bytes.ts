@@ -57,6 +57,8 @@ export class UnreadBytes {
     const nowMs = (this.#clockMs += lookEveryMs);
     let bytes = 0;
     for (const socket of this.#sockets) {
+      // `sent` is undefined for a small backlog, which is ignored. A client that has made progress since the last check
+      // moves to the end of `#backlogs`.
       const sent = socket.writableLength < BYTES_MIN ? undefined : socket.bytesWritten - socket.writableLength;
       const isStalled = sent !== undefined && sent === this.#backlogs.get(socket)?.sent;
       if (isStalled) bytes += socket.writableLength;
@@ -64,7 +66,8 @@ export class UnreadBytes {
       if (!isStalled && sent !== undefined) this.#backlogs.set(socket, { sent, sinceMs: nowMs });
     }
     for (const [socket, { sinceMs }] of this.#backlogs) {
-      if (bytes <= (nowMs - sinceMs >= patienceMs ? bytesMax : hardBytesMax)) break;
+      const limit = nowMs - sinceMs >= patienceMs ? bytesMax : hardBytesMax;
+      if (bytes <= limit) break;
       bytes -= socket.writableLength;
       socket.destroy();
     }

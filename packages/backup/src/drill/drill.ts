@@ -58,8 +58,10 @@ export async function drill(what: Drill): Promise<Proof> {
 async function recordDamage({ objects, cluster, which }: Drill, why: AppError): Promise<void> {
   try {
     const { findings, spared } = await verifyCheckpoint(objects, cluster, which, { data: true });
+    // `spared` lists the damaged objects that have an intact copy.
     await markDamaged(objects, cluster, [...findings, ...spared]);
     const checkpoint = damagedCheckpoint(why);
+    // If neither the verification nor the error names a damaged object, intact objects have restored the wrong rows.
     if (findings.length === 0 && checkpoint !== undefined && why.details["object"] === undefined)
       await markUnrestorable(objects, cluster, checkpoint);
   } catch (thrown) {
@@ -98,6 +100,7 @@ function factsOf(chain: readonly Manifest[]): Pick<Proof, "fmt" | "base" | "chec
   return { fmt: 1, base: base.id, checkpoint: newest.id, bytes, rows };
 }
 
+/** Compares a sample of rows in two database files. Returns the number of compared rows, or throws if any differ. */
 function compare(restored: string, live: string, chain: readonly Manifest[]): number {
   const { compared, differing } = compareSample(restored, live, SAMPLE_PER_TABLE);
   if (differing.length === 0) return compared;

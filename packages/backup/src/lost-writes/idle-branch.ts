@@ -15,8 +15,8 @@ type Held = Pick<Manifest, "holdings">;
 const STEPS_MAX = 36;
 
 /**
- * Whether the branch that ends in `tip` has changed no row since it diverged from this agent's versions (`own`). `idle`
- * has the ids of checkpoints that were already found to be idle.
+ * Whether the branch that ends in `tip` has changed no row since it diverged from this agent's versions. `idleIds` has
+ * the checkpoints that were already found to be idle.
  *
  * The search goes back from the tip to a checkpoint that has the same rows, and all versions that both sides share. The
  * same rows alone are not enough, because the branch may have deleted a row that was created after that checkpoint.
@@ -27,7 +27,8 @@ export async function isIdleBranch(
   own: Held,
   idle: ReadonlySet<string>,
 ): Promise<boolean> {
-  const [cluster, shared] = [{ name: tip.cluster, generation: tip.generation }, sharedBy(tip, own)];
+  const cluster = { name: tip.cluster, generation: tip.generation };
+  const shared = sharedBy(tip, own);
   const seen = new Set([tip.id]);
   let untilMs = tip.takenAtMs;
   for (let step = 0; step < STEPS_MAX; step++) {
@@ -39,6 +40,8 @@ export async function isIdleBranch(
       untilMs = Math.min(untilMs, manifest.takenAtMs);
       if (!includes(tip, manifest)) continue; // This checkpoint belongs to another branch.
       if (manifest.digest !== tip.digest) return false;
+      // Stop at a checkpoint that is known to be idle, or whose writes this agent has. `includes(a, b)` means that `a`
+      // has every version of `b`.
       if (idle.has(manifest.id) || includes(own, manifest)) return includes(manifest, shared);
     }
   }

@@ -78,10 +78,13 @@ export class LostWritesWatch {
   readonly #checks = new SharedRuns(async () => this.#check());
   /** The ids of checkpoints that need not be read, because they were read before or a member has announced them. */
   readonly #known = new Set<string>();
+  /** The database's digest and its checkpoint announcements when the agent started. */
   readonly #atStart: { readonly digest: string; readonly notes: ReturnType<ReplicatedDatabase["checkpoints"]["list"]> };
   /** The times of the first and the latest successful check, by the store's clock. */
   #checked: { readonly firstMs: number; readonly lastMs: number } | undefined;
+  /** When the latest check began, whether or not it succeeded. Undefined makes a check due at once. */
   #triedAtMs: number | undefined;
+  /** Set by a failure and during a check, and cleared when a check succeeds. */
   #hasFailed = false;
   /** The tip of each branch that the latest check found. */
   #branches: readonly Manifest[] = [];
@@ -104,8 +107,10 @@ export class LostWritesWatch {
   get fault(): string | undefined {
     const { database, self, hasSynced, isEntitled } = this.#options;
     if (this.#branches.length + this.#notes.length === 0 || !hasSynced() || !isEntitled()) return undefined;
+    // A growing branch is reported first, because a restore cannot help until its host stops taking checkpoints.
     const [growing] = this.#branchesThatAre("growing");
     if (growing !== undefined) return growingFinding(growing, growing.by.node === self);
+    // A note is not reported if a member may still supply its writes, as part of an awaited branch.
     const awaited = this.#branchesThatAre("awaited");
     const lost = [
       ...this.#notes.filter((note) => !holdsWrites(database, note) && !awaited.some((tip) => includes(tip, note))),
@@ -148,6 +153,10 @@ export class LostWritesWatch {
     }
   }
 
+  /**
+   * A check is due at startup and at this agent's turn, which this call uses up. It is also repeated after a pause
+   * while checks fail or writes are missing.
+   */
   #isDue(nowMs: number): boolean {
     const hasTurn = this.#options.takesTurns && this.#turns.take(nowMs);
     if (this.#triedAtMs === undefined || hasTurn) return true;
@@ -162,9 +171,11 @@ export class LostWritesWatch {
     this.#triedAtMs = clock.estimateMs();
     this.#hasFailed = true; // This stays set if any of the requests below throws.
     const nowMs = await clock.nowMs();
+    // Search from shortly before the previous check, but not before the newest checkpoint that was known at startup.
     const startMs = newestAnnouncedMs(this.#atStart.notes, cluster.generation, nowMs);
     const sinceMs = Math.max(startMs, Math.min(this.#checked?.lastMs ?? 0, nowMs) - OVERLAP_MS);
     const read = await readNewestManifests(objects, { cluster, sinceMs, nowMs, known: this.#known });
+    // Check the known tips again. The first check gets them from the file that the previous process left.
     const before = [...this.#branches, ...(this.#checked === undefined ? await this.#readAwaited() : [])];
     const lacked = await this.#withMissingWrites([...read, ...before], nowMs);
     const isIdle = (tip: Manifest): boolean => this.#hasChanges.get(tip.id) === false;
@@ -216,9 +227,11 @@ export class LostWritesWatch {
       revoked: revokedHostsIn(database.read(HOST_REVOCATIONS), database.cluster.name),
       ended: (await authoritiesOf(objects, database.cluster.name)).ended,
     });
+    // The first check also accepts the digest from startup, because the agent may have changed rows since then.
     const ownDigests = [database.digest(), ...(this.#checked === undefined ? [this.#atStart.digest] : [])];
     const admitted = lacked.filter((manifest) => refusalOf(manifest) === undefined);
     const equal = admitted.filter(({ digest }) => ownDigests.includes(digest));
+    // A checkpoint with the same rows as this agent adds nothing, and neither does any checkpoint that it includes.
     return admitted.filter((manifest) => !equal.some((later) => includes(later, manifest)));
   }
 
@@ -248,6 +261,10 @@ export class LostWritesWatch {
     this.#hasChanges = new Map([...this.#hasChanges].slice(-BRANCHES_MAX));
   }
 
+  /**
+   * Returns the tips with this status whose writes are still missing. A lost or growing branch counts only once it is
+   * known to have changed rows.
+   */
   #branchesThatAre(status: MissingWritesStatus): Manifest[] {
     return this.#branches.filter((tip) => {
       const isReported = status === "awaited" || this.#hasChanges.get(tip.id) === true;
@@ -258,6 +275,8 @@ export class LostWritesWatch {
   #statusOf({ by, takenAtMs }: Manifest): MissingWritesStatus {
     const { database, self } = this.#options;
     const { firstMs = 0, lastMs: lookedAtMs = 0 } = this.#checked ?? {};
+    // Since when the checkpoint's taker counts as gone. This host's previous process was gone by the first check, and
+    // another node is gone once it is evicted.
     const takerEndedAtMs = by.node === self ? firstMs : database.members.evictedAtMs(by.node);
     return classifyMissingWrites({ takenAtMs, lookedAtMs, takerEndedAtMs });
   }

@@ -26,15 +26,17 @@ type Database = Pick<ReplicatedDatabase, "cluster" | "origin" | "held" | "checkp
  */
 export async function checkForOldDisk(database: Database, objects: ObjectStore, whyUnread?: string): Promise<void> {
   const issued = database.held.get(database.origin)?.head ?? 0;
+  // A database that has never written anything is not checked.
   if (issued === 0) return;
   const asking = whyUnread === undefined ? hasLaterVersions(database, objects, issued) : Promise.resolve(undefined);
+  // Undefined means that the store failed, was too slow, or could not settle the question.
   const hasLater = await answerWithin(asking, ANSWER_WITHIN_MS, objects).catch(() => undefined);
   if (hasLater !== false) database.lineage.storeDoubt = hasLater === true ? "old-copy" : "unconfirmed";
 }
 
 /**
- * Whether the backup has versions of this database's origin above `issued`. The result is undefined if the store lacks
- * even the checkpoints that the database knows of, as an empty mount point does.
+ * Whether the backup has versions of this database's origin above `lastOwnVersion`. The result is undefined if the
+ * store lacks even the checkpoints that the database knows of, as an empty mount point does.
  */
 async function hasLaterVersions(
   database: Database,
@@ -45,11 +47,13 @@ async function hasLaterVersions(
   const notes = database.checkpoints.list();
   const readNewest = async (nowMs: number) =>
     readNewestManifests(objects, { cluster, nowMs, sinceMs: newestAnnouncedMs(notes, cluster.generation, nowMs) });
-  const states = await Promise.all([
+  const [manifests, lostWrites] = await Promise.all([
     objects.now().then(readNewest),
     readLostWrites(objects, cluster.name, cluster.generation),
   ]);
-  if (states[0].length === 0 && notes.length > 0) return undefined;
-  const own = Ranges.of(1, issued);
-  return states.flat().some(({ holdings }) => !Ranges.parse(holdings[origin] ?? "").subtract(own).isEmpty);
+  if (manifests.length === 0 && notes.length > 0) return undefined;
+  const ownVersions = Ranges.of(1, issued);
+  return [...manifests, ...lostWrites].some(
+    ({ holdings }) => !Ranges.parse(holdings[origin] ?? "").subtract(ownVersions).isEmpty,
+  );
 }

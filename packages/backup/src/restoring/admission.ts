@@ -31,11 +31,13 @@ export interface Admission {
 /** Extracts the cluster's revoked hosts from the result of the query `HOST_REVOCATIONS`. */
 export function revokedHostsIn(rows: readonly (readonly unknown[])[], cluster: string): RevokedHost[] {
   return rows.flatMap(([id, at, origin]) => {
-    const [host, atMs] = [hostOf(String(id)), Number(at)];
+    const host = hostOf(String(id));
+    const atMs = Number(at);
     return host?.cluster === cluster && atMs > 0 ? [{ node: host.node, atMs, by: originNode(String(origin)) }] : [];
   });
 }
 
+/** Whether a timestamp lies further in the future than clock differences can explain. */
 export function isAhead(hlc: Hlc, nowMs: number): boolean {
   return isFutureDated(hlcToMs(hlc), nowMs);
 }
@@ -65,12 +67,12 @@ export function revokedSince(revoked: readonly RevokedHost[]): Map<string, numbe
  * initial checkpoint is always accepted, because an operator chose it.
  */
 export function rejectionCheck(admission: Admission): (manifest: Manifest) => string | undefined {
-  const { revoked, ended } = admission;
+  const { revoked, ended: replacedAtMs } = admission;
   const since = revokedSince(revoked);
   return ({ generation, by, takenAtMs, hlc }) => {
     if (generation === INITIAL_CHECKPOINT_GENERATION) return undefined;
     if (takenAtMs > (since.get(by.node) ?? Infinity)) return `node ${by.node} took it after its revocation`;
-    if (takenAtMs > (ended.get(by.authority ?? "") ?? Infinity))
+    if (takenAtMs > (replacedAtMs.get(by.authority ?? "") ?? Infinity))
       return `node ${by.node} took it after its CA was replaced`;
     return isAhead(BigInt(hlc), latestStampMs(admission, takenAtMs)) ? "it has timestamps from the future" : undefined;
   };

@@ -32,6 +32,7 @@ export function adoptChain(
       ...(opened === undefined ? {} : { floor: BigInt(opened.floor) }),
     });
   } catch (thrown) {
+    // A damage error's `part` is a position in the chain: 0 for the base, 1 for the first delta, and so on.
     const part = isDamage(thrown) ? Number(thrown.details["part"] ?? 0) : 0;
     throw damageIn(chain[part]?.id ?? base.id, thrown);
   }

@@ -49,8 +49,10 @@ const LISTING_EVERY = 40;
 /** With more members than this, each one skips ticks, so that the store gets about one request a second. */
 const CHECKS_PER_TICK_MAX = 30;
 
+/** Stands in for a generation's record (`opened`) that is missing or damaged. */
 const UNKNOWN = { by: "an unknown operator", reason: "the record of the reason is missing from the store" };
 
+/** A restore's generation, operator, reason and time, or null if no restore is pending. */
 type Pending = Answer<Api["getPendingRestore"]>["pending"];
 
 const TEST_THE_STORE = "`patina checkpoint doctor` tests the store";
@@ -59,6 +61,7 @@ export class GenerationWatch {
   readonly #options: GenerationWatchOptions;
   readonly #timer: NodeJS.Timeout;
   #ticks = 0;
+  /** Why the store has not been read since the agent started. It is undefined once a read has succeeded. */
   #whyUnread: string | undefined;
   #remedy = TEST_THE_STORE;
   #retry: NodeJS.Timeout | undefined;
@@ -144,6 +147,7 @@ export class GenerationWatch {
   }
 
   async #onTick(): Promise<void> {
+    // Until the store has been read once, `#retryAfter` makes the checks.
     if (this.#whyUnread !== undefined) return;
     const { objects, cluster } = this.#options;
     const tick = this.#ticks++;

@@ -53,6 +53,7 @@ export class GuardedSearch {
     return this.#options.hasMembers;
   }
 
+  /** The branches that the latest call of `next` left out. */
   get refused(): readonly Chain[] {
     return this.#refused;
   }
@@ -75,6 +76,7 @@ export class GuardedSearch {
       if (failsStrictRules) this.#options = { ...this.#options, hasMembers: await findMembers() };
     }
     const refusalOf = rejectionCheck(this.#options);
+    // Besides testing a checkpoint, this remembers the node that took a rejected one.
     const isRefused = (manifest: Manifest): boolean => {
       if (refusalOf(manifest) === undefined) return false;
       this.#takers.add(manifest.by.node);
@@ -88,6 +90,7 @@ export class GuardedSearch {
     const isWaived = admitted === undefined && !this.hasMembers && !hasOpening;
     const verdict = isWaived ? "is restored for lack of another checkpoint, although" : "is left out, because";
     for (const tip of refused.map(tipOf)) say(`${tip.id} ${verdict} ${refusalOf(tip)}`);
+    // Remember the rejected tips that will be restored anyway, so that `confirm` accepts them.
     for (const { id } of (admitted ?? refused).map(tipOf).filter(isRefused)) this.#excepted.add(id);
     if (isWaived) return all;
     this.#refused = refused;

@@ -134,31 +134,36 @@ export async function prepareDataDir(start: StartOptions): Promise<number> {
     return (isEmpty ? await start.generationAtSeeds?.() : undefined) ?? FIRST_GENERATION;
   }
   DataDir.assertUnused(nodeDir);
-  // `present` is the generation of the local database, or undefined if the node has no data.
+  // `localGeneration` is undefined if the node has no data.
   const present = generationIn(start.databasePath ?? join(nodeDir, DATABASE_FILE));
+  // Whether the node has to restore from the store, and so must wait while the store fails.
   let needsStore = present === undefined && bootstrap;
   let generationInStore = FIRST_GENERATION;
   const lookWithinMs = present === undefined ? undefined : start.lookWithinMs;
+  // The previous process leaves this marker if it exits because the cluster was restored.
   const isEnded = takeGenerationOverMarker(nodeDir);
   for (let pauseMs = RETRY_MIN_MS; ; pauseMs = Math.min(2 * pauseMs, RETRY_MAX_MS)) {
     try {
       // Only a node that will ask the store again may time out. Any other node would miss a restore just because the
       // store is slow.
-      const mayTurnToSeeds = needsStore && pauseMs === RETRY_MIN_MS && start.generationAtSeeds !== undefined;
-      const usualMs = isEnded || needsStore ? undefined : lookWithinMs;
-      const withinMs = mayTurnToSeeds ? ASK_SEEDS_AFTER_MS : usualMs;
+      const isFirstAttempt = pauseMs === RETRY_MIN_MS;
+      const mayTurnToSeeds = needsStore && isFirstAttempt && start.generationAtSeeds !== undefined;
+      const usualTimeoutMs = isEnded || needsStore ? undefined : lookWithinMs;
+      const withinMs = mayTurnToSeeds ? ASK_SEEDS_AFTER_MS : usualTimeoutMs;
       const current = await answerWithin(generationToBegin(start, objects, present), withinMs, objects);
       if (current === undefined) return present ?? FIRST_GENERATION;
       const beyond =
         current.generation === FIRST_GENERATION ? await seedGenerationIfStoreEmpty(start, objects) : undefined;
       if (beyond !== undefined) return beyond;
-      [needsStore, generationInStore] = [true, current.generation];
+      needsStore = true;
+      generationInStore = current.generation;
       await (present === undefined
         ? beginFromCheckpoint(start, objects, current)
         : replaceOldGeneration(start, objects, current, present));
       return current.generation;
     } catch (thrown) {
       const { code, message: reason } = asAppError(thrown);
+      // A node that has usable data, and will keep checking the store, starts whatever the error is.
       const canServe = lookWithinMs !== undefined && !needsStore;
       if (!canServe && !isWorthWaitingFor(thrown)) throw thrown;
       const details = { code, reason };
@@ -222,11 +227,13 @@ async function generationOf(
   cluster: string,
   known: number,
 ): Promise<CurrentGeneration | undefined> {
-  const [found, kept] = await Promise.all([
+  const [found, recordedNumber] = await Promise.all([
     generationAfter(objects, cluster, known),
     recordedOrSpareGeneration(objects, cluster),
   ]);
-  if (kept <= known || kept < (found?.generation ?? 0) || kept === found?.opened?.generation) return found;
+  // The newest record or copy adds nothing if it is outdated, or if `found` already has that record (`opened`).
+  const isOutdated = recordedNumber <= known || recordedNumber < (found?.generation ?? 0);
+  if (isOutdated || recordedNumber === found?.opened?.generation) return found;
   const opened = await latestGeneration(objects, cluster).catch(unlessDamage);
   return opened === undefined ? found : { generation: opened.generation, opened };
 }
@@ -254,12 +261,17 @@ function beginWithoutStore(
  * mistake each other for members with data.
  */
 export async function isAnyRunning(seeds: readonly string[]): Promise<boolean> {
+  // `whyUnreachable` returns undefined for a seed that accepts the connection.
   return (await Promise.all(seeds.map(whyUnreachable))).includes(undefined);
 }
 
-/** Prepares a node that has no data. `now` is the current generation, which an operator may have just opened. */
-async function beginFromCheckpoint(start: StartOptions, objects: ObjectStore, now: CurrentGeneration): Promise<void> {
-  if (await beginFromIntact(start, objects, now, undefined)) return;
+/** Prepares a node that has no data. An operator may have only just opened the current generation. */
+async function beginFromCheckpoint(
+  start: StartOptions,
+  objects: ObjectStore,
+  current: CurrentGeneration,
+): Promise<void> {
+  if (await beginFromIntact(start, objects, current, undefined)) return;
   start.say("this node starts empty: it copies everything from the other members", {});
 }
 
@@ -271,15 +283,16 @@ async function beginFromCheckpoint(start: StartOptions, objects: ObjectStore, no
 async function beginFromIntact(
   start: StartOptions,
   objects: ObjectStore,
-  now: CurrentGeneration,
+  current: CurrentGeneration,
   fence: Manifest | undefined,
 ): Promise<boolean> {
   const { cluster, bootstrap, onDamaged, seeds = [] } = start;
   const nowMs = await objects.now();
-  const own = await listCheckpoints(objects, cluster, { generation: now.generation });
-  const newest = newestAt(own, nowMs)?.id ?? "";
-  const search = new ChainSearch(objects, cluster, own.filter(({ id }) => id <= newest).reverse());
-  await search.findVanished(now.generation);
+  const own = await listCheckpoints(objects, cluster, { generation: current.generation });
+  // Ids sort by time, so stopping at `newestId` leaves out the checkpoints that are dated in the future.
+  const newestId = newestAt(own, nowMs)?.id ?? "";
+  const search = new ChainSearch(objects, cluster, own.filter(({ id }) => id <= newestId).reverse());
+  await search.findVanished(current.generation); // This adds bases that have disappeared to `search.damaged`.
   // Trust a running seed only once this generation has a checkpoint. Until then, the seed may still be in the previous
   // one.
   const hasMembers = own.length > 0 || search.damaged.length > 0;
@@ -289,12 +302,13 @@ async function beginFromIntact(
     onDamaged?.(thrown.message);
     return false;
   };
-  return beginFromSearch(start, objects, { now, nowMs, fence, search, copyOrThrow }).catch(copyOrThrow);
+  return beginFromSearch(start, objects, { current, nowMs, fence, search, copyOrThrow }).catch(copyOrThrow);
 }
 
 interface Searching {
-  readonly now: CurrentGeneration;
+  readonly current: CurrentGeneration;
   readonly nowMs: number;
+  /** If set, rows of the old database that were written after this checkpoint are saved to a file. */
   readonly fence: Manifest | undefined;
   readonly search: ChainSearch;
   /** Returns false if the error is about damage and a running member can supply the data. Otherwise it rethrows. */
@@ -320,10 +334,14 @@ async function assertNoLoss(
   refuseLoss(cluster, losses);
 }
 
+/**
+ * Tries the search's candidates until one is restored, and otherwise falls back on the generation's initial checkpoint.
+ * Returns false if there is nothing to restore.
+ */
 async function beginFromSearch(start: StartOptions, objects: ObjectStore, from: Searching): Promise<boolean> {
   const { cluster } = start;
-  const { now, nowMs, fence, search, copyOrThrow } = from;
-  const { opened } = now;
+  const { current, nowMs, fence, search, copyOrThrow } = from;
+  const { opened } = current;
   const guard = new GuardedSearch(search, {
     cluster,
     clock: { nowMs, behindMs: Math.max(0, (start.wallMs?.() ?? 0) - nowMs) },
@@ -388,18 +406,19 @@ async function beginFromInitialCheckpoint(
 async function replaceOldGeneration(
   start: StartOptions,
   objects: ObjectStore,
-  now: CurrentGeneration,
+  current: CurrentGeneration,
   present: number,
 ): Promise<void> {
   const { cluster, nodeDir, say } = start;
-  const { generation, opened } = now;
+  const { generation, opened } = current;
   say("this node's data belongs to a generation that has ended", {
     present,
     now: generation,
     reason: opened?.reason ?? "",
   });
+  // A null `manifestId` means that the generation started empty, so there is no checkpoint to compare the rows with.
   const fence = opened?.manifestId === null ? undefined : await fenceOf(objects, cluster, opened?.manifestId);
-  if (await beginFromIntact(start, objects, now, fence)) return;
+  if (await beginFromIntact(start, objects, current, fence)) return;
   if (fence !== undefined) salvageInto(nodeDir, fence, say);
   const quarantine = await quarantineDataDir(nodeDir, quarantineNameIn(nodeDir, generation), OWN_FILES);
   say("this node starts empty; its old data directory was moved", { quarantine });
@@ -455,6 +474,7 @@ export async function beginFrom(begin: BeginFrom): Promise<string | undefined> {
       await mergeBranches(image, branches, aside, guard);
       if (guard !== undefined) await mergeRelayed(image, guard, aside);
       await salvageRefused(objects, image, [...refused, ...(opened?.refused ?? [])], say);
+      // Carry over what a restore must not undo: token revocations, this worker's dropped rows, and the node's files.
       revokeIn(image, revocationsIn(nodeDir, say), { node: newNodeId(), wallMs: Math.floor(await objects.now()) });
       keepOwnRows(nodeDir, image, say);
       await keepOwnFiles(nodeDir, dirname(image));
@@ -487,6 +507,10 @@ async function keepOwnFiles(from: string, to: string): Promise<void> {
   for (const name of OWN_FILES) if (existsSync(join(from, name))) await copyFile(join(from, name), join(to, name));
 }
 
+/**
+ * If an automatic removal has dropped this worker's rows from the restored image, saves them from the old database, so
+ * that the agent can write them again.
+ */
 function keepOwnRows(nodeDir: string, image: string, say: StartOptions["say"]): void {
   const database = join(nodeDir, DATABASE_FILE);
   try {

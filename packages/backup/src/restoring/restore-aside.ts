@@ -108,6 +108,7 @@ export async function mergeRelayed(
     const editor = { node: newNodeId(), wallMs: Math.floor(await restore.objects.now()) };
     await restoreAside({ ...restore, chain }, (other) => {
       mergeOrigins(database, other, guard.admitsFrom(tipOf(chain)));
+      // Host revocations are rows of the token table.
       copyTokens(database, other, guard.revocations, editor);
     });
   }
@@ -171,11 +172,13 @@ export async function withRestoredState<T>(
         });
       });
     } catch (thrown) {
+      // An error after the restore, such as one from `use`, is no reason to try other checkpoints.
       if (attempt.isRestored) throw thrown;
       guard.reject(branches, thrown);
     }
   }
   for (const each of search.damaged) restore.onDamaged?.(each);
+  // `exhausted` is the error that explains why no checkpoint could be restored.
   throw search.exhausted;
 }
 

@@ -18,6 +18,8 @@ export function keyOfGeneration(generation: number): string {
 }
 
 /**
+ * Builds the event. `fresh` has a new key and the current time, which only a `recover` event uses.
+ *
  * The restore command normally puts its event into the checkpoint itself. Agents record it too, because commands of
  * earlier releases do not.
  */

@@ -57,8 +57,11 @@ export async function prepareOrWait(
 class ChangeWatch {
   readonly #start: StartOptions;
   readonly #objects: ObjectStore;
+  /** The generation and whether any seed was running at the last poll, as one text for comparison. */
   #seen: string | undefined;
+  /** The last period in which this agent tried to write its note to the store. */
   #notedPeriod: number | undefined;
+  /** The last failed attempt. The next poll fills in `triedAtMs`, which is the attempt's start by the store's clock. */
   #failure: { readonly reason: string; readonly tookMs: number; triedAtMs?: number } = { reason: "", tookMs: 0 };
 
   constructor(start: StartOptions, objects: ObjectStore) {

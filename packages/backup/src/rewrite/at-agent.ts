@@ -30,12 +30,15 @@ export async function rewriteAt(agent: Agent, hasSynced: boolean, batch: Rewrite
     values: valuesOf(batch.columns, row.values),
     deleted: row.deleted,
     unlessAfter: BigInt(row.unless_after),
+    // With `stand_in`, this agent writes on behalf of owners that have no running agent, so it must claim their rows.
     ...(batch.stand_in && table.ownerColumn !== undefined ? { claim: true } : {}),
   }));
   if (writes.length === 0) return { left: [] };
   const together = await agent.write({ kind: "rows", rows: writes });
   if (together.ok && together.rows.length === writes.length) return { left: [] };
   if (!together.ok && !ROW_ERRORS.includes(together.error.code)) throw together.error;
+  // Some rows were not written. If the batch succeeded, it skipped them, so each row only has to be compared with its
+  // wanted state. If the batch failed, each row is first retried on its own.
   const each = writes.map(async (write, row): Promise<RewriteAnswer["left"]> => {
     const outcome = together.ok ? together : await agent.write({ kind: "rows", rows: [write] });
     if (outcome.ok) return hasState(agent, table, write) ? [] : [{ row, why: "newer" }];
@@ -62,6 +65,7 @@ function tableFor(agent: Agent, hasSynced: boolean, batch: RewriteBatch): TableS
 
 function valuesOf(columns: readonly string[], base64: string): Record<string, SqlValue> {
   try {
+    // The values are encoded in the same format as a row's primary key.
     const values = decodeKey(Buffer.from(base64, "base64"), defaultDatabaseLimits.transactionBytesMax);
     if (values.length !== columns.length) throw new Error(`${values.length} values for ${columns.length} columns`);
     return Object.fromEntries(columns.map((name, i) => [name, values[i] ?? null]));

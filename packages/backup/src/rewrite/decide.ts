@@ -53,6 +53,7 @@ export interface RowCase {
   readonly wanted: readonly SqlValue[] | undefined;
   readonly present: Present;
   readonly bounds: Bounds;
+  /** The worker that would own the wanted row, and the worker that owns the row now. Undefined means no owner. */
   readonly owners: { readonly wanted: string | undefined; readonly present: string | undefined };
   /** Whether the machine has moved to or from another region. Changing this row would revert only half of that move. */
   readonly hasMoved: boolean;
@@ -76,6 +77,7 @@ export function decide(row: RowCase, rules: Rules): Decision {
   if (why !== undefined) return { kind: "leave", why };
   // Only the current owner may change a row. A row that is missing or has no owner must be written by its future owner.
   const owner = owners.present ?? owners.wanted;
+  // `unlessAfter` makes the agent skip the write if the row changes again before the write arrives.
   return { kind: "write", action, owner, unlessAfter: present.stamp?.hlc ?? bounds.until };
 }
 

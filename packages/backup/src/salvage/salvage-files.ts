@@ -101,11 +101,13 @@ export class SalvageFiles implements SalvagePort {
 
   /** Lists the files that have not been dismissed. It runs every second, so it does not read their content. */
   #pending(): Found[] {
-    const [home, prefix] = [dirname(this.#nodeDir), basename(this.#nodeDir) + REPLACED];
+    const home = dirname(this.#nodeDir);
+    const prefix = basename(this.#nodeDir) + REPLACED;
     const replaced = (unlessUnreadable(() => readdirSync(home)) ?? []).filter((name) => name.startsWith(prefix));
     return [
       ...pendingIn(this.#nodeDir, null),
       ...replaced.flatMap((name) =>
+        // The number after the prefix is the generation that replaced this directory.
         pendingIn(join(home, name), Number.parseInt(name.slice(prefix.length), 10) || null),
       ),
     ];

@@ -25,6 +25,7 @@ export function startAlarm(expression: string, ring: () => void, repeat = everyS
   };
 }
 
+/** Whether any second after `before`, up to `now`, matches. If the clock was set back, only `now` is tested. */
 function isDue(before: number, now: number, matches: (second: number) => boolean): boolean {
   if (now < before) return matches(now);
   if (now - before > SKIPPED_SECONDS_MAX) return true;

@@ -20,6 +20,7 @@ export function announcedIn(notes: readonly CheckpointNote[], generation: number
     const parts = partsOfId(manifest);
     return parts?.generation === generation && !isFutureDated(parts.takenAtMs, nowMs);
   });
+  // A note of the level `verified` announces a test restore rather than a new checkpoint.
   const taken = own.flatMap(({ level, manifest }) => (level === "verified" ? [] : manifest));
   return {
     newest: taken.sort().at(-1),

@@ -15,7 +15,9 @@ export class CheckTurns {
 
   /** `others` are the other live members. */
   constructor(cluster: string, self: string, others: () => readonly string[]) {
-    [this.#cluster, this.#self, this.#others] = [cluster, self, others];
+    this.#cluster = cluster;
+    this.#self = self;
+    this.#others = others;
   }
 
   /** Returns true on the first call in each period in which this member has the turn. `nowMs` is the store's time. */

@@ -41,6 +41,7 @@ const DAY_MS = 86_400_000;
 const DRILL_EVERY_MS = 3_600_000;
 /** A claim expires after this time, which is longer than a test restore or pruning takes. */
 const CLAIM_TTL_MS = 60 * 60_000;
+/** The pause before a claim is retried after its request has failed. */
 const HOLD_OFF_MS = 15 * 60_000;
 
 interface Turn {
@@ -127,6 +128,7 @@ export class CheckpointMaintenance {
     // Only the first two members in the order try to claim the job. The second covers for the first.
     if (turnOf(self, [self, ...others()], cluster.name, { work, period }) > 1) return false;
     if (nowMs < (this.#heldOffUntilMs.get(work) ?? 0)) return false;
+    // Set before the request, so that the pause stays in force only if the request throws.
     this.#heldOffUntilMs.set(work, nowMs + HOLD_OFF_MS);
     const isMine = await claimPeriod(objects, cluster.name, {
       work,

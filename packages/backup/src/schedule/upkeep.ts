@@ -90,13 +90,16 @@ export class Upkeep {
   readonly #checkAgain = new Backoff(CHECK_AGAIN_MS);
   readonly #workAgain = new Backoff(WORK_AGAIN_MS);
   readonly #turns: CheckTurns;
+  /** The damage that is being repaired. It is cleared once a replacement base has passed a test restore. */
   #damage: Damage | undefined;
+  /** Damage that was found at startup. The first check moves it to `#damage`. */
   #damageAtStart: string | undefined;
   /**
    * The last failed test restore, with the value of `#lastVerification` at that time. It is obsolete once that value
    * changes.
    */
   #failedDrill: { readonly reason: string; readonly verified: string } | undefined;
+  /** Why the check itself last failed, other than by an outage. It is cleared when a check completes. */
   #failedCheck: string | undefined;
 
   constructor(options: UpkeepOptions) {
@@ -112,6 +115,7 @@ export class Upkeep {
       return `the newest checkpoint cannot be restored: ${damage}. An agent will replace it. If this persists, run \`patina checkpoint create --region ${this.#options.cluster.name}\`. See ops/runbooks/damaged-checkpoint.md`;
     if (this.#failedCheck !== undefined)
       return `the backup check is failing, so a new host may be unable to restore it: ${this.#failedCheck}. Test the store with \`patina checkpoint doctor --region ${this.#options.cluster.name}\``;
+    // There is nothing to report if no test restore has failed here, or if any member has passed one since.
     if (this.#failedDrill?.verified !== this.#lastVerification) return undefined;
     return `a test restore has failed, and none has passed since: ${this.#failedDrill.reason}. Repeat it with \`patina checkpoint verify --drill --region ${this.#options.cluster.name}\``;
   }
@@ -166,6 +170,7 @@ export class Upkeep {
     this.#damageAtStart = undefined;
     const { objects, cluster, revoked, onRecords } = this.#options;
     if (await this.#checkNewest(noted(), nowMs)) await this.#testRestore(noted(), nowMs);
+    // A replacement base is checked and tested straight away.
     const isReplaced = await this.#replace(noted(), nowMs);
     if (isReplaced && (await this.#checkNewest(noted(), nowMs))) await this.#testRestore(noted(), nowMs);
     const kept = await keepRecords(objects, cluster.name, revoked());
@@ -201,6 +206,10 @@ export class Upkeep {
     return first && `${first.object} is ${first.problem}`;
   }
 
+  /**
+   * Records damage, unless it is already known for this base. Damage that is found shortly after a new base has
+   * appeared is ignored too, because the newest delta may still build on the previous base.
+   */
   #recordDamage(reason: string, base: string | undefined, nowMs: number): void {
     const known = this.#damage;
     if (known !== undefined) {
@@ -217,6 +226,7 @@ export class Upkeep {
    */
   async #testRestore({ newest = "", base, verified }: AnnouncedCheckpoints, nowMs: number): Promise<void> {
     const { objects, cluster } = this.#options;
+    // The damaged base is still the newest, so there is nothing to test until `#replace` has replaced it.
     if (this.#damage !== undefined && this.#damage.base === base) return;
     if (this.#damage !== undefined && this.#damage.replacedAtMs === undefined) {
       this.#damage.replacedAtMs = nowMs;
@@ -247,6 +257,7 @@ export class Upkeep {
     const { objects, cluster, self: by, takeBase, onFailed } = this.#options;
     const damage = this.#damage;
     if (damage === undefined || damage.base !== base || !this.#workAgain.isOver(nowMs)) return false;
+    // If an earlier claim has already produced the current base, and that base is not verified, the claim lasts longer.
     const isReplacement = (claimedAtMs: number): boolean => (partsOfId(base ?? "")?.takenAtMs ?? 0) >= claimedAtMs;
     const ttlMs = (claimedAtMs: number): number =>
       verified?.manifest !== base && isReplacement(claimedAtMs) ? UNVERIFIED_CLAIM_TTL_MS : CLAIM_TTL_MS;

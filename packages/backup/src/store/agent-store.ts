@@ -58,6 +58,7 @@ export class AgentStore implements CheckpointStorePort {
       log.warn({ err }, "cannot delete the note of a store's move"),
     );
     const location = await storeLocationOf(config);
+    // The callback runs only during a write, by which time `agentStore` exists.
     const first = await openAt(location, () => opened.watch.checkSoon());
     const opened: AgentStore = new AgentStore(config, location, first, log);
     return opened;
@@ -113,6 +114,7 @@ export class AgentStore implements CheckpointStorePort {
       );
     }
     if (step === "check") return { probe: await this.#probe(store, ring) };
+    // If this agent already uses the new store, the step is a repetition, and there is nothing to do.
     if (this.location.store !== store) await (step === "pause" ? this.#pause() : this.#switch(store, ring));
     return {};
   }
@@ -132,6 +134,8 @@ export class AgentStore implements CheckpointStorePort {
    * progress.
    */
   async #pause(): Promise<void> {
+    // `keepKey` lists the folder with the move marker, so it is expected to fail. Success means that there is no
+    // marker.
     const refusal = await this.objects.keepKey().then(() => this.#notMovedError(), asAppError);
     if (refusal.code !== "object-store-moved") throw refusal;
     this.watch.checkSoon();
@@ -179,6 +183,7 @@ export class AgentStore implements CheckpointStorePort {
  */
 function readRequest(store: string, key: string | undefined): KeyRing | undefined {
   try {
+    // The store is opened only to validate its URL, which sends no request.
     openObjectStore(store, FAIL_FAST);
     return key === undefined ? undefined : parseKeyRing(key, "the request's key");
   } catch (cause) {

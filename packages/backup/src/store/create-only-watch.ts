@@ -37,7 +37,8 @@ export class CreateOnlyWatch {
    * first write from doing so.
    */
   async doWhatIsDue({ self, others }: Members, nowMs: number): Promise<void> {
-    const [last, period] = [this.#period, Math.floor(nowMs / CREATE_ONLY_TEST_EVERY_MS)];
+    const last = this.#period;
+    const period = Math.floor(nowMs / CREATE_ONLY_TEST_EVERY_MS);
     if (period === last) return;
     this.#period = period;
     const members = [self, ...others()].toSorted();

@@ -59,7 +59,8 @@ export async function openStore(
   { store, keyFile, ring }: KeyedStore,
   { patience = "long", mayBeFormer = false, ...rest }: OpenOptions = {},
 ): Promise<CheckpointStore> {
-  const [wallMs, s3Limits] = [(): number => systemNow().wallMs, S3_LIMITS[patience]];
+  const wallMs = (): number => systemNow().wallMs;
+  const s3Limits = S3_LIMITS[patience];
   return openCheckpointStore(store, {
     ...rest,
     keyFile,

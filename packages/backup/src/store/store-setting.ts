@@ -29,6 +29,7 @@ const REPLACED_MAX = 16;
 
 const noteSchema = z.object({
   store: z.string(),
+  /** The name of the new store's key file, or null if that store is neither signed nor encrypted. */
   key: z.string().regex(KEY_FILE_NAME).nullable(),
   replaces: z.array(z.string()),
 });
@@ -62,8 +63,8 @@ export async function storeLocationOf(config: StoreConfig): Promise<StoreLocatio
   // move.
   const present = isConfigUpToDate ? store : note.store;
   if (note.key === null) return { store: present, keyFile: isConfigUpToDate ? keyFile : undefined };
-  // Prefer a key file that the operator delivered to the note's own copy, because a key rotation updates only the
-  // former.
+  // Use the note's own copy of the key file only if the operator has delivered none, because a key rotation does not
+  // update that copy.
   const keyring = config.gossip?.keyring;
   for (const path of [keyFile, keyring && join(dirname(keyring), note.key)]) {
     const ring = path === undefined ? undefined : await readKeyRing(path).catch(() => undefined);
@@ -84,7 +85,8 @@ export async function noteMove(config: StoreConfig, store: string, ring: KeyRing
 
 /** Deletes the note and its key file once the configuration has caught up, so that no retired key stays on the disk. */
 export async function dropSettledNote(config: StoreConfig): Promise<void> {
-  const [note, { keyFile }] = [await readNote(config), await storeLocationOf(config)];
+  const note = await readNote(config);
+  const { keyFile } = await storeLocationOf(config);
   if (note === undefined || !isSameStore(note.store, config.checkpoint.store)) return;
   if (keyFile !== config.checkpoint.key_file) return;
   for (const name of [note.key ?? [], "store.json"].flat()) removeDurably(beside(config, name));
@@ -99,7 +101,7 @@ async function readNote(config: StoreConfig): Promise<Note | undefined> {
   try {
     return noteSchema.parse(JSON.parse(await readFile(beside(config, "store.json"), "utf8")));
   } catch {
-    return undefined; // See the opening comment.
+    return undefined; // A missing or unreadable note counts as no move.
   }
 }
 

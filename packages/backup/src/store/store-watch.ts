@@ -21,6 +21,7 @@ export class StoreWatch {
   readonly #log: Logger;
   #stop: Stop | undefined;
   #checkedAtMs = -Infinity;
+  /** Shortens the pause before the next check only. Infinity leaves the regular pause in force. */
   #shortPauseMs = Infinity;
   #fault: string | undefined;
   #checks = 0;
@@ -50,7 +51,8 @@ export class StoreWatch {
 
   /** Checks the store now. Never throws. */
   async check(): Promise<void> {
-    [this.#checkedAtMs, this.#shortPauseMs] = [systemNow().wallMs, Infinity];
+    this.#checkedAtMs = systemNow().wallMs;
+    this.#shortPauseMs = Infinity;
     const check = ++this.#checks;
     try {
       const { written, damaged, isRepair } = (await this.#objects.keepKey()) ?? {};

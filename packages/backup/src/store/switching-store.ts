@@ -39,6 +39,7 @@ export class SwitchingStore implements CheckpointStore {
   }
 
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
+    // `CONTENT_NAMED` matches the keys of data chunks, which a checkpoint uploads before its manifest.
     if (CONTENT_NAMED.test(key)) this.#uploadedTo = this.url;
     else if (manifestIdOf(key) !== undefined) this.#refuseSplitCheckpoint();
     const write = this.#present.putIfAbsent(key, bytes);

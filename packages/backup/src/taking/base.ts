@@ -36,6 +36,7 @@ export async function takeBase(objects: ObjectStore, request: BaseRequest): Prom
       hint: "Take the checkpoint on another agent, or again in a moment.",
     });
   }
+  // Hash every row, and compare the result with the digest. `isScrubbed` tells restores that they need not repeat this.
   scrubImage(imagePath);
   const facts = factsOfCheckpoint(image, taker, { level: "base", atMs: await objects.now() });
   const { id } = await takeCheckpoint({
@@ -57,6 +58,7 @@ export async function takeBase(objects: ObjectStore, request: BaseRequest): Prom
  * at once, and the agent's own writes would queue behind it.
  */
 async function pacedImage({ databasePath, imagePath, roomBytes }: BaseRequest, pace: Pace): Promise<ImageFacts> {
+  // Nothing ever notifies this cell, so `Atomics.wait` on it is a synchronous sleep.
   const resting = new Int32Array(new SharedArrayBuffer(4));
   let image: number | undefined;
   const flushAndRest = (bytes: number): void => {

@@ -25,6 +25,8 @@ export class Divergence {
   onEvent(event: AgentEvent): void {
     const isGone = event.kind === "member" && !isUpFor("presence", event.member.state);
     if (event.kind === "divergence") this.#peers.add(event.peer);
+    // A divergence ends when the peer agrees again or goes away. `delete` returns true only for a peer that had
+    // diverged.
     const isOver =
       (event.kind === "agreed" && this.#peers.delete(event.peer)) ||
       (isGone && this.#peers.delete(event.member.nodeId));

@@ -74,11 +74,13 @@ export class DueCheckpoints {
   async takeDelta(): Promise<void> {
     const due = await this.#dueDelta();
     if (due === undefined || !(await this.#isFirstTry("delta")) || !(await this.#waitForTurn(due))) return;
+    // A member that was ahead in the order may have taken the checkpoint during the wait.
     if (!isSame(due, await this.#dueDelta()) || this.#closing.signal.aborted) return;
     // A `d0` is cheaper than a claim, so it needs none. If another member has claimed a longer delta, take a `d0`
     // instead, so that the backup continues even if that member dies.
     const isMine = due.level === "d0" || (await this.#claim(due, CLAIM_TTL_MS));
     const baseMs = this.#newestBaseMs();
+    // The result is a manifest, or a text that says why no delta was taken. "base" means that a new base is needed.
     const taken = await this.#options.taking.delta(isMine ? due.level : "d0");
     this.#unusableBaseMs = taken === "base" ? baseMs : undefined;
     if (typeof taken !== "string") await this.#options.onTaken(taken);
@@ -96,6 +98,7 @@ export class DueCheckpoints {
     if (await this.#claim(due, isNeeded ? NEEDED_CLAIM_TTL_MS : CLAIM_TTL_MS)) await onTaken(await taking.base());
   }
 
+  /** Whether no delta could be built on the newest base. Members then take a base without waiting for their turns. */
   get #isBaseNeeded(): boolean {
     return this.#unusableBaseMs === this.#newestBaseMs();
   }
@@ -119,6 +122,7 @@ export class DueCheckpoints {
   async #dueBase(): Promise<Due | undefined> {
     const due = await this.#due();
     if (due?.level === "base") return due;
+    // An urgent base is claimed for a five-minute period, separately from the day's regular base.
     return this.#isBaseNeeded ? { level: "base", period: await this.#periodOf("d1") } : undefined;
   }
 
@@ -126,6 +130,7 @@ export class DueCheckpoints {
     return dueAt(await this.#options.clock.nowMs(), this.#newest(), this.#config, levels);
   }
 
+  /** Returns when the newest announced checkpoint of each level was taken in this generation. */
   #newest(): Map<Level, number> {
     const { generation } = this.#options.database.cluster;
     const newest = new Map<Level, number>();
@@ -140,6 +145,7 @@ export class DueCheckpoints {
     return Math.floor((await this.#options.clock.nowMs()) / this.#config.periodMs[level]);
   }
 
+  /** Records an attempt, and returns whether it is the first of its kind in the current `d0` period. */
   async #isFirstTry(kind: "delta" | "base"): Promise<boolean> {
     const period = await this.#periodOf("d0");
     if (this.#tried[kind] === period) return false;

@@ -34,6 +34,7 @@ export class SkippedBase {
     this.#settled.set(level, base);
   }
 
+  /** Whether the checkpoint's chain starts with `base` or a later base. The result is false for a damaged chain. */
   async #buildsOn(base: string, { cluster, id }: Manifest): Promise<boolean> {
     try {
       const [first] = await readChain(this.#objects, cluster, id);

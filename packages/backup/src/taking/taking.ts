@@ -112,6 +112,7 @@ export class CheckpointWriter {
     await this.#options.beforeTaking?.();
     return withTempFile(join(this.#options.nodeDir, DELTA_FILE), async (path) => {
       const { deltas, objects, heartbeatMs, nodeDir } = this.#options;
+      // The delta's size is not known yet, so this checks only that the disk's reserve is free.
       await assertDiskSpace(nodeDir, 0);
       const nowMs = await objects.now();
       const parent = await this.#parentOf(level, nowMs);
@@ -141,8 +142,8 @@ export class CheckpointWriter {
     const base = await tryReadManifest(objects, parent.cluster, id);
     const delta = base && (await deltas.takeDelta(base.holdings, path));
     if (base !== undefined && delta?.kind === "delta") return this.#take(path, delta.facts, "d2", base);
-    // The base is lost, or tombstones have been purged since it was taken. Another base might do no better, so the old
-    // chain continues.
+    // If this replica is merely behind the base, the next delta tries again. Otherwise the base is lost, or tombstones
+    // have been purged since it was taken. Another base might do no better, so the old chain continues.
     if (delta?.kind !== "behind") this.#skipped.settle(id, level);
     await rm(path, { force: true });
     return undefined;
@@ -173,6 +174,7 @@ export class CheckpointWriter {
   #canBeParent(id: string, level: Level, nowMs: number): boolean {
     const parts = partsOfId(id);
     if (parts === undefined || isFutureDated(parts.takenAtMs, nowMs)) return false;
+    // `LEVELS` runs from the longest interval (the base) to the shortest.
     const isLongEnough = LEVELS.indexOf(parts.level) <= LEVELS.indexOf(level);
     return parts.generation === this.#options.database.cluster.generation && isLongEnough;
   }
@@ -185,7 +187,10 @@ export class CheckpointWriter {
       .sort((a, b) => a.atMs - b.atMs);
   }
 
-  /** The newest checkpoint of this generation with this level or a longer one. */
+  /**
+   * Returns the newest checkpoint of this generation with this level or a longer one. Undefined means that a base is
+   * needed: there is no such checkpoint, it is unreadable, or replicas have diverged since the last base.
+   */
   async #parentOf(level: Level, nowMs: number): Promise<Manifest | undefined> {
     const { objects, database, divergence, onVanished } = this.#options;
     const { name, generation } = database.cluster;

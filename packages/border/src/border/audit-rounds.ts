@@ -40,11 +40,15 @@ export class AuditRounds {
     return this.#rounds.length > 0;
   }
 
-  /** The next round, or the start of a new audit. */
+  /**
+   * The request for the next round, or for the start of a new audit. `to` is the router's position in the region's
+   * order of preference.
+   */
   request(to: number, summary: Summary): AuditRequest {
     const [parts] = this.#rounds;
     if (parts !== undefined) return (this.#underWay = { kind: "read-index", to, parts });
     const wanted = Math.max(1, summary.appCount, this.#indexed) / this.#config.rowsPerPart;
+    // The number of parts must be a power of two.
     const count = Math.min(INDEX_PARTS_MAX, 2 ** Math.max(0, Math.ceil(Math.log2(wanted))));
     this.#sums = summary.sums(count);
     return (this.#underWay = { kind: "read-sums", to, count });
@@ -55,8 +59,10 @@ export class AuditRounds {
    * again.
    */
   onSums(theirs: IndexSums, summary: Summary): IndexParts | undefined {
-    const [before, count] = [this.#sums, this.#sums.length];
-    [this.#underWay, this.#sums] = [undefined, []];
+    const before = this.#sums;
+    const count = this.#sums.length;
+    this.#underWay = undefined;
+    this.#sums = [];
     this.#indexed = theirs.rows;
     const { rowsPerRound } = this.#config;
     // The parts are far too large to read, so the next request asks for more of them.

@@ -52,6 +52,7 @@ export class Border {
   readonly #earlier = { transitions: 0, repaired: 0 };
   #effects: BorderEffect[] = [];
   #isPublishing = false;
+  /** Whether the last review chose this agent as the first in the order, rather than as a stand-in for another. */
   #wasFirst = false;
   /** True until this new publisher has examined all apps. Before that, it would remove apps that it has not seen. */
   #isCatchingUp = false;
@@ -157,6 +158,7 @@ export class Border {
       case "standing-failed":
         return this.#outbox.onUnanswered(input.to);
       case "standing":
+        // A router has returned the region's last heartbeat.
         this.#failover.onLastHeartbeat(input.standing);
         return this.#reviewRole(now);
       case "globals":
@@ -171,6 +173,7 @@ export class Border {
   }
 
   #onWake(timer: BorderTimer, now: Now): void {
+    // Ignore a timer that has been cancelled or replaced.
     if ("atMs" in timer && !this.#deadlines.take(timer.kind, timer.atMs)) return;
     switch (timer.kind) {
       case "look":
@@ -182,6 +185,7 @@ export class Border {
         // Check the role again, because an agent can stop counting as caught up without any event.
         this.#reviewRole(now);
         if (!this.#isPublishing) return;
+        // A stand-in skips every second heartbeat, and checks instead whether another agent is publishing.
         if (this.#failover.isListening()) this.#readLastHeartbeat();
         else this.#heartbeat();
         return this.#arm("heartbeat", this.#config.heartbeatMs, now);
@@ -199,6 +203,7 @@ export class Border {
     if (this.#state === undefined) return;
     const { pending, summary } = this.#state;
     for (const { app, class: cls } of pending.examine(this.#config.appsPerLook)) {
+      // An absent app is always passed on, because it may still be among the apps beyond the region's limit.
       const hasChanged = cls === undefined || cls !== summary.classOf(app);
       if (cls === "unreadable") this.#effects.push({ kind: "unreadable", app });
       else if (hasChanged) this.#step({ kind: "observed", app, class: cls, highWater: this.#view.highWater(app) }, now);
@@ -207,6 +212,7 @@ export class Border {
     if (this.#isCatchingUp) this.#reviewRole(now);
   }
 
+  /** Schedules all apps for examination if the schema's definition of an app has changed. */
   #reviewDefinition(now: Now): void {
     if (this.#state === undefined) return;
     const { pending, summary } = this.#state;
@@ -235,6 +241,7 @@ export class Border {
     const isAble = hasSynced && definition !== undefined;
     const isItsTurn = isAble && this.#isItsTurn(now);
     if (!isAble) this.#failover.reset();
+    // `isAlarmed` means that the region's heartbeat is overdue, so that this agent may soon have to stand in.
     this.#keepSummary(isItsTurn || this.#failover.isAlarmed || this.#isAmongFirst(), now);
     // Poll, because no event announces that an agent without peers now counts as caught up, or that a schema has
     // arrived late.
@@ -283,6 +290,10 @@ export class Border {
     return rendezvous("border", expected).indexOf(nodeId) < this.#config.keepersMax;
   }
 
+  /**
+   * Whether this agent should publish, either as the first in the order or as a stand-in. It also requests the region's
+   * last heartbeat when a check is due.
+   */
   #isItsTurn(now: Now): boolean {
     const view = this.#view;
     const there = this.#running();
@@ -290,7 +301,8 @@ export class Border {
     const reachesHalf = seesHalf(view.voters(), new Set(there));
     if (!this.#hasGlobals || (place === 0 && reachesHalf)) {
       this.#failover.reset();
-      return (this.#wasFirst = place === 0);
+      this.#wasFirst = place === 0;
+      return this.#wasFirst;
     }
     // In a large region, keep publishing while the new first agent examines every app.
     const isLarge = (this.#state?.summary.appCount ?? 0) >= this.#config.handOverFromApps;
@@ -336,11 +348,14 @@ export class Border {
     if (this.#state === undefined || !this.#isPublishing) return this.#rounds.onFailed();
     const differing = this.#rounds.onSums(sums, this.#state.summary);
     if (differing !== undefined) this.#state.indexAudit.onDiffering(differing);
+    // Continue unless all checksums match. An undefined result means that they must be requested again, for smaller
+    // parts.
     if (differing?.wanted.length !== 0) this.#audit(now);
   }
 
   #onIndex(rows: readonly IndexedRow[], now: Now): void {
     const asked = this.#rounds.underWay;
+    // `onRows` completes the round, and returns false if the publisher has changed since the request.
     if (asked?.kind !== "read-index" || !this.#rounds.onRows() || this.#state === undefined) return;
     const { pending, summary, indexAudit } = this.#state;
     const unseen = pending.unreadable.filter((app) => summary.advertised(app) === undefined);
@@ -360,11 +375,13 @@ export class Border {
   /** A router has reported wrong rows, so the next audit is brought forward to repair them. */
   #onWrongRows(apps: readonly (string | null)[], now: Now): void {
     if (!this.#isPublishing || apps.length === 0) return;
+    // Null stands for the region's heartbeat row.
     if (apps.includes(null)) this.#heartbeat();
     const { reportGatherMs, reportAuditMs } = this.#config;
     this.#arm("audit", Math.max(reportGatherMs, reportAuditMs - (now.monotonicMs - this.#auditedMs)), now);
   }
 
+  /** Passes an input to the summary, and queues the rows that it publishes or withdraws. */
   #step(input: SummaryInput, now: Now): void {
     if (this.#state === undefined) return;
     const { summary, indexAudit } = this.#state;

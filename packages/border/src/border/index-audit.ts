@@ -92,6 +92,7 @@ export class IndexAudit {
     const isWanted = amongParts(parts);
     const isRead = (app: string): boolean => isWanted(partOf(app));
     const unjudged = new Set([...this.#justPublished, ...unseen]);
+    // Keep the newer rows of other parts. `#compareRow` adds those of this round.
     const newer = new Map([...this.#newer].filter(([app]) => !isRead(app)));
     const judged = rows.filter(({ app }) => isRead(app) && !unjudged.has(app));
     const compared = judged.map((row) => this.#compareRow(row, newer, now));
@@ -102,10 +103,15 @@ export class IndexAudit {
     return [
       ...compared.filter((row) => !isGhost(row)),
       ...(isLast ? ghosts : []),
+      // Skipped apps are reported with the class that the summary expects, so that it does not repair them.
       ...[...unjudged].map((app) => ({ app, class: summary.advertised(app) })),
     ];
   }
 
+  /**
+   * Gives a differing row two timestamps: `highWater` from the index, and `detailHighWater` from this agent's data. The
+   * summary repairs the row unless the index's timestamp is later. A row that is well ahead is recorded in `newer`.
+   */
   #compareRow(row: IndexedRow, newer: Map<string, NewerRow>, now: Now): IndexRow {
     const { view, summary, generation } = this.#parts;
     const { app, class: cls } = row;
@@ -136,6 +142,7 @@ export class IndexAudit {
     const { view, config } = this.#parts;
     const hasWaited = now.monotonicMs - sinceMs >= config.settledMs;
     if (!this.#seesEnough()) return isHidden && hasWaited;
+    // There is no need to wait if this agent already has changes that are more than `settledMs` later than the row.
     return hasWaited || hlcToMs(highWater) + config.settledMs < hlcToMs(view.regionHighWater());
   }
 

@@ -13,10 +13,12 @@ export interface IndexedRow {
   /** Undefined for a removed row. */
   readonly class: PlacementClass | undefined;
   readonly generation: number;
+  /** The row's timestamp, which comes from the latest change to the app's data. */
   readonly highWater: Hlc;
 }
 
 export interface Heartbeat {
+  /** The latest timestamp of all the region's rows. */
   readonly highWater: Hlc;
   /** The URLs of the region's agents, this one first. */
   readonly apis: readonly string[];

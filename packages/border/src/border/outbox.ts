@@ -90,6 +90,7 @@ export class Outbox {
     this.#underWay = undefined;
     this.#failures = 0;
     this.rowsSent += rows.length;
+    // A row that was replaced while the message was in flight stays in the queue.
     for (const row of rows) if (this.#waiting.get(row.app) === row) this.#waiting.delete(row.app);
     return this.flush();
   }

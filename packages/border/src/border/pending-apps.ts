@@ -9,6 +9,7 @@ import type { RegionView } from "./region-view.js";
 
 export interface ExaminedApp {
   readonly app: string;
+  /** Undefined if the app is absent or has an invalid name, and `unreadable` if the definition fails on its rows. */
   readonly class: PlacementClass | "unreadable" | undefined;
 }
 

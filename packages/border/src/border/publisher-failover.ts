@@ -29,6 +29,7 @@ export class PublisherFailover {
   readonly #api: string;
   #isNeeded = false;
   #wasOld = false;
+  /** Whether the last heartbeat that was due was replaced by a check. */
   #isListening = false;
   #nextCheckMs = Infinity;
 
@@ -55,7 +56,9 @@ export class PublisherFailover {
 
   /** Stops the checks, because this agent may not publish, or is first in the order anyway. */
   reset(): void {
-    [this.#isNeeded, this.#wasOld, this.#nextCheckMs] = [false, false, Infinity];
+    this.#isNeeded = false;
+    this.#wasOld = false;
+    this.#nextCheckMs = Infinity;
   }
 
   /**
@@ -63,7 +66,8 @@ export class PublisherFailover {
    * heartbeat appears.
    */
   handOver(): void {
-    [this.#isNeeded, this.#isListening] = [true, false];
+    this.#isNeeded = true;
+    this.#isListening = false;
   }
 
   /** `place`: this agent's place in the order, 0 for the first. Returns true when a check is due. */
@@ -72,6 +76,7 @@ export class PublisherFailover {
     if (this.#nextCheckMs === Infinity) this.#nextCheckMs = monotonicMs + everyMs;
     if (monotonicMs < this.#nextCheckMs) return false;
     this.#nextCheckMs = monotonicMs + everyMs;
+    // An agent that is already standing in checks between its heartbeats instead (see `isListening`).
     return !this.#isNeeded;
   }
 
@@ -88,6 +93,7 @@ export class PublisherFailover {
   onLastHeartbeat(heartbeat: PublishedHeartbeat | undefined): void {
     if (this.#nextCheckMs === Infinity) return; // The answer belongs to an earlier check.
     const isOld = heartbeat === undefined || heartbeat.ageMs > this.#config.standInAfterMs;
+    // Take over after two old heartbeats in a row, and stop at a recent heartbeat from another agent.
     if (!this.#isNeeded) this.#isNeeded = isOld && this.#wasOld;
     else if (!isOld && heartbeat.by !== this.#api) this.#isNeeded = false;
     this.#wasOld = isOld;

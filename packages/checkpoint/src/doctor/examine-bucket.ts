@@ -74,6 +74,7 @@ async function versioning(store: S3ObjectStore): Promise<Omit<Probe, "question">
     const found = `${status === undefined ? "off" : "suspended"}: deleted objects cannot be recovered`;
     return advice(mayVersioningBreakCreateOnly(store) ? `${found}. ${TRY_FIRST}` : found);
   }
+  // `fault` is set if the server overwrote an object when the store last tested its create-only writes.
   return store.createOnly?.fault === undefined
     ? good("on: deleted objects can be recovered")
     : advice("on, which is the likely reason why the server ignores If-None-Match");
@@ -106,6 +107,7 @@ async function lockOf({ client, place }: S3ObjectStore): Promise<ObjectLockConfi
     const command = new (s3Sdk().GetObjectLockConfigurationCommand)({ Bucket: place.bucket });
     return (await client.send(command)).ObjectLockConfiguration ?? {};
   } catch (error) {
+    // S3 reports a bucket without object lock as an error, whose code differs between servers.
     if (/^ObjectLockConfigurationNotFound|^NoSuchObjectLock/.test(codeOf(error))) return {};
     throw error;
   }

@@ -59,6 +59,7 @@ async function probeCreateOnly(objects: ObjectStore, key: string): Promise<{ pro
     if (winners[0]?.equals(kept) !== true && winners.length === 1) {
       return { level: "unusable", probe: { question, ...bad("the store acknowledged one write, but kept another") } };
     }
+    // Without conditional writes, several winners are expected, and do not make the store unusable.
     if (objects instanceof S3ObjectStore && !objects.place.isCreateOnly) {
       const found =
         "switched off by create_only=0: agents can share the store, but two simultaneous restores may both report success";

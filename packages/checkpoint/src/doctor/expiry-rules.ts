@@ -51,6 +51,7 @@ export function judgeOldVersions(rules: readonly LifecycleRule[], prefix: string
     : good(`a lifecycle rule deletes them after ${days} days`);
 }
 
+/** Whether the rule's prefix covers all or part of a folder that a restore needs. */
 function affectsCheckpoints(rule: LifecycleRule, storePrefix: string): boolean {
   const prefix = prefixOf(rule);
   return (
@@ -61,7 +62,9 @@ function affectsCheckpoints(rule: LifecycleRule, storePrefix: string): boolean {
 
 /** Whether the rule applies to the objects of every cluster, whatever their size. */
 function coversAll(rule: LifecycleRule, storePrefix: string): boolean {
-  const [prefix, sizes] = [prefixOf(rule), rule.Filter?.And ?? rule.Filter];
+  const prefix = prefixOf(rule);
+  // S3 nests a filter's conditions under `And` if there are several.
+  const sizes = rule.Filter?.And ?? rule.Filter;
   return (
     prefix !== undefined &&
     `${storePrefix}v1/`.startsWith(prefix) &&
@@ -85,14 +88,12 @@ function lossesOf({
   Transitions = [],
 }: LifecycleRule): { days: number; what: string }[] {
   const archiving = Transitions.filter(({ StorageClass = "" }) => ARCHIVES.has(StorageClass));
-  return [["deletes", Expiration] as const, ...archiving.map((it) => ["archives", it] as const)].flatMap(
-    ([verb, when]) => {
-      // Once its date has passed, a rule applies to every object, however new.
-      if (when?.Date !== undefined)
-        return [{ days: 0, what: `rule ${ID} ${verb} all objects from ${when.Date.toISOString().slice(0, 10)} on` }];
-      return when?.Days === undefined
-        ? []
-        : [{ days: when.Days, what: `rule ${ID} ${verb} objects after ${when.Days} days` }];
-    },
-  );
+  const actions = [["deletes", Expiration] as const, ...archiving.map((it) => ["archives", it] as const)];
+  return actions.flatMap(([verb, when]) => {
+    // Once its date has passed, a rule applies to every object, however new.
+    if (when?.Date !== undefined)
+      return [{ days: 0, what: `rule ${ID} ${verb} all objects from ${when.Date.toISOString().slice(0, 10)} on` }];
+    if (when?.Days === undefined) return [];
+    return [{ days: when.Days, what: `rule ${ID} ${verb} objects after ${when.Days} days` }];
+  });
 }

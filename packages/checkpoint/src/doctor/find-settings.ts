@@ -35,6 +35,7 @@ export async function findSettings(
       const found = await examineStore(open(withSettings(url, settings)), { wallMs, nonce: `${nonce}${n}` });
       if (found.level !== "unusable") return found;
     } catch (thrown) {
+      // A store error only means that these settings do not work either.
       if (!(thrown instanceof AppError)) throw thrown;
     }
   }

@@ -24,6 +24,7 @@ export async function deniedHint(root: string): Promise<string> {
   return hintFor(user, root, await stat(root).catch(() => undefined));
 }
 
+/** `directory` is undefined if the store's directory is missing, or cannot be reached by this user. */
 function hintFor({ name, isRoot, groups }: User, root: string, directory: Ownership | undefined): string {
   if (isRoot)
     return `The file system treats root as another user, as NFS does with root_squash. Run this as a member of the store's group: see ${GUIDE}.`;

@@ -61,6 +61,7 @@ export class FileObjectStore implements ObjectStore {
   readonly #root: string;
   readonly #wallMs: (() => number) | undefined;
   #written = 0;
+  /** Whether `.tmp` has been cleaned up, which only the first write does. */
   #isTidied = false;
 
   /** `wallMs` is this host's clock, which `now` falls back on if the file system is read-only. */
@@ -72,8 +73,9 @@ export class FileObjectStore implements ObjectStore {
 
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
     checkKey(key);
+    const folderNames = key.split("/").slice(0, -1);
     return this.#withErrorContext("write", key, async () =>
-      inFolder(this.#root, key.split("/").slice(0, -1), async (folder) =>
+      inFolder(this.#root, folderNames, async (folder) =>
         this.#withTemporary(bytes, accessOf(folder), async (temporary) => {
           await this.#tidyOnce(temporary);
           return linkIfAbsent(temporary, join(folder.path, basename(key)));
@@ -134,6 +136,7 @@ export class FileObjectStore implements ObjectStore {
     });
   }
 
+  /** Returns the name under which content with this hash is stored. In a plain directory, that is the hash itself. */
   contentName(sha256: string): string {
     return sha256;
   }
@@ -153,7 +156,8 @@ export class FileObjectStore implements ObjectStore {
   async tryObjects(folder: string): Promise<void> {
     await this.#withErrorContext("use", folder, async () => {
       const nearest = await this.#nearestFolder(folder);
-      await (nearest === join(this.#root, folder) ? this.#tryTree(nearest) : this.#tryFolder(nearest));
+      const folderExists = nearest === join(this.#root, folder);
+      await (folderExists ? this.#tryTree(nearest) : this.#tryFolder(nearest));
     });
   }
 
@@ -163,6 +167,9 @@ export class FileObjectStore implements ObjectStore {
     return folder === "." || (await exists(path)) ? path : this.#nearestFolder(dirname(folder));
   }
 
+  /**
+   * Tests that the folder can be written, and that a sample of its files can be opened. It descends into subfolders.
+   */
   async #tryTree(folder: string): Promise<void> {
     await this.#tryFolder(folder);
     const entries = (await readdir(folder, { withFileTypes: true })).filter(({ name }) => !name.startsWith("."));
@@ -301,6 +308,7 @@ async function linkIfAbsent(from: string, to: string): Promise<"created" | "exis
   }
 }
 
+/** Returns undefined if the path is missing or is a directory, because neither is an object. */
 async function unlessNoObject<T>(result: Promise<T>): Promise<T | undefined> {
   try {
     return await unlessAbsent(result);

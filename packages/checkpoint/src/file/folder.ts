@@ -41,8 +41,10 @@ export async function inFolder<T>(
   work: (folder: Folder) => Promise<T>,
 ): Promise<T> {
   const isRoot = process.geteuid?.() === 0 && existsSync(DESCRIPTORS);
+  // Other users can address an existing folder by its path, whereas root must always walk down to it.
   const existing = isRoot ? undefined : await unlessAbsent(folderAt(join(root, ...names)));
   if (existing !== undefined) return work(existing);
+  // If the store itself must be created as shared, start one level higher, and create it like any other folder.
   if (await isMissingFromSharedFolder(root)) return inFolder(dirname(root), [basename(root), ...names], work);
   await makeDirectory(root);
   let folder = isRoot ? await openFolder(root, root, OPEN_FOLDER) : await folderAt(root);
@@ -67,6 +69,7 @@ async function isMissingFromSharedFolder(path: string): Promise<boolean> {
   return parent === undefined ? isMissingFromSharedFolder(dirname(path)) : isShared(parent);
 }
 
+/** Returns the access for a new entry in the folder. Only root has a `handle`, and only root may set owners. */
 export function accessOf({ stats, handle }: Folder): Access | undefined {
   return accessIn(stats, handle !== undefined);
 }
@@ -74,6 +77,7 @@ export function accessOf({ stats, handle }: Folder): Access | undefined {
 /** Applies `access` to a file or folder that this process has just created, as far as the file system allows that. */
 export async function grant(handle: FileHandle, access: Access): Promise<void> {
   const created = await handle.stat();
+  // In a folder that is not shared, keep a mode that came from a default ACL, or its users would be locked out.
   if (access.isShared || !followsDefaultAcl(created)) await setGroupAndMode(handle, created, access);
   if (access.owner !== undefined) await ifAllowed(handle.chown(access.owner, -1));
 }
@@ -100,8 +104,10 @@ async function openFolder(path: string, name: string, flags: number): Promise<Fo
   }
 }
 
+/** Opens a subfolder. Root follows a symbolic link only if no other user could have put it there. */
 async function enter(parent: Folder, name: string): Promise<Folder> {
-  const [path, shown] = [join(parent.path, name), join(parent.name, name)];
+  const path = join(parent.path, name);
+  const shown = join(parent.name, name);
   if (parent.handle === undefined) return folderAt(path);
   if (isWritableOnlyByRoot(parent.stats)) return openFolder(path, shown, OPEN_FOLDER);
   try {
@@ -115,8 +121,8 @@ async function enter(parent: Folder, name: string): Promise<Folder> {
 
 async function create(parent: Folder, name: string): Promise<Folder> {
   const access = accessOf(parent);
-  if (access === undefined || !(await createInChild(parent, name, access)))
-    await createInThisProcess(parent, name, access);
+  const isCreated = access !== undefined && (await createInChild(parent, name, access));
+  if (!isCreated) await createInThisProcess(parent, name, access);
   await syncPath(parent.path);
   return enter(parent, name);
 }
@@ -130,6 +136,7 @@ async function create(parent: Folder, name: string): Promise<Folder> {
  */
 async function createInChild({ path, handle }: Folder, name: string, access: Access): Promise<boolean> {
   const script = `umask ${modesOf(access).umask} && exec mkdir -- "$0"`;
+  // The child inherits the parent folder's handle as descriptor 3, through the fourth entry of `stdio`.
   const target = join(handle === undefined ? path : `${DESCRIPTORS}/3`, name);
   const user = access.owner === undefined ? {} : { uid: access.owner, gid: access.gid, env: {} };
   try {
@@ -137,7 +144,8 @@ async function createInChild({ path, handle }: Folder, name: string, access: Acc
       ...user,
       stdio: ["ignore", "ignore", "ignore", ...(handle === undefined ? [] : [handle.fd])],
     });
-    return (await once(child, "exit"))[0] === 0;
+    const [exitCode] = await once(child, "exit");
+    return exitCode === 0;
   } catch {
     return false; // The caller retries in this process, which also reveals the cause.
   }
@@ -178,6 +186,7 @@ async function ifAllowed(change: Promise<void>): Promise<void> {
  * nothing.
  */
 export function withFolderName(error: unknown, { path, name }: Pick<Folder, "path" | "name">): unknown {
+  // The lookahead keeps `/proc/self/fd/3` from matching in `/proc/self/fd/31`.
   if (error instanceof Error && path !== name)
     error.message = error.message.replaceAll(new RegExp(`${path}(?!\\d)`, "g"), () => name);
   return error;

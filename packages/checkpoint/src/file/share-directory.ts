@@ -53,6 +53,7 @@ export async function shareDirectory(root: string, gid: number): Promise<ShareRe
   return sharing;
 }
 
+/** False for hidden entries and `lost+found`, which are left alone. The store's own `.tmp` is the exception. */
 function isOfStore(name: string): boolean {
   return name === TMP || !(name.startsWith(".") || name === LOST_AND_FOUND);
 }
@@ -74,7 +75,10 @@ function refuseOtherContent(root: string, names: readonly string[]): void {
 async function shareTree(handle: FileHandle, name: string, gid: number, sharing: ShareReport): Promise<void> {
   const stats = await handle.stat();
   const reason = whySkipped(stats);
-  if (reason !== undefined) return void sharing.skipped.push({ path: name, reason });
+  if (reason !== undefined) {
+    sharing.skipped.push({ path: name, reason });
+    return;
+  }
   const mode = stats.isDirectory() ? MODES.shared.folder : MODES.shared.file;
   if (stats.gid !== gid || (stats.mode & MODE_BITS) !== mode) {
     await handle.chown(-1, gid);
@@ -90,6 +94,7 @@ async function shareTree(handle: FileHandle, name: string, gid: number, sharing:
       sharing.skipped.push({ path: childName, reason: entry.isSymbolicLink() ? "a symbolic link" : SPECIAL });
       continue;
     }
+    // An agent may have deleted the entry since it was listed, in which case it is skipped.
     const child = await open(join(path, entry.name), OPEN_ENTRY).catch((error: unknown) => {
       if (!isErrno(error, "ENOENT")) throw withFolderName(error, { path, name });
     });

@@ -17,6 +17,7 @@ import type { ObjectStore } from "../object-store.js";
  */
 export async function markDamaged(objects: ObjectStore, cluster: string, findings: readonly Finding[]): Promise<void> {
   for (const { object, problem } of findings) {
+    // `damagedKey` returns undefined for an object that is not a chunk.
     const key = problem === "damaged" ? damagedKey(cluster, object) : undefined;
     if (key !== undefined) await objects.putIfAbsent(key, canonicalBytes({ fmt: 1 }));
   }

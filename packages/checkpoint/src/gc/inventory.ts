@@ -35,14 +35,16 @@ const READS_AT_ONCE = 16;
  */
 export async function readInventory(objects: ObjectStore, cluster: string): Promise<Inventory> {
   const nowMs = await objects.now(); // Read first, so that objects that appear meanwhile count as new.
-  const [trashLists, pinned, proofs] = [
-    await readTrashLists(objects, cluster),
-    await readPins(objects, cluster, nowMs),
-    await readProofs(objects, cluster),
-  ];
+  const trashLists = await readTrashLists(objects, cluster);
+  // Maps the id of each checkpoint that must be kept to the reason. More are added below.
+  const pinned = await readPins(objects, cluster, nowMs);
+  const proofs = await readProofs(objects, cluster);
+  // `listProofs` includes damaged proofs, whereas `proofs` has only the intact ones.
   for (const base of (await listProofs(objects, cluster)).keys())
     if (!proofs.has(base)) pinned.set(base, "the record of its test restore is damaged");
   const listed = await listCheckpoints(objects, cluster);
+  // Keep the checkpoint that the last restore started from. If its record is damaged, keep every checkpoint that a
+  // restore has prepared; their ids have a special generation number.
   const opened = await orDamage(latestGeneration(objects, cluster));
   if (opened instanceof Error) {
     for (const { id } of listed.filter(({ generation }) => generation === INITIAL_CHECKPOINT_GENERATION))
@@ -65,6 +67,7 @@ export async function readInventory(objects: ObjectStore, cluster: string): Prom
   });
   const verified = new Set(proofs.keys());
   for (const { id } of unreadable) verified.delete(id);
+  // This is -Infinity if no base is verified, so that any unreadable manifest blocks pruning.
   const verifiedMs = Math.max(...stored.flatMap(({ id, takenAtMs }) => (verified.has(id) ? takenAtMs : [])));
   const blocking = unreadable.find(({ takenAtMs }) => takenAtMs >= verifiedMs);
   if (blocking !== undefined) throw blocking.error;
@@ -80,6 +83,7 @@ async function checkpointsWithMissingWrites(objects: ObjectStore, cluster: strin
   const notes = generation === undefined ? [] : await readLostWrites(objects, cluster, generation);
   if (notes.length === 0) return [];
   const newest = (await tryReadManifest(objects, cluster, newestId)) ?? { holdings: {} };
+  // The cause `ahead` means that the noted checkpoint had writes which the members lacked.
   return notes.flatMap((note) => (note.cause === "ahead" && !includes(newest, note) ? note.id : []));
 }
 

@@ -17,6 +17,7 @@ export async function mark(
   { inventory, retention, by }: { readonly inventory: Inventory; readonly retention: Retention; readonly by: string },
 ): Promise<Marked> {
   const { nowMs, trashLists, chunks } = inventory;
+  // A list that is too old will never be swept, so whatever remains of it has to be marked again.
   const activeLists = trashLists.filter(({ markedAtMs }) => nowMs - markedAtMs < SWEEP_UNTIL_MS);
   // If an object was written after the list, it is a new object under a reused name, and the list does not apply to it.
   const isMarked = ({ key, modifiedAtMs }: StoredObject): boolean =>

@@ -38,7 +38,8 @@ export async function whilePinned<T>(
     return await work();
   } finally {
     clearInterval(timer);
-    for (const key of pins) await ignoringStoreErrors(() => objects.delete(key)); // A pin that cannot be deleted expires.
+    // A pin that cannot be deleted simply expires.
+    for (const key of pins) await ignoringStoreErrors(() => objects.delete(key));
   }
 }
 
@@ -55,6 +56,7 @@ export async function readPins(objects: ObjectStore, cluster: string, nowMs: num
 /** Returns the pin's key, or undefined if no pin can be written. */
 async function putPin(objects: ObjectStore, cluster: string, id: string): Promise<string | undefined> {
   return ignoringStoreErrors(async () => {
+    // Objects cannot be overwritten, so continue after the highest pin number, and skip any that others take meanwhile.
     const last = (await objects.list(`${pinPrefix(cluster)}${id}/`)).at(-1)?.key;
     const first = last === undefined ? 0 : Number(/(\d+)\.json$/.exec(last)?.[1]) + 1;
     for (let n = first; n < PINS_MAX; n++) {
@@ -68,6 +70,7 @@ async function putPin(objects: ObjectStore, cluster: string, id: string): Promis
 /** Throws if the checkpoint is already due for deletion, because a pin cannot stop a sweep that has started. */
 async function assertNotBeingDeleted(objects: ObjectStore, cluster: string, id: string): Promise<void> {
   const nowMs = await objects.now();
+  // A sweep may start `GRACE_MS` after marking. One pin lifetime is subtracted as a safety margin.
   const isOld = (atMs: number): boolean => nowMs - atMs >= GRACE_MS - PIN_FOR_MS;
   // Trash lists are large, so do not read them for a checkpoint that is too young to be on a list that is due.
   if (!isOld(partsOfId(id)?.takenAtMs ?? 0)) return;

@@ -32,9 +32,11 @@ export async function sweep(
   const age = (atMs: number): number => nowMs - atMs;
   const due = trashLists.filter(({ markedAtMs: at }) => age(at) >= GRACE_MS && age(at) < SWEEP_UNTIL_MS);
   const remove = remover(objects, nowMs);
+  // A marked checkpoint is deleted only if the retention policy still wants it gone (`go`, which is newest first).
   const gone = retention.go.filter(({ id }) => due.some(({ manifests }) => manifests.has(id)));
   for (const { id } of gone) await remove(manifestKey(cluster, id));
   const data = due.length === 0 ? [] : await unneeded(objects, cluster, inventory, new Set(gone.map(({ id }) => id)));
+  // A chunk that was written after the list is a new object under a reused name, and must stay.
   const isDue = (key: string, modifiedAtMs: number): boolean =>
     due.some((list) => list.objects.has(key) && modifiedAtMs <= list.markedAtMs);
   const swept = data.filter(({ key, modifiedAtMs }) => isDue(key, modifiedAtMs));
@@ -84,7 +86,8 @@ async function removeAged(
 function remover(objects: ObjectStore, beganMs: number): (key: string) => Promise<void> {
   let deletes = 0;
   return async (key) => {
-    if (deletes++ % DELETES_PER_CLOCK_CHECK === 0 && (await objects.now()) - beganMs > SWEEP_MS_MAX) {
+    const isClockCheckDue = deletes++ % DELETES_PER_CLOCK_CHECK === 0;
+    if (isClockCheckDue && (await objects.now()) - beganMs > SWEEP_MS_MAX) {
       throw new AppError("object-store-timeout", `pruning ${objects.url} took too long and stopped`, {
         hint: "The next run continues it.",
       });

@@ -35,6 +35,7 @@ export function replacementTimes(oldestFirst: readonly OwnerRecord[]): Map<strin
  * host that missed a step of a rotation, and still trusts only the old CA, would declare the new CA to be replaced.
  */
 export function replacedBy(trusted: readonly string[], oldestFirst: readonly OwnerRecord[]): string[] {
+  // The candidates are the CAs in the first record that has a trusted CA. Those that appear earlier are older.
   const first = oldestFirst.findIndex(({ authorities }) => authorities.some((it) => trusted.includes(it)));
   const ended = replacementTimes(oldestFirst);
   const isOlder = (authority: string): boolean =>

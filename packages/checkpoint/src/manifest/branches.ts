@@ -54,7 +54,9 @@ export function includes(whole: WithHoldings, part: WithHoldings): boolean {
 export function tipsOf<State extends WithHoldings>(newestFirst: readonly State[]): State[] {
   let tips: State[] = [];
   for (const state of newestFirst) {
-    if (!tips.some((tip) => includes(tip, state))) tips = [...tips.filter((tip) => !includes(state, tip)), state];
+    if (tips.some((tip) => includes(tip, state))) continue;
+    // This state is a new tip, and replaces the tips that it includes.
+    tips = [...tips.filter((tip) => !includes(state, tip)), state];
   }
   return tips.sort((a, b) => versionsIn(b) - versionsIn(a));
 }
@@ -78,6 +80,7 @@ export async function findTips(
 ): Promise<string[]> {
   const ids = (await selectForComparison(objects, cluster, newestFirst)).map(({ id }) => id);
   const generation = newestFirst[0]?.generation ?? 0;
+  // Only a generation that began with a restore has an initial checkpoint.
   const initialId = generation > 1 ? await initialCheckpointOf(objects, cluster, generation) : undefined;
   if (initialId !== undefined && (await isUsable(initialId))) ids.push(initialId);
   if (ids.length <= 1) return ids;
@@ -88,7 +91,8 @@ export async function findTips(
     async (id) => void read.set(id, await tryReadManifest(objects, cluster, id)),
   );
   const manifests = ids.flatMap((id) => read.get(id) ?? []);
-  return manifests[0]?.id === ids[0] ? tipsOf(manifests).map(({ id }) => id) : ids.slice(0, 1);
+  const isNewestReadable = manifests[0]?.id === ids[0];
+  return isNewestReadable ? tipsOf(manifests).map(({ id }) => id) : ids.slice(0, 1);
 }
 
 async function selectForComparison(
@@ -97,6 +101,7 @@ async function selectForComparison(
   newestFirst: readonly CatalogEntry[],
 ): Promise<CatalogEntry[]> {
   const sameGeneration = newestFirst.filter(({ generation }) => generation === newestFirst[0]?.generation);
+  // The list is newest first, so the entry after a base is the checkpoint that was taken just before it.
   const beforeBases = new Set(
     sameGeneration.filter((_, at) => sameGeneration[at - 1]?.level === "base").slice(0, BASES_MAX),
   );

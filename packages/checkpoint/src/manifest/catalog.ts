@@ -68,6 +68,7 @@ export async function readManifest(objects: ObjectStore, cluster: string, which:
   const id = await selectCheckpoint(objects, cluster, which);
   const bytes = isManifestId(id) ? await objects.get(manifestKey(cluster, id)) : undefined;
   if (bytes !== undefined) return parseManifest(cluster, id, bytes);
+  // If the id came from the store's own listing or records, a missing manifest is damage, not the operator's mistake.
   if (id !== which) throw damageError(missing(manifestKey(cluster, id), "the manifest that was just listed"));
   throw await unknownCheckpointError(objects, cluster, which);
 }
@@ -76,8 +77,10 @@ export async function readManifest(objects: ObjectStore, cluster: string, which:
 async function selectCheckpoint(objects: ObjectStore, cluster: string, which: string): Promise<string> {
   const { newest, listed } = await newestByDate(objects, cluster, which);
   const upToNewest = listed.slice(0, listed.findIndex(({ id }) => id === newest) + 1);
+  // An initial checkpoint, which a restore has prepared, is the only one of its generation so far.
   if (partsOfId(newest)?.generation === INITIAL_CHECKPOINT_GENERATION) return newest;
-  return (await findTips(objects, cluster, upToNewest.reverse()))[0] ?? newest;
+  const [mostComplete] = await findTips(objects, cluster, upToNewest.reverse());
+  return mostComplete ?? newest;
 }
 
 /**
@@ -121,6 +124,7 @@ async function newestCheckpointAt(
   const taken = listed.filter(({ generation }) => generation !== INITIAL_CHECKPOINT_GENERATION);
   const found =
     atMs === undefined ? newestAt(taken, await objects.now()) : taken.findLast(({ takenAtMs }) => takenAtMs <= atMs);
+  // The candidate stands, unless a restore had started a later generation by that time.
   if ((await recordedOrSpareGeneration(objects, cluster)) <= (found?.generation ?? 0)) return found?.id;
   const opened = await latestGeneration(objects, cluster);
   if (opened === undefined || opened.atMs > (atMs ?? Infinity)) return found?.id;
@@ -140,6 +144,7 @@ async function newestCheckpointAt(
  */
 export async function readChain(objects: ObjectStore, cluster: string, which: string): Promise<Manifest[]> {
   const chain = [await readManifest(objects, cluster, which)];
+  // Keep prepending the parent of the chain's first manifest until that is a base, which has no parent.
   for (let first = chain[0]; first !== undefined && first.parent !== null; first = chain[0]) {
     const before = partsOfId(first.parent);
     const isEarlier = before !== undefined && before.takenAtMs <= first.takenAtMs && first.parent !== first.id;

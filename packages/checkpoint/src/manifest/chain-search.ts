@@ -55,6 +55,7 @@ export class ChainSearch {
   readonly #candidates: readonly CatalogEntry[] | string;
   /** The parent of each manifest that was read; null for a base. */
   readonly #parents = new Map<string, string | null>();
+  /** Checkpoints whose chain of manifests could not be read. */
   readonly #unreadable = new Set<string>();
   /** Checkpoints that are damaged, or build on a damaged one. */
   readonly #leftOut = new Set<string>();
@@ -74,6 +75,7 @@ export class ChainSearch {
    */
   static async from(objects: ObjectStore, cluster: string, which: string): Promise<ChainSearch> {
     const { newest, listed } = await newestByDate(objects, cluster, which);
+    // For an id, `newestByDate` returns `which` unchanged.
     const candidates = newest === which ? which : await historyUpTo(objects, cluster, listed.toReversed(), newest);
     const search = new ChainSearch(objects, cluster, candidates);
     const generation = partsOfId(newest)?.generation ?? INITIAL_CHECKPOINT_GENERATION;
@@ -89,6 +91,7 @@ export class ChainSearch {
     const candidates = this.#candidates;
     if (typeof candidates === "string") return;
     const newest = candidates.find((it) => it.generation === generation)?.id;
+    // Ids sort by generation and then by time. Without a candidate, start at the prefix of this generation's ids.
     const after = newest ?? `g${String(generation).padStart(6, "0")}`;
     const prefix = proofPrefix(this.#cluster);
     const proofs = (await this.#objects.list(prefix, { after: prefix + after })).slice(-PROOFS_MAX).reverse();
@@ -117,11 +120,14 @@ export class ChainSearch {
     await forEachConcurrent(last, DEFAULT_LIMITS.concurrency, async (id) => {
       const manifest = await tryReadManifest(this.#objects, this.#cluster, id);
       const state = manifest ?? partsOfId(id);
+      // Nothing is lost if a restored chain has this checkpoint's writes, or has superseded it.
       if (state !== undefined && isSuperseded(state, restored)) return;
       if (manifest !== undefined) this.lostTips.push(manifest);
+      // Collect the checkpoint and its ancestors, among which is the damaged one that caused the loss.
       for (let at: string | null = id; at !== null && !lost.has(at); at = this.#parents.get(at) ?? null) lost.add(at);
     });
     const causes = this.damaged.filter(({ checkpoint }) => lost.has(checkpoint));
+    // If writes are lost but their cause could not be traced, report all damaged checkpoints.
     return causes.length === 0 && lost.size > 0 ? [...this.damaged] : causes;
   }
 
@@ -132,8 +138,8 @@ export class ChainSearch {
   }
 
   /**
-   * Repeats the last `next`, but never chooses a rejected checkpoint as the end of a chain. A chain may still pass
-   * through one, because the agent that took the later checkpoint already had those writes.
+   * Repeats the last `next`, but never ends a chain with a checkpoint for which `isRefused` is true. A chain may still
+   * pass through such a checkpoint, because the agent that took the later one already had those writes.
    */
   async without(isRefused: (manifest: Manifest) => boolean): Promise<Branches | undefined> {
     const candidates = this.#candidates;
@@ -165,23 +171,29 @@ export class ChainSearch {
     return undefined;
   }
 
+  /** Returns the id of each branch's last checkpoint, among the candidates that no known damage affects. */
   async #tips(candidates: readonly CatalogEntry[] | string): Promise<string[]> {
     if (typeof candidates === "string") return this.damaged.length === 0 ? [candidates] : [];
     const usable = this.damaged.length === 0 ? candidates : await this.#withoutDamage(candidates);
+    // The initial checkpoints of all restores share one generation number, but are not branches of one history.
     const compared = usable[0]?.generation === INITIAL_CHECKPOINT_GENERATION ? usable.slice(0, 1) : usable;
     return findTips(this.#objects, this.#cluster, compared, async (id) => this.#isUsable(id));
   }
 
+  /** Whether no known damage affects the checkpoint. As a side effect, an affected one is added to `#leftOut`. */
   async #isUsable(id: string): Promise<boolean> {
     if (this.damaged.length === 0 || (!this.#unreadable.has(id) && !(await this.#buildsOnDamage(id)))) return true;
     this.#leftOut.add(id);
     return false;
   }
 
+  /** Returns the usable candidates of the newest generation that has any. */
   async #withoutDamage(candidates: readonly CatalogEntry[]): Promise<CatalogEntry[]> {
     const usable: CatalogEntry[] = [];
     for (const [index, entry] of candidates.entries()) {
-      if (usable.length >= COMPARED_MAX || entry.generation !== (usable[0] ?? entry).generation) break;
+      const [firstUsable] = usable;
+      const isOtherGeneration = firstUsable !== undefined && entry.generation !== firstUsable.generation;
+      if (usable.length >= COMPARED_MAX || isOtherGeneration) break;
       if (index % READ_AHEAD === 0)
         await this.#readParents(candidates.slice(index, index + READ_AHEAD).map(({ id }) => id));
       if (await this.#isUsable(entry.id)) usable.push(entry);
@@ -218,6 +230,7 @@ export class ChainSearch {
     );
   }
 
+  /** Whether the checkpoint itself or one of its ancestors is damaged. */
   async #buildsOnDamage(id: string): Promise<boolean> {
     for (let at: string | null = id; at !== null; at = this.#parents.get(at) ?? null) {
       await this.#readParents([at]);
@@ -226,9 +239,11 @@ export class ChainSearch {
     return false;
   }
 
+  /** Fills in `#parents` for these checkpoints, and records any damage that it finds in their manifests. */
   async #readParents(ids: readonly string[]): Promise<void> {
     const unread = ids.filter((id) => !this.#parents.has(id));
     await forEachConcurrent(unread, DEFAULT_LIMITS.concurrency, async (id) => {
+      // If the read fails, this entry stays, so that the manifest is not read again.
       this.#parents.set(id, null);
       try {
         this.#parents.set(id, (await readManifest(this.#objects, this.#cluster, id)).parent);
@@ -255,10 +270,12 @@ async function historyUpTo(
   let found: CatalogEntry[] = [];
   // Each step must reach an earlier generation, so that a wrong record cannot cause an endless loop.
   for (let id = first, before = Infinity; ; id = (await initialCheckpointOf(objects, cluster, before)) ?? "") {
+    // An initial checkpoint, which a restore has prepared, has no real generation. Follow its parents to one that has.
     while (partsOfId(id)?.generation === INITIAL_CHECKPOINT_GENERATION) {
       found = found.concat(newestFirst.filter((it) => it.id === id));
       id = (await tryReadManifest(objects, cluster, id))?.parent ?? "";
     }
+    // An empty id means that there is no predecessor. Its generation counts as Infinity, which ends the search.
     const { generation = Infinity, takenAtMs = 0 } = partsOfId(id) ?? {};
     if (generation >= before) return found;
     found = found.concat(newestFirst.filter((it) => it.generation === generation && it.takenAtMs <= takenAtMs));

@@ -34,8 +34,9 @@ export async function newestGeneration(objects: ObjectStore, cluster: string): P
 }
 
 /**
- * Returns the highest generation that has a checkpoint, or `known` if none is higher. A store lists keys only in
- * ascending order, so the function keeps asking for the first checkpoints of a later generation until there are none.
+ * Returns the highest generation that has a checkpoint, or `knownGeneration` if none is higher. A store lists keys only
+ * in ascending order, so the function keeps asking for the first checkpoints of a later generation until there are
+ * none.
  */
 async function highestCheckpointGeneration(objects: ObjectStore, cluster: string, known: number): Promise<number> {
   const next = (await listCheckpoints(objects, cluster, { generation: known + 1 }, KEYS_PER_LISTING)).at(-1);
@@ -43,8 +44,8 @@ async function highestCheckpointGeneration(objects: ObjectStore, cluster: string
 }
 
 /**
- * Returns the current generation if it is newer than `known`. Otherwise it returns undefined without reading any
- * record, so damage does not matter. Throws `checkpoint-damaged` if neither the newer generation's record nor its
+ * Returns the current generation if it is newer than `knownGeneration`. Otherwise it returns undefined without reading
+ * any record, so damage does not matter. Throws `checkpoint-damaged` if neither the newer generation's record nor its
  * checkpoint can be read.
  */
 export async function generationAfter(
@@ -59,6 +60,7 @@ export async function generationAfter(
   if (opened !== undefined) return { generation, opened };
   // The record is missing or damaged, so a checkpoint has to confirm that the generation exists.
   const newest = (await listCheckpoints(objects, cluster, { generation })).at(-1);
+  // Without a checkpoint either, read the record again, and this time let any damage be thrown.
   if (newest === undefined) return { generation: recorded, opened: await latestGeneration(objects, cluster) };
   // A stray or forged object could have such a key, so read the manifest, which also verifies it.
   return { generation: (await readManifest(objects, cluster, newest.id)).generation, opened };

@@ -112,11 +112,13 @@ export async function initialCheckpointOf(
   }
 }
 
+/** Reads and validates a generation's record. Throws a damage error if it is missing or invalid, and has no copy. */
 async function readGeneration(objects: ObjectStore, cluster: string, generation: number): Promise<GenerationRecord> {
   const key = generationKey(cluster, generation);
   const expected = `the record of generation ${generation} of ${cluster}`;
   const text = await textOfRecord(objects, cluster, key);
   if (text === undefined) throw unreadableRecordError(missing(key, expected));
+  // A record without a checksum is accepted, because release 0.2.0 wrote none.
   const parsed = generationSchema.safeParse(checksumOf(text) === "wrong" ? undefined : jsonOf(text));
   if (!parsed.success)
     throw unreadableRecordError(damaged(key, expected, `${Buffer.byteLength(text)} bytes that are not a valid record`));
@@ -136,11 +138,14 @@ async function textOfRecord(objects: ObjectStore, cluster: string, key: string):
   });
   const stored = found instanceof Uint8Array ? Buffer.from(found).toString("utf8") : undefined;
   if (stored !== undefined && checksumOf(stored) === "right") return stored;
+  // `textsOf` returns the valid versions of the record, newest last. If there is none, the damaged text is returned, so
+  // that the caller can report the damage.
   const text = textsOf(key, stored, (await readSpare(objects, cluster)).copies).at(-1) ?? stored;
   if (text === undefined && found instanceof AppError) throw found;
   return text;
 }
 
+/** Parses UTF-8 JSON. Returns undefined if the bytes are not valid JSON. */
 export function jsonIn(bytes: Uint8Array): unknown {
   return jsonOf(Buffer.from(bytes).toString("utf8"));
 }

@@ -29,8 +29,8 @@ const RENEW_AFTER_MS = 86_400_000;
 const NOTICES_MAX = 10_000;
 
 /**
- * `revoked` lists the nodes that need a revocation notice, in addition to those in the spare. The number of requests
- * depends only on the number of owner records.
+ * Renews the spare if necessary, and recreates missing records. `revoked` lists the nodes that need a revocation
+ * notice, in addition to those in the spare. The number of requests depends only on the number of owner records.
  */
 export async function keepRecords(
   objects: ObjectStore,
@@ -46,19 +46,23 @@ export async function keepRecords(
   const copies: Copy[] = [];
   const present = new Set(await keysAt(noticePrefix(cluster)));
   const damaged: string[] = [];
-  for (const key of [...(generation === 0 ? [] : [generationKey(cluster, generation)]), ...owners]) {
+  // Generation 0 means that the cluster was never restored, and so has no generation record.
+  const generationKeys = generation === 0 ? [] : [generationKey(cluster, generation)];
+  for (const key of [...generationKeys, ...owners]) {
     const stored = await textAt(objects, key);
     const texts = textsOf(key, stored, spare.copies);
     copies.push(...texts.map((text) => ({ key, text })));
     if (stored !== undefined) present.add(key);
     if (stored !== undefined && !texts.includes(stored)) damaged.push(key);
   }
+  // All notices have the same text, so they can be copied without being read.
   const notices = new Set([...copiedKeysAt(noticePrefix(cluster)), ...revoked.map((node) => noticeKey(cluster, node))]);
   copies.push(...[...notices].slice(-NOTICES_MAX).map((key) => ({ key, text: NOTICE })));
 
   const isOld = (await objects.now()) - (spare.writtenAtMs ?? -Infinity) >= RENEW_AFTER_MS;
   const isChanged = JSON.stringify(copies) !== JSON.stringify(spare.copies);
   if (copies.length > 0 && (isOld || isChanged)) await writeSpare(objects, cluster, { ...spare, copies });
+  // If a missing record has several copies, the map keeps the last one, which is the newest.
   const missing = new Map(copies.flatMap(({ key, text }) => (present.has(key) ? [] : [[key, text] as const])));
   for (const [key, text] of missing) await objects.putIfAbsent(key, Buffer.from(text));
   return { putBack: [...missing.keys()], damaged };

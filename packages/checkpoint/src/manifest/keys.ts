@@ -77,6 +77,7 @@ export function isManifestId(text: string): boolean {
 export function partsOfId(id: string): IdParts | undefined {
   const [, generation, time, level] = MANIFEST_ID.exec(id) ?? [];
   if (time === undefined) return undefined;
+  // Put back the separators that `idTime` removed.
   const iso = time.replace(/^(\d{4})(\d\d)(\d\dT\d\d)(\d\d)/, "$1-$2-$3:$4:");
   return { generation: Number(generation), takenAtMs: Date.parse(iso), level: level as Level };
 }
@@ -87,6 +88,7 @@ export function manifestIdFor(facts: { generation: number; takenAtMs: number; le
   return `g${String(generation).padStart(6, "0")}-${idTime(takenAtMs)}-${level}-${sha256.slice(0, 16)}`;
 }
 
+/** Formats a time as in `20261231T012603.902Z`. An invalid time gives a placeholder that matches no valid id. */
 function idTime(atMs: number): string {
   const isTime = Number.isSafeInteger(atMs) && atMs >= 0 && atMs < Date.UTC(10_000, 0);
   return isTime ? new Date(atMs).toISOString().replace(/[-:]/g, "") : "at-no-time";
@@ -209,6 +211,7 @@ export function clusterOfKey(key: string): string | undefined {
   return /^v1\/([^/]+)\//.exec(key)?.[1];
 }
 
+/** The number of a cluster's first spare. Later spares count down from it, so that the newest is listed first. */
 export const SPARE_NUMBER_MAX = 9_999_999_999;
 
 export function sparePrefix(cluster: string): string {

@@ -22,6 +22,7 @@ export function withManifestCache(objects: ObjectStore, cluster: string): Object
     list: async (prefix, range = {}) => {
       const { after = "", most } = range;
       if (prefix !== manifests) return objects.list(prefix, range);
+      // Only a request for the complete listing fills the cache. Until then, requests for a range go to the store.
       if (after === "" && most === undefined) listed ??= await objects.list(prefix);
       return listed?.filter(({ key }) => key > after).slice(0, most) ?? objects.list(prefix, range);
     },

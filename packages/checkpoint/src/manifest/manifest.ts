@@ -193,6 +193,7 @@ function verifiedContent(key: string, id: string, bytes: Uint8Array): Readonly<R
 function parseObject(key: string, bytes: Uint8Array): Readonly<Record<string, Json>> {
   try {
     const content = z.record(z.string(), z.json()).parse(JSON.parse(Buffer.from(bytes).toString("utf8")));
+    // Called only as a check: it throws for values that have no canonical form.
     canonicalJson(content);
     return content;
   } catch (error) {
@@ -204,6 +205,7 @@ function idOf(content: Json, facts: { takenAtMs: number; generation: number; lev
   return manifestIdFor(facts, sha256Hex(canonicalJson(content)));
 }
 
+/** Converts each origin's versions to a text such as `1-4,7`. */
 function writtenHoldings(holdings: Holdings): Record<OriginId, string> {
   return Object.fromEntries([...holdings].map(([key, holding]) => [key, heldVersions(holding).toString()]));
 }

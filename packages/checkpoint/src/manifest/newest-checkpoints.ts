@@ -47,6 +47,7 @@ export async function readNewestManifests(objects: ObjectStore, wanted: NewestMa
     .filter(({ id }, at) => at === 0 || wanted.known?.has(id) !== true)
     .filter(({ manifestBytes }, at) => {
       if (at >= READ_MAX) return false;
+      // The size is added after the check, so that the newest manifest is read however large it is.
       const isWithinLimit = bytes <= READ_BYTES_MAX;
       bytes += manifestBytes;
       return isWithinLimit;
@@ -68,20 +69,25 @@ async function listNewest(
   { cluster, sinceMs, nowMs }: NewestManifestsQuery,
 ): Promise<CatalogEntry[]> {
   const { name, generation } = cluster;
-  let [earliestMs, latestMs, fromMs] = [sinceMs, nowMs, Math.max(sinceMs, nowMs - PAGE_MS)];
+  let earliestMs = sinceMs;
+  let latestMs = nowMs;
+  let fromMs = Math.max(sinceMs, nowMs - PAGE_MS);
   let found: CatalogEntry[] = [];
   for (let lists = 0; lists < LISTS_MAX; lists++) {
     const listed = await listCheckpoints(objects, name, { generation, takenAtMs: fromMs }, PAGE);
     const page = listed.filter((it) => it.generation === generation && !isFutureDated(it.takenAtMs, nowMs));
     const last = page.at(-1);
     if (last === undefined) {
+      // There is no checkpoint from `fromMs` on, so continue in the earlier part of the range, if there is one.
       if (fromMs === earliestMs) break;
       latestMs = fromMs;
     } else {
       found = page;
       earliestMs = last.takenAtMs;
+      // A page that is not full ends with the newest checkpoint.
       if (page.length < PAGE) break;
     }
+    // Halving the range is pointless if the range may have no checkpoint at all, or if it fits in one page.
     const listsFromEarliest = found.length === 0 || latestMs - earliestMs <= PAGE_MS;
     fromMs = listsFromEarliest ? earliestMs : (earliestMs + latestMs) / 2;
   }

@@ -36,6 +36,7 @@ const SEARCHED_MAX = 8;
 /** A claim is retried only if another writer has just taken the next record number. */
 const CLAIM_TRIES_MAX = 5;
 
+/** The valid owner records, oldest first, and all the CAs that they name. */
 interface Owners {
   readonly records: readonly OwnerRecord[];
   readonly authorities: ReadonlySet<string>;
@@ -80,7 +81,9 @@ export async function claimStore(
   for (let tries = 0; tries < CLAIM_TRIES_MAX; tries++) {
     const owners = await ownersFor(objects, cluster, claimant, isForced);
     const verdict = isForced ? "own" : await judge(objects, cluster, claimant, owners);
+    // Only an agent, which is a claimant with an `issuer`, may declare that a CA has been replaced.
     const replaced = claimant.issuer === undefined ? [] : replacedBy(authorities, owners.records);
+    // A forced claim makes the claimant's CAs valid again, even if an earlier record says that they were replaced.
     const adopted = isForced && authorities.some((it) => replacementTimes(owners.records).has(it));
     const needsRecord = adopted || replaced.length > 0 || authorities.some((it) => !owners.authorities.has(it));
     if (verdict !== "own" || !needsRecord) return verdict;
@@ -98,6 +101,10 @@ export async function claimStore(
   );
 }
 
+/**
+ * Decides who owns the checkpoints. The claimant proves ownership with a CA that an owner record names, or with writes
+ * of its members in the newest checkpoints.
+ */
 async function judge(
   objects: ObjectStore,
   cluster: string,
@@ -112,6 +119,7 @@ async function judge(
     if (writers.some((origin) => nodes.includes(originNode(origin)))) return "own";
   }
   if (owners.authorities.size > 0) return "foreign";
+  // There is no owner record. An empty store is free to take, and a claimant that knows no members cannot be checked.
   return newest.length === 0 || nodes.length === 0 ? "own" : "unproven";
 }
 
@@ -128,6 +136,7 @@ async function ownersFor(
   const stored = await readOwners(objects, cluster);
   const owners = ownersIn(cluster, stored, []);
   const isKnown = authorities.length > 0 && authorities.every((it) => owners.authorities.has(it));
+  // Records are numbered consecutively from 1, so a lower count means that one is missing or damaged.
   const isWhole = owners.records.length === owners.next - 1;
   if (isKnown && isWhole && !isForced && replacedBy(authorities, owners.records).length === 0) return owners;
   return ownersIn(cluster, stored, (await readSpare(objects, cluster)).copies);
@@ -141,8 +150,8 @@ async function readOwners(objects: ObjectStore, cluster: string): Promise<Map<st
 }
 
 /**
- * A damaged record without a copy is ignored. Members can then still prove ownership by their writes in the
- * checkpoints.
+ * Parses the owner records from their stored texts and their copies. A damaged record without a copy is ignored.
+ * Members can then still prove ownership by their writes in the checkpoints.
  */
 function ownersIn(cluster: string, stored: ReadonlyMap<string, string | undefined>, copies: readonly Copy[]): Owners {
   const copied = copies.flatMap(({ key }) => (key.startsWith(ownerPrefix(cluster)) ? key : []));

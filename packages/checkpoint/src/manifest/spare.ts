@@ -31,6 +31,7 @@ const objectSchema = z.record(z.string(), z.json());
 export async function readSpare(objects: ObjectStore, cluster: string): Promise<Spare> {
   const listed = await objects.list(sparePrefix(cluster), { most: SPARES_TRIED_MAX });
   const numbers = listed.flatMap(({ key }) => /\/(\d{10})\.json$/.exec(key)?.[1] ?? []).map(Number);
+  // Count down from the lowest number in use. The number 0 is ignored, because no number could follow it.
   const next = Math.min(SPARE_NUMBER_MAX + 1, ...numbers.filter((number) => number > 0)) - 1;
   for (const [index, { key, modifiedAtMs }] of listed.entries()) {
     const text = (await textAt(objects, key)) ?? "";
@@ -70,6 +71,7 @@ export function withChecksum(record: Readonly<Record<string, Json | undefined>>)
   return canonicalBytes({ ...record, sha256: sha256Hex(canonicalJson(record)) });
 }
 
+/** Verifies a record's checksum. `none` means that the record has no checksum. Invalid JSON counts as `wrong`. */
 export function checksumOf(text: string): "right" | "wrong" | "none" {
   const record = objectSchema.safeParse(jsonOf(text)).data;
   if (record === undefined) return "wrong";
@@ -93,6 +95,7 @@ export async function textAt(objects: ObjectStore, key: string): Promise<string 
   }
 }
 
+/** Parses JSON. Returns undefined if the text is not valid JSON. */
 export function jsonOf(text: string): unknown {
   try {
     return JSON.parse(text);

@@ -20,9 +20,13 @@ export function isSuperseded(
   restored: readonly (readonly State[])[],
 ): boolean {
   return restored.some((chain) => {
-    const [base, tip] = [chain[0], chain.at(-1)];
+    const base = chain[0];
+    const tip = chain.at(-1);
     if (base === undefined || tip === undefined) return false;
+    // The writes of an unreadable manifest are unknown, so any later checkpoint supersedes it.
     if (!("holdings" in leftOut)) return tip.takenAtMs > leftOut.takenAtMs;
-    return base.takenAtMs > leftOut.takenAtMs || tip.digest === leftOut.digest || includes(tip, leftOut);
+    if (base.takenAtMs > leftOut.takenAtMs) return true;
+    // Equal digests mean identical rows. `includes` checks whether the tip has every write of the damaged checkpoint.
+    return tip.digest === leftOut.digest || includes(tip, leftOut);
   });
 }

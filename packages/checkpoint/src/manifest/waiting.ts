@@ -44,6 +44,8 @@ export async function readWaiting(
   cluster: string,
   { generation, nowMs }: { readonly generation: number; readonly nowMs: number },
 ): Promise<Waiting | undefined> {
+  // The listing starts at the oldest valid period. It has room for as many future periods as past ones, in case the
+  // writer's clock is ahead.
   const after = waitingKey(cluster, generation, Math.floor(nowMs / WAITING_PERIOD_MS) - PERIODS_VALID - 1);
   const recent = await objects.list(waitingPrefix(cluster, generation), { after, most: 2 * PERIODS_VALID + 1 });
   const newest = recent.at(-1);

@@ -10,7 +10,8 @@ import { clusterOfKey, manifestIdOf, partsOfId } from "./keys.js";
 export async function listAllCheckpoints(objects: ObjectStore): Promise<Map<string, CatalogEntry[]>> {
   const byCluster = new Map<string, CatalogEntry[]>();
   for (const { key, bytes } of await objects.list("v1/")) {
-    const [cluster, id = ""] = [clusterOfKey(key), manifestIdOf(key)];
+    const cluster = clusterOfKey(key);
+    const id = manifestIdOf(key) ?? "";
     const parts = partsOfId(id);
     if (cluster === undefined || parts === undefined) continue;
     if (!byCluster.has(cluster)) byCluster.set(cluster, []);

@@ -16,6 +16,7 @@ import { readIncomingMove, readMoveMarker, movedError, unfinishedMove } from "./
 export class MoveCheckingObjectStore implements ObjectStore {
   readonly url: string;
   readonly #inner: ObjectStore;
+  /** Whether the latest check found a move marker. */
   #isMoved = false;
 
   constructor(inner: ObjectStore) {
@@ -25,6 +26,7 @@ export class MoveCheckingObjectStore implements ObjectStore {
 
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
     if (generationOfKey(key) === undefined) return (await this.#storeUnlessMoved()).putIfAbsent(key, bytes);
+    // This write opens a generation. No move out of this store may precede it, and a move into it must be finished.
     await this.#checkForMove();
     const arrival = await readIncomingMove(this.#inner);
     if (arrival.state === "begun") throw unfinishedMove(this, arrival);
@@ -44,7 +46,10 @@ export class MoveCheckingObjectStore implements ObjectStore {
   }
 
   async list(...request: Parameters<ObjectStore["list"]>): Promise<StoredObject[]> {
-    return request[0] === SEALING ? this.#checkForMove() : (await this.#storeUnlessMoved()).list(...request);
+    const [prefix] = request;
+    // The check for a move lists `sealing/` itself, so its listing serves as the response.
+    if (prefix === SEALING) return this.#checkForMove();
+    return (await this.#storeUnlessMoved()).list(...request);
   }
 
   async delete(key: string): Promise<void> {

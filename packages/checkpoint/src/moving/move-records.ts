@@ -18,7 +18,8 @@ import type { ObjectStore, StoredObject } from "../object-store.js";
 import { SEALING } from "../sealing/store-key.js";
 
 const MARKER_KEYS = [`${SEALING}moved-1.json`, `${SEALING}moved-2.json`] as const;
-const [BEGUN, DONE] = ["moves/begun.json", "moves/done.json"];
+const BEGUN = "moves/begun.json";
+const DONE = "moves/done.json";
 const URL_LENGTH_MAX = 2000;
 
 const recordSchema = z.object({ store: z.string().max(URL_LENGTH_MAX) });
@@ -41,6 +42,7 @@ export async function readMoveMarker(
     const to = await storeNamedIn(store, key);
     if (to !== undefined) return { to };
   }
+  // If markers exist but are all damaged, the store has still moved, to an unknown destination.
   return marks.length === 0 ? undefined : { to: undefined };
 }
 
@@ -89,6 +91,7 @@ export function unfinishedMove({ url }: Pick<ObjectStore, "url">, { from = "anot
   });
 }
 
+/** Returns the store URL in a move record, or undefined if the record is missing or damaged. */
 async function storeNamedIn(store: ObjectStore, key: string): Promise<string | undefined> {
   const bytes = await store.get(key);
   return bytes && recordSchema.safeParse(jsonIn(bytes)).data?.store;

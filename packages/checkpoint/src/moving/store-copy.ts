@@ -61,6 +61,7 @@ export class StoreCopy {
   async pass(onProgress: (done: number, total: number) => void = () => undefined): Promise<void> {
     this.#chunks.clear(); // An agent may have rewritten a chunk that was missing in the previous pass.
     const present = new Set((await this.#to.list("v1/")).map(({ key }) => key));
+    // Chunks (`CONTENT_NAMED`) are left out here, because they are copied together with their manifests.
     const wanted = (await this.#from.list("v1/"))
       .map(({ key }) => key)
       .filter((key) => !present.has(key) && !CONTENT_NAMED.test(key) && !LEFT_BEHIND.test(key));
@@ -75,6 +76,7 @@ export class StoreCopy {
     }
   }
 
+  /** Copies one object that is not a chunk. If the object is a manifest, its chunks are copied first. */
   async #copyRecord(key: string): Promise<void> {
     const bytes = await this.#from.get(key).catch((thrown: unknown) => {
       this.#copied.findings.push(findingOf(thrown, key));
@@ -82,7 +84,8 @@ export class StoreCopy {
     });
     if (bytes === undefined) return; // It was pruned meanwhile.
     if (bytes === UNREADABLE && TRUSTED_IF_SIGNED.test(key)) return;
-    const [id, cluster = ""] = [manifestIdOf(key), clusterOfKey(key)];
+    const id = manifestIdOf(key);
+    const cluster = clusterOfKey(key) ?? "";
     if (id !== undefined && bytes !== UNREADABLE) {
       await forEachConcurrent(this.#chunksIn(cluster, id, bytes, key), CHUNKS_AT_ONCE, async (chunk) => {
         const name = chunkKeyOf(this.#to, cluster, chunk);
@@ -94,6 +97,7 @@ export class StoreCopy {
     await this.#write(key, bytes);
   }
 
+  /** Returns the chunks that a manifest lists. A damaged manifest is recorded as a finding, and gives no chunks. */
   #chunksIn(cluster: string, id: string, bytes: Uint8Array, key: string): readonly ChunkDescription[] {
     try {
       return parseManifest(cluster, id, bytes).content.chunks;
@@ -104,7 +108,9 @@ export class StoreCopy {
   }
 
   async #copyChunk(cluster: string, chunk: ChunkDescription): Promise<void> {
-    const [source, name] = [chunkKeyOf(this.#from, cluster, chunk), chunkKeyOf(this.#to, cluster, chunk)];
+    // The keys can differ, because an encrypted store derives its object names from its encryption key.
+    const source = chunkKeyOf(this.#from, cluster, chunk);
+    const name = chunkKeyOf(this.#to, cluster, chunk);
     if ((await intactAt(this.#to, name, chunk)) !== undefined) return; // An interrupted run has written it.
     const stored = await intactAt(this.#from, source, chunk);
     if (stored !== undefined) return this.#write(name, stored);
@@ -134,6 +140,7 @@ export class StoreCopy {
 
 /** Returns the stored bytes if they decode to the chunk, or undefined if the object is missing or damaged. */
 async function intactAt(objects: ObjectStore, key: string, chunk: ChunkDescription): Promise<Uint8Array | undefined> {
+  // `findingOf` rethrows every error that is not about damage.
   const stored = await objects.get(key).catch((thrown: unknown) => void findingOf(thrown, key));
   return stored !== undefined && (await decodeChunk(key, chunk, stored)) instanceof Uint8Array ? stored : undefined;
 }

@@ -8,7 +8,7 @@ import { checkpointOfKey, proofKey, proofPrefix } from "../manifest/keys.js";
 import { jsonOf, textAt } from "../manifest/spare.js";
 import type { ObjectStore } from "../object-store.js";
 
-/** The newest proofs among which an intact one is looked for. */
+/** How many of a base's newest proofs are tried in order to find an intact one. */
 const TRIED_MAX = 3;
 
 const count = z.number().int().nonnegative();
@@ -16,7 +16,7 @@ const count = z.number().int().nonnegative();
 const proofSchema = z.object({
   fmt: z.literal(1),
   cluster: z.string(),
-  /** The base that is verified by it. */
+  /** The id of the base (full checkpoint) that the test restore verified. */
   base: z.string(),
   /** The checkpoint that was restored: the base, or a delta with everything that it depends on. */
   checkpoint: z.string(),
@@ -30,7 +30,10 @@ const proofSchema = z.object({
   bytes: count,
   /** Null for a delta, which has no row count. */
   rows: count.nullable(),
-  /** Rows compared with the live copy, because it has the same version of them. */
+  /**
+   * The number of restored rows that were compared with the live database. Only rows with the same version in both can
+   * be compared.
+   */
   sampled: count,
 });
 
@@ -41,7 +44,7 @@ export async function recordProof(objects: ObjectStore, proof: Proof): Promise<v
   await objects.putIfAbsent(proofKey(cluster, base, { atMs, node: by }), canonicalBytes(proof));
 }
 
-/** The newest intact proof of each verified base. `only` names the one base that is wanted. */
+/** Returns the newest intact proof of each verified base, by the base's id. `onlyBase` limits this to one base. */
 export async function readProofs(objects: ObjectStore, cluster: string, only?: string): Promise<Map<string, Proof>> {
   const proofs = new Map<string, Proof>();
   for (const [base, keys] of await listProofs(objects, cluster, only)) {

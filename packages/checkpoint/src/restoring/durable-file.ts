@@ -17,6 +17,7 @@ export async function syncPath(path: string): Promise<void> {
 
 /** Creates a directory and its parents, and syncs the entry of each new one. */
 export async function makeDirectory(path: string): Promise<void> {
+  // `mkdir` returns the outermost directory that it created, or undefined if the whole path already existed.
   const first = await mkdir(path, { recursive: true });
   if (first === undefined) return;
   const above = dirname(first);

@@ -79,6 +79,7 @@ async function fetchChunk(
   throw damageError(must(finding, "what is wrong with the chunk"));
 }
 
+/** Pairs each chunk with its byte offset in the file. */
 function withPositions(chunks: readonly ChunkDescription[]): { chunk: ChunkDescription; position: number }[] {
   let end = 0;
   return chunks.map((chunk) => {

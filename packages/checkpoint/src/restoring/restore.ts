@@ -94,6 +94,7 @@ async function restoreWhole(restore: RestoreDataDir): Promise<Restored> {
   const report = (phase: "prepare" | "sync" | "quarantine" | "publish" | "done"): void =>
     onProgress({ phase, done: total, total });
 
+  // An interrupted restore may only have lacked its last rename. If it restored the same checkpoint, the work is done.
   const completed = await completeRestore(dataDir);
   if (completed === manifest.id && isDone(join(dataDir, DATABASE_FILE)))
     return { quarantine: await pathIfThere(quarantine) };
@@ -104,6 +105,7 @@ async function restoreWhole(restore: RestoreDataDir): Promise<Restored> {
   await assertDiskSpace(building, total - (await bytesIn(building)));
   await makeDirectory(building);
   await build(restore, building, report);
+  // Check again, because the directories may have changed during the download.
   await assertReplaceable(dataDir, quarantine, replace);
   await move(building, ready);
   report("quarantine");
@@ -150,6 +152,7 @@ export async function quarantineDataDir(
   return quarantine;
 }
 
+/** Throws `data-dir-not-empty` if the directory holds data that may not or cannot be moved to `quarantine`. */
 async function assertReplaceable(dataDir: string, quarantine: string, replace: boolean): Promise<void> {
   const present = (await namesIn(dataDir)).filter((name) => name !== LOCK_FILE);
   if (present.length === 0) return;
@@ -194,6 +197,7 @@ async function build(
     await syncTree(building);
   } catch (thrown) {
     const error = asAppError(thrown, "store-failed");
+    // Keep the downloads for the next attempt, unless the checkpoint is damaged or the image has been modified.
     const isResumable = !isDamage(error) && !(await exists(join(building, ALTERED)));
     if (!isResumable) await removeTree(building);
     throw error;
@@ -226,6 +230,7 @@ export function chainBytes(chain: readonly Manifest[]): number {
   return chain.reduce((sum, { content }) => sum + content.bytes, 0);
 }
 
+/** Deletes the directories that earlier restores left behind, apart from the path `except`. */
 async function discardLeftovers(dataDir: string, except: string): Promise<void> {
   for (const infix of [BUILDING, READY]) {
     for (const id of await leftovers(dataDir, infix)) {

@@ -50,11 +50,14 @@ export async function verifyCheckpoint(
 ): Promise<VerifyReport> {
   const chain = await chainOrFinding(objects, cluster, which);
   if ("problem" in chain) return { objects: 1, findings: [chain], spared: [] };
+  // Checkpoints in a chain can share chunks. The map ensures that each object is checked only once.
   const chunks = new Map(
     chain.flatMap(({ content }) => content.chunks.map((chunk) => [`${chunk.id}.${chunk.copy}`, chunk])),
   );
   const total = [...chunks.values()].reduce((sum, { bytes }) => sum + bytes, 0);
-  const [findings, spared]: [Finding[], Finding[]] = [[], []];
+  const findings: Finding[] = [];
+  const spared: Finding[] = [];
+  // A quick check cannot see damage inside an object, so it consults the markers that test restores have left.
   const listed = data ? [] : await objects.list(damagedPrefix(cluster), { most: MARKS_MAX });
   const marks = new Set<string | undefined>(listed.map(({ key }) => key));
   for (const { id } of chain.filter((it) => marks.has(unrestorableKey(cluster, it.id))))
@@ -66,6 +69,7 @@ export async function verifyCheckpoint(
       data || isSuspect || chunk.stored <= readsUpToBytes
         ? await readChunk(objects, cluster, chunk)
         : { plain: undefined, finding: await headChunk(objects, cluster, chunk) };
+    // If `readChunk` returns the content (`plain`) despite a finding, it has used an intact copy of the damaged object.
     if (finding !== undefined) (plain === undefined ? findings : spared).push(finding);
     done += chunk.bytes;
     onProgress({ phase: "verify", done, total });

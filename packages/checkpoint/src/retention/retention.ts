@@ -44,12 +44,14 @@ const DAY_MS = 86_400_000;
 /** Weeks begin on Monday, but 1 January 1970 was a Thursday. */
 const FIRST_MONDAY_MS = 4 * DAY_MS;
 
+/** Marks a checkpoint to be kept. The first reason for a checkpoint wins, and an undefined id is ignored. */
 type Keep = (id: string | undefined, why: string) => void;
 
 export function decideRetention(facts: RetentionFacts, policy: RetentionPolicy): Retention {
   const all = facts.stored.toSorted(byAge).reverse();
   const futureDated = all.filter(({ takenAtMs }) => isFutureDated(takenAtMs, facts.nowMs));
   const newestFirst = all.filter((it) => !futureDated.includes(it));
+  // `isFutureDated` tolerates small clock differences, but ages must never be measured from a time after now.
   const asOfMs = Math.max(0, ...newestFirst.map((it) => it.takenAtMs).filter((at) => at <= facts.nowMs));
   const whyById = new Map<string, string>();
   const keep: Keep = (id, why) => {
@@ -64,6 +66,7 @@ export function decideRetention(facts: RetentionFacts, policy: RetentionPolicy):
       keep(id, `a ${level} within its retention period`);
   }
   keepAncestors(facts.stored, whyById);
+  // `why` is set only for kept checkpoints. For the others, `gone` is the reason for their deletion.
   const verdicts = all.map(({ id, level }) => ({ id, why: whyById.get(id), gone: whyGone(level, facts, id) }));
   return {
     asOfMs,
@@ -99,6 +102,7 @@ function keepBases(
   keepNewestPerPeriod(verified, policy.weekly, weekOf, "weekly", keep);
   keepNewestPerPeriod(verified, policy.monthly, monthOf, "monthly", keep);
   for (const { id } of verified.slice(0, policy.verifiedMin)) keep(id, `one of ${policy.verifiedMin} verified bases`);
+  // The newest verified bases may all date from one day, so keep one from another day as well.
   keep(
     verified.find((it) => newest !== undefined && dayOf(it) !== dayOf(newest))?.id,
     "a verified base of another day",

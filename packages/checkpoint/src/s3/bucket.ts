@@ -80,6 +80,7 @@ export class S3Bucket {
     const outcome = await this.write(key, bytes, send, writeId);
     if (outcome !== "unsure") return outcome;
     const stored = await this.#find(key, send);
+    // An object without a write id is judged by its bytes alone.
     const isOurs = stored !== undefined && (stored.writeId ?? writeId) === writeId;
     return isOurs && Buffer.compare(stored.bytes, bytes) === 0 ? "created" : "exists";
   }
@@ -106,6 +107,7 @@ export class S3Bucket {
         // R2 and Google accept one write per key per second, so the loser of a race may get 429 instead of 412.
         const isThrottled = statusOf(error) === 429 && key !== CREATE_ONLY_PROBE;
         const winner = isThrottled ? await this.#read(key, abortSignal).catch(() => undefined) : undefined;
+        // Status 412 means that If-None-Match found an existing object.
         if (statusOf(error) !== 412 && winner === undefined) throw error;
         return isRepeat ? "unsure" : "exists";
       }
@@ -151,6 +153,7 @@ export class S3Bucket {
     );
     // Some servers send a token, often an empty one, with the last page too.
     const next = page.IsTruncated === true ? (page.NextContinuationToken ?? "") : undefined;
+    // Without a new token, the listing would request the same page forever.
     if (next === "" || (next !== undefined && next === from)) throw new NotS3Error("the list cannot be continued");
     return { objects: objectsIn(page, own.length), next };
   }
@@ -259,7 +262,10 @@ function objectsIn(page: ListObjectsV2CommandOutput, prefixLength: number): Stor
   });
 }
 
-/** The tag is the MD5 of the stored bytes, unless the server has encrypted them with a KMS key. */
+/**
+ * Throws if the ETag differs from the expected MD5. The check is skipped if the tag is not an MD5 of the stored bytes:
+ * when it has another format, or the server has encrypted the object with a KMS key.
+ */
 function checkDigest(tag: string | undefined, encryption: string | undefined, expected: string): void {
   if (tag === undefined) throw new NotS3Error("the reply has no ETag");
   const got = tag.replaceAll('"', "");

@@ -14,6 +14,7 @@ export class CreateOnlyCheck {
   readonly #url: string;
   readonly #bucket: S3Bucket;
   readonly #send: Send;
+  /** The test in progress, which concurrent callers share. */
   #running: Promise<void> | undefined;
   #result: { readonly fault: AppError | undefined } | undefined;
 
@@ -44,6 +45,7 @@ export class CreateOnlyCheck {
 
   async #writeTwice(): Promise<void> {
     for (let write = 0; write < 2; write++) {
+      // The server passes as soon as it rejects a write. If an earlier test left the object, it rejects the first one.
       if ((await this.#bucket.write(CREATE_ONLY_PROBE, PROBE_BYTES, this.#send)) === "created") continue;
       this.#result = { fault: undefined };
       return;

@@ -19,7 +19,9 @@ const profilesWithRole = new Set<string | undefined>();
 export class CredentialRefresher {
   readonly #source: Source;
   readonly #profile: string | undefined;
+  /** How long credentials without an expiry time are used before they are reloaded. */
   readonly #keptMs: number;
+  /** Serves as a timer: the signal aborts when the next reload is due. */
   #reloadDue: AbortSignal;
 
   constructor(source: Source, profile: string | undefined, keptMs: number) {
@@ -38,7 +40,10 @@ export class CredentialRefresher {
     try {
       return await request();
     } catch (thrown) {
-      if (!isCredentialError(thrown) || textOf(await this.#readAgain(used)) === textOf(used)) throw thrown;
+      if (!isCredentialError(thrown)) throw thrown;
+      const reloadedKeys = await this.#readAgain(used);
+      if (textOf(reloadedKeys) === textOf(used)) throw thrown;
+      // The client shares `#source`, so it signs the retry with the reloaded credentials.
       return request();
     }
   }

@@ -27,6 +27,7 @@ export function whyIgnored({ protocol, hostname, port }: URL, settings: HostSett
   if (named === undefined || bypassesProxy(host, Number(port || (isHttps ? 443 : 80)), settings)) return undefined;
   const read = forProtocol === undefined ? "only HTTPS_PROXY is read. Set that" : readProxy(forProtocol.value);
   const why = isHttps ? read : "an http:// endpoint never uses a proxy. Use https:// and HTTPS_PROXY";
+  // A URL instead of a text means that the proxy is usable, and so is not ignored.
   if (typeof why !== "string") return undefined;
   return `${named.name} is ignored, and the store is dialled directly: ${why}, or add ${host} to NO_PROXY if it needs no proxy`;
 }
@@ -50,7 +51,8 @@ function readProxy(value: string): URL | string {
     return "its password or user has a #, ?, / or \\. Write these as %23, %3F, %2F and %5C";
   if (!URL.canParse(text)) return "it is not a URL. Write http://HOST:PORT, or http://USER:PASSWORD@HOST:PORT";
   const url = new URL(text);
-  [url.username, url.password] = [escaped(url.username), escaped(url.password)];
+  url.username = escaped(url.username);
+  url.password = escaped(url.password);
   return url;
 }
 
@@ -82,6 +84,7 @@ function covers(entry: string, host: string, port: number): boolean {
   if (entry === "*") return true;
   const [, bracketed, plain, onlyPort] = /^(?:\[(.+)\]|([^:]+))(?::(\d+))?$/.exec(entry) ?? [];
   if (onlyPort !== undefined && Number(onlyPort) !== port) return false;
+  // An IPv6 address without brackets does not match the pattern, and is taken whole.
   const place = bracketed ?? plain ?? entry;
   if (isIP(host) !== 0) return isInNetwork(host, place);
   const domain = place.replace(/^\*?\./, "").replace(/\.$/, "");

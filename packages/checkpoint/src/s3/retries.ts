@@ -47,6 +47,8 @@ export class Retries {
       } catch (thrown) {
         const error = explain(thrown, earlier);
         earlier = thrown;
+        // Two kinds of failure are retried: an outage of the store, and a one-off failure of this request. Only an
+        // outage is retried beyond the usual number of attempts.
         const isDown = isOutage(error) && !isOneOffFailure(thrown);
         if (!isDown && !isOneOffFailure(thrown)) throw error;
         // The server may close a keep-alive connection at any time, so allow one retry even if retries are turned off.

@@ -258,11 +258,13 @@ export function s3Error(
   const remedy = remedyOf(thrown);
   const skew = remedy?.code === "object-store-clock" ? skewMs : undefined;
   const what = remedy === undefined ? messageOf(thrown) : `${remedy.what} (${originalMessage(thrown)})`;
+  // A redirect names the host that serves the bucket.
   const { Endpoint: host } = (thrown ?? {}) as { Endpoint?: unknown };
   const elsewhere = typeof host === "string" ? `; the store names ${host}` : "";
   const suffix = skew === undefined ? elsewhere : `, by ${(skew / 1000).toFixed(0)} s`;
   const isUnreached = ignoredProxy !== undefined && (remedy === UNREACHABLE || remedy === TIMEOUT);
   const hint = isUnreached ? `${ignoredProxy}.` : (remedy?.hint ?? "Run `patina checkpoint doctor` on the store.");
+  // Only repeated reads can prove that a stored object is damaged, so the earlier error counts only for a read.
   const failure = remedy?.failure ?? failureBehind(thrown, remedy, verb === "read" ? earlier : undefined);
   return new AppError(
     remedy?.code ?? "object-store",
@@ -287,12 +289,14 @@ function failureBehind(thrown: unknown, remedy: Remedy | undefined, earlierRead:
   // damaged.
   if (thrown instanceof CorruptError && messageOf(earlierRead) === thrown.message) return "damage";
   const status = statusOf(thrown) ?? 0;
+  // An unrecognised error would count as a refusal, but server errors and write conflicts (409) are temporary.
   return remedy === undefined && (status >= 500 || status === 409) ? "outage" : undefined;
 }
 
 /** Whether the error affects only this attempt, so that an immediate retry may succeed. */
 export function isOneOffFailure(thrown: unknown): boolean {
-  const [remedy, status] = [remedyOf(thrown), statusOf(thrown)];
+  const remedy = remedyOf(thrown);
+  const status = statusOf(thrown);
   // After a clock error, the SDK signs the next request with the store's time. AWS returns 409 to one of two concurrent
   // writes.
   const { $metadata: metadata } = (thrown ?? {}) as { $metadata?: { clockSkewCorrected?: boolean } };
@@ -318,6 +322,10 @@ export function statusOf(thrown: unknown): number | undefined {
   return metadata?.httpStatusCode;
 }
 
+/**
+ * Returns the name of an error. S3 servers put it in `Code`, Node in `code`, and the SDK in `name`. The first of these
+ * that has a remedy is preferred.
+ */
 export function nameOf(thrown: unknown): string {
   const { name, code, Code } = (thrown ?? {}) as { name?: unknown; code?: unknown; Code?: unknown };
   const named = [Code, code, name].find((each) => typeof each === "string" && each in REMEDIES);

@@ -57,6 +57,7 @@ class ProxyTunnelAgent extends HttpsProxyAgent<string> {
   override async connect(request: ClientRequest, options: AgentConnectOpts): Promise<Socket> {
     const { host: proxy } = this.proxy; // Messages name only the host, because the URL may contain a password.
     let status = 0;
+    // The library emits this event with the proxy's response to CONNECT, before `super.connect` resolves.
     request.once("proxyConnect", ({ statusCode }: { statusCode: number }) => (status = statusCode));
     const secured = { ...options, secureContext: hostAuthorities() };
     const socket = await super.connect(request, secured).catch((thrown: unknown) => {

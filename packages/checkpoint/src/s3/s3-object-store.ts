@@ -60,6 +60,7 @@ export class S3ObjectStore implements ObjectStore {
   readonly createOnly: CreateOnlyCheck | undefined;
   readonly #limits: S3Limits;
   readonly #bucket: S3Bucket;
+  /** The same bucket through a second client, which has no idle timeout. It is created for the first large upload. */
   #largeUploads: S3Bucket | undefined;
   readonly #credentials: CredentialRefresher;
   readonly #retries: Retries;
@@ -130,6 +131,7 @@ export class S3ObjectStore implements ObjectStore {
     const send: Send = async (request) =>
       this.#request("get the time for", "", async (...attempt) => {
         const reply = await request(...attempt);
+        // `#onReply` has just set `#serverMs` from the response's Date header.
         if (this.#serverMs === undefined) throw new NotS3Error("the reply has no Date");
         nowMs = this.#serverMs;
         return reply;

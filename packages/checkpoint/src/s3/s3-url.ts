@@ -85,7 +85,8 @@ export function withSettings(url: string, settings: Readonly<Record<string, stri
  */
 function refuseIgnoredParts(url: URL, place: string): void {
   const used = new URL(url);
-  [used.port, used.hash] = ["", ""];
+  used.port = "";
+  used.hash = "";
   const names = [...url.searchParams.keys()];
   const repeated = names.find((name, at) => names.indexOf(name) !== at);
   if (repeated !== undefined) used.search = new URLSearchParams(Object.fromEntries(url.searchParams)).toString();

@@ -25,6 +25,7 @@ const REPAIRED_BYTES_MAX = 256;
 
 export interface Opened {
   readonly kind: "opened";
+  /** The id of the ring's key that wrapped the store's key. */
   readonly by: string;
   readonly mode: KeyRing["mode"];
   readonly key: Buffer;
@@ -53,6 +54,7 @@ export function wrapKey(key: Buffer, ring: KeyRing, entropy: Entropy): Uint8Arra
   return canonicalBytes({ fmt: 1, mode: ring.mode, by: current.id, nonce: nonce.toString("hex"), wrapped });
 }
 
+/** Parses a key record, and tries to decrypt the store's key in it with the ring. */
 export function readRecord(bytes: Uint8Array, ring: KeyRing): UnwrapResult {
   const { data: record } = recordSchema.safeParse(parseJson(bytes));
   if (record === undefined) return { kind: "junk" };

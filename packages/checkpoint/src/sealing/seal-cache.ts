@@ -44,6 +44,7 @@ export class SealCache {
   readonly #sealing: SealingOptions;
   #cached: CachedKey | undefined;
   #lastRing: KeyRing | undefined;
+  /** Whether the key was written back to the store since `maintainRecords` last ran, which reports that as a repair. */
   #hasRecordedAgain = false;
 
   constructor(store: ObjectStore, sealing: SealingOptions) {
@@ -75,6 +76,7 @@ export class SealCache {
     if (cached !== undefined && (await this.#isRecorded(cached))) return cached.seal;
     if (cached === undefined)
       return this.#cache(await makeStoreKey(this.#store, await this.#ring(), this.#sealing.entropy));
+    // The cached key's record is missing or has changed. Look for another record, and otherwise write the key back.
     this.#sealing.onKeyChanged?.();
     const ring = await this.#ring();
     const { found, failed } = await searchStoreKey(this.#store, ring);
@@ -112,6 +114,7 @@ export class SealCache {
     return { ...kept, isRepair };
   }
 
+  /** Whether the record from which the cached key was read is still in the store, unchanged. */
   async #isRecorded({ object, bytes }: CachedKey): Promise<boolean> {
     const stored = await this.#store.get(object);
     return stored !== undefined && Buffer.compare(stored, bytes) === 0;
@@ -145,7 +148,9 @@ export class SealCache {
     });
     if (present === undefined) return this.ring;
     if (this.#cached === undefined) this.#lastRing = present;
-    return present.names === this.ring.names && present.mode === this.ring.mode ? present : this.ring;
+    // A rotation changes neither the secret `names` nor the mode, so these identify the store.
+    const isForSameStore = present.names === this.ring.names && present.mode === this.ring.mode;
+    return isForSameStore ? present : this.ring;
   }
 
   #cache(found: StoreKey): Seal {

@@ -38,8 +38,10 @@ export class SealedObjectStore implements ObjectStore {
   async get(key: string): Promise<Uint8Array | undefined> {
     this.#refuseReserved(key);
     const seal = await this.#seal.forReading();
+    // There is no seal while the store is empty, in which case the object cannot exist.
     const stored = seal === undefined ? undefined : await this.#inner.get(key);
     if (seal === undefined || stored === undefined || this.#isStoredPlain(key)) return stored;
+    // If authentication fails, the store may have a new key, so reload the key and try once more.
     const bytes = (await seal.open(key, stored)) ?? (await (await this.#seal.reload())?.open(key, stored));
     if (bytes !== undefined) return bytes;
     // A chunk is requested by a hash from an authentic manifest, so a failure counts as damage. A record may be a
@@ -91,6 +93,7 @@ export class SealedObjectStore implements ObjectStore {
     return this.#seal.ring.mode === "signed" && CONTENT_NAMED.test(key);
   }
 
+  /** The bytes that sealing added to an object. Reported sizes exclude them, so that they match what `get` returns. */
   #overheadOf(key: string, seal: Seal): number {
     return this.#isStoredPlain(key) ? 0 : seal.overhead;
   }

@@ -85,6 +85,7 @@ export async function findStoreKey(store: ObjectStore, ring: KeyRing): Promise<S
   // Another process may have begun to fill the store since its records were listed.
   const late = (await searchStoreKey(store, ring)).found;
   if (late !== undefined) return late;
+  // The store has objects but no key record. Either it was never sealed, or it has lost its records.
   if (!(await samplesOf(store, listed)).some(({ stored }) => looksSealed(stored))) throw unsealedStore(store);
   throw new AppError(
     "sealing-record-lost",
@@ -130,6 +131,7 @@ export async function recordStoreKey(
   key: Buffer,
   failed: KeySearch["failed"],
 ): Promise<StoreKey> {
+  // `failed` is sorted newest first. All processes compete for the next number, and only the winner adds the copies.
   const after = numberOf(failed[0]?.object);
   if ((await store.putIfAbsent(recordName(after + 1), wrapKey(key, ring, entropy))) === "created")
     await addRecords(store, after + 1, KEY_COPIES - 1, () => wrapKey(key, ring, entropy));
@@ -151,7 +153,8 @@ export interface KeyCopies {
 /** Inspects the key records without changing anything. */
 export async function keyCopiesIn(store: ObjectStore, ring: KeyRing): Promise<KeyCopies> {
   const listed = await listRecords(store);
-  const [intactAtMs, damaged]: [number[], string[]] = [[], []];
+  const intactAtMs: number[] = [];
+  const damaged: string[] = [];
   for await (const { object, modifiedAtMs, reading } of readRecords(store, listed, ring)) {
     if (reading.kind === "junk" || reading.kind === "refused") damaged.push(object);
     if (!isCurrent(reading, ring)) continue;
@@ -201,6 +204,7 @@ export async function rewrapStoreKey(store: ObjectStore, ring: KeyRing, entropy:
 /** Whether the ring's current key opens the store. If not, a rotation was interrupted. */
 export async function isRotated(store: ObjectStore, ring: KeyRing): Promise<boolean> {
   const { newest, intactAtMs } = await keyCopiesIn(store, ring);
+  // A store without any records has nothing to rotate.
   return newest === 0 || intactAtMs.length > 0;
 }
 
@@ -209,7 +213,8 @@ export async function isRotated(store: ObjectStore, ring: KeyRing): Promise<bool
  * opens no record, it deletes nothing, because the store's key would be lost.
  */
 export async function retireOldKeys(store: ObjectStore, ring: KeyRing): Promise<void> {
-  const [current, old]: [string[], string[]] = [[], []];
+  const current: string[] = [];
+  const old: string[] = [];
   for await (const { object, reading } of readRecords(store, await listRecords(store), ring, Infinity))
     (isCurrent(reading, ring) ? current : old).push(object);
   if (current.length > 0) for (const object of old) await store.delete(object);
@@ -260,7 +265,10 @@ export function noUsableRecordError(store: ObjectStore, failed: KeySearch["faile
   const idsOf = (kind: "other" | "refused"): string[] => [
     ...new Set(failed.flatMap(({ reading }) => (reading.kind === kind ? reading.by : []))),
   ];
-  const [others, refused, held] = [idsOf("other"), idsOf("refused"), ring.keys.map(({ id }) => id)];
+  // `other` means that the key file lacks a record's wrapping key, and `refused` that decryption with that key failed.
+  const others = idsOf("other");
+  const refused = idsOf("refused");
+  const held = ring.keys.map(({ id }) => id);
   const details = { store: store.url, needed: [...others, ...refused], held };
   if (others.length > 0) {
     const message = `${store.url} opens with key ${others.join(" or ")}; the key file has ${held.join(", ")}`;

@@ -91,6 +91,7 @@ async function bytesOf(objects: ObjectStore, key: string, chunk: ChunkDescriptio
   }
 }
 
+/** Lists the keys of all objects with this chunk's content. They all start with the key that has no copy number. */
 async function copiesOf(objects: ObjectStore, cluster: string, { id }: ChunkDescription): Promise<string[]> {
   const first = chunkKey(cluster, objects.contentName(id));
   return (await objects.list(first)).map(({ key }) => key);

@@ -135,7 +135,10 @@ async function unpacked(stored: Uint8Array, bytes: number, unpack: Unpack): Prom
   }
 }
 
-/** Reads until the buffer is full or the file ends. Returns the number of bytes read. */
+/**
+ * Reads until the buffer is full or the file ends, and feeds the bytes to each of `hashes`. Returns the number of bytes
+ * read.
+ */
 async function fill(file: FileHandle, buffer: Buffer, position: number, hashes: readonly Hash[]): Promise<number> {
   let length = 0;
   while (length < buffer.length) {

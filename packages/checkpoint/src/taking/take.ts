@@ -71,6 +71,7 @@ async function withdraw(objects: ObjectStore, key: string, why: AppError): Promi
  */
 async function assertUploadInTime(objects: ObjectStore, beganMs: number): Promise<void> {
   const tookMs = (await objects.now()) - beganMs;
+  // A negative duration means that the store's clock was set back, so the real duration is unknown.
   if (tookMs >= 0 && tookMs < UPLOAD_MS_MAX) return;
   throw new AppError("object-store-timeout", `the upload took ${tookMs / 1000} s by the clock of ${objects.url}`, {
     hint: `Take the checkpoint again: uploaded parts are reused. An upload may take ${UPLOAD_MS_MAX / 3_600_000} hours.`,
@@ -87,6 +88,7 @@ async function assertFirstChunkExists(
   { chunks }: ContentDescription,
 ): Promise<void> {
   const [first, second] = chunks;
+  // A single chunk was written only a moment ago, and needs no check.
   if (first === undefined || second === undefined) return;
   const key = chunkKey(cluster, objects.contentName(first.id), first.copy ?? 0);
   if ((await objects.head(key)) !== undefined) return;

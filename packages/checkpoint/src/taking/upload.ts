@@ -67,6 +67,7 @@ async function putChunk(
   { id, bytes }: Chunk,
   { stored, codec }: PackedChunk,
 ): Promise<ChunkDescription> {
+  // `GRACE_MS` is one day, so each day has its own range of copy numbers.
   const first = Math.floor(beganMs / GRACE_MS) * COPIES_A_DAY;
   for (let copy = first; copy < first + COPIES_A_DAY; copy++) {
     const key = chunkKey(cluster, objects.contentName(id), copy);

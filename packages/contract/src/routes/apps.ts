@@ -34,6 +34,7 @@ const TIME = "A time with its zone, or an age such as 90s, 2h or 3d.";
 
 const machineState = () => ({ state: z.string(), worker: z.string(), address: z.string() });
 
+/** The fields that say how complete a response from the history is. */
 const historyEnd = () => {
   const gap = z.object({ from: time(), to: time() }).describe("A period in which the region's agent was not running.");
   return {

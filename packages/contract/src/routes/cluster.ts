@@ -15,6 +15,7 @@ export const QUARANTINE_PAGE = { usual: 100, max: 1000 } as const;
 const member = named("Member", () =>
   z.object({
     nodeId: z.string(),
+    // A member raises `boot` when it restarts, and `incarnation` to refute a claim that it is dead.
     boot: z.int(),
     incarnation: z.int(),
     state: z.enum(["alive", "suspect", "dead", "left"]),
@@ -31,6 +32,7 @@ const bucketRow = () =>
       .object({ epoch: z.int(), hlc: stamp(), origin: z.string(), version: z.int() })
       .nullable()
       .describe("The row's timestamp. Null if the row was written to the database file without Patina."),
+    // Whether the row still matches its hash.
     is_sound: z.boolean(),
   });
 

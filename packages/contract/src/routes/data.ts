@@ -38,6 +38,7 @@ const rejectedLine = named("RejectedLine", () =>
   }),
 );
 
+/** The parts of the declaration that `putObjects` and `deleteObjects` share. */
 const WRITING_OBJECTS = {
   right: "write",
   checksApps: true,
@@ -78,6 +79,7 @@ const WRITING_OBJECTS = {
 
 const handoffs = lazy(() => {
   const value = z.union([z.string(), z.number(), z.bigint(), z.boolean()]);
+  // A primary key is a single value, a list of values, or values by column name.
   const key = z.union([value.transform((one) => [one]), z.array(value).min(1), z.record(z.string(), value)]);
   const ofRow = { table: z.string().min(1), key };
   const handoff = z.union([

@@ -24,14 +24,17 @@ const chunk = () =>
   z.object({
     id: z.string(),
     bytes: z.int(),
+    // The size in the store, after compression.
     stored: z.int(),
     codec: z.enum(["brotli", "none"]),
+    // The suffix of the chunk's key, which distinguishes objects with the same content.
     copy: z.int().optional(),
   });
 
 const manifest = named("Manifest", () =>
   z.object({
     fmt: z.literal(1),
+    // The oldest reader version that can restore the checkpoint.
     minReader: z.int(),
     cluster: z.string(),
     generation: z.int(),

@@ -54,6 +54,7 @@ const regionHealth = () => ({
   circuit: z.enum(["open", "closed"]).describe("`open`: this router does not reach the region."),
 });
 
+/** The version of an index row: its region's generation, and the timestamp of the latest change to the app's data. */
 const indexRow = () => ({ generation: z.int(), high_water: stamp() });
 
 const indexPage = named("IndexPage", () =>
@@ -78,6 +79,7 @@ const quarantinedRow = named("QuarantinedRow", () =>
     reason: z.string(),
     origin: z.string(),
     since_ms: z.number(),
+    // Whether lookups use the row's last valid version meanwhile.
     serves_last_good: z.boolean(),
   }),
 );
@@ -130,8 +132,10 @@ const explanation = named("Explanation", () => {
     node: z.string(),
     synced: z.boolean(),
     peers: z.int(),
+    // `index` has the app's stored rows, and `map` the router's in-memory version of them.
     index: z.array(z.object({ region: z.string(), class: z.string(), ...indexRow(), ...stored })),
     map: z.array(z.object({ region: z.string(), class: placementClass(), ...indexRow() })),
+    // The regions that a lookup of the app would ask.
     asks: strings(),
     quarantine: z.array(quarantinedRow()),
   });
@@ -139,6 +143,7 @@ const explanation = named("Explanation", () => {
     region: z.string(),
     generation: z.int().nullable(),
     ...regionHealth(),
+    // The region's own explanation.
     says: regionExplanation().nullable(),
     problem: z.string().optional().describe("Why the region could not be asked."),
   });
@@ -176,7 +181,9 @@ export const tierRoutes = declare({
         published: z.int(),
         unanswered: z.int(),
         waiting: z.int(),
+        // The number of index rows that routers have reported as wrong.
         doubts: z.int(),
+        // How often an app's class was read.
         examined: z.int(),
         audits: z.int().optional().describe(`Audits that have compared the whole index. ${NEWER}`),
         keepsSummary: z

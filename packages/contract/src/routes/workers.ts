@@ -30,6 +30,7 @@ const DRAINING = {
   },
 } as const;
 
+/** The fields that say how far a drain has spread to other agents. */
 const progress = () => ({
   listing: strings().optional().describe("With `wait_ms`: agents that still list machines."),
   unasked: strings().optional().describe("Agents that cannot be asked, each with the reason."),

@@ -119,6 +119,7 @@ const placedRegion = named("PlacedRegion", () =>
   }),
 );
 
+/** The schema for each kind of value in `ENDPOINT_FIELDS`, the table that defines an endpoint's fields. */
 const KINDS: { readonly [Kind in keyof FieldKinds]: () => z.ZodType<FieldKinds[Kind]> } = {
   text: () => z.string(),
   texts: strings,
@@ -189,6 +190,7 @@ export const instancesFields = () => ({
 export const keepAlive = named("KeepAlive", () => z.strictObject({}).describe("Keeps a quiet stream open."));
 
 export const watchLine = named("WatchLine", () => {
+  // These fields describe the watch's state after a change.
   const after = {
     token: z.string().describe("Pass it as `from` to resume the watch after this line."),
     endpoints: z

@@ -42,6 +42,7 @@ export const queryLine = named("QueryLine", () =>
 );
 
 export const liveLine = named("LiveLine", () => {
+  // A row's rank is a number to sort by. It is sent only if the subscription asks for `ordered`.
   const rank = z.number().optional();
   const kind = z.enum(["insert", "update", "delete"]);
   return z.union([

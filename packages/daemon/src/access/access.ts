@@ -60,9 +60,11 @@ export interface AccessParts {
 export class Access implements AccessPort {
   readonly tokens: Tokens;
   readonly joinTokens: JoinTokens;
+  /** Warns about credentials that expire soon. */
   readonly endings: ExpiryWatch;
   readonly revocations: Revocations;
   readonly guard: Guard;
+  /** The credential id under which this agent's own host would be revoked. */
   readonly #host: string;
   readonly #stops: Stop[] = [];
   readonly #parts: AccessParts;
@@ -70,6 +72,7 @@ export class Access implements AccessPort {
   /** Caches this cluster's parsed CA certificates, together with the PEM text that they were parsed from. */
   #ownCaCache: { readonly ca: string; readonly certificates: ReturnType<typeof authoritiesIn> } | undefined;
 
+  /** Undoes `identifyRequests`. */
   #releaseIdentity = (): void => undefined;
 
   private constructor(parts: AccessParts, authorities: AuthoritiesWatch) {
@@ -155,6 +158,7 @@ export class Access implements AccessPort {
     );
   }
 
+  /** Revokes a credential and the tokens that it has issued, except those in `kept`. Returns the revoked tokens. */
   async revoke(id: string, by: Caller, kept?: KeptTokens): Promise<readonly StoredToken[]> {
     return this.tokens.revokeCredential(id, by, kept);
   }
@@ -204,8 +208,8 @@ export class Access implements AccessPort {
       this.endings.invalidate();
       revocations.reload();
     });
-    // A revoked host no longer receives changes, so it writes its own revocation once a peer has rejected it as
-    // revoked.
+    // Write again any revocation whose row has disappeared. A revoked host no longer receives changes, so it also
+    // writes its own revocation once a peer has rejected it as revoked (`isShutOut`).
     const writeMissing = async (): Promise<void> => {
       const missing = [
         ...revocations.findMissingRows(),

@@ -14,6 +14,7 @@ import type { Logger } from "@patina/telemetry";
 const CHECK_EVERY_SECONDS = 2;
 
 export class AuthoritiesWatch {
+  /** Undefined if `api.authorities` is not set, in which case no CAs are loaded. */
   readonly #dir: string | undefined;
   readonly #log: Logger;
   #authorities: Authorities = new Map();
@@ -39,6 +40,7 @@ export class AuthoritiesWatch {
     return watch;
   }
 
+  /** The CAs of a cluster. The list is empty for an unknown cluster. */
   of(cluster: string): readonly X509Certificate[] {
     return this.#authorities.get(cluster) ?? [];
   }

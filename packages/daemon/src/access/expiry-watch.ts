@@ -96,17 +96,20 @@ export class ExpiryWatch {
     const { rules, members, commit } = this.#parts;
     const nowMs = Math.floor(rules.wallMs());
     if (Math.abs(nowMs - this.#readMs) >= FRESH_MS) this.#read(nowMs);
+    // Continue with a probability of `WRITERS` divided by the number of members.
     if (this.#rng.float() * members() > WRITERS) return;
     const rows = [...this.#newUses(nowMs), ...this.#obsoleteRecordDeletions.slice(0, ROWS_AT_ONCE_MAX)];
     this.#obsoleteRecordDeletions = [];
     if (rows.length > 0) await commit(rows);
   }
 
+  /** Reads the records, and works out which credentials need a warning and which records are obsolete. */
   #read(nowMs: number): void {
     const { database, rules, tokens, joinTokens } = this.#parts;
     this.#readMs = nowMs;
     this.#uses = recordsById(database, USE);
     const uses = [...this.#uses.values()];
+    // `countsAsUse` is true for a request that came late enough in the credential's lifetime to justify a warning.
     const near = uses.filter((use) => countsAsUse(use, use.at) && isNearExpiry(use, nowMs));
     const joins = joinTokens.list().filter((it) => it.defect === undefined && isNearExpiry(it, nowMs));
     this.#expiring = [
@@ -114,10 +117,12 @@ export class ExpiryWatch {
       ...near.flatMap((use): ExpiringCredential[] => {
         // A token that was extended or revoked since the record was written needs no warning.
         if (use.kind === "token") return this.#validityOf(use.id)?.endMs === use.endMs ? [use] : [];
+        // A certificate needs no warning if it was revoked, or if a later one with the same name is in use.
         const isReplaced = uses.some((it) => haveSameCertificateName(it, use) && it.endMs > use.endMs);
         return isReplaced || rules.isRevoked(use.id) ? [] : [{ ...use, id: use.name }];
       }),
     ];
+    // Warnings continue for up to `WARN_BEFORE_MS` after an expiry, so records are kept for that long.
     const pastMs = safeWallMsOf(systemNow()) - WARN_BEFORE_MS;
     // Replication may deliver an extension before its token, so an extension without a token is deleted only after it
     // has expired.
@@ -165,6 +170,7 @@ export class ExpiryWatch {
     if (token === undefined) return undefined;
     const { endMs, defect } = tokens.check(token);
     const { name, origin, extension } = token;
+    // The period starts at the extension if that is in effect, and otherwise at the token's creation.
     const fromMs = extension?.expiresMs === endMs ? extension.at : (origin?.at ?? 0);
     return defect() === undefined ? { name, fromMs, endMs } : undefined;
   }

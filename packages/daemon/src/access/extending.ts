@@ -40,6 +40,8 @@ export function extensionFor(token: Extendable, wanted: WantedExtension, rules: 
     const message = `an extension of the token ${id} needs the signature of an operator's certificate`;
     throw new AppError("right-missing", message, { hint: SIGNING_HINT, details: { right: "operate" } });
   }
+  // `termOf` lists a signer only if the signature is valid. The old expiry is passed as 0, so that the extension always
+  // counts as later, and its signature is always checked.
   const { signers } = termOf(id, 0, extension, true, rules);
   if (signers.length > 0 && !signers.some(rules.isRevoked)) return extension;
   throw new AppError("bad-request", "the extension's signature is not that of a valid operator", {

@@ -70,6 +70,7 @@ export class JoinTokens implements JoinTokensPort {
     return this.#listed(id, details, this.#authorities());
   }
 
+  /** Extends a join token. Returns undefined if there is no record of it. */
   async extend(id: string, wanted: WantedExtension): Promise<ListedJoinToken | undefined> {
     const { database, commit, rules } = this.#parts;
     const details = this.#records().get(id);
@@ -102,7 +103,10 @@ export class JoinTokens implements JoinTokensPort {
     );
   }
 
-  /** Applies a token's extension, unless the certificate that signed the extension has been revoked. */
+  /**
+   * Applies a token's extension, unless the certificate that signed the extension has been revoked. `at` is the time of
+   * the extension, and is set only if the extension counts.
+   */
   #termOf(
     id: string,
     expiresMs: number,
@@ -114,12 +118,16 @@ export class JoinTokens implements JoinTokensPort {
     return holds ? { ...term, at: extension?.at } : { endMs: expiresMs, signers: [] };
   }
 
+  /**
+   * Builds a token's entry in the list. `problem` is any reason why it is invalid, and `defect` one other than expiry.
+   */
   #listed(
     id: string,
     { expiresMs, networks, authority, at }: JoinRecord,
     authorities: ReadonlySet<string>,
   ): ListedJoinToken {
     const { isRevoked, wallMs } = this.#parts.rules;
+    // The validity period starts at the extension if there is one, and otherwise at the token's creation.
     const { endMs, signers, at: fromMs = at } = this.#termOf(id, expiresMs);
     const replaced = authorities.has(authority) ? undefined : "the token's CA was replaced";
     const defect = isRevoked(tokenId(id)) ? "the token was revoked" : replaced;

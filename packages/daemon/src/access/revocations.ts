@@ -44,6 +44,7 @@ export class Revocations {
     return hosts.flatMap((host) => (host.cluster === cluster ? host.node : [])).sort();
   }
 
+  /** Registers a listener that is called whenever `reload` finds new revocations. */
   onGrown(listener: () => void): void {
     this.#listeners.push(listener);
   }
@@ -77,10 +78,10 @@ export class Revocations {
   /** Reads the revocations from the database. Call it when the table of tokens has changed. */
   reload(): void {
     const stored = new Map(readRevocations(this.#database).map((it) => [it.id, it]));
-    const { size } = this.#byId;
+    const sizeBefore = this.#byId.size;
     for (const [id, revocation] of stored) this.#byId.set(id, revocation);
     this.#missing = [...this.#byId.values()].filter(({ id }) => !stored.has(id));
     this.#storedCount = stored.size;
-    if (this.#byId.size > size) for (const listener of this.#listeners) listener();
+    if (this.#byId.size > sizeBefore) for (const listener of this.#listeners) listener();
   }
 }

@@ -19,6 +19,7 @@ import {
 type ReadableDatabase = Pick<ReplicatedDatabase, "read">;
 
 const { token: TOKEN, origin: ORIGIN, revocation: REVOCATION, extension: EXTENSION } = ACCESS_RECORDS;
+/** `key.sql` is the condition that selects one kind of record from the shared table. */
 const ALL_TOKENS = `SELECT id, name, scope, hash, expires FROM ${TOKENS.rows} WHERE ${TOKEN.key.sql}`;
 
 export function readToken(database: ReadableDatabase, id: string): StoredToken | undefined {

@@ -78,6 +78,10 @@ export class Tokens implements TokensPort {
     return checkToken(token, this.#parts.rules);
   }
 
+  /**
+   * Creates a token. In a `signed` request, the operator has generated the secret, and sends only its id, its hash and
+   * a signature. The returned `token` text is then undefined.
+   */
   async create(wanted: Wanted, caller: Caller): ReturnType<TokensPort["create"]> {
     const { rules, host, commit } = this.#parts;
     const { name, right, apps, expires_in_seconds: seconds, signed } = wanted;
@@ -93,6 +97,10 @@ export class Tokens implements TokensPort {
     return { stored, token };
   }
 
+  /**
+   * Revokes a token or a join token, and returns the other tokens that are revoked with it, or undefined if the id is
+   * unknown. With `keepsIssued`, the tokens that it has issued stay valid.
+   */
   async revoke(id: string, caller: Caller, keepsIssued: boolean): ReturnType<TokensPort["revoke"]> {
     const token = this.find(id);
     if (token === undefined)
@@ -127,6 +135,7 @@ export class Tokens implements TokensPort {
   async revokeCredential(id: string, caller: Caller, kept: KeptTokens = []): Promise<readonly StoredToken[]> {
     const { database, revocations, commit } = this.#parts;
     const keptById = new Map(kept.map((it) => [it.id, it]));
+    // `ids` has a token's own id and those of its issuers. The revoked token itself can never be kept.
     const issued = this.list().filter((token) => this.check(token).ids.includes(id));
     const ended = issued.filter((token) => !keptById.has(token.id) || tokenId(token.id) === id);
     // If the credential was already revoked, nothing is transferred, because that would make its tokens valid again.
@@ -157,15 +166,18 @@ export class Tokens implements TokensPort {
     // `keeper` is the new operator's signature, and `grant` is the original one. Earlier releases ignore `keeper`, and
     // reject a token whose `grant` comes from a revoked certificate, so both are omitted unless they are required.
     const origin = { by, at, issuers: limitIssuers(others), ...(needsGrant(token, rules) ? { grant, keeper } : {}) };
-    const [before, after] = [this.check(token), this.check({ ...token, origin })];
-    if (!after.ids.includes(from) && after.endMs >= before.endMs && after.defect() === before.defect())
-      return originRow(token.id, origin);
+    const before = this.check(token);
+    const after = this.check({ ...token, origin });
+    const survivesRevocation =
+      !after.ids.includes(from) && after.endMs >= before.endMs && after.defect() === before.defect();
+    if (survivesRevocation) return originRow(token.id, origin);
     const why = ids.includes(from)
       ? "the caller's own credential would be revoked too"
       : "it needs another operator's signature";
     throw new AppError("bad-request", `the token ${token.id} cannot be kept: ${why}`, { hint: SIGNING_HINT });
   }
 
+  /** Throws if a new token lacks an operator's signature (`grant`) that it needs, or has an invalid one. */
   #checkSignature(token: StoredToken): void {
     const { cluster, authoritiesOf, needsGrants, isRevoked } = this.#parts.rules;
     const grant = token.origin?.grant;
@@ -182,11 +194,13 @@ export class Tokens implements TokensPort {
     else if (isRevoked(signer.id)) problem = "its certificate was revoked";
     if (problem !== undefined)
       throw new AppError("bad-request", `the token's signature is refused: ${problem}`, { hint });
+    // The caller has chosen the id of a signed token, so make sure that it does not overwrite an existing token.
     if (this.find(token.id) !== undefined)
       throw new AppError("bad-request", `there is a token ${token.id} already`, { hint });
   }
 }
 
+/** Shortens a list of issuers, which runs from the most recent to the original, by dropping those before the last. */
 function limitIssuers(ids: readonly string[]): readonly string[] {
   return ids.length > ISSUERS_MAX ? ids.toSpliced(ISSUERS_MAX - 1, ids.length - ISSUERS_MAX) : ids;
 }

@@ -44,6 +44,7 @@ export function loadConfig<T>(
   if (checked.success) return checked.data;
   const problems = checked.error.issues.map((issue) => {
     const { path: keys, message } = issue;
+    // For an unknown key, zod's path ends at the enclosing section, so the key itself is appended.
     const faulty = issue.code === "unrecognized_keys" ? [...keys, ...issue.keys.slice(0, 1)] : keys;
     // Name the local file if it sets the faulty key, or if it is the only file with that key's section.
     const isLocalSection = !has(main.tree, faulty.slice(0, 1)) && has(local?.tree, faulty.slice(0, 1));
@@ -128,6 +129,7 @@ function parseScalar(value: string): unknown {
 
 /** Returns the number of the line that sets a key, or that of its section's header if the key is missing. */
 function lineOf(text: string, keys: readonly string[]): number | undefined {
+  // Only two levels are searched: a path of one part is a top-level key, and a longer path starts with section and key.
   const key = keys.find((part, i) => i === Math.min(1, keys.length - 1) && part !== "");
   const section = keys.length > 1 ? keys[0] : undefined;
   let current: string | undefined;

@@ -46,6 +46,7 @@ export class DiskWatch {
   get fault(): string | undefined {
     const { dataDir, database } = this.#options;
     const { trouble, failure } = database.disk;
+    // `trouble` is undefined while the database can write. Another file in the directory may still have failed to save.
     const reason = this.#reason ?? (trouble === undefined ? dataDir.whyUnsaved : failure?.message);
     if (reason === undefined) return undefined;
     const effect =
@@ -62,6 +63,7 @@ export class DiskWatch {
 
   async #check(): Promise<void> {
     const { dataDir, database, onFatal } = this.#options;
+    // A disk without a known fault gets only an occasional cheap check. The test write follows if that check fails.
     if (this.fault === undefined) {
       if (++this.#seconds % CHECK_SPACE_EVERY_SECONDS !== 0 || (await looksWritable(dataDir.path))) return;
     }
@@ -70,6 +72,7 @@ export class DiskWatch {
     const isRestartDue = this.#reason === undefined && database.disk.trouble === "doubtful";
     this.#passedProbes = isRestartDue ? this.#passedProbes + 1 : 0;
     if (this.#reason !== undefined) return;
+    // The probe has succeeded, so retry any unsaved files, and resume writes if the disk was merely full.
     dataDir.saveAgain();
     database.resume();
     if (this.#passedProbes === PROBES_BEFORE_RESTART) onFatal(recoveredError(dataDir.path));

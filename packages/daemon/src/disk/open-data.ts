@@ -32,6 +32,7 @@ export async function openData(
   const copy = await FallbackCopy.ifNecessary(config.node_dir);
   closing.add(async () => copy?.remove());
   const { store = "", keyFile } = agentStore?.location ?? {};
+  // Restore from the store that the agent uses now, which may differ from the one in its configuration.
   const present = { ...config, checkpoint: checkpoint && { ...checkpoint, store, key_file: keyFile } };
   const { generation, ...atStart } = await restoreIfNecessary(present, credentials, log, {
     databasePath: copy?.databasePath,
@@ -57,6 +58,8 @@ export function prepareForWrites(database: ReplicatedDatabase, standIn: Fallback
   try {
     database.emptyLog();
   } catch (thrown) {
-    if (!(thrown instanceof AppError && (thrown.code === "store-busy" || database.disk.isOfDisk(thrown)))) throw thrown;
+    // The agent can start although the database is busy or the disk is failing.
+    const isTolerable = thrown instanceof AppError && (thrown.code === "store-busy" || database.disk.isOfDisk(thrown));
+    if (!isTolerable) throw thrown;
   }
 }

@@ -38,6 +38,7 @@ const COUNTS_MAX = 1000;
 /** The actor of the actions that agents take automatically. */
 export const PATINA: Actor = { caller: { name: "patina" } };
 
+/** The running total of one caller's rows, and the event in which it is recorded. */
 interface Count {
   readonly start: EventStart;
   readonly sinceMs: number;
@@ -60,6 +61,7 @@ export class EventRecord implements EventsPort {
     return readEvents(this.#read, filter).map(documentOf);
   }
 
+  /** Records the start of an action, runs `work`, and then records whether it has succeeded. */
   async during<T>(
     actor: Actor,
     recorded: RecordedAction,
@@ -79,6 +81,10 @@ export class EventRecord implements EventsPort {
     return result;
   }
 
+  /**
+   * Records an action, and returns the event's key. Without `end`, the event stays unfinished. Throws if the write
+   * fails.
+   */
   async report(actor: Actor, recorded: RecordedAction, end: ActionOutcome | undefined): Promise<string> {
     const start = this.#startOf(actor, recorded);
     await this.#write(start, end);
@@ -89,9 +95,11 @@ export class EventRecord implements EventsPort {
     await this.#tryWrite(this.#startOf(actor, recorded), { outcome: "done", detail });
   }
 
+  /** Adds rows to the caller's running total for this action, and updates the total's event. */
   async count(actor: Actor, recorded: RecordedAction, rows: number): Promise<void> {
     const { monotonicMs: nowMs } = systemNow();
     const name = JSON.stringify([actor.caller?.name, actor.from, actor.operation, recorded.action, recorded.subject]);
+    // Drop expired totals, and also the oldest one if the map is full.
     for (const [other, { sinceMs }] of this.#counts)
       if (nowMs - sinceMs > COUNTED_FOR_MS || this.#counts.size >= COUNTS_MAX) this.#counts.delete(other);
     const count = this.#counts.get(name) ?? {
@@ -120,14 +128,17 @@ export class EventRecord implements EventsPort {
    */
   #startOf({ caller, from, operation }: Actor, { action, subject }: RecordedAction): EventStart {
     const operationFields = new URLSearchParams(operation);
-    const [by, atMs] = [caller?.name ?? "anonymous", systemNow().wallMs];
+    const by = caller?.name ?? "anonymous";
+    const atMs = systemNow().wallMs;
     const [id, user, reason] = ["id", "user", "reason"].map((name) => operationFields.get(name) ?? undefined);
     const sharedKey = id === undefined ? undefined : hashOf([by, id, action, subject]);
     const beganMs = sharedKey === undefined ? undefined : readEvent(this.#read, sharedKey)?.atMs;
-    const key = sharedKey === undefined || atMs - (beganMs ?? atMs) > OPERATION_MS_MAX ? newDbId() : sharedKey;
+    const isSharedEventTooOld = beganMs !== undefined && atMs - beganMs > OPERATION_MS_MAX;
+    const key = sharedKey === undefined || isSharedEventTooOld ? newDbId() : sharedKey;
     return { key, atMs, action, subject, by, user, from, agent: this.#agent, reason };
   }
 
+  /** Like `#write`, but only logs a failure, and waits for at most `WRITTEN_WITHIN_MS`. */
   async #tryWrite(start: EventStart, end: ActionOutcome | undefined, replacesEnd = false): Promise<void> {
     const written = this.#write(start, end, replacesEnd).catch((thrown: unknown) =>
       this.#log.warn({ event: { ...start, ...end }, error: messageOf(thrown) }, "cannot record an event"),
@@ -137,8 +148,10 @@ export class EventRecord implements EventsPort {
     clearTimeout(timer);
   }
 
+  /** Writes the event's start unless it is already stored, and its outcome if `end` is given. */
   async #write(start: EventStart, end: ActionOutcome | undefined, replacesEnd = false): Promise<void> {
     const known = readEvent(this.#read, start.key);
+    // `surplusEvents` returns the deletions that make room in the log for a new event.
     const rows: RowWrite[] = known === undefined ? [...surplusEvents(this.#read), eventStartRow(start)] : [];
     // A failure can be replaced by the outcome of a retry. A success is final, unless a running total is updated.
     if (end !== undefined && (replacesEnd || known?.end?.outcome !== "done"))
@@ -154,7 +167,8 @@ function hashOf(parts: readonly string[]): string {
 
 function documentOf(event: StoredEvent): ReturnType<EventsPort["list"]>[number] {
   const { key: id, atMs, action, subject, by, user, from, agent, reason, end } = event;
-  const [ended, outcome] = [end && new Date(end.atMs).toISOString(), end?.outcome ?? ("unfinished" as const)];
+  const ended = end && new Date(end.atMs).toISOString();
+  const outcome = end?.outcome ?? ("unfinished" as const);
   const known = Object.entries({ user, from, agent, reason, ended, detail: end?.detail }).filter(
     ([, text]) => text !== undefined,
   );

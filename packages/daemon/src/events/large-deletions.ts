@@ -22,6 +22,7 @@ export function largeDeletions(
   hasRows: (table: string, app: string) => boolean,
 ): Deletion[] {
   if (changed.length < LAST_ROWS_OF_APP) return [];
+  // Count the deleted rows by table and app. Rows that belonged to no app are counted under undefined.
   const byTable = new Map<string, Map<string | undefined, number>>();
   for (const { table, kind, appBefore } of changed) {
     if (kind !== "delete") continue;

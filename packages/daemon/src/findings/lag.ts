@@ -50,6 +50,8 @@ export function stalledFault(connectivity: Connectivity): string | undefined {
     const nodes = freshness.stalled.filter((node) => causeOf(node) === cause);
     return nodes.length === 0 ? [] : `From ${namesOf(nodes, connectivity)}, ${text}`;
   });
+  // `late` has the time since which each member's changes have been missing. `staleSinceMs` is set if the replica as a
+  // whole counts as stale.
   const sinceMs = Math.min(...freshness.stalled.map((node) => freshness.late.get(node) ?? now.monotonicMs));
   const what = freshness.staleSinceMs === undefined ? "the rows that they write" : "this agent's answers";
   return `replication from some members has made no progress, so ${what} may be up to ${secondsSince(sinceMs, now)} s old. ${parts.join(". ")}`;
@@ -74,7 +76,8 @@ export function datagramFault(connectivity: Connectivity): string | undefined {
 export function whyCutOff({ self, freshness, members, reachable, now }: Connectivity): string[] {
   if (!freshness.isStuck || reachable.length > 0) return [];
   const up = members.filter(({ state }) => isUpFor("work", state));
-  if (up.every(({ nodeId }) => nodeId > self)) return [];
+  const hasLowestId = up.every(({ nodeId }) => nodeId > self);
+  if (hasLowestId) return [];
   const seconds = secondsSince(freshness.staleSinceMs ?? now.monotonicMs, now);
   return [`cut off for ${seconds} s: ${up.length} members are up, and none is connected`];
 }

@@ -88,7 +88,8 @@ export class ReportedFindings {
     }
     for (const [fault, text] of found) if (!this.#found.has(fault)) log.warn({ fault }, text);
     for (const fault of this.#found.keys()) if (!found.has(fault)) log.info({ fault }, "a finding has cleared");
-    [this.#found, this.#early] = [found, undefined];
+    this.#found = found;
+    this.#early = undefined;
   }
 
   /** Runs one check immediately, for a finding that must be visible without delay. The next `checkAll` logs it. */

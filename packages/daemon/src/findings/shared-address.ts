@@ -17,6 +17,7 @@ interface Observation {
   /** Since when the member has been `alive` or `suspect` without interruption. */
   presentSinceMs: number | undefined;
   lastPresentMs: number;
+  /** Set permanently once the member has proved to be a running agent, and not just an old entry. */
   isRunning: boolean;
 }
 
@@ -43,6 +44,7 @@ export class SharedAddress {
     return same.filter((member) => this.#isShared(member, nowMs));
   }
 
+  /** Updates the member's observation, and returns whether it is a running agent that was present recently. */
   #isShared({ nodeId, incarnation, boot, state }: Member, nowMs: number): boolean {
     const known = this.#observations.get(nodeId) ?? {
       incarnation,

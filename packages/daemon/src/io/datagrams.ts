@@ -23,6 +23,7 @@ export class Datagrams {
   readonly #names: DnsCache;
   #isClosed = false;
   #sending = 0;
+  /** Set while `close` is waiting for the pending sends to finish. */
   #onSent: (() => void) | undefined;
 
   private constructor(socket: Socket, names: DnsCache, events: DatagramEvents, sealer: Sealer | undefined) {

@@ -32,6 +32,7 @@ interface CacheEntry {
   askedMs: number;
   /** Whether a lookup is in progress. */
   isAsked: boolean;
+  /** The callbacks that are waiting for the name's first address. */
   readonly waiting: ((address: string) => void)[];
 }
 
@@ -81,6 +82,7 @@ export class DnsCache {
     return heard === undefined ? addresses : [heard];
   }
 
+  /** Converts an IPv4 address to its mapped form if the socket uses IPv6. */
   #forSocket(ip: string): string {
     return isIP(ip) === 4 && this.#options.family !== 4 ? `::ffff:${ip}` : ip;
   }
@@ -102,6 +104,7 @@ export class DnsCache {
       this.#lookups--;
       known.isAsked = false;
       known.askedMs = this.#options.monotonicMs();
+      // After a failed lookup, the previous addresses stay in use.
       if (addresses.length > 0) known.addresses = addresses.map((ip) => this.#forSocket(ip));
       const waiting = known.waiting.splice(0);
       for (const address of this.#chosen(known)) for (const use of waiting) use(address);

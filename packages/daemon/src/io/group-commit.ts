@@ -15,6 +15,7 @@ export class GroupCommit {
   readonly #commit: (writes: readonly TicketedWrite[]) => void;
   readonly #inTurn: (step: () => void) => void;
   readonly #queued: TicketedWrite[] = [];
+  /** The resolver of each write that has no outcome yet, whether or not it is still queued. */
   readonly #waiting = new Map<number, (outcome: WriteOutcome) => void>();
   #tickets = 0;
   #isCommitScheduled = false;

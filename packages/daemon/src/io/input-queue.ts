@@ -22,8 +22,10 @@ export class InputQueue {
   #waitingBytes = 0;
   /** The time that steps have run since they last yielded to the event loop. */
   #workedMs = 0;
+  /** The time slice is used up, and steps are waiting for the event loop to handle other input. */
   #isYielding = false;
   #isRunning = false;
+  /** Set permanently by `drain`. */
   #isDrained = false;
   /** Aborts the exclusive work that is running. Undefined if there is none. */
   #holder: AbortController | undefined;
@@ -79,7 +81,9 @@ export class InputQueue {
   }
 
   get #mayRun(): boolean {
-    return this.#isDrained || (this.#holder === undefined && (!this.#isYielding || this.#isFull));
+    if (this.#isDrained) return true;
+    if (this.#holder !== undefined) return false;
+    return !this.#isYielding || this.#isFull;
   }
 
   /** Runs steps for as long as that is allowed. If a step enqueues another step, the first step finishes first. */
@@ -87,12 +91,17 @@ export class InputQueue {
     if (this.#isRunning) return;
     this.#isRunning = true;
     try {
-      for (let step; this.#mayRun && (step = this.#waiting.shift()) !== undefined;) this.#run(step);
+      while (this.#mayRun) {
+        const step = this.#waiting.shift();
+        if (step === undefined) break;
+        this.#run(step);
+      }
     } finally {
       this.#isRunning = false;
     }
   }
 
+  /** Runs one step, and starts yielding to the event loop if that has used up the time slice. */
   #run({ run, bytes }: Step): void {
     const beganMs = this.#nowMs();
     this.#waitingBytes -= bytes;
@@ -101,7 +110,8 @@ export class InputQueue {
     if (this.#workedMs < SLICE_MS || this.#isYielding) return;
     this.#isYielding = true;
     const resume = (): void => {
-      [this.#isYielding, this.#workedMs] = [false, 0];
+      this.#isYielding = false;
+      this.#workedMs = 0;
       this.#runWaiting();
     };
     yieldUntilIdle(this.#workedMs, resume, this.#nowMs);

@@ -42,17 +42,21 @@ export class KeepAlive {
     streams: number,
   ): "ping" | "close" | undefined {
     const { bytesRead, bytesWritten } = this.#transport;
-    const [hasRead, hasWritten] = [bytesRead !== this.#last.bytesRead, bytesWritten !== this.#last.bytesWritten];
+    const hasRead = bytesRead !== this.#last.bytesRead;
+    const hasWritten = bytesWritten !== this.#last.bytesWritten;
     this.#last = { bytesRead, bytesWritten };
     this.#ticksSinceRead = hasRead ? 0 : this.#ticksSinceRead + 1;
     this.#ticksSinceWrite = hasWritten ? 0 : this.#ticksSinceWrite + 1;
     this.#isAwaiting = !hasRead && (this.#isAwaiting || hasWritten);
     // Idle streams share the rate of pings. Both ends of a stream may ping, so this agent covers half of its streams.
     const mayPostponePing = !this.#isAwaiting && this.#ticksSinceRead < streams / 2 / idlePingsPerUnit;
-    this.#overdue = hasRead ? 0 : Math.min(this.#overdue + 1, mayPostponePing ? silentUnits - 1 : Infinity);
+    // While the ping is postponed, the count stays one tick short of causing it.
+    const overdueMax = mayPostponePing ? silentUnits - 1 : Infinity;
+    this.#overdue = hasRead ? 0 : Math.min(this.#overdue + 1, overdueMax);
     if (this.#overdue >= silentUnits * (unansweredMax + 1)) return "close";
     // An end that only receives must ping too, because the sender would otherwise hear nothing and close the stream.
     const isOnlyReading = this.#ticksSinceWrite >= silentUnits && this.#ticksSinceRead < silentUnits;
-    return isOnlyReading || (this.#overdue > 0 && this.#overdue % silentUnits === 0) ? "ping" : undefined;
+    const isPingDue = this.#overdue > 0 && this.#overdue % silentUnits === 0;
+    return isOnlyReading || isPingDue ? "ping" : undefined;
   }
 }

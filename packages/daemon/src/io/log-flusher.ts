@@ -19,6 +19,7 @@ export class LogFlusher {
    * disk.
    */
   #isUsable = true;
+  /** The database's `writeMark` when the last successful sync began. */
   #flushedPosition: number | undefined;
 
   constructor(walPath: string, database: FlushableDatabase) {
@@ -51,7 +52,8 @@ export class LogFlusher {
       if (file === undefined || !this.#isUsable) return;
       const position = this.#database.writeMark;
       await file.datasync();
-      this.#database.noteFlushed((this.#flushedPosition = position));
+      this.#flushedPosition = position;
+      this.#database.noteFlushed(position);
     } catch {
       this.#isUsable = false;
     }

@@ -175,7 +175,8 @@ export class Streams {
     const onFailed = (): boolean => this.#accepting.delete(address);
     socket.once("close", onFailed).once("connect", () => {
       socket.off("close", onFailed);
-      const [oldest = ""] = this.#accepting.add(address);
+      this.#accepting.add(address);
+      const [oldest = ""] = this.#accepting;
       if (this.#accepting.size > CONNECTIONS_MAX) this.#accepting.delete(oldest);
     });
     return limitConnecting(socket);
@@ -221,6 +222,7 @@ export class Streams {
     await new Promise<void>((resolve) => this.#listener.close(() => resolve()));
   }
 
+  /** Authenticates an incoming connection, and upgrades it to a stream. In plaintext, any connection is accepted. */
   #accept(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     const admitted = this.#memberTls?.authenticate(socket) ?? { node: undefined };
     if ("refused" in admitted) {
@@ -239,6 +241,9 @@ export class Streams {
     });
   }
 
+  /**
+   * Remembers the peer's certificate, so that the stream can be closed if its member is revoked or its CA is removed.
+   */
   #noteCertificate(socket: WebSocket, secured: Duplex | undefined): void {
     const certificate = secured instanceof TLSSocket ? secured.getPeerX509Certificate() : undefined;
     if (certificate === undefined) return;
@@ -257,6 +262,7 @@ export class Streams {
     }
   }
 
+  /** Registers a WebSocket under its stream id, and forwards its events to `StreamEvents`. */
   #adopt(stream: string, socket: WebSocket, authenticatedNode: () => NodeId | undefined): void {
     this.#sockets.set(stream, socket);
     let reason = "closed";

@@ -21,7 +21,8 @@ type TimeAnswer = (ClockReport & { readonly process: string }) | undefined;
 const ROUND_TRIP_MAX_MS = 2000;
 
 export function timeHeaderOf(process: string, { clockOffsetMs, trustedOffsetMs }: ClockReport): string {
-  const times = [clockOffsetMs, trustedOffsetMs ?? []].flat().map((offsetMs) => Math.round(monotonicMs() + offsetMs));
+  const offsetsMs = trustedOffsetMs === undefined ? [clockOffsetMs] : [clockOffsetMs, trustedOffsetMs];
+  const times = offsetsMs.map((offsetMs) => Math.round(monotonicMs() + offsetMs));
   return [process, ...times].join(" ");
 }
 
@@ -29,6 +30,7 @@ export function timeHeaderOf(process: string, { clockOffsetMs, trustedOffsetMs }
 export async function askTime(address: string, tls: MemberTls | undefined, signal: AbortSignal): Promise<TimeAnswer> {
   const socket = tls?.dial({ ...parseAddress(address), node: undefined }) ?? connect(parseAddress(address));
   let sentMs = monotonicMs();
+  // The round trip is measured from the end of the handshake.
   socket.once(tls === undefined ? "connect" : "secureConnect", () => (sentMs = monotonicMs()));
   return new Promise<TimeAnswer>((resolve) => {
     const asking = request({ path: "/time", createConnection: () => socket, signal }, ({ headers }) =>

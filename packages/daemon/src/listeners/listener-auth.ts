@@ -48,7 +48,8 @@ interface AuthParts {
 export function anonymousRight(api: AuthParts["api"], listener: ListenerAccess): Level | "none" {
   if (listener.token?.text !== undefined) return "none";
   if (listener.anonymous !== undefined) return listener.anonymous;
-  const [host, apiHost] = [listener, api].map(({ address }) => addressIn(address)?.host);
+  const host = addressIn(listener.address)?.host;
+  const apiHost = addressIn(api.address)?.host;
   // An API at `::` also serves all callers of `0.0.0.0`.
   const isSameHost = host === apiHost || (host === "0.0.0.0" && apiHost === "::");
   if (isSameHost) return api.anonymous;
@@ -57,6 +58,7 @@ export function anonymousRight(api: AuthParts["api"], listener: ListenerAccess):
 }
 
 export class ListenerAuth {
+  /** The permission of callers without a credential. Undefined if they have none. */
   readonly anonymous: Level | undefined;
   readonly #parts: AuthParts;
   readonly #access: ListenerAccess;
@@ -81,8 +83,9 @@ export class ListenerAuth {
    */
   get fault(): string | undefined {
     const { address, token } = this.#access;
-    if (token === undefined || token.text !== undefined || isLocal(address) || this.#parts.guard.isEnforced)
-      return undefined;
+    if (token === undefined) return undefined;
+    const isProtected = token.text !== undefined || isLocal(address) || this.#parts.guard.isEnforced;
+    if (isProtected) return undefined;
     return `every host that reaches ${address} can use it without a credential: set ${token.key} or api.access. See ops/guide/operate/security.md#other-listeners`;
   }
 
@@ -103,6 +106,7 @@ export class ListenerAuth {
       : { anonymous: this.anonymous };
     const isStrict = this.#tokenHash !== undefined;
     const lease = await this.#parts.guard.admit({ ...request, ...presented }, { ...asked, isStrict });
+    // `level` is the caller's permission, if it has one. `name` is undefined unless it presented a valid credential.
     const { level, name } = lease.caller;
     if (!isStrict || (level !== undefined && mayCall(lease.caller, asked))) return lease;
     // The guard admits everybody unless `api.access` is enforced, so a listener with a token rejects the caller itself.

@@ -60,6 +60,7 @@ export class Integrity implements IntegrityPort {
     return documentOf(await this.#maintenance.readBucket(table, bucket));
   }
 
+  /** Repairs a bucket from a peer. In the report, `sound` means that its rows are all correct and match the digest. */
   async repair(table: string, bucket: number): Promise<RepairReport> {
     // Throws `table-unknown` for a wrong name, which would otherwise be reported as a failure of every peer.
     this.#driver.database.bucketDigests(table);
@@ -77,6 +78,7 @@ export class Integrity implements IntegrityPort {
   async #settleDigest(table: string, bucket: number): Promise<boolean> {
     for (let tries = 0; tries < REBASES_MAX; tries++) {
       const after = await this.#maintenance.readBucket(table, bucket);
+      // `expected` is the stored digest, and `found` is computed from the rows. `rebase` replaces the stored digest.
       if (after.expected === after.found) return true;
       if (this.#driver.database.repairs.rebase(table, bucket, after)) return true;
     }

@@ -57,6 +57,7 @@ export class Maintenance {
   #db: Database | undefined;
   #pageBytes: number | undefined;
   #pagesBefore = 0;
+  /** For how many ticks in a row the log's length has not changed. */
   #quietSeconds = 0;
   #isClosed = false;
 
@@ -119,8 +120,10 @@ export class Maintenance {
     if (mustStartOver) await this.#holdWrites(startOver);
   }
 
+  /** Whether the log should be written back now. It also updates `#quietSeconds`, so it must run once per tick. */
   #isDue(): boolean {
     this.#db ??= new Database(this.#path, { fileMustExist: true, timeout: 0 });
+    // `NOOP` only reports how many pages the log has, and how many of them have been written back.
     const [state] = this.#db.pragma("wal_checkpoint(NOOP)") as { log: number; checkpointed: number }[];
     const { log: pages = 0, checkpointed = 0 } = state ?? {};
     const isQuiet = pages === this.#pagesBefore;

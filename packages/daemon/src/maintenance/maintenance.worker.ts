@@ -28,6 +28,7 @@ const FEW_PAGES = 500;
  */
 const TURN_WAIT_MS = 200;
 const READER_PAUSE_MS = 10;
+/** Nothing ever changes this value, so `Atomics.wait` on it is a blocking sleep. */
 const pause = new Int32Array(new SharedArrayBuffer(4));
 
 /** Writes the log back without blocking anyone. */
@@ -68,6 +69,7 @@ function pass(): LogState {
   const before = checkpoint(db, "NOOP");
   if (before.checkpointed >= before.log) return before;
   unpin();
+  // `BEGIN` alone takes no lock, so read something to start the read transaction.
   pin.exec("BEGIN; PRAGMA user_version");
   return checkpoint(db, "PASSIVE");
 }

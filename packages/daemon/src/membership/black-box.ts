@@ -75,8 +75,10 @@ export class BlackBox {
     };
   }
 
+  /** Writes a field at the offset `at`: its length in four bytes, followed by at most `max` bytes of text. */
   #putText(at: number, text: string, max: number): void {
-    this.#bytes.writeUInt32LE(this.#bytes.write(text, at + 4, max), at);
+    const length = this.#bytes.write(text, at + 4, max);
+    this.#bytes.writeUInt32LE(length, at);
   }
 
   #put(at: number, bytes: Uint8Array, max: number): void {

@@ -47,6 +47,7 @@ function postToMain(message: FromMembership): void {
   port.postMessage(message);
 }
 
+/** Handles one input, after passing on the signs of life that the main thread has noted since the last step. */
 function step(input: MembershipInput): void {
   for (const node of noticeBoard.takeHeard()) perform(membership.handle({ kind: "heard", node }, systemNow()));
   perform(membership.handle(input, systemNow()));
@@ -70,6 +71,7 @@ function perform(effects: readonly MembershipEffect[]): void {
         postToMain({ kind: "event", event: effect });
         break;
       default:
+        // All other effects are news for the agent in the main thread.
         inputs.push(effect);
     }
   }
@@ -81,6 +83,7 @@ function perform(effects: readonly MembershipEffect[]): void {
  * probe could otherwise time out although its reply is waiting in the socket.
  */
 function whenSocketEmpty(work: () => void, turns = DRAIN_TURNS_MAX): void {
+  // The socket is empty if no datagram arrives during one iteration of the event loop.
   const before = received;
   setImmediate(() => (received === before || turns === 0 ? work() : whenSocketEmpty(work, turns - 1)));
 }

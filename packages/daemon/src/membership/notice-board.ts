@@ -21,6 +21,7 @@ export class NoticeBoard {
   readonly #traffic: Float64Array;
   readonly #count: Uint32Array;
   readonly #ring: Buffer;
+  /** The number of notes that had been written at the last `takeHeard`. */
   #taken = 0;
 
   constructor(memory = new SharedArrayBuffer(RING_AT + NOTES_MAX * NODE_ID_LENGTH)) {
@@ -53,6 +54,7 @@ export class NoticeBoard {
    */
   takeHeard(): NodeId[] {
     const count = Atomics.load(this.#count, 0);
+    // `>>> 0` keeps the arithmetic correct after the 32-bit counter has wrapped around.
     const length = Math.min((count - this.#taken) >>> 0, NOTES_MAX);
     this.#taken = count;
     return Array.from({ length }, (_, n) => {

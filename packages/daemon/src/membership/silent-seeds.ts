@@ -35,6 +35,7 @@ export class SilentSeeds {
   resolveAll(): void {
     const { self, resolve, onOwn } = this.#options;
     for (const seed of this.#silent) {
+      // `resolve` calls back once per address. The new list replaces the old one only when an address arrives.
       const found: string[] = [];
       resolve(seed, (address) => {
         found.push(address);

@@ -32,6 +32,7 @@ export class MembershipThread {
       silentSeeds: [],
       unheard: [],
     };
+    // The argument is the number of milliseconds until the next heartbeat is due.
     blackBox.beat(1000);
     this.#stopBeating = everySeconds(1, () => blackBox.beat(1000));
     const workerData: MembershipThreadData = {
@@ -114,6 +115,7 @@ export class MembershipThread {
     await this.#worker.terminate();
   }
 
+  /** Waits for the thread's next message of this kind. Rejects if the thread reports that it cannot listen. */
   async #nextMessage<Kind extends FromMembership["kind"]>(
     kind: Kind,
   ): Promise<Extract<FromMembership, { kind: Kind }>> {

@@ -36,9 +36,11 @@ export async function recordWedge(dir: string, wedgedMs: number, act: LastActivi
   };
   mkdirSync(dir, { recursive: true });
   const old = readdirSync(dir).filter((name) => /^wedged-.*\.json$/.test(name));
+  // The names sort by time. Delete the oldest records, leaving room for the new one.
   for (const name of old.sort().slice(0, Math.max(0, old.length - RECORDS_KEPT + 1))) rmSync(join(dir, name));
   const path = join(dir, `wedged-${record.at.replaceAll(":", "-")}.json`);
   writeFileSync(path, `${JSON.stringify(record, undefined, 2)}\n`);
+  // Write directly to the file descriptor, because a worker's `process.stderr` goes through the blocked main thread.
   writeSync(
     2,
     `the main thread was blocked for ${record.wedgedMs} ms at "${act.step}", so the agent is exiting; the record is ${path}\n`,
@@ -83,6 +85,7 @@ function describeInput(bytes: Uint8Array): string {
     if (frame.kind !== "changes") return frame.kind;
     return `changes ${frame.changes.map(({ origin, version }) => `${origin}:${version}`).join(" ")}`;
   } catch (thrown) {
+    // Only the first kilobytes of an input are recorded, so a longer frame cannot be decoded.
     return `the beginning of a frame (${messageOf(thrown)})`;
   }
 }

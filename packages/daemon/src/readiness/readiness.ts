@@ -13,6 +13,10 @@ import type { ReportedFindings } from "../findings/reported-findings.js";
 const JOINING =
   "this agent is new, and is waiting for a member of its cluster. If this continues, check gossip.seeds and their port. To create a new cluster, start another of its seeds, or make this agent its only seed";
 
+/**
+ * `revoked` is set if this host has been shut out of its cluster. `certificateEnded` is the time at which this agent's
+ * certificate expired, and is undefined until then.
+ */
 export function readinessOf(
   driver: Pick<AgentDriver, "agent" | "doubled">,
   store: {

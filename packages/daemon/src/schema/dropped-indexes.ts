@@ -20,8 +20,10 @@ export function withoutDroppedIndexes(sql: string): string {
   const created = new Set(
     tokens.flatMap((_, at) => (isAt(at, "CREATE", "INDEX") ? [nameAt(at + (isAt(at + 2, "IF") ? 5 : 2))] : [])),
   );
-  let [kept, from] = ["", 0];
+  let kept = "";
+  let from = 0;
   for (const [at, { start }] of tokens.entries()) {
+    // Match only a whole statement: four keywords, the name at `at + 4`, and then a semicolon or the end of the text.
     if (!isAt(at, "DROP", "INDEX", "IF", "EXISTS") || !isStatementBoundary(at - 1) || !isStatementBoundary(at + 5))
       continue;
     const name = nameAt(at + 4);

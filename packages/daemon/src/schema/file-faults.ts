@@ -32,9 +32,11 @@ export interface FileFaults {
   readonly conflicts?: string;
 }
 
+/** Returns the findings, or an empty object if there is nothing to report. `sql` is undefined for unreadable files. */
 export function fileFaults({ paths, sql, error }: FilesNow, inUse: SchemaInUse): FileFaults {
   const { cluster, version, refused } = inUse;
   const isBuiltIn = paths.length === 0;
+  // A host without schema files is expected to follow the schema that was applied to its cluster.
   if (isBuiltIn && version !== undefined) return {};
   const files = isBuiltIn ? "Patina's built-in schema" : `the schema in ${paths.join(", ")}`;
   if (sql === undefined) {
@@ -54,11 +56,13 @@ export function fileFaults({ paths, sql, error }: FilesNow, inUse: SchemaInUse):
   const keep = isBuiltIn
     ? `To keep the schema in use for the whole cluster, run \`${show} > schema.sql && ${apply("schema.sql")}\``
     : `To keep the schema in use, replace the files with the output of \`${show}\``;
+  // Applying the files is not suggested if they conflict with the schema in use, or with the existing rows.
   if (difference.conflicts.length > 0) return { differs: unused, conflicts: `${cause}. ${keep}` };
   if (version === undefined && refused?.sql === sql) {
     return { differs: unused, conflicts: `${cause}, but ${refused.reason}. ${keep}` };
   }
   if (isBuiltIn) return { differs: `${cause}. ${keep}` };
+  // `lacks` names the parts of the schema in use that the files do not define.
   const { lacks } = difference;
   const ignore = lacks.length === 0 || lacks.length > IGNORED_MAX ? [] : ["--ignore", lacks.join(",")];
   const command = apply([...paths, ...ignore].map(shellWord).join(" "));
@@ -84,6 +88,7 @@ function unplacedFault({ cluster, version, unplaced }: SchemaInUse): FileFaults 
  * annotations.
  */
 function normalise(sql: string): string {
+  // Statements are separated by NUL, so that a semicolon inside a string does not split one.
   const words = tokenize(sql).map(({ text, kind, value }) =>
     text === ";" ? "\0" : ` ${kind === "word" ? value : text}`,
   );

@@ -20,6 +20,7 @@ export class SchemaWatch {
   /** The inputs of the last comparison, as JSON. The comparison is repeated only when they or the schema change. */
   #compared: string | undefined;
   #faults: FileFaults = {};
+  /** The newest version of the cluster's schema. Undefined until a schema has been applied to the cluster. */
   #latest: SchemaVersion | undefined;
 
   constructor(database: ReplicatedDatabase, log: Logger, files: SchemaFiles) {
@@ -31,12 +32,15 @@ export class SchemaWatch {
 
   onChanged(rows: readonly ChangedRow[]): void {
     if (!rows.some(({ table }) => table === SCHEMAS_TABLE_NAME)) return;
-    [this.#compared, this.#readMs] = [undefined, -Infinity];
+    // Make the next call of `faults` read and compare the files again.
+    this.#compared = undefined;
+    this.#readMs = -Infinity;
     const before = this.#latest;
     const { history, hash } = this.#database.schemas.current();
     const same = history.find(({ version }) => version === before?.version);
     this.#latest = history[0];
     const self = originNode(this.#database.origin);
+    // This agent wrote the previous version, but the history now has different SQL under that version's number.
     if (before !== undefined && before.author === self && same !== undefined && same.sql !== before.sql) {
       const fields = { version: before.version, by: same.author };
       this.#log.warn(
@@ -54,11 +58,14 @@ export class SchemaWatch {
     this.#readMs = monotonicMs;
     const { cluster, schemas } = this.#database;
     const version = this.#latest?.version;
-    const [files, unplaced] = [this.#files.now(), version === undefined ? schemas.unplacedTables() : []];
+    const files = this.#files.now();
+    // These are the tables for which peers have sent rows or columns that this agent's schema does not define.
+    const unplaced = version === undefined ? schemas.unplacedTables() : [];
     const compared = JSON.stringify([files, unplaced]);
     if (compared !== this.#compared) {
       const inUse = { cluster: cluster.name, sql: schemas.sql, version, refused: schemas.refusedFiles, unplaced };
-      [this.#faults, this.#compared] = [fileFaults(files, inUse), compared];
+      this.#faults = fileFaults(files, inUse);
+      this.#compared = compared;
     }
     return this.#faults;
   }

@@ -38,6 +38,7 @@ export function enrolledPaths(dir: string): SecurityPaths & { readonly routers: 
  */
 export function storeIssued(dir: string, issued: Issued, key: string): void {
   const { certificate, ca, keyring, routers, signers, checkpoint_key: storeKey } = issued;
+  // These calls only validate: each throws if its part of the response is unusable.
   parseCredentials({ ca, certificate, key });
   parseKeyring(keyring, "the signer's keyring");
   authoritiesIn({ ca: routers });

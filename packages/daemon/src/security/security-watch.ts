@@ -56,6 +56,7 @@ export class SecurityWatch {
   #security: Security;
   /** Identifies the files that `#security` was read from, because reading them at every check would take milliseconds. */
   #fingerprint: string | undefined;
+  /** Why the files could not be loaded at the last check. Undefined if they could. */
   #problem: string | undefined;
   /** The last warning about each certificate. Its time is monotonic, since the wall clock may be wrong. */
   readonly #lastWarnings = new Map<string, { readonly stage: Stage; readonly atMs: number }>();
@@ -153,6 +154,10 @@ export class SecurityWatch {
     this.#warnOfExpiry();
   }
 
+  /**
+   * Switches to the new files. Throws if the certificate is another node's, or is invalid while the current one is
+   * valid.
+   */
   #replace(security: Security): void {
     const { node, log, now, onReplaced } = this.#options;
     const { credentials, keyring } = security;
@@ -185,7 +190,10 @@ export class SecurityWatch {
     this.#warn("a CA", stageOf(credentials.authorityExpiresMs - wallMs), credentials.authorityExpiresMs);
   }
 
-  /** Warns when the stage changes, and then once a day. */
+  /**
+   * Warns when the stage changes, and then once a day. `atMs` is the certificate's expiry or, in the `early` stage, the
+   * start of its validity.
+   */
   #warn(what: string, stage: Stage, atMs: number): void {
     const { log, now } = this.#options;
     const { monotonicMs } = now();

@@ -51,6 +51,7 @@ export async function askForSigners(call: Omit<SignerCall, "body">): Promise<str
   return signerUrls.safeParse(String(refusal?.details?.["signers"]).split(" ")).data ?? [];
 }
 
+/** Connects, and sends the request only if `check` accepts the server's certificate. `check` rejects it by throwing. */
 async function exchange(
   call: SignerCall,
   check: (leaf: X509Certificate | undefined) => X509Certificate,

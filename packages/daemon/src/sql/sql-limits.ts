@@ -32,6 +32,7 @@ export function sqlLimits(query: DaemonConfig["query"], machineBytes = machineMe
   const readers = { ...defaultReaderPoolConfig, workers: query.readers, deadlineMs: query.deadline_ms, memoryBytesMax };
   // The deadline includes the time in the queue, so it must let a write wait behind another that uses all its time.
   const deadlineMs = Math.max(defaultReaderPoolConfig.deadlineMs, query.deadline_ms, 2 * query.write_deadline_ms);
+  // `runBytesMax` limits the memory for running a live query, and `bytesTotalMax` the rows of all live queries.
   const runBytesMax = mibMax(defaultLiveQueriesConfig.runBytesMax) * 2 ** 20;
   const processBytes = query.memory_mib === undefined ? machineBytes * MEMORY_SHARE : runBytesMax;
   const bytesTotalMax = Math.min(defaultLiveQueriesConfig.bytesTotalMax, Math.floor(processBytes * LIVE_ROWS_SHARE));

@@ -27,6 +27,7 @@ export class UserWrites {
   readonly #driver: AgentDriver;
   readonly #writer: ReaderPool;
   readonly #runMs: number;
+  /** The monotonic time before which no transaction may start in the child process. See `REST_SHARE`. */
   #restsUntilMs = 0;
   #commitBeganMs: number | undefined;
   /**
@@ -47,6 +48,7 @@ export class UserWrites {
     const driver = this.#driver;
     if (driver.database.isCountable(statements)) {
       const outcome = await driver.write({ kind: "statements", statements, isLate: this.#isLate });
+      // Here, `sql-deadline` means that the transaction was too costly for the main thread, so it is rehearsed instead.
       if (outcome.ok || outcome.error.code !== "sql-deadline") return outcome;
     }
     // A restarted agent defers writes for a while. Wait here, so that this does not count against the deadline.
@@ -73,6 +75,7 @@ export class UserWrites {
     return false;
   };
 
+  /** Rehearses the transaction while all other writes wait, and then commits the rows that it changed. */
   async #writeAlone(statements: readonly Statement[], rehearse: Rehearse): Promise<WriteOutcome> {
     if (this.#restsUntilMs > monotonicMs()) await delay(this.#restsUntilMs - monotonicMs());
     const beganMs = monotonicMs();
@@ -83,6 +86,7 @@ export class UserWrites {
         rowsAffected = rehearsed.rowsAffected;
         return { kind: "statements", statements: rehearsed.statements };
       });
+      // Report the row counts of the user's statements, not those of the statements that wrote the recorded rows.
       return outcome.ok ? { ...outcome, rowsAffected } : outcome;
     } finally {
       const tookMs = monotonicMs() - beganMs;

@@ -45,6 +45,7 @@ export class Timekeeper {
   readonly #known: readonly string[];
   readonly #stops: Stop[];
   #askedMs = -Infinity;
+  /** The pause between rounds while the time is uncertain. Setting it to 0 makes such a round due immediately. */
   #pauseMs: number = PAUSE_MS.min;
   #isAsking = false;
   /**
@@ -85,11 +86,14 @@ export class Timekeeper {
       this.#clock.limitTo(knownMs + UNCONFIRMED_ADVANCE_MS, hostNow());
   }
 
+  /** Starts the periodic rounds. Call it once the agent's driver is running. */
   run(parts: RunningParts): void {
     parts.driver.onEvent((event) => {
       // Changes with future timestamps can reveal a pause that was so long that the members have forgotten this host.
       if (event.kind === "clock-ahead") this.#mayHaveBeenPaused = true;
-      else if (event.kind !== "synced" && !(event.kind === "member" && isUpFor("work", event.member.state))) return;
+      const hasMemberToAsk =
+        event.kind === "synced" || (event.kind === "member" && isUpFor("work", event.member.state));
+      if (event.kind !== "clock-ahead" && !hasMemberToAsk) return;
       this.#pauseMs = 0;
       this.#askIfDue(parts);
     });
@@ -99,6 +103,10 @@ export class Timekeeper {
     if (systemNow().safeWallMs !== undefined) this.#askStore(parts).catch(() => undefined);
   }
 
+  /**
+   * Raises the limit on timestamps (`safeWallMs`) to the object store's time, if there still is a limit and it is
+   * lower.
+   */
   async #askStore({ objects }: RunningParts): Promise<void> {
     const storeMs = (await objects?.now()) ?? 0;
     if (storeMs > (systemNow().safeWallMs ?? Infinity)) this.#clock.limitTo(storeMs, hostNow());
@@ -122,14 +130,22 @@ export class Timekeeper {
 
   #askIfDue({ driver, dataDir, credentials, onFatal }: RunningParts): void {
     const host = hostNow();
+    // Members reject a start number from the future. Once the time is confirmed, restart to get a correct number.
     const isAhead = dataDir.identity.boot > systemNow().wallMs + defaultMembershipConfig.bootAheadMs;
     if (isAhead && this.#clock.isConfirmed) return onFatal(resetStartNumber(dataDir));
+    // Nobody could confirm the clock of a cluster's only member, so remove the limit on its timestamps.
     if (!driver.agent.isJoining && !hasOthers(driver.database)) this.#clock.limitTo(undefined, host);
     const fault = this.#clock.fault(host)?.kind;
-    if (fault !== this.#lastFault) [this.#lastFault, this.#pauseMs] = [fault, 0];
+    if (fault !== this.#lastFault) {
+      this.#lastFault = fault;
+      this.#pauseMs = 0;
+    }
     // A member raises its incarnation number when it learns that the others had lost contact with it.
     const { incarnation } = driver.membership.self;
-    if (incarnation !== (this.#incarnation ?? incarnation)) [this.#mayHaveBeenPaused, this.#pauseMs] = [true, 0];
+    if (this.#incarnation !== undefined && incarnation !== this.#incarnation) {
+      this.#mayHaveBeenPaused = true;
+      this.#pauseMs = 0;
+    }
     this.#incarnation = incarnation;
     const isSettled = this.#clock.isConfirmed && fault === undefined && !this.#mayHaveBeenPaused;
     if (this.#isAsking || host.monotonicMs - this.#askedMs < (isSettled ? PAUSE_MS.settled : this.#pauseMs)) return;
@@ -139,9 +155,11 @@ export class Timekeeper {
     void this.#ask(alive, credentials(), ANSWER_WITHIN_MS).finally(() => (this.#isAsking = false));
   }
 
+  /** Runs one round. It asks some live members for the time or, if there are none, some seeds and former members. */
   async #ask(alive: readonly string[], credentials: Credentials | undefined, withinMs: number): Promise<void> {
     const addresses = this.#rng.shuffle([...(alive.length > 0 ? alive : this.#known)]).slice(0, PEERS_ASKED_MAX);
-    const [tls, signal] = [credentials && new MemberTls(credentials), AbortSignal.timeout(withinMs)];
+    const tls = credentials && new MemberTls(credentials);
+    const signal = AbortSignal.timeout(withinMs);
     // Errors are ignored here, because the finding `silent-seeds` reports unusable seeds.
     const answers = await Promise.all(
       addresses.map(async (address) => askTime(address, tls, signal).catch(() => undefined)),
@@ -150,7 +168,7 @@ export class Timekeeper {
     peerTimes.delete(this.#process);
     const host = hostNow();
     this.#askedMs = host.monotonicMs;
-    this.#mayHaveBeenPaused &&= peerTimes.size === 0;
+    if (peerTimes.size > 0) this.#mayHaveBeenPaused = false;
     // The host's clock is accepted only if there is nobody to ask. If live members cannot be asked, the clock may be
     // wrong, because TLS uses it to check their certificates.
     if (peerTimes.size === 0 && alive.length === 0) this.#clock.followHost(host);

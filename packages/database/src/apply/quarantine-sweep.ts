@@ -34,6 +34,7 @@ export class QuarantineSweep {
     this.#parts = parts;
   }
 
+  /** Whether a pass is unfinished, or new versions have arrived since the last pass began. */
   get isDue(): boolean {
     const { quarantine, origins } = this.#parts;
     return quarantine.count > 0 && (this.#after !== undefined || this.#counterAtLastPass !== origins.held.revision);
@@ -45,8 +46,8 @@ export class QuarantineSweep {
     if (this.#after === undefined) this.#counterAtLastPass = origins.held.revision;
     const changes = quarantine.next(this.#after, SLICE_CHANGES);
     for (const change of changes) {
-      if (this.#parts.supersededRows.removeFrom(change) === undefined)
-        quarantine.drop(origins.indexOf(change.origin, db), change.version);
+      const hasNoRowsLeft = this.#parts.supersededRows.removeFrom(change) === undefined;
+      if (hasNoRowsLeft) quarantine.drop(origins.indexOf(change.origin, db), change.version);
     }
     this.#after = changes.length < SLICE_CHANGES ? undefined : changes.at(-1);
   }

@@ -96,11 +96,13 @@ export class RemoteApplier {
           stopped.add(change.origin);
           continue;
         }
+        // The change is now either applied or in quarantine. In both cases, its version counts as held.
         if (!this.#continuesChain(change)) forked.push(change);
         origins.hold(change.origin, Ranges.of(change.version, change.version), change.hlc, db);
         clock.observe(change.hlc);
         applied++;
       }
+      // An empty version has no timestamp and no bytes, so the end of its origin's hash chain becomes unknown.
       for (const { origin, versions } of empties) {
         origins.hold(origin, versions, 0n, db);
         if (!versions.isEmpty) origins.setLink(origin, undefined);
@@ -162,6 +164,7 @@ export class RemoteApplier {
     const { chain } = change;
     if (before !== undefined && before.version >= change.version) return true; // An older version is filling a gap.
     origins.setLink(change.origin, chain === undefined ? undefined : { version: change.version, chain });
+    // The chain can be checked only if the change directly follows the known link, and carries a hash itself.
     return !isNext || chain === undefined || nextLink(before, change).chain === chain;
   }
 
@@ -170,9 +173,11 @@ export class RemoteApplier {
     const { db, digest, origins, clock, transactions, fence, log } = this.#parts;
     // The origin's index is assigned outside the savepoint, so that rolling the change back does not undo it.
     const origin = origins.indexOf(change.origin, db);
+    // The fence rejects writes that a restore has reverted.
     const refusal = fence.refusal(change);
     if (refusal !== undefined) return this.#refuse(change, origin, refusal, mode);
     try {
+      // The in-memory state and the batch's effects are updated only once all rows of the change are written.
       const effects: Effects = { rows: [], conflicts: [] };
       const merged = transactions.inSavepoint(() => this.#applyRows(change, origin, effects, mode));
       for (const { table, key, observed, difference, growth } of merged) {
@@ -189,6 +194,7 @@ export class RemoteApplier {
     }
   }
 
+  /** Puts a rejected change into quarantine, unless it is part of a snapshot or the quarantine is full. */
   #refuse(change: Change, origin: number, reason: string, mode: ApplyMode): Refusal {
     const { quarantine, limits } = this.#parts;
     if (mode === "part") return { reason, isDeferred: false };

@@ -143,6 +143,7 @@ export class RowMerger {
     const { db, owners, origins } = this.#parts;
     const { epoch, hlc, origin, version } = clock;
     const stamp = { epoch, hlc, origin: origins.originOf(origin), version };
+    // The ownership mark holds the hand-over timestamp (`cut`), and the last owner of a deleted row.
     const mark = owners.marks.read(db, table, key, epoch);
     if (stored === undefined && unknown === undefined) {
       return { stamp, owner: mark?.owner, cut: mark?.cut, isDeleted: true };
@@ -151,17 +152,22 @@ export class RowMerger {
     return { stamp, owner, cut: mark?.cut, isDeleted: false };
   }
 
+  /** Replaces the local state with the incoming one, which has won. */
   #write(incoming: IncomingRow, local: LocalRow): MergedRow {
     const { row, stamp, originIndex: origin, state } = incoming;
     const { epoch, hlc, version } = stamp;
     this.#parts.owners.noteMerged(this.#parts.db, row, clockOf(local)?.epoch);
     const hash = state === undefined ? 0n : rowHash(row.table, row.key, stamp, state);
-    const difference = hash - ((local.stored?.clock ?? local.unknown?.clock)?.hash ?? 0n);
+    const oldHash = (local.stored?.clock ?? local.unknown?.clock)?.hash ?? 0n;
+    const difference = hash - oldHash;
     const visible = this.#writeState(incoming, local, { epoch, hlc, origin, version, hash });
-    const growth = Number(state !== undefined) - Number((local.stored ?? local.unknown) !== undefined);
+    const existed = (local.stored ?? local.unknown) !== undefined;
+    const exists = state !== undefined;
+    const growth = Number(exists) - Number(existed);
     return { table: row.table, key: row.key, observed: row.hlc, difference, growth, visible };
   }
 
+  /** Stores the row or its tombstone. Returns the change as readers see it, or undefined if the table is unknown. */
   #writeState(
     { row, key, rows, decoded, state }: IncomingRow,
     { stored, tombstone }: LocalRow,
@@ -173,6 +179,7 @@ export class RowMerger {
     }
     const table = rows.table.name;
     const appBefore = rows.appOf(key, stored?.values);
+    // If the row moves to another app, this preserves the latest timestamp of the app that it leaves.
     const noteAppLeft = (app: string | undefined): void => {
       rows.noteAppLeft(appBefore ?? tombstone?.app, app, clock.hlc);
     };
@@ -195,6 +202,7 @@ export class RowMerger {
 
   /** Whether another node is overwriting an owned row that this node wrote, without a claim or a hand-over. */
   #overwritesOwnRow({ table }: TableRows, before: Clock | undefined, after: Clock): boolean {
+    // An `ownerIndex` of -1 means that the table has no owners. A claim or a hand-over would change the epoch.
     if (table.ownerIndex === -1 || before?.epoch !== after.epoch || before.origin === after.origin) return false;
     const { origins, owners } = this.#parts;
     const isOwn = ({ origin }: Clock): boolean => origins.originOf(origin).startsWith(owners.self.node);

@@ -33,6 +33,7 @@ export interface Bucket {
 export function readBucket(db: Database, table: string, bucket: number): Bucket {
   return db.transaction(() => {
     const found = tablesOf(db, parseSchema(readMeta(db, "schema") ?? "")).find(({ name }) => name === table);
+    // Rows store their writer (origin) as a local index, but their hashes cover the writer's full id.
     const origins = new Map(db.prepare("SELECT idx, origin FROM _patina_origins").raw().all() as [number, string][]);
     const sums = new BigUint64Array(BUCKETS);
     const rows: BucketRow[] = [];

@@ -50,8 +50,10 @@ function compareTable(restored: Database, live: Database, table: TableSchema, ro
     JOIN _patina_origins o ON o.idx = _patina_origin`;
   const sample = restored.prepare(`${select} ORDER BY _patina_hash LIMIT ?`).raw().all(rows) as Found[];
   const find = live.prepare(`${select} WHERE ${key.map((column) => `${column} IS ?`).join(" AND ")}`).raw();
-  return sample.flatMap(([origin, version, hash, ...values]) => {
-    const found = find.get(...values) as Found | undefined;
-    return found?.[0] === origin && found[1] === version ? [found[2] === hash] : [];
+  return sample.flatMap(([origin, version, hash, ...keyValues]) => {
+    const liveRow = find.get(...keyValues) as Found | undefined;
+    if (liveRow === undefined) return [];
+    const [liveOrigin, liveVersion, liveHash] = liveRow;
+    return liveOrigin === origin && liveVersion === version ? [liveHash === hash] : [];
   });
 }

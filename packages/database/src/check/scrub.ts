@@ -60,6 +60,7 @@ export function storedHashesAddUp(db: Database, digest: Digest): boolean {
   return digest.tables().every(([name, expected]) => {
     const table = tables.find((it) => it.name === name);
     const known = table === undefined ? 0n : sum("_patina_hash", quoteName(table.rowsTable));
+    // The digest also covers the rows that the schema has no place for, which are kept in `_patina_aside`.
     return sumText(known + sum("hash", "_patina_aside WHERE tbl = ?", name)) === expected;
   });
 }
@@ -67,9 +68,11 @@ export function storedHashesAddUp(db: Database, digest: Digest): boolean {
 function scrubTable(db: Database, name: string): ScrubFinding[] {
   const origins = new Map(db.prepare("SELECT idx, origin FROM _patina_origins").raw().all() as [number, string][]);
   const originOf = (index: number): string => origins.get(index) ?? "";
-  const table = tablesIn(db).find((it) => it.name === name); // The table may have been dropped or created again since the names were read.
+  // The table may have been dropped or created again since the names were read.
+  const table = tablesIn(db).find((it) => it.name === name);
   const total =
     table === undefined ? new BigUint64Array(BUCKETS) : sumRows(db, table, new UnknownColumns(db), originOf);
+  // Rows that the schema has no place for are stored separately, but count towards the same digest.
   for (const { key, row } of new UnknownRows(db).rows(db, name)) {
     addHash(total, key, rowHash(name, key, { ...row.clock, origin: originOf(row.clock.origin) }, row.state));
   }

@@ -89,6 +89,7 @@ export function takeDelta(path: string, since: Holdings, deltaPath: string, limi
       for (const [origin, holding] of origins.holdings()) {
         let wanted = heldVersions(holding).subtract(heldVersions(since.get(origin) ?? NO_HOLDING));
         while (!wanted.isEmpty) {
+          // Each round writes one part. The last argument says that no original changes are cached here.
           const { changes, empty } = extractor.extract(origin, wanted, PART_BYTES, () => undefined);
           // This write may be older than a tombstone that was purged here, but that the earlier checkpoint still has.
           // The write would then lose during a restore, and the restored rows would differ from this database's.
@@ -107,11 +108,15 @@ export function takeDelta(path: string, since: Holdings, deltaPath: string, limi
   }
 }
 
+/** Returns the reason why no delta can be taken on top of `since` (see `Delta`), or undefined if one can. */
 function obstacleTo(db: Database, origins: Origins, since: Holdings): "behind" | "collected" | undefined {
   if (!origins.isComplete || isErasing(db)) return "behind";
   for (const [origin, holding] of since) {
-    if (!heldVersions(holding).subtract(heldVersions(origins.holding(origin))).isEmpty) return "behind";
+    const versionsOnlyInCheckpoint = heldVersions(holding).subtract(heldVersions(origins.holding(origin)));
+    if (!versionsOnlyInCheckpoint.isEmpty) return "behind";
   }
+  // This table has each origin's latest version with a purged tombstone. The earlier checkpoint must have all versions
+  // up to that one, because the delta can no longer carry their deletions.
   const collected = db.prepare("SELECT origin, version FROM _patina_collected").all() as {
     origin: number;
     version: number;

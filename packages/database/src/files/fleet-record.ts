@@ -21,7 +21,8 @@ const LOCKED_MS_MAX = 250;
  * because it names the node that took the checkpoint, and a restored database has no node id yet.
  */
 export function readFleetRecord(path: string): FleetRecord | undefined {
-  if (generationIn(path) === undefined) return undefined;
+  const hasDatabase = generationIn(path) !== undefined;
+  if (!hasDatabase) return undefined;
   const db = new Database(path, { readonly: true, fileMustExist: true });
   try {
     const [node, ...authorities] = readMeta(db, KEY)?.split(" ") ?? [];

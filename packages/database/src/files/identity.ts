@@ -54,6 +54,7 @@ export function adoptDbId(db: Database, node: NodeId, newDbId: () => DbId): DbId
 export function nameDatabase(db: Database, node: NodeId, id: DbId): void {
   writeMeta(db, "node", node);
   writeMeta(db, "db", id);
+  // The hash chain and the recorded location, which both serve to detect clones, belong to the previous id.
   forgetLinks(db);
   forgetPlace(db);
 }

@@ -72,6 +72,7 @@ export function convertToImage(imagePath: string): ImageFacts {
   const image = new Database(imagePath, { fileMustExist: true });
   try {
     image.pragma("journal_mode = DELETE"); // An image must be a single file, without a write-ahead log.
+    // Remove what concerns only this node: its ids, its saved rows, and its record of writes that lost to a new owner.
     image.prepare(`DELETE FROM _patina_meta WHERE key IN ('node', 'db') OR ${KEPT_ROWS}`).run();
     image.prepare("DELETE FROM _patina_fenced").run();
     checkPages(image);
@@ -117,6 +118,7 @@ async function copyDatabase(path: string, copyPath: string, afterSlice: AfterSli
       return;
     }
     const slicePages = SLICE_BYTES / pageBytes;
+    // The backup calls this between steps, and takes the result as the number of pages to copy next.
     const progress = (): number => {
       afterSlice(SLICE_BYTES);
       return slicePages;

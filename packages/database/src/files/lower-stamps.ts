@@ -19,6 +19,7 @@ import { tablesOf } from "../tables/hidden.js";
 import { readMeta, type Table, writeMeta } from "../tables/layout.js";
 import { parseSchema } from "../tables/schema.js";
 
+/** The internal tables with an `hlc` (timestamp) column, and the keys in `_patina_meta` that hold a timestamp. */
 const STAMPED_TABLES = ["origins", "tombstones", "quarantine", "app_high", "aside", "marks"];
 const STAMPED_META = ["floor", "horizon"];
 
@@ -47,6 +48,7 @@ export function lowerStamps(db: Database, now: Hlc): void {
   const lowered: Lowered = (hlc) => must(ticks.get(hlc), "a stamp from the future");
   db.function("lowered", { safeIntegers: true }, (hlc) => lowered(hlc as Hlc));
   db.transaction(() => {
+    // Rehashing must come first, because it finds the rows by their future timestamps.
     rehash(db, now, lowered);
     for (const [table, column] of places)
       db.prepare(`UPDATE ${table} SET ${column} = lowered(${column}) WHERE ${column} > ?`).run(now);
@@ -56,7 +58,10 @@ export function lowerStamps(db: Database, now: Hlc): void {
 
 /** Updates the row hashes and the digest, because a row's hash includes its timestamp. */
 function rehash(db: Database, now: Hlc, lowered: Lowered): void {
-  const [origins, digest, unknown] = [new Origins(db), new Digest(db), new UnknownRows(db)];
+  const origins = new Origins(db);
+  const digest = new Digest(db);
+  const unknown = new UnknownRows(db);
+  // Replaces the row's old hash in the digest, and returns the new hash for the caller to store.
   const replaceHash = (table: string, key: Uint8Array, clock: Omit<Clock, "hash">, state: Uint8Array): bigint => {
     const stamp = { ...clock, origin: origins.originOf(clock.origin) };
     const hash = rowHash(table, key, { ...stamp, hlc: lowered(stamp.hlc) }, state);
@@ -66,12 +71,14 @@ function rehash(db: Database, now: Hlc, lowered: Lowered): void {
   for (const table of tablesIn(db)) {
     const isRow = table.key.map((name) => `${quoteName(name)} = ?`).join(" AND ");
     const update = db.prepare(`UPDATE ${quoteName(table.rowsTable)} SET _patina_hash = ? WHERE ${isRow}`);
+    // Collect all updates first, because the connection cannot write while it iterates over rows.
     const hashes = Array.from(rowsAfter(db, table, now), ({ key, keyBytes, clock, values, unknownColumns }) => [
       replaceHash(table.name, keyBytes, clock, encodeState(table, values, unknownColumns)),
       ...key,
     ]);
     for (const params of hashes) update.run(...params);
   }
+  // Do the same for the rows of tables that the schema lacks.
   const update = db.prepare("UPDATE _patina_aside SET hash = ? WHERE tbl = ? AND key = ?");
   for (const table of unknown.tables()) {
     for (const { key, row } of Array.from(unknown.rows(db, table)))
@@ -95,6 +102,7 @@ export function beatenDeletions(db: Database, sound: Database, now: Hlc): RowWri
   for (const table of tablesIn(db).filter(({ name, isHidden }) => !isHidden && !name.startsWith(RESERVED_PREFIX))) {
     for (const { key, keyBytes, clock } of rowsAfter(db, table, now)) {
       const deleted = readTombstone(sound, table.name, keyBytes);
+      // Skip rows that were not deleted, or whose epochs differ: a change of owner decides regardless of the time.
       if (deleted?.epoch !== clock.epoch) continue;
       const correctUntil = lastCorrectTimestamp.get(originNode(origins.originOf(clock.origin))) as Hlc | null;
       if (correctUntil === null || deleted.hlc <= correctUntil) continue;

@@ -77,6 +77,7 @@ export function salvage(path: string, since: Holdings, toPath: string, options: 
   return rows;
 }
 
+/** Writes the lost rows and deletions to `file`, closes it, and returns their number. */
 function writeBeyond(path: string, since: Holdings, file: number, { restored, except = [] }: SalvageOptions): number {
   let successor: Database | undefined;
   try {
@@ -99,6 +100,7 @@ function writeBeyond(path: string, since: Holdings, file: number, { restored, ex
 
 /** Returns a test for whether `db` lacks exactly this state of a row, or this deletion. */
 function isMissingIn(db: Database): IsLost {
+  // One cached query per table. It is undefined if `db` lacks the table or its key, so all rows count as missing.
   const lookups = new Map<Table, PreparedStatement | undefined>();
   const prepare = ({ rowsTable, key }: Table): PreparedStatement | undefined => {
     const columns = db.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(rowsTable);
@@ -122,6 +124,7 @@ export function countBeyond(path: string, since: Holdings): Record<string, numbe
   return counts;
 }
 
+/** Calls `take` with each batch of rows that `path` has beyond the version vector `since`. */
 function forEachBeyond(
   path: string,
   since: Holdings,
@@ -153,7 +156,9 @@ function forEachBeyond(
 function forEachPurgedDeletion(path: string, restored: string, take: (lines: readonly SalvagedRow[]) => void): void {
   const db = new Database(path, { readonly: true, fileMustExist: true });
   try {
-    const [origins, horizon] = [new Origins(db), horizonOf(db)];
+    const origins = new Origins(db);
+    // The horizon is the timestamp of the latest purged tombstone, or 0 if none was ever purged.
+    const horizon = horizonOf(db);
     if (horizon === 0n) return;
     const { tables } = extractorOf(db, origins);
     const quarantine = new Quarantine(db, origins);
@@ -166,17 +171,19 @@ function forEachPurgedDeletion(path: string, restored: string, take: (lines: rea
         continue;
       const rows = quoteName(rowsTable);
       const keyOf = (alias: string): string => columns.map((it) => `${alias}.${quoteName(it)}`).join();
+      // The candidates are the rows that only `restored` has, and that are no newer than the horizon.
       const sql = `SELECT known.origin, old._patina_version, old._patina_epoch, ${keyOf("old")} FROM restored.${rows} AS old
         JOIN restored._patina_origins AS known ON known.idx = old._patina_origin
         WHERE old._patina_hlc <= ? AND NOT EXISTS (SELECT 1 FROM main.${rows} AS now WHERE (${keyOf("now")}) = (${keyOf("old")}))`;
-      for (const [writer, number, epoch, ...key] of db
-        .prepare(sql)
-        .raw()
-        .safeIntegers(true)
-        .iterate(horizon) as Iterable<SqlValue[]>) {
-        const [origin, version, bytes] = [String(writer), Number(number), encodeKey(key)];
+      const missingRows = db.prepare(sql).raw().safeIntegers(true).iterate(horizon) as Iterable<SqlValue[]>;
+      for (const [storedOrigin, storedVersion, epoch, ...key] of missingRows) {
+        const origin = String(storedOrigin);
+        const version = Number(storedVersion);
+        const keyBytes = encodeKey(key);
+        // If the row's version was never applied here, its absence does not prove a deletion.
         if (!holds(origins.holding(origin), version) || quarantine.versions(origin).has(version)) continue;
-        if (readTombstone(db, name, bytes) !== undefined || isAside.get(name, bytes) !== undefined) continue;
+        // Nothing was purged if the tombstone is still there, or if the row is stored outside its table.
+        if (readTombstone(db, name, keyBytes) !== undefined || isAside.get(name, keyBytes) !== undefined) continue;
         const values = Object.fromEntries(columns.map((column, i) => [column, valueToJson(key[i] ?? null)]));
         take([{ table: name, values, deleted: true, origin, version, at, epoch: Number(epoch), forgotten: true }]);
       }

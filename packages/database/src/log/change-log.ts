@@ -40,11 +40,13 @@ export class ChangeLog {
   readonly #next: PreparedStatement;
   readonly #drop: PreparedStatement;
   readonly #lastPart: PreparedStatement;
+  /** The number of keys in the log, both live and dead. */
   #keyCount: number;
   /**
    * The live keys at the end of the last sweep, plus the rows added since. Before the first sweep, it is an estimate.
    */
   #liveKeyCount: number;
+  /** The last entry that the running sweep has checked, and how many keys it has kept. Undefined between sweeps. */
   #sweepProgress: { readonly after: LogPosition; readonly kept: number } | undefined;
 
   /** `db` is the connection that sweeps, and `reader` must read on it. `append` takes the connection that writes. */
@@ -140,6 +142,7 @@ export class ChangeLog {
     }
     this.#keyCount -= checked - alive;
     this.#sweepProgress = { after: [origin, version, part], kept: kept + alive };
+    // A batch that is not full has reached the end of the log.
     if (checked < keysMax) this.#endSweep(this.#sweepProgress.kept);
   }
 
@@ -158,7 +161,8 @@ export class ChangeLog {
     let keys = 0;
     for (const entry of this.#next.iterate(...after) as Iterable<Entry>) {
       entries.push(entry);
-      keys += entry[3];
+      const [, , , keyCount] = entry;
+      keys += keyCount;
       if (keys >= keysMax) break;
     }
     return entries;
@@ -174,6 +178,7 @@ function entryEnd(keys: readonly LoggedKey[], start: number): number {
   return end;
 }
 
+/** Encodes the keys of one entry. Consecutive keys of the same table share one copy of the table's name. */
 function encodeKeys(keys: readonly LoggedKey[]): Uint8Array {
   writer.reset();
   for (let at = 0; at < keys.length;) {

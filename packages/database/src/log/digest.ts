@@ -20,6 +20,7 @@ const WRITE = new SharedStatement(
 export class Digest {
   readonly #db: Database;
   readonly #sums = new Map<string, BigUint64Array>();
+  /** The tables whose sums have changed since the last `flush`. */
   readonly #touched = new Set<string>();
   /** Caches the total of each table's buckets until the table changes. The text is empty for a table without rows. */
   readonly #totals = new Map<string, string>();

@@ -24,6 +24,7 @@ interface RebuiltVersion {
   readonly lookups: number;
 }
 
+/** Returns a version's original change, if it is still cached. */
 type Recent = (version: number) => Change | undefined;
 
 export interface Extract {
@@ -68,17 +69,19 @@ export class Extractor {
   ): Extract {
     const held = wanted.intersect(heldVersions(this.#origins.holding(origin)));
     const changes: Change[] = [];
-    let [bytes, last] = [0, Number.MAX_SAFE_INTEGER];
+    let bytes = 0;
+    let lastIncluded = Number.MAX_SAFE_INTEGER;
     for (const read of this.#rebuildVersions(origin, held, recent)) {
       if (read.change !== undefined) changes.push(read.change);
       bytes += read.change?.body.length ?? 0;
       lookups.left -= read.lookups;
       if (bytes < bytesMax && lookups.left > 0) continue;
-      last = read.version; // The rest is for the next request.
+      lastIncluded = read.version; // The rest is for the next request.
       break;
     }
     const sent = Ranges.from(changes.map(({ version }): Range => [version, version]));
-    return { changes, empty: held.intersect(Ranges.of(1, last)).subtract(sent) };
+    // Every version up to the stopping point that produced no change has been overwritten completely.
+    return { changes, empty: held.intersect(Ranges.of(1, lastIncluded)).subtract(sent) };
   }
 
   /** Yields versions in order. Versions without keys in the log are skipped, except for the last one of each range. */
@@ -87,6 +90,7 @@ export class Extractor {
     if (index === undefined) return;
     const quarantined = this.#quarantine.count > 0 ? this.#quarantine.versions(origin) : Ranges.empty;
     for (const [first, last] of held.spans) {
+      // Walk through the range, alternating between the log and the quarantine. `low` is the next version to read.
       let low = first;
       for (const [from, to] of quarantined.isEmpty ? [] : quarantined.intersect(Ranges.of(first, last)).spans) {
         yield* this.#fromLog(origin, index, [low, from - 1], recent);
@@ -111,6 +115,7 @@ export class Extractor {
         const hlc = this.#fence.stampOf(index, rows);
         return { origin, version, hlc, body: encodeBody(rows, hlc) };
       };
+      // If the original has as many rows as are still current, none of its rows has been overwritten.
       const originalOrRebuilt = (change: Change | undefined): Change =>
         change !== undefined && bodyRowCount(change.body) === rows.length ? change : rebuild();
       yield {

@@ -30,8 +30,10 @@ export class GenerationFence {
    * floor, so a change of this generation is raised above the floor. A peer's fence would otherwise reject it.
    */
   stampOf(index: number, rows: readonly { readonly hlc: Hlc }[]): Hlc {
-    const high = rows.reduce<Hlc>((highest, { hlc }) => (hlc > highest ? hlc : highest), 0n);
-    return this.#heads.has(index) || this.floor === 0n || high > this.floor ? high : this.floor + 1n;
+    const latest = rows.reduce<Hlc>((highest, { hlc }) => (hlc > highest ? hlc : highest), 0n);
+    // The floor does not apply to closed origins, which are checked by version instead.
+    const passesFloor = this.#heads.has(index) || this.floor === 0n || latest > this.floor;
+    return passesFloor ? latest : this.floor + 1n;
   }
 
   /** Why the change belongs to the old generation; undefined if it may be merged. */

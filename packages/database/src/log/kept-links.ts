@@ -18,6 +18,7 @@ const FORGET = new SharedStatement("DELETE FROM _patina_links");
 
 /** Stores a link in a ring of `LINKS_MAX` slots. Call it inside the transaction that issues the version. */
 export function noteLink(db: Database, { version, chain }: Link): void {
+  // SQLite's integers are signed, so the unsigned hash is converted here, and converted back in `Chains.own`.
   PUT.on(db).run(version % LINKS_MAX, version, BigInt.asIntN(64, chain));
 }
 
@@ -26,8 +27,10 @@ export function forgetLinks(db: Database): void {
 }
 
 interface ChainsParts {
+  /** The database's connection for internal work. */
   readonly plain: Database;
   readonly origins: Pick<Origins, "link">;
+  /** The origin (writer id) of this database's own transactions. */
   readonly self: OriginId;
 }
 
@@ -44,6 +47,7 @@ export class Chains {
    */
   latest(origin: OriginId): Link | undefined {
     const link = this.#parts.origins.link(origin);
+    // Version 0 is the placeholder link of an origin that has not written anything.
     return link?.version === 0 ? undefined : link;
   }
 

@@ -15,7 +15,7 @@ const FORKS = "forks";
 export class Lineage {
   readonly #db: Database;
   readonly #guard: WriteGuard;
-  /** Identifies the address and the directory at which the database is running now. */
+  /** Identifies the address and the directory at which the database is running. If undefined, moves are not tracked. */
   readonly #place: string | undefined;
   #forks: Heads;
   /**

@@ -45,6 +45,7 @@ export class LogReader {
 
   /** Lazily reads the versions from `low` to `high` in order. The connection must not write until iteration ends. */
   *versions(origin: number, low: number, high: number): Generator<LoggedVersion, void, void> {
+    // A version with many keys has several consecutive entries, which are joined here.
     let logged: LoggedVersion | undefined;
     for (const [version, keys] of this.#read.iterate(origin, low, high) as Iterable<[number, Buffer]>) {
       if (logged !== undefined && logged.version !== version) yield logged;
@@ -57,22 +58,27 @@ export class LogReader {
   /** The row, if it still has the state that this version wrote. */
   readIfCurrent(origin: number, version: number, logged: LoggedKey): RowChange | undefined {
     const row = this.#readRow(origin, version, logged);
+    // The ownership mark (the hand-over timestamp and the last owner) is replicated together with the row.
     const mark = row && this.#marks.read(this.#db, row.table, row.key, row.epoch);
     return row && mark ? { ...row, ...mark } : row;
   }
 
   /** Whether `readIfCurrent` would find the row. */
   isCurrent(origin: number, version: number, logged: LoggedKey): boolean {
-    const [rows, columns] = [this.#rows.get(logged.table), decodeKey(logged.key, logged.key.length)];
+    const rows = this.#rows.get(logged.table);
+    const columns = decodeKey(logged.key, logged.key.length);
+    // Try a fast query first. It gives undefined if the row is not in its table, for example because it was deleted.
     const isWrittenByVersion =
       rows?.table.key.length === columns.length ? rows.isWrittenBy(columns, origin, version) : undefined;
     return isWrittenByVersion ?? this.#readRow(origin, version, logged) !== undefined;
   }
 
+  /** Looks for the key in its table, among the rows of unknown tables, and finally among the tombstones. */
   #readRow(origin: number, version: number, { table, key }: LoggedKey): RowChange | undefined {
     const isOfVersion = (clock: Clock): boolean => clock.origin === origin && clock.version === version;
     const rows = this.#rows.get(table);
     const columns = decodeKey(key, key.length);
+    // A key with a different number of columns belongs to another definition of the table.
     const row = rows?.table.key.length === columns.length ? rows.read(columns, key) : undefined;
     if (rows !== undefined && row?.clock !== undefined) {
       if (!isOfVersion(row.clock)) return undefined;

@@ -32,6 +32,7 @@ const UPDATE = new SharedStatement(
   "UPDATE _patina_origins SET head = ?, gaps = ?, owed = ?, hlc = ?, linked = ?, chain = ? WHERE idx = ?",
 );
 
+/** `owed` stores `OriginState.dependsOn`, while `linked` and `chain` store the version and the hash of its `link`. */
 const COLUMNS = "idx, origin, head, gaps, owed, hlc, linked, chain";
 const READ = new SharedStatement(`SELECT ${COLUMNS} FROM _patina_origins WHERE origin = ?`, (it) =>
   it.raw().safeIntegers(true),
@@ -42,6 +43,7 @@ type Stored = [bigint, string, bigint, string, bigint, bigint, linked: bigint | 
 interface OriginState {
   readonly index: number;
   readonly origin: OriginId;
+  /** The applied versions: all up to `head`, except for the `gaps`. */
   holding: Holding;
   /**
    * The replica is incomplete until it holds this origin's versions up to this one, because a peer may have omitted
@@ -58,9 +60,11 @@ export class Origins {
   readonly #db: Database;
   readonly #byOrigin = new Map<OriginId, OriginState>();
   readonly #byIndex = new Map<number, OriginState>();
+  /** The origins that the next `flush` has to write. */
   readonly #changed = new Set<OriginState>();
   /** The origins of the last `flush`, whose commit may still have failed. */
   #flushed: readonly OriginState[] = [];
+  /** The holdings of all origins, in the read-only form that the replication code uses. */
   readonly #held = new HeldTable();
   /** Origins with a dependency that is not held. */
   readonly #incomplete = new Set<OriginState>();
@@ -127,8 +131,8 @@ export class Origins {
 
   /** Re-keys `heads` by local index, and leaves out unknown origins. */
   byIndex(heads: Heads): Map<number, number> {
-    const known = [...heads].map(([origin, head]) => [this.knownIndex(origin), head] as const);
-    return new Map(known.filter((it): it is [number, number] => it[0] !== undefined));
+    const entries = [...heads].map(([origin, head]) => [this.knownIndex(origin), head] as const);
+    return new Map(entries.filter((it): it is [number, number] => it[0] !== undefined));
   }
 
   originOf(index: number): OriginId {
@@ -137,7 +141,7 @@ export class Origins {
 
   /** Marks versions as held. The next `flush` of the same transaction writes it to disk. */
   hold(origin: OriginId, versions: Ranges, hlc: Hlc, db: Database): void {
-    this.indexOf(origin, db);
+    this.indexOf(origin, db); // Registers the origin if it is new.
     const known = must(this.#byOrigin.get(origin), "an origin just numbered");
     known.holding = withVersions(known.holding, versions);
     if (hlc > known.hlc) known.hlc = hlc;
@@ -168,7 +172,7 @@ export class Origins {
 
   /** Records that the replica is incomplete until it holds the origin's versions up to `head`. */
   dependOn(origin: OriginId, head: number, db: Database): void {
-    this.indexOf(origin, db);
+    this.indexOf(origin, db); // Registers the origin if it is new.
     const known = must(this.#byOrigin.get(origin), "an origin just numbered");
     if (head <= known.dependsOn || holdsUpTo(known.holding, head)) return;
     known.dependsOn = head;

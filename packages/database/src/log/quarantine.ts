@@ -73,7 +73,7 @@ export class Quarantine implements Mirror {
     this.#size = { count: count + 1, bytes: bytes + body.length };
   }
 
-  /** False if the change is not in quarantine. */
+  /** Removes a change, given its origin's local index. Returns false if the change is not in quarantine. */
   drop(origin: number, version: number): boolean {
     const { count, bytes } = this.#measured();
     const gone = count === 0 ? undefined : (this.#bytesOf.get(origin, version) as number | undefined);
@@ -111,6 +111,7 @@ export class Quarantine implements Mirror {
     this.#size = undefined;
   }
 
+  /** Required by `Mirror`. There is nothing to flush, because `put` and `drop` write to the table directly. */
   flush(): void {}
 
   #measured(): { readonly count: number; readonly bytes: number } {
@@ -153,6 +154,7 @@ export class Quarantine implements Mirror {
     });
   }
 
+  /** Converts a cursor to an origin's index and a version. The index -1 sorts first, and so selects the first page. */
   #cursorParams(after: QuarantineCursor | undefined): [number, number] {
     if (after === undefined) return [-1, 0];
     return [this.#origins.knownIndex(after.origin) ?? -1, after.version];

@@ -50,6 +50,7 @@ export class RecentChanges {
   /** Reserves `room` bytes and returns their offset. The oldest changes are evicted if they are in the way. */
   #makeRoom(room: number): number {
     while (this.#next + room > this.#bytes.length && this.#bytes.length < this.#bytesMax) this.#grow();
+    // A change is never split. If it does not fit at the end, give up the rest of the buffer and wrap around.
     if (this.#next + room > this.#bytes.length) {
       this.#dropWithin(this.#next, this.#bytes.length);
       this.#next = 0;
@@ -66,6 +67,7 @@ export class RecentChanges {
     this.#bytes.set(before);
   }
 
+  /** Evicts the oldest changes for as long as they start within this range of the buffer. */
   #dropWithin(from: number, to: number): void {
     for (let oldest = this.#order[this.#first]; oldest !== undefined; oldest = this.#order[this.#first]) {
       if (oldest.start < from || oldest.start >= to) break;
@@ -75,6 +77,7 @@ export class RecentChanges {
       changes.delete(version);
       if (changes.size === 0) this.#byOrigin.delete(origin);
     }
+    // Compact the list only once half of it is evicted, so that the cost of copying stays low.
     if (this.#first * 2 < this.#order.length) return;
     this.#order = this.#order.slice(this.#first);
     this.#first = 0;

@@ -56,8 +56,10 @@ interface SnapshotRow {
   readonly clock: Clock | undefined;
 }
 
-/** The phases in order. Phase 2 reads tombstones. */
-const [TABLES, UNKNOWN_ROWS, END] = [0, 1, 3];
+/** The phases in order. Phase 2, which needs no name, reads tombstones. */
+const TABLES = 0;
+const UNKNOWN_ROWS = 1;
+const END = 3;
 const CURSOR_BYTES_MAX = 2 << 20;
 const START: Cursor = { phase: TABLES, table: "", key: new Uint8Array() };
 
@@ -77,6 +79,7 @@ export class SnapshotReader {
     const groups = new Map<string, { origin: OriginId; index: number; version: number; rows: RowChange[] }>();
     let bytes = 0;
     while (cursor.phase < END && bytes < bytesMax) {
+      // This stays undefined if the rest of the table fits into the piece.
       let next: Cursor | undefined;
       for (const { row, clock } of this.#read(cursor)) {
         if (clock === undefined) continue;
@@ -94,6 +97,8 @@ export class SnapshotReader {
       cursor = next ?? this.#afterTable(cursor);
     }
     const changes = [...groups.values()].map(({ origin, index, version, rows }): Change => {
+      // The change gets the latest timestamp of its rows, raised if a peer would take it for a write from before a
+      // restore.
       const hlc = this.#parts.fence.stampOf(index, rows);
       return { origin, version, hlc, body: encodeBody(rows, hlc) };
     });
@@ -116,10 +121,12 @@ export class SnapshotReader {
     const { rows, marks, db } = this.#parts;
     const table = rows.get(cursor.table)?.table;
     let read: Iterable<SnapshotRow>;
+    // The start cursor names no table, so it yields nothing, and `#afterTable` then moves on to the first table.
     if (cursor.phase === TABLES) read = table === undefined ? [] : this.#knownRows(table, cursor.key);
     else if (cursor.phase === UNKNOWN_ROWS) read = this.#unknownRows(cursor);
     else read = this.#tombstones(cursor);
     for (const { row, clock } of read) {
+      // The ownership mark (the hand-over timestamp and the last owner) is replicated together with the row.
       const mark = marks.read(db, row.table, row.key, row.epoch);
       yield { row: mark === undefined ? row : { ...row, ...mark }, clock };
     }
@@ -194,7 +201,7 @@ export class SnapshotReader {
     }
   }
 
-  /** Throws `MalformedError` for an invalid key. */
+  /** Whether reading can continue from this cursor. Throws `MalformedError` if its key cannot be decoded. */
   #isValid({ phase, table, key }: Cursor): boolean {
     if (phase !== TABLES || key.length === 0) return phase < END;
     return decodeKey(key, CURSOR_BYTES_MAX).length === this.#parts.rows.get(table)?.table.key.length;

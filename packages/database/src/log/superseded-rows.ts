@@ -56,10 +56,12 @@ export class SupersededRows {
     return compareStamps({ epoch, hlc, origin, version }, localStamp);
   }
 
+  /** Returns the local timestamp for a key, from its table, from the rows of unknown tables, or from its tombstone. */
   #clockOf(table: string, keyBytes: Uint8Array): Clock | undefined {
     const { db, rows: tables, unknownRows } = this.#parts;
     const rows = tables.get(table);
     const key = decodeKey(keyBytes, keyBytes.length);
+    // A key with a different number of columns belongs to another definition of the table.
     const row = rows?.table.key.length === key.length ? rows.read(key, keyBytes) : undefined;
     return row?.clock ?? unknownRows.read(db, table, keyBytes)?.clock ?? readTombstone(db, table, keyBytes);
   }

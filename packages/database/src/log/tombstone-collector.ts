@@ -62,7 +62,15 @@ export interface Held {
   readonly unheld: ReadonlySet<string>;
 }
 
-type Row = [tbl: string, key: Buffer, hlc: Hlc, origin: bigint, version: bigint, app: string | null, hasCut: bigint];
+type Row = [
+  tbl: string,
+  key: Buffer,
+  hlc: Hlc,
+  origin: bigint,
+  version: bigint,
+  app: string | null,
+  hasChangedOwner: bigint,
+];
 
 export class TombstoneCollector {
   readonly #db: Database;
@@ -95,7 +103,9 @@ export class TombstoneCollector {
     this.#keptMax = keptMax;
     db.exec(BACKFILL_HORIZON);
     const purged = new Map(db.prepare(PURGED_VERSIONS).raw().all() as [OriginId, number][]);
+    // Every purged version should be among the settled ones. If it is not, an earlier release did the purging.
     if (!coversHeads(this.settled(), purged)) db.exec(BACKFILL_SETTLED);
+    // The last column tells whether the row has changed its owner, in which case its mark has a hand-over timestamp.
     this.#next = db
       .prepare(
         `SELECT tbl, key, hlc, origin, version, app, EXISTS (
@@ -112,6 +122,7 @@ export class TombstoneCollector {
     );
   }
 
+  /** Whether a pass is running and is not paused. */
   get isDue(): boolean {
     return this.#after !== undefined && this.#stable.size > 0;
   }
@@ -154,6 +165,9 @@ export class TombstoneCollector {
     if (this.#after === undefined) this.#updateRetention();
   }
 
+  /**
+   * Whether the tombstone has reached the normal age for purging, or the lower age that applies if there are too many.
+   */
   #isOld([, , hlc]: Row): boolean {
     return hlc < this.#before || (this.#retention !== undefined && hlc < this.#beforeIfMany - this.#retention);
   }
@@ -167,7 +181,10 @@ export class TombstoneCollector {
 
   /** Counts a kept tombstone. Permanent ones do not count towards the limit, or they would crowd out all others. */
   #keep([, , hlc, , , , hasChangedOwner]: Row, isUnneeded: boolean): void {
-    if (hasChangedOwner !== 0n) return void this.#kept.forEver++;
+    if (hasChangedOwner !== 0n) {
+      this.#kept.forEver++;
+      return;
+    }
     this.#kept.count++;
     if (!isUnneeded) return;
     this.#kept.unneeded++;
@@ -180,6 +197,7 @@ export class TombstoneCollector {
     this.#keptForEver = forEver;
     this.#kept = noneKept();
     const left = Math.max(0, this.#keptMax - (count - unneeded));
+    // If only half of the unneeded tombstones fit, for example, keep the newer half of the period that they span.
     this.#retention = unneeded <= left ? undefined : ((this.#beforeIfMany - oldest) * BigInt(left)) / BigInt(unneeded);
   }
 

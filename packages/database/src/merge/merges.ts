@@ -48,6 +48,7 @@ export class Merges {
     return guard.read(() => storedHashesAddUp(plain, digest));
   }
 
+  /** Discards the marks and the sweep's progress, so that a new merge can begin. */
   reset(): void {
     this.#received = new ReceivedRows();
     this.#undecodable.clear();
@@ -77,6 +78,7 @@ export class Merges {
     rowsMax: number,
   ): { rows: ChangedRow[]; isDone: boolean } {
     const { origins, engine } = this.#context;
+    // Start a sweep on the first call, and start again if a schema change has replaced the engine.
     if (this.#sweep?.engine !== engine) this.#sweep = new RowSweep(this.#context);
     const rows = this.#sweep.next(rowsMax, ({ table, key, clock: { hlc, version, origin: index } }) => {
       const origin = origins.originOf(index);
@@ -87,7 +89,10 @@ export class Merges {
     return { rows, isDone: this.#sweep.isDone };
   }
 
-  /** Ends the merge in one transaction: records the peer's versions as held, and adopts its record of purges. */
+  /**
+   * Ends the merge in one transaction, and records the peer's versions as held (received). If `purgeRecord` is given,
+   * this replica also adopts the peer's record of purged tombstones.
+   */
   finish(held: ReadonlyMap<OriginId, Ranges>, forgetting: PurgeRecord | undefined): void {
     const { origins, plain, clock } = this.#context;
     this.#write("NORMAL", () => {
@@ -128,6 +133,7 @@ export class Merges {
     }
   }
 
+  /** Records versions as held without their changes, which makes the end of the origin's hash chain unknown. */
   #hold(origin: OriginId, versions: Ranges): void {
     if (versions.isEmpty) return;
     const { origins, plain } = this.#context;

@@ -30,7 +30,9 @@ export class ReceivedRows {
     if (!this.#isSorted) this.#hashes.subarray(0, this.#count).sort();
     this.#isSorted = true;
     const hash = this.#hash(table, key, origin, version);
-    let [low, high] = [0, this.#count];
+    // Binary search for the first entry that is not below `hash`.
+    let low = 0;
+    let high = this.#count;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if ((this.#hashes[middle] as number) < hash) low = middle + 1;
@@ -39,6 +41,10 @@ export class ReceivedRows {
     return low < this.#count && this.#hashes[low] === hash;
   }
 
+  /**
+   * Computes two 32-bit hashes, and joins 21 bits of one with all of the other, so that a float holds the result
+   * exactly.
+   */
   #hash(table: string, key: Uint8Array, origin: OriginId, version: number): number {
     let a = mix(this.#hashOf(table), version, 0x85ebca6b);
     let b = mix(this.#hashOf(origin), a, 0xc2b2ae35);

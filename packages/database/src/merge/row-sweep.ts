@@ -24,6 +24,7 @@ export class RowSweep {
   readonly #context: DatabaseContext;
   /** The tables that remain to be scanned. Undefined stands for the rows of unknown tables. */
   readonly #remainingTables: (string | undefined)[];
+  /** The key of the last row scanned in the current table. It is empty at the start of a table. */
   #after: readonly SqlValue[] = [];
 
   constructor(context: DatabaseContext) {
@@ -42,6 +43,8 @@ export class RowSweep {
   next(rowsMax: number, isDeleted: (row: LiveRow) => boolean): ChangedRow[] {
     if (this.isDone) return [];
     const { plain, guard } = this.#context;
+    // `table` is undefined for the rows of unknown tables. Those are in `_patina_aside`, keyed by table name and
+    // encoded key. Both queries return the key columns, followed by the row's clock (its timestamp and hash).
     const table = this.engine.rows.get(this.#remainingTables[0] ?? "")?.table;
     const key = table?.key.map(quoteName) ?? ["tbl", "key"];
     const from =
@@ -61,6 +64,7 @@ export class RowSweep {
     const deleted: LiveRow[] = [];
     for (const values of read) {
       const clock = clockOf(values, key.length);
+      // A row without a clock was inserted directly into the file, so no peer can have deleted it.
       if (clock === undefined) continue;
       const row =
         table === undefined
@@ -70,6 +74,7 @@ export class RowSweep {
     }
     const remove = (): ChangedRow[] => deleted.flatMap((row) => this.#remove(row, table !== undefined));
     const changed = deleted.length === 0 ? [] : guard.write(() => this.engine.transactions.run("NORMAL", remove));
+    // A batch that is not full was the table's last.
     this.#after = read[rowsMax - 1]?.slice(0, key.length) ?? [];
     if (this.#after.length === 0) this.#remainingTables.shift();
     return changed;
@@ -87,6 +92,7 @@ export class RowSweep {
     }
     const key = decodeKey(keyBytes, keyBytes.length);
     const stored = rows.read(key, keyBytes);
+    // If the row belongs to this worker, save a copy, so that a mistaken removal can be undone.
     keepIfOwn(plain, owners.self.worker, { rows, key, keyBytes, stored });
     const appBefore = rows.appOf(key, stored?.values);
     // The deletion's timestamp was purged with its tombstone, but it must have been later than the row's.

@@ -56,8 +56,8 @@ export class Adoption {
   }
 
   /**
-   * Adopts the cluster's schema or, until one is applied, the schema files. Keeps the database's own schema if that fails. Throws if
-   * the database has none, and for fatal errors.
+   * Adopts the cluster's latest schema or, if none has been applied, the schema files. If that fails, the database
+   * keeps its stored schema. Throws if there is no stored schema to fall back on, and for fatal errors.
    */
   open(readFiles: () => Schema): Schema {
     const here = readMeta(this.#db, "schema");
@@ -66,20 +66,24 @@ export class Adoption {
     if (latest !== undefined) return this.#tryMigrate(() => parseSchema(latest.sql), own);
     const first = own ?? readFiles();
     if (own === undefined) assertUsable(first);
+    // An existing database is migrated to its stored schema too, because that creates any missing system tables.
     migrate(this.#db, first, this.#unknownData);
     return own === undefined ? first : this.#extend(own, readFiles);
   }
 
+  /** Adopts the schema files if they neither remove nor redefine a table or column. Returns the schema now in use. */
   #extend(own: Schema, readFiles: () => Schema): Schema {
     let files: Schema | undefined;
     try {
       files = readFiles();
+      // `parseSchema` caches its results, so unchanged files normally give the very same object.
       if (files === own || !compareFiles(own, files).fits) return own;
       migrate(this.#db, files, this.#unknownData);
       return files;
     } catch (thrown) {
       const { code, message } = refusalOf(thrown);
       if (isFatal(thrown) || code === "store-busy") throw thrown;
+      // `files` is still undefined if they could not even be read or parsed.
       this.#refusedFiles = files && { sql: files.sql, reason: message };
       return own;
     }

@@ -35,13 +35,16 @@ export function withRecords(db: Database, current: Schema, write: Write): Write 
   return { ...write, rows };
 }
 
+/** Returns the row of a schema version, followed by the records for the names that it drops and adds. */
 function recordsOf(db: Database, current: Schema, row: RowWrite): RowWrite[] {
   const text = (column: string): string => String(row.values[column] ?? "");
-  const [version, author] = [Number(row.values["version"]), text("author")];
+  const version = Number(row.values["version"]);
+  const author = text("author");
   const record = (kind: RecordKind, name: string, key: string): RowWrite => {
     const values = { version: recordKey(key), sql: recordText(kind, version, name), author };
     return { table: SCHEMAS_TABLE_NAME, values };
   };
+  // Maps each dropped name in the previous version to whether its drop already has a record.
   const before = listedNames(db);
   const given = text("dropped")
     .split(",")
@@ -49,7 +52,7 @@ function recordsOf(db: Database, current: Schema, row: RowWrite): RowWrite[] {
   const listed = [...new Set(given)];
   // A name is being dropped now if the previous version did not list it, or if the caller lists it a second time.
   const drops = listed.filter((name) => !before.has(name) || given.indexOf(name) < given.lastIndexOf(name));
-  // A name is listed twice if its drop has a record. Releases without records read that as one drop.
+  // The stored version lists a name twice if its drop has a record. Releases without records read that as one drop.
   const onRecord = listed.filter((name) => before.get(name) === true || drops.includes(name));
   // Before the first version nothing can have been dropped.
   const additions = schemaHistory(db).length === 0 ? [] : addedColumns(current, text("sql"));

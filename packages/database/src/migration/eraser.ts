@@ -46,14 +46,20 @@ function erasedIn(db: Database): string[] {
  */
 export function erasedSince(earlier: Database, later: Database): string[] {
   const done = erasedIn(earlier);
-  return readDrops(later).names.flatMap((drop) => (done.includes(dropId(drop)) ? [] : splitName(drop.name)[0]));
+  return readDrops(later).names.flatMap((drop) => {
+    if (done.includes(dropId(drop))) return [];
+    const [table] = splitName(drop.name);
+    return table;
+  });
 }
 
 /** Whether dropped data is still being erased. Until that is finished, the rows match those of no other member. */
 export function isErasing(db: Database): boolean {
+  // Comparing a database with itself gives the drops that it knows of, but has not finished.
   return erasedSince(db, db).length > 0;
 }
 
+/** Whether users can see the table or `table.column` of this name. */
 function isShown(tables: ReadonlyMap<string, TableRows>, name: string): boolean {
   const [tableName, column] = splitName(name);
   const table = tables.get(tableName)?.table;
@@ -72,6 +78,7 @@ export class Eraser {
   readonly #pending: Drop[];
   /** The schema here still shows a dropped name, because this member could not adopt the schema that hides it. */
   readonly #isHeldUp: boolean;
+  /** The last key that the previous batch handled. It is undefined at the start of each phase. */
   #after: Uint8Array | undefined;
   /** Set once the first pending drop has finished with the table's regular rows, and has moved on to unknown rows. */
   #isAtUnknownRows = false;
@@ -82,8 +89,11 @@ export class Eraser {
     this.#parts = parts;
     const done = erasedIn(parts.db);
     const left = drops.names.filter((it) => !done.includes(dropId(it)));
+    // If this member has the latest schema, a visible name has been reused, and its old data can be erased. Otherwise
+    // the name still refers to the old data, so the drop has to wait.
     this.#pending = left.filter(({ name }) => drops.isAdopted || !isShown(parts.rows, name));
     this.#isHeldUp = this.#pending.length < left.length;
+    // Forget finished drops that the history no longer lists, for example because the name was dropped again.
     const known = done.filter((id) => drops.names.some((it) => dropId(it) === id));
     if (known.length < done.length) writeMeta(parts.db, ERASED, known.join(","));
   }
@@ -101,10 +111,12 @@ export class Eraser {
   sweep(rowsMax: number): void {
     const [drop] = this.#pending;
     if (drop === undefined) return;
-    const rows = this.#parts.rows.get(splitName(drop.name)[0]);
+    const [tableName] = splitName(drop.name);
+    const rows = this.#parts.rows.get(tableName);
     const keys = this.#isAtUnknownRows ? this.#sweepUnknownRows(drop, rowsMax) : this.#sweepRows(rows, drop, rowsMax);
     this.#after = keys.at(-1);
     if (keys.length === rowsMax) return;
+    // A batch that is not full ends the phase. Regular rows are followed by unknown rows, and those by the next drop.
     this.#after = undefined;
     if (this.#isAtUnknownRows) this.#finish(drop, rows);
     this.#isAtUnknownRows = !this.#isAtUnknownRows;
@@ -141,6 +153,7 @@ export class Eraser {
     return page.map(({ key }) => key);
   }
 
+  /** Returns the keys of the next rows whose timestamp (`CLOCK_COLUMNS[1]`) is older than the drop's, `before`. */
   #next({ table }: TableRows, before: Hlc, rowsMax: number): Uint8Array[] {
     const key = table.key.map(quoteName).join(", ");
     const after = this.#after && decodeKey(this.#after, this.#after.length);
@@ -160,6 +173,7 @@ export class Eraser {
     this.#parts.digest.add(rows.table.name, keyBytes, -hash);
   }
 
+  /** Resets one column of a row to its default. The row gets a new hash, but keeps its timestamp. */
   #eraseValue(rows: TableRows, keyBytes: Uint8Array, column: string): void {
     const key = decodeKey(keyBytes, keyBytes.length);
     const row = rows.read(key, keyBytes);
@@ -184,8 +198,10 @@ export class Eraser {
     if (column === undefined) {
       db.prepare("DELETE FROM _patina_tombstones WHERE tbl = ? AND hlc < ?").run(table, drop.before);
     }
+    // The SQLite table itself is removed only if its name has not been reused (`isDropped`).
     if (column === undefined && drop.isDropped) {
-      if (rows !== undefined) moveTableOut(db, rows.table, unknownData); // Rows that are left belong to a later table of the same name.
+      // Rows that are left belong to a later table of the same name, so they are kept as unknown rows.
+      if (rows !== undefined) moveTableOut(db, rows.table, unknownData);
       for (const of of ROW_DATA)
         db.prepare(`DELETE FROM ${of} WHERE tbl = @table AND key NOT IN (${REMAINING_KEYS})`).run({ table });
       db.prepare("DELETE FROM _patina_hidden WHERE tbl = ?").run(table);

@@ -39,8 +39,9 @@ export function migrate(db: Database, schema: Schema, unknownData: UnknownData):
   const dropsFingerprint = drops.names
     .map(({ name, before: drop, shownFrom }) => `${name}@${drop}@${shownFrom}`)
     .join(",");
-  // A newly created system table always needs the migration below, because a member with a later release may already
-  // have sent rows for it.
+  // Nothing is left to do if the schema is unchanged, and so are the drops, whose fingerprint is stored as "past". A
+  // newly created system table still needs the migration, because a member with a later release may already have sent
+  // rows for it.
   if (missing.length === 0 && before === schema.sql && dropsFingerprint === readMeta(db, "past")) return;
   const old = before === undefined ? undefined : parseSchema(before);
   const change = db.transaction(() => {
@@ -61,7 +62,10 @@ export type Tables = Pick<Schema, "tables" | "indexes">;
 
 /** Changes the definitions of tables and indexes. A table whose text is the same costs nothing. */
 export function changeTables(db: Database, old: Tables, wanted: Tables, unknownData: UnknownData): void {
-  const [before, after, indexes] = [byName(old.tables), byName(wanted.tables), byName(wanted.indexes)];
+  const before = byName(old.tables);
+  const after = byName(wanted.tables);
+  const indexes = byName(wanted.indexes);
+  // Users see each table through a view of the same name, so a table without its view also counts as changed.
   const views = namesOf(db, "view");
   const isChanged = ({ name }: TableSchema): boolean =>
     before.get(name)?.createSql !== after.get(name)?.createSql || !views.has(name);
@@ -70,6 +74,7 @@ export function changeTables(db: Database, old: Tables, wanted: Tables, unknownD
   }
   for (const { name, createSql } of old.tables.filter(isChanged)) {
     db.exec(`DROP VIEW IF EXISTS ${quoteName(name)}`);
+    // For `hide` and `unhide`, an empty column name stands for the whole table.
     if (!after.has(name)) hide(db, name, "", { definition: createSql });
   }
   for (const table of wanted.tables.filter(isChanged)) {
@@ -97,6 +102,7 @@ interface TableParts {
   readonly indexes: Schema["indexes"];
 }
 
+/** Creates a table, or alters it from `before`, its current or hidden definition, to `wanted`. */
 function migrateTable(
   db: Database,
   before: TableSchema | undefined,
@@ -106,6 +112,7 @@ function migrateTable(
   unhide(db, wanted.name, "");
   if (before === undefined) return createTable(db, wanted);
   const hidden = hiddenColumns(db, before);
+  // ALTER TABLE cannot make this change, so the table is recreated. `migrate` moves the rows back in afterwards.
   if (shapeOf(before) !== shapeOf(wanted)) {
     moveTableOut(db, tableOf(before, hidden), unknownData);
     for (const { name } of hidden) unhide(db, before.name, name);
@@ -120,7 +127,8 @@ function migrateTable(
   // they are dropped and recreated whenever another column is redefined.
   const unchanged = known.filter((it) => isKept(wantedOf(it), it) && !(isVirtual(it) && redefined.length > 0));
   const generated = before.columns.filter((it) => it.isGenerated && !unchanged.includes(it));
-  // Columns are dropped before any are renamed, while the names in `before` are still valid.
+  // Columns are dropped before any are renamed, while the names in `before` are still valid. A column that will be
+  // added again may still be indexed, so the table's indexes are dropped first; `changeTables` recreates them.
   if ([...redefined, ...generated].some((it) => wantedOf(it) !== undefined)) {
     for (const { name, table } of indexes)
       if (table === wanted.name) db.exec(`DROP INDEX IF EXISTS ${quoteName(name)}`);
@@ -130,6 +138,7 @@ function migrateTable(
   // writes of members that no longer have the column.
   const movedOut = [...redefined, ...removed.filter(hasCheck)];
   moveColumnsOut(db, tableOf(before, hidden), movedOut, unknownData);
+  // Add the new and redefined columns, and give hidden columns that return their names back.
   for (const column of wanted.columns) {
     const existing = unchanged.find(({ name }) => name === column.name);
     if (existing === undefined) addColumn(db, wanted, column);
@@ -202,11 +211,14 @@ function createTable(db: Database, { name, createSql: sql }: TableSchema): void 
   const rows = quoteName(rowsTable(name));
   const all = tokenize(sql);
   const tokens = all.slice(all.findIndex(({ text }) => text === "("));
+  // The column definitions end before the first table constraint, or else at the closing parenthesis.
   const afterColumns = tokens.findIndex(({ text, depth }, i) => {
     const isConstraint = isWord(tokens[i + 1], "CONSTRAINT", "CHECK", "PRIMARY", "UNIQUE", "FOREIGN");
     return (depth === 1 && text === "," && isConstraint) || (depth === 0 && text === ")");
   });
   const pieces = tokens.map((token, i) => {
+    // A qualified column, such as `machines.id` in a CHECK, must refer to the underlying table. If a second dot
+    // follows, the name is that of a database instead.
     const isTable =
       tokens[i + 1]?.text === "." && tokens[i + 3]?.text !== "." && nameOf(token)?.toLowerCase() === name.toLowerCase();
     const clock = i === afterColumns ? `, ${CLOCK_DEFINITIONS.join(", ")}` : "";
@@ -231,6 +243,7 @@ function indexOnRows(sql: string, table: string): string {
     });
   }
   const isTable = (token: Token): boolean => nameOf(token)?.toLowerCase() === table.toLowerCase();
+  // Replace the name after ON, and in qualified columns. Working from the right keeps the offsets valid.
   const named = tokens.filter((token, i) => i === on + 1 || (i > on && isTable(token) && tokens[i + 1]?.text === "."));
   return named.reduceRight(
     (text, { start, end }) => text.slice(0, start) + quoteName(rowsTable(table)) + text.slice(end),

@@ -39,6 +39,7 @@ export function moveColumnOut(
   { columns: unknownColumns }: UnknownData,
 ): void {
   const index = table.values.findIndex((column) => column.name === name);
+  // If `table.values` lacks the column, there are no values to move, and the column is only dropped.
   const { column, defaultValue } = table.values[index] ?? { column: name, defaultValue: null };
   for (const { keyBytes, values, unknownColumns: own } of index === -1 ? [] : [...eachRow(db, table, unknownColumns)]) {
     const value = values[index] ?? null;
@@ -58,6 +59,7 @@ export function moveStaleDataOut(
   unknownData: UnknownData,
   drops: readonly Drop[],
 ): void {
+  // `before` is the timestamp of the drop, and `shownFrom` the one from which a re-added column's values count.
   for (const { name, before, shownFrom } of drops) {
     const [table, column] = splitName(name);
     const rows = tables.get(table);
@@ -105,9 +107,12 @@ function moveValuesOut(
 /** Returns the keys of rows older than `hlc`. If a column is given, rows that have its default value are skipped. */
 function keysBefore(db: Database, table: Table, hlc: Hlc, column?: ValueColumn): SqlValue[][] {
   const key = table.key.map(quoteName).join(", ");
+  // `CLOCK_COLUMNS[1]` is the column with the row's timestamp.
   const old = `SELECT ${key} FROM ${quoteName(table.rowsTable)} WHERE ${CLOCK_COLUMNS[1]} < ?`;
   if (column === undefined) return db.prepare(old).raw().safeIntegers(true).all(hlc) as SqlValue[][];
-  const [name, value] = [quoteName(column.column), column.defaultValue];
+  const name = quoteName(column.column);
+  const value = column.defaultValue;
+  // The types are compared too, because SQLite treats 1 and 1.0 as equal, although they give different row hashes.
   const written = db.prepare(`${old} AND (${name} IS NOT ? OR typeof(${name}) <> typeof(?))`);
   return written.raw().safeIntegers(true).all(hlc, value, value) as SqlValue[][];
 }
@@ -133,7 +138,9 @@ export function moveDataIn(
       const keyValues = decodeKey(key, key.length);
       const hlc = rows.read(keyValues, key)?.clock?.hlc ?? 0n;
       const left = values.filter(([column, value]) => {
-        return dropped.isStale(name, column, hlc) || !moveValueIn(db, columns.get(column), keyValues, value);
+        if (dropped.isStale(name, column, hlc)) return true;
+        const wasMoved = moveValueIn(db, columns.get(column), keyValues, value);
+        return !wasMoved;
       });
       if (left.length < values.length) unknownColumns.put(db, name, key, left);
     }
@@ -148,6 +155,7 @@ function moveRowsIn(db: Database, rows: TableRows, unknownRows: UnknownRows, dro
     if (dropped.isRowDropped(table.name, row.clock.hlc)) continue; // The row will be erased.
     db.exec("SAVEPOINT take_in");
     try {
+      // `putState` also removes the row from the side table.
       rows.putState(columns, key, decodeState(table, row.state, row.state.length), row.clock);
     } catch (thrown) {
       if (!db.inTransaction || isFatal(thrown)) throw thrown;
@@ -197,6 +205,7 @@ function moveValueIn(
     return false; // A CHECK or a type refuses the value.
   }
   if (isSameValue(cells.read.get(...key) as SqlValue, value)) return true;
+  // SQLite has converted the value to the column's type, so undo the write.
   cells.write.run(before, ...key);
   return false;
 }

@@ -64,7 +64,10 @@ export class Schemas {
     return this.#schema.sql;
   }
 
-  /** Plans a schema change in this thread. A running agent calls `planChange` in a reader process instead. */
+  /**
+   * Plans a schema change in this thread. `ignored` are the names that the new schema is allowed to remove. A running
+   * agent calls `planChange` in a reader process instead.
+   */
   plan(sql: string, ignored: readonly string[] = []): PlannedSchema {
     return planChange(this.#parts.db, { sql, ignored, author: this.#parts.author });
   }

@@ -70,24 +70,26 @@ function touchedTables(current: Schema, wanted: Schema): Map<string, boolean> {
   const touch = (table: string, hasExpression: boolean): void => {
     touched.set(table.toLowerCase(), hasExpression || touched.get(table.toLowerCase()) === true);
   };
-  const [tables, indexes] = [byName(current.tables), byName(current.indexes)];
+  const tables = byName(current.tables);
+  const indexes = byName(current.indexes);
   for (const { name, createSql, columns } of wanted.tables) {
     if (tables.get(name)?.createSql === createSql) continue;
     const known = byName(tables.get(name)?.columns ?? []);
     const added = columns.flatMap((column) => (known.has(column.name) ? [] : tokenize(column.definition)));
-    touch(
-      name,
-      added.some((token) => isWord(token, "CHECK", "AS")),
-    );
+    // AS introduces the expression of a generated column.
+    const hasExpression = added.some((token) => isWord(token, "CHECK", "AS"));
+    touch(name, hasExpression);
   }
   const generating = byName(wanted.tables.filter(({ columns }) => columns.some(({ isGenerated }) => isGenerated)));
   for (const { name, sql, table } of wanted.indexes) {
+    // The pattern matches an index that ends with a list of names, and so has no expression and no WHERE clause.
     const hasOnlyPlainColumns = /^[^(]*\([\w\s,"]*\)$/.test(sql) && !generating.has(table);
     if (indexes.get(name)?.sql !== sql) touch(table, !hasOnlyPlainColumns);
   }
   return touched;
 }
 
+/** Copies one group of tables to a scratch database, and migrates them there. Throws if SQLite rejects the change. */
 function tryOut(db: Database, touched: ReadonlyMap<string, boolean>, current: Schema, wanted: Schema): void {
   const partOf = ({ tables, indexes }: Schema): Tables => ({
     tables: tables.filter(({ name }) => touched.has(name.toLowerCase())),
@@ -99,6 +101,7 @@ function tryOut(db: Database, touched: ReadonlyMap<string, boolean>, current: Sc
     createEngineTables(copy);
     copyRows(db, copy, "_patina_hidden", true);
     const needsAll = new Map([...touched].map(([name, needsAllRows]) => [rowsTable(name), needsAllRows]));
+    // Tables are sorted first, so that they exist before their indexes are created.
     const objects = db.prepare(
       "SELECT type, tbl_name, sql FROM sqlite_schema WHERE sql NOTNULL ORDER BY type <> 'table'",
     );
@@ -113,6 +116,7 @@ function tryOut(db: Database, touched: ReadonlyMap<string, boolean>, current: Sc
       rows: new UnknownRows(copy),
     });
   } catch (cause) {
+    // A fatal error, such as a full disk, says nothing about the schema. Any other error is a reason to refuse it.
     if (!isFatal(cause)) throw refusalOf(cause);
     throw new AppError("disk-full", `cannot copy the changed tables to try the schema: ${messageOf(cause)}`, {
       cause,
@@ -125,7 +129,8 @@ function tryOut(db: Database, touched: ReadonlyMap<string, boolean>, current: Sc
 
 function copyRows(from: Database, to: Database, table: string, needsAllRows: boolean): void {
   const stored = to.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(table) as string[];
-  const [name, columns] = [quoteName(table), stored.map(quoteName).join(", ")];
+  const name = quoteName(table);
+  const columns = stored.map(quoteName).join(", ");
   const insert = to.prepare(`INSERT INTO ${name} (${columns}) VALUES (${stored.map(() => "?").join(", ")})`);
   const rows = from.prepare(`SELECT ${columns} FROM ${name} ${needsAllRows ? "" : "LIMIT 1"}`);
   for (const row of rows.raw().safeIntegers(true).iterate()) insert.run(row);

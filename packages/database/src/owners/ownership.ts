@@ -70,13 +70,16 @@ export class Owners {
   /** Assigns a local write its epoch and ownership mark. Throws `not-owner` if this worker may not make the write. */
   authorize(db: Database, row: PendingRow): PendingRow {
     const { table } = row.rows;
+    // A table without an owner column has no rules to enforce, so the write just keeps any mark that the row has.
     if (table.ownerIndex === -1) return withMark(row, this.marks.read(db, table.name, row.keyBytes, row.epoch));
     if (row.hlc !== undefined) throw explicitTimestampError(table.name);
     const exists = row.before !== undefined;
     const tombstone = row.hasTombstone ? row.rows.tombstone(row.keyBytes) : undefined;
     const last = row.before ?? tombstone;
     const mark = last && this.marks.read(db, table.name, row.keyBytes, last.epoch);
+    // A deleted row has no owner column, so its last owner comes from the mark.
     const owner = exists ? row.ownerBefore : mark?.owner;
+    // A deletion (an undefined `state`) leaves the owner as it is, unless it is also a claim.
     const claimant = row.isClaim === true ? this.self.worker : owner;
     const nextOwner = row.state === undefined ? claimant : row.rows.ownerOf(row.values);
     // Patina itself may delete a row on its owner's behalf, for example when it removes the worker.
@@ -86,8 +89,10 @@ export class Owners {
     const isOwnRow = exists && owner === this.self.worker;
     if (nextOwner !== undefined && nextOwner !== this.self.worker && !isOwnRow)
       throw notOwner(row, nextOwner, "would be");
+    // A key without any history starts in the first epoch, and needs no mark.
     if (last === undefined) return row;
     if (nextOwner === owner && row.isClaim !== true) return withMark({ ...row, epoch: last.epoch }, mark);
+    // The owner changes, or the row is claimed, so a new epoch begins after the last known state.
     const cut = { hlc: last.hlc, origin: this.#origins.originOf(last.origin), version: last.version };
     return withMark({ ...row, epoch: last.epoch + 1, beginsEpoch: true }, { cut, owner: undefined });
   }

@@ -41,7 +41,8 @@ export function resolve(local: RowState | undefined, incoming: RowState, self: S
   if (local === undefined) return { incomingWins: true, conflict: undefined };
   const incomingWins = compareStamps(incoming.stamp, local.stamp) > 0;
   const [winner, loser] = incomingWins ? [incoming, local] : [local, incoming];
-  const [isFenced, isContested] = [wasFenced(winner, loser, self), areCompetingClaims(winner, loser)];
+  const isFenced = wasFenced(winner, loser, self);
+  const isContested = areCompetingClaims(winner, loser);
   return { incomingWins, conflict: isFenced || isContested ? { winner, loser, isFenced, isContested } : undefined };
 }
 
@@ -58,15 +59,18 @@ function areCompetingClaims(a: RowState, b: RowState): boolean {
 function wasFenced(winner: RowState, loser: RowState, self: Self): boolean {
   const isOwnWrite = originNode(loser.stamp.origin) === self.node;
   const { cut, stamp } = winner;
+  // Within one epoch, our write is fenced if it lost to another owner, or to another node with our worker's name.
   if (stamp.epoch === loser.stamp.epoch) {
     return isOwnWrite && (winner.owner !== loser.owner || hasSameWorkerName(winner, self));
   }
   if (cut === undefined) return false; // The epoch came from an explicit timestamp, not from a change of owner.
-  // The owner has changed more than once since the losing write, so the relevant hand-over timestamp is unknown.
+  // The owner has changed more than once since the losing write, so the relevant hand-over timestamp is unknown. Assume
+  // that our own write was fenced, unless it gave the row to another worker.
   if (loser.stamp.epoch < stamp.epoch - 1) return isOwnWrite && (loser.owner ?? self.worker) === self.worker;
   // A write after the hand-over timestamp cannot have been seen by the new owner.
   if (compareStamps(loser.stamp, { ...cut, epoch: stamp.epoch - 1 }) > 0) return true;
-  // This worker owned the row in the old epoch, but another node wrote the last state. So our write had lost before the new epoch.
+  // This worker owned the row in the old epoch, but another node wrote the last state. Our write had therefore already
+  // lost before the new epoch began.
   return isOwnWrite && loser.owner === self.worker && originNode(cut.origin) !== self.node;
 }
 

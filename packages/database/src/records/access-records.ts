@@ -16,6 +16,7 @@ function json<T>(schema: z.ZodType<T>): Details<T> {
 
 /** A signature that authorises a token, with the signer's certificate. */
 const grant = z.object({ certificate: z.string(), signature: z.string(), at: timeMs });
+/** The fields that all these kinds share. `present` means that a restore keeps the record's current value. */
 const ofTokens = (form: string) => ({
   table: RECORD_TABLES.tokens,
   key: new KeyForm("id", form, ":"),
@@ -38,6 +39,7 @@ export const ACCESS_RECORDS = {
     ),
     lifetime: "with its token",
   },
+  /** `in-any-copy` means that a restore keeps a revocation if any replica has it. */
   revocation: {
     ...ofTokens("revoked:<credential...>"),
     details: json(z.object({ by: z.string(), at: timeMs })),

@@ -24,8 +24,8 @@ export const EVENT_TEXT_CHARS_MAX = 300;
 /** The latest time that a date can have. */
 export const TIME_MS_MAX = 8.64e15;
 /**
- * The length of each key hash in a `Drop`, in base64 characters (36 bits). With a full record, a user's deletion is
- * mistaken for part of an automatic removal once in 14 million times.
+ * The length of each key hash in a `Drop`, in base64 characters (36 bits). Even if a record lists as many rows as it
+ * can, the chance of mistaking a user's deletion for one of them is only 1 in 14 million.
  */
 export const DROP_HASH_CHARS = 6;
 
@@ -38,9 +38,11 @@ export interface EventDetails {
 export interface Drop {
   /** The node ids of the hosts whose rows were dropped. */
   readonly nodes: readonly string[];
+  /** A short hash of each deleted row's table and key. */
   readonly hashes: readonly string[];
 }
 
+// Each of the following codecs converts one type of details to and from the text of a column.
 const nothing: Details<undefined> = { encode: () => "", decode: () => undefined };
 const text: Details<string> = { encode: (it) => it, decode: (it) => it };
 const nodes: Details<readonly string[]> = {
@@ -71,6 +73,7 @@ const absence: Details<AbsenceRecord> = {
   },
 };
 
+/** The text is the comma-separated node ids, a space, and then the fixed-length hashes without separators. */
 const drop: Details<Drop> = {
   encode: (it) => `${it.nodes.join()} ${it.hashes.join("")}`,
   decode: (it) => {
@@ -108,7 +111,7 @@ const outage: Details<Omit<Outage, "key">> = {
   decode: (it) => outageShape.safeParse(parsedJson(it)).data,
 };
 
-/** SQL for one field of an event's details. */
+/** Returns the SQL for one field of an event's details, which are stored as JSON in the column `db`. */
 export function eventField(name: string): string {
   return `iif(json_valid(db), db ->> '$.${name}', NULL)`;
 }

@@ -46,6 +46,7 @@ export class KeyForm {
   readonly column: string;
   /** An SQL condition for the rows of this form. It uses the key's index if the form begins with a fixed text. */
   readonly sql: string;
+  /** The literal texts around the placeholders. For `<node>/gone`, they are "" and "/gone". */
   readonly #fixed: readonly string[];
   readonly #pattern: RegExp;
 
@@ -57,6 +58,7 @@ export class KeyForm {
     const groups = parts.map((part) => (isOpen(part) ? "(.*)" : `([^${separator}]*)`));
     this.#pattern = new RegExp(`^${this.#joined(groups)}$`, "s");
     const glob = this.#joined(parts.map(() => "*"));
+    // GLOB's `*` also matches the separator, so keys with additional parts have to be excluded explicitly.
     const further = parts.length === 0 || parts.some(isOpen) ? "" : ` AND ${column} NOT GLOB '${glob}${separator}*'`;
     this.sql = `${column} GLOB '${glob}'${further}`;
   }
@@ -78,6 +80,7 @@ export class KeyForm {
       .slice(0, parts.length + 1)
       .map((text, at) => text + (parts[at] ?? ""))
       .join("");
+    // Incrementing the last character gives the first text that sorts after all keys with this prefix.
     return [start, start.slice(0, -1) + String.fromCharCode(start.charCodeAt(start.length - 1) + 1)];
   }
 

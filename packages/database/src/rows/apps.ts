@@ -56,7 +56,7 @@ export class Apps {
     return this.#context.engine.tables.get(table)?.appColumn;
   }
 
-  /** The column that names a row's worker: the owner's column, or else `usual` if the table has it. */
+  /** The column that names a row's worker: the owner column, or else `fallbackColumn` if the table has it. */
   worker(table: string, usual: string): string | undefined {
     const { values, ownerIndex = -1, writable } = this.#context.engine.tables.get(table) ?? {};
     return values?.[ownerIndex]?.name ?? (writable?.has(usual) === true ? usual : undefined);
@@ -75,6 +75,7 @@ export class Apps {
     for (let after: Change | undefined, i = 0; i < SEARCHED_MAX && bytes < SEARCHED_BYTES; i++) {
       const [change] = quarantine.next(after, 1);
       if (change === undefined) break;
+      // `next` returns a change's bytes, and `list` the reason for the same change.
       if (this.#hasRowOf(app, change)) reasons.add(quarantine.list(after, 1)[0]?.reason ?? "");
       bytes += change.body.length;
       after = change;
@@ -88,6 +89,7 @@ export class Apps {
     try {
       return decodeBody(body, hlc, limits.transactionRowsMax).some((row) => {
         const rows = engine.rows.get(row.table);
+        // A deletion has no values, but names its app directly.
         if (row.state === undefined || rows === undefined) return row.app === app;
         const { values } = decodeState(rows.table, row.state, row.state.length);
         return rows.appOf(decodeKey(row.key, row.key.length), values) === app;
@@ -114,7 +116,8 @@ export class Apps {
       .join(" AND ");
     const sql = `SELECT _patina_hlc FROM ${quoteName(rowsTable)} WHERE ${where}
       UNION ALL SELECT hlc FROM _patina_tombstones WHERE tbl = ? AND key = ?`;
-    return (this.#read(sql, [...key, table, encodeKey(key)]) as [bigint | null][])[0]?.[0] ?? undefined;
+    const [row] = this.#read(sql, [...key, table, encodeKey(key)]) as [hlc: bigint | null][];
+    return row?.[0] ?? undefined;
   }
 
   /**
@@ -123,6 +126,7 @@ export class Apps {
   highWater(table: string, app: string): Hlc {
     const { rowsTable, appColumn } = this.#context.engine.tables.get(table) ?? {};
     if (rowsTable === undefined || appColumn === undefined) return 0n;
+    // `_patina_app_high` keeps the timestamps of purged tombstones, and of rows that moved to another app.
     const sql = `SELECT max(
       coalesce((SELECT max(_patina_hlc) FROM ${quoteName(rowsTable)} WHERE ${quoteName(appColumn)} = ?), 0),
       coalesce((SELECT max(hlc) FROM _patina_tombstones WHERE tbl = ? AND app = ?), 0),

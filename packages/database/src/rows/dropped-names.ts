@@ -62,6 +62,8 @@ export class DroppedNames {
     const unknownColumns = row.unknownColumns.filter(([name]) => !isGone(name));
     const erased = changedColumns(values.slice(0, kept.length), kept);
     if (erased.length === 0 && unknownColumns.length === row.unknownColumns.length) return row;
+    // `todo` says what must still be written to the table. An insert writes all columns anyway, but any other write
+    // must now also update the erased columns.
     const update = [...new Set([...(typeof todo === "object" ? todo.update : []), ...erased])];
     const rest = todo === "insert" ? todo : { update };
     return { ...row, values: kept, unknownColumns, state: encodeState(table, kept, unknownColumns), todo: rest };
@@ -74,6 +76,7 @@ export class DroppedNames {
   strip({ table, hlc, state }: RowChange, shape: Shape, decoded: DecodedState | undefined): Stripped {
     if (decoded === undefined || !this.#columns.has(table)) return { decoded, state };
     const values = [...decoded.values];
+    // First take all stale values out of their columns, and then discard those from before the drop.
     const past: UnknownColumn[] = [];
     shape.values.forEach(({ name, defaultValue }, i) => {
       const value = values[i] ?? null;

@@ -21,9 +21,13 @@ export interface KeptRow {
   readonly state: Uint8Array;
 }
 
-/** The SQL condition that selects kept rows in `_patina_meta`. They concern only one host, so checkpoints omit them. */
+/**
+ * The SQL condition that selects kept rows in `_patina_meta`. They concern only one host, so checkpoints omit them. The
+ * range covers all keys with the prefix `kept-row/`, because `0` is the character after `/`.
+ */
 export const KEPT_ROWS = "key > 'kept-row/' AND key < 'kept-row0'";
 
+/** The JSON form of a kept row. `key` and `state` are in base64. */
 type Fields = [table: string, key: string, hlc: string, state: string, origin: number | null, epoch: number];
 
 interface Removed {
@@ -46,6 +50,7 @@ export function keep(db: Database, { table, key, epoch, hlc, origin, state }: Om
   writeMeta(db, `kept-row/${table}/${base64(key)}/${hlc}`, JSON.stringify(fields));
 }
 
+/** Returns the next page of kept rows, in the order of their ids. Pass an empty `afterId` for the first page. */
 export function keptRows(db: Database, afterId: string, rowsMax: number): KeptRow[] {
   const sql = `SELECT key, value FROM _patina_meta WHERE ${KEPT_ROWS} AND key > ? ORDER BY key LIMIT ?`;
   return (db.prepare(sql).raw().all(afterId, rowsMax) as [string, string][]).map(([id, text]) => {

@@ -48,7 +48,7 @@ export class OwnershipMarks {
     return { cut, owner: owner ?? undefined };
   }
 
-  /** Stores the mark of a row's new state. */
+  /** Stores the mark of a row's new state. An empty mark is not stored, but removes the previous one. */
   put(db: Database, table: string, key: Uint8Array, epoch: number, { cut, owner }: OwnershipMark): void {
     if (cut === undefined && owner === undefined) {
       if (this.#tables.has(table)) DROP.on(db).run(table, key);

@@ -12,6 +12,7 @@ import { rowHash } from "./row-codec.js";
 import type { HashedClock, StoredRow, TableRows } from "./rows.js";
 
 export interface PendingRow {
+  /** Gives access to the row's table. */
   readonly rows: TableRows;
   readonly key: readonly SqlValue[];
   readonly keyBytes: Uint8Array;
@@ -25,6 +26,7 @@ export interface PendingRow {
   readonly appBefore: string | undefined;
   /** The row's owner before the write, if the row existed. */
   readonly ownerBefore: string | undefined;
+  /** Counts the row's changes of owner. It is the most significant part of the row's timestamp. */
   readonly epoch: number;
   /** Set by the ownership rules, like `epoch` and `beginsEpoch`. */
   readonly mark?: OwnershipMark;

@@ -110,6 +110,7 @@ function writeState(table: Shape, values: readonly SqlValue[], unknownColumns: r
   return scratch.view();
 }
 
+/** The slower path of `writeState`, which has to sort the known and the unknown columns together. */
 function writeMerged(table: Shape, values: readonly SqlValue[], unknownColumns: readonly UnknownColumn[]): Uint8Array {
   const all = new Map<string, SqlValue>();
   table.values.forEach(({ name }, i) => {
@@ -147,10 +148,10 @@ export function decodeState(table: Shape, state: Uint8Array, bytesMax: number): 
     let at = next;
     while (at < columns.length && Buffer.compare(must(columns[at], "a column").nameBytes, name) !== 0) at++;
     const value = readValue(reader, bytesMax);
-    if (at < columns.length) next = at + 1;
-    if (at === columns.length || isDefault(table, at, value))
-      unknownColumns.push([Buffer.from(name).toString(), value]);
-    else values[at] = value;
+    const isKnownColumn = at < columns.length;
+    if (isKnownColumn) next = at + 1;
+    if (isKnownColumn && !isDefault(table, at, value)) values[at] = value;
+    else unknownColumns.push([Buffer.from(name).toString(), value]);
   }
   if (Buffer.compare(writeState(table, values, unknownColumns), state) !== 0) {
     throw new MalformedError(`a state of ${table.name} in another encoding than the canonical one`);
@@ -248,5 +249,6 @@ const hashed = new ByteWriter(4096);
 function isDefault(table: Shape, index: number, value: SqlValue): boolean {
   const byDefault = table.values[index]?.defaultValue ?? null;
   if (value instanceof Uint8Array) return byDefault instanceof Uint8Array && Buffer.compare(value, byDefault) === 0;
+  // -0 equals a default of 0, but leaving it out would lose its sign.
   return value === byDefault && !Object.is(value, -0);
 }

@@ -149,6 +149,8 @@ export class TableRows {
       this.clearUnknown(keyBytes, unknownColumns);
       return values;
     }
+    // Some values may have been converted. Read the row back, reset each converted column to its default, and keep the
+    // original value as an unknown column.
     const kept = must(this.read(key, keyBytes), "a row just written").values;
     const changed = changedColumns(kept, values);
     const fitting = values.map((value, i) => (changed.includes(i) ? must(columns[i], "a column").defaultValue : value));
@@ -222,6 +224,7 @@ export class TableRows {
   /** The app of a row; undefined if there is no row, or its table has no app column. */
   appOf(key: readonly SqlValue[], values: readonly SqlValue[] | undefined): string | undefined {
     const { appIndex, appKeyIndex } = this.table;
+    // The app column is either among the values or part of the key. An index of -1 means that it is not there.
     const app = appKeyIndex === -1 ? values?.[appIndex] : values && key[appKeyIndex];
     return app === null || app === undefined ? undefined : String(app);
   }
@@ -243,6 +246,7 @@ export class TableRows {
   workerOf(key: readonly SqlValue[], values: readonly SqlValue[]): string | undefined {
     const { workerColumn: column, table } = this;
     if (column === undefined) return undefined;
+    // The column is either part of the key or among the values.
     return ownerName(key[table.key.indexOf(column)] ?? values[table.values.findIndex(({ name }) => name === column)]);
   }
 
@@ -313,7 +317,10 @@ export function changedColumns(before: readonly SqlValue[], after: readonly SqlV
   return changed;
 }
 
-/** The clock at `row[at…]`; undefined if its hash is not set, as after a plain INSERT. */
+/**
+ * Reads the five clock columns that begin at index `at`. Returns undefined if the hash is not set, as after a plain
+ * INSERT.
+ */
 export function clockOf(row: readonly SqlValue[], at: number): HashedClock | undefined {
   const hash = row[at + 4];
   if (typeof hash !== "bigint") return undefined;

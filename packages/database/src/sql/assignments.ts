@@ -20,6 +20,7 @@ const CLAUSES = ["FROM", "WHERE", "ON", "GROUP", "ORDER", "LIMIT", "UNION", "EXC
  * list. Values that pass through a subquery in FROM or WITH are not traced.
  */
 export function assignmentsOf(tokens: Tokens, columnsOf: (table: string) => readonly string[]): Assignment[] {
+  // INTO sets the target columns for the VALUES or SELECT that follows. Keywords inside parentheses are ignored.
   let columns: readonly string[] = [];
   return tokens.flatMap((token, i) => {
     if (token.depth > 0) return [];
@@ -30,6 +31,7 @@ export function assignmentsOf(tokens: Tokens, columnsOf: (table: string) => read
   });
 }
 
+/** Parses `[database.]table [AS alias] [(columns)]` from the index `at`, and returns the columns to be inserted. */
 function insertedColumns(
   tokens: Tokens,
   at: number,
@@ -43,9 +45,11 @@ function insertedColumns(
 /** Parses one item of a SET clause, such as `a = 1` or `(a, b) = (1, 2)`. */
 function setOf(item: Tokens): Assignment[] {
   const equals = item.findIndex(({ text }) => text === "=");
+  // SQLite also accepts `==`, which is two tokens.
   const value = item.slice(equals + (item[equals + 1]?.text === "=" ? 2 : 1));
   const columns = item[0]?.text === "(" ? namesAt(item, 1) : [nameOf(item[0]) ?? ""];
   if (columns.length === 1) return paired(columns, [value]);
+  // With several columns, `value[0]` is an opening parenthesis, followed by a subquery or a list of expressions.
   if (isWord(value[1], "WITH", "VALUES")) return [];
   return paired(columns, isWord(value[1], "SELECT") ? selected(value, 2) : listAt(value, 1));
 }
@@ -77,6 +81,7 @@ function listAt(tokens: Tokens, start: number): Tokens[] {
   const depth = tokens[start]?.depth ?? 0;
   const items: Token[][] = [[]];
   for (let at = start, token = tokens[at]; token !== undefined && token.depth >= depth; token = tokens[++at]) {
+    // The FROM in `a IS DISTINCT FROM b` does not start a clause.
     const isClause = isWord(token, ...CLAUSES) && !isWord(tokens[at - 1], "DISTINCT");
     if (token.depth === depth && (isClause || token.text === ";")) break;
     if (token.depth === depth && token.text === ",") items.push([]);

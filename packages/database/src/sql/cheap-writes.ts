@@ -41,13 +41,16 @@ export class CheapWrites {
   /** Whether the whole transaction may begin in this thread. */
   includes(statements: readonly Statement[]): boolean {
     const analysed = new Set<string>();
-    let [chars, bytes] = [0, 0];
+    let chars = 0;
+    let bytes = 0;
     for (const statement of statements) {
       const { sql } = statement;
       if (!analysed.has(sql)) chars += sql.length;
       if (sql.length > STATEMENT_CHARS_MAX || chars > TRANSACTION_CHARS_MAX) return false;
+      // A repeated statement counts only once, unless it has to be analysed again with each set of parameters.
       if (this.#copiesByText(sql) !== Infinity) analysed.add(sql);
-      if ((bytes += this.copiesOf(statement) * sizeOf(statement)) > COPIED_BYTES_MAX) return false;
+      bytes += this.copiesOf(statement) * sizeOf(statement);
+      if (bytes > COPIED_BYTES_MAX) return false;
     }
     return true;
   }
@@ -64,7 +67,8 @@ export class CheapWrites {
   #copiesByText(sql: string): number {
     const known = this.#copies.get(sql);
     if (known !== undefined) return known;
-    if ((this.#rememberedChars += sql.length) > REMEMBERED_CHARS_MAX) {
+    this.#rememberedChars += sql.length;
+    if (this.#rememberedChars > REMEMBERED_CHARS_MAX) {
       this.#copies.clear();
       this.#rememberedChars = sql.length;
     }
@@ -73,6 +77,7 @@ export class CheapWrites {
     return copies;
   }
 
+  /** Computes a statement's number of copies. `textsIn` supplies the texts that are known for its tokens. */
   #analyse(sql: string, textsIn: (tokens: Tokens) => TextOf): number {
     try {
       const tokens = tokenize(sql);
@@ -95,6 +100,7 @@ function textsOf(tokens: Tokens, { params }: Statement): TextOf {
   return (token) => {
     const number = token && numberOf.get(token);
     if (token === undefined || number === undefined) return literalText(token);
+    // A list is indexed by the parameter's number, and an object by its name without the prefix, such as the colon.
     const value = values[Array.isArray(params) ? number - 1 : token.text.slice(1)];
     return typeof value === "string" ? value : undefined;
   };
@@ -103,6 +109,7 @@ function textsOf(tokens: Tokens, { params }: Statement): TextOf {
 function copiesOfWrite(tokens: Tokens, find: FindTarget, textOf: TextOf): number {
   if (isWord(tokens[0], "WITH")) return Infinity;
   const rest = tokens.slice(targetOf(tokens, find).nameAt + 1);
+  // A subquery or a FROM clause has no bounded cost. The FROM in `a IS DISTINCT FROM b` is only an operator.
   const readsMore = (token: Token, at: number): boolean =>
     isWord(token, "SELECT") || (isWord(token, "FROM") && !isWord(rest[at - 1], "DISTINCT"));
   if (rest.some(readsMore)) return Infinity;
@@ -118,6 +125,7 @@ function copiesOfWrite(tokens: Tokens, find: FindTarget, textOf: TextOf): number
   const upsertAt = indexOfWord(body, "ON");
   const upsert = body.slice(upsertAt);
   if (upsert.filter((token) => isWord(token, "UPDATE")).length > UPSERTS_MAX) return Infinity;
+  // The ON CONFLICT clause can copy each inserted value again, so the two numbers multiply.
   return bounded(body.slice(0, upsertAt)) * bounded(upsert);
 }
 

@@ -25,7 +25,7 @@ export function itemsOf(list: Tokens): Tokens[] {
 /** The tokens in the parentheses that open at `open`. */
 export function inside(tokens: Tokens, open: number): Tokens {
   let end = open + 1;
-  // Depths are negative after a parenthesis that closes nothing.
+  // The end of the tokens counts as -Infinity rather than 0, because an unmatched `)` makes depths negative.
   while ((tokens[end]?.depth ?? -Infinity) > (tokens[open]?.depth ?? 0)) end++;
   return tokens.slice(open + 1, end);
 }

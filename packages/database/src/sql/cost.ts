@@ -52,10 +52,16 @@ export function copiesOf(tokens: Tokens, textOf: TextOf = literalText): number {
   for (const [at, token] of tokens.entries()) {
     if (isUnbounded(tokens, at, textOf)) return Infinity;
     let weight = weights.at(-1) ?? 1;
-    if (token.text === "(") weights.push((weight *= growthOfCall(tokens, at, textOf)));
-    else if (token.text === ")") weights.pop();
+    if (token.text === "(") {
+      weight *= growthOfCall(tokens, at, textOf);
+      weights.push(weight);
+    } else if (token.text === ")") weights.pop();
     const name = valueNamedAt(tokens, at);
-    if (name !== undefined) copies.set(name, (weight += copies.get(name) ?? 0));
+    if (name !== undefined) {
+      // Each mention of a value adds to the copies that its earlier mentions have made.
+      weight += copies.get(name) ?? 0;
+      copies.set(name, weight);
+    }
     most = Math.max(most, weight);
   }
   return most;
@@ -71,6 +77,7 @@ function isUnbounded(tokens: Tokens, at: number, textOf: TextOf): boolean {
   if (isWord(token, "SELECT", "VALUES", "WITH", "REGEXP", "MATCH")) return true;
   if (isWord(token, "IN")) return next?.text !== "(";
   if (!isWord(token, "LIKE", "GLOB")) return false;
+  // If `||`, `->` or a dot follows, the short text is only the start of an expression whose length is unknown.
   return !isShort(textOf(next)) || ["|", "-", "."].includes(tokens[at + 2]?.text ?? "");
 }
 
@@ -84,7 +91,9 @@ function growthOfCall(tokens: Tokens, open: number, textOf: TextOf): number {
   if (name === "" || KEYWORDS.has(name) || PLAIN.has(name)) return 1;
   if (ESCAPING.has(name)) return ESCAPING_GROWTH;
   const items = itemsOf(inside(tokens, open));
+  // Each argument's text, or undefined if the argument is not a constant.
   const [first, ...others] = items.map((item) => (item.length === 1 ? textOf(item[0]) : undefined));
+  // `json_extract` can copy its first argument once for each path, and `concat_ws` once for each joined value.
   if (name === "json_extract" || name === "concat_ws") return Math.max(1, others.length);
   if (name === "randomblob") {
     const argument = inside(tokens, open)
@@ -96,14 +105,18 @@ function growthOfCall(tokens: Tokens, open: number, textOf: TextOf): number {
   // A format with a large or variable width, such as %1000000d, can produce a result of any length.
   if (name === "printf" || name === "format") return /\*|\d{3}/.test(first ?? "*") ? Infinity : ESCAPING_GROWTH;
   if (!SEARCHING.has(name) || !others.every(isShort)) return Infinity;
+  // In the worst case, `replace(text, from, to)` turns every character into `to`.
   return name === "replace" ? Math.max(1, others[1]?.length ?? 1) : 1;
 }
 
 /** Returns the name of the column or parameter that a token may refer to. A plain `?` has none, as it never repeats. */
 function valueNamedAt(tokens: Tokens, at: number): string | undefined {
   const [before, token, next] = [tokens[at - 1], tokens[at], tokens[at + 1]];
+  // `?01` and `?1` are the same parameter.
   if (token?.kind === "parameter") return token.text === "?" ? undefined : token.text.replace(/^\?0+/, "?");
+  // After a comma or a dot, `*` stands for all columns rather than for a multiplication.
   if (token?.text === "*") return before?.text === "," || before?.text === "." ? "*" : undefined;
+  // Skip the names of functions and tables, and string literals. After a dot, however, a string names a column.
   if (next?.text === "(" || next?.text === "." || (token?.kind === "string" && before?.text !== ".")) return undefined;
   const name = nameOf(token);
   if (name === undefined) return undefined;

@@ -26,6 +26,7 @@ export function numberParameters(tokens: readonly Token[]): Parameters {
     if (text !== "?" && !isNumbered && !/^[:@$]./.test(text)) {
       throw new AppError("sql-error", `${text} is not a parameter`, { hint: "Write ?, ?3 or :name." });
     }
+    // `?3` states its number, and a repeated name keeps its number. Any other parameter gets the next free one.
     let number: number;
     if (isNumbered) number = Number(text.slice(1));
     else if (text === "?") number = count + 1;

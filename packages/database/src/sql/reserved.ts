@@ -37,6 +37,7 @@ class ValuePositions {
   /** The last closed parenthesis held a row of VALUES, and at most a comma has followed. */
   #isAfterRow = false;
 
+  /** Call it for every token in order, so that the parentheses are tracked. */
   advance(token: Token, before: Token | undefined): void {
     if (token.text === "(") {
       this.#open.push(isWord(before, "VALUES") || (this.#isAfterRow && before?.text === ","));
@@ -47,6 +48,7 @@ class ValuePositions {
 
   /** Whether a string between these two tokens can only be a value. */
   isValue(before: Token | undefined, after: Token | undefined): boolean {
+    // In `a = 't'.b`, the string is a table's name.
     if (before?.text === "=") return after?.text !== ".";
     const isAlone = (before?.text === "(" || before?.text === ",") && (after?.text === "," || after?.text === ")");
     return isAlone && this.#open.at(-1) === true;

@@ -115,6 +115,7 @@ function scan(sql: string, start: number): { kind: TokenKind; end: number } {
   return { kind: "punctuation", end: start + 1 };
 }
 
+/** Returns the end of the run of `allowed` characters that begins at `start`. */
 function runEnd(sql: string, start: number, allowed: RegExp): number {
   let at = start;
   while (at < sql.length && allowed.test(sql.charAt(at))) at++;
@@ -125,6 +126,7 @@ function quotedEnd(sql: string, start: number): number {
   const close = CLOSING[sql.charAt(start)] ?? "'";
   for (let at = start + 1; at < sql.length; at++) {
     if (sql.charAt(at) !== close) continue;
+    // A doubled quote stands for the quote itself, except in [brackets].
     if (close !== "]" && sql.charAt(at + 1) === close) at++;
     else return at + 1;
   }

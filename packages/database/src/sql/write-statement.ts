@@ -50,12 +50,10 @@ export function targetOf<Target extends WriteTarget>(
 
 /** The index of the main verb: the first token, or the first after the WITH clause. */
 function verbIndex(tokens: readonly Token[]): number {
-  const start = isWord(tokens[0], "WITH") ? 1 : 0;
+  const hasWithClause = isWord(tokens[0], "WITH");
   const at = tokens.findIndex(
-    (token, i) =>
-      i >= start &&
-      token.depth === 0 &&
-      (start === 0 || isWord(token, "INSERT", "REPLACE", "UPDATE", "DELETE", "SELECT")),
+    (token) =>
+      token.depth === 0 && (!hasWithClause || isWord(token, "INSERT", "REPLACE", "UPDATE", "DELETE", "SELECT")),
   );
   const verb = tokens[at];
   if (isWord(verb, "INSERT", "REPLACE", "UPDATE", "DELETE")) return at;
@@ -114,11 +112,13 @@ function refuseClauses(tokens: readonly Token[], verbAt: number): void {
 
 interface Splice {
   readonly verb: Token | undefined;
+  /** The index of the target's first token. It differs from `nameAt` for a qualified name such as `main.machines`. */
   readonly targetAt: number;
   readonly nameAt: number;
   readonly target: WriteTarget;
 }
 
+/** Replaces the target in the SQL text, and adds an alias and a column list where the statement lacks them. */
 function splice(sql: string, tokens: readonly Token[], { verb, targetAt, nameAt, target }: Splice): string {
   const start = tokens[targetAt]?.start ?? 0;
   const end = tokens[nameAt]?.end ?? sql.length;
@@ -127,6 +127,7 @@ function splice(sql: string, tokens: readonly Token[], { verb, targetAt, nameAt,
   const afterAt = nameAt + (hasAlias ? 3 : 1);
   const after = tokens[afterAt];
   const inserts = isWord(verb, "INSERT", "REPLACE");
+  // `INSERT … DEFAULT VALUES` takes no column list.
   const needsColumns = inserts && after?.text !== "(" && !isWord(after, "DEFAULT");
   const columns = needsColumns ? ` (${target.insertColumns.map(quoteName).join(", ")}) ` : "";
   const columnsAt = hasAlias ? (tokens[nameAt + 2]?.end ?? end) : end;

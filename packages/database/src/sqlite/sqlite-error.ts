@@ -71,6 +71,7 @@ export function sqlError(thrown: unknown): AppError {
     code?.startsWith("SQLITE_CONSTRAINT") === true ? "The row breaks a constraint of the schema." : undefined;
   // Users know the table by its own name, not by that of the table with the rows.
   const message = messageOf(thrown).replaceAll(`${RESERVED_PREFIX}rows_`, "");
+  // If the message is about a missing value or a wrong type in `table.column`, report that column as the field.
   const field = /(?:NOT NULL constraint failed:|value in \w+ column) \w+\.(\w+)$/.exec(message)?.[1];
   return new AppError("sql-error", message, {
     cause: thrown,

@@ -42,7 +42,9 @@ export class Transactions {
   readonly #savepoint: PreparedStatement;
   readonly #release: PreparedStatement;
   readonly #sync: SyncState;
+  /** The connection's current `synchronous` setting, remembered so that it is changed only when necessary. */
   #durability: Durability | undefined;
+  /** False during the first attempt of `runOptimistically`, in which `inSavepoint` creates no savepoints. */
   #hasSavepoints = true;
 
   constructor(db: Database, mirrors: readonly Mirror[], sync: SyncState) {
@@ -67,7 +69,8 @@ export class Transactions {
       this.#setDurability(durability);
       this.#begin.run();
       const isDurable = durability === "FULL";
-      // A transaction that wrote nothing has synced nothing, so it leaves `isDurable` as it is.
+      // After a write, the file is durable exactly if this transaction was FULL. A transaction that writes nothing
+      // syncs nothing, and must leave the flag alone. Rows are therefore counted, but only if the flag could change.
       const changesBefore = this.#sync.isDurable === isDurable ? undefined : totalChanges(this.#db);
       const result = work(this.#db);
       for (const mirror of this.#mirrors) mirror.flush(this.#db);

@@ -16,6 +16,7 @@ const WRITES_PER_CHECK = 16;
 export class WriteGuard {
   readonly #walPath: string;
   readonly #walBytesMax: number;
+  /** Set while writes are refused. `trouble` is undefined if the cause is not the disk, but corruption, for example. */
   #failure: { readonly error: AppError; readonly trouble: DiskTrouble | undefined } | undefined;
   #writesUntilCheck = 0;
 
@@ -59,6 +60,7 @@ export class WriteGuard {
   write<T>(work: () => T): T {
     if (this.#failure !== undefined) throw this.#failure.error;
     this.#checkWal();
+    // `read` does the rest: it runs the work, and records any failure.
     return this.read(work);
   }
 

@@ -48,6 +48,7 @@ export function recordsById<T>(database: Reader, kind: AccessKind<T>): Map<strin
 }
 
 export function recordRow<T>({ table, key, details }: AccessKind<T>, parts: readonly string[], value: T): RowWrite {
+  // Only `id` and `hash` carry data. The other columns, which describe tokens, get placeholder values.
   const values = {
     id: key.of(...parts),
     name: "a record, and no token",
@@ -63,8 +64,9 @@ export function recordDeletion({ table, key }: Pick<RecordKind, "table" | "key">
 }
 
 /**
- * A query for the revocations of hosts, which returns `credential, atMs, origin`. Commands also send it to agents of
- * earlier releases.
+ * A query for the revocations of hosts, which returns `credential, atMs, origin`. The credential is the record's id
+ * without its prefix, and the origin identifies the agent that wrote the record. Commands also send the query to agents
+ * of earlier releases.
  */
 export const HOST_REVOCATIONS = `SELECT substr(id, ${ACCESS_RECORDS.revocation.key.of("").length + 1}), json_extract(hash, '$.at'), origin
   FROM ${rowsTable(RECORD_TABLES.tokens)} JOIN _patina_origins ON idx = _patina_origin

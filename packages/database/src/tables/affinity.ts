@@ -19,6 +19,7 @@ export function affinityOf(type: string, isStrict: boolean): Affinity {
 
 /** Whether a column of this affinity stores the value unchanged. False means "perhaps not": write and read it back. */
 export function isStoredAsIs(value: SqlValue, affinity: Affinity): boolean {
+  // Affinity never affects nulls or blobs, and a column with blob affinity converts no types.
   if (value === null || value instanceof Uint8Array || affinity === "blob") return !isConverted(value);
   switch (affinity) {
     case "text":

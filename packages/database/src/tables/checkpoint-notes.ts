@@ -15,7 +15,7 @@ export const CHECKPOINTS_TABLE: TableSchema = must(
       level TEXT NOT NULL PRIMARY KEY,
       manifest TEXT NOT NULL DEFAULT '',
       at INTEGER NOT NULL DEFAULT 0)`,
-    true,
+    true, // Allows the reserved name.
   ).tables[0],
   "a table",
 );

@@ -5,7 +5,10 @@
  */
 import type { Column } from "./schema.js";
 
-/** `time` holds dates as text or as numbers. `json` and `other` hold text, which SQLite turns into a number if it looks like one. */
+/**
+ * `time` holds dates as text or as numbers. `json` and `other` hold text, which SQLite turns into a number if it looks
+ * like one.
+ */
 export type ColumnKind =
   | "text"
   | "integer"
@@ -20,10 +23,12 @@ export type ColumnKind =
 
 export function kindOf({ type, affinity }: Pick<Column, "type" | "affinity">): ColumnKind {
   if (affinity === "text") return "text";
+  // A column without a declared type also has blob affinity.
   if (affinity === "blob") return type.includes("BLOB") ? "blob" : "any";
   if (/\[|ARRAY|^JSON/.test(type)) return "json";
   if (affinity === "real") return "real";
   if (/^(DEC|NUMERIC|NUMBER|(SMALL)?MONEY|FLOATING)/.test(type)) return "decimal";
+  // These names can contain "INT", as INT4RANGE does, and must be caught before the test for integers.
   if (/POINT|INTERVAL|PRINT|RANGE/.test(type)) return "other";
   if (affinity === "integer" || /SERIAL|^LONG$/.test(type)) return "integer";
   if (/^(BOOL|BIT$)/.test(type)) return "boolean";
@@ -40,6 +45,7 @@ export function typeWarning(table: string, column: Column): string | undefined {
   return difference && `${table}.${column.name}: ${column.type} ${difference}`;
 }
 
+/** Says how SQLite's treatment of the column's type differs from what its name suggests, if it does. */
 function differenceOf(column: Column): string | undefined {
   const kind = kindOf(column);
   if (column.type.includes("SERIAL"))

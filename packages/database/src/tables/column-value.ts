@@ -48,6 +48,7 @@ export function columnValue(column: TypedColumn, value: SqlValue): SqlValue {
       return looksNumeric(value) ? decimalOf(column, numeral(column, value)) : value;
     case "json":
     case "other":
+      // SQLite turns numeric text into a number here. That is harmless only if the number reads back as the same text.
       if (!looksNumeric(value) || plainNumber(String(value)) !== undefined) return value;
       throw refusal(column, value, "which SQLite would turn into a number in a column of this type", AS_TEXT);
   }

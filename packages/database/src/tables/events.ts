@@ -50,6 +50,7 @@ export interface EventFilter {
 
 export type Read = (sql: string, params?: readonly SqlValue[]) => readonly (readonly unknown[])[];
 
+// In the members table, the column `node` holds a record's key, and `db` holds its details as JSON.
 const { event: START, eventEnd: END, outage: OUTAGE } = MEMBER_RECORDS;
 const ROWS = rowsTable(MEMBERS_TABLE_NAME);
 const STARTS = `FROM ${ROWS} WHERE ${START.key.sql}`;
@@ -73,6 +74,7 @@ export function eventEndRow(key: string, { outcome, atMs, ...texts }: EventEnd):
 
 /** Returns the matching events, newest first. */
 export function readEvents(read: Read, { sinceMs, action, limit }: EventFilter): StoredEvent[] {
+  // Without an action to filter by, the comparison gives NULL, which `coalesce` turns into a match.
   const sql = `SELECT node, db ${STARTS} AND ${field("atMs")} >= ? AND coalesce(${field("action")} = ?, 1)
     ORDER BY ${field("atMs")} DESC, node LIMIT ?`;
   return read(sql, [sinceMs, action ?? null, limit]).map((row) => eventIn(read, row));
@@ -88,22 +90,27 @@ export function readEvent(read: Read, key: string): StoredEvent | undefined {
  * group loses its oldest events. A caller who floods the log therefore displaces only its own events.
  */
 export function surplusEvents(read: Read): RowWrite[] {
-  const surplus = Math.min(Number(read(`SELECT count(*) ${STARTS}`)[0]?.[0]) + 1 - EVENTS_MAX, DROPPED_AT_ONCE_MAX);
+  const eventCount = Number(read(`SELECT count(*) ${STARTS}`)[0]?.[0]);
+  const surplus = Math.min(eventCount + 1 - EVENTS_MAX, DROPPED_AT_ONCE_MAX);
   if (surplus <= 0) return [];
   // Each group is numbered from its newest event, so the highest numbers are the oldest events of the largest groups.
   const place = `row_number() OVER (PARTITION BY ${field("by")}, ${field("action")} ORDER BY ${field("atMs")} DESC, node)`;
   const sql = `SELECT node FROM (SELECT node, ${field("atMs")} AS at, ${place} AS place ${STARTS}) ORDER BY place DESC, at LIMIT ?`;
+  // Each event's start row is deleted together with the rows of its outcomes.
   return read(sql, [surplus])
     .flatMap(([id]) => [id, ...read(ENDS, END.key.boundsOf(keyIn(id))).map(([end]) => end)])
     .map((id) => ({ table: MEMBERS_TABLE_NAME, values: { node: String(id) }, deleted: true }));
 }
 
+/** Extracts the event's key from the id of its start row, `event/<key>`. */
 function keyIn(id: unknown): string {
   return START.key.partsIn(String(id))?.[0] ?? "";
 }
 
+/** Builds an event from its start row, and looks up its outcome. */
 function eventIn(read: Read, [id, json]: readonly unknown[]): StoredEvent {
-  const [key, { atMs, texts }] = [keyIn(id), detailsIn(json)];
+  const key = keyIn(id);
+  const { atMs, texts } = detailsIn(json);
   const { action = "", subject = "", by = "", user, from, agent, reason } = texts;
   const ends = new Map(read(ENDS, END.key.boundsOf(key)).map(([endId, details]) => [endId, detailsIn(details)]));
   const [end] = EVENT_OUTCOMES.flatMap((outcome) => {

@@ -50,6 +50,7 @@ export function hiddenColumns(db: Database, { name: table, options }: TableSchem
   return hiddenOf(db, table)
     .filter(({ name, definition }) => name !== "" && definition !== ASIDE)
     .map(({ name, definition }) => {
+      // Only whole tables can be parsed, so the definition becomes the second column of a dummy table.
       const sql = `CREATE TABLE t (${quoteName(`key of ${name}`)} TEXT NOT NULL PRIMARY KEY, ${definition}) ${options}`;
       return must(parseSchema(sql).tables[0]?.columns[1], "a hidden column");
     });

@@ -31,6 +31,7 @@ import type { Column, TableSchema } from "./schema.js";
 import { RESERVED_PREFIX } from "../sql/reserved.js";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 
+/** The version of this layout. An agent refuses a file with any other number. */
 export const FORMAT = 2;
 
 /** The columns with a row's timestamp and hash, in the order that all statements use. */
@@ -161,6 +162,7 @@ export interface Table {
 
 /** `hidden` are columns that the file has and the schema lacks. */
 export function tableOf(schema: TableSchema, hidden: readonly Column[] = []): Table {
+  // Generated columns are left out, because they are neither written nor replicated.
   const stored = schema.columns.filter(({ isGenerated }) => !isGenerated);
   const kept = hidden.filter(({ isGenerated }) => !isGenerated);
   const values = [...stored.filter(({ isKey }) => !isKey), ...kept].sort((a, b) => (a.name < b.name ? -1 : 1));

@@ -19,7 +19,7 @@ export const MEMBERS_TABLE: TableSchema = must(
       node TEXT NOT NULL PRIMARY KEY,
       db TEXT NOT NULL DEFAULT '',
       evicted INTEGER NOT NULL DEFAULT 0)`,
-    true,
+    true, // Allows the reserved name.
   ).tables[0],
   "a table",
 );
@@ -30,6 +30,7 @@ const { member: MEMBER, departure: DEPARTURE, absentAtRestore: ABSENT_AT_RESTORE
 const EVENT_KEYS = [MEMBER_RECORDS.event.key, MEMBER_RECORDS.eventEnd.key, MEMBER_RECORDS.outage.key];
 
 interface MemberEntry {
+  /** The member's database id. The row of a departure stores its details here instead. */
   readonly db: DbId;
   readonly isEvicted: boolean;
   /** When this row was written. */
@@ -49,19 +50,19 @@ interface Lists {
 export class Members {
   readonly #read: PreparedStatement;
   readonly #self: { readonly node: NodeId; db: DbId };
+  /** All rows except events, by key. Rows that are not members, such as departures, are always flagged as evicted. */
   readonly #byNode = new Map<NodeId, MemberEntry>();
   readonly #enlisted = new Map<NodeId, MemberEntry>();
+  /** Built on demand, and discarded whenever a row changes. */
   #lists: Lists | undefined;
 
   constructor(db: Database, self: { readonly node: NodeId; readonly db: DbId }) {
     const select = `SELECT node, db, evicted, _patina_hlc AS hlc FROM ${rowsTable(MEMBERS_TABLE.name)}`;
     this.#read = db.prepare(`${select} WHERE node = ?`).safeIntegers(true);
     this.#self = { ...self };
-    for (const row of db
-      .prepare(`${select} WHERE NOT (${EVENT_KEYS.map(({ sql }) => sql).join(" OR ")})`)
-      .safeIntegers(true)
-      .all() as Row[])
-      this.#put(row);
+    const isEvent = EVENT_KEYS.map(({ sql }) => sql).join(" OR ");
+    const rows = db.prepare(`${select} WHERE NOT (${isEvent})`).safeIntegers(true).all() as Row[];
+    for (const row of rows) this.#put(row);
   }
 
   /** Sets this node's new database id. */
@@ -115,6 +116,9 @@ export class Members {
     return this.#current.voters;
   }
 
+  /**
+   * Returns the evicted nodes. Other kinds of rows carry the same flag, and are told apart by the form of their keys.
+   */
   evicted(): NodeId[] {
     return [...this.#byNode.keys()]
       .filter((node) => !this.#enlisted.has(node) && MEMBER.key.partsIn(node) !== undefined)
@@ -155,12 +159,15 @@ export class Members {
 
   /** Returns how long the node had been dead when it was evicted, or undefined unless it is both dead and evicted. */
   deadBeforeEvictionMs(node: NodeId): number | undefined {
-    const [known, departure] = [this.#byNode.get(node), this.departure(node)];
+    const known = this.#byNode.get(node);
+    const departure = this.departure(node);
     if (known?.isEvicted !== true || departure?.how !== "dead") return undefined;
     return hlcToMs(known.hlc) - hlcToMs(departure.hlc);
   }
 
-  /** The write that enlists this node; undefined if it is enlisted. */
+  /**
+   * The write that enlists this node; undefined if it already has a row for its current database, even an evicted one.
+   */
   enlistment(): RowWrite | undefined {
     const { node, db } = this.#self;
     if (this.#byNode.get(node)?.db === db) return undefined;

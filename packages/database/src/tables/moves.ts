@@ -20,7 +20,7 @@ export const MOVES_TABLE: TableSchema = must(
       at INTEGER NOT NULL DEFAULT 0,
       note TEXT NOT NULL DEFAULT '',
       PRIMARY KEY (tbl, id))`,
-    true,
+    true, // Allows the reserved name.
   ).tables[0],
   "a table",
 );
@@ -58,6 +58,7 @@ export class MoveNotes {
     this.#put(outdated, rows);
   }
 
+  /** Rebuilds the list of each affected app, without the `outdated` notes and with those in `rows`. */
   #put(outdated: ReadonlySet<StoredMove>, rows: readonly NoteRow[]): void {
     const lists = new Map<string, StoredMove[]>();
     const listOf = (app: string): StoredMove[] => {
@@ -65,6 +66,7 @@ export class MoveNotes {
       lists.set(app, list);
       return list;
     };
+    // An app that only loses notes needs a new list too.
     for (const { app } of outdated) listOf(app);
     for (const [table, id, app, atMs, text] of rows) {
       const move = { table, id, app, atMs, note: JSON.parse(text) as MoveNote };
@@ -77,6 +79,7 @@ export class MoveNotes {
     }
   }
 
+  /** Returns an app's notes, oldest first. */
   of(app: string): readonly StoredMove[] {
     return this.#byApp.get(app) ?? [];
   }
@@ -104,6 +107,7 @@ export class MoveNotes {
   assertHere(table: string, key: readonly SqlValue[], app: string, nowMs: number): void {
     if (this.#byName.size === 0) return;
     const move = this.#byName.get(nameOf(table, String(key[0])));
+    // Notes identify a machine by a single key column, so they never apply to a table with a composite key.
     if (move === undefined || key.length > 1 || !blocksNewRow(move, app, nowMs)) return;
     const { state, region } = move.note;
     const has = state === "gone" ? "has moved" : "is moving";

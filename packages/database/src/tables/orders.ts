@@ -25,7 +25,7 @@ export const ORDERS_TABLE: TableSchema = must(
       detail TEXT NOT NULL DEFAULT '',
       at INTEGER NOT NULL DEFAULT 0,
       PRIMARY KEY (worker, kind))`,
-    true,
+    true, // Allows the reserved name.
   ).tables[0],
   "a table",
 );
@@ -62,6 +62,7 @@ export class WorkerOrders {
     return this.#byWorker;
   }
 
+  /** Returns a worker's active orders, by kind. */
   of(worker: string): Orders {
     return this.#byWorker.get(worker) ?? {};
   }

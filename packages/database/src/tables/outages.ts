@@ -15,9 +15,11 @@ export type OutageKind = "worker" | "region";
 const { key: KEY, details: DETAILS } = MEMBER_RECORDS.outage;
 
 export function readOutages(read: Read, kind: OutageKind): Outage[] {
+  // The column `node` holds the record's id, `event/outage/<kind>/<key>`, and `db` holds its details as JSON.
   const sql = `SELECT node, db FROM ${rowsTable(MEMBERS_TABLE_NAME)} WHERE node > ? AND node < ?`;
   return read(sql, KEY.boundsOf(kind)).flatMap(([id, json]) => {
-    const [key, details] = [KEY.partsIn(String(id))?.[1], DETAILS.decode(String(json))];
+    const [, key] = KEY.partsIn(String(id)) ?? [];
+    const details = DETAILS.decode(String(json));
     return key === undefined || details === undefined ? [] : [{ key, ...details }];
   });
 }

@@ -20,7 +20,7 @@ export const REGISTRARS_TABLE: TableSchema = must(
       boot TEXT NOT NULL DEFAULT '',
       report TEXT NOT NULL DEFAULT '',
       PRIMARY KEY (worker, source))`,
-    true,
+    true, // Allows the reserved name.
   ).tables[0],
   "a table",
 );
@@ -33,6 +33,7 @@ export class Registrars {
     this.#read = db.prepare(`SELECT source, lapsed, boot, report FROM ${rowsTable(this.table)} WHERE worker = ?`).raw();
   }
 
+  /** Returns the states of a worker's registrars. */
   of(worker: string): RegistrarState[] {
     const rows = this.#read.all(worker) as [string, number | bigint, string, string][];
     return rows.map(([source, lapsed, boot, report]) => ({ source, isLapsed: Number(lapsed) !== 0, boot, report }));

@@ -6,6 +6,7 @@
 import type { Schema } from "./schema.js";
 import { isAnnotation, planSchema } from "./schema-plan.js";
 
+/** The most names that a message lists for each kind of difference. */
 const NAMED_MAX = 8;
 
 export interface FileDifference {

@@ -22,13 +22,14 @@ export const SCHEMAS_TABLE: TableSchema = must(
       sql TEXT NOT NULL DEFAULT '',
       author TEXT NOT NULL DEFAULT '',
       dropped TEXT NOT NULL DEFAULT '')`,
-    true,
+    true, // Allows the reserved name.
   ).tables[0],
   "a table",
 );
 
 export const SCHEMAS_TABLE_NAME = SCHEMAS_TABLE.name;
 
+/** Selects all rows, each with its timestamp (`CLOCK_COLUMNS[1]`). */
 const VERSIONS = `SELECT version, sql, author, dropped, ${CLOCK_COLUMNS[1]} FROM ${quoteName(rowsTable(SCHEMAS_TABLE.name))} ORDER BY version`;
 
 export interface SchemaVersion {
@@ -62,11 +63,13 @@ interface StoredVersion extends Omit<SchemaVersion, "dropped"> {
 
 /** Every row of the table, the oldest version first. */
 function storedVersions(db: Database): StoredVersion[] {
+  // A new file has no schema table yet.
   if (db.prepare("SELECT 1 FROM sqlite_schema WHERE name = ?").get(rowsTable(SCHEMAS_TABLE.name)) === undefined)
     return [];
   const rows = db.prepare(VERSIONS).raw().safeIntegers(true).all();
   return (rows as [bigint, string, string, string, Hlc][]).map(([version, sql, author, dropped, hlc]) => {
     const names = dropped === "" ? [] : dropped.split(",");
+    // A name's second occurrence overwrites the entry of its first with `true`.
     const listed = new Map(names.map((name, i) => [name, names.indexOf(name) < i]));
     return { version: Number(version), sql, author, listed, hlc };
   });
@@ -100,6 +103,7 @@ export interface Drops {
   readonly isAdopted: boolean;
 }
 
+/** Works out the latest drop of each name, from both the separate records and the lists in the schema versions. */
 export function readDrops(db: Database): Drops {
   const stored = storedVersions(db);
   const versions = stored.filter(({ version }) => version > 0);
@@ -147,10 +151,13 @@ function readRecord({ sql, hlc }: StoredVersion): Event {
  */
 function eventsIn(versions: readonly StoredVersion[]): Event[] {
   const events: Event[] = [];
+  // The names that are dropped as of the version being examined, with the time at which each was first listed.
   const dropped = new Map<string, { readonly since: Hlc; readonly hasRecord: boolean }>();
   for (const { listed, sql, hlc } of versions) {
     for (const [name, { hasRecord }] of dropped) {
-      const isBack = !listed.has(name) && (!hasRecord || sql.includes(name.slice(name.indexOf(".") + 1)));
+      // A text search for the table's or the column's own name stands in for parsing the schema.
+      const unqualifiedName = name.slice(name.indexOf(".") + 1);
+      const isBack = !listed.has(name) && (!hasRecord || sql.includes(unqualifiedName));
       if (!isBack) continue;
       events.push({ kind: hasRecord ? "added" : "dropped", name, hlc });
       dropped.delete(name);
@@ -187,10 +194,12 @@ export function nextVersion(
   const plan = planSchema(current, wanted);
   assertAdditive(plan, ignored);
   assertChangeSize(plan, wanted);
+  // The first schema to be applied always becomes a version, even if it equals the schema files.
   const isChanged = plan.adds.length + plan.removes.length > 0 || history.length === 0;
   const version = (history[0]?.version ?? 0) + 1;
   const names = namesIn(wanted);
-  const dropped = (history[0]?.dropped ?? []).filter((name) => !names.has(name)); // A name that is used again is no longer dropped.
+  // A name that is used again is no longer dropped.
+  const dropped = (history[0]?.dropped ?? []).filter((name) => !names.has(name));
   return { plan, next: isChanged ? { version, sql, author, dropped } : undefined };
 }
 

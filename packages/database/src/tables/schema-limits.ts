@@ -22,10 +22,14 @@ export const schemaLimits = {
   nameBytesMax: NAME_BYTES_MAX,
 } as const;
 
-/** Throws `schema-too-large`. Counts without compiling, so that a schema of any size is refused at once. */
+/**
+ * Throws `schema-too-large` if the new schema `sql` exceeds a limit. The second argument is the current schema.
+ * Statements are counted without compiling them, so that a schema of any size is refused at once.
+ */
 export function assertSchemaSize(sql: string, { tables, indexes, views }: Schema): void {
   const { tablesMax, indexesAndViewsMax, textBytesMax } = schemaLimits;
   refuseBeyond(Buffer.byteLength(sql), textBytesMax, "bytes", "Shorten it, for example by its comments.");
+  // A statement's second token is its kind, as in CREATE TABLE.
   const kinds = statementsOf(tokenize(sql)).map(([, kind]) => kind);
   const count = (...words: string[]): number => kinds.filter((kind) => isWord(kind, ...words)).length;
   refuseBeyond(
@@ -44,6 +48,7 @@ export function assertSchemaSize(sql: string, { tables, indexes, views }: Schema
 
 /** Throws `schema-too-large`. */
 export function assertChangeSize({ adds, removes }: SchemaPlan, { tables }: Schema): void {
+  // A plan lists a new column as "column table.name", and a removed one as "table.name".
   const added = adds.filter((what) => what.startsWith("column "));
   const removed = removes.filter((name) => name.includes(".") && !isAnnotation(name));
   const most = Math.floor(schemaLimits.columnChangesTimesTablesMax / tables.length);

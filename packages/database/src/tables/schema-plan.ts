@@ -35,7 +35,8 @@ export function planSchema(current: Schema, wanted: Schema): SchemaPlan {
   const adds: string[] = [];
   const removes: string[] = [];
   const conflicts: string[] = [];
-  const [before, after] = [byName(current.tables), byName(wanted.tables)];
+  const before = byName(current.tables);
+  const after = byName(wanted.tables);
   for (const table of wanted.tables) {
     const known = before.get(table.name);
     if (known === undefined) adds.push(`table ${table.name}`);
@@ -125,6 +126,7 @@ function refuseLongName(name: string): void {
   throw new AppError("schema-invalid", message, { hint: "Choose a shorter name." });
 }
 
+/** Compares two definitions of one table, and appends the differences to the given lists. */
 function planTable(
   known: TableSchema,
   wanted: TableSchema,
@@ -141,6 +143,7 @@ function planTable(
   for (const column of known.columns) {
     if (!wanted.columns.some((it) => it.name === column.name)) removes.push(`${name}.${column.name}`);
   }
+  // An absent annotation is undefined. One that names a different column counts as both removed and added.
   for (const [annotation, before, after] of [
     ["@app", known.appColumn, wanted.appColumn],
     ["@owner", known.ownerColumn, wanted.ownerColumn],

@@ -130,6 +130,7 @@ function invalid(message: string, hint: string): AppError {
   return new AppError("schema-invalid", message, { hint });
 }
 
+/** Finds a statement's kind and name. Throws unless it is an allowed CREATE TABLE, CREATE INDEX or CREATE VIEW. */
 function classify(sql: string, tokens: readonly Token[], isInternal: boolean): Statement {
   const start = tokens[0]?.start ?? 0;
   const text = sql.slice(start, tokens.at(-1)?.end ?? start);
@@ -144,6 +145,7 @@ function classify(sql: string, tokens: readonly Token[], isInternal: boolean): S
         : "A schema holds CREATE TABLE, CREATE INDEX and CREATE VIEW only.",
     );
   }
+  // The name follows `CREATE kind`, or `CREATE kind IF NOT EXISTS`.
   const nameAt = isWord(tokens[2], "IF") ? 5 : 2;
   const name = nameOf(tokens[nameAt]) ?? "";
   if (isReserved(name) && !isInternal) {
@@ -169,12 +171,15 @@ function execute(scratch: Database, sql: string): void {
   }
 }
 
+/** A row of SQLite's `PRAGMA table_xinfo`. */
 interface ColumnInfo {
   name: string;
   type: string;
   notnull: number;
   dflt_value: string | null;
+  /** The column's position in the primary key, counted from 1, or 0 if it is not part of the key. */
   pk: number;
+  /** 2 for a virtual generated column, and 3 for a stored one. */
   hidden: number;
 }
 
@@ -210,6 +215,7 @@ function readTable(
   refuseCollation(scratch, name, pkIndex?.name);
   const { definitions, checks } = partsOf(statement, sql);
   const options = tableOptions(statement);
+  // SQLite creates an index for every primary key, except for one that is the rowid.
   const isRowidKey = pkIndex === undefined;
   const context = { scratch, defaults, table: name, isStrict: options.includes("STRICT"), isRowidKey };
   const columns = infos.map((info) => readColumn(context, info, definitions.get(info.name.toLowerCase()) ?? ""));
@@ -240,6 +246,7 @@ function annotatedColumn(
   const wanted = annotation(sql, statement, what);
   if (wanted === undefined) return undefined;
   const column = columns.find(({ name }) => name === wanted);
+  // An owner column must be writable, and must store any text, such as the sample "name", unchanged.
   const mayOwn = column !== undefined && !column.isGenerated && !column.isKey && isStoredAsIs("name", column.affinity);
   if (column !== undefined && (what === "app" || mayOwn)) return wanted;
   const kind = what === "app" ? "column of the table" : "writable text column outside the primary key";
@@ -328,6 +335,7 @@ function evaluateDefault(
   if (isName && !isWord(tokens[0], "NULL", "TRUE", "FALSE")) {
     throw invalid(`${table}.${name} has the name ${dflt} as its default`, "Write text in 'single quotes'.");
   }
+  // Let SQLite apply the column's type to the default, by inserting a row into a temporary table.
   const probe = `CREATE TEMP TABLE _patina_probe (k INTEGER, v ${type} DEFAULT (${dflt})) ${strict ? "STRICT" : ""}`;
   const known = defaults.get(probe);
   if (known !== undefined) return known;

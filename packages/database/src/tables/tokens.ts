@@ -16,7 +16,7 @@ export const TOKENS_TABLE: TableSchema = must(
       scope TEXT NOT NULL DEFAULT '',
       hash TEXT NOT NULL DEFAULT '',
       expires INTEGER NOT NULL DEFAULT 0)`,
-    true,
+    true, // Allows the reserved name.
   ).tables[0],
   "a table",
 );

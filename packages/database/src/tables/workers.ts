@@ -72,9 +72,13 @@ export class Workers {
     return [{ node, worker }, ...former].map((values) => ({ table: WORKERS_TABLE.name, values }));
   }
 
+  /** Caches a row. Its key is the node id for a current name, and `<node>/<name>` for a former name. */
   #put(key: string, worker: string): void {
     const [node] = NAME_RECORDS.formerName.key.partsIn(key) ?? [];
-    if (node !== undefined) return void this.#former.set(key, { node, worker });
+    if (node !== undefined) {
+      this.#former.set(key, { node, worker });
+      return;
+    }
     this.#currentNames.set(key, worker);
     this.#nodesByName.set(worker, this.nodesNamed(worker).concat(key).sort());
   }

@@ -70,6 +70,7 @@ export class DroppedRows {
       nodes,
       hashes: rows.map(({ table, keyValues }) => hashKey(table, encodeKey(keyValues))),
     });
+    // The record is stored among the orders (administrative state). It is inactive, so that agents do not cache it.
     return [{ table: ORDERS.table, values: { worker, kind, active: 0n, detail } }, ...rows.map(deletionOf)];
   }
 
@@ -81,6 +82,7 @@ export class DroppedRows {
   nextRewrites(rowsMax: number): { readonly rewrites: RowRewrite[]; readonly hasMore: boolean } {
     const { plain, guard } = this.#context;
     const all = guard.read(() => keptRows(plain, this.#afterId, rowsMax));
+    // A batch that is not full was the last, so the cursor returns to the start.
     this.#afterId = all[rowsMax - 1]?.id ?? "";
     const oldest = all.reduce((least, { hlc }) => (hlc < least ? hlc : least), all[0]?.hlc ?? 0n);
     // A drop can have exactly the same time as the write that it replaces, because ties are broken by origin.
@@ -104,6 +106,7 @@ export class DroppedRows {
       const columns = [...table.key, ...table.values.map(({ name }) => name)];
       const known = former.prepare("SELECT name FROM pragma_table_xinfo(?)").pluck().all(table.rowsTable);
       if (workerColumn === undefined || ![workerColumn, ...table.key].every((it) => known.includes(it))) continue;
+      // Columns that the former database lacks are selected as their default values.
       const defaults = new Map(
         plain.prepare("SELECT name, dflt_value FROM pragma_table_xinfo(?)").raw().all(table.rowsTable) as [
           string,
@@ -112,10 +115,9 @@ export class DroppedRows {
       );
       const cells = columns.map((name) => (known.includes(name) ? quoteName(name) : (defaults.get(name) ?? "NULL")));
       const sql = `SELECT _patina_hlc, ${cells.join()} FROM ${quoteName(table.rowsTable)} WHERE ${quoteName(workerColumn)} = ?`;
-      for (const [hlc, ...values] of former.prepare(sql).raw().safeIntegers(true).all(worker) as [
-        Hlc,
-        ...SqlValue[],
-      ][]) {
+      const formerRows = former.prepare(sql).raw().safeIntegers(true).all(worker) as [Hlc, ...SqlValue[]][];
+      for (const [hlc, ...values] of formerRows) {
+        // `splice` takes the key columns out, which leaves only the row's other values.
         const key = encodeKey(values.splice(0, table.key.length));
         const record = records.findLast(({ hashes }) => hashes.has(hashKey(table.name, key)));
         // The restore has reverted the host's writes since the drop, so the saved row is dated before the drop.
@@ -142,13 +144,17 @@ export class DroppedRows {
   /** Decides whether to rewrite a saved row, to wait for more changes, or to discard the row. */
   #decide(kept: KeptRow, records: readonly DropRecord[]): RowWrite | "wait" | "forget" {
     const { engine, origins, owners } = this.#context;
-    const [rows, key] = [engine.rows.get(kept.table), decodeKey(kept.key, kept.key.length)];
+    const rows = engine.rows.get(kept.table);
+    const key = decodeKey(kept.key, kept.key.length);
+    // The row cannot be rewritten if its table is gone, or now has a different key.
     if (rows?.table.key.length !== key.length) return "forget";
-    const [tombstone, hash] = [rows.tombstone(kept.key), hashKey(kept.table, kept.key)];
+    const tombstone = rows.tombstone(kept.key);
+    const hash = hashKey(kept.table, kept.key);
     const { hlc: keptHlc, origin } = kept;
     const isOwn = origin !== null && this.#workerRows.isOwn({ hlc: keptHlc, origin });
     const present = rows.read(key, kept.key);
     const last = present?.clock ?? tombstone;
+    // Claim the row back if a removed host has replaced it. `unlessAfter` skips the write if the row changes again.
     if (isOwn && last !== undefined && this.#isLateWriteOfRemovedHost(kept, rows, last))
       return { table: kept.table, values: valuesOf(rows, kept), claim: true, unlessAfter: last.hlc };
     if (present !== undefined) return "forget";
@@ -157,6 +163,8 @@ export class DroppedRows {
     // that worker's row that was dropped.
     const isUnclaimed = isOwn && (tombstone?.epoch ?? 0) <= kept.epoch;
     const concernsThisHost = ({ nodes }: DropRecord): boolean => isUnclaimed || nodes.includes(owners.self.node);
+    // A drop and its tombstones share one timestamp. Without a tombstone, any drop since the saved write may be the
+    // cause.
     const causedDeletion = ({ hlc }: DropRecord): boolean =>
       tombstone === undefined ? hlc >= kept.hlc : hlc === tombstone.hlc;
     if (records.some((record) => concernsThisHost(record) && causedDeletion(record) && record.hashes.has(hash)))
@@ -172,6 +180,7 @@ export class DroppedRows {
     const { plain, origins, owners } = this.#context;
     const node = originNode(origins.originOf(last.origin));
     const worker = this.#names.all().get(node);
+    // Only another known worker's write to a table with an owner column can qualify.
     if (worker === undefined || node === owners.self.node || rows.table.ownerIndex === -1) return false;
     const removal = plain
       .prepare(REMOVED_BETWEEN)
@@ -179,6 +188,7 @@ export class DroppedRows {
     if (removal !== undefined) return true;
     // If an older host with this worker's name returns, it rightly regains its machines together with the name.
     if (worker === owners.self.worker || rows.tombstone(kept.key) !== undefined) return false;
+    // Otherwise, look for an automatic removal that took this key from the writer before this host wrote the row.
     return this.#records("worker = ?", worker).some(
       ({ hlc, nodes, hashes }) => hlc < kept.hlc && nodes.includes(node) && hashes.has(hashKey(kept.table, kept.key)),
     );

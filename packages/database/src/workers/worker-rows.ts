@@ -40,12 +40,14 @@ export class WorkerRows {
     return hostsOf(this.#orders.of(worker), this.#names.nodesNamed(worker));
   }
 
+  /** Returns the worker's rows in all tables. */
   of(worker: string): WorkerRow[] {
     const { engine, plain, guard } = this.#context;
     const hosts = this.hosts(worker);
     return [...engine.tables.values()].flatMap(({ name: table, key: columns, rowsTable }) => {
       const column = engine.rows.get(table)?.workerColumn;
       if (column === undefined) return [];
+      // Rows without a hash were inserted directly into the file, and have no known writer.
       const sql = `SELECT _patina_hlc, _patina_origin, ${columns.map(quoteName).join()} FROM ${quoteName(rowsTable)}
         WHERE ${quoteName(column)} = ? AND _patina_hash IS NOT NULL`;
       const rows = guard.read(() => plain.prepare(sql).raw().safeIntegers(true).all(worker));
@@ -88,7 +90,9 @@ export class WorkerRows {
    */
   wasWrittenAlone(id: string): boolean {
     const { engine, guard, origins, owners } = this.#context;
-    const [keyBytes, othersHlc] = [encodeKey([id]), origins.highWater(owners.self.node)];
+    const keyBytes = encodeKey([id]);
+    // The latest timestamp of all nodes except this one. Anything later must have been written here.
+    const othersHlc = origins.highWater(owners.self.node);
     return [...engine.rows.values()].some((rows) => {
       if (rows.table.key.length !== 1 || rows.workerColumn === undefined) return false;
       const clock = guard.read(() => rows.read([id], keyBytes)?.clock ?? rows.tombstone(keyBytes));
@@ -102,6 +106,7 @@ export class WorkerRows {
     return this.#nodesOf(this.hosts(worker), clock).includes(node);
   }
 
+  /** Returns the node ids of the host that a row came from, judged by the row's writer and time. */
   #nodesOf(hosts: readonly NamedHost[], { hlc, origin }: Pick<Clock, "hlc" | "origin">): readonly string[] {
     return hostOfRow(hosts, originNode(this.#context.origins.originOf(origin)), hlcToMs(hlc))?.nodes ?? [];
   }

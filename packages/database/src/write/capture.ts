@@ -109,6 +109,7 @@ export class Capture {
     return [...touched.values()];
   }
 
+  /** The SQL function that every trigger calls. It only collects the event, which `take` evaluates later. */
   #onTrigger(event: SqlValue[]): null {
     if (this.#events === undefined) return null;
     const [what, index, key] = event;
@@ -116,6 +117,7 @@ export class Capture {
       this.#isWithoutKey = key === NO_KEY;
       return null;
     }
+    // If the key was -1 before the insert and is something else afterwards, SQLite has generated it.
     if (what === EVENT.inserted && this.#isWithoutKey && key !== NO_KEY) {
       throw keyGenerated(must(this.#tables[Number(index)], "a captured table"));
     }
@@ -134,25 +136,33 @@ export class Capture {
    */
   #applyEvent(event: readonly SqlValue[], touched: Map<string, TouchedRow>): void {
     const table = must(this.#tables[Number(event[1])], "a captured table");
+    const [what] = event;
     const rest = 2 + table.key.length;
     const row = touch(touched, table, event.slice(2, rest));
-    if (event[0] === EVENT.gone) {
-      if (!row.isMovedHere) row.gone ??= clockOf(event, rest);
-      if (!row.isMovedHere) row.hiddenWas ??= hiddenIn(event, rest + CLOCK_COLUMNS.length + 2);
-      row.appBefore ??= { app: appOf(event[rest + CLOCK_COLUMNS.length]) };
-      row.ownerWas ??= { owner: ownerName(event[rest + CLOCK_COLUMNS.length + 1]) };
-    } else if (event[0] === EVENT.movedHere) {
+    // Each field keeps its first value (`??=`), which describes the row as it was before the transaction.
+    if (what === EVENT.gone) {
+      const appAt = rest + CLOCK_COLUMNS.length;
+      const ownerAt = appAt + 1;
+      // A row that was moved here has the clock and the hidden columns of another key.
+      if (!row.isMovedHere) {
+        row.gone ??= clockOf(event, rest);
+        row.hiddenWas ??= hiddenIn(event, ownerAt + 1);
+      }
+      row.appBefore ??= { app: appOf(event[appAt]) };
+      row.ownerWas ??= { owner: ownerName(event[ownerAt]) };
+    } else if (what === EVENT.movedHere) {
       row.isMovedHere = true;
       row.appBefore ??= { app: undefined };
       row.ownerWas ??= { owner: undefined };
-    } else if (event[0] === EVENT.appChanged) {
+    } else if (what === EVENT.appChanged) {
       row.appBefore ??= { app: appOf(event[rest]) };
-    } else if (event[0] === EVENT.ownerChanged) {
+    } else if (what === EVENT.ownerChanged) {
       row.ownerWas ??= { owner: ownerName(event[rest]) };
     }
   }
 }
 
+/** Returns the entry for a key, and creates it on the first touch. */
 function touch(touched: Map<string, TouchedRow>, table: Table, key: readonly SqlValue[]): TouchedRow {
   assertKeyText(key);
   const keyBytes = encodeKey(key);
@@ -202,6 +212,7 @@ function createTriggers(db: Database, table: Table, index: number): void {
   const owner = ownerColumn === undefined ? "NULL" : `OLD.${quoteName(ownerColumn)}`;
   const hidden = table.values.filter(({ isHidden }) => isHidden).map(({ column }) => `OLD.${quoteName(column)}`);
   const clock = CLOCK_COLUMNS.map((name) => `OLD.${name}`);
+  // `#applyEvent` reads these arguments by position.
   const goneArgs = [keyOf("OLD"), ...clock, app, owner, ...hidden].join(", ");
   const isMoved = table.key.map((name) => `OLD.${quoteName(name)} IS NOT NEW.${quoteName(name)}`).join(" OR ");
   const moving = `AFTER UPDATE OF ${listOf([...table.key, ...rowids])}`;
@@ -213,6 +224,7 @@ function createTriggers(db: Database, table: Table, index: number): void {
   trigger("insert", "AFTER INSERT", "", table.isRowidKey ? EVENT.inserted : EVENT.written, keyOf("NEW"));
   trigger("delete", "AFTER DELETE", "", EVENT.gone, goneArgs);
   trigger("update", `AFTER UPDATE OF ${listOf([...table.insertColumns, ...rowids])}`, "", EVENT.written, keyOf("NEW"));
+  // An UPDATE of the key is reported twice: the row leaves its old key, and arrives at the new one.
   trigger("leave", moving, isMoved, EVENT.gone, goneArgs);
   trigger("arrive", moving, isMoved, EVENT.movedHere, keyOf("NEW"));
   const onChange = (name: string, column: string | undefined, what: bigint): void => {

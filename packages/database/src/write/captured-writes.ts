@@ -97,6 +97,7 @@ export class CapturedWrites {
     this.#capture.watch(table);
     for (const value of Object.values(statement.params)) assertUnicode(value, "a parameter");
     const values = bindable(statement);
+    // For a statement with a budget, this throws if SQLite's plan would do work that cannot be counted.
     checkPlan?.(values);
     return compiled.run(...values).changes;
   }
@@ -106,13 +107,18 @@ export class CapturedWrites {
     const { table, key, keyBytes, gone, isMovedHere, appBefore, ownerWas } = touched;
     const rows = must(this.#tables.get(table.name), `statements for ${table.name}`);
     const row = withHidden(rows, touched, rows.read(key, keyBytes));
+    // The key may have had a row that did not fit the schema, and was therefore stored outside the table.
     const unknownRow = row?.clock === undefined ? rows.readUnknown(keyBytes) : undefined;
+    // Find the clock (timestamp and hash) that this key had before the SQL ran. The triggers saved it as `gone` if the
+    // row was deleted. An updated row still carries it, unless the row came from another key.
     const before = gone ?? (isMovedHere ? undefined : row?.clock) ?? unknownRow?.clock;
+    // The triggers report the previous app and owner only if those may have changed.
     const app = appBefore === undefined ? rows.appOf(key, row?.values) : appBefore.app;
     const appWas = before === undefined ? undefined : app;
     const storedOwner = unknownRow === undefined ? rows.ownerOf(row?.values) : rows.ownerOfUnknown(unknownRow);
     const owner = ownerWas === undefined ? storedOwner : ownerWas.owner;
     const ownerBefore = before === undefined ? undefined : owner;
+    // The row was created and deleted again within the transaction.
     if (row === undefined && before === undefined) return undefined;
     const after = row && this.#encodeResult(row, rows, key);
     const isSame = row && after && before && isUnchanged(this.#origins, table, keyBytes, before, after.state);
@@ -130,7 +136,7 @@ export class CapturedWrites {
       state: after?.state,
       values: row?.values,
       unknownColumns: after?.unknownColumns ?? [],
-      todo: "stamp",
+      todo: "stamp", // The SQL has already written the values, so only the timestamp is left to set.
       hlc: undefined,
       epoch: before?.epoch ?? tombstone?.epoch ?? 0,
       hasTombstone: tombstone !== undefined,
@@ -154,6 +160,7 @@ export class CapturedWrites {
 function withHidden(rows: TableRows, touched: TouchedRow, row: StoredRow | undefined): StoredRow | undefined {
   const { key, hiddenWas, isMovedHere } = touched;
   if (row === undefined || hiddenWas === undefined || isMovedHere) return row;
+  // `hiddenWas` has one value for each hidden column, in the order of `table.values`.
   const kept = [...hiddenWas];
   const values = rows.table.values.map(({ isHidden }, i) => (isHidden ? kept.shift() : row.values[i]) ?? null);
   const changed = changedColumns(row.values.slice(0, values.length), values);

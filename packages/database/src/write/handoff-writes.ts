@@ -38,6 +38,7 @@ export class HandoffWrites {
     }
   }
 
+  /** Returns the row with its new owner, or undefined if nothing changes. A request without `to` is a claim. */
   #pendingRow(
     db: Database,
     { to }: Handoff,

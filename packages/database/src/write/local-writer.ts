@@ -99,6 +99,7 @@ export class LocalWriter {
   #run(connection: WriteConnection, db: Database, write: Write, wallMs: number): WriteOutcome {
     const { objects, statements, counter, handoffs, limits } = this.#parts;
     if (write.kind === "statements") {
+      // Only a write with a deadline (`isLate`) has its cost counted and limited.
       const { isLate } = write;
       const { pending, rowsAffected } = statements.run(write.statements, isLate && { isLate, counter });
       return this.#createVersion(db, pending, rowsAffected, wallMs);
@@ -124,6 +125,7 @@ export class LocalWriter {
     const { worker } = owners.self;
     const pending = wanted.map((row) => {
       const isForOther = row.isClaim === true && (row.rows.ownerOf(row.values) ?? worker) !== worker;
+      // A machine that has moved to another region must not be recreated here, unless this worker claims it for itself.
       const isCreated = row.before === undefined && row.state !== undefined && (row.isClaim !== true || isForOther);
       if (isCreated) moves.assertHere(row.rows.table.name, row.key, row.rows.appOf(row.key, row.values) ?? "", wallMs);
       const kept = dropped.removeFrom(row);
@@ -146,6 +148,7 @@ export class LocalWriter {
       return { table: rows.table.name, key: keyBytes, epoch, hlc: own ?? hlc, state, app, ...mark };
     });
     const body = encodeBody(changes, hlc);
+    // Extend this origin's hash chain, by which peers detect a cloned database. There is no link if its end is unknown.
     const before = origins.link(self);
     const link = before && nextLink(before, { version, hlc, body });
     origins.setLink(self, link);
@@ -169,6 +172,7 @@ export class LocalWriter {
     else if (typeof todo === "object") rows.update(key, todo.update, values, clock);
     else rows.stamp(key, clock);
     rows.clearUnknown(keyBytes, row.unknownColumns);
+    // If the row changes its app, the old app must keep this timestamp. A recreated row's old app is in its tombstone.
     const isRecreated = row.hasTombstone && rows.table.appColumn !== undefined;
     const appBefore = isRecreated ? rows.tombstone(keyBytes)?.app : row.appBefore;
     rows.noteAppLeft(appBefore, rows.appOf(key, values), hlc);
@@ -176,9 +180,11 @@ export class LocalWriter {
     return hash;
   }
 
+  /** `hashes[i]` is the new hash of `pending[i]`, or undefined if that row is deleted. */
   #updateDigestAndRowCount(pending: readonly PendingRow[], hashes: readonly (bigint | undefined)[]): void {
     const { digest, log } = this.#parts;
     pending.forEach(({ rows, keyBytes, before, state }, i) => {
+      // This is 1 for a new row, -1 for a deleted one, and otherwise 0.
       log.noteGrowth(Number(state !== undefined) - Number(before !== undefined));
       const hash = (hashes[i] ?? 0n) - (before?.hash ?? 0n);
       digest.add(rows.table.name, keyBytes, hash);
@@ -229,9 +235,10 @@ function withinLimits(changed: Iterable<PendingRow>, limits: DatabaseLimits): Pe
   const pending: PendingRow[] = [];
   let bytes = 0;
   for (const row of changed) {
-    if (pending.push(row) > transactionRowsMax) throw tooLarge(`changes more than ${transactionRowsMax} rows`);
-    if ((bytes += checkedSize(row, rowBytesMax)) > transactionBytesMax)
-      throw tooLarge(`changes more than ${transactionBytesMax} bytes of rows`);
+    pending.push(row);
+    if (pending.length > transactionRowsMax) throw tooLarge(`changes more than ${transactionRowsMax} rows`);
+    bytes += checkedSize(row, rowBytesMax);
+    if (bytes > transactionBytesMax) throw tooLarge(`changes more than ${transactionBytesMax} bytes of rows`);
   }
   return pending;
 }

@@ -62,6 +62,8 @@ export class ObjectWrites {
     if (all !== undefined || condition !== undefined) this.#checkConditions(all ?? [write], current);
     const tombstone = current === undefined ? rows.tombstone(keyBytes) : undefined;
     const unknownRow = current === undefined ? rows.readUnknown(keyBytes) : undefined;
+    // `before` is the timestamp of the existing row, even if it is stored outside its table. `lastStamp` also covers a
+    // deletion.
     const before = current?.clock ?? unknownRow?.clock;
     const last = before ?? tombstone;
     if (last !== undefined && losesTo(write, last)) return undefined;
@@ -100,10 +102,12 @@ export class ObjectWrites {
 
   /** Checks each condition against the row as the previous write would leave it. Such an interim state has no tag. */
   #checkConditions(writes: readonly RowWrite[], current: StoredRow | undefined): void {
-    let [exists, tag] = [current !== undefined, tagAt(current?.clock, this.#origins)];
+    let exists = current !== undefined;
+    let tag = tagAt(current?.clock, this.#origins);
     for (const write of writes) {
       if (write.condition !== undefined) checkCondition(write, write.condition, exists, tag);
-      [exists, tag] = [write.deleted !== true, undefined];
+      exists = write.deleted !== true;
+      tag = undefined;
     }
   }
 
@@ -120,6 +124,7 @@ export class ObjectWrites {
     let needsNoConversion = true;
     for (let i = 0; i < table.values.length; i++) {
       const { name, defaultValue, affinity, isHidden } = must(table.values[i], "a column");
+      // Hidden columns keep their values. Any other column that the object omits gets its default.
       const value = isHidden ? (current?.values[i] ?? defaultValue) : valueIn(given, name, defaultValue);
       if (typeof value === "string" && !value.isWellFormed()) throw notUnicode(`${table.name}.${name}`, name);
       needsNoConversion &&= isStoredAsIs(value, affinity);
@@ -143,6 +148,7 @@ export class ObjectWrites {
   }
 }
 
+/** The state of a deleted row. If the table has no such row, only the tombstone's timestamp has to be written. */
 function deletionOf(current: StoredRow | undefined): NewState {
   return { state: undefined, values: undefined, unknownColumns: [], todo: current === undefined ? "stamp" : "delete" };
 }
@@ -176,6 +182,7 @@ function targetsOf(writes: readonly RowWrite[], tables: ReadonlyMap<string, Tabl
 function targetOf(sent: RowWrite, tables: ReadonlyMap<string, TableRows>): Target {
   const rows = tableNamed(sent.table, tables);
   const { table } = rows;
+  // A `typed` write has its values converted to the types of their columns first.
   const write = sent.typed === true ? typedRow(sent, table) : sent;
   const { values } = write;
   for (const column of Object.keys(values)) {
@@ -199,6 +206,7 @@ function valueIn<T>(values: RowWrite["values"], column: string, absent: T): SqlV
 
 type RowStamp = { readonly epoch: number; readonly hlc: Hlc };
 
+/** Whether the write is skipped, because the row has changed after its explicit timestamp or after `unlessAfter`. */
 function losesTo({ stamp, unlessAfter }: RowWrite, last: RowStamp): boolean {
   return (stamp !== undefined && isOlder(stamp, last)) || (unlessAfter !== undefined && last.hlc > unlessAfter);
 }

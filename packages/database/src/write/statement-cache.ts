@@ -36,7 +36,9 @@ export class StatementCache {
   readonly #find: FindTable;
   readonly #limits: DatabaseLimits;
   readonly #typed: TypedStatements;
+  /** The statements by their SQL text, least recently used first. */
   readonly #statements = new Map<string, CompiledWrite>();
+  /** The total length of the cached statements' texts. */
   #chars = 0;
 
   constructor(db: Database, find: FindTable, limits: DatabaseLimits) {
@@ -46,11 +48,17 @@ export class StatementCache {
     this.#limits = limits;
   }
 
-  /** Throws `sql-not-allowed` or `sql-error`, and `sql-deadline` if `counter` cannot count the statement. */
+  /**
+   * Returns the compiled statement, which counts its own cost if `counter` is given. Throws `sql-not-allowed` or
+   * `sql-error`, and `sql-deadline` if the statement cannot be counted.
+   */
   get({ sql, typed }: Statement, counter?: WriteCounter): CompiledWrite {
     const isTyped = typed === true;
     const cached = this.#statements.get(sql);
-    if (cached?.isTyped === isTyped && (cached.checkPlan === undefined) === (counter === undefined)) {
+    const isCachedWithCounting = cached?.checkPlan !== undefined;
+    const needsCounting = counter !== undefined;
+    if (cached?.isTyped === isTyped && isCachedWithCounting === needsCounting) {
+      // Inserting the entry again makes it the most recently used.
       this.#statements.delete(sql);
       this.#statements.set(sql, cached);
       return cached;
@@ -70,6 +78,7 @@ export class StatementCache {
     assertShortSql(sql, this.#limits.sqlBytesMax);
     assertUnicode(sql, "the SQL text");
     try {
+      // `rewriteWrite` returns only the SQL, so the target table is captured from its lookup.
       let found: Table | undefined;
       const plain = rewriteWrite(sql, (name) => (found = this.#find(name)));
       const table = must(found, "the table of a write");

@@ -76,10 +76,12 @@ export class TrialRunner {
       throw thrown instanceof AppError ? thrown : sqlError(thrown);
     } finally {
       if (this.#db.inTransaction) this.#db.exec("ROLLBACK");
+      // The rollback has also removed any triggers that this trial created.
       capture.restore();
     }
   }
 
+  /** Returns the objects for the current schema, and rebuilds them if the agent has changed it since the last trial. */
   #prepare(): ForSchema {
     const db = this.#db;
     const version = `${String(db.pragma("schema_version", { simple: true }))} ${readMeta(db, "schema")}`;
@@ -110,12 +112,13 @@ export class TrialRunner {
    */
   readonly #mayNeedStamp: NeedsStamp = (rows, key, { values }) => {
     const worker = rows.workerOf(key, values);
-    return (
-      worker !== undefined && (this.#sharedNames ??= new Set(this.#db.prepare(SHARED_NAMES).pluck().all())).has(worker)
-    );
+    if (worker === undefined) return false;
+    this.#sharedNames ??= new Set(this.#db.prepare(SHARED_NAMES).pluck().all());
+    return this.#sharedNames.has(worker);
   };
 }
 
+/** Builds the statement that gives one row the state that the trial left. Undefined `values` mean a deletion. */
 function writeByKey({ rows: { table }, key, values }: PendingRow): Statement {
   if (values === undefined) return { sql: deletionOf(table), params: key };
   const shown = table.values.flatMap(({ isHidden }, i) => (isHidden ? [] : [values[i] ?? null]));

@@ -17,6 +17,7 @@ import { columnUnknown } from "./object.js";
 export function typedRow(write: RowWrite, table: Table): RowWrite {
   const values = Object.create(null) as Record<string, SqlValue>;
   for (const [name, value] of Object.entries(write.values)) {
+    // Column names ignore case. Trying the exact name first only saves the cost of folding it.
     const column = table.typed.get(name) ?? table.typed.get(foldName(name));
     if (column === undefined) throw columnUnknown(table, name);
     if (column.name in values) {
@@ -39,6 +40,7 @@ function keyToDelete(column: TypedColumn, value: SqlValue): SqlValue {
   }
 }
 
+/** The SQL function that wraps a lone parameter. It checks and converts a value of any type. */
 const VALUE = "_patina_value";
 /** The function that wraps computed values. It checks only text, and leaves numbers as SQL has computed them. */
 const RESULT = "_patina_result";
@@ -56,14 +58,17 @@ export class TypedStatements {
     );
   }
 
+  /** Returns the statement with a check around each expression that needs one. */
   rewrite(sql: string, table: Table): string {
-    let [rewritten, from] = ["", 0];
+    let rewritten = "";
+    let from = 0;
     for (const { column: name, expression } of assignmentsOf(tokenize(sql), () => table.insertColumns)) {
       const column = table.typed.get(foldName(name));
       const check = column && checkOf(column, expression);
       if (column === undefined || check === undefined) continue;
       if (!this.#columns.includes(column)) this.#columns.push(column);
-      const [start = from, end = from] = [expression[0]?.start, expression.at(-1)?.end];
+      const start = expression[0]?.start ?? from;
+      const end = expression.at(-1)?.end ?? from;
       rewritten += `${sql.slice(from, start)} ${check}(${this.#columns.indexOf(column)}, ${sql.slice(start, end)})`;
       from = end;
     }

@@ -19,9 +19,13 @@ import type { Table } from "../tables/layout.js";
 /** Rows that one statement may visit, whether it changes them or not. */
 export const VISITS_MAX = 1000;
 
+/** Counts one visited row, and the copies of the statement's own text and parameters for that row. */
 const VISIT = "_patina_visit";
+/** Like `VISIT`, but counts only the bytes. */
 const WEIGH_GIVEN = "_patina_weigh_given";
+/** Counts the copies of one stored value that the statement names, given its length. */
 const WEIGH = "_patina_weigh";
+/** Counts the remaining columns of an updated row once, given their lengths. */
 const REWRITE = "_patina_rewrite";
 /** The kinds of tokens through which a statement supplies values of its own. */
 const GIVEN = ["parameter", "string", "blob"];
@@ -63,8 +67,10 @@ export class WriteCounter {
     );
   }
 
+  /** Adds to the transaction's byte count. It returns 1, which is true in SQL, so that the term filters out no row. */
   #add(bytes: number): 1 {
-    if ((this.#bytes += bytes) > COPIED_BYTES_MAX) throw tooCostly(`may copy more than ${COPIED_BYTES_MAX} bytes`);
+    this.#bytes += bytes;
+    if (this.#bytes > COPIED_BYTES_MAX) throw tooCostly(`may copy more than ${COPIED_BYTES_MAX} bytes`);
     return 1;
   }
 
@@ -108,7 +114,8 @@ export class WriteCounter {
 function withCounts(sql: string, tokens: readonly Token[], table: Table): string {
   const outer = tokens.filter(({ depth }) => depth === 0);
   const { named, others } = lengthsOf(tokens, table);
-  let [rewritten, from] = ["", 0];
+  let rewritten = "";
+  let from = 0;
   for (const [at, verb] of outer.entries()) {
     if (!isWord(verb, "UPDATE", "DELETE")) continue;
     const next = outer.findIndex((token, i) => i > at && isWord(token, "ON", "ORDER", "LIMIT"));
@@ -118,9 +125,10 @@ function withCounts(sql: string, tokens: readonly Token[], table: Table): string
     // the DO UPDATE clause has parameters or literals, which are then copied for every row.
     const usesGiven = tokens.some(({ kind, start }) => start > verb.start && GIVEN.includes(kind));
     const where = clause.find((token) => isWord(token, "WHERE"));
+    const isUpsert = at > 0;
     const terms = [
-      ...(at === 0 ? [`${VISIT}()`] : []),
-      ...(at > 0 && usesGiven ? [`${WEIGH_GIVEN}()`] : []),
+      ...(isUpsert ? [] : [`${VISIT}()`]),
+      ...(isUpsert && usesGiven ? [`${WEIGH_GIVEN}()`] : []),
       ...named.map((length) => `${WEIGH}(${length})`),
       ...(where === undefined ? [] : [`(${sql.slice(where.end, end)})`]),
       // An UPDATE writes the whole row again, also the columns that it does not name.

@@ -75,6 +75,7 @@ export interface Answer {
 interface CachedAnswer extends Answer {
   /** The catalog's version when the response was last computed. */
   readonly version: number;
+  /** Until this monotonic time, the response is reused even if the catalog has changed. See `REUSE_FACTOR`. */
   readonly reuseUntilMs: number;
 }
 
@@ -89,6 +90,7 @@ export class Answers {
   /** For each app passed to `expire`, the oldest catalog version from which a response may still be reused. */
   readonly #leastVersions = new LRUCache<string, number>({ max: EXPIRED_APPS_MAX });
   readonly #waiting = new FairShares<AbortController>();
+  /** Counts all waits so far, to give each a different jitter. */
   #waits = 0;
 
   constructor(catalog: Catalog, monotonicMs: () => number) {
@@ -127,7 +129,7 @@ export class Answers {
     if (index < first) return answer;
     await this.#waitFor(waitMs, waiter, async (over) => {
       while (answer.index === first && !over.aborted) {
-        // The wait has timed out, or the client has disconnected.
+        // A rejection only means that the wait has ended, which the loop's condition detects.
         await this.#untilOutdated(question, answer, over).catch(() => undefined);
         answer = this.#current(question);
       }
@@ -140,6 +142,10 @@ export class Answers {
     await this.#waitFor(waitMs, waiter, async (over) => once(over, "abort"));
   }
 
+  /**
+   * Runs `work` as one of the waiting queries. Its signal aborts on the timeout, when the client disconnects, or when
+   * the query is evicted to make room for another caller.
+   */
   async #waitFor(
     waitMs: number,
     { share, gone }: Waiter,
@@ -166,6 +172,7 @@ export class Answers {
     }
   }
 
+  /** Waits until the catalog is newer than the cached response, and the response may be computed again. */
   async #untilOutdated(
     { service }: Question,
     { app, version, reuseUntilMs }: CachedAnswer,
@@ -176,14 +183,19 @@ export class Answers {
     await delay(Math.max(GATHER_MS, reuseUntilMs - this.#monotonicMs()), undefined, { signal });
   }
 
+  /** Returns the cached response if it is current or may still be reused, and otherwise computes it again. */
   #current(question: Question): CachedAnswer {
     const app = this.appOf(question);
     question.check(app);
-    const [version, before] = [this.#catalog.version(app), this.#cache.get(question.key)];
+    const version = this.#catalog.version(app);
+    const before = this.#cache.get(question.key);
     if (before?.version === version && before.app === app) return before;
     const beganMs = this.#monotonicMs();
     const leastVersion = app === undefined ? 0 : (this.#leastVersions.peek(app) ?? 0);
+    // An outdated response that was slow to compute is reused for a while, unless `expire` has ruled that out.
     if (before !== undefined && beganMs < before.reuseUntilMs && before.version >= leastVersion) return before;
+    // The documents are computed with a `ModifyIndex` of 0, because the index depends on whether their text has
+    // changed.
     const bare = JSON.stringify(question.compute(app));
     const withIndex = (index: number): Answer => {
       const text = bare.replaceAll('"ModifyIndex":0', `"ModifyIndex":${index}`);

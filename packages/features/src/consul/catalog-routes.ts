@@ -36,10 +36,12 @@ const waiterOf = (c: Context): Waiter => ({ share: admittedOf(c).share, gone: c.
 export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<Admitted> | Admitted): Hono {
   const { catalog, answers, self } = api;
   const app = consulApp(async (c) => c.set(ADMITTED, await admit(c)));
+  // `service` is given for the routes about one app, and omitted for those that cover all apps.
   const answer = async (c: Context, view: View, service?: string): Promise<Response> => {
     const query = parseQuery(new URL(c.req.url));
     const question = questionOf(api, view, query, c.req.param("name") ?? "", service);
     await api.untilLoaded();
+    // This waits if newer data for the app is about to arrive.
     await api.follow(question);
     const { text, index, app: found } = await answers.after(question, query.index, query.waitMs, waiterOf(c));
     // Check the permission again. While the query was waiting, `web` may have come to mean an app `Web`, which the

@@ -39,6 +39,7 @@ export class DirectAnswers {
   /** Returns undefined if the request needs the normal routes. Throws the same errors as those routes would. */
   answer(url: string): DirectAnswer | undefined {
     const read = this.#parsedRequests.get(url) ?? this.#parse(url);
+    // `follow` returns a promise if the request must wait for newer data, which the fast path cannot do.
     if (read === undefined || this.#api.follow(read.question) !== undefined) return undefined;
     const { answers, catalog } = this.#api;
     const { text, bytes, index } = answers.now(read.question);

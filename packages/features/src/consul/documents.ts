@@ -16,6 +16,10 @@ import {
   weightOf,
 } from "@patina/endpoints";
 
+/**
+ * A machine of an app. Among the inherited fields, `isUsed` says whether lookups return the machine, and `reason` says
+ * why it is out of service, if it is. A machine has both when Patina fails open to it.
+ */
 export interface Instance extends ListedMachine {
   readonly app: string;
   /** The address of the machine's worker, if it is known and differs from the machine's address. */
@@ -80,7 +84,8 @@ export function catalogEntryOf(instance: Instance): object {
  * check is `warning` instead of `critical`, so that proxies still use the machine.
  */
 export function healthEntryOf(instance: Instance): object {
-  const [worker, state] = [workerCheck(instance), stateCheck(instance)];
+  const worker = workerCheck(instance);
+  const state = stateCheck(instance);
   const Checks =
     instance.isUsed && instance.reason === "worker-down"
       ? [{ ...worker, Status: "warning", Output: "All workers of this app are down" }, state]
@@ -119,6 +124,7 @@ export function stateCheck(instance: Instance) {
   );
   const why = instance.check ?? (hasServiceFailure ? REASON_TEXTS[reason] : undefined);
   const Output = outputOf(instance) + (why === undefined ? "" : `: ${why}`);
+  // If Patina fails open to the machine, its check is only a warning, so that proxies still use it.
   return { ...check, ...(hasServiceFailure && isUsed ? { Status: "warning" } : {}), Output };
 }
 

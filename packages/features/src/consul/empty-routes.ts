@@ -44,9 +44,11 @@ export function addEmptyRoutes(app: Hono, { answers, onKeyRead }: CatalogApi, wa
     return answer(c, false);
   });
   app.get("/v1/kv/", async (c) => {
-    const [isKeys, isTree] = [c.req.query("keys") !== undefined, c.req.query("recurse") !== undefined];
+    const isKeys = c.req.query("keys") !== undefined;
+    const isTree = c.req.query("recurse") !== undefined;
     if (!isKeys && !isTree) throw new ConsulError(400, "Missing key name");
     onKeyRead("/");
+    // `?keys` gets an empty list, whereas `?recurse` gets status 404.
     return answer(c, isKeys);
   });
   app.get("/v1/coordinate/datacenters", (c) => json(c, []));

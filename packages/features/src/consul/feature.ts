@@ -73,6 +73,8 @@ function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
   return {
     catalog,
     untilLoaded,
+    // A lookup waits for this worker's own registrations to reach the catalog, and then for any data that a stale
+    // worker is fetching from a router. The result is undefined if there is nothing to wait for.
     follow: ({ service }) => {
       const routerFallback = service === undefined ? undefined : source.follow?.(catalog.appNamed(service));
       return registrations.pending(service)?.then(async () => routerFallback) ?? routerFallback;

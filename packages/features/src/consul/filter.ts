@@ -9,6 +9,7 @@ export type Filter = (item: object) => boolean;
 
 /** Limits an expression's length, and thereby also the parser's recursion depth. */
 const TOKENS_MAX = 500;
+/** Matches a quoted string, `==` or `!=`, a parenthesis, or a word or selector such as `Meta["a b"]`. */
 const TOKEN = /\s*("(?:[^"\\]|\\.)*"|`[^`]*`|[=!]=|[()]|(?:[\w./:-]|\["[^"]*"\])+)/gy;
 
 const TENANCY = { Namespace: "", Partition: "", PeerName: "" };
@@ -76,6 +77,10 @@ function parseUnary(tokens: string[]): Filter {
   return inner;
 }
 
+/**
+ * Parses `SELECTOR == VALUE`, `SELECTOR != VALUE`, `SELECTOR [not] contains VALUE`, `VALUE [not] in SELECTOR` or
+ * `SELECTOR is [not] empty`.
+ */
 function parseComparison(tokens: string[]): Filter {
   const left = next(tokens);
   const hasIsKeyword = take(tokens, "is");
@@ -84,7 +89,7 @@ function parseComparison(tokens: string[]): Filter {
   // If a selector yields several values, such as the statuses of all checks, one match is enough.
   const some = (selector: string, holds: (value: unknown) => boolean, isInverse = isNegated): Filter => {
     const path = [...selector.matchAll(/\["([^"]*)"\]|([^.[]+)/g)].map(([, quoted = "", name]) => name ?? quoted);
-    return (item) => select(item, path, "").some((value) => holds(value) !== isInverse);
+    return (item) => select(item, path, "").some((value) => (isInverse ? !holds(value) : holds(value)));
   };
   if (hasIsKeyword && operator === "empty") return some(left, (found) => Object.keys(found ?? "").length === 0);
   // `matches` is left out: a caller's regular expression could block the agent for minutes.
@@ -129,6 +134,7 @@ function literal(token: string): string {
   return token.startsWith('"') ? token.slice(1, -1).replaceAll(/\\(.)/g, "$1") : token;
 }
 
+/** Consumes the next token if it is `word`, and returns whether it did. */
 function take(tokens: string[], word: string): boolean {
   return tokens[0] === word && tokens.shift() !== undefined;
 }

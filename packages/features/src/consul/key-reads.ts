@@ -7,8 +7,10 @@
 export const KEY_WARNING =
   "a Consul client has read a key, but Patina has no key/value store: clients that need keys must stay with Consul";
 
-/** At most this many top-level folders get a warning, and longer keys are truncated. */
-const [FOLDERS_MAX, KEY_CHARS_MAX] = [100, 200];
+/** At most this many top-level folders get a warning. */
+const FOLDERS_MAX = 100;
+/** Longer keys are truncated. */
+const KEY_CHARS_MAX = 200;
 
 /** Returns a function that calls `warn` for the first key that is read in each top-level folder. */
 export function keyWarner(warn: (key: string) => void): (key: string) => void {

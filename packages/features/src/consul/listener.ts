@@ -38,6 +38,7 @@ function namesScope(incoming: IncomingMessage): boolean {
 }
 
 function headerOf({ rawHeaders }: IncomingMessage, lower: string): string | undefined {
+  // `rawHeaders` alternates between names and values.
   const at = rawHeaders.findIndex(
     (name, i) => i % 2 === 0 && name.length === lower.length && name.toLowerCase() === lower,
   );
@@ -51,6 +52,7 @@ async function admit({ catalog }: CatalogApi, auth: ListenerAuth, c: Context): P
   const token = c.req.header(TOKEN_HEADER) || c.req.query("token");
   const { path } = c.req;
   const ofOneApp = Object.keys(SINGLE_APP_VIEWS).find((start) => path.startsWith(start));
+  // A token that is limited to some apps is admitted if it covers `app`, or if `checksApps` exempts the route.
   const about = {
     app: ofOneApp && appToAuthorise(catalog, path.slice(ofOneApp.length)),
     checksApps: APP_INDEPENDENT_PATHS.test(path),

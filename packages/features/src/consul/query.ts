@@ -46,6 +46,7 @@ export function parseQuery({ pathname, searchParams: params }: URL): Query {
   const index = params.get("index") ?? "";
   if (!/^\d{0,20}$/.test(index)) throw new ConsulError(400, "Invalid index");
   const passing = params.get("passing") ?? "false";
+  // A bare `?passing`, with an empty value, means true.
   const isPassing = /^(|1|t|true)$/i.test(passing);
   if (!isPassing && !/^(0|f|false)$/i.test(passing)) throw new ConsulError(400, "Invalid value for ?passing");
   const filter = params.get("filter");

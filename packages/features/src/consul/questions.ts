@@ -38,8 +38,8 @@ export interface CatalogApi {
 }
 
 /**
- * Builds a route's response body from the selected instances. `name` is the last segment of the path. `own` contains
- * the agent's own node if the query selects it, and is otherwise empty.
+ * Builds a route's response body from the selected instances. `name` is the last segment of the path. `ownNodes`
+ * contains the agent's own node if the query selects it, and is otherwise empty.
  */
 export type View = (instances: readonly Instance[], query: Query, name: string, own: readonly NodeFacts[]) => unknown;
 
@@ -70,6 +70,7 @@ export const ALL_APPS_VIEWS: Readonly<Record<string, View>> = {
 
 /** `name` is the last segment of the path. Routes about a single app pass the same value as `service`. */
 export function questionOf(api: CatalogApi, view: View, asked: Query, name: string, service?: string): Question {
+  // Naming the agent's own datacenter is the same as naming none.
   const query = asked.dc === api.self.datacenter ? { ...asked, dc: undefined } : asked;
   return {
     key: query.key,
@@ -119,14 +120,15 @@ function checkKnown({ catalog, mayHave }: CatalogApi, { dc, filter, key }: Query
   const regions = catalog.regions();
   if (regions.length === 0 || (dc !== undefined && !regions.includes(dc)))
     throw new ConsulError(500, "No path to datacenter");
+  // The catalog omits long values from the rows of an oversized app, so a filter on `Meta` could give a wrong result.
+  // The cache key is searched because it contains the filter's text.
   if (app !== undefined && filter !== undefined && key.includes("Meta") && catalog.isShortened(app, dc))
     throw new ConsulError(500, `The rows of ${app} are too large, so their meta is not known: see patina status`);
   if (catalog.regions("known").length === regions.length) return;
   const isAsked = (region: string): boolean => (dc ?? region) === region && (app === undefined || mayHave(region, app));
-  const [loading, down] = [
-    catalog.regions("loading").filter((region) => isAsked(region) && !catalog.hasArrived(region, app)),
-    catalog.regions("unknown", "lost").filter(isAsked),
-  ];
+  // A region that is still loading is no obstacle once the requested app has arrived from it.
+  const loading = catalog.regions("loading").filter((region) => isAsked(region) && !catalog.hasArrived(region, app));
+  const down = catalog.regions("unknown", "lost").filter(isAsked);
   const isEmpty = (): boolean =>
     app === undefined ? !catalog.regions("known").some(isAsked) : catalog.machines(app, dc).length === 0;
   if (loading.length > 0 || (down.length > 0 && isEmpty())) {
@@ -152,6 +154,7 @@ export function select(catalog: Catalog, query: Query, service: string | undefin
   );
 }
 
+/** Keeps the machines that lookups return, which includes those that Patina fails open to. */
 function passing(instances: readonly Instance[]): Instance[] {
   return instances.filter(({ isUsed }) => isUsed);
 }
@@ -188,6 +191,7 @@ function onNode<T extends NodeFacts>(instances: readonly T[], name: string): T[]
   return instances.filter((it) => nodeName(it).toLowerCase() === name.toLowerCase());
 }
 
+/** Keeps the first instance of each node, sorted by region and node name. */
 function onePerNode(instances: readonly NodeFacts[]): NodeFacts[] {
   const nodes = new Map(instances.toReversed().map((it) => [`${it.region} ${nodeName(it)}`, it]));
   return [...nodes].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, instance]) => instance);

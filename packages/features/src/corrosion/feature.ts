@@ -38,6 +38,7 @@ export const corrosion: Feature<AgentContext, typeof sections> = {
   sections,
   async start({ daemon }, config) {
     const { address, admin_socket: adminSocket, token } = config.corrosion ?? {};
+    // `postgres_address` is not handled here, because the PostgreSQL feature opens that listener.
     if ((address ?? adminSocket) === undefined) return;
     const { startListeners } = await import("./listeners.js");
     await startListeners(daemon, { address, adminSocket, token });

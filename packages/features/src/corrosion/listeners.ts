@@ -35,6 +35,7 @@ export async function startListeners(daemon: Daemon, { address, adminSocket, tok
     await daemon.listen({
       name: "corrosion.admin_socket",
       address: adminSocket,
+      // The protocol does not identify its callers, so only the socket's file permissions protect it.
       hasNoCallers: true,
       protocol: (auth) => ({
         onConnection: adminConnections(agentOf(daemon, auth, readers, lag)),
@@ -48,6 +49,7 @@ export async function startListeners(daemon: Daemon, { address, adminSocket, tok
     name: "corrosion.address",
     address,
     token: { key: "corrosion.token", text: token },
+    // This listener inherits `api.anonymous`, even if it has a different IP address from the API.
     inheritsAnywhere: true,
     protocol: (auth) => httpApi(daemon, agentOf(daemon, auth, readers, lag), lag),
   });
@@ -102,6 +104,7 @@ async function reloadSchema({ config, agent, log }: Daemon): Promise<readonly st
     });
   }
   const { plan, write, version } = await agent.planSchema(readSchema(config.schema.paths), []);
+  // `write` is the row that records the new schema version. There is none if nothing has to change.
   if (write === undefined) return [];
   const outcome = await agent.write({ kind: "rows", rows: [write] });
   if (!outcome.ok) throw outcome.error;

@@ -31,6 +31,7 @@ export interface CorrosionLimits {
   readonly updateClientsMax: number;
   /** The most unsent bytes for one client of `/v1/updates`. Beyond that, its stream ends with an error. */
   readonly updateBytesMax: number;
+  /** How often an update stream sends a space to keep its connection open. */
   readonly keepAliveMs: number;
   /** A larger command on the admin socket gets an error, and its connection is closed. */
   readonly commandBytesMax: number;

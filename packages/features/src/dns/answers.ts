@@ -50,6 +50,7 @@ export class Answers {
    * regions, each response therefore contains a single region, drawn at random in proportion to its capacity slots.
    */
   addresses({ byRegion, seats, count }: AddressSet, { turn, room }: ReplyLayout): Reply {
+    // Without `seats`, the regions do not split the traffic, and the response draws on all of them.
     const rotations = seats === undefined ? byRegion : [must(byRegion[this.#drawRegion(seats)], "a region")];
     const ordered = rotations.map((rotation) => rotation.take(this.#recordsMax, turn, this.#rng));
     const selected = select(ordered, this.#recordsMax);
@@ -77,6 +78,7 @@ export class Answers {
     };
   }
 
+  /** Picks a random capacity slot, and returns the index of the region that it belongs to. */
   #drawRegion(seats: readonly number[]): number {
     let seat = this.#rng.below(seats.reduce((sum, it) => sum + it, 0));
     return seats.findIndex((own) => (seat -= own) < 0);
@@ -98,6 +100,8 @@ export class Answers {
    */
   #weighted(ordered: readonly (readonly Service[])[], seats: readonly number[] | undefined): readonly Service[] {
     const inTurns = select(ordered, this.#recordsMax);
+    // `counts` has the number of records for each region, in the order of `ordered`. Without `seats`, a region gets as
+    // many as plain interleaving gives it, and a record's priority is the index of its region.
     const counts =
       seats === undefined
         ? ordered.map((_, place) => inTurns.filter(({ priority }) => priority === place).length)
@@ -106,6 +110,7 @@ export class Answers {
             this.#recordsMax,
             ordered.map((services) => new Set(services.map(({ weight }) => weight)).size),
           );
+    // A record's share is its fraction of the region's traffic, multiplied by the region's relative share.
     const parts = ordered.map((services, at) =>
       pickRepresentatives(services, counts[at] ?? 0).map(([service, part]) => ({
         service,
@@ -129,6 +134,7 @@ function addressesOfTargets(services: readonly Service[], { offset, room }: Repl
   for (const service of services) {
     const { record, host, addresses } = service;
     const bytes = addresses.reduce((sum, { length }) => sum + POINTER_BYTES + length, 0);
+    // Several records may name the same host with different ports. Its addresses are added only for the first.
     if (bytes <= left && services.find((other) => other.host === host) === service) {
       left -= bytes;
       for (const address of addresses) additionals.push(pointerTo(at + SRV_TARGET_AT) + address);

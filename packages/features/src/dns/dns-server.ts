@@ -49,6 +49,7 @@ interface Caller extends Arrival {
 interface PendingQuery {
   readonly query: Query;
   readonly caller: Caller;
+  /** How often the query has already waited for data. */
   readonly waits: number;
 }
 
@@ -115,6 +116,7 @@ export class DnsServer {
 
   #onMessage(message: Buffer, caller: Caller): void {
     if (message.length < HEADER_BYTES || message.length > MESSAGE_BYTES_MAX) return;
+    // The header's third byte starts with the response flag, followed by the four-bit opcode, which is 0 for a query.
     const isReply = (message.readUInt8(2) & 0x80) !== 0;
     if (isReply) return; // Answering a reply could loop forever.
     const isQuery = ((message.readUInt8(2) >> 3) & 0x0f) === 0;
@@ -134,6 +136,7 @@ export class DnsServer {
     const { query, caller, waits } = asked;
     // Send nothing during a stall, because even an error would stop some resolvers from trying their next server.
     if (this.#responder.names.isStalled()) {
+      // A query whose wait has failed is dropped. Any other is held until the stall ends.
       if (awaited !== null) this.#hold(asked);
       return;
     }
@@ -153,6 +156,7 @@ export class DnsServer {
     return ticket;
   }
 
+  /** Releases a held query and tries to answer it. Does nothing if the ticket has already been released. */
   #retry(ticket: number, awaited?: NameAnswer): void {
     const asked = this.#waiting.get(ticket);
     this.#waiting.delete(ticket);
@@ -169,7 +173,9 @@ export class DnsServer {
 function callerAt(socket: Socket): Caller {
   const { remoteAddress = "", localAddress } = socket;
   let waiting = 0;
-  const endIfDone = (): void => void (waiting === 0 && socket.readableEnded && socket.end());
+  const endIfDone = (): void => {
+    if (waiting === 0 && socket.readableEnded) socket.end();
+  };
   socket.allowHalfOpen = true;
   socket.on("end", endIfDone);
   socket.setTimeout(IDLE_MS).on("timeout", () => (waiting === 0 ? socket.destroy() : socket.setTimeout(IDLE_MS)));

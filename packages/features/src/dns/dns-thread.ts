@@ -50,6 +50,7 @@ export async function startDnsThread(options: DnsThreadOptions): Promise<DnsThre
     if (event.kind === "fault") onFault(event.message);
   });
   try {
+    // The thread's first message says whether it could listen.
     const [event] = (await once(worker, "message")) as [DnsThreadEvent];
     if (event.kind === "cannot-listen")
       throw new AppError(event.code, event.message, event.hint === undefined ? {} : { hint: event.hint });
@@ -57,6 +58,7 @@ export async function startDnsThread(options: DnsThreadOptions): Promise<DnsThre
     await close();
     throw thrown;
   }
+  // The switch may have changed while the thread was starting.
   followSwitch();
   return { followSwitch, takeLeftOut: () => Number(Atomics.exchange(leftOut, 0, 0n)), close };
 }

@@ -33,6 +33,7 @@ export interface KnownName<Prepared> {
   readonly meaning: string;
   /** The meaning in the form that the responder uses. */
   readonly prepared: Prepared;
+  /** False if the name's app has changed since, so that the next query has to ask the main thread. */
   isCurrent: boolean;
   /** The period in which its use was last reported. */
   reportedIn: object | undefined;
@@ -55,12 +56,17 @@ export class KnownNames<Prepared> {
   readonly #options: KnownNamesOptions<Prepared>;
   /** The cache. The main thread enforces its size by saying which names to drop. */
   readonly #names = new Map<Bytes, KnownName<Prepared>>();
+  /** The callbacks that are waiting for the main thread, by the name as it was spelt in the query. */
   readonly #questions = new Map<Bytes, ((answer: Answered<Prepared>) => void)[]>();
+  /** The pending host name lookups, by id. */
   readonly #lookups = new Map<number, (addresses: readonly string[] | undefined) => void>();
   #lastLookup = 0;
+  /** The keys of the names that have been queried since the last report. */
   #inUse: Bytes[] = [];
+  /** The time since the last report. Each report creates a new object, whose identity `reportedIn` is compared with. */
   #period = { beganMs: -Infinity, questions: 0 };
   #heartbeatMs: number;
+  /** True from the detection of a stall until the next heartbeat. */
   #hasStalled = false;
 
   constructor(options: KnownNamesOptions<Prepared>) {
@@ -82,7 +88,8 @@ export class KnownNames<Prepared> {
     if (this.#options.nowMs() - this.#heartbeatMs < STALLED_AFTER_MS) return false;
     // The whole process may merely have been paused. In that case, the main thread answers this request at once.
     if (!this.#hasStalled) this.#send({ kind: "heartbeat-wanted" });
-    return (this.#hasStalled = true);
+    this.#hasStalled = true;
+    return true;
   }
 
   /** Returns the cached name, or undefined if it is missing or outdated and the main thread has to be asked. */
@@ -131,7 +138,8 @@ export class KnownNames<Prepared> {
 
   #reportUse(): void {
     if (this.#inUse.length > 0) this.#send({ kind: "in-use", keys: this.#inUse });
-    [this.#inUse, this.#period] = [[], { beganMs: this.#heartbeatMs, questions: 0 }];
+    this.#inUse = [];
+    this.#period = { beganMs: this.#heartbeatMs, questions: 0 };
   }
 
   #onHeartbeat(): void {
@@ -141,12 +149,15 @@ export class KnownNames<Prepared> {
     this.#hasStalled = false;
   }
 
+  /** Applies the main thread's cache updates, and then calls back the queries whose questions it has answered. */
   #onNames({ states, answers }: Extract<ToDnsThread, { kind: "names" }>): void {
     for (const [key, state] of states) {
+      // Null evicts a name. That happens after this loop, because a new entry may inherit the evicted one's rotation.
       if (state === null) continue;
       const { meaning, isCurrent } = state;
       const before = this.#names.get(key);
       if (before !== undefined) before.isCurrent = isCurrent;
+      // An update without a meaning only changes whether the name is current.
       if (meaning === undefined || meaning === before?.meaning) continue;
       // A name is cached under its case-sensitive key until the routers have said whether apps with other spellings
       // exist. Carry its rotation over when it moves to the lower-case key.

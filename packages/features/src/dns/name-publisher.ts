@@ -65,7 +65,9 @@ interface PublishedName {
   readonly machines: number;
   /** Called by the view when it changes or drops one of the dependencies. */
   readonly listener: (isDropped: boolean) => void;
+  /** When a client was last known to query the name. */
   askedMs: number;
+  /** Whether the DNS thread may serve the name from its cache. */
   isCurrent: boolean;
 }
 
@@ -79,13 +81,15 @@ export class NamePublisher {
   readonly #expiring = new Map<PublishedName, number>();
   #nextExpiryMs = Infinity;
   #regions: View["regions"];
-  /** The updates that the next flush will send, together with `#answers`. */
+  /** The cache updates that the next flush will send. Null evicts a name. */
   #states = new Map<Bytes, NameState | null>();
+  /** The answers that the next flush will send: each queried name with its cache key, or with null after a failure. */
   #answers: [Bytes, Bytes | null][] = [];
   #timer: { readonly handle: NodeJS.Timeout; readonly dueMs: number } | undefined;
   #flushedMs = Infinity;
   #stalledMs = -Infinity;
   #waiting = 0;
+  /** True while a flush is scheduled or running, so that `#flushSoon` does not schedule another. */
   #isFlushDue = false;
   #isClosed = false;
 
@@ -114,6 +118,7 @@ export class NamePublisher {
     let key: Bytes | null = null;
     try {
       const found = this.#readForQuery(question);
+      // Only a resolved name has a key. Otherwise, `found` names the app to wait for.
       if ("key" in found) key = found.key;
       else if (waits < WAITS_MAX && this.#waiting < WAITING_MAX) {
         const again = (): void => {
@@ -150,10 +155,12 @@ export class NamePublisher {
     this.#flushedMs = nowMs;
     const isAfterStall = nowMs - this.#stalledMs < STALL.rememberedMs;
     this.#small.step(isAfterStall ? STEP_MS.afterStall : STEP_MS.usual, this.#refresh);
+    // Large apps are normally refreshed only from the timer, but after a stall the timer may not get a turn soon.
     if (isAfterStall) this.#large.step(STEP_MS.afterStall, this.#refresh);
     if (this.#states.size + this.#answers.length > 0) {
       this.#options.send({ kind: "names", states: this.#states, answers: this.#answers });
-      [this.#states, this.#answers] = [new Map(), []];
+      this.#states = new Map();
+      this.#answers = [];
     }
     this.#isFlushDue = false;
     this.#planNextStep();
@@ -182,6 +189,7 @@ export class NamePublisher {
     return this.#existing.get(key) ?? this.#absent.get(key);
   }
 
+  /** Returns the cached name if its apps and the regions are unchanged, and otherwise resolves it again. */
   #readForQuery(question: NameQuestion): PublishedName | Pending {
     const nowMs = this.#options.nowMs();
     const known = this.#find(question.lowerName) ?? this.#find(exactKey(question.name));
@@ -192,14 +200,17 @@ export class NamePublisher {
     return known;
   }
 
+  /** Brings an outdated name up to date in the background, without counting that as a use of its apps. */
   readonly #refresh = (name: PublishedName): void => {
     const { view, nowMs } = this.#options;
     // Drop an idle name here. The view may never drop its app, because other interfaces may still be using it.
     if (nowMs() - name.askedMs > defaultViewConfig.idleMs) return this.#drop(name);
     try {
+      // `recheck` succeeds if the change concerned only columns that do not affect the name.
       if (name.regions === view.regions && name.dependencies.every((seen) => seen.recheck(nowMs())))
         return this.#confirm(name);
       const found = view.inBackground(() => this.#read(name.question, name, name.askedMs));
+      // If the app's data is still pending (there is no key) and the old entry is still cached, try again shortly.
       const isKept = this.#existing.peek(name.key) === name || this.#absent.peek(name.key) === name;
       if (!("key" in found) && isKept) this.#expireAt(name, nowMs() + PENDING_RETRY_MS);
     } catch (thrown) {
@@ -212,6 +223,8 @@ export class NamePublisher {
   #read(question: NameQuestion, before: PublishedName | undefined, askedMs: number): PublishedName | Pending {
     const { meaning, dependencies, dependsOnCase } = new NameResolution(question.labels, this.#options);
     if (meaning.kind === "pending") return meaning;
+    // Several interpretations of the name may have been tried. The last app that has any region is the one that
+    // matched.
     const app = dependencies.findLast(({ placement }) => placement.regions.length > 0)?.placement.app ?? "";
     const sent: SentMeaning =
       meaning.kind === "exists" ? { ...meaning, app, isConsulName: question.labels.own === undefined } : meaning;
@@ -229,6 +242,7 @@ export class NamePublisher {
       isCurrent: false,
     };
     if (before !== undefined) this.#drop(before);
+    // Also remove any other entry with the new key, which may be in either cache.
     this.#drop(name);
     (meaning.kind === "exists" ? this.#existing : this.#absent).set(name.key, name);
     for (const seen of dependencies) seen.dependents.add(name.listener);
@@ -273,7 +287,8 @@ export class NamePublisher {
    * split.
    */
   #expire(): void {
-    const [{ regions }, nowMs] = [this.#options.view, this.#options.nowMs()];
+    const { regions } = this.#options.view;
+    const nowMs = this.#options.nowMs();
     if (regions !== this.#regions)
       for (const name of [...this.#existing.values(), ...this.#absent.values()]) this.#invalidate(name);
     this.#regions = regions;
@@ -290,11 +305,13 @@ export class NamePublisher {
     return (machines > SMALL_MACHINES_MAX ? this.#large : this.#small).items;
   }
 
+  /** Removes the entry with this name's key. The cache then calls `#release` for it. */
   #drop({ key }: PublishedName): void {
     this.#existing.delete(key);
     this.#absent.delete(key);
   }
 
+  /** Cleans up after a name has left its cache, and tells the DNS thread to evict it too. */
   #release(name: PublishedName): void {
     for (const seen of name.dependencies) seen.dependents.delete(name.listener);
     this.#queueOf(name).delete(name);

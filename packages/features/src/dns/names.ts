@@ -19,6 +19,7 @@ import type { RegionTargets } from "./records.js";
 
 interface RegionPlace extends RegionTargets {
   readonly region: string;
+  /** Whether the region has a healthy machine of the app. */
   readonly isPassing: boolean;
 }
 
@@ -50,6 +51,10 @@ export interface NameOptions {
 
 /** The label that takes the place of a region's name to select all regions. */
 const EVERYWHERE = "all";
+/**
+ * A name that exists only as the parent of other names. It is compared by identity, to tell it from an app that has no
+ * endpoints.
+ */
 const EMPTY: Meaning = { kind: "exists", places: [] };
 const ABSENT: Meaning = { kind: "absent" };
 const UNKNOWN: Meaning = { kind: "unknown" };
@@ -73,6 +78,7 @@ export class NameResolution {
    */
   constructor({ own, consul }: Labels, options: NameOptions) {
     this.#options = options;
+    // An empty label cannot be part of an app's name.
     const ownMeaning = own && (own.includes("") ? ABSENT : this.#read(own));
     // While a region is unreachable, an app called `primary.db` cannot be ruled out. That must not break Consul's
     // interpretation of the same name, as the app `db` with the tag `primary`.
@@ -92,6 +98,7 @@ export class NameResolution {
     const { app, tags, scope } = name;
     // The name may be the parent of `_APP._TAG.service`.
     if (app.startsWith("_") && labels[0] === app && !view.isKnown(app)) return EMPTY;
+    // A name without a datacenter has the scope `own`. A router is in no region, so it uses the nearest.
     const own = ownRegion === undefined ? "nearest" : { region: ownRegion };
     const meaning = this.#find([app], scope === "own" ? own : scope, tags);
     return meaning.kind === "exists" && meaning.places.length === 0 ? ABSENT : meaning;
@@ -127,6 +134,7 @@ export class NameResolution {
     return label === EVERYWHERE ? "everywhere" : undefined;
   }
 
+  /** Resolves `labels` as an app's name within `scope`, and records the app states that it consults. */
   #find(labels: readonly string[], scope: Scope, tags: readonly string[] = []): Meaning {
     const { view, rules, ownRegion } = this.#options;
     const name = labels.join(".");
@@ -136,11 +144,15 @@ export class NameResolution {
     const usual = view.needFor(rules);
     const isOwn = typeof scope !== "string" && scope.region === ownRegion && tags.length === 0;
     const need = usual === "endpoints" && isOwn ? "own" : usual;
+    // DNS ignores case, but app names do not. The snapshot of the lower-case name also lists the apps that differ from
+    // it only in case (`names.others`), and `appNamed` returns undefined until it can choose between them.
     const inLowerCase = view.poll(lower, need);
     const app = view.appNamed(name, need);
     if (app === undefined) return { kind: "pending", app: lower, need };
     const seen = app === lower ? inLowerCase : view.poll(app, need);
     this.dependencies.push(...new Set([inLowerCase, seen]));
+    // Count the apps that this name matches in any case. The query's case may matter if that count is not known yet, if
+    // several apps match, or if the app was found only under its exact spelling.
     const spellings = (inLowerCase.names?.others?.length ?? 0) + Math.min(1, inLowerCase.placement.regions.length);
     this.dependsOnCase ||= inLowerCase.isPending || spellings > 1 || (spellings === 0 && app !== lower);
     const list = callerList(seen, { tags, regions: regionsOf(scope) }, { rules, ownRegion, places: view.regions });
@@ -148,6 +160,7 @@ export class NameResolution {
     if (seen.isPending && !this.#isDecidedLocally(places, scope, tags)) return { kind: "pending", app, need };
     if (places.length > 0) return { kind: "exists", places };
     const meaning = withoutEndpoints(list);
+    // `isAbove` means that another app's name ends with this name, which must therefore exist.
     return meaning === ABSENT && inLowerCase.names?.isAbove === true ? EMPTY : meaning;
   }
 
@@ -156,10 +169,12 @@ export class NameResolution {
    */
   #isDecidedLocally([first]: readonly RegionPlace[], scope: Scope, tags: readonly string[]): boolean {
     if (scope === "everywhere" || first === undefined) return false;
+    // With tags, an unhealthy local machine is not enough, because another region may have a healthy one.
     return first.region === this.#options.ownRegion && (first.isPassing || tags.length === 0);
   }
 }
 
+/** Converts a scope into the region filter of `callerList`, in which undefined selects all regions. */
 function regionsOf(scope: Scope): Question["regions"] {
   if (typeof scope === "object") return [scope.region];
   return scope === "nearest" ? "first" : undefined;
@@ -167,13 +182,18 @@ function regionsOf(scope: Scope): Question["regions"] {
 
 function placesOf({ regions }: CallerList, scope: Scope): RegionPlace[] {
   return regions.flatMap(({ region, seats, passing, used }) => {
+    // `used` are the region's endpoints, and `seats` is its share of the traffic. `everywhere` includes every region
+    // with endpoints, and the other scopes only those with a share.
     if (scope === "everywhere" ? used.length === 0 : seats === 0) return [];
     const machines = used.map(({ host, port, weight = WEIGHTS.usual }) => ({ host, ...(port && { port }), weight }));
     return [{ region, machines, isPassing: passing > 0, ...(scope !== "everywhere" && { seats }) }];
   });
 }
 
-/** DNS cannot mark a response as incomplete, so an empty list is "unknown" until every relevant region has reported. */
+/**
+ * DNS cannot mark a response as incomplete, so an empty list is "unknown" until every relevant region has reported
+ * (`isTold`).
+ */
 function withoutEndpoints({ isTold, regions }: CallerList): Meaning {
   if (!isTold) return UNKNOWN;
   return regions.length > 0 ? { kind: "exists", places: [] } : ABSENT;

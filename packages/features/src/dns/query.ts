@@ -22,9 +22,13 @@ const [QUESTIONS_AT, ANSWERS_AT, AUTHORITIES_AT, ADDITIONALS_AT] = [4, 6, 8, 10]
 const QUESTION_TAIL_BYTES = 4;
 /** The size of a record's fixed fields: type, class, time to live and, in the last two bytes, the data's length. */
 const RECORD_HEAD_BYTES = 10;
+/** A length byte of this value or more starts a two-byte compression pointer. */
 const POINTER_FROM = 0xc0;
-const [CAPITAL_A, CAPITAL_Z, TO_LOWER] = [0x41, 0x5a, 0x20];
+const CAPITAL_A = 0x41;
+const CAPITAL_Z = 0x5a;
+const TO_LOWER = 0x20;
 
+/** The scratch buffer that `inLowerCase` reuses for every query. */
 const lowered = Buffer.alloc(NAME_BYTES_MAX);
 
 /** Returns undefined unless the message is well formed and has exactly one question. Its header must be complete. */
@@ -38,11 +42,14 @@ export function readQuery(message: Buffer): Query | undefined {
   const records =
     message.readUInt16BE(ANSWERS_AT) + message.readUInt16BE(AUTHORITIES_AT) + message.readUInt16BE(ADDITIONALS_AT);
   for (let n = 0; n < records; n++) {
+    // Skip the record's name, which must end in either a zero byte or a two-byte pointer.
     const last = endOfLabels(message, at);
     const lastByte = message[last] ?? 0;
     const head = last + (lastByte === 0 ? 1 : 2);
     if (head + RECORD_HEAD_BYTES > message.length || (lastByte !== 0 && lastByte < POINTER_FROM)) return undefined;
     if (message.readUInt16BE(head) === TYPE.OPT) {
+      // Only one OPT record is allowed. It has the datagram size in its class field, and the version in the second byte
+      // of its TTL.
       if (edns !== undefined) return undefined;
       edns = { version: message.readUInt8(head + 5), datagramBytes: message.readUInt16BE(head + 2) };
     }

@@ -69,6 +69,7 @@ export class Records {
   readonly #hosts: HostNames;
   /** The addresses that the records currently use for each host name. Undefined if no machine has a host name. */
   readonly #hostAddresses: Map<string, readonly Bytes[]> | undefined;
+  /** The change counter of `#hosts` at the last refresh. */
   #hostsEdition = -1;
   #hostsCheckMs = -Infinity;
   #lookingUp: Promise<unknown> | undefined;
@@ -104,6 +105,7 @@ export class Records {
     this.#hostsEdition = this.#hosts.edition;
     this.#hostsCheckMs = nowMs + HOSTS_CHECK_EVERY_MS;
     for (const [name, before] of this.#hostAddresses) {
+      // This also starts a lookup if one is due. It returns the same array for as long as the addresses are unchanged.
       const addresses = this.#hosts.addressesOf(name, this.#app);
       if (addresses === before) continue;
       this.#hostAddresses.set(name, addresses);
@@ -128,6 +130,7 @@ export class Records {
     const byRegion = this.#places.map(({ machines, seats }, place) =>
       machines.flatMap(({ host, port = 0, weight }) => {
         const isListed = port > 0 && isNew(`${host} ${port}`);
+        // Regions that split the traffic all get priority 0. Otherwise, the priority is the region's position.
         const service = isListed ? this.#serviceOf(host, port, seats === undefined ? place : 0) : undefined;
         return service === undefined ? [] : [{ ...service, weight }];
       }),
@@ -137,6 +140,10 @@ export class Records {
     return (this.#services = { id: ++lastSetId, byRegion, seats, isWeighted, count: byRegion.flat().length });
   }
 
+  /**
+   * Returns each region's capacity slots, or undefined without a traffic split. `byRegion` is in the order of
+   * `#places`.
+   */
   #seatsOf(byRegion: readonly (readonly unknown[])[]): number[] | undefined {
     if (this.#places.length < 2 || this.#places[0]?.seats === undefined) return undefined;
     return this.#places.map(({ seats = 0 }, at) => (byRegion[at]?.length === 0 ? 0 : seats));
@@ -157,6 +164,7 @@ export class Records {
     };
   }
 
+  /** Encodes one SRV record. Returns undefined if the machine's host name is not valid in DNS. */
   #serviceOf(host: string, port: number, priority: number): Omit<Service, "weight"> | undefined {
     const { ttlSeconds } = this.#zone.config;
     const target =
@@ -186,5 +194,9 @@ export function withSrvWeight(service: Service, weight: number): Service {
 /** Returns a predicate that is true only the first time that it sees each text. */
 function firstOccurrenceFilter(): (text: string) => boolean {
   const seen = new Set<string>();
-  return (text) => seen.size < seen.add(text).size;
+  return (text) => {
+    if (seen.has(text)) return false;
+    seen.add(text);
+    return true;
+  };
 }

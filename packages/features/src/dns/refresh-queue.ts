@@ -31,6 +31,7 @@ export class RefreshQueue<T> {
 
   /** When the next step may run. Infinite if there is nothing to do. */
   get dueMs(): number {
+    // The queue may run ahead of its budget by the time that it takes to earn one burst.
     return this.items.size === 0 ? Infinity : this.#paidAtMs - this.#budget.burstMs / this.#budget.share;
   }
 

@@ -33,7 +33,11 @@ const PLAIN_BYTES = 512;
 const EDNS_BYTES_MAX = 1232;
 const STREAM_BYTES = 65_535;
 const QUESTION_TAIL_BYTES = 4;
-const [IS_REPLY, AUTHORITATIVE, TRUNCATED, RECURSION_DESIRED] = [0x8000, 0x400, 0x200, 0x100];
+// The flags in the header's second 16-bit word.
+const IS_REPLY = 0x8000;
+const AUTHORITATIVE = 0x400;
+const TRUNCATED = 0x200;
+const RECURSION_DESIRED = 0x100;
 const NONE: readonly Bytes[] = [];
 const USUAL_OPT = optRecord(CODE.NOERROR);
 
@@ -70,6 +74,8 @@ export function encodeReply(query: Query, reply: Reply): Buffer {
     (reply.isTruncated === true ? TRUNCATED : 0) |
     (query.wantsRecursion ? RECURSION_DESIRED : 0);
   const message = Buffer.allocUnsafe(HEADER_BYTES + body.length);
+  // The header has the id, the flags with the code's lower four bits, and the numbers of questions, answers, authority
+  // records and additional records.
   message.writeUInt16BE(query.id, 0);
   message.writeUInt16BE(IS_REPLY | flags | (code & 15), 2);
   message.writeUInt16BE(1, 4);

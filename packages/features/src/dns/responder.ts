@@ -78,6 +78,10 @@ export class Responder {
     this.#hosts.close();
   }
 
+  /**
+   * On a retry, `awaited` is the name that the main thread has resolved, or null if that failed. If it is undefined,
+   * the name is looked up in the cache.
+   */
   respond(query: Query, arrival: Arrival, awaited?: NameAnswer): Reply | Wait {
     if (query.edns !== undefined && query.edns.version > 0) return { code: CODE.BADVERS };
     if (this.#options.isOff() || (query.class !== CLASS.IN && query.class !== CLASS.ANY)) return { code: CODE.REFUSED };
@@ -97,6 +101,7 @@ export class Responder {
   /** Handles names that belong to no app, and names that are not cached yet, for which `kind` is undefined. */
   #withoutRecords(query: Query, arrival: Arrival, kind: Prepared["kind"] | undefined): Reply | Wait {
     const name = decodeName(query.name);
+    // `own` and `consul` are the labels in front of each of the two domains, and undefined for a name outside it.
     const own = this.#zone.labelsOf(query, name);
     // A machine's host name may end in `.node.consul`. It must still resolve, because it is an SRV record's target.
     const consul = this.#hosts.has(name.toLowerCase()) ? undefined : this.#consul.labelsOf(query, name);
@@ -105,6 +110,7 @@ export class Responder {
     if (labels.length === 0) return zone.apex(query, arrival.self);
     // Strip a prefix such as `_http._tcp.` from SRV queries.
     while (own && own.length > 1 && own[0]?.startsWith("_") === true) own.shift();
+    // A synthetic name `ip-<hex>`, the target of an SRV record, contains its own address.
     const address = addressIn(labels.join("."));
     if (address !== undefined) {
       const answers = this.#recordsOf(query, [address], zone);
@@ -117,6 +123,7 @@ export class Responder {
     return isUnknown ? { code: CODE.SERVFAIL } : zone.negative(query, CODE.NXDOMAIN);
   }
 
+  /** Answers a query for an existing name, and advances one of its rotation counters in `turns`. */
   #answer(query: Query, { transport, client }: Arrival, { records, zone }: Existing, turns: number[]): Reply | Wait {
     const typeAt = ROTATED_TYPES.indexOf(query.type);
     if (typeAt < 0) return zone.negative(query, CODE.NOERROR);

@@ -50,6 +50,7 @@ export class Rotation<T> {
     return this.#items.length;
   }
 
+  /** Returns up to `count` items. `turn` selects the first, and a partial Fisher-Yates shuffle draws the others. */
   take(count: number, turn: number, rng: Pick<Rng, "u32">): T[] {
     const pool = this.#pool;
     const first = this.#items[turn % pool.length];

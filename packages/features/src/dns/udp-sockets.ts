@@ -91,7 +91,7 @@ export class UdpSockets {
     this.#sockets.set(address, socket);
     const own: UdpSocket = {
       address: WILDCARDS.includes(address) ? undefined : address,
-      send: (reply, to, host) => socket.send(reply, to, host),
+      send: (reply, clientPort, clientAddress) => socket.send(reply, clientPort, clientAddress),
     };
     socket.on("message", (message, from) => this.#onQuery(message, from, own));
   }

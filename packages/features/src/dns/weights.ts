@@ -30,6 +30,7 @@ export function recordsBySeats(
   weights: readonly number[] = [],
 ): number[] {
   const least = sumOf(weights) <= recordsMax ? weights : [];
+  // Start each region that has slots at its minimum. With more regions than records, only the nearest get one.
   const counts = seats.map((own, at) => (own > 0 && at < recordsMax ? (least[at] ?? 1) : 0));
   const total = Math.min(recordsMax, sumOf(seats.map((own, at) => Math.max(own, counts[at] ?? 0))));
   // Give each remaining record to the most under-represented region (the Sainte-Laguë method).
@@ -50,6 +51,7 @@ export function pickRepresentatives<T extends Weighted>(
   ordered: readonly T[],
   count: number,
 ): [machine: T, part: number][] {
+  // Group the machines by weight, keeping each group's first machine and total weight.
   const classes = new Map<number, { readonly first: T; sum: number }>();
   for (const it of ordered) {
     const known = classes.get(it.weight) ?? { first: it, sum: 0 };
@@ -61,6 +63,8 @@ export function pickRepresentatives<T extends Weighted>(
   // pseudo-random order. Otherwise the heaviest machines would get every client's traffic.
   const firsts = [...classes.values()].sort((a, b) => b.sum - a.sum).slice(0, hasRoom ? undefined : 1);
   const chosen = [...new Set([...firsts.map(({ first }) => first), ...ordered.slice(0, count)])].slice(0, count);
+  // If every group is represented, its total weight is divided between its chosen machines. Otherwise, each machine
+  // counts only for itself.
   const loads = chosen.map(({ weight }) =>
     hasRoom ? (classes.get(weight)?.sum ?? 0) / chosen.filter((it) => it.weight === weight).length : weight,
   );

@@ -61,8 +61,10 @@ export function addressType(address: Bytes): number {
 /** Encodes an IPv4 or IPv6 address, which must have passed `isIP`. */
 export function encodeAddress(ip: string): Bytes {
   if (!ip.includes(":")) return String.fromCharCode(...ip.split(".").map(Number));
+  // Drop a zone such as `%eth0`, and fill the gap at `::` with zero bytes.
   const [head = "", tail = ""] = ip.replace(/%.*$/, "").split("::");
-  const [before, after] = [encodeGroups(head), encodeGroups(tail)];
+  const before = encodeGroups(head);
+  const after = encodeGroups(tail);
   return before.padEnd(16 - after.length, "\0") + after;
 }
 

@@ -57,6 +57,8 @@ export class Zone {
   labelsOf({ lowerName }: Query, name: string): string[] | undefined {
     const labels = name.split(".");
     const count = labels.length - this.config.domain.split(".").length;
+    // Both forms of the name are compared. In the text, a dot inside a label looks like a separator, and in the encoded
+    // form, a label's content can look like a length byte.
     const isInside =
       lowerName.endsWith(this.#domain) && labels.slice(count).join(".").toLowerCase() === this.config.domain;
     return isInside ? labels.slice(0, count) : undefined;

@@ -134,6 +134,7 @@ export function checkNotRevoked(node: NodeId, { region, isRevoked }: Trust): voi
 export function checkRenewal(leaf: X509Certificate, trust: Trust): NodeId {
   const { region, authorities, nowMs } = trust;
   const signers = authorities.filter((each) => isSignersAuthority(each) && nowMs < expiryOf(each));
+  // Verify an expired certificate as of its last valid moment, so that everything except its expiry is checked.
   const owner = verifyCertificate(
     leaf,
     (cluster) => (cluster === region ? signers : []),

@@ -42,7 +42,9 @@ export class Renewer {
   readonly #dir: string;
   readonly #rng = new Rng(newSeed());
   readonly #stopped = new AbortController();
+  /** The number of consecutive failed rounds, which determines the back-off. */
   #failures = 0;
+  /** Why the last round failed, or undefined if it succeeded. */
   #problem: string | undefined;
   /** The signers that were running at the last check. */
   #knownSigners: readonly string[] = [];
@@ -61,8 +63,10 @@ export class Renewer {
 
   async #run(): Promise<void> {
     const { signal } = this.#stopped;
+    // The pause before the next round. It is undefined until the first round, which starts at once.
     let schedule: RenewalPause | undefined;
     while (!signal.aborted) {
+      // If a new signer appears during a back-off, replace the back-off with a short random delay.
       if (schedule !== undefined && this.#failures > 0 && this.#hasNewSigner()) {
         this.#failures = 0;
         schedule = { atMs: systemNow().wallMs, pauseMs: spreadMs(this.#daemon.members().length, this.#rng.float()) };
@@ -82,6 +86,7 @@ export class Renewer {
     }
   }
 
+  /** Whether a signer has appeared since the last check. It also updates `#knownSigners`. */
   #hasNewSigner(): boolean {
     try {
       const before = this.#knownSigners;
@@ -105,6 +110,7 @@ export class Renewer {
       return false;
     };
     this.#knownSigners = runningSigners(this.#daemon);
+    // Try the signers that are known to be running first, and then those that were saved with the certificate.
     const urls = new Set([...this.#rng.shuffle([...this.#knownSigners]), ...this.#rng.shuffle(readSigners(this.#dir))]);
     if (await isRenewedAt(urls)) return undefined;
     const others = (await this.#signersOfMembers()).filter((url) => !urls.has(url));
@@ -135,6 +141,8 @@ export class Renewer {
       url,
       path: API.renew.path,
       region,
+      // A signer must have a certificate from the operator's CA, because any enrolled host has one from the signers'
+      // CA.
       authorityKeys: authoritiesIn(credentials).flatMap((each) => (isSignersAuthority(each) ? [] : each.publicKey)),
       isRevoked: (signer) => access.revocations.has(hostId(region, signer)),
       identity: credentials,
@@ -151,6 +159,7 @@ export class Renewer {
     storeIssued(this.#dir, issued, credentials.key);
   }
 
+  /** The text of the finding `failing-renewal`, or undefined unless renewal is both failing and overdue. */
   #fault(): string | undefined {
     const { validFromMs, expiresMs } = must(this.#daemon.credentials, "an enrolled host has a certificate");
     if (this.#problem === undefined || !isOverdue(validFromMs, systemNow().wallMs)) return undefined;

@@ -101,6 +101,7 @@ export class Signer {
   /** Throws `config-invalid`. */
   static async open(daemon: Daemon, paths: Paths): Promise<Signer> {
     const signer = new Signer(daemon, paths);
+    // Read the files once now, so that a wrong configuration is reported at startup.
     await signer.#read();
     announceSigner(daemon);
     return signer;
@@ -108,6 +109,7 @@ export class Signer {
 
   async enrol(c: Context): Promise<Issued & { readonly fleet: Fleet }> {
     const from = callerOf(c);
+    // The negated comparison also rejects a missing or invalid header, which gives NaN.
     if (!(Number(c.req.header("content-length")) <= BODY_BYTES_MAX))
       throw new AppError("body-too-large", `an application needs a Content-Length of at most ${BODY_BYTES_MAX}`);
     const application = await readEnrolmentRequest(await c.req.text());
@@ -116,6 +118,7 @@ export class Signer {
     const trust = this.#trust();
     checkToken(token, from, trust);
     this.#record(token);
+    // `endOf` takes any extension by an operator into account.
     refuseExpired({ ...token, expiresMs: this.#daemon.access.joinTokens.endOf(token) }, trust.nowMs);
     checkNotRevoked(node, trust);
     const ips = await ipsOf(address);
@@ -173,7 +176,7 @@ export class Signer {
   /**
    * Rejects an applicant whose node is already running elsewhere, which means that its disk is a copy. The member list
    * alone cannot show that, because the agent of a host that has changed address still announces the old one. So the
-   * node must actually respond at the announced address. `own` lists the applicant's addresses.
+   * node must actually respond at the announced address.
    */
   async #checkNoCopy(node: NodeId, own: readonly string[]): Promise<void> {
     const member = this.#daemon.members().find(({ nodeId }) => nodeId === node);
@@ -183,11 +186,13 @@ export class Signer {
     if ((await nodeAt(member.meta.api)) === node) throw copiedDisk(node, announcedHost);
   }
 
+  /** Gathers the facts about a host that returns with an expired certificate, and throws unless it may renew. */
   async #checkReturn(node: NodeId, leaf: X509Certificate, from: string, fleet: Fleet): Promise<void> {
     const { database, access } = this.#daemon;
     const address = canonicalHost(hostNamesOf(leaf)[0] ?? "") ?? "";
     const ips = await ipsOf(address);
     const isRemoved = [...database.orders.all().values()].some((orders) => removedNodes(orders).includes(node));
+    // The networks of expired tokens count too. A `defect` is any other reason for invalidity, such as a revocation.
     const networks = access.joinTokens.list().flatMap((it) => (it.defect === undefined ? [it.networks] : []));
     checkReturn({ node, isRemoved, address, ips, from }, networks, this.#holders(fleet));
   }
@@ -206,6 +211,8 @@ export class Signer {
     const members = this.#daemon.members();
     const running = members.filter(isRunning);
     const gone = new Set(members.filter((member) => !running.includes(member)).map(({ nodeId }) => nodeId));
+    // The holders are the hosts in the fleet file, the routers, the running members, and the recent enrolments whose
+    // agents have not stopped since. Names have to be unique only within this region.
     return [
       ...machines.map((each) => ({
         name: each.cluster === config.cluster.name ? each.name : undefined,

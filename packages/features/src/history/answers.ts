@@ -42,6 +42,8 @@ export async function machinesAt(
   const slices = new Slices();
   const present = journal.present(app, MACHINES_MAX + 1);
   const states = new Map(present.map(({ table, id, to }) => [`${table} ${id}`, { id, state: to }]));
+  // Page backwards through the changes, letting other work run between pages. A state of null means that the machine
+  // did not exist.
   for (let end = { at: Infinity, seq: Infinity }; ; await slices.next()) {
     const entries = journal.changes(app, atMs + 1, end, UNDONE_PER_STEP);
     for (const { table, id, from } of entries) states.set(`${table} ${id}`, { id, state: from });

@@ -42,11 +42,13 @@ export class EmptiedAppFinder {
   readonly #limits: typeof LIMITS;
   /** Apps that have lost an endpoint and gained none since, in the order in which the losses were read. */
   readonly #losses = new Map<string, Loss>();
+  /** The sequence number of the last journal change that has been read. */
   #readUpTo = 0;
   /** The change with the number `#readUpTo`, as JSON. It shows whether the journal has since reused that number. */
   #lastRead: string | undefined;
   /** Losses up to this time may be missing, because a limit was reached. */
   #incompleteUntilMs = -Infinity;
+  /** The read in progress, which concurrent callers share. */
   #reading: Promise<void> | undefined;
 
   constructor(journal: HistoryJournal, options: EmptiedOptions, limits = LIMITS) {
@@ -69,6 +71,7 @@ export class EmptiedAppFinder {
       if (atMs >= sinceMs && isEmptied === true)
         apps.push({ app, agoMs: Math.max(0, nowMs - atMs), inDemand: this.#options.isInDemand(app), ...machines });
     }
+    // `coveredMs` says how far back the journal is complete, so that a router can prefer the agent that knows most.
     const gap = this.#journal.gaps().findLast(({ from, to }) => to - from > HARMLESS_GAP_MS);
     const coveredMs = nowMs - Math.max(sinceMs, this.#journal.completeSinceMs, gap?.to ?? 0);
     return { apps, isWhole: this.#incompleteUntilMs < sinceMs, coveredMs };
@@ -95,7 +98,9 @@ export class EmptiedAppFinder {
       // A new row matters only to an app that has lost an endpoint, so a bulk load is mostly skipped.
       const changes = this.#journal.changesOfAll(sinceMs, from, to, this.#losses.size > 0);
       for (const change of changes.reverse()) this.#add(change);
-      [this.#readUpTo, this.#lastRead] = [to, this.#changeAt(to)];
+      const lastRead = this.#changeAt(to);
+      this.#readUpTo = to;
+      this.#lastRead = lastRead;
       await slices.next();
     }
     // For each new loss, check whether the app has any endpoint left.
@@ -109,6 +114,8 @@ export class EmptiedAppFinder {
         loss.isEmptied = !isEndpoint(machine, this.#options.startedState);
         if (!loss.isEmptied) break;
       }
+      // Let other work run after each step's worth of rows. The app itself counts as a row, since it may have no
+      // machines.
       if (++rowsRead < changesPerStep) continue;
       rowsRead = 0;
       await slices.next();
@@ -126,6 +133,7 @@ export class EmptiedAppFinder {
     for (const loss of this.#losses.values()) delete loss.isEmptied;
   }
 
+  /** Applies one change to `#losses`. `from` is null for a new row, and `to` is null for a deleted one. */
   #add(change: AppChange): void {
     const { app, at, to } = change;
     if (change.from === null && !this.#losses.has(app)) return;
@@ -133,6 +141,7 @@ export class EmptiedAppFinder {
     const effect = effectOnEndpoint(change, startedState);
     if (effect === undefined || appNameProblem(app) !== undefined) return;
     const before = this.#losses.get(app);
+    // If the machine is now an endpoint, the loss is over. Otherwise, the loss is added again as the newest entry.
     this.#losses.delete(app);
     if (isEndpoint(to, startedState)) return;
     const isSameDeploy = before !== undefined && at - before.atMs <= DEPLOY_PAUSE_MS;

@@ -35,6 +35,7 @@ export function addEmptiedRoute(context: RegionalContext, recorder: Recorder | u
     if (recorder === undefined) throw notConfigured("history", "history.enabled");
     const find = async (journal: HistoryJournal) => finderOf(journal).find(nowMs());
     const { backlog } = recorder;
+    // `ask` records the few waiting changes first. With a backlog, `askAtOnce` reads the journal as it is.
     if (backlog === 0) return { ...(await recorder.ask(find)), limitation };
     const behind = `its history is still recording ${backlog.toLocaleString("en-US")} changes`;
     return { ...(await recorder.askAtOnce(find)), isWhole: false, limitation: limitation ?? behind };

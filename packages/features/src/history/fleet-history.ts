@@ -11,7 +11,10 @@ import type { RegionRequests } from "../context.js";
 import type { HistoryPort } from "./routes.js";
 
 export function fleetHistory(agents: RegionRequests, regions: () => readonly string[]): HistoryPort {
-  /** Sends a request to every region. If an agent's history has a gap because it was down, another agent is tried. */
+  /**
+   * Sends a request to every region. If an agent's history has a gap because it was down, another agent is tried.
+   * Returns the responses as `parts`, and their combined coverage as `end`.
+   */
   async function gather<T extends HistoryEnd>(
     request: (client: PatinaClient) => Promise<T>,
   ): Promise<{ parts: T[]; end: HistoryEnd }> {

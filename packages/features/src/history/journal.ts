@@ -93,6 +93,7 @@ export class HistoryJournal {
       );
       this.#sql("INSERT INTO complete SELECT ? WHERE NOT EXISTS (SELECT 1 FROM complete)").run(nowMs);
       const saved = this.#sql(SAVED_FINGERPRINT_SQL).pluck().get() as string | undefined;
+      // `save` stores the fingerprint with the host's boot id as a prefix.
       this.fingerprint = saved?.startsWith(boot) === true ? saved.slice(boot.length) : undefined;
       this.beginRun(nowMs);
       this.#db.exec("PRAGMA synchronous = NORMAL");
@@ -159,6 +160,7 @@ export class HistoryJournal {
       .all(nowMs - keepMs, changesMax) as number[];
     const hasForgotten =
       this.#sql("DELETE FROM runs WHERE rowid <= (SELECT max(rowid) FROM runs) - ?").run(RUNS_MAX).changes > 0;
+    // The history is now complete only after the last deleted change, and from the oldest remaining run.
     if (times.length > 0 || hasForgotten) {
       this.#sql("UPDATE complete SET since = max(since, ?, (SELECT min(began) FROM runs))").run(
         Math.max(0, ...times) + 1,
@@ -222,6 +224,7 @@ export class HistoryJournal {
     return this.#sql(sql).all(after?.table ?? "", after?.key ?? "", limit) as RowName[];
   }
 
+  /** Compares a row with its last known state, and records any difference. `sinceMs` is when the history begins. */
   #recordOne({ table, key, id, atMs, row }: RowObservation, sinceMs: number): void {
     type Present = { app: string; at: number; value: string } | undefined;
     const before = this.#sql("SELECT app, at, value FROM present WHERE tbl = ? AND key = ?").get(table, key) as Present;
@@ -231,8 +234,10 @@ export class HistoryJournal {
     // Keep a row's times in order, because a new owner's write wins even if its clock is behind.
     const at = Math.max(atMs, before?.at ?? 0);
     const add = this.#sql("INSERT INTO changes VALUES (NULL, ?, ?, ?, ?, ?, ?)");
+    // A row that was deleted, or now belongs to another app, is recorded as a removal from its previous app.
     if (before !== undefined && before.app !== row?.app) add.run(at, before.app, table, id, before.value, null);
     if (row === undefined) return void this.#sql("DELETE FROM present WHERE tbl = ? AND key = ?").run(table, key);
+    // A write from before the history began only sets the present state, and is not listed as a change.
     if (at >= sinceMs) add.run(at, row.app, table, id, before?.app === row.app ? before.value : null, value);
     // Prefer UPDATE, which unlike REPLACE does not have to touch the index by app.
     if (before?.app === row.app)

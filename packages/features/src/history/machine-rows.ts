@@ -47,7 +47,10 @@ export class MachineRows {
     return this.tables.reduce((sum, table) => sum + countOf(table), 0);
   }
 
-  /** Reads the next page in key order. `last` is the key to continue from, or undefined at the end of the table. */
+  /**
+   * Reads the next page in key order, or the first page if `after` is empty. `last` is the key to continue from, or
+   * undefined at the end of the table.
+   */
   page(
     table: string,
     after: readonly SqlValue[],
@@ -65,6 +68,7 @@ export class MachineRows {
   /** Reads one row, which may be deleted. If the database no longer knows the deletion's time, `nowMs` is used. */
   observe(table: string, key: readonly SqlValue[], nowMs: number): RowObservation {
     const queries = this.#tables.get(table);
+    // After a schema change, the table may be gone or have a different key. Its old rows then count as deleted.
     if (queries?.keyLength !== key.length) return goneAt(table, key, nowMs);
     const [values] = this.#database.read(queries.one, key);
     if (values !== undefined) return observationOf(table, key, values);
@@ -79,9 +83,11 @@ const CELLS = 5;
 function queriesOf(database: ReplicatedDatabase, table: string, addressColumn: string): Queries {
   const columns = database.columns(table);
   const names = [database.apps.column(table), "state", database.apps.worker(table, WORKER_COLUMN), addressColumn];
+  // A column that the table lacks is selected as NULL, so that every table gives the same layout.
   const cells = names.map((name = "") => (columns.includes(name) ? quoteName(name) : "NULL")).join();
   const key = database.apps.key(table).map(quoteName);
-  const [from, placeholders] = [quoteName(rowsTable(table)), key.map(() => "?").join()];
+  const from = quoteName(rowsTable(table));
+  const placeholders = key.map(() => "?").join();
   const page = (where: string): string =>
     `SELECT _patina_hlc, ${cells}, ${key.join()} FROM ${from} ${where} ORDER BY ${key.join()} LIMIT ?`;
   return {

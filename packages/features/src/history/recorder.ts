@@ -47,23 +47,30 @@ export class Recorder {
   readonly #daemon: Daemon;
   readonly #options: RecorderOptions;
   readonly #path: string;
+  /** Undefined while the file is closed, as it is after a failure. The next step opens it again. */
   #journal: HistoryJournal | undefined;
   #queue: Row[] = [];
   /** The scan in progress, which goes through all rows to find changes that the journal has missed. */
   #scan: Generator<void, void, void> | undefined;
   #rows: MachineRows;
+  /** How many rows the current scan has read, for the log. */
   #rowsRead = 0;
   #savedMs = -Infinity;
+  /** True while old changes remain to be deleted. Each step then saves, which deletes another batch. */
   #isPruning = false;
+  /** Why the journal last failed, worded to follow "this agent's history". A successful step clears it. */
   #failure: string | undefined;
   #timer: NodeJS.Timeout | undefined;
   /** Increases whenever the next step is rescheduled, so that a superseded callback does nothing. */
   #scheduleId = 0;
+  /** True while the only scheduled step is the next regular save, so that a change must schedule an earlier one. */
   #isIdle = false;
+  /** True from the moment that the queue was discarded until the next step starts a scan. */
   #hasOverflowed = false;
   #isClosing = false;
   /** Set while another thread is restarting the write-ahead log. A write would then block inside SQLite. */
   #restartingLog: Promise<void> | undefined;
+  /** The last replacement of a damaged file, for the finding `damaged-history`. */
   #damage: { readonly text: string; readonly atMs: number } | undefined;
 
   constructor(daemon: Daemon, options: RecorderOptions) {
@@ -85,10 +92,15 @@ export class Recorder {
    * read finds the file damaged, the file is replaced.
    */
   readonly ask: AskJournal = async (question) => {
-    const waiting = this.#queue.length > 0 ? this.#restartingLog : undefined;
-    if (waiting !== undefined) await Promise.race([waiting, delay(LOG_WAIT_MS, undefined, { ref: false })]);
-    if (waiting !== undefined && this.#restartingLog === waiting) throw notReady("is waiting for the disk");
-    const hasNews = waiting !== undefined || this.#journal?.hasUnsaved === true;
+    // Queued changes cannot be recorded during a restart of the log, so wait a limited time for it to finish.
+    const blockingRestart = this.#queue.length > 0 ? this.#restartingLog : undefined;
+    const wasBlocked = blockingRestart !== undefined;
+    if (wasBlocked) {
+      await Promise.race([blockingRestart, delay(LOG_WAIT_MS, undefined, { ref: false })]);
+      const isStillRestarting = this.#restartingLog === blockingRestart;
+      if (isStillRestarting) throw notReady("is waiting for the disk");
+    }
+    const hasNews = wasBlocked || this.#journal?.hasUnsaved === true;
     if (hasNews && this.#scan === undefined && !this.#isClosing) this.#step("and save");
     return this.askAtOnce(question);
   };
@@ -121,20 +133,29 @@ export class Recorder {
   }
 
   #onChanged(rows: readonly ChangedRow[]): void {
+    // In both cases, a later scan will find these changes.
     if (this.#journal === undefined || this.#hasOverflowed) return;
     for (const row of rows) {
+      // A new schema may reinterpret every row. Other changes matter only if the row belongs or belonged to an app.
       if (row.table === SCHEMAS_TABLE_NAME) this.#scan = this.#compareAll(this.#journal);
       else if (row.app !== undefined || row.appBefore !== undefined) this.#queue.push(row);
     }
-    if (this.#queue.length > QUEUED_MAX) [this.#queue, this.#hasOverflowed] = [[], true];
+    if (this.#queue.length > QUEUED_MAX) {
+      this.#queue = [];
+      this.#hasOverflowed = true;
+    }
     if (this.#isIdle) this.#scheduleStep(GATHER_MS);
   }
 
-  /** Records some queued rows, advances the scan, saves if that is due, and schedules the next step. */
+  /**
+   * Records some queued rows, advances the scan, saves if that is due, and schedules the next step. With `mustSave`, it
+   * records a larger batch, and always saves.
+   */
   #step(mustSave?: "and save"): void {
     if (this.#restartingLog !== undefined) return this.#scheduleStep(GATHER_MS);
     try {
-      const [beganMs, journal] = [monotonicMs(), this.#openJournal()];
+      const beganMs = monotonicMs();
+      const journal = this.#openJournal();
       this.#record(journal, this.#queue.splice(0, mustSave === undefined ? ROWS_PER_STEP : ROWS_AT_ONCE));
       if (this.#scan?.next().done === true) this.#endScan();
       if (mustSave !== undefined || this.#isPruning || this.#msUntilSaving(journal) <= 0) this.#save(journal);
@@ -169,10 +190,12 @@ export class Recorder {
     this.#rows = new MachineRows(this.#daemon.database, this.#options.addressColumn);
     if (this.#journal === undefined) {
       this.#journal = new HistoryJournal(this.#path, nowMs());
-      [this.#savedMs, this.#rowsRead] = [-Infinity, 0];
+      this.#savedMs = -Infinity;
+      this.#rowsRead = 0;
       if (this.#journal.fingerprint === this.#rows.fingerprint()) this.#endScan();
       else this.#scan = this.#compareAll(this.#journal);
     } else if (this.#hasOverflowed || shape !== this.#rows.shape) {
+      // Beginning a new run records a gap for the discarded changes.
       if (this.#hasOverflowed) this.#journal.beginRun(nowMs());
       this.#scan = this.#compareAll(this.#journal);
     }
@@ -197,9 +220,11 @@ export class Recorder {
     if (journal.hasLongLog && !this.#isClosing) this.#restartLog();
   }
 
+  /** Closes the journal, deletes it if it is damaged, and schedules a retry. Only the first retry follows quickly. */
   #fail(thrown: unknown): void {
     const isFirst = this.#failure === undefined;
-    const [isDamaged, reason] = [isDamage(thrown), messageOf(thrown)];
+    const isDamaged = isDamage(thrown);
+    const reason = messageOf(thrown);
     this.#failure = isDamaged ? `was damaged, and begins anew: ${reason}` : `cannot be written: ${reason}`;
     if (isDamaged) {
       const text = `history.db was damaged (${reason}), so this agent's history begins anew at ${new Date(nowMs()).toISOString()}`;
@@ -248,6 +273,7 @@ export class Recorder {
   /** Scans the replica's rows to find new and changed ones, and then the journal's rows to find deleted ones. */
   *#compareAll(journal: HistoryJournal): Generator<void, void, void> {
     for (const table of this.#rows.tables) {
+      // Both page loops yield after each page, so that one step reads only one page.
       for (let after: SqlValue[] | undefined = []; after !== undefined; yield) {
         const { observations, last } = this.#rows.page(table, after, ROWS_PER_STEP);
         this.#rowsRead += observations.length;

@@ -35,6 +35,7 @@ export function addHistoryRoutes(app: Hono, history: HistoryPort, wallMs: () => 
       untilMs: until === undefined ? Infinity : timeIn(until, wallMs()),
       limit: limitIn(limit, HISTORY_PAGE),
     };
+    // The response has one line per change, and a final `end` line that says how complete the history is.
     const { changes, ...end } = await history.changes(c.req.param("app"), range);
     return c.body([...changes, { end }].map((line) => `${JSON.stringify(line)}\n`).join(""), 200, {
       "content-type": "application/x-ndjson",
@@ -51,7 +52,8 @@ export function addTimelineRoute(
   wallMs: () => number,
 ): void {
   serve(app, API.getTimeline, async (c) => {
-    const [{ since = "1h", limit }, nowMs] = [c.req.query(), wallMs()];
+    const { since = "1h", limit } = c.req.query();
+    const nowMs = wallMs();
     return await timeline({ sinceMs: timeIn(since, nowMs), nowMs, limit: limitIn(limit, TIMELINE_PAGE) });
   });
 }

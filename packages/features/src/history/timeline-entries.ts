@@ -18,6 +18,8 @@ const iso = (ms: number): string => new Date(ms).toISOString();
  * Returns the entries for an outage and its end. The end comes first, so it stays on top if both have the same time.
  */
 export function outageEntries(cluster: string, kind: OutageKind, outage: Outage): TimelineEntry[] {
+  // `names` went down together, and `away` are those that have not returned. `firstMs` and `downMs` are the first and
+  // the latest of the `times` that they went down, and `lastMs` is the latest return.
   const { names, away, isStopped, times, firstMs, downMs, lastMs } = outage;
   const back = names.filter((name) => !away.includes(name));
   const entry = (action: string, atMs: number, some: readonly string[], details: readonly string[]): TimelineEntry => {
@@ -47,6 +49,7 @@ interface Burst {
 /** Groups changes into bursts. The changes must be added in roughly reverse chronological order. */
 export class AppBursts {
   readonly #all: Burst[] = [];
+  /** Each app's earliest burst so far, which the next, older change may extend. */
   readonly #earliest = new Map<string, Burst>();
 
   add({ app, at, from, to }: AppChange): void {
@@ -56,7 +59,8 @@ export class AppBursts {
       this.#earliest.set(app, burst);
       this.#all.push(burst);
     }
-    [burst.firstMs, burst.lastMs] = [Math.min(burst.firstMs, at), Math.max(burst.lastMs, at)];
+    burst.firstMs = Math.min(burst.firstMs, at);
+    burst.lastMs = Math.max(burst.lastMs, at);
     const change = changeText({ from, to });
     const label = burst.counts.has(change) || burst.counts.size < STATES_NAMED_MAX ? change : "other";
     burst.counts.set(label, (burst.counts.get(label) ?? 0) + 1);

@@ -48,6 +48,7 @@ export async function fleetTimeline(
     .toSorted()
     .map(async (cluster) =>
       agents
+        // If an agent's timeline has gaps, another agent of the region is tried.
         .ask(cluster, request, ({ gaps }) => gaps.length === 0)
         .catch((thrown: unknown) => ({ missing: [{ cluster, reason: reasonOf(thrown) }] })),
     );
@@ -91,6 +92,7 @@ export async function changedApps(
     oldestMs = changes.at(-1)?.at;
     await slices.next();
   }
+  // This is set only if the limit ended the scan while its last step was still finding changes in the time range.
   const unreadMs = floor > first ? oldestMs : undefined;
   const ago = (ms: number): string => `${duration(nowMs - ms)} ago`;
   const gap = journal.gaps().findLast(({ to }) => to >= sinceMs);

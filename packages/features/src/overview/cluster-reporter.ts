@@ -24,7 +24,9 @@ type Notice = ClusterReport["notices"][number];
 
 export class ClusterReporter {
   readonly #daemon: Daemon;
+  /** Whether a node's replica is known to differ from this agent's. */
   readonly #differs: (node: string) => boolean;
+  /** Returns the routers' URLs on a worker. Undefined on a router. */
   readonly #routers: (() => readonly string[]) | undefined;
   /** Each node's last readiness response. It has no reasons if the member rejected this agent's certificate. */
   readonly #readiness = new Map<string, Answer<typeof API.getReadiness>>();
@@ -32,6 +34,7 @@ export class ClusterReporter {
   readonly #changes = new Map<number, number>();
   readonly #firstSecond = second();
   #roundMs = -Infinity;
+  /** The position in the list of running members at which the next round starts. */
   #turn = 0;
 
   constructor(daemon: Daemon, differs: (node: string) => boolean, routers?: () => readonly string[]) {
@@ -41,6 +44,7 @@ export class ClusterReporter {
     daemon.onEvent((event) => {
       if (event.kind !== "changed") return;
       const now = second();
+      // The first change of each second discards the counts that have become too old.
       if (!this.#changes.has(now))
         for (const old of this.#changes.keys()) if (old < now - SECONDS_KEPT) this.#changes.delete(old);
       const userRows = event.rows.filter(({ table }) => !table.startsWith("_patina")).length;
@@ -65,6 +69,7 @@ export class ClusterReporter {
     const tiles = [...roster.states].map(([node, state]) => [roster.nameOf(node), state] as const);
     if (named !== undefined) {
       const found = tiles.filter(([name]) => name.toLowerCase().includes(named.toLowerCase()));
+      // The shortest names are the closest matches.
       return { ...summary, tiles: found.sort(([a], [b]) => a.length - b.length).slice(0, FOUND_MAX) };
     }
     const length = Math.min(SECONDS_KEPT, second() - this.#firstSecond);
@@ -109,7 +114,9 @@ export class ClusterReporter {
     if (monotonicMs - this.#roundMs < ROUND_EVERY_MS) return;
     this.#roundMs = monotonicMs;
     if (this.#turn >= running.size) this.#turn = 0;
-    for (const [node, api] of [...running].slice(this.#turn, (this.#turn += ASKED_PER_ROUND))) {
+    const batch = [...running].slice(this.#turn, this.#turn + ASKED_PER_ROUND);
+    this.#turn += ASKED_PER_ROUND;
+    for (const [node, api] of batch) {
       // Finding out the version may cost a second request, so only an unsupported one is checked again.
       const { version = "" } = this.#readiness.get(node) ?? {};
       new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).readiness(isSupported(version) ? version : undefined).then(

@@ -40,6 +40,7 @@ export function countAfterScrapes(source: FleetSource): () => number | undefined
     return down.count === 0 && uncounted.length > 0 ? undefined : down.count;
   }, COUNT_EVERY_MS);
   return () => {
+    // This starts a new count if one is due, without waiting for it.
     if (source.index.isLoaded) void counted.refresh(0);
     return counted.ageMs < REPORTED_FOR_MS ? counted.last?.value : undefined;
   };

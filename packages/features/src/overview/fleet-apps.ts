@@ -27,6 +27,7 @@ export interface AppsQuestion {
   readonly health: (typeof HEALTH_FILTERS)[number] | undefined;
   /** Text that an app's name must contain, in lower case. */
   readonly contains: string;
+  /** If set, only this app is listed, and the filters are not used to select names. */
   readonly app: string | undefined;
   readonly isByName: boolean;
   readonly limit: number;
@@ -60,6 +61,7 @@ export class FleetApps {
   readonly #parts: FleetAppsParts;
   readonly #counted = new Latest(async () => this.#count(), COUNT_EVERY_MS);
   readonly #answers = new LRUCache<string, Latest<RegionUnhealthyApps | undefined>>({ max: REGIONS_MAX });
+  /** The last scan of the index, keyed by the set of regions that were unreachable. */
   readonly #walks = new LRUCache<string, Promise<Map<string, RegionUnhealthyApps>>>({ max: 1, ttl: WALK_KEPT_MS });
 
   constructor(parts: FleetAppsParts) {
@@ -91,11 +93,16 @@ export class FleetApps {
     return {
       total: this.#parts.map.size,
       hurt: counted.hurt,
+      // An app without regions does not exist, but an emptied app may have left the index and must still be listed.
       apps: apps.filter(({ regions }) => regions.length > 0 || question.health === "emptied"),
       next,
     };
   }
 
+  /**
+   * Returns the latest count, and waits longer for it if there is no recent one. If counting has failed or not
+   * finished, every region is reported as uncounted.
+   */
   async #recent(patienceMs: number): Promise<HealthCount> {
     await this.#counted.refresh(this.#counted.ageMs < RECENT_MS ? patienceMs : RECENT_MS);
     const { last, failure } = this.#counted;
@@ -125,15 +132,18 @@ export class FleetApps {
         .filter((app) => app > after && isWanted(app))
         .sort()
         .slice(0, limit + 1);
+    // The list has two parts: the `leading` apps, in order of severity or urgency, and then all other apps by name.
+    // With a health filter, there is only the first part.
     const first = isByName ? [] : matching;
     const at = first.indexOf(after);
-    // If the previous page's last app is not in `first`, it is healthy or has recovered since. Continue by name then.
+    // If the previous page's last app is not in `leading`, it is healthy or has recovered since. Continue by name then.
     let rest: readonly string[] = [];
     if (after === "" || at >= 0) rest = first.slice(at + 1);
     else if (health !== undefined) rest = first.filter((app) => app > after);
     const names = rest.filter(isWanted).slice(0, limit + 1);
     if (health !== undefined) return names;
     const listed = new Set(first);
+    // If the previous page ended within the first part, the second part starts at the beginning of the index.
     for await (const some of this.#indexAfter(at >= 0 ? "" : after)) {
       if (names.length > limit) break;
       names.push(...some.filter((app) => !listed.has(app) && isWanted(app)));
@@ -141,6 +151,7 @@ export class FleetApps {
     return names.slice(0, limit + 1);
   }
 
+  /** Yields the index's app names after `after` in batches, and lets other work run between them. */
   async *#indexAfter(after: string): AsyncGenerator<readonly string[]> {
     const slices = new Slices();
     for (let last: string | undefined = after; last !== undefined; await slices.next()) {
@@ -167,8 +178,9 @@ export class FleetApps {
       }
       if (own.size > 0) causes.set(region, own);
     }
-    const kindOf = () => ({ tally: new AppTally(), names: [] as string[] });
-    const [down, degraded] = [kindOf(), kindOf()];
+    const newGroup = () => ({ tally: new AppTally(), names: [] as string[] });
+    const down = newGroup();
+    const degraded = newGroup();
     const kinds: Partial<Record<AppState, typeof down>> = { down, degraded };
     await forEachInBatches([...names].sort(), (app) => {
       const places = this.#placesOf(app, causes);
@@ -194,6 +206,7 @@ export class FleetApps {
       const ask = async () => agents.ask(region, async (client) => client.call(API.listHurtApps));
       const answer = this.#answers.get(region) ?? new Latest(ask, COUNT_EVERY_MS);
       this.#answers.set(region, answer);
+      // Every region is asked, but an unreachable one is not waited for.
       const answered = answer.refresh(REGION_PATIENCE_MS);
       if (await isSilent(region)) unreachable.push(region);
       else await answered;
@@ -203,6 +216,7 @@ export class FleetApps {
     if (unreachable.length === 0) return new Map(lists);
     const key = unreachable.sort().join();
     const walk = this.#walks.get(key) ?? this.#servedIn(unreachable);
+    // A scan of a partly loaded index is not cached. The scan's lists replace those of the unreachable regions.
     if (this.#parts.index.isLoaded) this.#walks.set(key, walk, { noUpdateTTL: true });
     return new Map([...lists, ...(await walk)]);
   }

@@ -48,6 +48,7 @@ export class FleetEmptied {
     const asked = this.#parts.mapped().map(async (region) => {
       const answer = this.#answers.get(region) ?? new Latest<RegionList>(async () => this.#ask(region), COUNT_EVERY_MS);
       this.#answers.set(region, answer);
+      // Every region is asked, but an unreachable one is not waited for.
       const answered = answer.refresh(REGION_PATIENCE_MS);
       if (!(await this.#parts.isSilent(region))) await answered;
     });
@@ -80,6 +81,7 @@ export class FleetEmptied {
     await forEachInBatches([...reported], ([app, { emptied, regions }]) => {
       // Trust a region's own report over the index, which lags behind it and deliberately delays a mass withdrawal.
       const isServed = map.lookup(app).some((it) => it.class === "serving" && !regions.includes(it.region));
+      // An app that a client subscribes to at this agent is in demand, whatever the regions have reported.
       if (!isServed && !unhealthy.has(app)) apps.push(view.isFollowed(app) ? { ...emptied, inDemand: true } : emptied);
     });
     apps.sort(byUrgency);
@@ -90,6 +92,8 @@ export class FleetEmptied {
   /** A host that joined a minute ago has not seen an earlier deletion, so further agents are asked, and the longest history wins. */
   async #ask(region: string): Promise<RegionList> {
     let best: RegionList | undefined;
+    // `ask` tries further agents until one's history (`coveredMs`) spans the whole period. The timer ends the wait
+    // shortly after the first response, even if `ask` has not finished.
     const first = await new Promise<RegionList>((resolve, reject) => {
       const request = async (client: PatinaClient): Promise<RegionList> => {
         const list = await client.call(API.listEmptiedApps);

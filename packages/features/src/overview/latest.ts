@@ -30,6 +30,7 @@ export class Latest<T> {
     this.#everyMs = everyMs;
   }
 
+  /** The age of the last successful result, or Infinity if there is none. */
   get ageMs(): number {
     return this.#nowMs() - (this.last?.atMs ?? -Infinity);
   }
@@ -55,9 +56,11 @@ export class Latest<T> {
     try {
       const value = await this.#ask();
       const atMs = this.#nowMs();
-      [this.last, this.failure] = [{ value, atMs, tookMs: Math.ceil(atMs - this.#askedMs) }, null];
+      this.last = { value, atMs, tookMs: Math.ceil(atMs - this.#askedMs) };
+      this.failure = null;
     } catch (thrown) {
-      [this.failure, this.#failedMs] = [messageOf(thrown), this.#nowMs()];
+      this.failure = messageOf(thrown);
+      this.#failedMs = this.#nowMs();
     }
   }
 }

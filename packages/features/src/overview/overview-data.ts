@@ -26,6 +26,7 @@ import { Latest } from "./latest.js";
 import type { Overview } from "./overview.js";
 
 export interface OverviewDataParts extends FleetSource {
+  /** This agent's reporter for its own cluster, and its reader of the object store. */
   readonly own: Overview;
   readonly view: View;
 }
@@ -78,10 +79,15 @@ export class OverviewData {
     return report;
   }
 
+  /**
+   * Searches all regions for workers whose names contain `named`. `missing` lists those regions that did not respond in
+   * time.
+   */
   async findWorkers(named: string): Promise<FoundWorkers> {
     const tooLate = delay(SEARCH_WITHIN_MS, undefined, { ref: false });
     const asked = this.#parts.regions().map(async (region) => {
       const report = this.#ask(region, async (client) => client.call(API.getClusterReport, { query: { named } }));
+      // A report's `tiles` are pairs of a worker's name and its state.
       return { region, tiles: (await Promise.race([report.catch(() => undefined), tooLate]))?.tiles };
     });
     const answers = await Promise.all(asked);
@@ -115,6 +121,10 @@ export class OverviewData {
     );
   }
 
+  /**
+   * Previews a restore to a checkpoint. `beyond` counts the rows written since, and is null if the region is down. The
+   * sizes then come from this agent's object store.
+   */
   async preview(region: string, id: string): Promise<RestorePreview> {
     return this.#cached(region, id, async () => {
       const options = { path: { id }, ...OBJECT_STORE_CALL };
@@ -132,10 +142,12 @@ export class OverviewData {
   /** Sends a request to a region. Returns undefined without trying if the region is down. */
   async #ask<T>(region: string, request: (client: PatinaClient) => Promise<T>): Promise<T | undefined> {
     const { failure } = await this.#reportOf(region, false);
+    // A grade other than `fresh` means that the region's heartbeat is overdue.
     if (failure !== null || this.#parts.knownStateOf(region).grade !== "fresh") return undefined;
     return this.#parts.agents.ask(region, request);
   }
 
+  /** Shares a result from the object store between callers. `id` is a checkpoint's id, or empty for the list. */
   async #cached<T extends object>(region: string, id: string, make: () => Promise<T>): Promise<T> {
     this.#checkName(region);
     const key = `${region} ${id}`;
@@ -162,6 +174,7 @@ export class OverviewData {
     };
   }
 
+  /** Returns the region's last report, which may be old. `failure` is null unless the region is unreachable now. */
   async #reportOf(region: string, isDetailed: boolean): Promise<Pick<RegionOverview, "report" | "failure">> {
     const { agents } = this.#parts;
     const ask = async (): Promise<ClusterReport> =>
@@ -171,6 +184,8 @@ export class OverviewData {
     this.#reports.set(key, asked);
     await asked.refresh(PATIENCE_MS);
     const { last, ageMs, pendingMs } = asked;
+    // Without an error, a region still counts as unreachable if the current request is taking too long, or if the
+    // router has lost contact with it and the last report is old.
     const isSilent = pendingMs > UNREACHABLE_AFTER_MS || (agents.isLost(region) && ageMs > UNREACHABLE_AFTER_MS);
     return {
       report: last === undefined ? null : { ...last.value, ageMs: Math.round(ageMs), tookMs: last.tookMs },

@@ -15,7 +15,9 @@ const REUSE_FACTOR = 10;
 export class RegionMap implements AppMap {
   readonly #region: string;
   readonly #tables: StandaloneRegion;
+  /** Each app's class, `serving` or `standby`. */
   #classes: ReadonlyMap<string, string> = new Map();
+  /** The apps' names, sorted for the binary search in `appsAfter`. */
   #names: readonly string[] = [];
   #wasCurrent = false;
   #reading: Promise<void> | undefined;
@@ -46,7 +48,8 @@ export class RegionMap implements AppMap {
   }
 
   appsAfter(after: string, count: number): readonly string[] {
-    let [low, high] = [0, this.size];
+    let low = 0;
+    let high = this.size;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if ((this.#names[middle] ?? "") > after) high = middle;
@@ -61,7 +64,8 @@ export class RegionMap implements AppMap {
   }
 
   async #read(): Promise<void> {
-    const [beganMs, wasCurrent] = [monotonicMs(), this.#tables.isWholeFleet()];
+    const beganMs = monotonicMs();
+    const wasCurrent = this.#tables.isWholeFleet();
     this.#classes = await this.#tables.appClasses();
     this.#names = [...this.#classes.keys()].sort();
     this.#wasCurrent = wasCurrent;

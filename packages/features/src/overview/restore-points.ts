@@ -34,6 +34,7 @@ export class RestorePointReader {
       // matters most while the store is rejecting writes.
       objects.now().catch(() => systemNow().wallMs),
     ]);
+    // Going from newest to oldest, keep every base, and each delta that is sufficiently older than the last point kept.
     let nextAgeMs = -Infinity;
     const points = entries.toReversed().flatMap(({ id, takenAtMs: atMs, generation, level }) => {
       if (level !== "base" && nowMs - atMs < nextAgeMs) return [];

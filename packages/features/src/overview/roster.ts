@@ -11,6 +11,7 @@ import type { ClusterReport, WorkerState } from "../overview-documents.js";
 
 /** The most unwell members that a summary names. The rest are only counted. */
 const UNWELL_MAX = 20;
+/** Maps gossip's states to those of a report. `alive` has no entry, because `stateOfRunning` refines it. */
 const STATES: Readonly<Record<string, WorkerState>> = { suspect: "suspect", left: "stopped", dead: "dead" };
 const UNWELL: ReadonlySet<WorkerState> = new Set(["dead", "stopped", "behind"]);
 
@@ -25,6 +26,7 @@ export class Roster {
     this.#daemon = daemon;
     this.#members = new Map(daemon.members().map(({ nodeId: node, state, meta }) => [node, { state, api: meta.api }]));
     this.#members.set(nodeId, { state: "alive", api: apiUrl });
+    // A recorded member that gossip does not know counts as dead.
     for (const node of [nodeId, ...database.members.roster()])
       this.states.set(node, STATES[this.#members.get(node)?.state ?? "dead"] ?? stateOfRunning(node));
   }
@@ -41,6 +43,10 @@ export class Roster {
     return [...this.states.keys()].map((node) => this.#members.get(node)?.api);
   }
 
+  /**
+   * A member's worker name, with its node and address if the name is not unique. Without a name, its address or node
+   * id.
+   */
   nameOf(node: string): string {
     const name = this.#daemon.database.workers.all().get(node);
     if (name === undefined) return this.#addressOf(node) ?? node.slice(0, 8);
@@ -66,7 +72,8 @@ export class Roster {
   /** Describes an absent member: how long it has been gone, which host has taken its name, and how to remove it. */
   #absenceOf(node: string): { forMs?: number; successor?: string; removal?: string } {
     const { database } = this.#daemon;
-    const [departure, sameName] = [database.members.departure(node), this.#othersWithSameName(node)];
+    const departure = database.members.departure(node);
+    const sameName = this.#othersWithSameName(node);
     const successor = sameName.find((other) => isUpFor("work", this.#members.get(other)?.state));
     const name = shellWord(database.workers.all().get(node) ?? "");
     // A router without a unique name must be removed by its node id. The command does not accept the `HOST:PORT` that
@@ -103,10 +110,17 @@ export class Roster {
     const { config, database, checkpointWaitingMs: waitingMs } = this.#daemon;
     if (config.checkpoint === undefined) return null;
     const notes = database.checkpoints.list();
-    const ageOf = (isProved: boolean): number | null => {
-      const times = notes.filter(({ level }) => (level === "verified") === isProved).map(({ atMs }) => atMs);
+    // A note with the level `verified` records a test restore. All other notes record checkpoints.
+    const checkpointNotes = notes.filter(({ level }) => level !== "verified");
+    const testRestoreNotes = notes.filter(({ level }) => level === "verified");
+    const ageOfNewest = (candidates: readonly { readonly atMs: number }[]): number | null => {
+      const times = candidates.map(({ atMs }) => atMs);
       return times.length === 0 ? null : Math.max(0, Math.round(this.#daemon.now().wallMs - Math.max(...times)));
     };
-    return { ageMs: ageOf(false), provedAgeMs: ageOf(true), ...(waitingMs !== undefined && { waitingMs }) };
+    return {
+      ageMs: ageOfNewest(checkpointNotes),
+      provedAgeMs: ageOfNewest(testRestoreNotes),
+      ...(waitingMs !== undefined && { waitingMs }),
+    };
   }
 }

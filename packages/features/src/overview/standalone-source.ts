@@ -43,6 +43,7 @@ export function standaloneSource(daemon: Daemon, own: StandaloneRegion): FleetSo
       heardAgeMs: null,
       standalone: true,
     }),
+    // There are no routers, so their report is empty.
     routers: async () => ({ by: "", workers: {}, unwell: [], notices: [], checkpoints: null }),
   };
 }

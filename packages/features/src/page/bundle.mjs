@@ -37,7 +37,8 @@ export async function bundleFiles(root, build) {
 
 function land() {
   const atlas = require(ATLAS);
-  const [width, height] = [360 * UNITS_PER_DEGREE, (NORTH - SOUTH) * UNITS_PER_DEGREE];
+  const width = 360 * UNITS_PER_DEGREE;
+  const height = (NORTH - SOUTH) * UNITS_PER_DEGREE;
   const projection = geoEquirectangular()
     .scale(width / (2 * Math.PI))
     .translate([width / 2, NORTH * UNITS_PER_DEGREE])

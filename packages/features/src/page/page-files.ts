@@ -26,6 +26,7 @@ const HEADERS = {
 
 interface PageFile {
   readonly plain: Buffer<ArrayBuffer>;
+  /** The same content, compressed with gzip. */
   readonly packed: Buffer<ArrayBuffer>;
   readonly headers: Readonly<Record<string, string>> & { readonly etag: string };
 }

@@ -25,6 +25,7 @@ const fourBytes = (value: bigint): Buffer => eightBytes(value).subarray(4);
 const timeBytes = (cell: string): Buffer => eightBytes(microsOf(cell) - YEAR_2000);
 const dateBytes = (cell: string): Buffer => fourBytes((microsOf(cell) - YEAR_2000) / DAY);
 
+/** Encodes an interval as microseconds, days and months. A result never has months. */
 function intervalBytes(cell: string): Buffer {
   const { micros } = intervalOf(cell);
   return Buffer.concat([eightBytes(micros % DAY), fourBytes(micros / DAY), fourBytes(0n)]);

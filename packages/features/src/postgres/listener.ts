@@ -12,6 +12,7 @@ export type ListenerSettings = ListenerAccess & { readonly name: string };
 
 /** Empty values for the HTTP fields that the agent's shared authentication code expects. */
 const NOT_HTTP = { method: "", url: "", host: undefined, origin: undefined, userAgent: undefined };
+/** At shutdown, clients have this long to read their last responses. */
 const LAST_ANSWERS_MS = 200;
 
 export async function startListener(daemon: Daemon, settings: ListenerSettings): Promise<void> {

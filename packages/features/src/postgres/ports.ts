@@ -47,6 +47,7 @@ export interface Caller {
 export interface Rows {
   readonly columns: readonly string[];
   readonly types?: readonly string[];
+  /** The rows as JSON lines, with several lines in each batch. */
   readonly batches: AsyncGenerator<string, void, void>;
 }
 

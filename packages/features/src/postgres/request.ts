@@ -24,6 +24,7 @@ export function packed({ oids, values }: Request): SqlValue[] {
 export function unpacked(params: Statement["params"]): Request {
   const [head, ...rest] = Object.values(params);
   const [oids, formats] = JSON.parse(String(head)) as [number[], boolean[] | null];
+  // JSON turns the missing formats of a describe-only request into null.
   if (formats === null) return { oids };
   return { oids, values: formats.map((isBinary, i) => ({ isBinary, bytes: rest[i] as Uint8Array | null })) };
 }

@@ -47,7 +47,9 @@ async function targetsJson({ catalog, source }: FollowedCatalog, query: URLSearc
   if (catalog.regions().length === 0) {
     throw new AppError("not-ready", "this agent does not know any region yet", { hint: "Try again." });
   }
-  const [apps, regions, isAll] = [query.getAll("app"), query.getAll("region"), query.get("all") === "true"];
+  const apps = query.getAll("app");
+  const regions = query.getAll("region");
+  const isAll = query.get("all") === "true";
   const texts: string[] = [];
   for (const target of prometheusTargets(catalog, { apps, regions, port, isAll, mayHave: source.mayHave })) {
     if (texts.push(JSON.stringify(target)) % TARGETS_PER_STEP === 0) await slices.next();

@@ -45,6 +45,7 @@ export function* prometheusTargets(catalog: Catalog, query: TargetQuery): Genera
   // A long-lost region causes an error only if the list is empty. Otherwise it would keep new machines in other regions
   // from being scraped.
   const unknown = [...catalog.regions("loading", "unknown"), ...(machines.length === 0 ? catalog.regions("lost") : [])];
+  // If the query names apps, a region matters only if it may run one of them whose machines have not arrived yet.
   const missing = unknown.filter(
     (region) =>
       isAsked(region) &&
@@ -70,6 +71,7 @@ function isTarget({ isUsed, reason }: ListedMachine): boolean {
 }
 
 function labelsOf(app: string, { id, region, worker = "", health, row }: ListedMachine): Record<string, string> {
+  // Leave out the columns that have labels of their own. All others become `column_` labels.
   const { id: _id, app: _app, worker: _worker, tags: _tags, meta: _meta, state = "", ...columns } = scalarsOf(row);
   // Commas at both ends let a pattern match a whole tag, as in Prometheus' own discovery of Consul.
   const own = { app, region, id, worker, state, health, tags: `,${tagsOf(row).join(",")},` };

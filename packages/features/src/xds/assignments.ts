@@ -56,7 +56,9 @@ interface AssignmentEntry {
   /** The clients' region. */
   readonly near: string | undefined;
   readonly listeners: Set<() => void>;
+  /** Stops the entry's watches and its warm-up timer, when its last listener leaves. */
   readonly ends: Cancel[];
+  /** Remembers which regions were lost and came back, so that clients can be made to reconnect to them. */
   readonly returns: ReturnedRegions;
   /** The last encoded list. It is kept while the app's state is `unknown`. */
   bytes: Uint8Array | undefined;
@@ -184,12 +186,17 @@ export class Assignments {
     }
   }
 
+  /**
+   * Picks the first reading whose app exists or is still loading, or else the last, and returns it with that app's
+   * state.
+   */
   #read([reading, next, ...more]: Readings): { readonly reading: ConsulName; readonly seen: AppSnapshot } {
     const seen = this.#parts.view.peek(reading.app, "endpoints");
     const counts = next === undefined || seen.isPending || seen.placement.regions.length > 0;
     return counts ? { reading, seen } : this.#read([next, ...more]);
   }
 
+  /** Schedules a rebuild even if the app's state has not changed. */
   #invalidate(entry: AssignmentEntry): void {
     entry.seen = undefined;
     this.#scheduleUpdate(entry);
@@ -201,9 +208,11 @@ export class Assignments {
     this.#changed.add(app);
   }
 
+  /** Updates an app's outdated entries for up to `TURN_MS`, and queues the app again if some remain. */
   #takeTurn(app: string): void {
     const { clock } = this.#parts;
-    const [outdated = new Set<AssignmentEntry>(), untilMs] = [this.#outdated.get(app), clock.monotonicMs() + TURN_MS];
+    const outdated = this.#outdated.get(app) ?? new Set<AssignmentEntry>();
+    const untilMs = clock.monotonicMs() + TURN_MS;
     for (const entry of [...outdated]) {
       outdated.delete(entry);
       if (entry.listeners.size > 0) this.#tryUpdate(entry);
@@ -219,6 +228,7 @@ export class Assignments {
       this.#update(entry);
       entry.cancelRetry = undefined;
     } catch (thrown) {
+      // Report only the first of consecutive failures.
       if (entry.cancelRetry === undefined) this.#parts.onFault(entry.app, asAppError(thrown));
       entry.cancelRetry = this.#parts.clock.after(RETRY_MS, () => this.#invalidate(entry));
     }
@@ -239,6 +249,7 @@ export class Assignments {
     entry.hostNames = hostNames;
     if (this.#awaitsNames(entry) || localities === undefined) return;
     const bytes = encodeAssignment(app, entry.returns.named(localities, this.#parts.clock.now().wallMs));
+    // Keep the old array if the contents are equal, because conversations detect changes by its identity.
     if (entry.bytes === undefined || Buffer.compare(bytes, entry.bytes) !== 0) entry.bytes = bytes;
     entry.isTrusted ||=
       entry.isWarm || (placement.complete && placement.regions.every(({ grade }) => grade === "live"));
@@ -252,6 +263,7 @@ export class Assignments {
    */
   #awaitsNames(entry: AssignmentEntry): boolean {
     if (entry.names === "awaited") return true;
+    // `firstLookups` returns undefined if there is no lookup to wait for.
     const lookups = entry.names === "overdue" ? undefined : this.#hosts.firstLookups([...entry.hostNames]);
     entry.names = lookups === undefined ? "known" : "awaited";
     void lookups?.then(() => {
@@ -261,6 +273,7 @@ export class Assignments {
     return lookups !== undefined;
   }
 
+  /** Asks for every host name in use, which makes `HostNames` resolve the expired ones again and report any changes. */
   #renewNames(): void {
     for (const { app, hostNames } of this.#entries.values())
       for (const name of hostNames) this.#hosts.addressesOf(name, app);

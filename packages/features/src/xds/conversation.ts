@@ -58,11 +58,13 @@ export class Conversation {
   node = "";
   readonly #parts: ConversationParts;
   #near: string | undefined;
+  /** The names in the client's latest request of each resource type. */
   readonly #names = new Map<string, ReadonlySet<string>>();
   readonly #subscribed = new Map<string, Subscribed>();
   /** The names whose subscription will be retried, each with whether the client already had a list. */
   readonly #refused = new Map<string, boolean>();
   #cancelRetry: Cancel | undefined;
+  /** The static resource types that have to be sent. `#dueApps` holds the apps whose lists may have changed. */
   readonly #dueTypes = new Set<string>();
   readonly #dueApps = new Set<string>();
   /** For each type whose last update the client rejected, the version that it is still using. */
@@ -90,19 +92,24 @@ export class Conversation {
       throw new AppError("too-many", `a client may subscribe to at most ${NAMES_MAX} apps`, {
         hint: "Divide them among clients.",
       });
+    // The client's identity is taken from the first request of the stream.
     if (this.#names.size === 0) {
       this.node = node?.id.slice(0, TEXT_CHARS_MAX) ?? "";
       this.#near = node?.locality?.region.slice(0, TEXT_CHARS_MAX) || undefined;
     }
+    // A rejection lasts until the client reports another version, which shows that it has accepted a later update.
     if (errorDetail !== null) {
       this.#kept.set(type, versionInfo);
       this.#parts.onRefusal(type, errorDetail.message.slice(0, TEXT_CHARS_MAX));
     } else if (this.#kept.get(type) !== versionInfo) this.#kept.delete(type);
-    const [before, names] = [this.#names.get(type), new Set(resourceNames)];
+    const previousNames = this.#names.get(type);
+    const names = new Set(resourceNames);
     this.#names.set(type, names);
-    const added = [...names].filter((name) => before?.has(name) !== true);
-    if (type === TYPE.assignment) this.#resubscribe(names, added, before === undefined && versionInfo !== "");
-    else if (before === undefined || added.length > 0) this.#dueTypes.add(type);
+    const added = [...names].filter((name) => previousNames?.has(name) !== true);
+    const isFirstOfType = previousNames === undefined;
+    // A version in the first request means that the client still has lists from an earlier stream.
+    if (type === TYPE.assignment) this.#resubscribe(names, added, isFirstOfType && versionInfo !== "");
+    else if (isFirstOfType || added.length > 0) this.#dueTypes.add(type);
   }
 
   /** Returns the next response, or undefined if the client is up to date. */
@@ -117,8 +124,10 @@ export class Conversation {
       bytes += latest?.length ?? 0;
       if (bytes > RESPONSE_BYTES_MAX && lists.length > 0) break;
       this.#dueApps.delete(app);
-      if (subscribed !== undefined && latest !== undefined && latest !== subscribed.sent)
-        lists.push((subscribed.sent = latest));
+      if (subscribed !== undefined && latest !== undefined && latest !== subscribed.sent) {
+        subscribed.sent = latest;
+        lists.push(latest);
+      }
     }
     return lists.length === 0 ? undefined : this.#response(TYPE.assignment, lists);
   }
@@ -175,7 +184,9 @@ export class Conversation {
 
   #retry(): void {
     this.#cancelRetry = undefined;
-    let [refusals, triesLeft] = [0, this.#refused.size];
+    let refusals = 0;
+    // A name that fails again moves to the end of the map, where this loop would meet it a second time.
+    let triesLeft = this.#refused.size;
     for (const [app, hasList] of this.#refused) {
       if (this.#subscribe(app, hasList) !== undefined && this.#refused.has(app)) refusals++;
       if (refusals >= RETRY_REFUSALS_MAX || --triesLeft === 0) break;

@@ -17,6 +17,9 @@ export function framed(message: Uint8Array): Buffer {
 export class FrameReader {
   #chunks: Buffer[] = [];
   #bytes = 0;
+  /**
+   * How many bytes must be buffered before parsing can continue: a header, or the whole frame once its length is known.
+   */
   #needed = HEAD_BYTES;
 
   /** Adds a chunk, and returns the messages that it completes. Throws `bad-request` and `body-too-large`. */

@@ -119,7 +119,8 @@ interface Admitted extends XdsParts {
 
 function serveStream({ assignments, caller, share, from, meters, log }: Admitted, stream: ServerHttp2Stream): void {
   if (stream.destroyed) return;
-  let [warnings, wasRefusing] = [0, false];
+  let warnings = 0;
+  let wasRefusing = false;
   const warn = (about: object, text: string): void => {
     if (warnings++ < WARNINGS_MAX) log.warn({ client: conversation.node, from, ...about }, text);
   };
@@ -148,6 +149,8 @@ function serveStream({ assignments, caller, share, from, meters, log }: Admitted
       warn({ app, code, reason: message }, "an xDS client gets no machines for a name");
     },
   });
+  // The gauge counts the clients that have rejected their last update, so it moves only when this client's state
+  // changes.
   const noteRefusing = (isRefusing: boolean): void => {
     meters.refusing.inc(Number(isRefusing) - Number(wasRefusing));
     wasRefusing = isRefusing;
@@ -174,6 +177,8 @@ function serveStream({ assignments, caller, share, from, meters, log }: Admitted
 }
 
 function refuse(stream: ServerHttp2Stream, { code, message, hint }: AppError): void {
+  // gRPC wants `%` and everything but printable ASCII percent-encoded. Passing the text through a buffer first replaces
+  // unpaired surrogates, on which `encodeURIComponent` would throw.
   const text = Buffer.from(`${code}: ${message}${hint === undefined ? "" : `. ${hint}`}`).toString();
   const status = String(STATUS[ERRORS[code].http] ?? UNAVAILABLE);
   finish(stream, { "grpc-status": status, "grpc-message": text.replaceAll(/[^ -$&-~]+/g, encodeURIComponent) });

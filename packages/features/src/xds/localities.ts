@@ -76,12 +76,17 @@ export function localitiesOf(
     }
   }
   const listed = withLostEmptied([...byRegion], list);
+  // A plain list needs no weights, so each region simply gets the next priority.
   if (!list.isPlain) return byShares(listed, list);
   return listed.map(([region, targets], priority) => {
     return { region, priority, weight: 1, targets: targets.map(({ weight: _equal, ...target }) => target) };
   });
 }
 
+/**
+ * Converts a name's scope into a region filter. `shared` needs no filter. `own` means the client's region if it is
+ * known, or else this agent's. A router has no region, so it uses the first region of the list.
+ */
 function regionsOf(scope: ConsulName["scope"], { near, ownRegion, places }: ClientView): Question["regions"] {
   if (scope !== "own") return scope === "shared" ? undefined : [scope.region];
   const region = near !== undefined && places?.has(near) === true ? near : ownRegion;
@@ -115,6 +120,7 @@ function byShares(regions: Regions, list: CallerList): Locality[] {
         const targets = all.filter(({ isHealthy }) => isHealthy);
         const unhealthy = all.flatMap((it) => (it.isHealthy ? [] : [{ ...it, weight: 1 }]));
         if (targets.length === 0) return [{ region, priority, weight: 1, targets }];
+        // Divide the region's share between its healthy machines, in proportion to their own weights.
         const perWeight = (WHOLE * (shares.get(region) ?? 1)) / targets.reduce((sum, it) => sum + it.weight, 0);
         const groups = new Map<number, Target[]>();
         for (const target of targets) {
@@ -129,6 +135,7 @@ function byShares(regions: Regions, list: CallerList): Locality[] {
           ...(own !== WEIGHTS.usual && groups.size > 1 && { subZone: `weight-${own}` }),
           priority,
           weight: group.length * (group[0]?.weight ?? 1),
+          // The region's unhealthy machines are listed once, in its first locality.
           targets: at === 0 ? [...group, ...unhealthy] : group,
         }));
       }),

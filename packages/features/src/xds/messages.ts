@@ -50,7 +50,11 @@ export const TYPE = {
 } as const;
 const MANAGER = `${ENVOY}.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager`;
 const ROUTER = `${ENVOY}.extensions.filters.http.router.v3.Router`;
-const [EDS, API_V3, HEALTHY, UNHEALTHY] = [3, 2, 1, 2];
+// Values of Envoy's enums for a cluster's discovery type, the API version and an endpoint's health.
+const EDS = 3;
+const API_V3 = 2;
+const HEALTHY = 1;
+const UNHEALTHY = 2;
 
 export interface DiscoveryRequest {
   /** The version of the last update of this type that the client accepted, possibly from another server. */

@@ -105,6 +105,7 @@ export class Admission {
         reason: `the index has ${known.rows} rows of region ${region}, but the limit is ${rowsMax}`,
       };
     }
+    // A request without rows, such as a heartbeat, costs as much as one row.
     if (!this.#take(region, Math.max(1, stamps.length), now.monotonicMs)) {
       return {
         code: "too-many",
@@ -120,6 +121,7 @@ export class Admission {
     const before = this.#buckets.get(region) ?? { tokens: rowsBurst, atMs: nowMs };
     const tokens = Math.min(rowsBurst, before.tokens + ((nowMs - before.atMs) / 1000) * rowsPerSecond);
     const isEnough = tokens >= rows;
+    // Deleting the entry first keeps the map in order of the regions' last activity.
     this.#buckets.delete(region);
     this.#buckets.set(region, { tokens: isEnough ? tokens - rows : tokens, atMs: nowMs });
     const [oldest] = this.#buckets.keys();

@@ -42,17 +42,20 @@ export class NameTable {
 
   /** Sets the name's value, or removes the name if `value` is undefined. Returns the previous value. */
   set(name: string, value: Bytes | undefined): Uint8Array | undefined {
+    // `appendAfter` is set if the name sorts after all others, and can therefore be appended without a search.
     const last = this.#last !== undefined && name > this.#last ? this.#last : undefined;
     const index = last === undefined ? this.#indexOf(name) : this.#pages.length - 1;
     const page = this.#page(index);
     encodeName(name, key);
     if (last !== undefined) encodeName(last, lastKey);
     const isFound = last === undefined ? cursor.seek(page, key) : cursor.toEnd(page, lastKey, key);
+    // The name is the table's greatest if it is the last page's last entry, or is being inserted after that entry.
     const isLast =
       index === this.#pages.length - 1 && cursor.end === page.length && (isFound || cursor.at === page.length);
     this.#last = isLast && value !== undefined ? name : undefined;
     const before = isFound ? page.bytes.slice(cursor.valueAt, cursor.end) : undefined;
     if (isSame(before, value)) return before;
+    // A value of the same length is overwritten in place, and needs no spare room.
     if (before?.length !== value?.length) this.#openPage(page);
     edit(page, cursor, isFound, key, value);
     this.#size += Number(value !== undefined) - Number(isFound);
@@ -108,6 +111,7 @@ export class NameTable {
   }
 
   #split(index: number): void {
+    // `split` also writes the new page's first name to `key`.
     const second = split(this.#page(index), key);
     if (second === undefined) return;
     this.#firsts.splice(index + 1, 0, decodeName(key));

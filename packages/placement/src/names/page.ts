@@ -25,6 +25,7 @@ export class PageReader {
   restAt = 0;
   valueAt = 0;
   end = 0;
+  /** How many bytes the entry's name shares with the previous name. */
   shared = 0;
   /** After `seek`: how many bytes the key shares with the name before `at`, and with the name at `at`. */
   sharedBefore = 0;
@@ -41,6 +42,9 @@ export class PageReader {
 
   /** Moves to the first name that is not before `key`, or to the page's end. True if that name is the key. */
   seek({ bytes, length }: Bytes, key: Bytes): boolean {
+    // `matched` is how many bytes the key shares with the previous name, which sorts before the key. An entry that
+    // shares more with that name also sorts before the key, and one that shares less sorts after it. Only the remaining
+    // entries need their bytes compared.
     let matched = 0;
     for (let at = 0; at < length; at = this.end) {
       this.read(bytes, at);
@@ -74,6 +78,7 @@ export class PageReader {
     append(name, bytes, this.restAt, this.valueAt);
   }
 
+  /** Reads the length at `restAt`, and advances `restAt` past it. */
   #length(bytes: Uint8Array): number {
     const first = bytes[this.restAt++] ?? 0;
     return first < 0x80 ? first : ((first & 0x7f) << 8) | (bytes[this.restAt++] ?? 0);
@@ -122,8 +127,10 @@ export function edit(page: Bytes, cursor: PageReader, isFound: boolean, key: Byt
     append(patch, value.bytes, 0, value.length);
   }
   let keptFrom = isFound ? cursor.end : at;
+  const isInsertion = !isFound && value !== undefined;
+  const isRemoval = isFound && value === undefined;
   // An insertion or a removal gives the next entry a new predecessor, and so a new shared prefix.
-  if (keptFrom < page.length && isFound !== (value !== undefined)) {
+  if (keptFrom < page.length && (isInsertion || isRemoval)) {
     reader.read(page.bytes, keptFrom);
     keptFrom = reencodePrefix(isFound ? Math.min(sharedBefore, reader.shared) : cursor.sharedAfter, key);
   }
@@ -143,6 +150,7 @@ export function split(page: Bytes, first: Bytes): Bytes | undefined {
   for (let at = 0; at < page.length; at = reader.end) {
     reader.read(page.bytes, at);
     reader.completeName(page.bytes, first);
+    // Split before the first entry of the second half, or else before the last entry.
     if (at === 0 || (at < page.length / 2 && reader.end < page.length)) continue;
     patch.length = 0;
     const keptFrom = reencodePrefix(0, first);

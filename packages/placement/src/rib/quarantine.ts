@@ -31,6 +31,7 @@ const QUARANTINED_MAX = 1000;
 
 export class Quarantine {
   readonly #rows = new Map<string, QuarantinedRow>();
+  /** The `state` of each suspect, which identifies one version of its row. */
   readonly #suspects = new Set<string>();
   #total = 0;
 

@@ -119,8 +119,8 @@ export class Rib {
   sumsOf(region: string, count: number): (number | null)[] {
     const sums: (number | null)[] = this.fib.sumsOf(region, count);
     for (const part of this.#ignored.get(region) ?? []) sums[part % count] = null;
-    for (const { app, region: of } of this.quarantine.list()) {
-      if (of === region && app !== undefined) sums[partOf(app) % count] = null;
+    for (const { app, region: rowRegion } of this.quarantine.list()) {
+      if (rowRegion === region && app !== undefined) sums[partOf(app) % count] = null;
     }
     return sums;
   }
@@ -145,6 +145,7 @@ export class Rib {
     }
     this.#ignored = new Map();
     const interruptedApps = this.#applyInterrupted();
+    // Only a map that already has apps can contain deleted ones.
     const mayHaveGone = this.fib.size > 0;
     let checked = "";
     for (let page = rows.placementsPage(undefined, LOAD_APPS); ; page = rows.placementsPage(page.next, LOAD_APPS)) {
@@ -193,6 +194,7 @@ export class Rib {
   onChanged(rows: readonly ChangedRow[]): void {
     const apps = new Map<string, string[]>();
     for (const { table, key } of rows) {
+      // The key of a placement is its app and region. The key of a heartbeat row is only its region.
       const [name, region] = key.map(String);
       if (table === "placements")
         apps.set(must(name, "an app"), [...(apps.get(must(name, "an app")) ?? []), must(region, "a region")]);
@@ -277,6 +279,7 @@ export class Rib {
       this.quarantine.release(validated);
       return judged.good;
     }
+    // The row cannot be used, so the map keeps what it has. A row that is only switched off is not quarantined.
     const inPlace = inMap() ?? (this.quarantine.lastGood(validated) as T | undefined);
     if (isOff) {
       if (!isInPlace(judged, inPlace)) this.#noteIgnored(validated);
@@ -286,10 +289,14 @@ export class Rib {
     const sinceMs = this.#options.wallMs();
     const row = { table, app, region, reason, state: stateOf(validated), origin, sinceMs, lastGood: inPlace };
     if (this.quarantine.put(row)) this.#options.onQuarantined(row);
+    // A full quarantine does not list the row.
     if (!this.quarantine.has(validated)) this.#noteIgnored(validated);
     return inPlace;
   }
 
+  /**
+   * Records that the map may differ from the table for this placement, so that `sumsOf` gives no checksum for its part.
+   */
   #noteIgnored({ app, region }: RowName): void {
     if (app === undefined || !REGION_NAME.test(region)) return;
     this.#ignored.set(region, (this.#ignored.get(region) ?? new Set<number>()).add(partOf(app)));
@@ -298,19 +305,23 @@ export class Rib {
 
 /** Whether the row is a valid placement with the same checksum as the route that is already in the map. */
 function isInPlace(judged: Validated<Route | RegionState>, inPlace: Route | RegionState | undefined): boolean {
+  // Only a route has a `class`, which distinguishes it from a region's state.
   if ("bad" in judged || !("class" in judged.good) || inPlace === undefined || !("class" in inPlace)) return false;
   return judged.good.class === inPlace.class && judged.good.generation === inPlace.generation;
 }
 
 function placementOf(row: StoredPlacement): CheckedRow<Route> {
   const { epoch, hlc } = row;
-  const [app, region, origin] = [String(row.app), String(row.region), String(row.origin)];
+  const app = String(row.app);
+  const region = String(row.region);
+  const origin = String(row.origin);
   return { table: "placements", app, region, epoch, hlc, origin, judged: validatePlacement(row) };
 }
 
 function regionOf(row: StoredRegion): CheckedRow<RegionState> {
   const { epoch, hlc } = row;
-  const [region, origin] = [String(row.region), String(row.origin)];
+  const region = String(row.region);
+  const origin = String(row.origin);
   return { table: "regions", app: undefined, region, epoch, hlc, origin, judged: validateRegion(row) };
 }
 

@@ -37,7 +37,8 @@ export function appsOfEntry(entry: string): string[] {
 export function suspectsIn(entries: readonly string[]): readonly string[] {
   const fields = entries.map(fieldsOf);
   const owners = new Set(fields.map(([table, app]) => JSON.stringify([table, app])));
-  return owners.size === 1 && fields[0]?.[0] !== BATCH ? entries : [];
+  const [firstKind] = fields[0] ?? [];
+  return owners.size === 1 && firstKind !== BATCH ? entries : [];
 }
 
 function fieldsOf(entry: string): readonly unknown[] {

@@ -41,6 +41,7 @@ export function validatePlacement(row: PlacementRow): Validated<Route> {
   if (!isRegionName(region)) return { bad: "the region's name is invalid" };
   const known = CLASSES.find((each) => each === cls);
   if (known === undefined) return { bad: `class ${String(cls).slice(0, 32)} is not known` };
+  // A placement's timestamp consists of its region's generation (`epoch`) and high-water mark (`hlc`).
   const generation = wholeNumber(epoch);
   if (generation === undefined || generation < 1) return { bad: "the generation is not a positive number" };
   if (typeof hlc !== "bigint" || hlc < 0n || hlc > HLC_MAX) return { bad: "the high-water mark is not a timestamp" };

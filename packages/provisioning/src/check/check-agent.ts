@@ -50,7 +50,11 @@ export async function checkAgent(
   };
   const isGlobal = loadSections(z.looseObject({ cluster: shape.cluster }))?.cluster.name === GLOBAL_CLUSTER;
   const whole = isGlobal ? globalConfigSchema : regionalConfigSchema;
-  const findings = [...(await attempt("configuration", async () => (loadConfig<unknown>(file, env, whole), [])))];
+  const checkWholeFile = async (): Promise<readonly Finding[]> => {
+    loadConfig<unknown>(file, env, whole);
+    return [];
+  };
+  const findings = [...(await attempt("configuration", checkWholeFile))];
   const add = async (what: string, check: () => Promise<readonly Finding[]>): Promise<void> => {
     findings.push(...(await attempt(what, check)));
   };
@@ -68,6 +72,7 @@ export async function checkAgent(
     await add("addresses", async () => checkAddress("gossip.address", gossip.address));
     await add("addresses", async () => checkOwnName(members));
     await add("peers", async () => checkSeeds(members));
+    // A router may name the directory of other clusters' CA certificates in `borders.authorities` instead.
     const borders = loadSections(z.looseObject({ borders: globalConfigSchema.shape.borders }))?.borders.authorities;
     const dir = api.authorities ?? (isGlobal ? borders : undefined);
     const key = isGlobal ? "borders.authorities" : "api.authorities";
@@ -83,13 +88,16 @@ export async function checkAgent(
   if (purpose === "check") findings.push(...checkSecrets(file, store?.checkpoint?.key_file));
   if (store !== undefined) {
     const release = actAs(credentials);
+    // The store's ownership can be checked only if the agent uses no TLS, or its certificate could be read.
     const isKnown = members !== undefined && (members.gossip.tls === undefined || credentials !== undefined);
     const seeds = purpose !== "check" && members !== undefined ? otherSeeds(members.gossip) : [];
     const hasMembers = await isAnyRunning(seeds);
     const claimant = isKnown ? claimantOf(credentials) : undefined;
     const hasData = data !== undefined && existsSync(join(data.node_dir, DATABASE_FILE));
+    // An agent with no database and no running seed can get its data only from the store.
     const needsStore = !hasMembers && !hasData && store.checkpoint?.bootstrap === true;
     const accessTest = (): AccessTest => accessTestOf(file, store.cluster.name, purpose, needsStore);
+    // With a running seed, an outage of the store is not waited out ("none"). Otherwise requests are retried ("long").
     await add("checkpoint store", async () =>
       hasMembers
         ? checkStore({ ...store, ...data }, members, claimant, "none", accessTest).catch(noteOutage)
@@ -105,6 +113,7 @@ export async function checkAgent(
  * a host whose agent could start anyway.
  */
 function accessTestOf(file: string, cluster: string, purpose: Purpose, needsStore: boolean): AccessTest {
+  // The systemd unit's user matters only if this is the configuration file that the unit reads.
   const isUnitsFile = resolve(file) === join(DEFAULT_DIRECTORIES.etc, `${cluster}.toml`);
   // Without systemd, `join` runs the agent itself.
   const mayHaveUnit = isUnitsFile && process.geteuid?.() === 0 && (purpose === "check" || hasSystemd());

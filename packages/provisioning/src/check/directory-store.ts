@@ -40,6 +40,7 @@ export async function checkDirectoryStore(
   { user, fails }: AccessTest,
   examine: () => Promise<readonly Finding[]>,
 ): Promise<readonly Finding[]> {
+  // No write test is needed if it would run as root, or if the unit will make the agent's user own the directory.
   if (user === undefined && process.geteuid?.() === 0) return examine();
   if (user !== undefined && user.name !== ROUTER_USER && isGivenToAgent(directory)) return examine();
   const obstacle = user && (await whyNotTried(directory, user));
@@ -51,6 +52,7 @@ export async function checkDirectoryStore(
     return asAgent(examine);
   });
   const files = new FileObjectStore(directory);
+  // First test the directory itself, and then the objects of this cluster.
   const atStart = await errorOf(asAgent(async () => files.tryWriting()));
   const error = atStart ?? (await errorOf(asAgent(async () => files.tryObjects(`v1/${cluster}`))));
   if (error === undefined) return [...findings, ...checkRunningAgent(directory, { user, fails })];
@@ -59,6 +61,7 @@ export async function checkDirectoryStore(
   // recover.
   const isRefused = errnoOf(error) === "EACCES";
   const isUnmounted = isRefused && mayBeUnmounted(directory);
+  // The agent is stuck only if it cannot write the directory itself, and no later mount could change that.
   const isStuck = atStart !== undefined && !isUnmounted;
   if (isRefused && (fails === "always" || (fails === "if-stuck" && isStuck)))
     return [...findings, problem(WHAT, text, error.hint)];
@@ -71,16 +74,19 @@ export async function checkDirectoryStore(
 function checkRunningAgent(directory: string, { user, fails }: AccessTest): Finding[] {
   const stats = statSync(directory);
   const isNeeded = isShared(stats) && user?.groups.includes(stats.gid) === true;
+  // `runningGroups` is undefined if the agent is not running. It then gets the group when it starts.
   if (!isNeeded || user.runningGroups?.includes(stats.gid) !== false) return [];
   const text = `the running agent lacks the group ${stats.gid}, because it started before ${user.name} joined that group`;
   const hint = `Run \`systemctl restart ${user.service}\`.`;
   return [fails === "always" ? problem(WHAT, text, hint) : { ...note(WHAT, text), hint }];
 }
 
+/** Returns why the directory cannot be tested as the agent's user, or undefined if it can. */
 async function whyNotTried(directory: string, user: AgentUser): Promise<string | undefined> {
   const untried = `it was not tried as the user ${user.name}`;
   try {
     const error = await asUser(user, async () => errorOf(Promise.resolve(directory).then(statSync)));
+    // The unit mounts such a directory into the agent's sandbox, so a failure outside the unit proves nothing.
     const isBound = error !== undefined && isHiddenByUnits(directory);
     return isBound ? `${untried}, who reaches ${directory} only from within the agent's unit` : undefined;
   } catch (thrown) {

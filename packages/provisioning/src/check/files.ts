@@ -29,6 +29,7 @@ export function checkSchema({ schema }: Pick<DaemonConfig, "schema">): readonly 
   try {
     parseSchema(withoutDroppedIndexes(sql));
   } catch (thrown) {
+    // `locate` makes the error name the original file and line.
     throw locate(thrown);
   }
   return [];

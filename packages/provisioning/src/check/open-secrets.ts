@@ -31,6 +31,7 @@ function exposed(path: string, hint: string): Finding {
   return { ...note("secrets", `${path} contains a secret, and every user of this host can read it`), hint };
 }
 
+/** Whether every user of the host can read the file, and its content matches `secret`. */
 function exposes(path: string, secret: RegExp): boolean {
   try {
     const file = realpathSync(path);

@@ -68,11 +68,13 @@ export function otherSeeds({ seeds, advertise, address }: DaemonConfig["gossip"]
  */
 export async function checkSeeds({ gossip }: Pick<DaemonConfig, "gossip">): Promise<readonly Finding[]> {
   const others = otherSeeds(gossip);
+  // Each seed is paired with the reason why it is unreachable, or with undefined if it responds.
   const tried = await Promise.all(others.map(async (seed) => [seed, await whyUnreachable(seed)] as const));
   const unknown = tried.filter(([, reason]) => reason?.startsWith("ENOTFOUND") === true);
   const report = tried.some(([, reason]) => reason === undefined) ? note : problem;
   const findings = unknown.map(([seed]) => report("peers", `gossip.seeds: the name of ${seed} cannot be looked up`));
   const unreachable = tried.filter(([, reason]) => reason !== undefined);
+  // The note below is only for seeds whose names all resolve, but none of which responds.
   if (unreachable.length < tried.length || tried.length === 0 || findings.length > 0) return findings;
   const reasons = unreachable.map(([seed, reason]) => `${seed} (${reason})`).join(", ");
   return [note("peers", `no seed answers: ${reasons}. That is expected only for the first agent of a cluster`)];
@@ -97,11 +99,13 @@ export async function checkStore(
   const { store, keyFile } = await storeLocationOf({ node_dir, checkpoint, gossip: members?.gossip });
   const objects = await openStore({ store, keyFile }, { patience, isForAgent: true });
   const examine = async (): Promise<readonly Finding[]> => {
+    // This throws if the store is unreachable or denies access.
     await objects.list(`${cluster.name}/`);
     const ownership = claimant && (await checkOwnership(objects, cluster.name, claimant));
     if (ownership === "foreign") throw foreignStore(objects, cluster.name);
     const rights =
       ownership === "own" && store.startsWith("s3:") ? await checkPermissions(objects, cluster.name, retention) : [];
+    // `ignoredProxy` returns a warning if the environment names a proxy that is not used for this store.
     const proxy = ignoredProxy(store);
     const unused = proxy === undefined ? [] : [note("checkpoint store", proxy)];
     // A store that ignores create-only writes is just a note. The agent runs with it and `patina status` reports it, so
@@ -150,6 +154,7 @@ async function checkShared(objects: ObjectStore, { cluster, gossip, api }: Membe
     const client = new PatinaClient(url, { timeoutMs: PEER_TIMEOUT_MS });
     const answer = await client.call(API.listCheckpointNotes).catch(() => undefined);
     if (answer === undefined) continue;
+    // A note with the level `verified` announces a test restore rather than a new checkpoint.
     const newest = answer.notes.filter(({ level }) => level !== "verified").toSorted((a, b) => b.atMs - a.atMs)[0];
     if (newest === undefined) return [];
     if ((await objects.head(manifestKey(cluster.name, newest.manifest))) !== undefined) return [];

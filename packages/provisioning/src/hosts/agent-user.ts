@@ -78,12 +78,15 @@ export function userOfUnit(service: string): UnitUser | undefined {
   const shown = outputOf("systemctl", "show", `--property=${keys}`, "--", service) ?? "";
   const valueOf = (key: string): string => new RegExp(`^${key}=(.*)$`, "m").exec(shown)?.[1] ?? "";
   const name = valueOf("LoadState") === "loaded" ? valueOf("User") || "root" : intendedUserOf(service);
-  const [[uid = 0] = [], [ownGid = 0] = [], groups = []] = ["-u", "-g", "-G"].map((flag) =>
-    outputOf("id", flag, "--", name)?.split(" ").map(Number),
-  );
+  const userIds = (flag: string): number[] => outputOf("id", flag, "--", name)?.split(" ").map(Number) ?? [];
+  // `id` fails for a user that does not exist, who is then treated like root.
+  const [uid = 0] = userIds("-u");
+  const [ownGid = 0] = userIds("-g");
+  const groups = userIds("-G");
   if (uid === 0) return undefined;
   const idsOf = (key: string): number[] => (valueOf(key).match(/\S+/g) ?? []).flatMap((it) => findGroup(it) ?? []);
   const [gid = ownGid] = idsOf("Group");
+  // The prefix matches both `active` and `activating`.
   const isInUse = valueOf("UnitFileState") === "enabled" || valueOf("ActiveState").startsWith("activ");
   const runningGroups = groupsOfProcess(valueOf("MainPID"));
   return { name, uid, gid, groups: [...groups, ...idsOf("SupplementaryGroups")], isInUse, service, runningGroups };

@@ -65,6 +65,7 @@ const SIGNER_SPECIFIC_CODES: ReadonlySet<ErrorCode> = new Set([
   "config-invalid",
 ]);
 
+/** The schema of a signer's response: the same certificate and keys as in a renewal, and the fleet's settings. */
 const enrolledDocument = () =>
   API.renew.answer().extend({ fleet: planSchema.extend({ checkpoint_key: z.string().optional() }) });
 
@@ -72,6 +73,7 @@ interface Applicant {
   readonly token: JoinToken;
   readonly key: string;
   readonly name: string;
+  /** Undefined to use the address from which this host reaches the signer. */
   readonly address: string | undefined;
 }
 
@@ -84,6 +86,7 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Join
   const home = resolve(enrolment.data, cluster);
   const paths = enrolledPaths(join(home, "tls"));
   const config = resolve(enrolment.etc, `${cluster}.toml`);
+  // Kubernetes makes the files of a mounted volume writable by their group, which is not accepted for keys.
   undoGroupWrite(join(home, "tls"));
   const key = existsSync(paths.key) ? await readSecret(paths.key, "this host's key") : await createMemberKey();
   const node = nodeOf(key, paths.key);
@@ -94,12 +97,14 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Join
   const isMember = hasFiles && validityProblem(present.credentials, systemNow().wallMs) === undefined;
   let accepted: Accepted;
   try {
-    // Send even an expired token, because only a signer knows whether it has been extended.
+    // Send even an expired token, because only a signer knows whether it has been extended. A host with a valid
+    // certificate does not wait out an outage of the signers, but only for its name or address to become free.
     accepted = await applyWithRetries(enrolment, applicant, isMember ? isHeldByMember : isTransient);
   } catch (thrown) {
     // Tolerate some errors if the host has enrolled before, because the same command may run at every boot, long after
     // its token has expired. The agent then renews its certificate itself, even an expired one.
     const { code, message, details } = asAppError(thrown);
+    // The signer sets `runs_at` if this node is already running at another address.
     if (hasFiles && (await isOfThisHost(details?.["runs_at"]))) {
       enrolment.tell(
         "This host's agent is already running at another of the host's addresses, and keeps that address. To change it, stop the agent and join again.",
@@ -144,8 +149,10 @@ function nodeOf(key: string, path: string): NodeId {
   }
 }
 
+/** Throws `data-dir-foreign` if this host was set up from a join bundle, or has the data directory of another node. */
 function assertNoOtherNode({ etc, data }: Directories, cluster: string, node: NodeId): void {
-  const [fromFile, nodeDir] = [join(etc, "tls", cluster), join(data, cluster, "node")];
+  const fromFile = join(etc, "tls", cluster);
+  const nodeDir = join(data, cluster, "node");
   let other: string | undefined;
   if (existsSync(join(fromFile, "member.crt"))) other = fromFile;
   else if ((DataDir.nodeIdIn(nodeDir) ?? node) !== node) other = nodeDir;
@@ -166,6 +173,7 @@ function nameOf({ name, hostname }: Enrolment, config: string): string {
   });
 }
 
+/** Returns the normalised `--address` of this run or of an earlier one, or undefined if none was ever given. */
 function addressOf(enrolment: Enrolment, home: string): string | undefined {
   const kept = join(home, "tls", GIVEN_ADDRESS);
   const { address = existsSync(kept) ? readFileSync(kept, "utf8").trim() : undefined } = enrolment;
@@ -222,6 +230,7 @@ function isHeldByMember({ code, details }: AppError): boolean {
   return (code === "address-refused" || code === "name-taken") && details?.["member"] !== undefined;
 }
 
+/** Applies to one signer. The body is built after connecting, because the default address is the connection's own. */
 async function ask(url: string, text: string, { token, key, name, address: wanted }: Applicant): Promise<Accepted> {
   let address = "";
   const answer = await callSigner({

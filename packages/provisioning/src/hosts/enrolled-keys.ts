@@ -37,8 +37,10 @@ export function installKeys(
   before: Credentials | undefined,
 ): void {
   makeDirectoryDurably(home);
-  const [dir, fresh] = [join(home, "tls"), mkdtempSync(join(home, "tls-"))];
-  const [from, to] = [enrolledPaths(fresh), enrolledPaths(dir)];
+  const dir = join(home, "tls");
+  const fresh = mkdtempSync(join(home, "tls-"));
+  const from = enrolledPaths(fresh);
+  const to = enrolledPaths(dir);
   const isUpdate = isDirectory(dir);
   try {
     writeSecret(from.key, key);
@@ -50,6 +52,7 @@ export function installKeys(
     syncTreeToDisk(fresh);
     if (!isUpdate) return moveOver(fresh, dir);
     moveOver(from.key, to.key);
+    // Trust both CAs while the certificate is swapped. The loop below then installs the final `ca.crt`.
     moveOver(both, to.ca);
     moveOver(from.cert, to.cert);
     // The keyring is last, as in the agent's own renewal.
@@ -86,6 +89,7 @@ function giveToOwnerOf(home: string, paths: readonly string[]): void {
   if (process.getuid?.() === 0) for (const path of paths) lchownSync(path, uid, gid);
 }
 
+/** Returns the paths of everything in `dir`, and of `dir` itself. */
 function namesBelow(dir: string): string[] {
   return [...readdirSync(dir, { recursive: true, encoding: "utf8" }), "."].map((name) => join(dir, name));
 }

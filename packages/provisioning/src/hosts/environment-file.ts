@@ -32,7 +32,9 @@ const NAME = /^[A-Za-z_]\w*$/;
  * the file.
  */
 const QUOTED = String.raw`[ \t]*(?:'([^']*)('?)|"((?:\\[^]?|[^"\\])*)("?))`;
+/** A value is any number of quoted parts, and then the rest of the line, which a backslash can continue. */
 const VALUE = String.raw`(?:${QUOTED})*(?:\\[^]?|[^\\\r\n])*`;
+/** Matches a comment, or a name with an optional `=` and value. */
 const ENTRY = new RegExp(String.raw`(?<comment>[#;][^\r\n]*)|(?<name>[^ \t\r\n][^=\r\n]*)(?:=(?<text>${VALUE}))?`, "g");
 /** The variables that decide whether the store can be reached. */
 const FOR_THE_STORE = /^(AWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY|PROFILE)|HTTPS_PROXY|https_proxy|NODE_EXTRA_CA_CERTS)$/;
@@ -40,7 +42,9 @@ const FOR_THE_STORE = /^(AWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY|PROFILE)|HTTPS_PRO
 export function readEnvironmentFile(bytes: Uint8Array, file: string): EnvironmentFile {
   const isUtf16 = bytes[0] === 0xff && bytes[1] === 0xfe;
   const whole = Buffer.from(bytes).toString(isUtf16 ? "utf16le" : "utf8");
-  const [variables, meant, findings] = [new Map<string, string>(), new Map<string, string>(), [] as Finding[]];
+  const variables = new Map<string, string>();
+  const meant = new Map<string, string>();
+  const findings: Finding[] = [];
   const say = (line: number, text: string, hint: string): void =>
     void findings.push({ ...note("environment", `${file}:${line}: ${text}`), hint });
   let unreadableLine = isUtf16 || bytes.includes(0) ? 1 : undefined;
@@ -49,6 +53,7 @@ export function readEnvironmentFile(bytes: Uint8Array, file: string): Environmen
     const warning = warningAbout(assignment);
     if (warning !== undefined) say(line, ...warning);
     if (text === undefined) continue;
+    // Decoding has replaced invalid bytes with U+FFFD. They matter only in an assignment, and not in a comment.
     if (!isUtf8(bytes) && `${name}${text}`.includes("\uFFFD")) unreadableLine ??= line;
     if (NAME.test(name)) variables.set(name, valueOf(text));
     const bare = name.replace(/^\uFEFF?(export\s+)?/, "");
@@ -86,6 +91,7 @@ function warningAbout({ name, text }: Assignment): readonly [text: string, hint:
   const ignored = "so systemd ignores this line";
   if (name === "#")
     return ["systemd before 254 takes the next line as a part of this comment", "Delete the \\ at its end."];
+  // A byte order mark before a comment or on an empty line loses no variable.
   if (/^\uFEFF(#|$)/.test(name)) return undefined;
   if (name.startsWith("\uFEFF")) return [`a byte order mark is in front, ${ignored}`, "Save the file without one."];
   if (text === undefined) return [`there is no "=", ${ignored}`, "Write NAME=value, or begin a comment with #."];
@@ -99,10 +105,16 @@ function warningAbout({ name, text }: Assignment): readonly [text: string, hint:
   return undefined;
 }
 
-/** Splits a value into its leading quoted parts, without their quotes, and the rest as it is written. */
+/**
+ * Splits a value into its leading quoted parts, without their quotes, and the rest as it is written. `isOpen` means
+ * that the last quote is not closed.
+ */
 function partsOf(text: string): { quoted: string; rest: string; isOpen: boolean } {
-  let [quoted, length, isOpen] = ["", 0, false];
+  let quoted = "";
+  let length = 0;
+  let isOpen = false;
   for (const [all, single, singleEnd, double = "", doubleEnd] of text.matchAll(new RegExp(QUOTED, "gy"))) {
+    // Single quotes are literal. In double quotes, a backslash joins two lines, or escapes a special character.
     quoted += single ?? double.replaceAll(/\\(?:\n|$|(["\\`$]))/g, "$1");
     length += all.length;
     isOpen = (singleEnd ?? doubleEnd) === "";

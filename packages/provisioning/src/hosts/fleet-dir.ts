@@ -181,7 +181,9 @@ export class FleetDir {
     const { checkpoints, sealed_store: sealed, machines, retired_machines: retired = [] } = this.read();
     if (checkpoints === undefined) return undefined;
     const { url: store } = openObjectStore(checkpoints);
-    const [present, prepared] = [this.keys.present(), this.keys.prepared(store)];
+    const present = this.keys.present();
+    const prepared = this.keys.prepared(store);
+    // `names` stays the same when a key is rotated, so a difference means that the prepared key was never adopted.
     if (prepared !== undefined && prepared.names !== present?.names) {
       if (machines.length + retired.length > 0) throw unadoptedKey(this, checkpoints, this.keys.pathFor(store));
       this.adoptKey(store); // `fleet init` was interrupted, and no host uses the store yet.
@@ -189,6 +191,7 @@ export class FleetDir {
     }
     const isRecorded = isSameStore(sealed, checkpoints);
     if (present !== undefined && !isRecorded) this.write(this.read()); // Version 0.4.0 does not record it.
+    // Having no key is fine, unless the plan records that this store had one.
     if (present !== undefined || !isRecorded) return present;
     throw new AppError("sealing-mismatch", `${this.keys.path} is missing, and it is the key of ${store}`, {
       hint: `Copy it back from your backup, or from a host's checkpoint-*.json. To go on without a key, delete the line "sealed_store" in ${join(this.dir, "fleet.json")}.`,
@@ -235,6 +238,7 @@ export class FleetDir {
       ? { regions: [], retired: [], locations: {}, signed_operators: true, machines: [] }
       : this.read();
     const all = [...new Set([...before.regions, ...regions])];
+    // The hosts of a retired region return with their region, except those whose ports another agent has taken since.
     const { retired_machines: former = [], ...kept } = before;
     const isBack = (it: FleetHost): boolean => all.includes(it.cluster);
     const isFree = (back: FleetHost): boolean => !before.machines.some((it) => havePortConflict(it, back));

@@ -43,6 +43,7 @@ export function withSharedHostFlag(machine: FleetHost, all: readonly FleetHost[]
 
 /** Whether two agents would need the same ports of one host. */
 export function havePortConflict(a: FleetHost, b: FleetHost): boolean {
+  // A worker and a router can share an address, but only if `shares_host` gives the router different ports.
   return a.address === b.address && (isRouter(a) === isRouter(b) || a.shares_host === b.shares_host);
 }
 
@@ -52,6 +53,7 @@ export function havePortConflict(a: FleetHost, b: FleetHost): boolean {
  */
 export function withHost(plan: FleetPlan, wanted: FleetHost): { plan: FleetPlan; machine: FleetHost } {
   const before = plan.machines.find((it) => it.cluster === wanted.cluster && it.name === wanted.name);
+  // A new router gets its name in its configuration. An unnamed one stays so, as it may own rows under its node id.
   const isNamed = isRouter(wanted) && (before === undefined || before.named === true);
   const machine = withSharedHostFlag(isNamed ? { ...wanted, named: true } : wanted, plan.machines);
   // An existing host keeps its position in the list, because a cluster's first hosts are its gossip seeds.

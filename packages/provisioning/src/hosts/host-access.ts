@@ -9,11 +9,13 @@ import { messageOf, must } from "@patina/base";
 import { type Finding, note } from "../finding.js";
 import { groupsOf, isSharedHost, ROUTER_USER, USER } from "./agent-user.js";
 
+/** These patterns match paths relative to /etc/patina: those that any agent reads, and those of the router. */
 const FOR_AGENTS = /^tls\b|\.toml$/;
 const FOR_THE_ROUTER = /^global\.|^tls\/(global|regions)(\/|$)/;
 /** Both agents need permission to traverse these directories. */
 const COMMON = ["", "tls"];
-const [GROUP, OTHERS] = [0o070, 0o007];
+const GROUP = 0o070;
+const OTHERS = 0o007;
 
 /**
  * Lets each agent's group read its configuration and keys. `join` writes these files as root, possibly with a
@@ -22,11 +24,13 @@ const [GROUP, OTHERS] = [0o070, 0o007];
 export function grantAgentsReadAccess(etc: string): void {
   const isShared = isSharedHost();
   const groupOf = (user: string): number => must(groupsOf(user)[0], `the group of ${user}`);
-  const [workers, routers] = [groupOf(USER), groupOf(isShared ? ROUTER_USER : USER)];
+  const workers = groupOf(USER);
+  const routers = groupOf(isShared ? ROUTER_USER : USER);
   const names = readdirSync(etc, { recursive: true, encoding: "utf8" }).filter((name) => FOR_AGENTS.test(name));
   for (const name of ["", ...names]) {
     const path = join(etc, name);
     const stats = statSync(path);
+    // The group may read each file, and enter each directory. On a shared host, everyone may enter the common ones.
     let mode = (stats.mode & 0o777) | (stats.isDirectory() ? 0o050 : 0o040);
     if (isShared && COMMON.includes(name)) mode |= 0o001;
     // Local settings may contain secrets. Keys are private already, and programs may need the certificates.

@@ -27,8 +27,8 @@ const BEGIN = "# From the fleet. `patina join` replaces these lines.\n";
 const END = "# This host's own variables go below.\n";
 
 /**
- * Writes the registrar's flags. `own` comes from `join --register`, and always applies. `ofFleet` applies unless the
- * host has its own flags already. With neither, the file is left as it is.
+ * Writes the registrar's flags. `hostFlags` comes from `join --register`, and always applies. `fleetFlags` applies
+ * unless the host has its own flags already. With neither, the file is left as it is.
  */
 export function installRegisterFlags(
   cluster: string,
@@ -68,16 +68,16 @@ export function installVariables(path: string, ofFleet: Variables): { isNew: boo
   if (!isUtf8(bytes))
     throw new AppError("config-invalid", `${path} is not UTF-8`, { hint: "Save it as UTF-8, and join again." });
   const before = bytes.toString();
-  const [begin, end] = [before.indexOf(BEGIN), before.indexOf(END)];
+  const begin = before.indexOf(BEGIN);
+  const end = before.indexOf(END);
+  // Everything outside the fleet's block belongs to the host. Without a complete block, that is the whole file.
   const own = begin === -1 || end < begin ? before : before.slice(0, begin) + before.slice(end + END.length);
   const lines = Object.entries(ofFleet).map(([name, value]) => `${name}="${value.replaceAll(/["\\`$]/g, "\\$&")}"\n`);
   // The host's own lines come last, because systemd uses the last value of a variable.
   const text = lines.length === 0 ? own : BEGIN + lines.join("") + END + own;
   if (text !== before) writeSecret(path, text);
-  const [old, now] = [
-    readEnvironmentFile(bytes, path).variables,
-    readEnvironmentFile(Buffer.from(text), path).variables,
-  ];
+  const old = readEnvironmentFile(bytes, path).variables;
+  const now = readEnvironmentFile(Buffer.from(text), path).variables;
   const findings = Object.keys(ofFleet)
     .filter((name) => now[name] !== ofFleet[name])
     .map((name) => ({

@@ -33,7 +33,8 @@ export function installJoinBundle(
   { cluster, config, files, removed }: JoinBundle,
   directories: Directories,
 ): Installed {
-  const [etc, data] = [resolve(directories.etc), resolve(directories.data)];
+  const etc = resolve(directories.etc);
+  const data = resolve(directories.data);
   // These files are replaced together, because an agent starts only if its certificate, key and CAs match.
   const ownDir = `tls/${cluster}`;
   const own = files.flatMap((file) => (dirname(file.path) === ownDir ? { ...file, name: basename(file.path) } : []));
@@ -45,11 +46,11 @@ export function installJoinBundle(
   const before = existsSync(path) ? readFileSync(path, "utf8") : undefined;
   if (before !== undefined && isEditedByHand(before)) return { config: path, isKept: true, isNew: false };
   const text = config.replaceAll(DIR_PLACEHOLDERS.etc, etc).replaceAll(DIR_PLACEHOLDERS.data, data);
-  const forms = [text, text.replaceAll(EVERY_IPV4_ADDRESS, 'address = "[::]:')].map(withChecksum);
-  const [forIpv4 = "", forBoth = ""] = forms;
-  writePublic(path, servesIpv6() ? forBoth : forIpv4);
+  const forIpv4 = withChecksum(text);
+  const forBothFamilies = withChecksum(text.replaceAll(EVERY_IPV4_ADDRESS, 'address = "[::]:'));
+  writePublic(path, servesIpv6() ? forBothFamilies : forIpv4);
   // A change of only the IP family does not count as new, so that renewing keys never restarts the agent.
-  return { config: path, isKept: false, isNew: !forms.includes(before ?? "") };
+  return { config: path, isKept: false, isNew: before !== forIpv4 && before !== forBothFamilies };
 }
 
 /**

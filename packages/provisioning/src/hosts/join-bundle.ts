@@ -46,6 +46,7 @@ const machineFile = z.strictObject({
    * The files to write, relative to the configuration directory. Secret files are readable only by the agent's user.
    */
   files: z.array(z.strictObject({ path: filePath, text: z.string(), secret: z.boolean() })),
+  /** The files to delete, which are the CA certificates of retired regions. */
   removed: z.array(filePath),
   // `join` of 0.4.0 refuses a file with any of these keys, so each is written only if the fleet uses it.
   shares_host: z.literal(true).optional(),
@@ -154,6 +155,7 @@ function configOf(plan: FleetPlan, host: FleetHost, keyName: string | undefined,
   const tls = enrolledKeysDir ?? `${etc}/tls/${cluster}`;
   const seeds = machines.filter((each) => each.cluster === cluster).slice(0, SEEDS);
   const routers = machines.filter((each) => each.cluster === GLOBAL_CLUSTER);
+  // This is the directory with the other tier's CA certificates.
   const authorities =
     enrolledKeysDir === undefined
       ? `${etc}/tls/${isGlobal ? "regions" : "routers"}`
@@ -164,6 +166,7 @@ function configOf(plan: FleetPlan, host: FleetHost, keyName: string | undefined,
   const key = keyName === undefined ? {} : { key_file: `${tls}/${keyName}` };
   return {
     node_dir: `${data}/${cluster}/node`,
+    // `worker` is the agent's name. A router that was added by 0.4.0 is not `named`, and gets none.
     ...(isGlobal ? host.named && { worker: name } : { worker: name, machine_owners: true }),
     ...(Object.hasOwn(locations, cluster) ? { location: locations[cluster] } : {}),
     cluster: { name: cluster },
@@ -176,6 +179,7 @@ function configOf(plan: FleetPlan, host: FleetHost, keyName: string | undefined,
     },
     api: {
       address: formatAddress(everywhere, ports.api),
+      // Advertise the port that this configuration listens on, even if the plan records another URL for the host.
       advertise: apiOf({ ...host, api: undefined }),
       access: "enforce",
       ...(isSigned === true ? { signed_operators: true } : {}),
@@ -195,6 +199,7 @@ function configOf(plan: FleetPlan, host: FleetHost, keyName: string | undefined,
   };
 }
 
+/** Returns the setting with which routers find the workers of regions that ran before the fleet had routers. */
 function existingRegionsOf({ existing_regions: regions = [], machines }: FleetPlan): object {
   const entries = regions.flatMap((region) => {
     const workers = machines.filter(({ cluster }) => cluster === region).slice(0, INTRODUCED_MAX);

@@ -38,6 +38,8 @@ const membersDocument = z.object({
 
 export function nextRound(fleet: FleetDir, cluster: string): Round {
   const ring = keyringOf(fleet, cluster);
+  // Keys are numbered by epoch, and `primary` is the one in use. `trust` adds a key, `use` makes it the primary one,
+  // and `forget` removes the others.
   if (newestEpoch(ring) !== ring.primary) return "use";
   return ring.keys.length > 1 ? "forget" : "trust";
 }
@@ -49,6 +51,7 @@ export async function beginRound(fleet: FleetDir, cluster: string, round: Round)
   if (round === "trust") {
     const rotatedKeyring = formatKeyring(installKey(ring, newKey()));
     await createAuthorityDir(dir, { cluster, days: AUTHORITY_DAYS, replace: true, rotatedKeyring });
+    // The operator must trust the new CA as well.
     writePublic(join(fleet.operator, `${cluster}.ca.crt`), (await fleet.authority(cluster)).trusted);
     return;
   }
@@ -62,7 +65,8 @@ export async function beginRound(fleet: FleetDir, cluster: string, round: Round)
  * CAs change.
  */
 export function hostsInRound(round: Round, cluster: string, machines: readonly FleetHost[]): FleetHost[] {
-  const isOtherTier = (other: string): boolean => (other === GLOBAL_CLUSTER) !== (cluster === GLOBAL_CLUSTER);
+  const isOtherTier = (other: string): boolean =>
+    cluster === GLOBAL_CLUSTER ? other !== GLOBAL_CLUSTER : other === GLOBAL_CLUSTER;
   return machines.filter((each) => each.cluster === cluster || (round !== "use" && isOtherTier(each.cluster)));
 }
 
@@ -76,8 +80,10 @@ export async function hostsBehind(fleet: FleetDir, cluster: string, round: Round
   const trusted = [GLOBAL_CLUSTER, ...regions].map((name) => fleet.trusted(name)).join("");
   const authorize = await asMemberOf(fleet, cluster);
   useIdentity({ authorities: () => trusted, authorize });
+  // Before `use`, each host must have the new gossip key. Before `forget`, it must be encrypting ("sealing") with it.
   const expectedMetric = `patina_key_epoch{key="${round === "use" ? "newest" : "sealing"}"} ${newestEpoch(keyringOf(fleet, cluster))}\n`;
-  const listed = hostsInRound(round === "use" ? "trust" : "use", cluster, machines);
+  const previousRound = round === "use" ? "trust" : "use";
+  const listed = hostsInRound(previousRound, cluster, machines);
   const { hosts, problems } = await enrolledHosts(fleet, listed);
   const behind = await mapLimited([...listed, ...hosts], async (machine) => {
     try {
@@ -99,6 +105,7 @@ export async function hostsBehind(fleet: FleetDir, cluster: string, round: Round
 async function asMemberOf(fleet: FleetDir, cluster: string): Promise<(url: string) => Promise<string>> {
   const { authority } = await fleet.authority(cluster);
   const member = { role: cluster === GLOBAL_CLUSTER ? "global" : "regional", node: newNodeId(), hosts: [] } as const;
+  // The certificate is valid for one day, and a random node id serves as its serial number.
   const pair = await issueCertificate(authority, member, validFor(1, systemNow().wallMs), newNodeId());
   return async (url) => signIdentity(pair, new URL(url).hostname, systemNow().wallMs);
 }
@@ -116,7 +123,8 @@ async function enrolledHosts(
   const signers = listed.filter(({ signer }) => signer === true);
   const problems = await mapLimited(signers, async (signer) => {
     try {
-      const [api, authorize] = [apiOf(signer), await asMemberOf(fleet, signer.cluster)];
+      const api = apiOf(signer);
+      const authorize = await asMemberOf(fleet, signer.cluster);
       const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS, sign: async () => authorize(api) });
       const answer = await client.call(API.listMembers);
       for (const { state, meta } of membersDocument.parse(answer).members) {

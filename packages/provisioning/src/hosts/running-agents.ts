@@ -36,11 +36,12 @@ export function isAgentRunning(nodeDir: string): boolean {
 /** Returns the conflict, or undefined if the bundle can be installed without harming a running agent. */
 export async function conflictOnHost(file: JoinBundle, { etc, data }: Directories): Promise<Finding | undefined> {
   const { cluster } = file;
-  const nodeDir = (of: string): string => join(data, of, "node");
+  const nodeDir = (clusterName: string): string => join(data, clusterName, "node");
   const installed = existsSync(etc) ? readdirSync(etc).flatMap((name) => /^([^.]+)\.toml$/.exec(name)?.[1] ?? []) : [];
   const running = installed.filter((it) => isAgentRunning(nodeDir(it)));
   if (running.includes(cluster)) return nodeIdConflict(file, nodeDir(cluster)) ?? (await dnsAddressConflict(file, etc));
-  const neighbour = running.find((it) => (it === GLOBAL_CLUSTER) !== (cluster === GLOBAL_CLUSTER));
+  // Look for a running agent of the other tier: a worker if the bundle is a router's, and otherwise a router.
+  const neighbour = running.find((it) => (cluster === GLOBAL_CLUSTER ? it !== GLOBAL_CLUSTER : it === GLOBAL_CLUSTER));
   // An agent that was installed earlier, or has local settings, may not use the ports in its bundle, so they are not
   // tested.
   if (neighbour === undefined || installed.includes(cluster) || hasOwnAddress(etc, cluster, "gossip")) return undefined;
@@ -65,11 +66,13 @@ function nodeIdConflict({ cluster, name, files }: JoinBundle, nodeDir: string): 
   );
 }
 
+/** Returns a problem if the bundle changes the DNS address to one on which the agent could not listen. */
 async function dnsAddressConflict({ cluster, config }: JoinBundle, etc: string): Promise<Finding | undefined> {
   const wanted = listenersIn(config).dns?.address;
   if (wanted === undefined || hasOwnAddress(etc, cluster, "dns")) return undefined;
   const before = listenersIn(textOf(join(etc, `${cluster}.toml`))).dns?.address;
   const failure = before === wanted ? undefined : await bindFailure(wanted);
+  // If the port stays the same, the running agent itself may be holding it, and releases it when it restarts.
   const isAgentsPort = before !== undefined && parseAddress(before).port === parseAddress(wanted).port;
   if (failure === undefined || (failure.code === "EADDRINUSE" && isAgentsPort)) return undefined;
   return problem(
@@ -79,6 +82,7 @@ async function dnsAddressConflict({ cluster, config }: JoinBundle, etc: string):
   );
 }
 
+/** Whether the host overrides the bundle's address for this section, in its local settings or its variables. */
 function hasOwnAddress(etc: string, cluster: string, section: "gossip" | "dns"): boolean {
   if (listenersIn(textOf(join(etc, `${cluster}.local.toml`)))[section]?.address !== undefined) return true;
   return new RegExp(`${section}_+address`, "i").test(textOf(join(etc, `${cluster}.env`)));

@@ -73,6 +73,7 @@ function signersOf(fleet: FleetDir, region: string): FleetHost[] {
   return fleet.read(region).machines.filter(({ cluster, signer }) => cluster === region && signer === true);
 }
 
+/** Throws for the global tier, and between the first two rounds of a CA rotation, when the new CA is not yet in use. */
 function assertReady(fleet: FleetDir, region: string): void {
   if (region === GLOBAL_CLUSTER) {
     throw new AppError("bad-request", "only workers enrol, so the global tier has neither signers nor join tokens", {

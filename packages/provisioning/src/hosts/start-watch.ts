@@ -33,10 +33,12 @@ export async function watchStart(
   const hasStarted = started.then(() => true);
   let lastReport = { code: "", atMs: 0 };
   for (let waitedMs = 0; !(await Promise.race([hasStarted, delay(POLL_EVERY_MS, false)]));) {
+    // This is the reason that the agent has written to disk, or undefined if it is not waiting for its store.
     const wait = readWait(nodeDir);
     if (wait === undefined) continue;
     const text = `the agent has no usable data, and waits for its store: ${wait.reason}`;
-    if ((waitedMs += POLL_EVERY_MS) >= waitMs) {
+    waitedMs += POLL_EVERY_MS;
+    if (waitedMs >= waitMs) {
       const hint = `${wait.hint} The agent goes on waiting, and starts by itself once it can.`.trim();
       return new AppError("not-ready", text, { hint });
     }

@@ -45,7 +45,8 @@ export class StoreKeys {
    * no key was prepared.
    */
   adopt(store: string): void {
-    const [before, next] = [this.present(), this.prepared(store)];
+    const before = this.present();
+    const next = this.prepared(store);
     if (next === undefined) return;
     // `names` survives a rotation, so it differs only between unrelated keys.
     if (before !== undefined && before.names !== next.names)

@@ -62,6 +62,7 @@ export function separateRouter(config: string, env: NodeJS.ProcessEnv): void {
     if (groups.includes(gid)) execFileSync("usermod", ["--append", "--groups", String(gid), ROUTER_USER]);
 }
 
+/** Returns the group ids of those directories that the agent writes to, and that are shared with their group. */
 function sharingGroups(config: string, env: NodeJS.ProcessEnv): number[] {
   try {
     const dirs = writtenDirs(loadConfig(config, env, writingKeys));
@@ -105,8 +106,11 @@ export function unitsOf(cluster: string, { isNew, registrar }: Changes): [Unit, 
   ];
 }
 
+/** `instance` is the part after the `@` of a template unit, and is empty for a plain unit. */
 function unitOf(name: string, instance: string, start: readonly string[]): Unit {
-  const [file, service] = [`${name}.service`, name + instance];
+  const file = `${name}.service`;
+  const service = name + instance;
+  // `home` is the directory in which Patina is installed.
   const text = readFileSync(join(home, "infra/systemd", file), "utf8").replaceAll(
     /\/usr\/bin\/node|\/opt\/patina/g,
     (path) => (path === "/opt/patina" ? home : process.execPath),
@@ -131,8 +135,10 @@ export async function startService(
       hint: "For other directories add --no-start, and run `patina agent --config FILE` from a unit of your own.",
     });
   }
+  // `service` is the unit that an error message names: at first the agent's, and then the one that is being started.
   let [{ service }] = unitsOf(cluster, changes);
   const agent = service;
+  // This is set if the agent is still waiting for its store, but is thrown only after the other units are queued.
   let waiting: AppError | undefined;
   const written = writtenDirs(loadConfig(join(etc, `${cluster}.toml`), env, writingKeys));
   try {

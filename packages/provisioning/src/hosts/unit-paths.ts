@@ -36,6 +36,7 @@ export function writtenDirs({ node_dir: nodeDir, checkpoint, api, corrosion }: z
 
 /** `programs` are the directories of Node and of Patina. */
 export function dropInText(written: readonly string[], programs: readonly string[]): string {
+  // systemd expands `%` unless it is doubled. The prefix `-` makes it ignore a path that does not exist.
   const line = (key: string, paths: readonly string[], prefix = ""): string[] =>
     paths.map((path) => `${key}=${JSON.stringify(prefix + path).replaceAll("%", "%%")}`);
   return [

@@ -74,25 +74,26 @@ export async function createAuthorityDir(
       hint: "Add --replace to create a new CA. Members trust both until the next replacement.",
     });
   }
+  // A random node id serves as the certificate's serial number.
   const made = await createAuthority(cluster, validFor(days, systemNow().wallMs), newNodeId());
   const before = certificateIn(crt);
   const named = before && authorityClusterOf(new X509Certificate(before));
   if (before !== undefined && named !== cluster) {
     throw new AppError("bad-request", `${dir} is the CA of ${named ?? "no cluster"}, not of ${cluster}`);
   }
+  // The existing signers' CAs stay trusted, because enrolled hosts have certificates from them.
   const signers =
     before === undefined ? [] : authoritiesIn({ ca: decodePem(readFileSync(crt), crt) }).filter(isSignersAuthority);
   const hasSigners = rotatedKeyring !== undefined && existsSync(pathsIn(dir).signers);
   const forSigners = hasSigners ? await newSignersAuthority(cluster, made.certificate) : undefined;
+  // Outside a rotation, an existing keyring stays as it is. A file whose text is undefined is not written.
   const ring = rotatedKeyring ?? (existsSync(keyring) ? undefined : formatKeyring(newKeyring(newKey())));
   const trusted = made.certificate + (before ?? "") + signers.join("") + (forSigners?.certificate ?? "");
   const secret = (name: string, text?: string): NamedFile[] =>
     text === undefined ? [] : [{ name, text, secret: true }];
-  for (const [path, write] of [
-    [crt, writePublic],
-    [key, writeSecret],
-  ] as const)
-    if (existsSync(path)) write(`${path}.replaced`, readFileSync(path, "utf8"));
+  // Keep a copy of the CA that is being replaced.
+  if (existsSync(crt)) writePublic(`${crt}.replaced`, readFileSync(crt, "utf8"));
+  if (existsSync(key)) writeSecret(`${key}.replaced`, readFileSync(key, "utf8"));
   writeTogether(dir, cluster, [
     ...secret("keyring.json", ring),
     ...secret("ca.key", made.key),
@@ -166,6 +167,7 @@ export async function openAuthorityDir(dir: string): Promise<AuthorityDir> {
 function certificateIn(path: string): string | undefined {
   if (!existsSync(path)) return undefined;
   const [pem = ""] = CERTIFICATE.exec(decodePem(readFileSync(path), path)) ?? [];
+  // The certificate is parsed only to validate it.
   readCertificate(pem, path);
   return pem;
 }

@@ -34,7 +34,9 @@ export async function issueClient(
     throw new AppError("bad-request", `--name ${name}: must be up to 64 letters, digits, dots, dashes, or @`);
   }
   const wanted = validFor(days, systemNow().wallMs);
+  // A certificate must not outlive its CA.
   const untilMs = Math.min(wanted.untilMs, expiryOf(new X509Certificate(authority.certificate)));
+  // A random node id serves as the certificate's serial number.
   const issued = await issueClientCertificate(authority, { name, right }, { ...wanted, untilMs }, newNodeId());
   const { cluster } = authority;
   makeDirectoryDurably(dir, 0o700);

@@ -47,10 +47,12 @@ export interface MemberPaths {
 const RENEW_BEFORE_MS = 45 * DAY_MS;
 
 export function memberPathsIn(dir: string): MemberPaths {
-  const [ca, cert, key, keyring] = ["ca.crt", "member.crt", "member.key", "keyring.json"].map((name) =>
-    join(dir, name),
-  );
-  return { ca, cert, key, keyring } as MemberPaths;
+  return {
+    ca: join(dir, "ca.crt"),
+    cert: join(dir, "member.crt"),
+    key: join(dir, "member.key"),
+    keyring: join(dir, "keyring.json"),
+  };
 }
 
 export interface IssuedMember extends MemberName {
@@ -132,6 +134,7 @@ async function issueInto(dir: string, from: AuthorityDir, member: NewMember): Pr
     from.authority,
     { role, node, hosts, isSigner },
     { ...wanted, untilMs },
+    // A random node id serves as the certificate's serial number.
     newNodeId(),
   );
   writeTogether(dir, from.authority.cluster, [

@@ -17,6 +17,7 @@ export interface Sized<Query> {
  */
 export function fairSize(others: readonly Sized<unknown>[], share: string, totalMax: number): number {
   const sums = sumsOf(others);
+  // This query's caller counts too, even if it has no other queries.
   const callers = sums.size + Number(!sums.has(share));
   return Math.floor(totalMax / callers) - (sums.get(share) ?? 0);
 }

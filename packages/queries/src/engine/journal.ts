@@ -45,6 +45,7 @@ export class Journal {
    * the last N bytes.
    */
   #endsAt = 0;
+  /** The value of `#endsAt` when old changes were last dropped. */
   #trimmedAt = 0;
   /** The queries that were open when the journal was last used. */
   readonly found: StoredQuery[] = [];
@@ -64,6 +65,7 @@ export class Journal {
     this.#replace = replace;
     this.#transact(() => {
       this.#db.exec(TABLES);
+      // A query that has counters but no definition was interrupted while its first result was being stored.
       const unfinished = this.#sql("SELECT number FROM counters EXCEPT SELECT number FROM queries").pluck().all();
       for (const number of unfinished) this.#delete(Number(number));
       this.#endsAt = Number(this.#sql("SELECT max(endsAt) FROM changes").pluck().get());
@@ -83,6 +85,7 @@ export class Journal {
     });
   }
 
+  /** Stores the new changes of several queries in one transaction, and drops the oldest changes if that is due. */
   store(all: readonly (readonly [number: number, changes: RowChanges])[]): void {
     this.#transact(() => {
       for (const [number, { rows, lines, changeId, lastRowId }] of all) {
@@ -123,8 +126,11 @@ export class Journal {
         text += String(lines);
         if (text.length > this.#limits.missedBytesMax) return undefined;
       }
-      const lines = text.split("\n"); // The last one is empty.
-      return lines.length > to - from ? lines.slice(from - to - 1).join("\n") : undefined;
+      // Each change is one line. The first entry may begin with earlier changes, so the lines are counted from the end,
+      // where the final line break leaves one empty string.
+      const lines = text.split("\n");
+      const missedCount = to - from;
+      return lines.length > missedCount ? lines.slice(-(missedCount + 1)).join("\n") : undefined;
     });
   }
 

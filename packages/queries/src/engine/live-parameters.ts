@@ -36,6 +36,7 @@ export function bindParameters({ names, count }: Parameters, params: LiveParams)
     for (const number of names.keys()) bound[`p${number}`] = params[number - 1] ?? null;
     return bound;
   }
+  // `names` maps each parameter's number to its name, or to undefined for a `?`.
   for (const [number, name] of names) {
     if (name === undefined || !Object.hasOwn(params, name)) {
       const message =

@@ -69,6 +69,7 @@ export interface QueryFacts {
 }
 
 const HASH_DIGITS = 16;
+/** `isCrowded` is true once the queries use more than this fraction of a total limit. */
 const CROWDED_SHARE = 0.5;
 
 export class LiveQueries {
@@ -168,7 +169,8 @@ export class LiveQueries {
     const existing = this.find(spec);
     if (existing !== undefined) return existing;
     if (this.#queries.size >= this.#parts.limits.queriesMax) {
-      // A query without clients must not keep new ones out.
+      // A dormant query is closed first, because it has no clients. One without `columns` is spared, since it is new
+      // and has yet to run. Otherwise, the caller with the most queries loses one.
       const unused = [...this.#queries.values()].find(({ isDormant, columns }) => isDormant && columns !== undefined);
       const loser = unused ?? this.#queries.get(this.callers.itemToEvictFor(share) ?? "");
       if (loser === undefined) throw tooManyQueries(this.#queries.size);
@@ -189,6 +191,7 @@ export class LiveQueries {
     if (query === undefined) throw unknownQuery(id);
     this.#dormantBytes.delete(id);
     return new Promise((resolve, onFailure) => {
+      // `begin` runs `take` synchronously. It is async only so that an exception becomes a rejection.
       const begin = async (): Promise<T> => take(this.#viewOf(query));
       query.whenReady(needsRows, { onReady: () => resolve(begin()), onFailure });
     });
@@ -197,6 +200,7 @@ export class LiveQueries {
   /** Applies changed keys to the queries that they concern, in one snapshot of the database. */
   onChanges(changes: readonly TableKeys[]): void {
     const { collecting, index, limits, nowMs } = this.#context;
+    // Queries that are in a whole run save the keys for later. Only the current queries are updated below.
     for (const query of collecting) query.collect(changes);
     const concerned = new Map<LiveQuery, TableKeys[]>();
     this.#context.inOneSnapshot(() => {
@@ -248,7 +252,10 @@ export class LiveQueries {
     const query = this.#queries.get(id);
     if (query === undefined || query.isDormant) return;
     const { number, spec, columns, known } = query;
+    // A dormant query is restored from the journal. That is impossible if it has had no result yet, or if the journal
+    // has failed and lost its rows.
     if (columns === undefined || !this.#parts.journal.isOriginal) return this.close(id);
+    // The query is replaced by a copy that has the same counters, but no rows in memory.
     const { changeId, lastRowId } = known.take();
     this.#queries.delete(id); // New queries replace dormant ones in the order of this map.
     query.close(unknownQuery(id));
@@ -319,12 +326,17 @@ export class LiveQueries {
     return { id, hash, columns: must(columns, "a first result"), changeId, rows: () => known.rows(), changesAfter };
   }
 
+  /**
+   * Stores the queries' pending changes in the journal, and then hands them out. `run` numbers the whole run that
+   * produced the changes, and is omitted after an update by key.
+   */
   #publish(queries: readonly LiveQuery[], run?: number): void {
     const taken = queries
       .map(({ id, number, known }) => ({ id, number, changes: known.take() }))
       .filter(({ id, changes }) => changes.rows.size > 0 && this.#queries.has(id));
     if (taken.length === 0) return;
     this.#parts.journal.store(taken.map(({ number, changes }) => [number, changes]));
+    // The rows of a first result are stored, but have no change lines.
     const withLines = taken
       .map(({ id, changes: { lines } }) => ({ id, lines, run }))
       .filter(({ lines }) => lines.length > 0);

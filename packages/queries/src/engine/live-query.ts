@@ -69,11 +69,14 @@ interface Waiter {
 
 export class LiveQuery {
   readonly id: string;
+  /** The query's key in the journal. */
   readonly number: number;
+  /** The hash of `spec`, by which clients with the same query share this object. */
   readonly identity: string;
   readonly spec: QuerySpec;
   /** The result as the clients know it. */
   readonly known: LiveRows;
+  /** Undefined until the first result is complete. */
   columns: readonly string[] | undefined;
   planned: Planned | undefined;
   /** The time that updates by key have taken. */
@@ -83,10 +86,14 @@ export class LiveQuery {
   readonly #specBytes: number;
   readonly #changedDuringRun: ChangedKeys;
   #state: "dormant" | "running" | "current" = "dormant";
+  /** Why the query was closed. It is undefined while the query is open. */
   #ended: AppError | undefined;
+  /** Performs the updates by key. While it is undefined, any update needs a whole run. */
   #increments: Increments<LiveQuery> | undefined;
+  /** The index entries of a query that cannot be updated by key, one for each table that it reads. */
   #tableUses: TableUse<LiveQuery>[] = [];
   #timeShare: TimeShare;
+  /** Whether a whole run has been requested since the last one began. */
   #needsRun = false;
   #runs = 0;
   /** Whether the rows are a complete result in the query's order, so that they can be sent to a new client. */
@@ -130,9 +137,11 @@ export class LiveQuery {
     if (this.#state !== "running") this.runAgain();
   }
 
+  /** Requests a whole run. If one is in progress, another follows it. */
   runAgain(): void {
     this.#needsRun = true;
     if (this.#state === "running" || this.#ended !== undefined) return;
+    // A dormant query that has had a result must first load its rows from the journal.
     const isRestored = this.isDormant && this.columns !== undefined;
     this.#state = "running";
     this.#runUntilCurrent(isRestored).catch((thrown: unknown) => this.#context.end(this, asAppError(thrown)));
@@ -156,6 +165,7 @@ export class LiveQuery {
     const updates = this.#updatesOf(changes);
     if (updates === undefined) return this.runAgain();
     for (const [key, cells] of updates) this.known.set(key, cells);
+    // An update by key does not reorder rows, so a new client of a sorted query has to wait for a whole run.
     if (updates.size > 0 && this.planned?.plan.isSorted === true) this.#isPresentable = false;
     const excess = this.#limitError(this.known.size, this.known.bytes);
     if (excess !== undefined) return this.#context.end(this, excess);
@@ -179,6 +189,7 @@ export class LiveQuery {
     for (const use of this.#tableUses.splice(0)) this.#context.index.remove(use, []);
   }
 
+  /** Returns the result rows that these keys have changed, or undefined if a whole run is needed. */
   #updatesOf(changes: readonly TableKeys[]): RowUpdates | undefined {
     const { deadline, nowMs, limits } = this.#context;
     const count = changes.reduce((sum, { keys }) => sum + keys.length, 0);
@@ -219,6 +230,7 @@ export class LiveQuery {
     collecting.add(this);
     const { groupRowsMax } = limits;
     const resultBytesMax = Math.max(0, this.#bytesMax());
+    // A limit of 0 tells the run that the query will not be updated by key.
     const matchesMax = nowMs() < this.#wholeUntilMs ? 0 : this.#matchesMax;
     return {
       spec: this.spec,
@@ -244,6 +256,7 @@ export class LiveQuery {
     this.#runs++;
     this.planned = run.planned;
     this.#isPresentable = false;
+    // A result that can only be recomputed as a whole has no row keys, so its rows are identified by their cells.
     const isKeyless = plan.keyed === undefined || plan.keyed.unit === "query";
     const isRanked = plan.isSorted && this.spec.form === "ranked";
     await this.#inChunks(this.known.replace(run.rows, { isFirst, isKeyless, isRanked }));
@@ -271,6 +284,8 @@ export class LiveQuery {
     const onStep = (): void => deadline.check();
     this.#increments = new Increments<LiveQuery>({ db, index, query: this, plan, cellsText: text, onStep });
     this.#timeShare = new TimeShare(limits.sliceMs);
+    // If the plan has no separate statement for its matches (the combinations of joined rows), the rows' keys are the
+    // matches. `#increments` may be cleared by `stopWatching` during a `yield`.
     for (const match of plan.keyed?.matchesSql === undefined ? rows.map(([key]) => key) : matches) {
       yield this.#increments?.add(match);
     }
@@ -279,8 +294,10 @@ export class LiveQuery {
 
   /** Applies some of the keys that changed during the run. True if more are waiting. */
   #catchUp(keysMax: number): boolean {
+    // If too many keys of a table have changed, they were dropped, and only another whole run can catch up.
     if (this.#changedDuringRun.takeOverflown().some((table) => this.reads(table))) this.#needsRun = true;
     const changes = this.#changedDuringRun.take(keysMax).filter(({ table }) => this.reads(table));
+    // `#needsRun` is checked inside the snapshot, because `inOneSnapshot` may detect a new schema and request a run.
     if (changes.length > 0) this.#context.inOneSnapshot(() => (this.#needsRun ? undefined : this.update(changes)));
     this.#context.publish(this);
     return !this.#needsRun && !this.#changedDuringRun.isEmpty;
@@ -298,6 +315,7 @@ export class LiveQuery {
     });
   }
 
+  /** Runs a generator to its end. After each chunk of steps, it publishes the changes and lets other queries run. */
   async #inChunks(steps: Iterator<void>): Promise<void> {
     for (let count = 1; steps.next().done !== true; count++) {
       if (count % this.#context.limits.rowsPerChunk !== 0) continue;
@@ -313,7 +331,8 @@ export class LiveQuery {
   }
 
   #limitError(rows: number, bytes: number): AppError | undefined {
-    const [rowsMax, bytesMax] = [this.#rowsMax(rows), this.#bytesMax(bytes)];
+    const rowsMax = this.#rowsMax(rows);
+    const bytesMax = this.#bytesMax(bytes);
     if (rows > rowsMax) return tooLarge(rowsMax, "rows");
     return bytes > bytesMax ? tooLarge(Math.max(0, bytesMax), "bytes") : undefined;
   }

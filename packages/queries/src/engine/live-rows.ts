@@ -71,6 +71,7 @@ export class LiveRows {
     return [...this.#rows.values()];
   }
 
+  /** Adds a row that was stored in the journal, without a change event. */
   restore(row: LiveRow): void {
     this.#bytes += bytesOf(row.key, row.cells);
     this.#rows.set(row.key, row);
@@ -120,11 +121,13 @@ export class LiveRows {
     return taken;
   }
 
+  /** Inserts a row, or replaces `oldRow` and keeps its id. With `isSilent`, no change event is recorded. */
   #put(known: LiveRow | undefined, [key, cells]: KeyedCells, rank: number | null, isSilent: boolean): LiveRow {
     const looksSame = known?.cells === cells && known.rank === rank;
     if (looksSame && known.key === key) return known;
     if (known !== undefined && known.key !== key) this.#rows.delete(known.key);
     this.#bytes += bytesOf(key, cells) - (known === undefined ? 0 : bytesOf(known.key, known.cells));
+    // If the key equals the cells, both fields refer to one string, so that the text is in memory only once.
     const row = { rowId: known?.rowId ?? ++this.#lastRowId, key: key === cells ? cells : key, cells, rank };
     this.#rows.set(row.key, row);
     this.#touched.set(row.rowId, row);
@@ -139,7 +142,8 @@ export class LiveRows {
 
 /**
  * Pairs removed rows with added rows in a result without keys, so that clients see an update instead of a delete and an
- * insert. Two rows are paired if their first cells are equal, or if each is the only row of its result.
+ * insert. Two rows are paired if their first cells are equal, or if each is the only row of its result. A paired row is
+ * moved from `gone` into `before`.
  */
 function* pairUp(result: readonly KeyedCells[], before: (LiveRow | undefined)[], gone: Set<LiveRow>): Generator<void> {
   const nameOf = result.length === 1 && gone.size === 1 ? (): string => "" : firstCellOf;

@@ -13,7 +13,8 @@ const STEP = 1 << 20;
  */
 export function ranksAfter(present: readonly (number | undefined)[]): number[] {
   const ranks: number[] = [];
-  // The row at `at` keeps its rank. The `count` rows before it are spread evenly between `low` and `high`.
+  // The row at `at` keeps its rank. The `count` rows before it are spread evenly between `low` and `high`. The last
+  // iteration has no `high`, and handles the rows after the last kept rank.
   for (const at of [...longestAscending(present), present.length]) {
     const count = at - ranks.length;
     const high = present[at];
@@ -29,6 +30,8 @@ export function ranksAfter(present: readonly (number | undefined)[]): number[] {
 
 /** Returns the indexes of a longest ascending subsequence, found by patience sorting. */
 function longestAscending(values: readonly (number | undefined)[]): number[] {
+  // `ends[n]` is the index of the smallest value that ends a subsequence of length n + 1. `previous` links each index
+  // to its predecessor in that subsequence, or holds -1.
   const ends: number[] = [];
   const previous = new Int32Array(values.length);
   for (const [at, value] of values.entries()) {

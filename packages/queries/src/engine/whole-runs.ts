@@ -82,6 +82,7 @@ export class WholeRuns {
     try {
       return { plan: planOf(this.#db, spec), schemaVersion };
     } catch (thrown) {
+      // If the query could be planned before, the new schema is the cause of the failure.
       throw planned === undefined ? thrown : schemaChanged(sqlError(thrown).message);
     }
   }
@@ -115,6 +116,7 @@ export class WholeRuns {
    */
   #matches({ bound, isCheap }: Plan, keyed: KeyedPlan, { matchesMax, groupRowsMax }: RunRequest): string[] | undefined {
     if (matchesMax === 0 || !isCheap) return undefined;
+    // Without this statement, the keys of the result rows already are the matches.
     if (keyed.matchesSql === undefined) return [];
     const matches: string[] = [];
     const sizes = new Map<string, number>();

@@ -49,13 +49,19 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
   readonly #onGone: () => void;
   readonly #hasBareErrors: boolean;
   readonly #keepAlive: NodeJS.Timeout;
+  /** Undefined once no rows remain to be fetched. */
   #rows: ClientParts["fetchRows"];
   #waiting: string[] = [];
   #waitingLines = 0;
   #waitingBytes = 0;
+  /**
+   * The one full rerun whose queued changes are exempt from the limits. It is reset when the client empties the queue.
+   */
   #uncountedRun: number | undefined;
   #isOver = false;
+  /** Resumes the `next` that is waiting for lines. It is set only during such a wait, when the stream is idle. */
   #wake: (() => void) | undefined;
+  /** The result of the latest `next`. Each call is chained to it, so that concurrent calls get their lines in order. */
   #turn: Promise<string | undefined> = Promise.resolve(undefined);
   #head: string;
 
@@ -87,6 +93,7 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
     if (run === undefined || run !== this.#uncountedRun) {
       const { clientLinesMax, clientBytesMax } = this.#bounds;
       const isFull = this.#waitingLines + count > clientLinesMax || this.#waitingBytes + bytes > clientBytesMax;
+      // The first batch is always accepted, even if it exceeds the limits on its own.
       if (isFull && this.#waitingLines > 0) {
         const message = `lagged: ${this.#waitingLines} changes are already waiting for this client; subscribe again and read faster`;
         this.#forgetAll();
@@ -139,6 +146,7 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
     await this.return();
   }
 
+  /** Waits for the next lines to send. Returns undefined at the end of the stream. */
   async #take(): Promise<string | undefined> {
     for (;;) {
       if (this.#head !== "") {

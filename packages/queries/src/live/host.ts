@@ -68,6 +68,7 @@ export class LiveQueriesHost {
   /** The number of clients, including those that are still joining. */
   #clients = 0;
   readonly #slots = new FairShares<ClientSlot>();
+  /** True while a batch of keys is scheduled, or is waiting for the thread's reply. */
   #isDispatching = false;
   #isClosed = false;
 
@@ -137,11 +138,18 @@ export class LiveQueriesHost {
     const leave = (): void => this.#leave(request.client);
     signal?.addEventListener("abort", leave);
     return new Promise((resolve, reject) => {
-      const slot: ClientSlot = { end: (error) => (leave(), reject(error)) };
+      // Losing the slot while joining rejects the request. `#admit` later replaces `end`, so that it ends the stream.
+      const slot: ClientSlot = {
+        end: (error) => {
+          leave();
+          reject(error);
+        },
+      };
       this.#slots.hold(slot, share);
       this.#thread.ask(request, (reply) => {
         signal?.removeEventListener("abort", leave);
         if (reply.kind === "joined" && this.#slots.has(slot)) return resolve(this.#admit(request, reply, slot));
+        // Either the join has failed, or the slot went to another caller, in which case `end` has already rejected.
         this.#clients--;
         this.#slots.delete(slot);
         if (reply.kind === "failed") reject(errorOf(reply.failure));
@@ -230,9 +238,11 @@ export class LiveQueriesHost {
     this.#thread.askWithin(threadSilentMs, { kind: "changes", ...batch, overdue }, (reply) => {
       // The batch's keys are lost, so the thread is replaced, and every query has to run in full again.
       if (reply.kind === "failed") this.#thread.fail(reply.failure.message);
+      // All queries are dormant and no client is joining, so changed keys need not be collected any more.
       if (reply.kind === "applied" && !reply.isAwake && this.#clients === 0) this.#wantsChanges = false;
       if (!this.#changed.isEmpty) return this.#dispatch();
       this.#isDispatching = false;
+      // No keys are pending, so every query that is not in a full run is consistent now.
       if (reply.kind === "applied") this.#marks.sendExcept(reply.running);
       this.#askForMarks();
     });
@@ -252,6 +262,7 @@ export class LiveQueriesHost {
 
   #onNews(news: LiveEvent): void {
     if (news.kind === "warning") return this.#onWarning?.(news.text);
+    // `exact` means that a full run has finished, after which the query's rows are consistent.
     if (news.kind === "exact") return this.#marks.send(news.id);
     if (news.kind === "ended") return this.#clientsByQuery.get(news.id)?.forEach((client) => client.fail(news.failure));
     const nowMs = monotonicMs();

@@ -25,6 +25,7 @@ export class JournalFile {
   }
 
   open(): Database {
+    // If the system has no boot id, a random one is used, so that only a cleanly closed journal is trusted.
     const boot = bootId() ?? newDbId();
     try {
       if (!this.#isComplete(boot)) {
@@ -62,6 +63,7 @@ export class JournalFile {
     this.#db.close();
   }
 
+  /** Opens the existing file as `#db`, and returns whether it can be trusted to contain all changes. */
   #isComplete(boot: string): boolean {
     try {
       this.#db = new Database(this.#path, { fileMustExist: true });

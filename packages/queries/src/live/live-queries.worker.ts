@@ -65,8 +65,10 @@ async function perform(request: LiveRequest, reply: (reply: LiveReply) => void):
       break;
     case "changes":
       if (request.hasNewSchema) live.onNewSchema();
+      // These tables have too many changed keys to list.
       for (const table of request.overflown) live.onUnknownChanges(table);
       live.onChanges(request.changes);
+      // The clients of these queries have waited too long for a consistent result, which a full run guarantees.
       for (const id of request.overdue) live.runWhole(id);
       return reply({ kind: "applied", running: live.running(), isAwake: live.isAwake });
     case "stop":

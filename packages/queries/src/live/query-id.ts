@@ -6,6 +6,7 @@ import { newNodeId } from "@patina/system";
 
 /** 128 random bits as a version 4 UUID. */
 export function newLiveQueryId(): string {
+  // A node id consists of 32 random hexadecimal digits. The UUID's version and variant overwrite six of their bits.
   const hex = newNodeId();
   const variant = ((Number.parseInt(hex.charAt(16), 16) & 3) | 8).toString(16);
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-4${hex.slice(13, 16)}-${variant}${hex.slice(17, 20)}-${hex.slice(20)}`;

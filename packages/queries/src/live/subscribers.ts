@@ -33,6 +33,7 @@ const CHUNK_CHARS = 1 << 20;
 export class Subscribers {
   readonly #live: LiveQueries;
   readonly #config: LiveQueriesConfig;
+  /** The query and the caller of each client, by the client's number. */
   readonly #queryOf = new Map<number, { readonly id: string; readonly share: string }>();
   readonly #cursors = new Map<number, Cursor>();
   readonly #uses = new Map<string, Use>();
@@ -47,6 +48,8 @@ export class Subscribers {
   async join(request: LiveJoin, reply: (reply: LiveReply) => void, isRetry = false): Promise<void> {
     const { from = 0, mayReset = false, skipRows } = request.options;
     const beganMs = systemNow().monotonicMs;
+    // Only a client that sent the SQL, rather than a query's id, can create the query. It must also be willing to start
+    // from the beginning, which `from` = 0 stands for.
     const mayOpen = (from === 0 || mayReset) && typeof request.query !== "string";
     const id = this.#enter(request, mayOpen);
     try {
@@ -86,6 +89,7 @@ export class Subscribers {
     this.#cursors.delete(client);
     if (use === undefined || --use.clients > 0) return;
     use.timers = this.#endLater(id);
+    // A query that has had no result yet cannot be resumed, so it is closed at once.
     this.#live.closeIfNew(id);
   }
 
@@ -100,6 +104,7 @@ export class Subscribers {
 
   /** Counts the client, so that its query is kept, and returns the query's id. */
   #enter({ query, client, options }: LiveJoin, mayOpen: boolean): string {
+    // Near the shared limits, free the memory of queries without clients. If `query` is a string, it is a query's id.
     if (this.#live.isCrowded) this.#makeIdleQueriesDormant(typeof query === "string" ? query : this.#live.find(query));
     if (typeof query === "string" && !this.#uses.has(query)) throw unknownQuery(query);
     if (options.mayReadSecrets !== true) refuseSecrets(typeof query === "string" ? this.#live.sqlOf(query) : query.sql);

@@ -28,6 +28,7 @@ export class LiveThread {
   readonly #listener: LiveThreadListener;
   readonly #pending = new Map<number, (reply: LiveReply) => void>();
   #requests = 0;
+  /** Set by `close`, to the error for pending requests. The thread's exit is then expected, and causes no warning. */
   #closing: AppError | undefined;
   #worker: Worker | undefined;
 
@@ -52,6 +53,7 @@ export class LiveThread {
 
   /** Like `ask`, but terminates the thread if it does not reply in time. */
   askWithin(withinMs: number, request: LiveRequest, onReply: (reply: LiveReply) => void): void {
+    // This is the number that `ask` is about to give the request.
     const number = this.#requests + 1;
     // Node runs timers before it reads messages, so after a stall the reply may already have arrived.
     const check = (): void => (this.#pending.has(number) ? this.fail(`it was silent for ${withinMs} ms`) : undefined);

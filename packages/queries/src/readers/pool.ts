@@ -174,10 +174,12 @@ export class ReaderPool {
         return reply.rehearsed;
       } finally {
         clearTimeout(late);
+        // If the process was killed, wait until it has exited and so released its locks.
         await reader.settled();
       }
     };
     try {
+      // An empty trial run makes the process load its code and the schema in advance.
       await reader.ask({ kind: "rehearse", statements: [] });
       return await write(rehearse);
     } finally {
@@ -198,21 +200,25 @@ export class ReaderPool {
     const cancelled = (): AppError =>
       new AppError("sql-deadline", `${work.name} was cancelled`, { hint: "Send it again." });
     if (signal?.aborted === true) throw cancelled();
-    const [granted, ended] = [deferred(), deferred()];
-    const leave = this.#turns.ask(share, granted.resolve);
+    const turnGranted = deferred();
+    const workEnded = deferred();
+    const leave = this.#turns.ask(share, turnGranted.resolve);
     const askedMs = monotonicMs();
     // `reader` is set once it is this work's turn, and `waitedMs` once that process is ready.
-    let [reader, waitedMs]: [Reader | undefined, number | undefined] = [undefined, undefined];
+    let reader: Reader | undefined = undefined;
+    let waitedMs: number | undefined = undefined;
     let failure: AppError | undefined;
     let isOver = false;
     let stopWatching = (): void => undefined;
     const end = (error: AppError | undefined): void => {
       if (isOver) return;
-      [isOver, failure] = [true, error];
+      isOver = true;
+      failure = error;
       clearTimeout(deadline);
       stopWatching();
       signal?.removeEventListener("abort", onAbort);
-      ended.resolve();
+      workEnded.resolve();
+      // A process that was still starting has not begun the work, so the error is no reason to kill it.
       if (reader !== undefined) this.#takeBack(reader, waitedMs === undefined ? undefined : error);
       leave();
     };
@@ -223,10 +229,10 @@ export class ReaderPool {
     const onAbort = (): void => end(cancelled());
     const deadline = setTimeout(() => end(pastDeadline(work, deadlineMs, reader !== undefined, waitedMs)), deadlineMs);
     signal?.addEventListener("abort", onAbort);
-    await Promise.race([granted.promise, ended.promise]);
+    await Promise.race([turnGranted.promise, workEnded.promise]);
     throwIfOver();
     reader = this.#take(work);
-    await Promise.race([reader.started, ended.promise]).catch((thrown: unknown) => end(asAppError(thrown)));
+    await Promise.race([reader.started, workEnded.promise]).catch((thrown: unknown) => end(asAppError(thrown)));
     throwIfOver();
     waitedMs = monotonicMs() - askedMs;
     const { memoryBytesMax } = this.#config;

@@ -16,6 +16,7 @@ export class Reader {
   readonly started: Promise<void>;
   readonly #process: ChildProcess;
   #pending: { resolve: (reply: ReaderReply) => void; reject: (error: Error) => void } | undefined;
+  /** Set once the process is being killed or has exited. `#gone` resolves only when it has really exited. */
   #ended: AppError | undefined;
   readonly #gone: Promise<void>;
   #isGone = false;
@@ -84,7 +85,9 @@ export class Reader {
   }
 
   async #start(settings: ReaderSettings, startMs: number): Promise<void> {
-    const endIfStarting = (): void => void (this.#hasStarted || this.end(notStarted(startMs)));
+    const endIfStarting = (): void => {
+      if (!this.#hasStarted) void this.end(notStarted(startMs));
+    };
     // Node runs timers before it reads messages, so after a stall of the agent the answer may already have arrived.
     const timer = setTimeout(() => setImmediate(endIfStarting), startMs);
     try {

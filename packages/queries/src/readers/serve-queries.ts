@@ -36,12 +36,14 @@ export interface Dialect {
 const BATCH_CHARS = 1 << 20;
 
 export function serveQueries(dialect: Dialect): void {
+  // Makes this process exit with the agent, and be the first that the kernel kills when memory runs out.
   becomeExpendable();
   let connection: Connection | undefined;
   const answer = async (request: ReaderRequest): Promise<void> => {
     try {
       if (request.kind === "open") {
         connection = new Connection(request.settings, dialect);
+        // An empty rehearsal loads the code for writes, so that the first real one need not wait for it.
         if (request.settings.isForWrites) await connection.perform({ kind: "rehearse", statements: [] });
         process.send?.({ kind: "ready" } satisfies ReaderReply);
       } else if (request.kind === "cancel") connection?.cancel();
@@ -102,6 +104,7 @@ class Connection {
     return { kind: "started", ...heading };
   }
 
+  /** Stops the running query, if there is one, and ends the read transaction. It is also called after a success. */
   cancel(): void {
     this.#running?.rows.return?.();
     this.#running = undefined;

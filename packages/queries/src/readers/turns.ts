@@ -39,6 +39,7 @@ export class Turns {
     this.#waiting.set(share, own.add(begin));
     this.#serve();
     return () => {
+      // Work that is no longer in the queue has begun, so its turn ends. Otherwise, only its wait is cancelled.
       if (!own.delete(begin)) this.#end(share);
       else if (own.size === 0) this.#waiting.delete(share);
     };
@@ -49,6 +50,7 @@ export class Turns {
     if (left > 0) this.#held.set(share, left);
     else this.#held.delete(share);
     const own = this.#waiting.get(share);
+    // Move the caller to the end of the rotation.
     if (own !== undefined && this.#waiting.delete(share)) this.#waiting.set(share, own);
     this.#serve();
   }
@@ -59,6 +61,7 @@ export class Turns {
     return held < workers + (this.#held.has(share) ? 0 : spareWorkers);
   }
 
+  /** Starts waiting work for as long as there is room. Callers with nothing running go first. */
   #serve(): void {
     for (;;) {
       const ready = [...this.#waiting].filter(([share]) => this.#hasRoom(share));

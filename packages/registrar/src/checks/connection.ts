@@ -31,6 +31,7 @@ export async function connectTo(attempt: Attempt, address: Address | undefined):
   const { host, port } = address;
   const socket = await dial(attempt, host, port);
   if (!check.usesTls) return socket;
+  // The server name in TLS must not be an IP address. An empty name is not sent.
   const servername = check.tlsName || (isIpv4(host) || isIpv6(host) ? "" : host);
   const protocols = check.kind === "grpc" ? { ALPNProtocols: ["h2"] } : {};
   const secured = closedBy(signal, connectSecurely({ socket, host, servername, ...trustOf(check), ...protocols }));
@@ -38,6 +39,7 @@ export async function connectTo(attempt: Attempt, address: Address | undefined):
   return secured;
 }
 
+/** Returns the TLS options that verify the server against this host's CAs, unless the check turns verification off. */
 export function trustOf({ isTlsVerified }: Check): Pick<ConnectionOptions, "rejectUnauthorized" | "secureContext"> {
   return isTlsVerified ? { rejectUnauthorized: true, secureContext: hostAuthorities() } : { rejectUnauthorized: false };
 }
@@ -49,6 +51,7 @@ export function trustOf({ isTlsVerified }: Check): Pick<ConnectionOptions, "reje
 export async function dial({ check, addressesOf, signal }: Attempt, host: string, port: number): Promise<Socket> {
   const known = addressesOf(host);
   const addresses = known.length > 0 ? known : [host];
+  // With a short timeout, shorten the stagger so that every address is tried within the timeout's first half.
   const pauseMs = Math.min(NEXT_ADDRESS_AFTER_MS, check.timeoutMs / (2 * addresses.length));
   const sockets: Socket[] = [];
   const openings: Promise<Socket>[] = [];
@@ -79,6 +82,7 @@ async function within(ms: number, work: Promise<unknown>): Promise<void> {
   });
 }
 
+/** Arranges for the socket to be destroyed when `signal` is aborted, and returns the socket. */
 function closedBy<T extends Socket>(signal: AbortSignal, socket: T): T {
   // Destroy the socket a moment later. A check may end inside a TLS callback, and Node 20 crashes if the underlying
   // socket is destroyed at that point.

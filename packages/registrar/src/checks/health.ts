@@ -58,6 +58,7 @@ export class HealthChecks {
   readonly #options: HealthOptions;
   readonly #events = new EventEmitter();
   readonly #listings = new Map<SourceName, Listing>();
+  /** The running checks of all sources, by `keyOf`. */
   readonly #watched = new Map<string, WatchedCheck>();
   #isStopped = false;
 
@@ -95,12 +96,12 @@ export class HealthChecks {
   /** Returns a warning for each check of this source that has the same id as an earlier check. */
   sharedIds(source: SourceName): string[] {
     const owners = new Map<string, string>();
-    return this.checks().flatMap(({ source: own, serviceId, running: { check } }) => {
-      if (own === "docker") return [];
-      const first = owners.get(check.id);
-      if (first === undefined) owners.set(check.id, serviceId);
-      if (first === undefined || own !== source) return [];
-      const both = `${nameOf(first)} and ${nameOf(serviceId)}`;
+    return this.checks().flatMap(({ source: checkSource, serviceId, running: { check } }) => {
+      if (checkSource === "docker") return [];
+      const firstServiceId = owners.get(check.id);
+      if (firstServiceId === undefined) owners.set(check.id, serviceId);
+      if (firstServiceId === undefined || checkSource !== source) return [];
+      const both = `${nameOf(firstServiceId)} and ${nameOf(serviceId)}`;
       return [`${both} both have the check ${check.id}, so a report counts for both: give each its own id`];
     });
   }
@@ -118,8 +119,10 @@ export class HealthChecks {
     for (const [key, { source: owner, running }] of this.#watched) {
       if (owner !== source || wanted.has(key)) continue;
       running.stop();
-      isChanged = this.#watched.delete(key);
+      this.#watched.delete(key);
+      isChanged = true;
     }
+    // Drop the saved TTL states of this source's removed checks. Each key is a JSON array that starts with the source.
     this.#options.reports.forget((key) => key.startsWith(`["${source}"`) && !wanted.has(key));
     for (const [key, it] of wanted) {
       const known = this.#watched.get(key)?.running;
@@ -148,7 +151,8 @@ export class HealthChecks {
 
   /** Waits, for a few seconds at most, until every check that may apply to this source's services has a result. */
   async untilFirstResults(source: SourceName, stop: AbortSignal): Promise<void> {
-    // Any source except Docker can define checks for the services of other sources.
+    // Any source except Docker can define checks for the services of other sources, so those sources must be listed
+    // first. `earlier` has a key for every source in use.
     const areSourcesListed = (): boolean =>
       [...this.#options.earlier.keys()].every((name) => name === "docker" || this.#listings.has(name));
     const mayApply = (it: WatchedCheck): boolean => it.source === source || it.isSeparate;
@@ -173,6 +177,8 @@ export class HealthChecks {
     const key = keyOf(source, serviceId, check);
     const fresh: InitialState = {
       ...(replaced?.result ?? { status: check.initial ?? "critical", output: "" }),
+      // After a restart of the registrar, the first result sets the status regardless of the check's thresholds.
+      // Otherwise that depends on the check's definition, and never applies if the check has inherited a result.
       isNextFinal: existedAtStart || (replaced?.hasResult !== true && check.isFirstResultFinal),
       retries: existedAtStart ? Math.min(FIRST_RETRIES_MAX, check.failuresToFail - 1) : 0,
       leftMs: check.intervalMs,
@@ -202,6 +208,7 @@ export function appliesTo({ source, serviceId, isSeparate }: WatchedCheck, owner
   return isSeparate ? serviceId === WHOLE_WORKER || serviceId === id : source === owner && serviceId === id;
 }
 
+/** Returns the checks to run for a listing: those of its started services, and those defined outside any service. */
 function wantedBy(source: SourceName, { services, checks = [] }: Listing): WantedCheck[] {
   // Container labels cannot name a host, even though some of their checks have been expanded to full URLs.
   const namesNoHost = ({ target }: Check): boolean => source === "docker" || target === "" || target.startsWith("/");

@@ -12,7 +12,9 @@ const STATUSES = ["UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"];
 const PREFIX_BYTES = 5;
 /** A longer answer fails the check. */
 const ANSWER_BYTES_MAX = 4096;
-const [TAG_OF_SERVICE, TAG_OF_STATUS] = [0x0a, 0x08];
+/** The protobuf tags of the request's field `service` and of the response's field `status`. */
+const TAG_OF_SERVICE = 0x0a;
+const TAG_OF_STATUS = 0x08;
 
 /** `target` is `HOST:PORT` or `HOST:PORT/SERVICE`. */
 export async function probeGrpc(attempt: Attempt, target: string): Promise<Result> {
@@ -28,6 +30,7 @@ export async function probeGrpc(attempt: Attempt, target: string): Promise<Resul
     "content-type": "application/grpc",
     te: "trailers",
   });
+  // `grpc-status` normally arrives in the trailers, but is in the headers if the response has no body.
   const headers: IncomingHttpHeaders = {};
   for (const event of ["response", "trailers"]) stream.on(event, (more: object) => Object.assign(headers, more));
   let answer = Buffer.alloc(0);
@@ -52,6 +55,7 @@ function encodeRequest(service: string): Buffer {
   return Buffer.concat([prefix, message]);
 }
 
+/** Encodes a number as protobuf does: seven bits per byte, lowest first, with the top bit set if more bytes follow. */
 function varint(value: number): number[] {
   return value < 0x80 ? [value] : [(value & 0x7f) | 0x80, ...varint(value >>> 7)];
 }

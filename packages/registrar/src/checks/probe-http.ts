@@ -53,6 +53,7 @@ export async function probeHttp(attempt: Attempt, target: string): Promise<Resul
     const line = `${code} ${phrase}`.trim();
     if (code >= 200 && code < (check.redirects === "pass" ? 400 : 300)) return { status: "passing", output: line };
     const text = body === undefined ? "" : await beginningOf(body, check.outputCharsMax);
+    // As in Consul, 429 (Too Many Requests) is only a warning.
     return { status: code === 429 ? "warning" : "critical", output: text === "" ? line : `${line} Output: ${text}` };
   }
   return { status: "critical", output: `stopped after ${REQUESTS_MAX} redirects` };
@@ -94,6 +95,7 @@ async function replyTo(request: ClientRequest): Promise<Reply> {
   } catch (thrown) {
     head = head.replace(INTERIM_HEADS, "");
     const [, code, phrase = ""] = STATUS_LINE.exec(head) ?? [];
+    // The error codes of Node's HTTP parser start with `HPE_`. Any other error still fails the check.
     if (code === undefined || (thrown as NodeJS.ErrnoException).code?.startsWith("HPE_") !== true) throw thrown;
     return { code: Number(code), phrase, location: /^location: *(\S+)/im.exec(head)?.[1], body: undefined };
   }
@@ -103,8 +105,9 @@ function redirected(before: CheckRequest, code: number, location: string): Check
   const url = new URL(location, before.url);
   const isSameHost = url.hostname === before.url.hostname;
   const headers = Object.entries(before.headers).filter(([name]) => isSameHost || !PRIVATE_HEADERS.has(name));
-  const asked = code >= 307 || before.method === "HEAD" ? before : { method: "GET", body: "" };
-  return { url, method: asked.method, body: asked.body, headers: Object.fromEntries(headers) };
+  // Statuses 307 and 308 repeat the method and the body. Other redirects turn any request except HEAD into a GET.
+  const { method, body } = code >= 307 || before.method === "HEAD" ? before : { method: "GET", body: "" };
+  return { url, method, body, headers: Object.fromEntries(headers) };
 }
 
 async function beginningOf(response: IncomingMessage, charsMax: number): Promise<string> {

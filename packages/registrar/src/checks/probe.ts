@@ -12,7 +12,7 @@ import { probeGrpc } from "./probe-grpc.js";
 import { probeHttp } from "./probe-http.js";
 import type { Result } from "./tally.js";
 
-/** `own` is the service's address, which is used if the check names only a path, or no target at all. */
+/** `serviceAddress` is used if the check names only a path, or no target at all. */
 export async function probe(
   check: Check,
   own: Address,

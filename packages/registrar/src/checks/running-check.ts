@@ -51,7 +51,9 @@ export class RunningCheck {
   readonly #stopped = new AbortController();
   #tally: Tally;
   #hasResult: boolean;
+  /** The timer for the next probe, or for the expiry of a TTL check. */
   #next: LongTimer | undefined;
+  /** Runs while the check is critical, and calls `onGivenUp` after `removeAfterMs`. */
   #givingUp: LongTimer | undefined;
 
   constructor(
@@ -67,6 +69,7 @@ export class RunningCheck {
     this.#events = events;
     this.#tally = firstTally(check, initial, initial.isNextFinal);
     this.#hasResult = check.kind === "ttl";
+    // This starts `#giveUpTimer` if the check is critical from the outset.
     this.#update(this.#tally, this.#hasResult);
     if (check.kind !== "ttl") void this.#probe(initial.status === "critical" ? STARTING_TRIES : 0, initial.retries);
     else if (initial.status !== "critical") this.#later(() => this.report(EXPIRED), initial.leftMs);
@@ -96,9 +99,11 @@ export class RunningCheck {
 
   #update(tally: Tally, hasResult: boolean): void {
     const { status, output } = this.#tally;
+    // The first output counts as a change, because it explains the status. Later outputs may differ on every probe.
     const isChanged =
       tally.status !== status || hasResult !== this.#hasResult || (output === "" && tally.output !== "");
-    [this.#tally, this.#hasResult] = [tally, hasResult];
+    this.#tally = tally;
+    this.#hasResult = hasResult;
     if (tally.status !== "critical") {
       this.#givingUp?.cancel();
       this.#givingUp = undefined;
@@ -107,6 +112,10 @@ export class RunningCheck {
     if (isChanged) this.#events.onChanged();
   }
 
+  /**
+   * Probes once, and schedules the next probe. `quickTries` is the number of quick probes that a starting service has
+   * left, and its first success cancels the rest. `retries` is the number of failures that may still be discarded.
+   */
   async #probe(quickTries: number, retries = 0): Promise<void> {
     const own = { ...this.address, host: this.address.host || this.#worker.host };
     const result = await probe(this.check, own, addressLookupFor(this.#worker, this.#isImplied), this.#stopped.signal);

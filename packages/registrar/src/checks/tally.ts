@@ -27,6 +27,7 @@ export function firstTally(check: Thresholds, { status, output }: Result, isNext
   return { status, output, successes, failures };
 }
 
+/** Counts one probe's result, where a warning counts as a success. The status stays until a threshold is reached. */
 export function addResult(check: Thresholds, before: Tally, result: Result): Tally {
   if (result.status !== "critical") {
     const successes = before.successes + 1;

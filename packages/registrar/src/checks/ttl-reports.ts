@@ -15,6 +15,7 @@ const SAVE_AFTER_MS = 1000;
 const REBOOTED: Result = { status: "critical", output: "no report since the host has started" };
 
 interface Report extends Result {
+  /** When the update expires, by the wall clock. */
   readonly untilMs: number;
 }
 
@@ -23,7 +24,9 @@ export class TtlReports {
   readonly #boot = bootId() ?? "";
   readonly #reports: Map<string, Report>;
   readonly #say: Say;
+  /** Set for as long as there are unsaved changes. */
   #saving: NodeJS.Timeout | undefined;
+  /** Whether the last save failed, so that a series of failures is logged only once. */
   #hasFailed = false;
 
   /** Throws `config-invalid` if the saved file is unreadable. */
@@ -42,6 +45,7 @@ export class TtlReports {
     const report = this.#reports.get(key);
     if (report === undefined) return undefined;
     const leftMs = Math.min(ttlMs, report.untilMs - systemNow().wallMs);
+    // A critical update never expires, and so keeps its own output.
     return { ...(leftMs > 0 || report.status === "critical" ? report : EXPIRED), leftMs };
   }
 

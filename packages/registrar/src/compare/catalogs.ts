@@ -19,6 +19,7 @@ import { blindRegistrar, type Entry, entryShape, nodeShape, unsupportedFieldDiff
 
 /** A Consul agent accepts 200 connections from one address, and other clients on this host need some of them. */
 const READS_AT_ONCE_MAX = 8;
+/** Selects what each worker's registrar for Consul has reported with its lease, unless that lease has expired. */
 const REPORTS = "SELECT worker, report FROM _patina_rows__patina_registrars WHERE source = 'consul' AND NOT lapsed";
 
 const namesShape = z.record(z.string(), z.unknown());
@@ -75,6 +76,7 @@ export async function compareCatalogs(pair: Pair, only: readonly string[], withi
   const named = only.length === 0 ? undefined : new Set(only.map((name) => name.toLowerCase()));
   const datacenter = new Datacenter(pair.consul, pair.datacenter);
   const isAccepted = (it: Difference): boolean => pair.accept.some((pattern) => isNamedBy(pattern, it));
+  // The first round reads the requested services, and each later round reads only those that still differ.
   let wanted = named;
   const keyOf = ({ service, node, id, field }: Difference): string => JSON.stringify([service, node, id, field]);
   const { uncarried, ...found } = await persistentFindings<Round>(
@@ -84,6 +86,7 @@ export async function compareCatalogs(pair: Pair, only: readonly string[], withi
         wanted = new Set(compared.differences.map(({ service }) => service));
         return compared;
       },
+      // Keep the first round's counts, and only the differences that every round has found.
       intersect: (before, now) => {
         const earlier = new Set(before.differences.map(keyOf));
         return { ...before, differences: now.differences.filter((it) => earlier.has(keyOf(it))) };
@@ -102,6 +105,7 @@ export async function compareCatalogs(pair: Pair, only: readonly string[], withi
   return { ...found, differences: all.filter((it) => !isAccepted(it)), accepted: all.filter(isAccepted) };
 }
 
+/** Reads and compares both sides once. `wanted` has service names in lower case, or is undefined for all services. */
 async function compareOnce(pair: Pair, atConsul: Read, wanted: ReadonlySet<string> | undefined): Promise<Round> {
   const { region } = pair;
   const [listed, all, workers] = await Promise.all([
@@ -109,6 +113,8 @@ async function compareOnce(pair: Pair, atConsul: Read, wanted: ReadonlySet<strin
     region === undefined ? [] : entriesAt(readerOf(region), wanted),
     region?.call(API.listWorkers, { query: { details: true } }),
   ]);
+  // `theirs` and `ours` are the entries of Consul and of Patina that are compared. `isPlain` leaves out the proxies and
+  // gateways of Consul's service mesh.
   const theirs = listed.filter(({ Service }) => isPlain(Service));
   const nodes = pair.isOfConsulNodes ? await atConsul("/v1/catalog/nodes", z.array(nodeShape), "nodes") : undefined;
   const known = new Set(nodes?.flatMap(namesOf));
@@ -126,6 +132,7 @@ async function compareOnce(pair: Pair, atConsul: Read, wanted: ReadonlySet<strin
   };
 }
 
+/** Returns a function that reads Consul's routes from a Patina agent. */
 function readerOf(client: PatinaClient): Read {
   return async (request, shape) => {
     const { status, body } = await client.call(API.relayConsul, { query: { request } });
@@ -135,6 +142,8 @@ function readerOf(client: PatinaClient): Read {
 }
 
 async function entriesAt(read: Read, wanted: ReadonlySet<string> | undefined): Promise<Entry[]> {
+  // The last argument of `read` names the list to report as hidden if ACLs have filtered the response. Hidden services
+  // matter only if all services are compared.
   const names = Object.keys(
     await read("/v1/catalog/services", namesShape, wanted === undefined ? "services" : undefined),
   );
@@ -187,6 +196,7 @@ function instanceOf({ Node, Service, Checks }: Entry, host: string): Instance {
     tags: (Service.Tags ?? []).filter((tag) => !isReservedTag(tag)).sort(),
     weight: Service.Weights?.Passing ?? 1,
     meta: Service.Meta ?? {},
+    // `serfHealth` is Consul's built-in check that a node's agent is alive.
     isNodeDown: Checks.some(({ CheckID, Status }) => CheckID === "serfHealth" && Status === "critical"),
     failure: worst && { status: worst.Status, text: `${worst.Name}: ${worst.Output || worst.Notes}`.trim() },
   };

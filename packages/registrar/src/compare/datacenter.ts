@@ -47,6 +47,7 @@ export class Datacenter {
     const question = ["node", "query"].map((Resource) => ({ Resource, Segment: ANY_NAME, Access: "read" }));
     const reply = await this.#consul.ask(`/v1/internal/acl/authorize${this.#query}`, question);
     if (reply.body.includes("ACL support disabled")) return;
+    // If Consul does not answer the question, neither permission is confirmed, so both lists count as hidden.
     const [nodes, queries] = reply.status === 200 ? this.#consul.documentIn(reply, permissionsShape) : [];
     if (nodes?.Allow !== true) this.#hidden.add("nodes");
     if (queries?.Allow !== true) this.#hidden.add("queries");

@@ -37,6 +37,7 @@ export interface Difference {
 
 export interface Worker {
   readonly worker: string;
+  /** The state of each of the worker's registrars, such as `running`, by the name of its source. */
   readonly registrars: Readonly<Record<string, string>>;
 }
 
@@ -57,7 +58,9 @@ export function differencesOf(
   patina: readonly Instance[],
   workers: readonly Worker[] | undefined,
 ): Difference[] {
-  const [partners, unpaired] = [new Map<Instance, Instance>(), new Set(patina)];
+  // `partners` maps Consul's instances to Patina's, and `unpaired` has the Patina instances that are still available.
+  const partners = new Map<Instance, Instance>();
+  const unpaired = new Set(patina);
   for (const keyOf of KEYS) {
     const byKey = new Map([...unpaired].map((it) => [JSON.stringify(keyOf(it)), it]));
     for (const theirs of consul.filter((it) => !partners.has(it))) {
@@ -102,6 +105,7 @@ function isUsed(instance: Instance): boolean {
  * spelling.
  */
 function otherSpellings(patina: readonly Instance[]): Difference[] {
+  // Each service's reference spelling is the one that sorts last, which favours lower case.
   const usual = new Map<string, string>();
   for (const { service, spelling } of patina) if (spelling > (usual.get(service) ?? "")) usual.set(service, spelling);
   const why = "Patina keeps names apart that differ in case: register all instances with one spelling";
@@ -146,6 +150,7 @@ function between(theirs: Instance, ours: Instance): Difference[] {
   ];
 }
 
+/** Returns one difference if the two sides' values of a field differ, and none if they are equal. */
 function differing(
   { service, node, id }: Instance,
   field: Difference["field"],

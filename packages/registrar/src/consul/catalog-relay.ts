@@ -26,6 +26,7 @@ export function ownAgent(client: PatinaClient): CatalogRelay {
     const { pathname, searchParams } = new URL(url);
     searchParams.delete("token");
     const request = `${pathname}?${searchParams.toString()}`;
+    // The parameter `index` makes the request a blocking query.
     const timeoutMs = searchParams.has("index") ? BLOCKING_WITHIN_MS : ANSWER_WITHIN_MS;
     return client.call(API.relayConsul, { query: { request }, signal, timeoutMs });
   };

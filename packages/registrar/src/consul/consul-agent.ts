@@ -33,7 +33,8 @@ export class ConsulAgent implements Source {
    * unreadable.
    */
   constructor(options: ConsulAgentOptions) {
-    const { address, place } = (this.#options = options);
+    this.#options = options;
+    const { address, place } = options;
     if (!isLoopback(parseAddress(address).host)) {
       throw new AppError(
         "bad-request",
@@ -61,6 +62,7 @@ export class ConsulAgent implements Source {
       wake();
     };
     onChanged();
+    // Deregister a service that has been failing for longer than its check allows.
     health.onGivenUp((id) => {
       try {
         if (registrations.deregister(id)) onChanged();
@@ -69,6 +71,8 @@ export class ConsulAgent implements Source {
       }
     });
     const app = registrationRoutes({ registrations, health, self, onChanged, untilListed }, ({ req }) => {
+      // Reject requests from web pages, which can reach loopback through a browser on this host. The argument `false`
+      // lets clients other than browsers use any host name.
       const problem = foreignProblem(
         { host: req.header("host"), origin: req.header("origin"), userAgent: req.header("user-agent") },
         isSafeName,
@@ -76,6 +80,7 @@ export class ConsulAgent implements Source {
       );
       if (problem !== undefined) throw new AppError("origin-refused", problem);
     });
+    // All remaining reads, such as service lookups, are forwarded.
     app.get("/v1/*", async ({ req }) => {
       const { status, headers, body } = await catalog(req.raw);
       return new Response(body === "" ? null : body, { status, headers });

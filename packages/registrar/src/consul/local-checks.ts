@@ -24,6 +24,7 @@ export function localChecks(health: HealthChecks, node: string): ListedCheck[] {
       return { ...listed, Name, Notes: check.notes, Output: result.output, Type: check.kind };
     });
   const maintained = [WHOLE_WORKER, ...services.keys()].flatMap((id) => {
+    // This is the reason for maintenance mode, or undefined if the mode is off.
     const Notes = health.maintenanceOf(id);
     const [checkId, noun] =
       id === WHOLE_WORKER ? ["_node_maintenance", "Node"] : [`_service_maintenance:${id}`, "Service"];

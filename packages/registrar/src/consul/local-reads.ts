@@ -42,12 +42,14 @@ export function addLocalReads(app: Hono, health: HealthChecks, self: Self): void
     if (service === undefined) throw new ConsulError(404, `unknown service ID: ${c.req.param("id")}`);
     return json(c, { ...shown(service), ContentHash: (hash32(JSON.stringify(shown(service)), 0) >>> 0).toString(16) });
   });
+  // Add one health route that selects a service by its id, and one that selects all services with a name.
   for (const [by, field] of [
     ["id", "id"],
     ["name", "app"],
   ] as const) {
     route(app, "GET", `/v1/agent/health/service/${by}/:wanted{.+}`, (c) => {
-      const [wanted, all] = [c.req.param("wanted"), localChecks(health, self.node)];
+      const wanted = c.req.param("wanted");
+      const all = localChecks(health, self.node);
       const found = localServices(health)
         .filter((service) => service[field] === wanted)
         .map((service) => {

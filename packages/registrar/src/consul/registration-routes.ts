@@ -70,6 +70,7 @@ function addChanges(app: Hono, { registrations, health, onChanged, untilListed }
     const { service, unfollowed } = readService(await bodyOf(c), "request");
     registrations.register(
       { ...service, unfollowed: [...unfollowed, ...ignoredScopes(c)] },
+      // The parameter is on if it is `true`, or is present without a value.
       /^(|true)$/.test(c.req.query("replace-existing-checks") ?? "no"),
     );
   });
@@ -81,6 +82,7 @@ function addChanges(app: Hono, { registrations, health, onChanged, untilListed }
   });
   put("service/maintenance/:id{.+}", (c, id) => {
     const reason = reasonIn(c, "service");
+    // Maintenance mode can still be turned off for a service that no longer exists.
     if (!has(id) && health.maintenanceOf(id) === undefined) throw unknown("service", id);
     registrations.maintain(id, reason);
   });
@@ -102,8 +104,10 @@ function ignoredScopes({ req }: Context): string[] {
 
 function addTtlUpdates(app: Hono, { health, untilListed }: Parts): void {
   const report = async (c: Context, sent: unknown, output: unknown): Promise<Response> => {
-    const [id, status] = [c.req.param("id") ?? "", CHECK_STATUSES.find((known) => known === sent)];
+    const id = c.req.param("id") ?? "";
+    const status = CHECK_STATUSES.find((known) => known === sent);
     if (status === undefined) throw new ConsulError(400, `Invalid check status: '${String(sent)}'`);
+    // Most updates only repeat the current status, and need not wait for a row to be written.
     const isChange = health.checks().some(({ running }) => running.check.id === id && running.result.status !== status);
     if (!health.report(id, { status, output: typeof output === "string" ? output : "" })) throw unknown("check", id);
     if (isChange) await untilListed();

@@ -9,7 +9,8 @@ import { type Listing, nameOf } from "../listing.js";
 import { StateFile, type StateLocation } from "../state-file.js";
 
 /** Registrations beyond these limits get status 429. */
-const [SERVICES_MAX, SEPARATE_CHECKS_MAX] = [1000, 1000];
+const SERVICES_MAX = 1000;
+const SEPARATE_CHECKS_MAX = 1000;
 
 interface Reported {
   /** A warning for each field of the registration that Patina ignores. */
@@ -58,6 +59,7 @@ export class Registrations {
       takenFrom(this.#additions.checks, { id, serviceId: service.id }).map((text) => `check ${id}: ${text}`),
     );
     this.#setServices([...others, { ...service, unfollowed: [...(service.unfollowed ?? []), ...taken] }]);
+    // Even without `replacesChecks`, a separate check is replaced if one of the service's new checks has its id.
     const isReplaced = ({ serviceId, check }: SeparateCheck): boolean =>
       (replacesChecks && serviceId === service.id) || service.checks.some(({ id }) => id === check.id);
     this.#updateAdditions({ checks: this.#additions.checks.filter((it) => !isReplaced(it)) });
@@ -104,6 +106,7 @@ export class Registrations {
     this.#updateAdditions({ maintenance: [...reasons] });
   }
 
+  /** Removes the check with this id from the services that contain it. Returns false if none does. */
   #dropOwnCheck(id: string): boolean {
     if (!this.#services.some(({ checks }) => checks.some((it) => it.id === id))) return false;
     this.#setServices(this.#services.map((it) => ({ ...it, checks: it.checks.filter((check) => check.id !== id) })));

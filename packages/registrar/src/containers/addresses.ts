@@ -25,6 +25,7 @@ export interface AddressResult {
  */
 export function usablePorts(container: Container, settings: ContainerSettings, unwanted: readonly number[]): number[] {
   const { Config, NetworkSettings } = container;
+  // Docker's keys have the form `80/tcp`, from which `parseInt` reads the port.
   const all = Object.keys({ ...Config.ExposedPorts, ...NetworkSettings?.Ports })
     .filter((key) => !unwanted.includes(parseInt(key, 10)))
     .filter((key) => isDirect(container, settings) || (NetworkSettings?.Ports?.[key] ?? []).length > 0);
@@ -36,6 +37,7 @@ export function usablePorts(container: Container, settings: ContainerSettings, u
   return [...new Set(best.map((key) => parseInt(key, 10)))].sort((a, b) => a - b);
 }
 
+/** Returns the address at which other hosts reach `port`, which is a port inside the container. */
 export function reachableAddressOf(
   container: Container,
   port: number | undefined,
@@ -46,6 +48,7 @@ export function reachableAddressOf(
   if (settings.isInternal) return inNetwork(container, port ?? 0, settings);
   const bindings = ["tcp", "udp", "sctp"].map((protocol) => NetworkSettings?.Ports?.[`${port}/${protocol}`] ?? []);
   const published = bindings.find(({ length }) => length > 0) ?? [];
+  // A port that is published on loopback counts only if the worker's own address is on loopback too.
   const open = published.find(({ HostIp }) => HostIp === "" || !isLoopback(HostIp) || isLoopback(settings.host));
   if (open !== undefined) {
     const address = ["0.0.0.0", "::"].includes(open.HostIp) ? "" : open.HostIp;
@@ -55,6 +58,10 @@ export function reachableAddressOf(
   return { problem: `has no address: port ${port} is published only on loopback, which no other host reaches` };
 }
 
+/**
+ * Returns the container's own IP address. The network is the one in the label `patina.network`, or else the one in
+ * `--network`, or else the container's first network, preferably with IPv4.
+ */
 function inNetwork({ Config, NetworkSettings }: Container, port: number, settings: ContainerSettings): AddressResult {
   const addresses = new Map(
     Object.entries(NetworkSettings?.Networks ?? {}).flatMap(([name, { IPAddress, GlobalIPv6Address }]) => {

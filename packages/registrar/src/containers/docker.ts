@@ -38,7 +38,9 @@ interface CachedContainer {
    * which forces a new inspection.
    */
   outline?: string | undefined;
+  /** The result of the last successful inspection. */
   container?: Container | undefined;
+  /** Why the last inspection failed, if it did. */
   failure?: string | undefined;
   /** When the container received each signal since it started. */
   readonly signals: Map<string, number>;
@@ -60,6 +62,7 @@ export class Docker implements Source {
 
   /** Inspects only containers that are new, that an event has named, or whose entry in the list has changed. */
   async list(): Promise<Listing> {
+    // Collect the ids before the request, so that an entry which an event adds meanwhile is not deleted below.
     const before = [...this.#known.keys()];
     const listed = await this.#read<Listed[]>("/containers/json?all=true");
     if (!Array.isArray(listed)) throw new Error(`${this.#place} is not Docker's API`);
@@ -73,6 +76,7 @@ export class Docker implements Source {
     return {
       services,
       problems: [...problems, ...failed.map(({ id, failure }) => `container ${id} cannot be inspected: ${failure}`)],
+      // The services of a container that could never be inspected are unknown, so keep all rows that start with its id.
       mayHave: (row) => failed.some(({ id, container }) => container === undefined && row.startsWith(id)),
     };
   }
@@ -82,14 +86,16 @@ export class Docker implements Source {
   }
 
   async #inspect(entry: Listed): Promise<void> {
-    const [known, outline] = [this.#knownOf(entry.Id), outlineOf(entry)];
+    const known = this.#knownOf(entry.Id);
+    const outline = outlineOf(entry);
     if (known.outline === outline) return;
     known.outline = outline; // An event during the inspection clears it again.
     try {
       known.container = await this.#read<Container>(`/containers/${entry.Id}/json`);
       known.failure = undefined;
     } catch (thrown) {
-      [known.outline, known.failure] = [undefined, messageOf(thrown).replace(entry.Id, "ID")];
+      known.outline = undefined;
+      known.failure = messageOf(thrown).replace(entry.Id, "ID");
       // Keep the last description, but believe the list if it says that the container is no longer running.
       if (known.container !== undefined && entry.State !== undefined && entry.State !== "running")
         known.container = { ...known.container, State: { Status: entry.State } };
@@ -134,6 +140,7 @@ export class Docker implements Source {
     if (!CHANGES.test(Action)) return false;
     const known = this.#knownOf(ID);
     known.outline = undefined;
+    // Docker sends a `kill` event for every signal, including those that do not stop the container.
     if (Action === "kill") known.signals.set(Attributes?.signal ?? "", systemNow().monotonicMs);
     if (Action === "start") known.signals.clear();
     return true;

@@ -17,6 +17,9 @@ const REGISTRATOR_SETTING = new RegExp(`^SERVICE_(\\d+_)?(NAME|TAGS|IGNORE|CHECK
  */
 const REGISTRAR_VARIABLE = /^SERVICE_(\d+_|CHECK_|ID$)/;
 
+/**
+ * Returns a container's labels together with its `SERVICE_*` variables. A label overrides a variable of the same name.
+ */
 export function labelsOf({ Config }: Container): Labels {
   const variables = (Config.Env ?? []).flatMap((text) => [...text.matchAll(/^(SERVICE_\w+)=(.*)$/g)]);
   return { ...Object.fromEntries(variables.map(([, name = "", value]) => [name, value])), ...Config.Labels };

@@ -20,13 +20,15 @@ import {
 } from "./labels.js";
 import { reachableAddressOf, usablePorts } from "./addresses.js";
 
-const [COMPOSE_SERVICE, COMPOSE_PROJECT] = ["com.docker.compose.service", "com.docker.compose.project"];
+const COMPOSE_SERVICE = "com.docker.compose.service";
+const COMPOSE_PROJECT = "com.docker.compose.project";
 const TRAEFIK_PORT = /^traefik\.\w+\.services\..+\.loadbalancer\.server\.port$/i;
 
 interface ContainerContext {
   readonly container: Container;
   readonly labels: Labels;
   readonly settings: ContainerSettings;
+  /** Reports a problem. The text continues a sentence that starts with the container's id. */
   readonly say: (problem: string) => void;
 }
 
@@ -41,7 +43,8 @@ interface NamedService {
 
 /** A container with an invalid label is left out. Problems are reported only for running containers. */
 export function servicesOf(containers: readonly Container[], settings: ContainerSettings): Listing {
-  const [services, problems]: [DiscoveredService[], string[]] = [[], []];
+  const services: DiscoveredService[] = [];
+  const problems: string[] = [];
   const wanted = containers.filter((it) => !isLeftOut(labelsOf(it)));
   for (const container of wanted) {
     const say = (problem: string): void => {
@@ -65,9 +68,11 @@ function isLeftOut(labels: Labels): boolean {
   return isOn(labels["patina.ignore"] ?? labels["SERVICE_IGNORE"]) || labels["com.docker.compose.oneoff"] === "True";
 }
 
+/** Returns the names and ports of a container's services, with the main service first, and reports unused labels. */
 function namesIn(context: ContainerContext): NamedService[] {
   const { container, labels, settings, say } = context;
-  const [id, ignored] = [shortId(container), portsWith(labels, "IGNORE")];
+  const id = shortId(container);
+  const ignored = portsWith(labels, "IGNORE");
   const named = portsWith(labels, "NAME").filter((port) => !ignored.includes(port));
   const all = named.map((port): NamedService => ({
     id: `${id}-${port}`,
@@ -92,6 +97,8 @@ function namesIn(context: ContainerContext): NamedService[] {
     (port) => !ignored.includes(port) && !all.some((it) => it.port === port),
   );
   for (const port of idle) say(`has settings for port ${port}, which has no service name: add SERVICE_${port}_NAME`);
+  // `patina.port` and `patina.check` need a main service. The other labels also apply to named ports, so they are
+  // unused only if the container has no service at all.
   const unused = Object.keys(labels).filter(
     (key) =>
       /^patina\.(port|check)$/.test(key) ||
@@ -117,7 +124,9 @@ function mainPort(
   const free = usablePorts(container, settings, [...named, ...ignored]);
   if (free.length > 1)
     say(`of ${name} has the ports ${free.join(", ")}, and the first is used: choose with patina.port`);
+  // If every port has a name of its own, the main service shares the lowest one.
   const port = free[0] ?? usablePorts(container, settings, ignored)[0];
+  // A container without any usable port still gets a main service, which then has no port.
   return port === undefined && usablePorts(container, settings, []).length > 0 ? undefined : { port };
 }
 
@@ -147,6 +156,8 @@ function serviceOf(
   const weight = labels["patina.weight"];
   const { service, unfollowed } = readService({ id, name, tags, weight, meta, ...place, check }, "patina");
   for (const text of unfollowed) say(`has a setting without effect: ${text}`);
+  // Registrator's checks are parsed separately, because they get Consul's defaults, and an invalid one must not remove
+  // the service. The suffix keeps their ids apart from the id of the check in `patina.check`.
   let more: readonly Check[] = [];
   try {
     const address = { host: service.host || settings.host, port: service.port };
@@ -176,6 +187,7 @@ function traefikTags({ container, labels, settings, say }: ContainerContext): st
     .map(([label, value]) => {
       if (!TRAEFIK_PORT.test(label)) return `${label}=${value}`;
       const port = reachableAddressOf(container, Number(value), settings).place?.port;
+      // A label that already names a published port needs no translation, and no warning.
       if (port === undefined && !published.some(({ HostPort }) => HostPort === value))
         say(`has ${label}=${value}, and no other host reaches that port`);
       return `${label}=${port || value}`;

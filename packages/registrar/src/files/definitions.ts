@@ -22,10 +22,8 @@ export interface Definitions {
   readonly problems: readonly string[];
 }
 
-const [SERVICE_KEYS, CHECK_KEYS] = [
-  ["service", "services"],
-  ["check", "checks"],
-];
+const SERVICE_KEYS = ["service", "services"];
+const CHECK_KEYS = ["check", "checks"];
 /** If a file has one of these keys at its top level, the whole file is one service. */
 const BARE_SERVICE_KEYS = ["name", "id", "port", "address", "tags"];
 
@@ -36,10 +34,12 @@ const BARE_SERVICE_KEYS = ["name", "id", "port", "address", "tags"];
 export function definitionsIn(document: unknown, format: Format): Definitions | undefined {
   if (Array.isArray(document)) return servicesOf(document, "patina");
   if (!isRecord(document)) throw new Error("it must be an object with a service");
+  // `plainKey` makes keys match regardless of case and underscores, as in Consul.
   const named = (keys: readonly string[]): string[] =>
     Object.keys(document).filter((name) => keys.includes(plainKey(name)));
   const under = (keys: readonly string[]): unknown[] => named(keys).flatMap((name) => document[name] ?? []);
   const dialect = format === "toml" ? "patina" : "consul-file";
+  // Without a service key, the file is a single service, or has only checks (except in TOML), or defines nothing.
   if (named(SERVICE_KEYS).length === 0) {
     if (named(BARE_SERVICE_KEYS).length > 0) return servicesOf([document], format === "hcl" ? dialect : "patina");
     if (named(CHECK_KEYS).length === 0 || format === "toml") return undefined;
@@ -68,7 +68,8 @@ function servicesOf(documents: readonly unknown[], dialect: Dialect): Definition
  * throws, because skipping it could send traffic to a failing service.
  */
 function checksOf(documents: readonly unknown[]): Omit<Definitions, "services"> {
-  const [checks, problems]: [SeparateCheck[], string[]] = [[], []];
+  const checks: SeparateCheck[] = [];
+  const problems: string[] = [];
   for (const [at, document] of documents.entries()) {
     try {
       const { unfollowed, ...check } = readSeparateCheck(document, "consul-file");
@@ -88,7 +89,8 @@ function checksOf(documents: readonly unknown[]): Omit<Definitions, "services"> 
  * which TTL checks need for their updates.
  */
 export function joined(files: ReadonlyMap<string, Definitions>, takesReports: boolean): Definitions {
-  const [services, checks] = [new Map<string, Service>(), new Map<string, SeparateCheck>()];
+  const services = new Map<string, Service>();
+  const checks = new Map<string, SeparateCheck>();
   const problems: string[] = [];
   const ids = new Set([...files.values()].flatMap((file) => file.services.map(({ id }) => id)));
   for (const [path, file] of files) {
@@ -98,13 +100,15 @@ export function joined(files: ReadonlyMap<string, Definitions>, takesReports: bo
       if (services.has(service.id)) say(`an earlier service has the id ${service.id}: give this one its own`);
       else services.set(service.id, service);
     }
+    // A check with an empty service id applies to the whole worker. Any other check needs its service in some file.
     for (const it of file.checks) {
       if (checks.has(it.check.id)) say(`an earlier check has the id ${it.check.id}: give this one its own`);
       else if (it.serviceId === "" || ids.has(it.serviceId)) checks.set(it.check.id, it);
       else say(`check ${it.check.id} does not run: no file has the service ${it.serviceId}`);
     }
-    const all = [...file.services.flatMap((it) => it.checks), ...file.checks.map(({ check }) => check)];
-    for (const { id } of takesReports ? [] : all.filter(({ kind }) => kind === "ttl"))
+    if (takesReports) continue;
+    const fileChecks = [...file.services.flatMap((it) => it.checks), ...file.checks.map(({ check }) => check)];
+    for (const { id } of fileChecks.filter(({ kind }) => kind === "ttl"))
       say(`nothing can report to the TTL check ${id}: add --consul`);
   }
   return { services: [...services.values()], checks: [...checks.values()], problems };

@@ -34,6 +34,7 @@ export function hclThread(program = new URL("./hcl.worker.js", import.meta.url))
 export async function parseText(text: string, format: Format, thread: HclThread): Promise<Parsed> {
   if (format === "hcl") return parseHcl(text, thread);
   if (format === "json") {
+    // `jsonMistake` also finds a repeated key, which `JSON.parse` accepts. That case is only a warning.
     const mistake = jsonMistake(text);
     const problem = mistake && `line ${mistake.line}: ${mistake.reason}`;
     try {
@@ -51,12 +52,14 @@ export async function parseText(text: string, format: Format, thread: HclThread)
 }
 
 async function parseHcl(text: string, thread: HclThread): Promise<Parsed> {
+  // The thread returns either the document as JSON, or the text of an error.
   const answer = String(await thread.ask(text));
   if (!answer.startsWith("{")) throw new Error(`it is not HCL: ${answer.replace(/^unable to parse \w+: /, "")}`);
   const problems: string[] = [];
   return { document: withoutBlocks(JSON.parse(answer), problems), problems };
 }
 
+/** Replaces each list of blocks with one object, except for those in `LISTS`. Repeated keys are added to `problems`. */
 function withoutBlocks(value: unknown, problems: string[]): unknown {
   if (Array.isArray(value)) return value.map((it) => withoutBlocks(it, problems));
   if (!isRecord(value)) return value;

@@ -30,9 +30,11 @@ type LastGood = ReadonlyMap<string, Definitions | null>;
 
 /** The result of reading one file. If it has no `definitions`, the file's last valid ones stay in use. */
 interface FileResult {
+  /** The file's content, by which the next scan can tell that it need not parse the file again. */
   readonly text?: string;
   readonly definitions?: Definitions;
   readonly problem?: string;
+  /** True if the file is unreadable or invalid, rather than merely defining nothing. */
   readonly isMistake?: boolean;
 }
 
@@ -46,7 +48,9 @@ export class ServiceFiles implements Source {
    * with unknown content.
    */
   readonly #remembered: ReadonlySet<string>;
+  /** Undefined before the first scan, unless an earlier run has saved its state. */
   #good: LastGood | undefined;
+  /** The last scan's result for each file, by name. */
   #readings = new Map<string, FileResult>();
   #last: Promise<unknown> = Promise.resolve();
   /** The result of the latest scan as text, whether the registrar or `watch` asked for it. */
@@ -99,7 +103,8 @@ export class ServiceFiles implements Source {
       readings.set(name, await read(join(this.#dir, name), this.#readings.get(name), thread));
     await thread.close();
     const good = new Map([...readings].map(([name, reading]) => [name, lastGood(name, reading, this.#good)]));
-    [this.#readings, this.#good] = [readings, good];
+    this.#readings = readings;
+    this.#good = good;
     const byPath = new Map([...good].map(([name, file]) => [join(this.#dir, name), file ?? NOTHING]));
     const { services, checks, problems } = joined(byPath, this.#takesReports);
     const hasUnknownContent = [...good.values()].includes(null);
@@ -124,17 +129,21 @@ export class ServiceFiles implements Source {
   }
 }
 
+/** Returns the definitions to use for a file: its current ones, or else its last valid ones. Null means unknown. */
 function lastGood(
   name: string,
   { definitions, isMistake }: FileResult,
   before: LastGood | undefined,
 ): Definitions | null {
   if (definitions !== undefined) return definitions;
+  // In the very first scan, a file's earlier content is unknown, and it stays unknown for as long as the file is
+  // invalid. A file that first appears in a later scan cannot have any rows yet.
   const last = before === undefined ? null : before.get(name);
   if (last === null) return isMistake === true ? null : NOTHING;
   return last ?? NOTHING;
 }
 
+/** Reads one file, and returns any error as a problem. `before` is reused if the file's text has not changed. */
 async function read(path: string, before: FileResult | undefined, thread: HclThread): Promise<FileResult> {
   const format = FORMATS.find((ending) => path.toLowerCase().endsWith(`.${ending}`));
   if (format === undefined) return { problem: `${path} is not read: only files that end in .toml, .json or .hcl are` };

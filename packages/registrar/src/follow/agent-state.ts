@@ -40,6 +40,7 @@ export type ListedCheck = z.output<typeof listedCheck>;
 export interface Entry {
   /** Undefined if Patina cannot represent the service. `problems` then says why. */
   readonly service?: DiscoveredService;
+  /** The reason for maintenance mode, if the service or its node is in that mode. */
   readonly maintenance?: string;
   readonly problems: readonly string[];
 }
@@ -47,6 +48,7 @@ export interface Entry {
 /** The entries by service id. */
 export type Entries = ReadonlyMap<string, Entry>;
 
+/** Consul represents maintenance mode as a check with such an id, and puts the reason in the check's `Notes`. */
 const MAINTENANCE = /^_(node|service)_maintenance/;
 
 /**

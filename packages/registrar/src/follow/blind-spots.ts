@@ -11,6 +11,7 @@ export const BLIND_SPOT = "Consul may have services on this host that Patina lac
 
 export interface FollowingWorker {
   readonly name: string;
+  /** `resolved` has the IP addresses of the worker's advertised host. */
   readonly place: Pick<WorkerLocation, "resolved">;
 }
 

@@ -39,6 +39,7 @@ export const HEALTH_STATUSES = [200, 429, 503];
  * characters, so ids such as `http://a` or `..` cannot.
  */
 export function fitsPath(name: string): boolean {
+  // The pattern matches an empty, `.` or `..` segment, and any control or separator character other than a space.
   return !/(^|\/)(\/|\.\.?(\/|$))|(?! )[\p{C}\p{Z}]/u.test(name);
 }
 
@@ -63,15 +64,18 @@ export class ConsulApi {
   readonly #env: Environment;
   readonly #address: string;
   readonly #place: { readonly url: string; readonly socketPath?: string };
+  /** The HTTPS connection pool, with the contents of the certificate files from which it was created. */
   #secure: { readonly settings: string; readonly agent: Agent } | undefined;
 
   /** Throws `config-invalid` if `CONSUL_HTTP_ADDR` is malformed. */
   constructor(env: Environment) {
-    const address = (this.#address = env["CONSUL_HTTP_ADDR"] || USUAL_ADDRESS);
+    const address = env["CONSUL_HTTP_ADDR"] || USUAL_ADDRESS;
+    this.#address = address;
     const scheme = /^(https?):\/\//.exec(address)?.[1];
     const isSecure = scheme === undefined ? /^(1|t|true)$/i.test(env["CONSUL_HTTP_SSL"] ?? "") : scheme === "https";
     const socketPath = /^unix:\/\/(.+)/.exec(address)?.[1];
     const host = socketPath === undefined ? address.replace(/^https?:\/\//, "").replace(/\/$/, "") : "localhost";
+    // An address with only a port, such as `:8500`, means loopback.
     const url = `http${isSecure ? "s" : ""}://${/^:\d/.test(host) ? "127.0.0.1" : ""}${host}`;
     if (!URL.canParse(url) || /@|:\/\//.test(host))
       throw new AppError("config-invalid", "CONSUL_HTTP_ADDR is not a valid address", {
@@ -113,6 +117,7 @@ export class ConsulApi {
         if ((body += String(piece)).length > ANSWER_CHARS_MAX) throw new Error("its answer is too long");
       return { status: response.statusCode ?? 0, body, isFiltered, remoteIp };
     } catch (thrown) {
+      // A host with several addresses gives one error for each.
       const first: unknown = thrown instanceof AggregateError ? thrown.errors[0] : thrown;
       throw this.#unreachable(options.signal.aborted ? `no answer within ${ANSWER_WITHIN_MS} ms` : messageOf(first));
     }
@@ -130,6 +135,7 @@ export class ConsulApi {
       // Unlike `parse`, `validate` does not collect an error for each wrong value.
       if (z.validate(shape, document)) return shape.parse(document);
     } catch (thrown) {
+      // `assertShallow` throws an `AppError` for a response that is too big to parse. Invalid JSON falls through.
       if (thrown instanceof AppError) throw this.#unreachable(thrown.message);
     }
     throw this.#unreachable("its answer is not Consul's");
@@ -172,6 +178,7 @@ export class ConsulApi {
     return agent;
   }
 
+  /** Reads the file that an environment variable names. Returns undefined if the variable is unset or empty. */
   #file(variable: string): string | undefined {
     const path = this.#env[variable];
     return path ? textOf(path) : undefined;

@@ -46,14 +46,16 @@ export type Names = ReadonlyMap<string, string>;
 
 export class FollowedConsul implements Source {
   readonly #api: ConsulApi;
+  /** Fetches the services that currently have a row in Patina. */
   readonly #stored: () => Promise<Names>;
   readonly #worker: FollowingWorker;
   readonly #view = new SteadyView();
   #access: ConsulAccess = { isFiltered: false, remoteIp: undefined, node: undefined };
   /** The confirmed services, which `list` returns. */
   #known: Entries = new Map();
-  /** The services of the last poll. They are confirmed if the next poll agrees. */
+  /** The services of the last poll, or undefined before the first. They are confirmed if the next poll agrees. */
   #seen: Entries | undefined;
+  /** Whether the last poll left no change waiting to be confirmed. */
   #isSettled = false;
   /** The rows at the last listing. */
   #rows: Names = new Map();
@@ -81,10 +83,12 @@ export class FollowedConsul implements Source {
         await this.#accountFor(stored);
         return this.#known;
       });
+      // Older versions of Consul do not say that they have filtered a list, so also test the token's permission.
       const isFiltered = this.#access.isFiltered || !(await this.#api.mayRead(ANY_NAME));
       const { problems, ...listing } = listingOf(entries);
       return { ...listing, problems: [...blindSpotsOf({ ...this.#access, isFiltered }, this.#worker), ...problems] };
     } catch (cause) {
+      // The registrar logs only an error's message, so add the hint to it.
       throw cause instanceof AppError ? new Error(`${cause.message}. ${cause.hint}`, { cause }) : cause;
     }
   }
@@ -97,6 +101,7 @@ export class FollowedConsul implements Source {
         return this.#failure.message;
       });
     };
+    // A result is the confirmed services or an error message. Both stay identical for as long as nothing changes.
     for (let before: unknown; !signal.aborted;) {
       const now = await this.#inTurn(update);
       if (now !== before) onChanged();
@@ -121,10 +126,12 @@ export class FollowedConsul implements Source {
     this.#rows = rows;
     this.#absent = new Set([...this.#absent].filter((id) => rows.has(id)));
     for (let polls = 0; ; polls++) {
+      // Services that are not mirrored, such as proxies, will never be confirmed, so do not wait for them.
       const leftOut = new Set(this.#view.snapshot().services.flatMap((it) => (isPlain(it) ? [] : it.ID)));
       const unresolved = [...rows.keys()].filter(
         (id) => !this.#known.has(id) && !this.#absent.has(id) && !leftOut.has(id),
       );
+      // Even if no row is unresolved, Consul must have been polled at least once.
       if (unresolved.length === 0 && this.#seen !== undefined) return;
       if (polls === POLLS_MAX) throw new Error(`Consul's service ${unresolved[0]} keeps changing`);
       for (const id of unresolved) this.#view.expect(id);
@@ -142,6 +149,7 @@ export class FollowedConsul implements Source {
     for (const { ID } of snapshot.services) this.#unlisted.delete(ID);
     this.#view.observe(snapshot);
     const gone: string[] = [];
+    // `lost` has the missing services that no reload can explain.
     for (const id of this.#view.lost) {
       if (await this.#isGone(id)) gone.push(id);
       else this.#view.keep(id);
@@ -198,6 +206,7 @@ export class FollowedConsul implements Source {
    * the token may not read.
    */
   async #isAbsent(id: string, name: string): Promise<boolean> {
+    // Some ids cannot be written in a request path. In that case, ask for all instances of the service's name.
     const isById = fitsPath(id);
     if (!isById && !fitsPath(name))
       throw new Error(
@@ -206,6 +215,7 @@ export class FollowedConsul implements Source {
     const reply = await this.#api.ask(isById ? `/v1/agent/service/${encodeURIComponent(id)}` : healthOfName(name));
     if (reply.status === 403)
       throw new AppError("consul-refused", `Consul's token may not read the service ${id}`, { hint: TOKEN_HINT });
+    // A 404 proves the absence only if it has Consul's wording, because an unknown route returns that status too.
     if (reply.status === 404 && (isById ? /unknown .*service/i : /^\[\]|not found/i).test(reply.body)) return true;
     if (!isById)
       return this.#api.documentIn(reply, instancesShape, HEALTH_STATUSES).every((it) => it.Service.ID !== id);

@@ -34,9 +34,11 @@ export interface ConsulSnapshot {
 
 /** How one poll differs from the previous one. */
 interface PollDifference {
+  /** All known parts that this poll lacks, including those that were already missing. */
   readonly missing: Parts;
   /** The number of parts that have newly gone missing. */
   readonly lostCount: number;
+  /** Whether this poll has any part that the previous one lacked. */
   readonly hasGained: boolean;
   /**
    * True if many checks have disappeared or returned while their services stayed. A crash loop removes a service
@@ -54,7 +56,9 @@ interface PollDifference {
  * every poll, and if there are only a few, each gives it just once.
  */
 class PossibleReload {
+  /** The parts whose return is awaited. */
   #wave: Parts;
+  /** True while the reload may still be removing parts, so that further losses join the wave. */
   #isWaveGrowing = true;
   #calmPolls = 0;
   #furtherReloads = 0;
@@ -67,6 +71,7 @@ class PossibleReload {
     return this.#calmPolls >= CALM_POLLS;
   }
 
+  /** Whether the reload may still be running, and some part of its wave has not returned. */
   waitsFor(isMissing: (part: string) => boolean): boolean {
     return !this.isOver && [...this.#wave].some(isMissing);
   }
@@ -74,21 +79,29 @@ class PossibleReload {
   observe({ missing, lostCount, hasGained, isReload }: PollDifference, present: Parts): void {
     const awaited = new Set([...this.#wave].filter((part) => !present.has(part)));
     const isMassLoss = lostCount >= LOST_AT_ONCE;
-    const isNewWave = isMassLoss && !this.#isWaveGrowing && this.#furtherReloads++ < FURTHER_RELOADS_MAX;
+    // A mass loss after parts have begun to return may be another reload, which is believed only a few times.
+    const mayBeAnotherReload = isMassLoss && !this.#isWaveGrowing;
+    const isNewWave = mayBeAnotherReload && this.#furtherReloads < FURTHER_RELOADS_MAX;
+    if (mayBeAnotherReload) this.#furtherReloads++;
     const grows = this.#isWaveGrowing || isNewWave || isReload;
+    // A sign of either phase of a reload restarts the count of calm polls.
     const isRestoring = awaited.size < this.#wave.size && lostCount === 0;
     const isRemoving = isMassLoss && grows && !hasGained;
     this.#calmPolls = isReload || isRestoring || isRemoving ? 0 : this.#calmPolls + 1;
     this.#wave = grows ? missing : awaited;
+    // The removal phase is over as soon as any part appears, unless this poll has started a new wave.
     this.#isWaveGrowing = isNewWave || (grows && !hasGained);
   }
 }
 
 /** Consul's services and checks as they would be without its reloads. */
 export class SteadyView {
+  /** The last known state of each service, by id. It is undefined if only `expect` has announced the service. */
   readonly #services = new Map<string, ListedService | undefined>();
   readonly #checks = new Map<string, ListedCheck>();
+  /** The parts in the last poll. */
   #present: Parts = new Set();
+  /** The parts that are kept although Consul no longer lists them, each with the reload that may explain its loss. */
   readonly #missing = new Map<string, PossibleReload>();
   /** New services, by id, that are held back because a reload may not have loaded their checks yet. */
   readonly #arriving = new Map<string, PossibleReload>();
@@ -108,6 +121,7 @@ export class SteadyView {
     if (!this.#services.has(id)) this.#services.set(id, undefined);
   }
 
+  /** Updates the view with the result of one poll. */
   observe({ services, checks }: ConsulSnapshot): void {
     const before = this.#present;
     const present = new Set([
@@ -117,16 +131,22 @@ export class SteadyView {
     const known = [...[...this.#services.keys()].map(servicePart), ...[...this.#checks.keys()].map(checkPart)];
     const missing = new Set(known.filter((part) => !present.has(part)));
     const lost = [...missing].filter((part) => !this.#missing.has(part));
+    // Find the checks that have disappeared or returned while their service was in both polls.
     const reloaded = [...this.#checks.values()].filter(({ CheckID, ServiceID }) => {
-      const [check, service] = [checkPart(CheckID), servicePart(ServiceID)];
-      return before.has(check) !== present.has(check) && before.has(service) && present.has(service);
+      const check = checkPart(CheckID);
+      const service = servicePart(ServiceID);
+      const hasComeOrGone = before.has(check) !== present.has(check);
+      return hasComeOrGone && before.has(service) && present.has(service);
     });
     const hasGained = [...present].some((part) => !before.has(part));
     const step = { missing, lostCount: lost.length, hasGained, isReload: reloaded.length >= LOST_AT_ONCE };
     for (const part of present) this.#missing.delete(part);
+    // Many parts can share one `PossibleReload`, which must count this poll only once.
     for (const possibleReload of new Set([...this.#missing.values(), ...this.#arriving.values()]))
       possibleReload.observe(step, present);
 
+    // This poll's losses and new services start a wait of their own. If nothing is missing, `#settle` releases the new
+    // services at once.
     const possibleReload = new PossibleReload(missing);
     for (const part of lost) this.#missing.set(part, possibleReload);
     for (const service of services) {
@@ -160,6 +180,7 @@ export class SteadyView {
     return { services, checks: [...this.#checks.values()] };
   }
 
+  /** Drops the missing checks whose wait is over, and releases the new services that need no longer be held back. */
   #settle(): void {
     for (const { CheckID, ServiceID } of this.#checks.values()) {
       // Keep a check for as long as its missing service is kept. Otherwise a failing service would briefly look healthy

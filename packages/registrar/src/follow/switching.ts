@@ -17,11 +17,14 @@ import { forgetState, StateFile, type StateLocation } from "../state-file.js";
 export async function chooseConsulSource(client: PatinaClient, place: StateLocation, follows: boolean): Promise<void> {
   const marker = new StateFile<true>(place, "follows");
   const hasFollowed = marker.read() === true;
+  // An earlier `--consul` is recognised by its saved registrations, and an earlier `--from-consul` by the marker.
   const isSwitch = follows ? new Registrations(place).listing().services.length > 0 : hasFollowed;
   if (isSwitch) {
     const { rows } = await new OwnRows(client, place.worker, "consul").read();
     const { out } = await client.call(API.getWorker, { path: { name: place.worker } });
     const [was, now] = follows ? ["--consul", "--from-consul"] : ["--from-consul", "--consul"];
+    // `out` says why the worker is out of traffic, for example because it is drained. It is null if the worker gets
+    // traffic.
     if (out === null && [...rows.values()].some(({ state }) => state === "started"))
       throw new AppError("not-drained", `${place.worker} has services from ${was}, which ${now} would delete`, {
         hint: `Run \`patina workers drain ${place.worker} --wait\` first, and let the services register again afterwards.`,

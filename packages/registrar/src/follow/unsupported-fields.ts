@@ -22,6 +22,7 @@ export function unsupportedFieldsIn(part: keyof typeof LISTED_FIELDS, listed: Li
     const { support, note: why } = (Object.hasOwn(table, field) && table[field]) || UNKNOWN;
     if (support !== "unsupported" || isUnset(value)) return [];
     if (["Namespace", "Partition"].includes(field) && value === "default") return [];
+    // Tagged addresses and metadata are reported key by key, and all other fields as a whole.
     if (!["TaggedAddresses", "Meta"].includes(field) || !isRecord(value)) return [{ field, why }];
     const keys = Object.keys(value).filter((key) => !isAddedByConsul(key, value[key], listed));
     return keys.map((key) => ({ field, key, why }));

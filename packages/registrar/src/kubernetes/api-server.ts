@@ -77,6 +77,7 @@ export async function* listAll<T extends Item>(
   kind: Kind<T>,
   stop: AbortSignal,
 ): AsyncGenerator<{ readonly items: readonly T[]; readonly version: string; readonly origin: ClusterIdentity }> {
+  // The server's token for the next page. It is empty before the first page, and after the last.
   let next = "";
   do {
     const lines = linesAt(place, kind, { limit: String(ITEMS_PER_PAGE), continue: next, pretty: "false" }, stop);
@@ -112,6 +113,9 @@ export async function* watchAll<T extends Item>(
   }
 }
 
+/**
+ * Sends one request, and yields each line of the response with the cluster's identity. Throws unless the status is 200.
+ */
 async function* linesAt(
   place: ApiServerOptions,
   { name: kind, group }: Kind<Item>,
@@ -142,6 +146,7 @@ async function* linesAt(
       if (statusCode !== 200) throw refusal(resource, statusCode, texts.join(""));
       yield* texts.map((text) => ({ text, origin }));
     }
+    // The loop does not run for an error response with an empty body.
     if (statusCode !== 200) throw refusal(resource, statusCode, "");
   } finally {
     clearTimeout(late);
@@ -150,6 +155,7 @@ async function* linesAt(
 }
 
 function refusal(resource: string, status: number | undefined, body: string): Error {
+  // Quote only the field `message` of Kubernetes' JSON error, or the whole body if it has no such field.
   const reason = (/"message":\s*"((?:[^"\\]|\\.)*)"/.exec(body)?.[1] ?? body).replaceAll('\\"', '"');
   const text = `status ${status}: ${reason.slice(0, REASON_CHARS_MAX)}`;
   if (status === 403) return new Forbidden(`${text}. Let its service account list and watch ${resource}`);

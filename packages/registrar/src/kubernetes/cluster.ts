@@ -34,10 +34,13 @@ export class Cluster implements Source {
   readonly #say: Say;
   readonly #slices: ResourceCache<Slice>;
   readonly #services: ResourceCache<Service>;
+  /** Whether a complete list of the EndpointSlices has ever been read. */
   #hasListed = false;
   #endFirstTry = (): void => undefined;
+  /** Resolves once the first attempt to list the EndpointSlices has succeeded or failed. */
   readonly #firstTry = new Promise<void>((resolve) => (this.#endFirstTry = resolve));
   #stopWaitingForWeights = (): void => undefined;
+  /** Resolves once the Services have been read or have turned out to be forbidden, or after `WEIGHTS_WITHIN_MS`. */
   readonly #weightsLoaded = new Promise<void>((resolve) => (this.#stopWaitingForWeights = resolve));
 
   constructor(place: ApiServerOptions, say: Say) {
@@ -64,6 +67,7 @@ export class Cluster implements Source {
 
   async watch(onChanged: () => void, stop: AbortSignal): Promise<void> {
     await Promise.all([this.#watchSlices(onChanged, stop), this.#watchServices(onChanged, stop)]);
+    // The watches have stopped, so release any call of `list` that is still waiting.
     this.#endFirstTry();
     this.#stopWaitingForWeights();
   }
@@ -82,6 +86,7 @@ export class Cluster implements Source {
       if (before === undefined && this.#hasListed)
         this.#say(`listing the EndpointSlices again: ${failure.reason}`, "warning");
       this.#endFirstTry();
+      // Wake the registrar, so that its call of `list` fails and it stops renewing its lease.
       if (isLongOutage(failure)) notify();
     };
     await this.#slices.run({ onChanged, onFailed }, stop);
@@ -92,6 +97,7 @@ export class Cluster implements Source {
       this.#stopWaitingForWeights();
       notify();
     };
+    // This returns the delay before the next attempt, or undefined for the default.
     const onFailed = ({ isForbidden, reason }: Failure, before: Failure | undefined): number | undefined => {
       if (!isForbidden) return undefined;
       if (before?.isForbidden !== true)

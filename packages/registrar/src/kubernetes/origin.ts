@@ -26,6 +26,7 @@ export class OriginError extends AppError {}
 
 export function originOf(socket: TLSSocket, authoritiesPem: string): ClusterIdentity {
   let root = socket.getPeerCertificate(true);
+  // Follow the chain up to the root certificate, which is its own issuer.
   while (root.issuerCertificate && root.issuerCertificate !== root) root = root.issuerCertificate;
   const signer = fingerprintOf(root.raw);
   const certificates = authoritiesPem.match(/-----BEGIN CERTIFICATE-----[^]+?-----END CERTIFICATE-----/g) ?? [];

@@ -19,6 +19,7 @@ const RETRY_AFTER_MS = 1000;
 const ITEMS_MAX = 50_000;
 
 export interface Failure {
+  /** When the current series of failures began, by the monotonic clock. */
   readonly sinceMs: number;
   readonly reason: string;
   readonly isForbidden: boolean;
@@ -63,20 +64,25 @@ export class ResourceCache<T extends Item> {
     }
   }
 
+  /** Lists all objects, and then applies their changes until the next periodic list is due. */
   async #follow(onChanged: () => void, stop: AbortSignal): Promise<void> {
     const items = new Map<string, T>();
-    let [version, origin] = ["", this.origin];
+    let version = "";
+    let origin = this.origin;
     for await (const page of listAll(this.#place, this.#kind, stop)) {
       for (const item of page.items) put(items, item);
       ({ version, origin } = page);
     }
-    [this.items, this.origin, this.failure] = [items, origin, undefined];
+    this.items = items;
+    this.origin = origin;
+    this.failure = undefined;
     onChanged();
     for (const endMs = monotonicMs() + LIST_EVERY_MS; monotonicMs() < endMs;) {
       // This pause prevents a busy loop if the server closes each watch immediately.
       const pause = delay(RETRY_AFTER_MS);
       for await (const change of watchAll(this.#place, this.#kind, version, stop)) {
         ({ version } = change);
+        // A bookmark has no item, and only advances the version.
         if (change.item === undefined) continue;
         if (change.isDeleted === true) items.delete(keyOf(change.item));
         else put(items, change.item);

@@ -19,7 +19,8 @@ const SERVICE_LABEL = "kubernetes.io/service-name";
 /** If a Service has several ports and no `patina/port` label, these port names are tried in order. */
 const USUAL_PORTS = ["http", "grpc"];
 
-const [text, flag] = [z.string().nullish(), z.boolean().nullish()];
+const text = z.string().nullish();
+const flag = z.boolean().nullish();
 
 const named = z.object({ namespace: z.string(), name: z.string(), resourceVersion: z.string() });
 
@@ -74,8 +75,10 @@ function serviceOf({ metadata: { namespace, name, labels } }: Slice): string {
 
 /** Returns the slice's pods, or a text that explains why they cannot be registered. */
 function podsIn(slice: Slice, tags: readonly string[]): DiscoveredService[] | string {
-  const [{ labels }, service] = [slice.metadata, serviceOf(slice)];
-  const [app, endpoints] = [labels?.[APP_LABEL] ?? "", slice.endpoints ?? []];
+  const { labels } = slice.metadata;
+  const service = serviceOf(slice);
+  const app = labels?.[APP_LABEL] ?? "";
+  const endpoints = slice.endpoints ?? [];
   const problem = appNameProblem(app);
   if (problem !== undefined) return `the Service ${service} is left out: correct its label ${APP_LABEL}: ${problem}`;
   if (endpoints.length === 0) return [];
@@ -91,6 +94,7 @@ function podsIn(slice: Slice, tags: readonly string[]): DiscoveredService[] | st
     const isServing = (conditions?.serving ?? conditions?.ready ?? true) && conditions?.terminating !== true;
     const meta = { ...(node ? { node } : {}), ...(zone ? { zone } : {}) };
     const id = `${service}/${targetRef?.name ?? host}`;
+    // A terminating pod is stopped on purpose, so it does not count as failing.
     const isFailing = !isServing && conditions?.terminating !== true;
     return {
       id,
@@ -118,6 +122,7 @@ function tcpPortsOf({ ports }: Slice): Port[] {
   );
 }
 
+/** `wanted` is the port's name or number from the label `patina/port`, if the Service has that label. */
 function chosenOf(all: readonly Port[], wanted: string | undefined): Port | undefined {
   if (wanted !== undefined) return all.find(({ name, port }) => name === wanted || String(port) === wanted);
   if (all.length === 1) return all[0];
@@ -129,6 +134,7 @@ function chosenOf(all: readonly Port[], wanted: string | undefined): Port | unde
  * IPv4. The result does not depend on the order of the slices.
  */
 function better(a: DiscoveredService, b: DiscoveredService): DiscoveredService {
+  // Ranks are compared as text, and the lower one wins. A stopped pod that is not failing is terminating.
   const rank = ({ state, isFailing, host, port }: DiscoveredService): string =>
     `${state === "started" ? 0 : 1} ${isFailing === true ? 0 : 1} ${host.includes(":")} ${host} ${port}`;
   return a === b || rank(a) <= rank(b) ? a : b;

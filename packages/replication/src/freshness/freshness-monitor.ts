@@ -49,6 +49,7 @@ export class FreshnessMonitor {
   readonly lapses = new Lapses();
   readonly returns = new ReturnedMembers();
   readonly #parts: FreshnessMonitorParts;
+  /** For each measured member, the time up to which this replica has its writes, and any outstanding request. */
   readonly #watermarks = new Map<NodeId, Watermark>();
   /** Members that this agent has no stream to, and that peers have reported as late. */
   readonly #reportedLate = new Map<NodeId, { readonly currentAtMs: number; readonly untilMs: number }>();
@@ -66,6 +67,7 @@ export class FreshnessMonitor {
   /** When the last round ran. */
   #roundMs = 0;
   #lastPieceMs = -Infinity;
+  /** The position in `#askable` at which the next round's requests begin. */
   #turn = 0;
   /** `held.revision` at the last round and at the one before. */
   #heldRevisions: readonly [number, number] = [Infinity, Infinity];
@@ -125,11 +127,13 @@ export class FreshnessMonitor {
     this.#askNextRound.clear();
     this.#roundMs = nowMs;
     this.#heldRevisions = [this.#parts.database.held.revision, this.#heldRevisions[0]];
+    // The request names members whose proofs are outstanding, because the responder may be able to supply them.
     const about = open.filter((node) => this.#askable.has(node)).slice(0, MARKS_MAX);
     const question = encodeFrame({ kind: "mark-want", stamp: Math.floor(nowMs), nodes: about });
     const sent = [...asked].flatMap((node) => this.#ask(node, question, nowMs, wasPaused ? dueMs : nowMs));
     const news = this.#evaluate(nowMs);
     const hasProof = [...this.#watermarks.values()].some(({ currentAtMs }) => currentAtMs !== undefined);
+    // While the replica is demonstrably current, keep the assumed time for new members only a few rounds in the past.
     if (this.freshness.staleSinceMs === undefined && (hasProof || this.#counted.length === 0))
       this.#floorMs = nowMs - (LATE_AFTER_ROUNDS + 2) * this.#everyMs;
     return [...sent, ...news, this.#wake()];
@@ -143,6 +147,7 @@ export class FreshnessMonitor {
     for (const node of nodes) if (this.#askable.has(node)) this.#askNextRound.add(node);
     // A stale replica does not report late members, because healthy members would look late to it.
     const others = new Set([...nodes, ...(isStale ? [] : late.keys())]);
+    // The first mark is always about this member itself. The rest pass on its proofs about other members.
     const marks: FreshnessMark[] = [{ origin: database.origin, head: this.#headOf(database.origin), ageMs: 0 }];
     for (const node of others) {
       const proven = this.#askable.has(node) ? this.#watermarks.get(node)?.proven : undefined;
@@ -163,6 +168,7 @@ export class FreshnessMonitor {
   onAnswer(from: NodeId, frame: Extract<Frame, { kind: "mark" | "lapses" }>, now: Now): Effect[] {
     if (frame.kind === "mark") return this.#onMark(from, frame, now);
     const others = frame.lapses.filter(({ node }) => node !== this.#parts.node);
+    // The stamp echoes the time of this agent's request, so one from the future is not a valid response.
     if (frame.stamp <= now.monotonicMs) this.lapses.onForwarded(others, frame.stamp);
     return [];
   }
@@ -172,9 +178,12 @@ export class FreshnessMonitor {
     { stamp, isStale, isStuck, lapses, marks, heads }: Extract<Frame, { kind: "mark" }>,
     now: Now,
   ): Effect[] {
-    const [nowMs, sender] = [now.monotonicMs, this.#watermarks.get(from)];
+    const nowMs = now.monotonicMs;
+    const sender = this.#watermarks.get(from);
     if (stamp > nowMs || sender === undefined) return [];
-    [sender.isStale, sender.isStuck] = [isStale, isStuck];
+    sender.isStale = isStale;
+    sender.isStuck = isStuck;
+    // The first mark has the sender's own latest version.
     if (marks[0] !== undefined)
       this.lapses.onReport(from, lapses, { ...marks[0], atMs: stamp }, this.#parts.database.held);
     // The stamp was rounded down to whole milliseconds, so restore the exact time of the round.
@@ -184,17 +193,21 @@ export class FreshnessMonitor {
     // The reporter is asked again in the next round, so that its report ends as soon as the lag does.
     if (lags.some(([node]) => this.#parts.delivery.isRelayed && !this.#askable.has(node))) this.#askNextRound.add(from);
     for (const { origin, head, ageMs, isLate } of marks) {
-      const [node, atMs] = [originNode(origin), askedMs - ageMs];
+      const node = originNode(origin);
+      const atMs = askedMs - ageMs;
       if (isLate === true) this.#hearOfLate(node, atMs, nowMs);
       const watermark = this.#watermarks.get(node);
+      // A mark is used only if a proof for its member is outstanding.
       if (watermark?.openSinceMs === undefined) continue;
       // Do not let a stale peer prove that this replica is current with a third member. With a wrong MTU, small frames
       // still arrive while rows do not. The peer could then clear all idle members on its side, and the remaining
       // writers would be too few for this replica to count as stale.
       if (isStale && node !== from && this.#headOf(origin) >= head) continue;
+      // A mark about a third member is also an offer, since the sender has versions that could be fetched from it.
       watermark.announce({ origin, head, atMs }, node === from ? undefined : nowMs);
       watermark.advance(this.#parts.database.held, nowMs);
     }
+    // `heads` names recent writers. If their versions are missing here, a proof becomes due out of turn.
     for (const [origin, head] of heads) {
       const node = originNode(origin);
       if (this.#askable.has(node) && this.#headOf(origin) < head) this.#watermarkOf(node).noteDue(askedMs, nowMs);
@@ -254,17 +267,20 @@ export class FreshnessMonitor {
     this.#counted = [...all].filter((node) => node !== self && peers.member(node)?.state !== "left");
     this.#askable = new Set(this.#counted.filter((node) => delivery.keepsStreamTo(node) && peers.up().has(node)));
     for (const node of this.#watermarks.keys()) {
+      // A member that is down keeps its watermark, because it may still be writing behind a network partition.
       const isAbsent = all.has(node) && !peers.up().has(node) && peers.member(node)?.state !== "left";
       if (!this.#askable.has(node) && !isAbsent) this.#watermarks.delete(node);
     }
   }
 
+  /** Returns the next `marksPerRound` members to ask, wrapping around at the end of the list. */
   #nextInTurn(): NodeId[] {
-    const [all, { marksPerRound }] = [[...this.#askable], this.#parts.config];
-    if (all.length <= marksPerRound) return all;
-    const from = this.#turn % all.length;
-    this.#turn = from + marksPerRound;
-    return [...all, ...all].slice(from, from + marksPerRound);
+    const members = [...this.#askable];
+    const { marksPerRound } = this.#parts.config;
+    if (members.length <= marksPerRound) return members;
+    const start = this.#turn % members.length;
+    this.#turn = start + marksPerRound;
+    return [...members, ...members].slice(start, start + marksPerRound);
   }
 
   #ask(node: NodeId, question: Uint8Array, nowMs: number, dueMs: number): Effect[] {
@@ -280,12 +296,20 @@ export class FreshnessMonitor {
     return watermark;
   }
 
+  /**
+   * Handles a peer's report of a late member. This agent checks for itself if it can, and otherwise believes the
+   * report.
+   */
   #hearOfLate(node: NodeId, currentAtMs: number, nowMs: number): void {
     if (this.#askable.has(node)) this.#askNextRound.add(node);
     else if (this.#parts.peers.up().has(node))
       this.#reportedLate.set(node, { currentAtMs, untilMs: nowMs + REPORT_LIFETIME_ROUNDS * this.#everyMs });
   }
 
+  /**
+   * Recomputes the replica's freshness. With `onlyAlreadyLate`, a measured member can stop being late, but cannot
+   * become late.
+   */
   #evaluate(nowMs: number, onlyAlreadyLate = false): Effect[] {
     const { peers, delivery } = this.#parts;
     const late = [...this.#watermarks].flatMap(([node, watermark]) =>
@@ -295,6 +319,7 @@ export class FreshnessMonitor {
       if (nowMs > untilMs || this.#watermarks.has(node)) this.#reportedLate.delete(node);
       else late.push({ node, currentAtMs, kind: "told", isOffered: false, isStalled: false });
     }
+    // In a large (relayed) cluster, each member that is asked stands for several that are not.
     const weight = delivery.isRelayed ? (SAMPLE_MARGIN * peers.up().size) / Math.max(1, this.#askable.size) : 1;
     const stuck = [...this.#askable].filter((node) => this.#watermarks.get(node)?.isStuck === true);
     const isUneven = late.length > 0 || [...this.#askable].some((node) => this.#watermarks.get(node)?.isStale);
@@ -311,6 +336,7 @@ export class FreshnessMonitor {
   /** Describes a member that is late, or returns undefined if it is not. */
   #lateness(node: NodeId, watermark: Watermark, nowMs: number): LateMember | undefined {
     const lateAfterMs = LATE_AFTER_ROUNDS * this.#everyMs;
+    // A replica that cannot write assumes nothing: every member is late until it has given a proof.
     const isUnproven = this.#parts.database.refusesWrites === true && watermark.currentAtMs === undefined;
     if (!isUnproven && watermark.overdueMs(nowMs, this.#everyMs) < lateAfterMs) return undefined;
     const progressMs = Math.max(watermark.progressMs, this.#lastPieceMs);
@@ -326,6 +352,10 @@ export class FreshnessMonitor {
     };
   }
 
+  /**
+   * Classifies a late member. It has `ended` if it is unknown or its process has exited, was `asked` if it is up and
+   * this agent asks it directly, and is otherwise `silent`.
+   */
   #kindOf(node: NodeId, { hasEnded }: Watermark): LateMember["kind"] {
     const member = this.#memberOf(node);
     if (member === undefined || (!isUpFor("work", member.state) && hasEnded === true)) return "ended";
@@ -340,6 +370,7 @@ export class FreshnessMonitor {
   #noteRefusal(node: NodeId, watermark: Watermark): void {
     const address = watermark.openSinceMs === undefined ? undefined : this.#memberOf(node)?.address;
     if (address === undefined || !this.#parts.streams.hasRefused(address)) watermark.hasEnded = undefined;
+    // Decide only at the first refusal. The process has exited if the member was not yet late, or never gave a proof.
     else watermark.hasEnded ??= watermark.currentAtMs === undefined || !this.freshness.late.has(node);
   }
 

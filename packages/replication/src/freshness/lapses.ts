@@ -52,19 +52,24 @@ export class Lapses {
     latest: Version & { readonly atMs: number },
     held: Pick<HeldVersions, "get">,
   ): void {
-    const before = this.#heard.get(node);
-    const leases = report.leases | (before?.leases ?? 0);
+    const previous = this.#heard.get(node);
+    // The lapses in this report, together with the earlier ones that are still in effect.
+    const leases = report.leases | (previous?.leases ?? 0);
     if (leases === 0) return;
-    const endsWith = before?.endsWith ?? latest;
+    const endsWith = previous?.endsWith ?? latest;
+    // A partial report comes from an agent that has just started, and may not know of its earlier lapses.
     const withdrawsNothing = leases === report.leases || report.isPartial;
-    if (before === undefined || withdrawsNothing) this.#heard.set(node, { leases, saidMs: latest.atMs });
-    else if ((held.get(endsWith.origin)?.head ?? 0) < endsWith.head)
-      this.#heard.set(node, { ...before, leases, endsWith });
+    if (previous === undefined || withdrawsNothing) {
+      this.#heard.set(node, { leases, saidMs: latest.atMs });
+      return;
+    }
+    const lacksEarlierWrites = (held.get(endsWith.origin)?.head ?? 0) < endsWith.head;
+    if (lacksEarlierWrites) this.#heard.set(node, { ...previous, leases, endsWith });
     else if (report.leases === 0) this.#heard.delete(node);
     else this.#heard.set(node, { leases: report.leases, saidMs: latest.atMs });
   }
 
-  /** The other members' reports that this member forwards to `asker`. */
+  /** The other members' reports that this member forwards to `asker`. Expired and withdrawn reports are left out. */
   toForward(asker: NodeId, nowMs: number): ForwardedLapse[] {
     return [...this.#heard]
       .filter(([node, { saidMs, endsWith }]) => node !== asker && saidMs >= this.#oldestMs && endsWith === undefined)
@@ -80,6 +85,7 @@ export class Lapses {
     for (const { node, leases, ageMs } of lapses) {
       const saidMs = askedMs - ageMs;
       const isNews = saidMs > Math.max(this.#oldestMs, this.#heard.get(node)?.saidMs ?? -Infinity);
+      // A member that is asked directly speaks for itself, so forwarded reports about it are ignored.
       if (isNews && leases !== 0 && !this.asked.has(node)) this.#heard.set(node, { leases, saidMs });
     }
   }
@@ -89,7 +95,8 @@ export class Lapses {
    * `oldestMs`.
    */
   onRound(asked: ReadonlySet<NodeId>, isDown: (node: NodeId) => boolean, nowMs: number, oldestMs: number): void {
-    [this.asked, this.#oldestMs] = [asked, oldestMs];
+    this.asked = asked;
+    this.#oldestMs = oldestMs;
     for (const [node, heard] of this.#heard) {
       if (isDown(node)) this.#heard.set(node, { ...heard, downMs: nowMs });
       else if (!asked.has(node) && Math.max(heard.saidMs, heard.downMs ?? -Infinity) < oldestMs)

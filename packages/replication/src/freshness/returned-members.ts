@@ -39,6 +39,8 @@ export class ReturnedMembers {
     for (const { node, hlc, ranAtMs = -Infinity, isGone } of departed) {
       if (isGone) continue;
       const before = this.#departures.get(node);
+      // A record with another timestamp is a new departure. The member has returned if it ran after the record was
+      // seen.
       const known = before?.hlc === hlc ? before : { hlc, seenAtMs: nowMs, hasReturned: false };
       next.set(node, { ...known, hasReturned: known.hasReturned || ranAtMs >= known.seenAtMs });
     }

@@ -38,6 +38,7 @@ export const FRESH: Freshness = {
 
 export interface LateMember {
   readonly node: NodeId;
+  /** The time up to which this replica has all the member's writes. */
   readonly currentAtMs: number;
   /**
    * What is known about the member:
@@ -49,6 +50,7 @@ export interface LateMember {
   readonly kind: "asked" | "told" | "silent" | "ended";
   /** A third member has the changes that are missing here. */
   readonly isOffered: boolean;
+  /** Nothing has arrived from the member for a long time. */
   readonly isStalled: boolean;
 }
 
@@ -66,6 +68,7 @@ export function verdictOf(
   { members, weight }: MemberCounts,
 ): Omit<Freshness, "stuck" | "isUneven"> {
   const weightOfOne = ({ kind }: LateMember): number => {
+    // The weight of the asked members already represents those that this agent is only told about.
     if (kind === "told") return 0;
     return kind === "asked" ? weight : 1;
   };
@@ -76,6 +79,7 @@ export function verdictOf(
   const isMajority = excess > 0 || (excess === 0 && all.every(({ kind }) => kind !== "ended"));
   const causes = isMajority ? all : all.filter(({ isOffered }) => isOffered);
   const isStale = causes.length > 0;
+  // Silence is expected from a member that is down, so it is reported only if the replica is stale.
   const stalled = all.filter(({ kind, isStalled }) => isStalled && (kind === "asked" || (isStale && kind !== "told")));
   const running = stalled.filter(({ kind }) => kind === "asked");
   return {
@@ -95,6 +99,7 @@ const REPUBLISH_AFTER_MS = 5000;
 export function isSignificantChange(before: Freshness, after: Freshness): boolean {
   const hasMoved = (from: number | undefined, to: number | undefined): boolean => {
     if (from === undefined || to === undefined) return from !== to;
+    // A step backwards always counts, because listeners would otherwise understate the age.
     return to < from || to - from > REPUBLISH_AFTER_MS;
   };
   return (

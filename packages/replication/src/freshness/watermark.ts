@@ -48,7 +48,9 @@ export class Watermark {
   /** Stands in for `currentAtMs` until the first proof. */
   readonly assumedMs: number;
   #askedMs = -Infinity;
+  /** The announcements whose versions have not arrived yet, in the order of their arrival. */
   #awaited: AwaitedAnnouncement[] = [];
+  /** The member's highest gap-free version here at the last `advance`. A change of it counts as progress. */
   #heldHead = 0;
 
   constructor(assumedMs: number) {
@@ -68,9 +70,12 @@ export class Watermark {
 
   /** Records that a proof is due from `dueMs` on. The member is then asked in every round until there is one. */
   noteDue(dueMs: number, nowMs: number): void {
-    if (this.openSinceMs === undefined) [this.openSinceMs, this.progressMs] = [dueMs, nowMs];
+    if (this.openSinceMs !== undefined) return;
+    this.openSinceMs = dueMs;
+    this.progressMs = nowMs;
   }
 
+  /** Queues an announcement until its version arrives. `offeredMs` is set only if a third member made it. */
   announce(announced: Announcement, offeredMs: number | undefined): void {
     if (announced.atMs <= (this.currentAtMs ?? -Infinity)) return;
     // Keep the time of the earlier offer, which shows how long this replica has failed to fetch what others have.
@@ -83,18 +88,26 @@ export class Watermark {
     const [first] = this.#awaited;
     if (first === undefined) return;
     const heldHead = heldUpTo(held, first.origin);
-    if (heldHead !== this.#heldHead) [this.#heldHead, this.progressMs] = [heldHead, nowMs];
+    if (heldHead !== this.#heldHead) {
+      this.#heldHead = heldHead;
+      this.progressMs = nowMs;
+    }
     for (const it of this.#awaited)
       if (heldUpTo(held, it.origin) >= it.head && this.#moveTo(it.atMs, nowMs)) this.proven = it;
     this.#awaited = this.#awaited.filter(({ atMs }) => atMs > (this.currentAtMs ?? -Infinity));
   }
 
+  /** Advances the watermark to `atMs`. Returns false if it is already there or beyond. */
   #moveTo(atMs: number, nowMs: number): boolean {
     const gainedMs = atMs - (this.currentAtMs ?? -Infinity);
     if (gainedMs <= 0) return false;
     this.currentAtMs = atMs;
     if (gainedMs >= PROGRESS_MIN_MS) this.progressMs = nowMs;
-    if (atMs >= this.#askedMs) [this.openSinceMs, this.firstAskedMs] = [undefined, undefined];
+    // The proof covers the latest request, so nothing is outstanding any more.
+    if (atMs >= this.#askedMs) {
+      this.openSinceMs = undefined;
+      this.firstAskedMs = undefined;
+    }
     return true;
   }
 

@@ -14,6 +14,7 @@ import type { DatabasePort } from "../ports.js";
 export class CatchUp {
   readonly #database: DatabasePort;
   readonly #atStart: Holdings;
+  /** The peers whose report has become a goal, whether or not that goal has been reached. */
   readonly #heard = new Set<NodeId>();
   /** The first report of each peer, until all its versions are held here. */
   readonly #goals = new Map<NodeId, Holdings>();
@@ -36,7 +37,9 @@ export class CatchUp {
   onHoldings(peer: NodeId, fullHoldings: () => Holdings): boolean {
     if (this.#isDone && !this.#joining.isWaiting) return false;
     const theirs = fullHoldings();
+    // Only goals from earlier reports are checked, so the very first report never completes the catch-up.
     this.#isDone = this.#heard.size > 0 && this.#database.isComplete && this.#holdsGoals();
+    // A peer sets a goal only once, and only if it has every version that this member had at startup.
     if (!this.#heard.has(peer) && !hasVersionsBeyond(this.#atStart, theirs)) {
       this.#heard.add(peer);
       this.#goals.set(peer, theirs);
@@ -46,6 +49,7 @@ export class CatchUp {
     return this.#isDone;
   }
 
+  /** Whether all goals have been reached. Reached goals are removed, so that they are not checked again. */
   #holdsGoals(): boolean {
     for (const [peer, goal] of this.#goals) {
       if (hasVersionsBeyond(goal, this.#database.held)) return false;

@@ -51,6 +51,7 @@ export class EarlyChanges {
     let soonestMs = DUE_CHECK_MS;
     for (const { origin, hlc } of early) {
       const aheadMs = hlcToMs(hlc) - now.wallMs;
+      // A change becomes due as soon as it is no more than `aheadMaxMs` ahead.
       soonestMs = Math.min(soonestMs, Math.max(1, aheadMs - aheadMaxMs));
       if (aheadMs > aheadAlarmMs && !this.#alarmed.has(origin)) {
         effects.push(event({ kind: "clock-ahead", origin, aheadMs }));

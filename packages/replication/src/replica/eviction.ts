@@ -49,6 +49,7 @@ export class Eviction {
    * record, and this member must not write it again.
    */
   readonly #recorded = new Set<NodeId>();
+  /** When `due` was first called, on the monotonic clock. */
   #begunMs: number | undefined;
 
   constructor(database: DatabasePort, config: AgentConfig, downAtLastStopMs: ReadonlyMap<NodeId, number> = new Map()) {
@@ -83,6 +84,7 @@ export class Eviction {
     const settleMs = Math.min(evictAfterMs, evictSettleMs);
     // Just after startup, this member may not yet have heard from a node that returned while it was down.
     const isSettled = now.monotonicMs - (this.#begunMs ??= now.monotonicMs) >= settleMs;
+    // This member's position in the order of turns. It is 0 for the live member with the lowest id.
     const rank = [...heardOf.keys()].filter((node) => node < self && !isAbsent(node)).length;
     return [...this.#absentSince].flatMap(([node, sinceMs]) => {
       const isOurTurn = now.monotonicMs - sinceMs >= rank * ROUNDS_PER_TURN * gossip.syncIntervalMaxMs;
@@ -94,7 +96,9 @@ export class Eviction {
       // heard from after this node went missing therefore count towards the majority.
       const heard = voters.filter((it) => it === self || (heardOf.get(it) ?? -Infinity) > sinceMs);
       const hasMajority = heard.length > voters.length / 2;
-      const [departure, state, goneMs] = [members.departure(node), stateOf(node), this.goneForMs(node, now)];
+      const departure = members.departure(node);
+      const state = stateOf(node);
+      const goneMs = this.goneForMs(node, now);
       // Use the age of the departure record too. If hosts are replaced daily, it is older than any running process.
       const departedMs = departure === undefined ? 0 : safeWallMsOf(now) - hlcToMs(departure.hlc);
       const isOverdue = isSettled && goneMs !== undefined && Math.max(goneMs, departedMs) > evictAfterMs;
@@ -102,9 +106,11 @@ export class Eviction {
       // Correct the record of a node that stopped cleanly, if its streams closed before its leave message arrived.
       if (state === "left" && departure?.how === "dead") return members.departing(node, "left");
       if (departure !== undefined || this.#recorded.has(node)) return [];
+      // A node that announced its own departure is recorded without a majority.
       if (state === "left") return members.departing(node, "left");
       // If the node's stream broke shortly before a partition, the majority that was heard since may no longer exist.
       if (isSmall && isStale) return [];
+      // A small cluster records a failure immediately. Otherwise, the node must have been down for `settleMs`.
       const isDueAtOnce = isSmall && (state === "dead" || isMissed(node));
       const isDue = isDueAtOnce || (isSettled && (goneMs ?? -1) >= settleMs);
       return hasMajority && isDue ? members.departing(node, "dead") : [];
@@ -117,17 +123,24 @@ export class Eviction {
       if (this.#database.members.departure(node) !== undefined) this.#recorded.add(node);
   }
 
+  /** Starts timing the nodes that have become absent, and forgets the nodes that no longer are. */
   #trackAbsent(absent: ReadonlySet<NodeId>, { monotonicMs }: Now): void {
     for (const node of this.#absentSince.keys()) {
-      if (!absent.has(node)) for (const each of [this.#absentSince, this.#recorded]) each.delete(node);
+      if (absent.has(node)) continue;
+      this.#absentSince.delete(node);
+      this.#recorded.delete(node);
     }
     for (const node of absent) if (!this.#absentSince.has(node)) this.#absentSince.set(node, monotonicMs);
   }
 
+  /**
+   * Like `#trackAbsent`, for the nodes that are down. Their time includes any downtime before this agent's last stop.
+   */
   #trackGone(gone: ReadonlySet<NodeId>, heardOf: MembersSeen["heardOf"], { monotonicMs }: Now): void {
     for (const node of [...heardOf.keys(), ...this.#goneSince.keys()]) {
       if (gone.has(node)) continue;
-      for (const each of [this.#goneSince, this.#downAtLastStopMs]) each.delete(node);
+      this.#goneSince.delete(node);
+      this.#downAtLastStopMs.delete(node);
     }
     for (const node of gone) {
       if (!this.#goneSince.has(node)) this.#goneSince.set(node, monotonicMs - (this.#downAtLastStopMs.get(node) ?? 0));

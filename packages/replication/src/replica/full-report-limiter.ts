@@ -9,7 +9,10 @@ import type { NodeId, Now } from "@patina/base";
 export class FullReportLimiter {
   readonly #timeoutMs: number;
   readonly #postponed = new Set<NodeId>();
-  /** The peer that was asked for a full report. `isAwaited` is true if other peers were postponed because of it. */
+  /**
+   * The current request for a full report, if any, which times out at `untilMs`. `isAwaited` is true if other peers
+   * were postponed because of the request.
+   */
   #asked: { readonly peer: NodeId; readonly untilMs: number; isAwaited: boolean } | undefined;
 
   constructor(timeoutMs: number) {
@@ -31,12 +34,14 @@ export class FullReportLimiter {
   /** Called when a peer's short report was not enough. Returns whether to request the full report now. */
   mayAsk(peer: NodeId, { monotonicMs }: Now): boolean {
     const asked = this.#asked;
+    // Postpone this peer while a request to another peer is outstanding.
     if (asked !== undefined && asked.peer !== peer && asked.untilMs > monotonicMs) {
       this.#postponed.add(peer);
       asked.isAwaited = true;
       return false;
     }
     this.#postponed.delete(peer);
+    // Asking the same peer again extends the timeout, and remembers whether other peers are waiting.
     this.#asked = { peer, untilMs: monotonicMs + this.#timeoutMs, isAwaited: asked?.peer === peer && asked.isAwaited };
     return true;
   }

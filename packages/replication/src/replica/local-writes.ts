@@ -10,6 +10,7 @@ import type { StaleDiskCheck } from "./stale-disk-check.js";
 import { event, catchDatabaseErrors, type ReplicaEffect, databaseErrorEffects } from "./replica-effect.js";
 import type { OwnChange, Spread } from "./spread.js";
 
+/** The ticket of a write for which no client is waiting. Tickets match writes to their outcomes. */
 const NO_TICKET = -1;
 
 export class LocalWrites {
@@ -30,8 +31,8 @@ export class LocalWrites {
   }
 
   /**
-   * Writes a row on the agent's own behalf. No client waits for the result, and the agent tries again if it still needs
-   * to.
+   * Writes a row on the agent's own behalf. It does nothing if `row` is undefined or writes are not yet allowed. No
+   * client waits for the result, and the agent tries again if it still needs to.
    */
   writeOwn(row: RowWrite | undefined, now: Now): ReplicaEffect[] {
     if (row === undefined || !this.#diskCheck.mayWrite) return [];
@@ -71,6 +72,7 @@ export class LocalWrites {
     }
     const effects: ReplicaEffect[] = [];
     const changes: OwnChange[] = [];
+    // The database returns one outcome per write, in the same order.
     outcomes.forEach((outcome, i) => {
       effects.push({ kind: "outcome", ticket: writes[i]?.ticket ?? NO_TICKET, outcome });
       if (!outcome.ok || outcome.change === undefined) return;

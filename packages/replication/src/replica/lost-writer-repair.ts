@@ -33,12 +33,14 @@ import { appliedIn, missingDependencies } from "./held.js";
 import type { Merged } from "./merge.js";
 
 interface Repair {
+  /** For each lost writer (origin), the latest version that was needed when the repair began. */
   readonly lost: Heads;
   /**
    * The versions that a complete peer must hold. It is cleared when more rebuilt versions are applied here, and set
    * again when the next peer is chosen.
    */
   held: Holdings | undefined;
+  /** The peers whose rows have been merged during this repair. */
   readonly merged: Set<NodeId>;
   /** No peer is read before this time. */
   nextMs: number;
@@ -59,6 +61,7 @@ export class LostWriterRepair {
   readonly #comparable = new Set<NodeId>();
   /** By origin, the latest dependency that the origin's own node could not supply. */
   readonly #unsupplied = new Map<OriginId, number>();
+  /** The repair in progress. Undefined while no versions count as lost. */
   #repair: Repair | undefined;
 
   constructor(database: DatabasePort, config: AgentConfig) {
@@ -66,6 +69,7 @@ export class LostWriterRepair {
     this.#config = config;
   }
 
+  /** Records whether a peer has sent a digest of its rows, which only a complete replica does. */
   noteComparable(peer: NodeId, isComparable: boolean): void {
     if (!isComparable) return void this.#comparable.delete(peer);
     // A peer that has just become complete is worth merging again.
@@ -99,6 +103,7 @@ export class LostWriterRepair {
     }
   }
 
+  /** Whether the peer holds the first version of this origin that is missing here. */
   #isOffered(origin: OriginId, theirs: HoldingLookup): boolean {
     return holds(theirs.get(origin), gaplessHead(this.#database.held.get(origin)) + 1);
   }
@@ -119,12 +124,17 @@ export class LostWriterRepair {
    */
   nextPeer(peers: readonly NodeId[], { monotonicMs }: Now): NodeId | undefined {
     const lost = this.#lost();
-    if (lost.size === 0) return (this.#repair = undefined);
+    if (lost.size === 0) {
+      this.#repair = undefined;
+      return undefined;
+    }
     const { lostAfterMs, lostWriterRepairEveryMs, gossip } = this.#config;
     const self = originNode(this.#database.origin);
     const rank = peers.filter((peer) => peer < self).length;
+    // Start a repair, or start again if more versions have been lost since the current repair began.
     if (this.#repair === undefined || !coversHeads(this.#repair.lost, lost)) {
-      const [nextMs, anyPeerMs] = [monotonicMs + lostAfterMs, monotonicMs + rank * lostWriterRepairEveryMs];
+      const nextMs = monotonicMs + lostAfterMs;
+      const anyPeerMs = monotonicMs + rank * lostWriterRepairEveryMs;
       this.#repair = {
         lost,
         held: appliedIn(this.#database),
@@ -145,12 +155,17 @@ export class LostWriterRepair {
     if (isEnough || (left.length === 0 && roster.every((node) => node === self || repair.merged.has(node))))
       repair.from = "all";
     const complete = left.filter((peer) => this.#comparable.has(peer));
+    // Incomplete peers are candidates only if no complete peer remains, and this member's staggered start has come.
     const chosen = complete.length > 0 || monotonicMs < repair.anyPeerMs ? complete : left;
     if (chosen.length === 0) return undefined;
     repair.held ??= appliedIn(this.#database);
     return chosen[(rank + repair.turns++) % chosen.length];
   }
 
+  /**
+   * Records a finished merge. `first` is the peer's state at the start of its snapshot, and `unjoined` lists the
+   * versions whose rows the merge had to skip.
+   */
   onMerged({ peer, first: { holdings, dependencies }, unjoined }: Merged, now: Now): void {
     const repair = this.#repair;
     if (repair === undefined) return;
@@ -165,10 +180,12 @@ export class LostWriterRepair {
       return;
     }
     repair.merged.add(peer);
-    // A snapshot reports quarantined versions as missing, so do not hold those that are quarantined here against it.
+    // A snapshot reports quarantined versions as missing. The peer still counts as complete if the only dependencies
+    // that it lacks are in quarantine here.
     const isComplete = [...dependencies].every(([origin, head]) =>
       holdsUpTo(withVersions(holdings.get(origin) ?? NO_HOLDING, this.#database.quarantinedIn(origin)), head),
     );
+    // One complete peer is enough if it also holds every version that was applied here.
     if (isComplete && !hasVersionsBeyond(repair.held ?? appliedIn(this.#database), holdings)) repair.from = "one";
   }
 
@@ -177,6 +194,8 @@ export class LostWriterRepair {
     if (this.#repair?.from === undefined) return undefined;
     const { lost, from } = this.#repair;
     this.#repair = undefined;
+    // Give up only on origins that are still lost, and from which no later version is needed than when the repair
+    // began.
     const origins = [...this.#lost()].flatMap(([origin, head]) => (head <= (lost.get(origin) ?? 0) ? [origin] : []));
     return origins.length === 0 ? undefined : { origins, from };
   }

@@ -15,6 +15,7 @@ export class MemberWrites {
   readonly #writes: LocalWrites;
   readonly #diskCheck: StaleDiskCheck;
   readonly #eviction: Eviction;
+  /** Whether the last enlistment used up the one repair that `#enlistAgain` allows. */
   #hasEnlistedAgain = false;
 
   constructor(database: DatabasePort, writes: LocalWrites, diskCheck: StaleDiskCheck, eviction: Eviction) {
@@ -39,6 +40,7 @@ export class MemberWrites {
       // Take a new origin id, because agents of earlier releases never accept an evicted id again.
       ...(members.isSelfEvicted ? this.#diskCheck.renew("evicted", now) : []),
       ...this.#enlistAgain(self, now),
+      // If a departure is recorded for this node, withdraw it by writing one without a cause.
       ...this.#writes.writeOwn(members.departure(self) && members.departing(self, undefined), now),
     ];
   }
@@ -50,10 +52,12 @@ export class MemberWrites {
    */
   #enlistAgain(self: NodeId, now: Now): ReplicaEffect[] {
     const { members, origin } = this.#database;
+    // If the node was not evicted and its origin has already written, a row that is not in effect must have lost.
     const isRepair = !members.isNodeEvicted(self) && this.#database.held.get(origin) !== undefined;
     if (isRepair && this.#hasEnlistedAgain) return [];
     const row = members.enlistment();
     const written = this.#writes.writeOwn(row, now);
+    // `enlistment` returns undefined once the row is in effect, so only a successful write is counted.
     if (row !== undefined && members.enlistment() === undefined) this.#hasEnlistedAgain = isRepair;
     return written;
   }

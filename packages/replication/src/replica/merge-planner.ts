@@ -32,6 +32,7 @@ export class MergePlanner {
   #hasOpenFork: boolean;
   /** The peer of the last comparison had the same rows. */
   #hasAgreed = false;
+  /** Tracks versions that peers keep reporting, but that do not arrive. */
   readonly offers: Offers;
 
   constructor(database: DatabasePort, config: AgentConfig, merge: Merge) {
@@ -48,6 +49,7 @@ export class MergePlanner {
    * them.
    */
   get isCopying(): boolean {
+    // `reason` is undefined while no merge is running.
     return this.#merge.reason !== undefined && this.#merge.reason !== "differing";
   }
 
@@ -68,10 +70,12 @@ export class MergePlanner {
     }
     const { snapshotFromVersions, snapshotAgainFromVersions } = this.#config.gossip;
     if (lacking <= snapshotFromVersions) this.#isCatchingUp = false;
+    // A separate threshold applies after a merge, so that the versions written meanwhile do not start another at once.
     const isBehind = lacking > (this.#isCatchingUp ? snapshotAgainFromVersions : snapshotFromVersions);
     return isBehind ? this.#merge.begin(peer, "behind", now) : [];
   }
 
+  /** Records whether a peer has sent a digest of its rows, which only a complete replica does. */
   noteComparable(peer: NodeId, isComparable: boolean): void {
     this.#repair.noteComparable(peer, isComparable);
   }
@@ -109,7 +113,9 @@ export class MergePlanner {
     this.#differing.delete(peer);
   }
 
-  /** Called once per round of anti-entropy. Throws `store-failed`. */
+  /**
+   * Called once per round of anti-entropy. Continues the running merge, or starts the next one. Throws `store-failed`.
+   */
   onRoundDue(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
     this.#updateForks(peers);
     const effects = this.#merge.reason === undefined ? this.#beginNext(peers, now) : this.#merge.onRoundDue(now);
@@ -129,6 +135,7 @@ export class MergePlanner {
     }
     if (merged.reason !== "differing") return [];
     const { mergePauseMinMs, mergePauseMaxMs } = this.#config;
+    // `hasRecovered` means that the merge brought missing rows, which other peers may lack too.
     this.#shouldAskPeersToMerge ||= merged.hasRecovered;
     if (merged.hasRecovered) this.#fruitless = 0;
     const pauseMs = Math.min(mergePauseMaxMs, mergePauseMinMs * 2 ** this.#fruitless);
@@ -147,6 +154,7 @@ export class MergePlanner {
     if (lineage.forks.size > 0 && this.#hasAgreed && this.#differing.size === 0) lineage.setForks(new Map());
   }
 
+  /** Starts the next merge, if one is due. Repairing a lost writer takes priority over peers with different rows. */
   #beginNext(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
     if (this.#database.isComplete) this.#merge.dropInterrupted();
     const repairer = this.#repair.nextPeer(peers, now);
@@ -164,9 +172,11 @@ export class MergePlanner {
     this.#repair.noteRebuiltChanges();
   }
 
+  /** Stops waiting for the lost versions if enough peers have been merged. Otherwise, it returns no effects. */
   #endRepair(): ReplicaEffect[] {
     const result = this.#repair.takeResult();
     if (result === undefined) return [];
+    // `giveUp` returns true if rows remain whose versions are not held. Peers can get those rows only by a merge.
     if (this.#database.merges.giveUp(result.origins)) this.#shouldAskPeersToMerge = true;
     return [event({ kind: "restituted", ...result })];
   }

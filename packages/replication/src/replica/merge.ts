@@ -55,6 +55,7 @@ interface Progress {
   announced: PurgeAnnouncement | undefined;
   /** Whether the merge has brought rows that were missing although their versions were held. */
   hasRecovered: boolean;
+  /** How many rows the sweep has removed. */
   removed: number;
   /** The peer's record of purged tombstones. It is set after the last piece if this replica is outdated. */
   forgetting: PurgeRecord | undefined;
@@ -64,12 +65,17 @@ interface Progress {
 interface Transfer {
   readonly peer: NodeId;
   readonly reason: MergeReason;
+  /** The monotonic time at which the requested piece, or the next step of the sweep, becomes overdue. */
   untilMs: number;
   retries: number;
   /** The number of the last piece that was merged, or 0. */
   previous: number;
 }
 
+/**
+ * A numbered piece of a snapshot. If `previous` is 0, the piece comes with the sender's full state: its holdings and
+ * its purge announcement. Otherwise it continues the piece with that number, whose state still applies.
+ */
 export type Piece = SnapshotPiece & { readonly number: number; readonly previous: number };
 
 export type Merged = Pick<Transfer, "peer" | "reason"> & Pick<Progress, "first" | "hasRecovered" | "unjoined">;
@@ -84,8 +90,8 @@ export interface MergeStep {
 const WAIT_PER_1000_ORIGINS_MS = 200;
 
 /**
- * A catch-up merge skips the rows of versions that are already held. Only the other reasons suggest that some are
- * missing.
+ * A catch-up merge skips the rows of versions that are already held. Only the other two reasons suggest that such rows
+ * may be missing.
  */
 const isCatchUp = (reason: MergeReason): boolean => reason === "behind" || reason === "outdated";
 
@@ -124,6 +130,7 @@ export class Merge {
   /** Does nothing while another merge is under way. */
   begin(peer: NodeId, reason: MergeReason, now: Now): ReplicaEffect[] {
     if (this.#transfer !== undefined) return [];
+    // Only a catch-up merge may resume from the progress of an interrupted merge.
     if (!isCatchUp(reason)) this.#reset();
     this.#transfer = { peer, reason, untilMs: 0, retries: 0, previous: 0 };
     return [
@@ -137,6 +144,9 @@ export class Merge {
     if (this.#transfer === undefined && this.#progress !== undefined) this.#reset();
   }
 
+  /**
+   * Abandons the transfer from this peer, but keeps its progress. A sweep continues, as it no longer needs the peer.
+   */
   forgetPeer(peer: NodeId): void {
     if (this.#transfer?.peer === peer && !this.isSweeping) this.#transfer = undefined;
   }
@@ -154,6 +164,7 @@ export class Merge {
   /** Merges a piece and requests the next. Throws `store-failed`; the request is then repeated. */
   onPiece(from: NodeId, piece: Piece, announcedNow: PurgeAnnouncement | undefined, now: Now): MergeStep {
     const transfer = this.#transfer;
+    // Ignore any piece but the one that was last requested, such as a second response to a repeated request.
     const isAwaited = !this.isSweeping && isSameCursor(piece.after, this.#progress?.after ?? NO_CURSOR);
     if (transfer?.peer !== from || !isAwaited) return { effects: [] };
     const isContinuation = piece.previous > 0;
@@ -171,13 +182,16 @@ export class Merge {
       progress.held = intersect(progress.held, piece.holdings);
       progress.senderHoldings = piece.holdings;
     }
+    // If the sender has purged tombstones, a sweep may follow. Marking these rows protects them from it.
     if (announced !== undefined) this.#database.merges.mark(piece.changes);
     const effects = this.#join(transfer, progress, piece, now);
+    // Only the last piece has an empty cursor.
     if (piece.next.length > 0) {
       progress.after = piece.next;
       transfer.previous = piece.number;
       return { effects: [...effects, this.#requestPiece(transfer, now)] };
     }
+    // Setting `forgetting` starts the sweep.
     progress.forgetting = this.#missedIn(progress);
     return this.isSweeping ? { effects: [...effects, SWEEP_NEXT] } : this.#finish(transfer, progress, effects);
   }
@@ -188,7 +202,8 @@ export class Merge {
    * had them. Throws `store-failed`.
    */
   sweep({ monotonicMs }: Now): MergeStep {
-    const [transfer, progress] = [this.#transfer, this.#progress];
+    const transfer = this.#transfer;
+    const progress = this.#progress;
     if (transfer === undefined || progress?.forgetting === undefined) return { effects: [] };
     transfer.untilMs = monotonicMs + this.#config.gossip.wantTimeoutMs;
     const { settled, horizon } = progress.forgetting;
@@ -206,6 +221,10 @@ export class Merge {
     };
   }
 
+  /**
+   * Merges the rows of a piece: first those of new versions and then, unless this is a catch-up merge, those of
+   * versions that were already applied. If the second step changes the digest, it has recovered missing rows.
+   */
   #join({ reason }: Transfer, progress: Progress, piece: SnapshotPiece, now: Now): ReplicaEffect[] {
     const database = this.#database;
     const isHeld = (change: Change): boolean => isApplied(database, change);
@@ -230,6 +249,9 @@ export class Merge {
     return effects;
   }
 
+  /**
+   * Writes the changes to the database. Those that are too far in the future or are rejected are added to `unjoined`.
+   */
   #joinRows({ unjoined }: Progress, changes: readonly Change[], dependencies: Heads, now: Now): ReplicaEffect[] {
     const latest = this.#early.latestAccepted(now, this.#database.highWater());
     const { rows, quarantined, conflicts } = this.#database.join(
@@ -261,6 +283,7 @@ export class Merge {
     return { heads, horizon: announced.horizon ?? database.highWater(), settled: announced.settled ?? last };
   }
 
+  /** Records the peer's versions as held, except for skipped ones and this database's own, and ends the merge. */
   #finish({ peer, reason }: Transfer, progress: Progress, effects: ReplicaEffect[]): MergeStep {
     const { unjoined, first, hasRecovered, removed } = progress;
     const held = new Map(
@@ -291,6 +314,7 @@ export class Merge {
   }
 }
 
+/** The timer that makes `RemoteChanges` call `sweep` again. */
 const SWEEP_NEXT: ReplicaEffect = { kind: "wake", afterMs: 0, timer: { kind: "apply" } };
 
 function progressAt({ holdings, dependencies }: SnapshotPiece): Progress {

@@ -21,7 +21,9 @@ export interface Overdue {
 /** The first missing version of an origin. */
 interface Offer {
   readonly version: number;
+  /** When a peer first offered the version, on the monotonic clock. */
   readonly firstMs: number;
+  /** When a peer last offered the version. */
   lastMs: number;
 }
 
@@ -35,6 +37,7 @@ export class Offers {
 
   /** Records that a peer holds these versions, which this replica lacks. */
   note(origin: OriginId, versions: Ranges, { monotonicMs }: Now): void {
+    // `spans` are ascending `[first, last]` ranges, so this is the lowest missing version.
     const version = versions.spans[0]?.[0];
     if (version === undefined) return;
     const offer = this.#pendingOffer(origin, monotonicMs);
@@ -45,6 +48,7 @@ export class Offers {
 
   /** The origin that has been awaited longest, if it is overdue. */
   overdue({ monotonicMs }: Now): Overdue | undefined {
+    // The map is in order of insertion, so the oldest offer comes first.
     for (const origin of this.#offers.keys()) {
       const { firstMs = 0, lastMs = 0 } = this.#pendingOffer(origin, monotonicMs) ?? {};
       if (lastMs - firstMs >= OVERDUE_AFTER_MS) return { origin, forMs: lastMs - firstMs };

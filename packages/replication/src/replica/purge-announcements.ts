@@ -25,19 +25,25 @@ export function isOutdated(holdings: HoldingLookup, purgedByReplica: Heads, purg
 /** What each peer has announced for the response that it is currently sending. */
 export class PurgeAnnouncements {
   readonly #database: DatabasePort;
+  /** The latest timestamp among each peer's purged tombstones. */
   readonly #horizons = new Map<NodeId, Hlc>();
   readonly #announced = new Map<NodeId, PurgeAnnouncement>();
+  /** The peers whose announcement shows that this replica is outdated. */
   readonly #outdating = new Set<NodeId>();
 
   constructor(database: DatabasePort) {
     this.#database = database;
   }
 
-  /** Throws `store-failed`. */
+  /**
+   * Collects an announcement, which arrives in up to three frames: `horizon`, then `forgotten` with the purged
+   * versions, then `settled` with the versions that the peer held in full when it purged. Throws `store-failed`.
+   */
   onFrame(from: NodeId, frame: Extract<Frame, { kind: "horizon" | "forgotten" | "settled" }>): void {
     if (frame.kind === "horizon") return void this.#horizons.set(from, frame.stamp);
     const { heads } = frame;
-    const [horizon, before] = [this.#horizons.get(from), this.#announced.get(from)];
+    const horizon = this.#horizons.get(from);
+    const before = this.#announced.get(from);
     if (frame.kind === "settled") {
       if (before !== undefined) this.#announced.set(from, { ...before, settled: heads });
       return;

@@ -74,6 +74,7 @@ export class Reconciliation {
   readonly #fullReports: FullReportLimiter;
   /** `held.revision` when a peer was last asked for all missing versions. */
   #revisionAtRequest: number | undefined;
+  /** `held.revision` at the last round. The revision changes whenever the held versions do. */
   #revisionAtRound: number | undefined;
   /** Whether any peer has reported different versions or rows since the last round. */
   #hasDiffered = false;
@@ -108,11 +109,13 @@ export class Reconciliation {
   onRoundDue(peers: readonly NodeId[], now: Now, isHurried = false): ReplicaEffect[] {
     const revision = this.#database.held.revision;
     const hasNews = this.#hasDiffered || revision !== this.#revisionAtRound || !this.#database.isComplete;
-    [this.#hasDiffered, this.#revisionAtRound] = [false, revision];
+    this.#hasDiffered = false;
+    this.#revisionAtRound = revision;
     const isSkipped = this.#antiEntropy.skipsRound(hasNews || isHurried);
     const peer = isSkipped ? undefined : this.#antiEntropy.pickPeer(peers, now);
     this.#reports.onRound(now);
     if (peer === undefined) return [this.wakeForRound()];
+    // A peer with other versions cannot tell from the hash what is on disk here, so it gets a separate report.
     const durable = this.#equal.has(peer) ? [] : this.#reports.durable(peer);
     return [this.wakeForRound(), this.#reports.sum(peer, false), ...durable];
   }
@@ -141,6 +144,10 @@ export class Reconciliation {
     this.#newDependencies = new Map();
   }
 
+  /**
+   * Handles a peer's `sum`. Unless that is itself a reply, the peer gets this member's holdings if the hashes differ,
+   * and a `sum` if they are equal.
+   */
   onSum(from: NodeId, theirs: Extract<Frame, { kind: "sum" }>, now: Now): ReplicaEffect[] {
     this.#planner.noteComparable(from, theirs.digest !== NOT_COMPARABLE);
     if (this.#database.held.hash() !== theirs.holdingsHash) {
@@ -154,8 +161,10 @@ export class Reconciliation {
     this.#antiEntropy.onAnswer(from, now);
     this.#equal.add(from);
     this.#planner.noteEqualHoldings(from);
+    // With no exceptions listed, this records that the peer has all of this member's versions on disk.
     if (theirs.isDurable) this.#tombstoneGc.noteHeldExcept(from);
     const effects = [...this.#synced(from, now), ...this.#remind(from), ...this.#comparePostponed(from)];
+    // Nothing has to be requested from the peer, so it confirms at once that this database is not an old copy.
     this.#diskCheck.onHoldings(from, this.#database.held, false, now);
     const ours = this.#database.comparableDigest();
     if (ours !== undefined && theirs.digest !== NOT_COMPARABLE)
@@ -170,9 +179,11 @@ export class Reconciliation {
     this.#planner.noteCompared(peer, ours === theirs);
     this.#hasDiffered ||= ours !== theirs;
     if (ours !== theirs) return [event({ kind: "divergence", peer, ours, theirs })];
+    // Report agreement only when it is new: at the first comparison, or after a divergence.
     return before === true ? [] : [event({ kind: "agreed", peer, isAgain: before === false })];
   }
 
+  /** Handles a full report. It replies with this member's holdings if the peer lacks versions, but never to a reply. */
   onHoldings(from: NodeId, frame: Extract<Frame, { kind: "holdings" }>, now: Now): ReplicaEffect[] {
     const { holdings: theirs, isReply, isDurable } = frame;
     if (isDurable) this.#tombstoneGc.noteHeld(from, theirs);
@@ -189,6 +200,7 @@ export class Reconciliation {
   onRecent(from: NodeId, frame: Extract<Frame, { kind: "recent" }>, now: Now): ReplicaEffect[] {
     const { holdings: listed, restHash, isReply, isDurable } = frame;
     const { held } = this.#database;
+    // `hash` leaves out the given origins, so this compares the origins that the report does not list.
     if (held.hash(listed.keys()) !== restHash) {
       this.#antiEntropy.onAnswer(from, now);
       if (!this.#fullReports.mayAsk(from, now)) return [];
@@ -197,6 +209,7 @@ export class Reconciliation {
     if (isDurable) this.#tombstoneGc.noteHeldExcept(from, listed);
     const effects = this.#onReport(from, listed, () => new Map([...held.all(), ...listed]), now);
     effects.push(...this.#comparePostponed(from));
+    // Reply if this member is ahead in a listed origin, but never to a reply.
     const mine = isReply ? [] : [...listed.keys()].map((origin) => [origin, held.get(origin) ?? NO_HOLDING] as const);
     return hasVersionsBeyond(mine, listed) ? [...effects, this.#reports.current(from, true)] : effects;
   }
@@ -205,6 +218,7 @@ export class Reconciliation {
     return this.#reports.repeatInFull(from, flags);
   }
 
+  /** Compares again with the peers whose full reports were postponed, now that one peer has needed no full report. */
   #comparePostponed(matched: NodeId): ReplicaEffect[] {
     return this.#fullReports.onMatched(matched).map((peer) => this.#reports.sum(peer, false));
   }
@@ -230,6 +244,7 @@ export class Reconciliation {
     return [...effects, ...this.#remind(from)];
   }
 
+  /** Reports that this member has caught up with the peer, unless a merge is still copying missing data. */
   #synced(peer: NodeId, now: Now): ReplicaEffect[] {
     if (this.#planner.isCopying) return [];
     this.#diskCheck.onSynced(peer, now);
@@ -271,6 +286,7 @@ export class Reconciliation {
   onRepaired(from: NodeId, { isComplete }: Extract<Frame, { kind: "repaired" }>, now: Now): ReplicaEffect[] {
     this.#antiEntropy.onRepaired(from);
     this.#diskCheck.onAnswered(from, now);
+    // There may be more if the response was incomplete, or if other peers' reports were postponed for this response.
     const isAgain = (!isComplete || this.#fullReports.onAnswered(from)) && this.#hasAdvanced();
     return isAgain ? this.compareWith(from, now) : [];
   }

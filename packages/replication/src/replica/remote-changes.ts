@@ -33,6 +33,7 @@ interface SharedParts {
 export class RemoteChanges {
   readonly #shared: SharedParts;
   readonly #busyDetector: BusyDetector;
+  /** Whether a backlog is being applied, so that a timer is set for its next slice. */
   #isApplyScheduled = false;
   /** Whether changes are waiting in the inbox to be applied together with later ones. */
   #hasGathered = false;
@@ -43,6 +44,7 @@ export class RemoteChanges {
     this.#busyDetector = new BusyDetector(shared.config.gossip);
   }
 
+  /** Whether changes are arriving so fast that they are being gathered. */
   get isBusy(): boolean {
     return this.#isGatherScheduled;
   }
@@ -57,6 +59,7 @@ export class RemoteChanges {
     return this.#hasGathered && !this.#isApplyScheduled ? this.#applyReady(now) : [];
   }
 
+  /** Applies the next slice. While a merge is removing deleted rows (sweeping), it continues that work instead. */
   onSliceDue(now: Now): ReplicaEffect[] {
     this.#isApplyScheduled = false;
     const { merge } = this.#shared;
@@ -71,6 +74,10 @@ export class RemoteChanges {
     return this.#applyReady(now);
   }
 
+  /**
+   * Puts received changes in the inbox, applies or gathers them, and asks the sender for any versions missing before
+   * them.
+   */
   onChanges(from: NodeId, changes: readonly Change[], now: Now): ReplicaEffect[] {
     const { database, config, inbox, reconciliation } = this.#shared;
     // Ignore this database's own changes. If it has lost some, the `links` frame of the greeting reveals that.
@@ -78,7 +85,9 @@ export class RemoteChanges {
       (it) => it.origin !== database.origin && !holds(database.held.get(it.origin), it.version),
     );
     for (const change of news) inbox.offer(change, database.held);
+    // Gather while frames are arriving quickly. A frame with nothing new neither starts nor ends the gathering.
     const waits = news.length === 0 ? this.#hasGathered : this.#busyDetector.onArrival(now);
+    // Waiting gains nothing if a backlog is already being applied, or if the inbox has enough for a full slice.
     if (waits && !this.#isApplyScheduled && inbox.parkedBytes < config.applyBytesMax) {
       const gaps = inbox.knownGaps(
         database.held,
@@ -101,6 +110,7 @@ export class RemoteChanges {
   /** Throws `store-failed`. */
   onSnapshot(from: NodeId, piece: Piece, announced: PurgeAnnouncement | undefined, now: Now): ReplicaEffect[] {
     const { database, diskCheck, merge } = this.#shared;
+    // The piece may name a version of this database that is missing here, which reveals an old copy of the disk.
     const found = diskCheck.onOwnVersion(piece.dependencies.get(database.origin) ?? 0, now);
     diskCheck.onAnswered(from, now);
     // This database wrote its own versions, so it need not wait for them.
@@ -158,6 +168,7 @@ export class RemoteChanges {
       const { newDependencies } = reconciliation;
       const { rows, quarantined, forked, conflicts } = database.apply(changes, empties, newDependencies);
       reconciliation.clearNewDependencies();
+      // Empty versions and changes without a `chain` hash were rebuilt from the peer's current rows, and may omit rows.
       if (empties.length > 0 || changes.some(({ chain }) => chain === undefined)) planner.noteRebuiltChanges();
       return [
         ...quarantined.map(({ change, reason }) => event({ kind: "quarantined", change, reason })),

@@ -34,6 +34,7 @@ export type ReplicaTimer = Extract<
   { kind: "flush" | "heads" | "pull" | "apply" | "answer" | "gathered" | "due" | "sync" }
 >;
 
+/** The frames about replicated data. `Agent` handles the excluded kinds itself. */
 type ReplicaFrame =
   | Exclude<Frame, { kind: "hello" | "start" | "outlived" | "reach-want" | "reach" | "mark-want" | "mark" | "lapses" }>
   | UnknownFrame;
@@ -73,7 +74,8 @@ export class Replica {
   ) {
     this.#database = database;
     this.#announcements = new PurgeAnnouncements(database);
-    this.#diskCheck = new StaleDiskCheck(database, config, seeds.length > 0 || downAtLastStopMs.size > 0);
+    const hasPeers = seeds.length > 0 || downAtLastStopMs.size > 0;
+    this.#diskCheck = new StaleDiskCheck(database, config, hasPeers);
     this.#config = config;
     this.#inbox = new Inbox(config.gossip);
     this.#spread = new Spread(database, config);
@@ -122,6 +124,7 @@ export class Replica {
     return this.#eviction.goneForMs(node, now);
   }
 
+  /** The writer whose versions peers have been offering for too long without their arriving, if there is one. */
   overdue(now: Now): Overdue | undefined {
     return this.#planner.offers.overdue(now);
   }
@@ -177,6 +180,7 @@ export class Replica {
     return this.#diskCheck.isPending;
   }
 
+  /** Commits the next deferred writes once the disk check allows it. `members` have to confirm the database. */
   releaseWrites(members: readonly NodeId[], now: Now): ReplicaEffect[] {
     return this.#writes.release(members, now);
   }
@@ -245,6 +249,7 @@ export class Replica {
   }
 
   onFrame(from: NodeId, frame: ReplicaFrame, now: Now): ReplicaEffect[] {
+    // Only pushed frames may leave received changes waiting. All other frames need the held versions to be up to date.
     const isPush = frame.kind === "changes" || frame.kind === "relay" || frame.kind === "heads";
     const effects = [...(isPush ? [] : this.#remote.applyGathered(now)), ...this.#dispatch(from, frame, now)];
     if (this.#diskCheck.takeFork()) this.#planner.noteFork(from);
@@ -276,6 +281,7 @@ export class Replica {
       case "repairing":
         return isOutdated ? [] : catchDatabaseErrors(() => this.#reconciliation.onRepairing(frame.dependencies, now));
       case "repaired":
+        // This frame ends the peer's response, so its purge announcement is discarded.
         this.#announcements.take(from);
         return [
           ...(isOutdated ? this.#merge.begin(from, "outdated", now) : []),
@@ -302,8 +308,10 @@ export class Replica {
     }
   }
 
+  /** Requests the versions that peers have announced, but that have not arrived. */
   #onPullDue(now: Now): ReplicaEffect[] {
     const { asks, effects } = this.#spread.onPullDue(now);
+    // `pullAfterMs` lists the delay before each attempt. A request times out after the delay of the second attempt.
     const [, timeoutMs] = this.#config.gossip.pullAfterMs;
     const wants = asks.flatMap(({ from, gaps }) => this.#reconciliation.want(from, gaps, now, timeoutMs));
     return [...wants, ...effects];
@@ -320,7 +328,8 @@ export class Replica {
         this.#syncedMs = now.monotonicMs;
       }
       if (this.#database.isDurable && this.#database.isComplete) this.#tombstoneGc.noteDurable(now);
-      this.#tombstoneGc.run(now, this.#merge.reason !== undefined);
+      const isMerging = this.#merge.reason !== undefined;
+      this.#tombstoneGc.run(now, isMerging);
       return [];
     } catch (thrown) {
       return databaseErrorEffects(asAppError(thrown, "store-failed"));

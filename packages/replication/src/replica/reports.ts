@@ -62,6 +62,7 @@ export class Reports {
     const { durable } = this.#parts.tombstoneGc;
     if (durable === undefined || this.#reportedRevisions.get(to) === durable.revision) return [];
     this.#reportedRevisions.set(to, durable.revision);
+    // The report is flagged as a reply, so that the peer does not send a report in return.
     return [this.#report(to, { isReply: true, isDurable: true }, durable)];
   }
 
@@ -69,6 +70,7 @@ export class Reports {
   repeatInFull(to: NodeId, { isReply, isDurable }: Report): ReplicaEffect[] {
     const { durable } = this.#parts.tombstoneGc;
     const current = this.#fullReport(to, { isReply, isDurable: this.#isDurable });
+    // If the short report was durable but the current versions are not, also send the versions of the last disk sync.
     if (!isDurable || this.#isDurable || durable === undefined) return [current];
     return [current, this.#fullReport(to, { isReply: true, isDurable: true }, durable)];
   }
@@ -80,6 +82,10 @@ export class Reports {
     return this.#parts.database.isDurable && this.#parts.database.isComplete;
   }
 
+  /**
+   * Builds a short report if possible, and otherwise a full one. It describes `earlier` if that is given, and otherwise
+   * the current versions.
+   */
   #report(to: NodeId, flags: Report, earlier?: DurableHoldings): ReplicaEffect {
     const recent = this.#recentOrigins.describe(earlier);
     return recent === undefined

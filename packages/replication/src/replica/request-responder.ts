@@ -45,7 +45,10 @@ export class RequestResponder {
    * no response, which is safer than a partial one.
    */
   answer(from: NodeId, wants: readonly OriginRanges[]): ReplicaEffect[] {
-    const [database, { gossip }] = [this.#database, this.#config];
+    const database = this.#database;
+    const { gossip } = this.#config;
+    // Respond in a single step if the peer already has a draft. The same goes for an incomplete replica, whose
+    // dependencies at the last step might not cover the earlier steps.
     const steps = this.#drafts.has(from) || !database.isComplete ? 1 : gossip.repairStepsMax;
     return catchDatabaseErrors(() => this.#readStep(from, new ResponseDraft(database, gossip, wants, steps)));
   }
@@ -56,19 +59,22 @@ export class RequestResponder {
     if (next === undefined) return [];
     const [to, draft] = next;
     this.#drafts.delete(to);
+    // If tombstones were purged since the draft began, replace it with one that finishes in a single step.
     const freshDraft = (): ResponseDraft => new ResponseDraft(this.#database, this.#config.gossip, draft.wants, 1);
     return catchDatabaseErrors(() => this.#readStep(to, draft.isOutdated ? freshDraft() : draft));
   }
 
   /** Responds with one snapshot piece. Throws `store-failed`, in which case the peer asks again or elsewhere. */
   piece(to: NodeId, want: PieceWant, now: Now): ReplicaEffect[] {
-    const [database, { after }] = [this.#database, want];
+    const database = this.#database;
+    const { after } = want;
     const previous = this.#continued(to, want);
     const announced = previous === undefined ? this.#announce(to) : [];
     // The peer may treat rows that the snapshot lacks as deleted, so first verify that the disk has not lost any.
     const isUnchecked = announced.length > 0 && !this.#readers.has(to);
     if (isUnchecked && !database.merges.hasAllRows()) return [event({ kind: "rows-missing", peer: to })];
     const { snapshotBytes } = this.#config.gossip;
+    // An empty cursor stands for the start of the snapshot in `after`, and for its end in `next`.
     const { changes, next = NO_CURSOR } = database.snapshot(after.length === 0 ? undefined : after, snapshotBytes);
     if (next.length === 0) this.#forgetReader(to);
     else if (isUnchecked) this.#readers.add(to);
@@ -95,9 +101,14 @@ export class RequestResponder {
   #continued(peer: NodeId, want: PieceWant): SentPiece | undefined {
     const sent = this.#sent.get(peer);
     if (sent?.number !== want.previous) return undefined;
+    // `forgotten` returns the same map object until more tombstones are purged.
     return sent.forgotten === this.#database.deletions.forgotten() ? sent : undefined;
   }
 
+  /**
+   * The state to send with a piece. Without a previous piece, that is all holdings and dependencies. A continuation has
+   * no holdings, and lists only the dependencies that have changed or are missing here.
+   */
   #stateSince(previous: SentPiece | undefined): Pick<SnapshotPiece, "holdings" | "dependencies"> {
     const database = this.#database;
     if (previous === undefined) {
@@ -126,6 +137,7 @@ export class RequestResponder {
     return frames.map((frame) => ({ kind: "frame", to, frame }));
   }
 
+  /** Reads one step of the draft. It sends the response if that is ready, and otherwise schedules the next step. */
   #readStep(to: NodeId, draft: ResponseDraft): ReplicaEffect[] {
     if (draft.readStep()) {
       const frames = draft.frames().map((frame): ReplicaEffect => ({ kind: "frame", to, frame }));
@@ -136,6 +148,7 @@ export class RequestResponder {
   }
 }
 
+/** The entries of `forgotten` that affect a request, because the lowest wanted version is among the purged ones. */
 function forgottenAmong(wants: readonly OriginRanges[], forgotten: Heads): Heads {
   const heads = new Map<OriginId, number>();
   for (const { origin, versions } of wants) {

@@ -19,13 +19,17 @@ export class ResponseDraft {
   readonly #empties: EmptyVersions[] = [];
   #bytesLeft: number;
   #stepsLeft: number;
+  /** Whether requested versions were left out, because they exceed the limit or are not held here. */
   #lacksVersions = false;
   /** Whether all changes are exactly as they were committed, so that the response needs no list of dependencies. */
   #isExact = true;
 
   constructor(database: DatabasePort, config: GossipConfig, wants: readonly OriginRanges[], steps: number) {
-    [this.#database, this.#config, this.wants] = [database, config, wants];
-    [this.#bytesLeft, this.#stepsLeft] = [config.repairBytesMax, steps];
+    this.#database = database;
+    this.#config = config;
+    this.wants = wants;
+    this.#bytesLeft = config.repairBytesMax;
+    this.#stepsLeft = steps;
     this.#forgotten = database.deletions.forgotten();
     let versionsLeft = config.wantVersionsMax;
     for (const { origin, versions: wanted } of wants) {
@@ -47,9 +51,12 @@ export class ResponseDraft {
 
   /** Performs one step, and returns true if the response is ready. Throws `store-failed`. */
   readStep(): boolean {
+    // This step's budget of database lookups, which `extract` counts down.
     const lookups = { left: this.#config.repairLookupsMax };
     const mayRead = (): boolean => this.#bytesLeft > 0 && lookups.left > 0;
-    for (let next; mayRead() && (next = this.#unread.pop()) !== undefined;) {
+    while (mayRead()) {
+      const next = this.#unread.pop();
+      if (next === undefined) break;
       const { origin, versions } = next;
       const { changes, empty } = this.#database.extract(origin, versions, this.#bytesLeft, lookups);
       this.#add(changes, { origin, versions: empty });
@@ -57,7 +64,7 @@ export class ResponseDraft {
         .subtract(empty)
         .subtract(Ranges.from(changes.map(({ version }): Range => [version, version])));
       if (rest.isEmpty) continue;
-      // The read did not stop at a limit, so this replica does not hold the remaining versions.
+      // If the read did not stop at a limit, this replica does not hold the remaining versions.
       if (mayRead()) this.#lacksVersions = true;
       else this.#unread.push({ origin, versions: rest });
     }
@@ -76,11 +83,13 @@ export class ResponseDraft {
     return [...before, ...this.#frames, ...after, { kind: "repaired", isComplete }];
   }
 
+  /** Adds what was read to the response. Empty versions are those whose rows have all been overwritten. */
   #add(changes: readonly Change[], { origin, versions: empty }: EmptyVersions): void {
     const { frameBytesMax, spansMax } = this.#config;
     for (const versions of partsOf(empty, spansMax)) this.#empties.push({ origin, versions });
     for (const batch of packChanges(changes, frameBytesMax)) this.#frames.push({ kind: "changes", changes: batch });
     for (const { body } of changes) this.#bytesLeft -= body.length;
+    // A change has its `chain` hash only if it is exactly as it was committed.
     this.#isExact &&= empty.isEmpty && changes.every(({ chain }) => chain !== undefined);
   }
 }

@@ -69,7 +69,8 @@ export class Spread {
     const bytes = changes.reduce((sum, { change }) => sum + changeBytes(change), 0);
     const isWithinLimit = this.#rateLimit.spend(bytes, now);
     const effects: ReplicaEffect[] = [];
-    if (isWithinLimit === this.#isOverLimit) {
+    const wasWithinLimit = !this.#isOverLimit;
+    if (isWithinLimit !== wasWithinLimit) {
       this.#isOverLimit = !isWithinLimit;
       effects.push(event({ kind: "over-budget", isOver: !isWithinLimit }));
     }
@@ -89,11 +90,12 @@ export class Spread {
     return [...new Set(changes.map(({ origin }) => origin))].flatMap((origin) => this.#advanced(origin));
   }
 
+  /** Pushes the changes that were held back to be sent together. */
   onFlush(): ReplicaEffect[] {
     return this.#push(this.#broadcast.onWake());
   }
 
-  /** Forwards changes to the members within the interval, each only once. */
+  /** Forwards changes to the members whose hashed ids are in `interval`. Each change is forwarded only once. */
   relay({ interval, changes }: Extract<Frame, { kind: "relay" }>): ReplicaEffect[] {
     const fresh = this.#seen.takeNew(changes);
     return fresh.length === 0 ? [] : [{ kind: "forward", interval, changes: fresh }];
@@ -118,12 +120,14 @@ export class Spread {
     return heads.size === 0 ? [] : [{ kind: "announce-heads", heads }, this.#wakeForHeads()];
   }
 
+  /** Returns the requests for announced versions that are still missing, and the timer for the next attempt, if any. */
   onPullDue(now: Now): { asks: GapRequest[]; effects: ReplicaEffect[] } {
     const holdings = this.#database.held;
     const isHeld = (origin: OriginId, head: number): boolean => (holdings.get(origin)?.head ?? 0) >= head;
     const { pulls, wakeAfterMs } = this.#heads.pulls(isHeld, now);
     const asks = pulls.map(({ origin, head, from }) => {
       const held = holdings.get(origin) ?? NO_HOLDING;
+      // Request the known gaps, and everything between the local head and the announced one.
       return { from, gaps: [{ origin, versions: held.gaps.union(Ranges.of(held.head + 1, head)) }] };
     });
     const again =
@@ -135,6 +139,7 @@ export class Spread {
     this.#heads.forgetPeer(peer);
   }
 
+  /** Queues the origin's new head for announcement, and sets the timer unless it is already running. */
   #advanced(origin: OriginId): ReplicaEffect[] {
     return this.#heads.noteAdvanced(origin, origin === this.#database.origin) ? [this.#wakeForHeads()] : [];
   }

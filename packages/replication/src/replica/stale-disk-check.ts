@@ -33,8 +33,13 @@ export class StaleDiskCheck {
   #issuedBefore: number;
   #mayWrite: boolean;
   #isCaughtUp = false;
+  /**
+   * When `decide` was first called. This and the next two times are monotonic, and undefined until the event occurs.
+   */
   #startedMs: number | undefined;
+  /** When the first peer confirmed this database. */
   #confirmedMs: number | undefined;
+  /** When the database last took a new id. */
   #renewedMs: number | undefined;
   /**
    * The nodes that need not confirm. A node that was evicted later may have received versions that this disk has lost.
@@ -57,6 +62,7 @@ export class StaleDiskCheck {
     this.#config = config;
     this.#issuedBefore = this.#issued;
     const isAlone = !hasPeers && database.members.roster().every((node) => node === originNode(database.origin));
+    // A database that has issued no versions under its id needs no confirmation.
     this.#mayWrite = this.#issuedBefore === 0 || isAlone;
     this.#evictedAtStart = new Set(database.members.evicted());
   }
@@ -97,7 +103,7 @@ export class StaleDiskCheck {
     return [...members.roster(), ...members.evicted().filter((node) => !this.#evictedAtStart.has(node))];
   }
 
-  /** Whether the last frame has revealed a fork. */
+  /** Returns whether a fork has been found since the last call. */
   takeFork(): boolean {
     const hasForked = this.#hasForked;
     this.#hasForked = false;
@@ -142,6 +148,7 @@ export class StaleDiskCheck {
   onOwnVersion(version: number, now: Now): ReplicaEffect[] {
     // `VERSION_MAX` is not a real version: earlier releases use it to record a lost writer.
     if (version <= this.#issued || version === VERSION_MAX) return [];
+    // If nothing has been written since the start, no number has been reused yet. Otherwise, the histories have forked.
     return this.#issued === this.#issuedBefore ? this.renew("old-copy", now) : this.#onFork(version, now);
   }
 
@@ -161,16 +168,22 @@ export class StaleDiskCheck {
     const { aloneAfterMs, confirmAllMs } = this.#config;
     const hasPassed = (sinceMs: number, ms: number): boolean => now.monotonicMs - sinceMs >= ms;
     if (this.#renewedMs !== undefined) {
+      // A new id needs no confirmation. Writes wait only for the database to catch up, and not for ever.
       this.#mayWrite = this.#isCaughtUp || hasPassed(this.#renewedMs, aloneAfterMs);
       return [];
     }
     if (this.#confirmedMs === undefined) {
+      // No peer has confirmed yet.
       if (!hasPassed(this.#startedMs, aloneAfterMs)) return [];
       this.isUnconfirmed = true;
     } else if (members.every((node) => this.#confirmed.has(node))) {
       this.#mayWrite = true;
       return [];
-    } else if (!hasPassed(this.#confirmedMs, confirmAllMs)) return [];
+    } else if (!hasPassed(this.#confirmedMs, confirmAllMs)) {
+      // Some members have confirmed, and the others still have time.
+      return [];
+    }
+    // The wait has timed out, so writing is safe only under a new id.
     const renewed = this.renew("unconfirmed", now);
     this.#mayWrite = true;
     return renewed;

@@ -70,11 +70,13 @@ export class TombstoneGc {
   /** Like `noteHeld`, for a member that holds the same versions as this one, except for the `listed` origins. */
   noteHeldExcept(member: NodeId, listed: Holdings = new Map()): void {
     const { held } = this.#database;
+    // With few origins, it is cheap enough to record a full copy of the holdings.
     if (listed.size === 0 && held.size <= this.#config.gossip.wholeOriginsMax) return this.noteHeld(member, held.all());
     const copy = this.#enlistedCopy(member);
     if (copy !== undefined) this.#stability.noteHeldExcept(copy, listed, held);
   }
 
+  /** The origin id of a member's replica (its copy of the data). Undefined if the member is not enlisted. */
   #enlistedCopy(member: NodeId): OriginId | undefined {
     const copies = this.#database.members.copies();
     if (this.#copyOf?.copies !== copies)
@@ -90,6 +92,10 @@ export class TombstoneGc {
     this.#copiedMs = now.monotonicMs;
   }
 
+  /**
+   * Whether it is too soon to repeat an operation that ran at `sinceMs`. Each origin beyond `wholeOriginsMax` lengthens
+   * the pause, so a cluster with fewer origins is never throttled.
+   */
   #isThrottled(sinceMs: number, { monotonicMs }: Now): boolean {
     const { restPerOriginMs, gossip } = this.#config;
     return monotonicMs - sinceMs < (this.#database.held.size - gossip.wholeOriginsMax) * restPerOriginMs;
@@ -128,6 +134,7 @@ export class TombstoneGc {
       this.#stable = { heads, copies };
       this.#isDue = true;
     }
+    // Stop waiting for peers that have abandoned their snapshot.
     for (const [peer, untilMs] of this.#readUntilMs) if (untilMs <= now.monotonicMs) this.#readUntilMs.delete(peer);
     // Discard the result if the members have changed, because a new member may have an older write of a deleted row.
     this.#isDue &&= copies === this.#stable.copies || copies.join() === this.#stable.copies.join();
@@ -135,6 +142,7 @@ export class TombstoneGc {
     this.#isDue = false;
     const before = (ms: number): Hlc => hlcFromMs(Math.max(0, safeWallMsOf(now) - ms));
     const { tombstoneTtlMs, tombstoneTtlMinMs } = this.#config;
+    // Stable tombstones are purged after the normal TTL, or after the minimum TTL if there are very many.
     this.#database.deletions.noteStable(
       this.#stable.heads,
       before(tombstoneTtlMs),

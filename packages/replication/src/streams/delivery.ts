@@ -71,7 +71,7 @@ export class Delivery {
 
   /**
    * Sends one frame. All frames for the same peer and lane in one step of the agent form a message, which is queued or
-   * dropped as a whole. `begun` records which messages this step has started.
+   * dropped as a whole. `begunMessages` records which messages this step has started.
    */
   sendFrame(to: NodeId, frame: Frame, begun = new Set<string>()): Effect[] {
     const lane = RESPONSE_FRAMES.has(frame.kind) ? "repair" : "control";
@@ -81,9 +81,10 @@ export class Delivery {
   }
 
   /**
-   * Sends this member's own changes to all members. Each other group normally gets them through two relays. The second
-   * relay gets only the heads if the batch is large, or if the cluster is busy and the batch has no deletions, because
-   * a second copy would double the frames that every member receives.
+   * Sends this member's own changes to all members. A large cluster is divided into groups, and each other group
+   * normally gets the changes through two relays. The second relay gets only the heads if the batch is large, or if the
+   * cluster is busy and the batch has no deletions (`isUrgent` is false), because a second copy would double the frames
+   * that every member receives.
    */
   broadcast(changes: readonly Change[], isUrgent: boolean, isBusy = false): Effect[] {
     const lane: Lane = isUrgent ? "urgent" : "own";
@@ -99,7 +100,7 @@ export class Delivery {
     return effects;
   }
 
-  /** Passes changes on to the members that this relay serves. */
+  /** Passes changes on to the members that this relay serves, which are those whose hashed ids are in `interval`. */
   forward(changes: readonly Change[], interval: Interval): Effect[] {
     const nodes = this.#topology.relayTargets(interval, (node) => this.#streams.isReachable(node));
     return this.#pushAll(nodes, "relayed", changes);

@@ -23,8 +23,8 @@ export class DuplicatePeerDetector {
   }
 
   /**
-   * Handles a `start` frame, in which a peer announces its boot number. `member` is the failure detector's record of
-   * it.
+   * Handles a `start` frame, in which a peer announces its boot number, and rejects the streams of older processes.
+   * `member` is the failure detector's record of the peer.
    */
   onStart(stream: StreamId, node: NodeId, { boot, address }: ProcessStart, member: Member | undefined): Effect[] {
     const starts = this.#starts.get(node) ?? new Map<StreamId, ProcessStart>();
@@ -50,6 +50,7 @@ export class DuplicatePeerDetector {
     return start === undefined || member === undefined || start.boot >= member.boot;
   }
 
+  /** Rejects a stream, and tells its process about the later one. `isThere` says whether that is still running. */
   #refuse(stream: StreamId, node: NodeId, { boot, address }: ProcessStart, isThere: boolean): Effect[] {
     this.onClosed(stream, node);
     const reason = `a newer start of its node ${isThere ? "runs" : "ran"} at ${address}`;

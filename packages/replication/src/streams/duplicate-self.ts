@@ -26,7 +26,10 @@ export class DuplicateSelfDetector {
   readonly #config: AgentConfig;
   readonly #streams: PeerStreams;
   readonly #supersededState: SupersededState;
-  /** The latest process that this one has met or heard of. */
+  /**
+   * The latest process that this one has met or heard of, when it was last dialled, and how many dials it has left
+   * unanswered. Undefined while no later process is known.
+   */
   #later: { readonly start: ProcessStart; dialedMs: number; unanswered: number } | undefined;
 
   constructor(self: ProcessStart, streams: PeerStreams, supersededState: SupersededState, config: AgentConfig) {
@@ -44,9 +47,12 @@ export class DuplicateSelfDetector {
     }
     const events = this.#supersededState.onMet(start, now);
     const { supersededBy } = this.#supersededState;
+    // Watch this process unless a later one is known. Meeting the watched process again resets its unanswered dials.
     if (this.#later === undefined || !isLater(this.#later.start, start)) this.#watchIfLater(start, now);
     const reason = `another agent with this node's id runs at ${address}`;
     const refused: AgentEvent = { kind: "refused", from: stream, code: "own-node", reason };
+    // If an even later process is known, tell the other end about it. Otherwise, the end that accepted the stream
+    // closes it.
     const end =
       supersededBy !== undefined && isLater(supersededBy, start)
         ? this.#streams.refuse(stream, encodeFrame({ kind: "outlived", ...supersededBy, isThere: true }))
@@ -73,6 +79,7 @@ export class DuplicateSelfDetector {
     return this.#streams.dialOnce(later.start.address);
   }
 
+  /** Starts watching a process, if its start is later than this process's and is not in the future. */
   #watchIfLater(start: ProcessStart, now: Now): void {
     if (!this.#supersededState.isCredible(start, now)) return;
     this.#later = { start, dialedMs: now.monotonicMs, unanswered: 0 };

@@ -39,6 +39,7 @@ export class Lanes {
   );
   /** Bytes given to the transport that have not left yet. */
   #unflushed = 0;
+  /** The bytes that the other lanes have sent since the repair lane's last turn. */
   #sinceRepair = 0;
   #isLagging = false;
 
@@ -62,6 +63,7 @@ export class Lanes {
   add(lane: Lane, frame: Uint8Array, isContinuation = false): boolean {
     const queue = this.#queue(lane);
     const isChange = lane === "urgent" || lane === "own" || lane === "relayed";
+    // The first frame of a message decides for all its frames whether they fit.
     if (!isContinuation)
       queue.isRefusing = queue.bytes > 0 && queue.bytes + frame.length > this.#config.laneBytesMax[lane];
     const isFull = queue.isRefusing;

@@ -62,6 +62,7 @@ export class PeerStreams {
   readonly #cluster: ClusterId;
   readonly #config: AgentConfig;
   readonly #streams = new Map<StreamId, Stream>();
+  /** The outgoing stream to each member, whether or not it is ready yet. */
   readonly #dialed = new Map<NodeId, StreamId>();
   /** Addresses of the members to keep a stream to. */
   readonly #wanted = new Map<NodeId, string>();
@@ -75,6 +76,7 @@ export class PeerStreams {
   readonly #refusing = new Set<string>();
   /** Caches the result of `reachable` until a stream becomes ready or closes. */
   #reachable: readonly NodeId[] | undefined;
+  /** The number of streams that this agent has opened, which also numbers their ids. */
   #opened = 0;
 
   constructor(self: Self, cluster: ClusterId, config: AgentConfig) {
@@ -95,6 +97,7 @@ export class PeerStreams {
   connect(node: NodeId, address: string): Effect[] {
     const before = this.#wanted.get(node);
     this.#wanted.set(node, address);
+    // If the address has changed, closing the old stream causes a redial at the new address.
     if (this.#dialed.has(node)) return before === address ? [] : this.#closeDialed(node, "member moved");
     return this.#dial([node]);
   }
@@ -136,6 +139,9 @@ export class PeerStreams {
     return this.#open(undefined, address);
   }
 
+  /**
+   * Handles a new connection. The dialling end greets first. `proven` is the node that the transport has authenticated.
+   */
   onOpened(id: StreamId, direction: "in" | "out", proven?: NodeId): Effect[] {
     if (direction === "in") {
       this.#add(id, direction, undefined, proven);
@@ -173,8 +179,10 @@ export class PeerStreams {
     stream.node = hello.node;
     stream.isReady = true;
     this.#reachable = undefined;
+    // An agent is evidently listening there. An accepted stream has no address, so use the member's known one.
     this.#refusing.delete(stream.address ?? this.#wanted.get(hello.node) ?? "");
     if (stream.direction === "out") this.#failures.delete(hello.node);
+    // An accepted stream returns the greeting. A completed dial frees a slot for the next queued one.
     return { effects: stream.direction === "in" ? this.#greet(stream) : this.#dial([]), node: hello.node };
   }
 
@@ -185,7 +193,8 @@ export class PeerStreams {
   refuse(id: StreamId, why: Uint8Array): Effect[] {
     const stream = this.#streams.get(id);
     if (stream === undefined) return [];
-    [stream.isReady, stream.isRefused] = [false, true];
+    stream.isReady = false;
+    stream.isRefused = true;
     this.#reachable = undefined;
     this.#postpone(stream);
     stream.lanes.add("control", why);
@@ -216,7 +225,10 @@ export class PeerStreams {
     return this.#streams.get(id)?.direction === "in" ? this.close(id, reason) : [];
   }
 
-  /** Handles a closed stream. Schedules a redial if we opened it and still need it. */
+  /**
+   * Handles a closed stream. Schedules a redial if we opened it and still need it. Here, `isRefused` means that the
+   * dial ended with "connection refused".
+   */
   onClosed(id: StreamId, isRefused = false): { effects: Effect[]; node: NodeId | undefined } {
     const stream = this.#streams.get(id);
     this.#streams.delete(id);
@@ -305,8 +317,9 @@ export class PeerStreams {
   }
 
   /**
-   * Queues these members, and starts as many dials as `dialsAtOnceMax` allows. Without the limit, dozens of TLS
-   * handshakes on a busy host would compete for the CPU and all time out together, and so would their retries.
+   * Queues these members, and starts as many queued dials as `dialsAtOnceMax` allows. An empty list just advances the
+   * queue. Without the limit, dozens of TLS handshakes on a busy host would compete for the CPU and all time out
+   * together, and so would their retries.
    */
   #dial(nodes: Iterable<NodeId>): Effect[] {
     for (const node of nodes) if (this.#wanted.has(node) && !this.#dialed.has(node)) this.#waiting.add(node);
@@ -322,6 +335,7 @@ export class PeerStreams {
     return next.flatMap((node) => {
       this.#waiting.delete(node);
       const effects = this.#open(node, must(this.#wanted.get(node), "the address of a waiting member"));
+      // This is the id that `#open` has just assigned.
       this.#dialed.set(node, `out-${this.#opened}`);
       return effects;
     });
@@ -331,12 +345,15 @@ export class PeerStreams {
     return [...this.#dialed.values()].flatMap((id) => this.#streams.get(id) ?? []).filter(({ isReady }) => !isReady);
   }
 
+  /** Records whether a failed dial to this address ended with "connection refused". */
   #noteDialed(address: string, isRefused: boolean): void {
     if (!isRefused) return void this.#refusing.delete(address);
-    const [oldest = ""] = this.#refusing.add(address);
+    this.#refusing.add(address);
+    const [oldest = ""] = this.#refusing;
     if (this.#refusing.size > REFUSING_MAX) this.#refusing.delete(oldest);
   }
 
+  /** Opens a stream to an address. If `node` is undefined, any member may answer. */
   #open(node: NodeId | undefined, address: string): Effect[] {
     const id = `out-${++this.#opened}`;
     this.#add(id, "out", node, undefined).address = address;

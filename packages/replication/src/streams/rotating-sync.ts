@@ -33,7 +33,10 @@ export class RotatingSync {
     this.#last = self;
   }
 
-  /** Moves on to the next target if it is time. `keepsStreamTo` excludes members with a permanent stream. */
+  /**
+   * Moves on to the next target if it is time. `keepsStreamTo` excludes members with a permanent stream. `slowdown`
+   * multiplies the time between turns while the host is overloaded.
+   */
   next(
     up: ReadonlyMap<NodeId, Member>,
     keepsStreamTo: (node: NodeId) => boolean,
@@ -43,19 +46,23 @@ export class RotatingSync {
     const { rotatingSyncEveryMs, tombstoneTtlMs } = this.#config;
     const sinceMs = (monotonicMs - this.#begunMs) / slowdown;
     if (sinceMs < rotatingSyncEveryMs) return [];
-    if (sinceMs < tombstoneTtlMs / CYCLES_PER_TOMBSTONE_TTL / up.size && !this.#isHurried()) return [];
+    const normalTurnMs = tombstoneTtlMs / CYCLES_PER_TOMBSTONE_TTL / up.size;
+    if (sinceMs < normalTurnMs && !this.#isHurried()) return [];
     const ended = this.end(keepsStreamTo);
     const reachable = new Set(this.#streams.reachable());
     // Choose the next higher node id without a stream, and wrap around to the lowest.
-    let [first, next]: (NodeId | undefined)[] = [];
+    let lowest: NodeId | undefined;
+    let nextHigher: NodeId | undefined;
     for (const node of up.keys()) {
       if (keepsStreamTo(node) || reachable.has(node)) continue;
-      if (first === undefined || node < first) first = node;
-      if (node > this.#last && (next === undefined || node < next)) next = node;
+      if (lowest === undefined || node < lowest) lowest = node;
+      if (node > this.#last && (nextHigher === undefined || node < nextHigher)) nextHigher = node;
     }
-    const target = next ?? first;
+    const target = nextHigher ?? lowest;
     if (target === undefined) return ended;
-    [this.#last, this.#begunMs, this.#isUnderWay] = [target, monotonicMs, true];
+    this.#last = target;
+    this.#begunMs = monotonicMs;
+    this.#isUnderWay = true;
     return [...ended, ...this.#streams.connect(target, must(up.get(target), "a sync target").address)];
   }
 

@@ -28,6 +28,7 @@ export class SeedDialer {
   next(gone: readonly Member[], isAlone: boolean, { monotonicMs }: Now): Effect[] {
     this.#lastMs ??= monotonicMs;
     if (isAlone && monotonicMs - this.#lastMs < this.#config.dialSeedEveryMs) return [];
+    // The wait also restarts while members are reachable, so the first dial comes `dialSeedEveryMs` after losing them.
     this.#lastMs = monotonicMs;
     if (!isAlone) return [];
     const addresses = [...new Set([...this.#contacts, ...gone.map(({ address }) => address)])];

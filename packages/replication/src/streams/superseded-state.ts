@@ -19,6 +19,7 @@ import type { AgentEvent } from "../protocol.js";
 export class SupersededState {
   readonly #self: ProcessStart;
   readonly #config: AgentConfig;
+  /** When a running later process was first reported, on the monotonic clock. Undefined while this process is valid. */
   #firstToldMs: number | undefined;
   #supersededBy: ProcessStart | undefined;
 
@@ -43,6 +44,7 @@ export class SupersededState {
    * Handles a direct stream from another process with this node's id. A later one supersedes this one without delay.
    */
   onMet(other: ProcessStart, now: Now): AgentEvent[] {
+    // Dating the first report infinitely far back makes `onOutlived` skip the delay.
     if (this.isCredible(other, now)) this.#firstToldMs ??= -Infinity;
     return this.onOutlived(other, true, now);
   }
@@ -52,17 +54,20 @@ export class SupersededState {
     if (!this.isCredible(later, now)) return [];
     const { monotonicMs } = now;
     const { boot, address } = later;
+    // The `outlived` event makes the daemon restart this process with a boot number above `boot`.
     if (!isThere) return [{ kind: "outlived", boot }];
     this.#firstToldMs ??= monotonicMs;
     if (monotonicMs - this.#firstToldMs < this.#config.supersededAfterMs) return [];
     const isNews = this.#supersededBy === undefined;
+    // Keep track of the latest process, but emit the `doubled` event only when this one is first superseded.
     if (this.#supersededBy === undefined || isLater(later, this.#supersededBy)) this.#supersededBy = { boot, address };
     return isNews ? [{ kind: "doubled", boot, address }] : [];
   }
 
   /**
-   * Whether `start` is later than this process's start, but not in the future. If this node restarted with a boot
-   * number above one from the future, the other members would reject it permanently.
+   * Whether `start` is later than this process's start, but not in the future. Boot numbers are based on the wall
+   * clock. If this node restarted with a boot number above one from the future, the other members would reject it
+   * permanently.
    */
   isCredible(start: ProcessStart, { wallMs }: Now): boolean {
     return isLater(start, this.#self) && start.boot <= wallMs + this.#config.membership.bootAheadMs;

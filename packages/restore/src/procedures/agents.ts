@@ -51,6 +51,7 @@ export async function askAgents(fleet: Fleet, cluster: string): Promise<RunningA
   return asked.filter((agent) => agent !== undefined);
 }
 
+/** Reads an agent's generation and digests. Undefined if it is unreachable, or belongs to another cluster. */
 async function ask(agent: FleetAgent, name: string): Promise<RunningAgent | undefined> {
   try {
     const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
@@ -106,8 +107,11 @@ export async function refuseForeignStore(
   running: readonly RunningAgent[],
 ): Promise<void> {
   const evidence = { ...claimant, nodes: [...claimant.nodes, ...running.map(({ node }) => node)] };
+  // Both functions return the same verdict, but `claimStore` may also record the ownership in the store.
   const ownership = await (isDryRun === true ? checkOwnership : claimStore)(objects, cluster, evidence);
   if (ownership === "own") return;
+  // The rejection is final if the operator's CAs do not match. It is also final for `unproven`, which means that the
+  // store has neither an owner record nor any write of this cluster's members.
   if (claimant.authorities.length > 0 || ownership === "unproven") throw foreignStore(objects, cluster);
   // An operator who has only a token has no CA with which to prove ownership, so let an agent check the store. An agent
   // in an old generation restarts when it is asked, so a dry run must not ask such an agent.
@@ -120,6 +124,7 @@ export async function refuseForeignStore(
 export async function assertClusterState(restore: RestoreCluster, running: readonly RunningAgent[]): Promise<void> {
   const { fleet, cluster, mode, isDryRun, from } = restore;
   const tunnelAgent = entryAgentOf(fleet);
+  // A rollback needs a running agent. The only exception is a dry run of an index rebuild, which has no `from`.
   if (mode === "rollback" && running.length === 0 && (isDryRun !== true || from !== undefined)) {
     if (tunnelAgent !== undefined && tunnelAgent.cluster !== cluster) throw outOfReach(tunnelAgent, cluster);
     throw new AppError("region-unreachable", `no agent of ${cluster} answers`, {
@@ -127,6 +132,8 @@ export async function assertClusterState(restore: RestoreCluster, running: reado
     });
   }
   if (isDryRun === true || mode === "rollback") return;
+  // Only the mode `restore` rejects a running cluster. `isRunning` is undefined if neither an agent nor a router
+  // responds. Through a tunnel, that is no evidence that the cluster is down.
   const isRunning = mode === "restore" && (running.length > 0 || (await answersRouters(fleet, cluster)));
   if (isRunning === undefined && tunnelAgent !== undefined)
     throw outOfReach(tunnelAgent, cluster, "Nothing was changed. --replace restores it whether it runs or not.");
@@ -166,6 +173,7 @@ export async function switchAgentsToGeneration(
   // restart.
   const unlisted = plan.running.filter((api) => listed.every((agent) => agent.api !== api));
   const agents: FleetAgent[] = [...listed, ...unlisted.map((api) => ({ name: new URL(api).host, api }))];
+  // Only agents that are known to be running are waited for. Any other agent is added as soon as it responds.
   const awaited = new Set([...plan.running, ...launched]);
   const states = new Map<FleetAgent, string>();
   const pending = (): FleetAgent[] => agents.filter((agent) => states.get(agent) !== READY);

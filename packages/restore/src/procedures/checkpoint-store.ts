@@ -21,6 +21,7 @@ export function readOnly(objects: ObjectStore, cluster: string): ObjectStore {
  * deletes the directories of killed commands, which may contain whole databases.
  */
 export function testRestorePrefix(): string {
+  // Without Linux's /proc, there is no safe way to tell which directories are abandoned, so none is deleted.
   if (!existsSync("/proc/self/ns/pid")) return join(tmpdir(), "patina-restore-");
   // The name includes the host and the PID namespace, because a process id means nothing to another host or container
   // that shares the directory.
@@ -28,6 +29,7 @@ export function testRestorePrefix(): string {
   for (const name of readdirSync(tmpdir()).filter((each) => each.startsWith(start))) {
     const path = join(tmpdir(), name);
     const isOwn = statSync(path, { throwIfNoEntry: false })?.uid === process.getuid?.();
+    // The prefix is followed by the id of the process that created the directory.
     if (isOwn && !existsSync(`/proc/${Number.parseInt(name.slice(start.length))}`))
       rmSync(path, { recursive: true, force: true });
   }

@@ -68,6 +68,7 @@ export async function locateFleetStore(
     });
   }
   const open = (url: string): ObjectStore => openObjectStore(url, { s3Limits: S3_LIMITS[patience] });
+  // `successors` is set only for a cluster that is down, and lists the stores that the rest of the fleet names now.
   for (const other of fleet.successors?.[cluster] ?? []) {
     if (other.store === store) continue;
     // If it is the same store with different parameters, the remembered parameters are out of date.

@@ -45,6 +45,7 @@ async function rowsOf(fleet: Fleet, region: string, wallMs: number): Promise<Row
   const { apps } = await client.call(API.listRegionApps, { timeoutMs: LIST_WITHIN_MS });
   const rows = apps
     .filter(({ app }) => appNameProblem(app) === undefined)
+    // `highWater` becomes the row's timestamp.
     .map((it) => ({ ...it, highWater: EARLIEST }));
   return [
     heartbeatRow(fleet, region, { generation, apps: rows.length }, wallMs),

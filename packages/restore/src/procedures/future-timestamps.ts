@@ -87,6 +87,7 @@ export async function bringToPresent(
   { database, branches }: { readonly database: string; readonly branches: readonly Chain[] },
   nowMs: number,
 ): Promise<boolean> {
+  // The last checkpoint of a chain (its tip) records the highest timestamp in the data as `hlc`.
   if (!branches.some((chain) => isAhead(BigInt(tipOf(chain).hlc), nowMs))) return false;
   restore.say?.("the data has timestamps from the future, which are lowered to the present");
   const deletions = await overriddenDeletions(restore, database, nowMs);
@@ -107,6 +108,7 @@ async function overriddenDeletions(restore: RestoreState, database: string, nowM
     const withoutFuture = { ...restore, stampsUntilMs: nowMs, say: () => undefined };
     return await withRestoredState(withoutFuture, (state) => deletionsBeatenIn(database, state.database, nowMs));
   } catch (thrown) {
+    // This search is optional, so an unusable checkpoint or a full disk does not stop the restore.
     if (!(thrown instanceof AppError && /^checkpoint-|^disk-full$/.test(thrown.code))) throw thrown;
     restore.say?.(`cannot look for deletions that future timestamps have overridden: ${thrown.message}`);
     return [];

@@ -53,6 +53,7 @@ export async function nextGeneration(
  */
 async function publishedGeneration(restore: RestoreCluster, objects: ObjectStore): Promise<number> {
   const published = await publishedRegion(restore);
+  // With `source`, the data comes from another fleet's store, so the age of this store's checkpoints is irrelevant.
   if (published !== undefined && restore.source === undefined) await warnOfOldStore(restore, objects, published);
   return published?.generation ?? 0;
 }
@@ -101,6 +102,7 @@ export async function openNextGeneration(
     parent: plan.generation - 1,
     reason: asked?.reason ?? reason,
     manifestId: opening.id,
+    // All writes of the new generation must have timestamps above this floor.
     floor: String(floorOf(opening, atMs)),
     atMs,
     by: asked === undefined ? "patina" : [asked.by, asked.user].filter(Boolean).join(" as "),
@@ -119,7 +121,8 @@ export async function interruptedPlan(restore: RestoreCluster, objects: ObjectSt
     if (opened?.resume === undefined || (await objects.now()) - opened.atMs > RESUMED_WITHIN_MS) return undefined;
     const { data: begun } = resumeSchema.safeParse(JSON.parse(opened.resume));
     if (begun?.request !== requestOf(restore)) return undefined;
-    return (await objects.head(finishedKey(restore.cluster, opened.generation))) === undefined ? begun.plan : undefined;
+    const finishedMarker = await objects.head(finishedKey(restore.cluster, opened.generation));
+    return finishedMarker === undefined ? begun.plan : undefined;
   } catch (thrown) {
     // A damaged record cannot be resumed, but a new generation will supersede it.
     if (thrown instanceof SyntaxError || isUnreadable(thrown)) return undefined;
@@ -131,6 +134,7 @@ export async function markFinished(objects: ObjectStore, { cluster, generation }
   await objects.putIfAbsent(finishedKey(cluster, generation), Buffer.from('{"fmt":1}'));
 }
 
+/** Identifies a request, so that a later run can tell whether it repeats the same one. */
 function requestOf({ from, source, reason }: RestoreCluster): string {
   return JSON.stringify([from, source?.url, reason]);
 }

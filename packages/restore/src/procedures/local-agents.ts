@@ -68,6 +68,7 @@ export function quarantineOf({ node_dir: dir }: FleetAgent, generation: number):
   return path !== undefined && existsSync(path) ? path : null;
 }
 
+/** Returns a client for the fleet's supervisor, or undefined if there is none or it does not respond. */
 async function runningControl({ control }: Fleet): Promise<PatinaClient | undefined> {
   if (control === undefined) return undefined;
   const client = new PatinaClient(control, { timeoutMs: CONTROL_WITHIN_MS });

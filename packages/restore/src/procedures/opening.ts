@@ -88,8 +88,9 @@ export async function withOpening<T>(
     const replicas = await currentRecords(restore, objects, running, data);
     // If no current replica is available, the checkpoint's own tokens and drains stay. A copy from another fleet never
     // keeps them.
-    const isKnown = replicas.length > 0 || isCopy;
-    const [tokens, orders] = isKnown ? [validTokens(replicas), presentOrders(replicas, await presentMs(objects))] : [];
+    const replacesRecords = replicas.length > 0 || isCopy;
+    const tokens = replacesRecords ? validTokens(replicas) : undefined;
+    const orders = replacesRecords ? presentOrders(replicas, await presentMs(objects)) : undefined;
     // Running agents stay members: they are back within seconds, and their machines must not count as down meanwhile.
     const members = await runningNodes(running);
     const atMs = Math.floor(await objects.now());
@@ -117,7 +118,8 @@ function eventRows(
   atMs: number,
 ): RowWrite[] {
   if (asked === undefined) return [];
-  const [key, [chain]] = [keyOfGeneration(generation), data.branches];
+  const key = keyOfGeneration(generation);
+  const [chain] = data.branches;
   const subject = chain === undefined ? "from the regions" : `to ${from}${source ? ` of ${source.url}` : ""}`;
   const detail = `generation ${generation}${chain === undefined ? "" : `, from ${tipOf(chain).id}`}`;
   return [eventStartRow({ ...asked, key, atMs, subject }), eventEndRow(key, { outcome: "done", atMs, detail })];
@@ -147,11 +149,13 @@ async function withRestoredData<T>(
       use({ ...state, isRestamped: await bringToPresent(wanted, state, await presentMs(own)) }),
     );
   }
+  // No checkpoint was named, so the index is rebuilt from the regions.
   const dir = await mkdtemp(prefix);
   try {
     const database = join(dir, DATABASE_FILE);
     const ownTables = await createWithOwnTables(database, restore, own, running);
     const index = restore.isDryRun === true ? [] : await freshIndex(restore, Math.floor(await own.now()));
+    // This lowers any future timestamps, and then writes the index rows to the database.
     restampImage(database, index, { node: newNodeId(), wallMs: await presentMs(own) });
     return await use({ database, branches: [], damaged: [], refused: [], isRestamped: false, ownTables });
   } finally {
@@ -171,11 +175,14 @@ async function currentRecords(
 ): Promise<ReplicaRecords[]> {
   const stored = await newestGeneration(objects, cluster);
   const newest = Math.max(stored, ...running.map(({ generation }) => generation));
+  // Agents with the same digest have the same records, so only one of them is read.
   const distinct = new Map(
     running.filter(({ generation }) => generation === newest).map((it) => [it.lastingDigest, it.api]),
   );
   const replicas = (await mapLimited([...distinct.values()], recordsAtAgent)).flat();
+  // The store has nothing to add if it is in an older generation than the agents, or is empty (generation 0).
   if (stored < newest || stored === 0) return replicas;
+  // If the latest checkpoint is the one being restored, its records are already in the restored database.
   if (from === "latest" && source === undefined) return [...replicas, ...recordsInDatabase(restored)];
   try {
     if ((await tipsBeyond(objects, cluster, replicas)).length === 0) return replicas;
@@ -208,6 +215,7 @@ export async function storeOpening(
       ? { path: deltaPath, image: delta.facts, level: "d0" as const, parent }
       : { path: database, image: convertToImage(database), level: "base" as const };
   const taker = { node: originNode(origin), origin, version: "restore" };
+  // This special generation number means that the checkpoint has no effect until a generation's record names it.
   const facts = factsOfCheckpoint({ ...image, generation: INITIAL_CHECKPOINT_GENERATION }, taker, {
     ...occasion,
     atMs,

@@ -44,10 +44,13 @@ export async function createWithOwnTables(
   const checkpointTables = new Set<string>();
   const damage: string[] = [];
   try {
+    // What the routers hold can be compared with the checkpoints only within the same generation.
     const replicas =
       storeGeneration === routerGeneration
         ? (await mapLimited(newest, async ({ api }) => recordsAtAgent(api))).flat()
         : [];
+    // `tips` are the latest checkpoints with writes that no router has. A store that is in an older generation, or is
+    // empty (generation 0), has none.
     const tips =
       storeGeneration < routerGeneration || storeGeneration === 0 ? [] : await tipsBeyond(objects, cluster, replicas);
     for (const { schema } of tips) for (const { name } of parseSchema(schema.sql).tables) checkpointTables.add(name);

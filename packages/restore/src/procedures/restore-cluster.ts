@@ -83,6 +83,7 @@ async function buildAndOpen(
   const plan = await withOpening(restore, listed, { running, generation }, async (opening) => {
     const planned = await planOf(restore, opening, running, generation);
     if (restore.isDryRun === true) return planned;
+    // Only the first build asks for confirmation. It returns undefined to request the second build.
     if (confirmed === undefined) {
       await restore.confirm?.(planned);
       if (running.length > 0) runningNow = await askAgents(fleet, cluster);

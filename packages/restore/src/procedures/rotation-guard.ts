@@ -48,6 +48,8 @@ export async function refuseUnusedStore(
         : UNCHANGED,
     });
   if (isNamed) return;
+  // The URL is not one of the fleet's, but may be another URL for the same store. Only an agent that has the key can
+  // prove that, in which case `causes` is undefined.
   const causes =
     holders.length === 0
       ? [`its directory names ${stores.join(", ") || "no store"}, and no agent shows that this is the same`]

@@ -75,6 +75,7 @@ async function isBehind({ api }: FleetAgent, fleet: Fleet, { cluster, generation
     const known = (await regionsAt(router)).find(({ region }) => region === cluster);
     return known === undefined || known.generation < generation || known.circuit === "open";
   } catch (thrown) {
+    // An unreachable router is not waited for. After any other error, the router is asked again.
     return !isUnreachable(thrown);
   }
 }

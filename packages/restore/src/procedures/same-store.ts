@@ -27,6 +27,7 @@ export async function refuseOtherStore(
   const byStore = (await mapLimited(running, storeOf)).flat();
   const causes = await whyOtherStore(objects, new Map(byStore.map(([url, agent]) => [url, { ...agent, cluster }])));
   if (causes === undefined) return;
+  // The stores differ. If the operator's CAs show that this one belongs to another fleet, report that instead.
   if (claimant.authorities.length > 0 && (await checkOwnership(objects, cluster, claimant)) === "foreign")
     throw foreignStore(objects, cluster);
   throw new AppError(
@@ -72,6 +73,7 @@ async function storeOf(agent: FleetAgent): Promise<[string, FleetAgent][]> {
   }
 }
 
+/** Has the agent write a new object to its store, and returns the object's key. */
 async function probeAt({ api }: FleetAgent): Promise<string> {
   return (await new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS }).call(API.probeStore)).key;
 }

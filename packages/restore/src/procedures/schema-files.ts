@@ -44,6 +44,7 @@ export async function schemaNotes(
       .then(judge)
       .catch((thrown: unknown) => warning(`cannot compare the schema files: ${asAppError(thrown).message}`)),
   );
+  // `running`, `verdicts` and `keys` are in the same order. Each verdict is reported once, at its first occurrence.
   const keys = verdicts.map((verdict) => JSON.stringify(verdict));
   return verdicts.flatMap((verdict, at) => {
     if (verdict === undefined) return [];
@@ -53,9 +54,11 @@ export async function schemaNotes(
   });
 }
 
+/** Compares one agent's schema files with the restored schema. Returns undefined if there is nothing to report. */
 function verdictOf({ sql: inUse, files }: Answer<typeof API.getSchema>, restored: Restored): Verdict | undefined {
   const { schema, isApplied, database } = restored;
   if (files === undefined) return isApplied ? undefined : verdictForOldAgent(schema, parseSchema(inUse));
+  // An agent without configured paths uses the built-in files, which an applied schema is expected to differ from.
   if (files.paths.length === 0 && isApplied) return undefined;
   if (files.sql === undefined) return warning(`the schema files cannot be read: ${files.error ?? ""}`);
   const difference = compareFiles(schema, parseSchema(files.sql));
@@ -63,7 +66,9 @@ function verdictOf({ sql: inUse, files }: Answer<typeof API.getSchema>, restored
   if (details === "") return undefined;
   const cause = `the ${files.paths.length === 0 ? "built-in " : ""}schema files ${details}`;
   if (difference.conflicts.length > 0) return problem(cause);
+  // The agent adopts its files only if no schema was applied, and the files keep every table and column (`fits`).
   if (isApplied || !difference.fits) return warning(cause);
+  // The restored rows must also satisfy the files' constraints.
   const refusal = trySchema(database, files.sql);
   if (refusal !== undefined) return problem(`${cause}, but ${refusal}`);
   return { severity: "note", text: `${cause}. The files replace the restored schema there, and no row is lost` };

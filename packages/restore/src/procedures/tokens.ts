@@ -64,6 +64,7 @@ export function validTokens(replicas: readonly ReplicaRecords[]): RowWrite["valu
   }
   return [...latest].flatMap(([id, row]) => {
     const isRevoked = replicas.some((replica) => !replica.tokens.has(id) && holds(replica, row));
+    // Revocation records share the tokens' table, and are recognised by their restore policy.
     return isRevoked && recordKindOf(TOKENS.table, id)?.restore !== "in-any-copy" ? [] : [row.values];
   });
 }
@@ -152,7 +153,9 @@ async function revokedHostsAt(api: string, cluster: string): Promise<RevokedHost
   }
 }
 
+/** Converts the results of the queries `HOLDINGS` and `TOKEN_ROWS`. */
 function parseRecords(origins: Rows, rows: Rows): ReplicaRecords {
+  // A replica has an origin's versions from 1 to `head`, except for those in `gaps`.
   const holdings = origins.map(([origin, head, gaps]) => {
     return [
       String(origin),

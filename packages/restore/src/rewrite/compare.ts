@@ -63,6 +63,7 @@ export async function compare(cluster: LiveCluster, wanted: WantedTable, plan: P
       );
       for (const [i, { key, values, bounds }] of page.entries()) {
         const present = must(states[i], "a state for each key");
+        // `fitted` is undefined if the row should not exist.
         const fitted = values && fit(values, present);
         const owners = { wanted: ownerName(fitted?.values[ownerAt]), present: ownerName(present.values?.[ownerAt]) };
         const hasMoved = moved.has(String(key[0]));
@@ -102,7 +103,8 @@ async function registeredPrefixes({ reader, agents }: LiveCluster): Promise<stri
  */
 function fitterOf(trial: Database, table: TableSchema): (given: WantedRow["values"] & {}, present: Present) => Fitted {
   const columns = table.columns.filter(({ isGenerated }) => !isGenerated);
-  const [name, names] = [quoteName(table.name), columnsOf(table).map(quoteName).join()];
+  const name = quoteName(table.name);
+  const names = columnsOf(table).map(quoteName).join();
   trial.exec(table.createSql).exec("BEGIN");
   const insert = trial.prepare(`INSERT OR ABORT INTO ${name} (${names}) VALUES (${columns.map(() => "?").join()})`);
   const read = trial.prepare(`SELECT ${names} FROM ${name}`).raw().safeIntegers(true);
@@ -124,13 +126,15 @@ function fitterOf(trial: Database, table: TableSchema): (given: WantedRow["value
 }
 
 function* pagesOf(rows: Iterable<WantedRow>): Generator<WantedRow[]> {
-  let [page, bytes]: [WantedRow[], number] = [[], 0];
+  let page: WantedRow[] = [];
+  let bytes = 0;
   for (const row of rows) {
     page.push(row);
     bytes += encodeKey(row.key).length;
     if (page.length * row.key.length < KEY_VALUES_MAX && bytes < KEY_BYTES_MAX) continue;
     yield page;
-    [page, bytes] = [[], 0];
+    page = [];
+    bytes = 0;
   }
   if (page.length > 0) yield page;
 }

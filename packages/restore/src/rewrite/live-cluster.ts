@@ -59,6 +59,7 @@ export async function openLiveCluster(fleet: Fleet, name: string): Promise<LiveC
   };
 }
 
+/** Returns the agent's digest and worker name. The result is empty if the agent is unreachable or not ready. */
 async function ask({ api }: FleetAgent): Promise<RespondingAgent[]> {
   const client = new PatinaClient(api);
   try {
@@ -81,6 +82,8 @@ async function findCaughtUpAgent(name: string, agents: readonly RespondingAgent[
     const { client, worker } = must(agents[attempt % agents.length], "an agent");
     const { holdings } = await client.call(API.getDigest);
     const { ready } = await client.call(API.getReadiness);
+    // Look for an agent whose own writes this candidate lacks. `holdings` gives the highest version from each origin,
+    // and the ids of an agent's own origins start with its node id.
     const ahead = agents.find((it) =>
       Object.entries(it.holdings).some(
         ([origin, head]) => origin.startsWith(it.node) && head > (holdings[origin] ?? 0),

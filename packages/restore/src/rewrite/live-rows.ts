@@ -43,6 +43,7 @@ export async function* hashPages(
   const key = table.key.map(quoteName);
   let after: Key | undefined;
   do {
+    // Find the page's last key. If less than a full page remains, `upTo` is undefined, and the range is open-ended.
     const last = `ORDER BY ${key.join()} LIMIT 1 OFFSET ${KEYS_PER_PAGE - 1}`;
     const [upTo] = await select(client, key, `${rowsIn(table, { after })} AND ${where} ${last}`, after ?? []);
     const range = { after, upTo };
@@ -64,8 +65,10 @@ export async function keysWithHashes(
   return select(client, table.key.map(quoteName), from, [...paramsOf(range), hashes]);
 }
 
+/** Builds `table WHERE …` for a range of keys. `paramsOf` supplies the values of its placeholders. */
 function rowsIn(table: TableSchema, { after, upTo }: KeyRange): string {
-  const [key, values] = [table.key.map(quoteName).join(), table.key.map(() => "?").join()];
+  const key = table.key.map(quoteName).join();
+  const values = table.key.map(() => "?").join();
   const ends = [after && `(${key}) > (${values})`, upTo && `(${key}) <= (${values})`];
   return `${tableWithTimestamps(table)} WHERE ${ends.map((end) => end ?? "1").join(" AND ")}`;
 }
@@ -80,6 +83,8 @@ function paramsOf({ after = [], upTo = [] }: KeyRange): Key {
  */
 export async function presentRows(client: PatinaClient, table: TableSchema, keys: readonly Key[]): Promise<Present[]> {
   const present = keys.map((): Present => ({ values: undefined, stamp: undefined }));
+  // The keys are joined as a VALUES list, whose columns SQLite names `column1`, `column2` and so on. `column1` is the
+  // position in `keys`, and the rest are the key's parts.
   const listed = keys.map((key, i) => `(${i},${key.map(() => "?").join()})`);
   const matches = table.key.map((name, i) => `t.${quoteName(name)} = k.column${i + 2}`).join(" AND ");
   const rows = await select(
@@ -164,6 +169,7 @@ export async function select(
   const rows: SqlValue[][] = [];
   let isWhole = false;
   for await (const event of client.events(`/v1/queries?timeout=${QUERY_SECONDS_MAX}`, request)) {
+    // A row arrives as `[rowNumber, cells]`, and a complete response ends with `eoq` (end of query).
     if (event["row"] !== undefined) rows.push((event["row"] as [number, Cell[]])[1].map(valueOf));
     if (event["error"] !== undefined) throw errorOf({ ...event, detail: event["error"] }, "the query failed");
     isWhole = event["eoq"] !== undefined;

@@ -17,7 +17,9 @@ export interface PlannedRow {
   readonly key: Key;
   readonly outcome: Outcome;
   readonly owner: string | undefined;
+  /** The row's current values, or undefined if it does not exist. */
   readonly present: readonly SqlValue[] | undefined;
+  /** The values to restore, or undefined if the row should not exist. */
   readonly wanted: readonly SqlValue[] | undefined;
   /** The agent skips the write if the row has been written after this timestamp. */
   readonly unlessAfter?: Hlc;
@@ -85,10 +87,12 @@ export class Plan {
 
   add(table: TableSchema, { key, outcome, owner = "", present, wanted, unlessAfter = 0n, detail }: PlannedRow): void {
     this.#tables.set(table.name, table);
+    // `encodeKey` can encode any list of SQL values, so it serves for whole rows too.
     const states = [key, present, wanted].map((values) => (values === undefined ? null : encodeKey(values)));
     this.#add.run(table.name, owner, outcome, detail ?? null, String(unlessAfter), ...states);
   }
 
+  /** Groups the rows that have to be written by table and owner. */
   shares(): Share[] {
     const count = this.#db.prepare<[string], Omit<Share, "table">>(
       `SELECT owner, count(*) AS rows FROM rows WHERE tbl = ? AND ${TO_WRITE} GROUP BY owner`,
@@ -124,6 +128,7 @@ export class Plan {
       .run(why, detail, table.name, owner, afterSeq);
   }
 
+  /** Summarises the plan, with up to `shownMax` example rows for each table and outcome. */
   difference(shownMax: number): Difference {
     const counts = this.#db
       .prepare(`SELECT tbl AS "table", outcome, count(*) AS rows FROM rows NOT INDEXED GROUP BY 1, 2`)
@@ -144,7 +149,8 @@ export class Plan {
 
 function shownRow(table: TableSchema, row: Stored): ShownRow {
   const decoded = (bytes: Buffer): SqlValue[] => decodeKey(bytes, bytes.length);
-  const [present, wanted] = [row.present && decoded(row.present), row.wanted && decoded(row.wanted)];
+  const present = row.present && decoded(row.present);
+  const wanted = row.wanted && decoded(row.wanted);
   const named = (names: readonly string[], values: Key) =>
     names.map((name, i) => [name, valueToJson(values[i] ?? null)] as const);
   const differs = (i: number): boolean => !present || !wanted || !isSameValue(present[i] ?? null, wanted[i] ?? null);

@@ -33,9 +33,11 @@ export interface RewriteOptions {
   readonly onProgress: (rows: number, total: number) => void;
 }
 
+/** One owner's rows in one table (a share), together with the agent that will write them. */
 interface Writer extends Share {
   readonly client: PatinaClient;
   readonly generation: number;
+  /** True if the owner's agent is not running, so that `client` is another agent. */
   readonly isStandIn: boolean;
 }
 
@@ -77,8 +79,10 @@ export async function rewrite(
   }
 }
 
+/** Chooses an agent for each share. Shares that are skipped for lack of an agent are marked as such in the plan. */
 function writersOf({ agents, reader, generation }: LiveCluster, plan: Plan, options: RewriteOptions): Writer[] {
   const writers = plan.shares().map((share): Writer => {
+    // Rows without an owner are written by the agent that the comparison has read from.
     const own = share.owner === "" ? reader : agents.get(share.owner);
     return { ...share, client: own ?? reader, generation, isStandIn: own === undefined };
   });
@@ -110,6 +114,7 @@ async function checkWriter(writer: Writer): Promise<void> {
   }
 }
 
+/** Writes a share in batches. `afterSeq` is the plan's sequence number of the last row that was sent. */
 async function writeShare(writer: Writer, plan: Plan, onWritten: (rows: number) => void): Promise<void> {
   for (let afterSeq = 0; ;) {
     const rows = plan.next(writer, afterSeq, REWRITE_ROWS_MAX, BATCH_BYTES_MAX);
@@ -119,6 +124,7 @@ async function writeShare(writer: Writer, plan: Plan, onWritten: (rows: number) 
       const outcome = TRANSIENT_ERRORS.includes(answer.code) ? "owner-absent" : "refused";
       return plan.leaveRest(writer, afterSeq, outcome, answer.message);
     }
+    // `left` lists the rows that the agent did not write, by their position in the batch.
     for (const { row, why, detail } of answer.left) plan.leave(must(rows[row], "a row of the batch").seq, why, detail);
     afterSeq = must(rows.at(-1), "a row").seq;
     onWritten(rows.length);

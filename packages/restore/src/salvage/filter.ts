@@ -25,6 +25,7 @@ export class RowFilter {
   readonly #filters: SalvageFilters;
   readonly #workers: ReadonlyMap<string, string>;
   readonly #names: ReadonlySet<string>;
+  /** The cluster's node ids, and the origin of every row passed to `passes`. `unknownWriters` checks against them. */
   readonly #origins: Set<string>;
 
   /** `workers` has the name of each node's worker. */

@@ -31,6 +31,7 @@ export interface Replay extends RewriteOptions {
   readonly cluster: string;
   readonly sources: readonly Source[];
   readonly filter: RowFilter;
+  /** Skips `checkMovesKnown`, because the operator has checked that no selected machine has moved between regions. */
   readonly ignoresOldMoves?: boolean;
 }
 
@@ -113,6 +114,7 @@ async function gather(db: Database, cluster: LiveCluster, { sources, filter, say
       "left out: deletions so old that their writer and time are unknown. --dry-run without these filters shows them",
     );
   const [unknown] = filter.unknownWriters;
+  // A writer that matches nothing is probably a typo, unless there were no files in which it could have appeared.
   if (unknown === undefined || sources.length === 0) return fullySelected;
   throw new AppError(
     "bad-request",
@@ -150,6 +152,7 @@ async function readAll(
  */
 async function checkMovesKnown(db: Database, { name, reader, schema }: LiveCluster, replay: Replay): Promise<void> {
   if (replay.ignoresOldMoves === true) return;
+  // Move notes are kept for a limited time, counted back from the region's latest move.
   const knownSinceMs = (await lastMoveMs(reader)) - MOVE_NOTES_FOR_MS;
   const older = db.prepare("SELECT 1 FROM rows WHERE tbl = ? AND at < ? AND NOT (row ->> 'deleted')");
   const movable = schema.tables.filter(({ key, appColumn }) => key.join() === "id" && appColumn !== undefined);
@@ -161,6 +164,7 @@ async function checkMovesKnown(db: Database, { name, reader, schema }: LiveClust
   replay.say(`${why}. ${hint}`);
 }
 
+/** Describes a table's saved rows for `rewrite`, which has to leave out machines that have since moved away. */
 async function wantedOf(db: Database, { name, reader }: LiveCluster, table: TableSchema): Promise<WantedTable> {
   const [texts, times] = await Promise.all([moveNotes(reader, table), moveTimes(reader, table)]);
   const copies = new Map<string, number>();
@@ -171,7 +175,8 @@ async function wantedOf(db: Database, { name, reader }: LiveCluster, table: Tabl
   const salvagedMs = db.prepare<[string, string], number>("SELECT at FROM rows WHERE tbl = ? AND key = ?").pluck();
   const isLaterMove = (id: string, text: string): boolean => {
     const { state, region, life = 0 } = JSON.parse(text) as MoveNote;
-    // A note that names this region itself has released the id, after the machine had moved away and been deleted.
+    // `gone` means that the machine has moved away. A note that names this region itself has released the id, after the
+    // machine had moved away and been deleted. That counts only if its moves began (`life`) after the saved write.
     return state === "gone" || (region === name && life > (salvagedMs.get(table.name, JSON.stringify([id])) ?? life));
   };
   return { table, rows: latestRows(db, table, copies), actions: ACTIONS, mayHandOver: true, isLaterMove };
@@ -186,6 +191,7 @@ function* latestRows(db: Database, table: TableSchema, copies: ReadonlyMap<strin
     const { values: json, deleted, at, epoch } = JSON.parse(text) as SalvagedRow;
     const values = toValues(json);
     const key = table.key.map((name) => values[name] ?? null);
+    // The replay overwrites only writes up to `until`, so that anything newer than the saved row is kept.
     const bounds = { until: endOfMs(Math.max(Date.parse(at), copies.get(String(key[0])) ?? 0)), epoch };
     yield { key, values: deleted ? undefined : values, bounds };
   }

@@ -16,6 +16,7 @@ export function keyUsers({ running, silent }: Survey, ids: readonly string[], is
   return [
     ...running.flatMap(({ name, keys }) => {
       if (keys === undefined) return `${name}: runs an older release, which does not name its keys`;
+      // A host without any keys does not encrypt its checkpoints, so it does not depend on an old key.
       return keys.length === 0 || keys.includes(current) ? [] : `${name}: has only ${keys.join(", ")}`;
     }),
     ...silent.map(({ name, reason }) => `${name}: ${reason}`),

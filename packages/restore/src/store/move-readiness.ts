@@ -23,6 +23,7 @@ export function whyDestinationUnusable(
   from: string,
   isCommitted: boolean,
 ): AppError | undefined {
+  // A finished move from the same store counts only if the old store confirms it with its move record.
   const isSameMove = arrival.from === from && (arrival.state === "begun" || isCommitted);
   const isUnused = arrival.state === "none" && !hasCheckpoints;
   if (isSameMove || (isUnused && !isCommitted)) return undefined;
@@ -39,12 +40,14 @@ export function whyDestinationUnusable(
  * obstacle, because they find the move record when they start.
  */
 export function whyNotReady({ running, silent }: Survey, isForced: boolean): AppError | undefined {
+  // The releases that cannot switch stores are recognised by not reporting their keys.
   const earlier = running.filter(({ keys }) => keys === undefined).map(({ name }) => name);
   if (earlier.length > 0) {
     return new AppError("not-ready", `agents of an earlier release cannot switch stores: ${earlier.join(", ")}`, {
       hint: "Upgrade or stop them first. The fleet still uses its former store.",
     });
   }
+  // An unreachable host may be running if its peers consider it alive, or if no agent of its cluster responded at all.
   const possiblyRunning = silent.filter(
     ({ cluster, isAlive }) => isAlive || running.every((it) => it.cluster !== cluster),
   );

@@ -41,6 +41,7 @@ const OPEN = { wallMs: () => systemNow().wallMs };
 
 export interface StoreAccess {
   readonly url: string;
+  /** The store's encryption keys, or undefined if it is not encrypted. */
   readonly ring: KeyRing | undefined;
 }
 
@@ -70,7 +71,8 @@ export interface LeftBehind {
  */
 export async function fillNewStore(move: MoveStore): Promise<Copied | undefined> {
   const { fleet, from, to, say } = move;
-  const [former, next] = [openObjectStore(from.url, OPEN), openObjectStore(to.url, OPEN)];
+  const former = openObjectStore(from.url, OPEN);
+  const next = openObjectStore(to.url, OPEN);
   const moveRecord = await readMoveMarker(former);
   if (moveRecord?.to !== undefined && moveRecord.to !== next.url) throw movedError(former, moveRecord);
   const destination = {
@@ -82,9 +84,12 @@ export async function fillNewStore(move: MoveStore): Promise<Copied | undefined>
   if (unfit !== undefined) throw unfit;
   if (destination.arrival.state === "done") return undefined;
 
+  // `former` and `next` only give access to the move's records. `source` and `target` are the same two stores, opened
+  // with their encryption keys for the copy.
   const source = await openStore({ store: from.url, ring: from.ring }, { mayBeFormer: true });
   const target = await openStore({ store: to.url, ring: to.ring }, { mayBeFormer: true });
   const copy = new StoreCopy(source, target);
+  // If the move record exists, an earlier run has passed these checks and committed the move.
   if (moveRecord === undefined) {
     say("asking the agents");
     const running = await readyAgents(move, source);
@@ -130,7 +135,8 @@ export async function switchAgents(fleet: Fleet, to: StoreAccess): Promise<{ swi
  * absent host returns.
  */
 async function restoreDoneRecord(next: ObjectStore): Promise<void> {
-  const [arrival, moveRecord] = [await readIncomingMove(next), await readMoveMarker(next)];
+  const arrival = await readIncomingMove(next);
+  const moveRecord = await readMoveMarker(next);
   if (moveRecord !== undefined) throw movedError(next, moveRecord);
   if (arrival.state === "done") return;
   if (arrival.state === "none" && !(await hasCheckpoints(next))) {
@@ -157,6 +163,8 @@ async function readyAgents({ fleet, from, isForced }: MoveStore, source: ObjectS
   const notReady = whyNotReady(survey, isForced);
   if (notReady !== undefined) throw notReady;
   const running = survey.running.filter(({ store }) => store !== undefined);
+  // A different URL may still lead to the same store. To find out, the agent writes an object, and the command looks
+  // for it.
   await mapLimited(
     running.filter(({ store }) => store !== from.url),
     async ({ name, api, store }) => {
@@ -223,6 +231,7 @@ async function checkAccess(running: readonly RunningHost[], to: StoreAccess, tar
   });
 }
 
+/** Verifies each cluster's newest checkpoint in the new store. A cluster without any checkpoint passes. */
 async function refuseDamaged({ fleet }: MoveStore, fresh: ObjectStore): Promise<void> {
   for (const cluster of clustersOf(fleet)) {
     const report = await verifyCheckpoint(fresh, cluster, "latest", { data: true }).catch((thrown: unknown) => {
@@ -237,6 +246,7 @@ async function refuseDamaged({ fleet }: MoveStore, fresh: ObjectStore): Promise<
   }
 }
 
+/** Has an agent carry out one step of the move. After `check`, `probe` is the key of the object that it wrote. */
 async function step(
   { api }: RunningHost,
   name: "check" | "pause" | "switch",

@@ -54,6 +54,7 @@ async function surveyCluster(listed: readonly FleetAgent[], cluster: string): Pr
     mapLimited(agents, async (it) => ask(it, cluster, aliveByUrl));
   const first = await askAll(listed);
   const unlisted = [...aliveByUrl.keys()].filter((api) => listed.every((agent) => agent.api !== api));
+  // Record each URL's cluster, so that requests to it use that cluster's credential.
   for (const api of unlisted) learnApi(api, cluster);
   const all = [...first, ...(await askAll(unlisted.map((api) => ({ name: new URL(api).host, api }))))];
   // An agent may have been asked twice, if the operator and its peers know it by different URLs. Keep the first
@@ -65,6 +66,7 @@ async function surveyCluster(listed: readonly FleetAgent[], cluster: string): Pr
   };
 }
 
+/** Surveys one agent, and adds the members that it knows to `aliveByUrl`. Only a running host's result has a `node`. */
 async function ask(
   agent: FleetAgent,
   cluster: string,

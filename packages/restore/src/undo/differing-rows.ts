@@ -31,13 +31,18 @@ export async function differingRows(
 ): Promise<Iterable<WantedRow>> {
   const { table, where } = selected;
   const key = table.key.map(quoteName);
+  // `_patina_now` holds each of the region's hashes (`_patina_has`) with its page, which is an index into `ranges`.
+  // `_patina_differing` collects the keys of the rows that differ.
   db.exec(`DROP TABLE IF EXISTS temp._patina_now; DROP TABLE IF EXISTS temp._patina_differing;
     CREATE TEMP TABLE _patina_now (_patina_has, _patina_page, PRIMARY KEY (_patina_has, _patina_page)) WITHOUT ROWID;
     CREATE TEMP TABLE _patina_differing (${key.join()})`);
   const ranges: KeyRange[] = [];
   const addHashes = db.prepare("INSERT OR IGNORE INTO _patina_now SELECT value, ? FROM json_each(?) ORDER BY value");
-  for await (const { range, hashes } of hashPages(reader, table, where.present))
-    addHashes.run(ranges.push(range) - 1, hashes);
+  for await (const { range, hashes } of hashPages(reader, table, where.present)) {
+    const page = ranges.length;
+    ranges.push(range);
+    addHashes.run(page, hashes);
+  }
 
   const addKey = db.prepare(`INSERT INTO _patina_differing VALUES (${key.map(() => "?").join()})`);
   for (const [page, hashes] of compareHashes(db, selected)) {
@@ -64,6 +69,7 @@ function compareHashes(db: Database, { table, where }: SelectedTable): [page: nu
   }
 }
 
+/** Yields the checkpoint's row for each differing key. `values` is undefined if the row did not exist then. */
 function* pastRows(db: Database, { table, pastTable }: SelectedTable, bounds: Bounds): Generator<WantedRow> {
   const key = table.key.map(quoteName);
   const keys = db.prepare<[], SqlValue[]>(`SELECT DISTINCT * FROM _patina_differing ORDER BY ${key.join()}`);

@@ -52,6 +52,7 @@ export async function exportCheckpoint(request: Export): Promise<Exported> {
     const opened = (past = await openPast({ objects, cluster, which: at, onDamaged }));
     const rows = writing(file, () => copy(opened, part));
     writing(file, () => syncToDisk(part));
+    // Check again, because the file may have appeared during the export.
     assertFree(file, mayReplace);
     writing(file, () => moveDurably(part, resolve(file)));
     const { id, takenAtMs } = past.manifest;
@@ -73,6 +74,7 @@ function assertFree(file: string, mayReplace: boolean): void {
     throw new AppError("file-exists", `${file} exists`, { hint: "Name another file, or add --replace." });
 }
 
+/** Copies the user's tables, indexes and views into the file at `path`, and returns each table's row count. */
 function copy({ db, schema }: Past, path: string): Record<string, number> {
   const define = (statements: readonly string[]): void => {
     const plain = new Database(path);
@@ -85,7 +87,8 @@ function copy({ db, schema }: Past, path: string): Record<string, number> {
   define(schema.tables.map(({ createSql }) => createSql));
   db.prepare("ATTACH ? AS plain").run(path);
   const rows = schema.tables.map((table) => {
-    const [name, columns] = [quoteName(table.name), columnsOf(table).map(quoteName).join()];
+    const name = quoteName(table.name);
+    const columns = columnsOf(table).map(quoteName).join();
     const { changes } = db.prepare(`INSERT INTO plain.${name} (${columns}) SELECT ${columns} FROM main.${name}`).run();
     return [table.name, changes] as const;
   });

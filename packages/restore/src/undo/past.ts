@@ -28,6 +28,7 @@ export async function openPast(state: Omit<RestoreState, "prefix">): Promise<Pas
   const objects = readOnly(state.objects, state.cluster);
   return withRestoredState({ ...state, objects, prefix: testRestorePrefix() }, ({ database, branches }) => {
     const db = new Database(database, { fileMustExist: true });
+    // These two settings let SQLite keep working after the file has been unlinked below.
     db.pragma("journal_mode = MEMORY");
     db.pragma("main.locking_mode = EXCLUSIVE");
     const sql = db.prepare("SELECT value FROM _patina_meta WHERE key = 'schema'").pluck().get() as string;

@@ -34,6 +34,7 @@ type Schemas = Readonly<Record<"past" | "present", Schema>>;
 /** Throws `table-unknown` or `bad-request` if an explicitly named table cannot be undone, or if no table can. */
 export function selectTables(schemas: Schemas, { tables: named, where = "1" }: Selection): Selected {
   const known = [...new Set([...schemas.present.tables, ...schemas.past.tables].map(({ name }) => name))];
+  // Table names ignore case, so convert the operator's names to the schema's spelling.
   const spelled = named?.map((name) => known.find((it) => it.toLowerCase() === name.toLowerCase()) ?? name);
   const errors = { past: errorsOf(schemas.past, where), present: errorsOf(schemas.present, where) };
   const notes: string[] = [];
@@ -47,6 +48,7 @@ export function selectTables(schemas: Schemas, { tables: named, where = "1" }: S
     }
     const removed = past.columns.filter((column) => !table.columns.some((it) => it.name === column.name));
     notes.push(...removed.map((column) => `${name}.${column.name} is no longer in the schema. ${ADD_AGAIN}`));
+    // The line break keeps a trailing SQL comment in the condition from swallowing the closing parenthesis.
     const at = (side: keyof Schemas): string => (errors[side].has(name) ? "0" : `(${where}\n)`);
     return { table, pastTable: past, where: { past: at("past"), present: at("present") } };
   });

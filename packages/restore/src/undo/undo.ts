@@ -55,6 +55,8 @@ export async function undoRegion(undo: Undo): Promise<Undone> {
 
   const identity = [region, cluster.generation, id, undo.tables, undo.where, undo.actions, untilMs];
   const unfinished = new UnfinishedUndo(undo.notesDir, identity, say);
+  // Writes are reverted up to the start of the first attempt, or up to `--until` if that is earlier. `unfinished.began`
+  // is set only if this run continues an earlier attempt.
   const began = unfinished.began ?? cluster.began;
   const until = untilMs !== undefined && endOfMs(untilMs) < began ? endOfMs(untilMs) : began;
   if (unfinished.began !== undefined)
@@ -117,6 +119,7 @@ async function* wantedTables(
     say(`comparing ${table.name}`);
     const rows = await differingRows(cluster.reader, db, selected, bounds);
     const moves = moveNotesIn(db, table);
+    // A machine has moved since the checkpoint if its current note differs from the checkpoint's.
     const isLaterMove = (id: string, note: string): boolean => moves.get(id) !== note;
     yield { table, actions, mayHandOver, isLaterMove, rows };
   }
@@ -127,6 +130,7 @@ async function* wantedTables(
  * that has moved away looks deleted, and one that has arrived looks newly created.
  */
 async function checkMovesKnown({ name, reader }: LiveCluster, { manifest }: Past, undo: Undo): Promise<void> {
+  // A forgotten move can only cause a wrong insert or delete, so an undo that merely updates rows is safe.
   if (undo.ignoresOldMoves || undo.actions.every((action) => action === "update")) return;
   const knownSinceMs = (await lastMoveMs(reader)) - MOVE_NOTES_FOR_MS;
   if (knownSinceMs <= manifest.takenAtMs) return;

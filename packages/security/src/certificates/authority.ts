@@ -60,6 +60,7 @@ export async function createAuthority(
     publicKey: keys.publicKey,
     signingKey: keys.privateKey,
     extensions: [
+      // The arguments mean: this is a CA, it allows no intermediate CAs, and the extension is critical.
       new x509.BasicConstraintsExtension(true, 0, true),
       new x509.KeyUsagesExtension(KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign, true),
       new x509.SubjectAlternativeNameExtension([{ type: "url", value: uri }]),
@@ -153,7 +154,9 @@ export async function issueClientCertificate(
 interface Subject {
   readonly uris: readonly string[];
   readonly hosts: readonly string[];
+  /** The last part of the certificate's common name. */
   readonly label: string;
+  /** Whether the certificate is valid for TLS servers as well as for clients. */
   readonly isServer: boolean;
 }
 

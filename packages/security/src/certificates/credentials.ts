@@ -91,6 +91,7 @@ export function authorityOf({ ca, certificate }: CredentialTexts): string | unde
     ?.fingerprint256;
 }
 
+/** Parses all certificates in a PEM text. `setting` is the key in `gossip.tls` that an error names. */
 function certificatesIn(pem: string, key: string): X509Certificate[] {
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
   if (blocks.length === 0) throw invalid(key, "it holds no certificate");

@@ -98,6 +98,7 @@ export function hostNamesOf(certificate: X509Certificate): readonly string[] {
   return namesOf(certificate).flatMap((name) => /^(?:DNS|IP Address):(.+)$/.exec(name)?.[1] ?? []);
 }
 
+/** The certificate's `patina://` URI. Undefined unless it has exactly one. */
 function patinaUriOf(certificate: X509Certificate): string | undefined {
   const names = namesOf(certificate);
   // Node quotes a name that contains a comma, and splitting would turn it into two. Patina's own names have no commas.

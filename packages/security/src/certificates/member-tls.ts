@@ -126,6 +126,7 @@ export class MemberTls {
     return { ca, cert: certificate, key, minVersion: "TLSv1.3", secureOptions: constants.SSL_OP_NO_TICKET };
   }
 
+  /** Checks the identity in a certificate. If `dialed` is undefined, any member of the cluster is accepted. */
   #checkMember(certificate: X509Certificate | undefined, dialed?: NodeId): Authenticated {
     if (certificate === undefined) return { refused: "no-certificate" };
     const peer = memberNameOf(certificate);

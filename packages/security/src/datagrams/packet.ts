@@ -39,9 +39,11 @@ export function decodePacketHeader(packet: Uint8Array): PacketHeader | undefined
   if (packet.length < SEAL_BYTES || packet.length > PACKET_BYTES_MAX) return undefined;
   const reader = new ByteReader(packet);
   if (reader.u8() !== MAGIC || reader.u8() !== VERSION) return undefined;
-  const [epoch, clusterTag] = [reader.u32(), reader.u32()];
+  const epoch = reader.u32();
+  const clusterTag = reader.u32();
   const node = reader.hex(NODE_ID_LENGTH);
-  const [boot, counter] = [Number(reader.u64()), Number(reader.u64())];
+  const boot = Number(reader.u64());
+  const counter = Number(reader.u64());
   if (!Number.isSafeInteger(boot) || !Number.isSafeInteger(counter)) return undefined;
   return { epoch, clusterTag, node, boot, counter };
 }

@@ -29,6 +29,7 @@ export class ReplayWindow {
     this.#seen[indexOf(counter)] = this.#word(counter) | bitOf(counter);
   }
 
+  /** Moves the window forward. The bitmap is a ring, so the bits that the new counters reuse must be cleared. */
   #advance(counter: number): void {
     if (counter - this.#greatest >= REPLAY_WINDOW) this.#seen.fill(0);
     else

@@ -126,7 +126,8 @@ export class Sealer {
     const sender = this.#senders.get(node);
     const refused = this.#refusalWithoutKey(header, sender, wallMs);
     if (refused !== undefined) return { refused };
-    const key = (sender?.boot === boot ? sender.keys.get(epoch) : undefined) ?? this.#keyOf(epoch, node, boot);
+    const cachedKey = sender?.boot === boot ? sender.keys.get(epoch) : undefined;
+    const key = cachedKey ?? this.#keyOf(epoch, node, boot);
     if (key === undefined) return { refused: "unknown-epoch" };
     const bytes = decrypt(key, counter, packet);
     if (bytes === undefined) return { refused: "forged" };
@@ -142,8 +143,8 @@ export class Sealer {
     if (this.#revoked.has(node)) return "revoked";
     if (boot > wallMs + bootAheadMs) return "boot-ahead";
     if (node === self && boot === ownBoot) return "reflected";
-    // The remembered boot number may lie in the future, if it was accepted while this clock was ahead. It must not
-    // block the sender's next start, which has a lower number.
+    // A new sender or a later start cannot be a replay. The remembered boot number may also lie in the future, if it
+    // was accepted while this clock was ahead. It must not block the sender's next start, which has a lower number.
     if (sender === undefined || boot > sender.boot || sender.boot > wallMs + bootAheadMs) return undefined;
     return boot < sender.boot || !sender.window.isFresh(counter) ? "replayed" : undefined;
   }
@@ -153,6 +154,7 @@ export class Sealer {
     return must(this.#keyOf(this.#keyring.primary, node, boot), "the keyring has its primary");
   }
 
+  /** Derives the key for one start of a node. Undefined if the keyring has no cluster key of this epoch. */
   #keyOf(epoch: number, node: NodeId, boot: number): KeyObject | undefined {
     const clusterKey = acceptedKey(this.#keyring, epoch);
     if (clusterKey === undefined) return undefined;

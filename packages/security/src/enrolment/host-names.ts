@@ -12,6 +12,7 @@ const HOST = /^[a-z0-9]([a-z0-9.-]{0,252}[a-z0-9])?$/i;
  * Normalises a host name or IP address in the same way as HTTPS clients do. Returns undefined if the text is neither.
  */
 export function canonicalHost(text: string): string | undefined {
+  // Remove the brackets around an IPv6 address, and the prefix of an IPv4-mapped address.
   const host = text.replace(/^\[(.*)\]$/, "$1").replace(/^::ffff:(?=\d+\.)/i, "");
   if (isIP(host) === 0 && !HOST.test(host)) return undefined;
   const url = `https://${isIP(host) === 6 ? `[${host}]` : host}`;
@@ -27,6 +28,7 @@ export function isNetwork(text: string): boolean {
 export function isInNetwork(ip: string, network: string): boolean {
   const [address = "", bits] = network.split("/");
   const list = new BlockList();
+  // Node's `BlockList` is used only to match the subnet.
   list.addSubnet(address, Number(bits), familyOf(address));
   return list.check(ip, familyOf(ip));
 }

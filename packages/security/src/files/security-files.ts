@@ -60,6 +60,7 @@ export async function readSecurity(paths: SecurityPaths, cluster: string, role: 
  * `config-invalid`.
  */
 export async function securityFingerprint({ ca, cert, key, keyring }: SecurityPaths): Promise<string> {
+  // The async wrapper turns a thrown error into a rejection, which `orThrowInvalid` can then convert.
   const fingerprintOf = async (path: string): Promise<string> => fileFingerprint(path);
   const fingerprints = [ca, cert, key, keyring].map(async (path) => orThrowInvalid(path, fingerprintOf(path)));
   return (await Promise.all(fingerprints)).join(" ");

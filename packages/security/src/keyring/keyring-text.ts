@@ -43,6 +43,7 @@ export function formatKeyring(ring: Keyring): string {
   const { primary, keys } = ring;
   const last = lastEpoch(ring);
   const readable = keys.map((it) => ({ epoch: it.epoch, key: Buffer.from(it.key).toString("base64") }));
+  // `last` is written only if a key after the primary one has been installed, because older releases reject the field.
   return `${JSON.stringify({ primary, ...(last > primary ? { last } : {}), keys: readable }, undefined, 2)}\n`;
 }
 

@@ -73,6 +73,7 @@ export function useNewestKey(ring: Keyring): Keyring {
  * Whether `ring` is at an earlier rotation step than `other`. It compares what `install`, `use` and `remove` change.
  */
 export function isEarlierRing(ring: Keyring, other: Keyring): boolean {
+  // The first difference decides. The numbers of keys are compared in reverse, because `remove` reduces them.
   const ahead =
     lastEpoch(ring) - lastEpoch(other) || ring.primary - other.primary || other.keys.length - ring.keys.length;
   return ahead < 0;

@@ -43,6 +43,7 @@ export async function readAuthorities(dir: string, before: Authorities = new Map
   );
   for (const [name, result] of read) {
     const region = regionOf(name);
+    // A string describes why the file is unusable.
     const known = typeof result === "string" ? before.get(region) : result;
     if (typeof result === "string") problems.set(region, result);
     if (known !== undefined) authorities.set(region, known);

@@ -45,7 +45,8 @@ export function verifyCertificate(
   authoritiesOf: AuthoritiesOf,
   nowMs: number,
 ): CertificateOwner | { readonly refused: string } {
-  const [member, client] = [memberNameOf(leaf), clientNameOf(leaf)];
+  const member = memberNameOf(leaf);
+  const client = clientNameOf(leaf);
   const cluster = member?.cluster ?? client?.cluster;
   if (cluster === undefined) return { refused: "its certificate names neither a member nor a client" };
   const issuer = authoritiesOf(cluster).find((each) => leaf.checkIssued(each) && leaf.verify(each.publicKey));

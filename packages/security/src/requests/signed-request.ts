@@ -81,8 +81,9 @@ export async function verifyRequest(
     if (validityProblem !== undefined) return { refused: validityProblem };
     const { payload, protectedHeader } = await compactVerify(token, leaf.publicKey, { algorithms: [ALGORITHM] });
     if (protectedHeader.typ !== TYPE) return { refused: "its credential has another purpose" };
-    const atMs = checkClaims(JSON.parse(new TextDecoder().decode(payload)), request, nowMs);
-    return typeof atMs === "number" ? { region: name.cluster, node: name.node, atMs } : { refused: atMs };
+    const timeOrReason = checkClaims(JSON.parse(new TextDecoder().decode(payload)), request, nowMs);
+    if (typeof timeOrReason !== "number") return { refused: timeOrReason };
+    return { region: name.cluster, node: name.node, atMs: timeOrReason };
   } catch (thrown) {
     return { refused: `its credential is invalid: ${messageOf(thrown)}` };
   }
@@ -91,6 +92,7 @@ export async function verifyRequest(
 interface Claims {
   readonly method: string;
   readonly path: string;
+  /** The SHA-256 of the body, in base64url. */
   readonly body: string;
   /** When the request was signed, in Unix milliseconds. */
   readonly at: number;

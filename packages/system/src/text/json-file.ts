@@ -33,6 +33,7 @@ export function parseJsonText(text: string, file: string, code: ErrorCode): unkn
 export function jsonMistake(text: string): JsonMistake | undefined {
   let first: JsonMistake | undefined;
   const found = (reason: string, offset: number): void => void (first ??= { reason, ...textPositionOf(text, offset) });
+  // A stack with the keys that each open object has had so far.
   const names: Set<string>[] = [];
   try {
     visit(
@@ -44,6 +45,7 @@ export function jsonMistake(text: string): JsonMistake | undefined {
           if (names.at(-1)?.has(name) === true) found(`${quoted(name)} is named twice`, offset);
           names.at(-1)?.add(name);
         },
+        // Turn the parser's error name into words, such as `CommaExpected` into "comma expected".
         onError: (error, offset) =>
           found(
             printParseErrorCode(error)
@@ -55,6 +57,7 @@ export function jsonMistake(text: string): JsonMistake | undefined {
       { disallowComments: true },
     );
   } catch (thrown) {
+    // The parser is recursive, so a `RangeError` means that it has overflowed the stack.
     if (!(thrown instanceof RangeError)) throw thrown;
     found("it is nested too deeply", 0);
   }

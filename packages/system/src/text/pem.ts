@@ -29,6 +29,7 @@ export function decodePem(bytes: Uint8Array, file: string): string {
     .filter((line) => line !== "")
     .join("\n");
   const unusable = UNUSABLE.find(([sign]) => sign.test(text));
+  // An unusable block is tolerated if the file also has a usable certificate or key.
   if (unusable === undefined || USABLE.test(tidy)) return `${tidy}\n`;
   const [sign, what, command] = unusable;
   const hint = `Convert it: \`${command.replace("FILE", () => file)}\`.`;

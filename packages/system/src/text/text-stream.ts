@@ -58,6 +58,7 @@ async function* withoutByteOrderMarks(chunks: Chunks): Chunks {
   }
 }
 
+/** Converts the chunks from the decoder's encoding to UTF-8. */
 async function* decoded(chunks: Chunks, decoder: TextDecoder): Chunks {
   let line = 1;
   const decode = (chunk?: Uint8Array): Buffer => {
@@ -73,6 +74,7 @@ async function* decoded(chunks: Chunks, decoder: TextDecoder): Chunks {
     }
   };
   for await (const chunk of chunks) yield decode(chunk);
+  // A call without a chunk flushes the decoder, and fails if the input ended in the middle of a character.
   yield decode();
 }
 

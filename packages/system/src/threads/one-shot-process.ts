@@ -39,6 +39,7 @@ export class OneShotProcess<Request> {
   readonly #what: string;
   readonly #options: OneShotOptions;
   readonly #queue = pLimit(1);
+  /** The most recent child process, and a promise that resolves when it has exited. */
   #last: { readonly child: ChildProcess; readonly ended: Promise<unknown> } | undefined;
   #isClosed = false;
 
@@ -80,6 +81,7 @@ export class OneShotProcess<Request> {
     // Without a callback, sending to a process that has died would also emit an `error` event.
     if (child.connected) child.send({ request }, () => undefined);
     const outcome = await ended;
+    // A string is the reason why the process exited without a reply.
     if (typeof outcome === "string") {
       await this.#options.cleanUp?.();
       throw this.#isClosed || STOP_SIGNALS.includes(child.signalCode)
@@ -95,6 +97,7 @@ export class OneShotProcess<Request> {
 async function outcomeOf(child: ChildProcess, silentSecondsMax: number): Promise<ThreadReply | string> {
   let reply: ThreadReply | string | undefined;
   let silentSeconds = 0;
+  // Any output counts as a heartbeat.
   child.stdout?.on("data", () => (silentSeconds = 0));
   const stopWatching = everySeconds(1, () => {
     if (++silentSeconds <= silentSecondsMax) return;
@@ -105,6 +108,7 @@ async function outcomeOf(child: ChildProcess, silentSecondsMax: number): Promise
   child.stderr?.on("data", (text: Buffer) => process.stderr.write(text));
   child.once("message", (message) => {
     reply = message as ThreadReply;
+    // The job is done, and the child does not exit by itself.
     child.kill("SIGKILL");
   });
   return new Promise<ThreadReply | string>((resolve) => {
@@ -121,6 +125,7 @@ export function serveOneRequest<Request>(perform: (request: Request) => unknown)
   new Worker(HEARTBEAT_SCRIPT, { eval: true }).unref();
   lowerThreadPriority();
   process.once("message", ({ request }: { request: Request }) => {
+    // There is only one request, so the reply's ticket number does not matter.
     void replyTo(0, () => perform(request)).then((reply) => process.send?.(reply));
   });
 }

@@ -60,7 +60,7 @@ export class RpcWorker<Request> {
   }
 
   #onEnded(worker: Worker, why: string): void {
-    if (this.#worker !== worker) return; // The error event has already been handled.
+    if (this.#worker !== worker) return; // Its error was already handled, or it was stopped for being idle.
     this.#worker = undefined;
     this.#failAll(workFailed(this.#what, why));
   }

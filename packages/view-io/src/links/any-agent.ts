@@ -23,11 +23,13 @@ export async function requestAny<T>(
   attempt: (api: string, lost: AbortSignal) => Promise<T>,
   { isOfOneAgent = () => true, isWhole = () => true }: AnyAgentOptions<T> = {},
 ): Promise<T> {
-  const [tried, running] = [new Set<string>(), new Set<AbortController>()];
+  const tried = new Set<string>();
+  const running = new Set<AbortController>();
   const { promise, end } = outcomeOf<T>(running);
   let partial: { readonly answer: T } | undefined;
   let failure: unknown = new AppError("region-unreachable", "no agent address is known for it");
   const tryAgent = (api = link.agents().find((it) => !tried.has(it))): void => {
+    // No further attempt can start, so the last one to finish settles the request.
     if (api === undefined || tried.size >= defaultLinkConfig.attemptsMax)
       return running.size > 0 ? undefined : end(partial ?? { failure });
     const own = new AbortController();
@@ -35,6 +37,7 @@ export async function requestAny<T>(
     running.add(own);
     void attempt(api, own.signal).then(
       (answer) => {
+        // An attempt that is no longer in `running` was aborted, because the request has been settled.
         if (!running.delete(own)) return;
         partial ??= { answer };
         return isWhole(answer) ? end({ answer }) : tryAgent();
@@ -47,6 +50,7 @@ export async function requestAny<T>(
     );
   };
   tryAgent();
+  // A request without an app is a ping, and `api` is the agent that answered it.
   link.ask(undefined, ({ api }) =>
     api !== undefined && running.size > 0 && !tried.has(api) ? tryAgent(api) : undefined,
   );
@@ -57,6 +61,7 @@ export async function requestAny<T>(
 
 type Outcome<T> = { readonly answer: T } | { readonly failure: unknown };
 
+/** Creates the promise of a request's outcome. `end` resolves it, and aborts the attempts that are still running. */
 function outcomeOf<T>(running: Set<AbortController>): {
   promise: Promise<Outcome<T>>;
   end: (outcome: Outcome<T>) => void;

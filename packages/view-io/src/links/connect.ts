@@ -53,6 +53,7 @@ class SocketChannel<Part> implements Channel {
     if (this.#isClosed) return;
     const url = api.replace(/^http/, "ws").replace(/\/$/, "") + LINK_PATH;
     const socket = new WebSocket(url, { ...options, perMessageDeflate: false, maxPayload: MESSAGE_BYTES_MAX });
+    // Terminating a socket during its handshake emits an error, which still needs a listener.
     const drop = (): void =>
       socket
         .removeAllListeners()
@@ -81,6 +82,7 @@ class SocketChannel<Part> implements Channel {
     });
   }
 
+  /** Switches from queueing requests to sending them, and flushes the queue. */
   #use(send: (request: LinkRequest) => void): void {
     this.#send = send;
     for (const request of this.#early.splice(0)) send(request);

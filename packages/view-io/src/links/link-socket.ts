@@ -55,6 +55,7 @@ function serve(feed: Feed, socket: ApiSocket): void {
  * Queues one subscriber's messages, and handles their lines in time slices, so that they do not block other clients.
  */
 class Inbox {
+  /** The total length of the queued messages. */
   chars = 0;
   readonly #reader: FeedReader;
   readonly #frames: Frames;
@@ -95,6 +96,7 @@ class Inbox {
     const [text = ""] = this.#texts;
     const found = text.indexOf("\n", this.#at);
     const request = requestIn(text.slice(this.#at, found === -1 ? undefined : found));
+    // After a message's last line, the index is -1, so the position returns to 0 for the next message.
     this.#at = found + 1;
     if (found === -1) this.chars -= this.#texts.shift()?.length ?? 0;
     if (request !== undefined) this.#reader.handle(request);

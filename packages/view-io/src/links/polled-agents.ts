@@ -18,6 +18,7 @@ const PAGE = 1000;
 
 interface InstancesDocument extends RegionPart {
   readonly waited?: boolean;
+  /** The error code, if the response is a 404. */
   readonly code?: string;
 }
 
@@ -65,6 +66,7 @@ export function polledRegion(api: string): PolledAgent<RegionPart> {
         // that the region has the app.
         const part = { generation, class: machines ? ("serving" as const) : null, machines: machines ?? [] };
         if (app !== undefined) yield { app, part: { ...part, ...only(line, ["hosts", "moves", "out", "left_out"]) } };
+        // `synced` means that every app has been sent once. Any other line only shows that the stream is alive.
         else yield synced ? { whole: true } : undefined;
       }
     },
@@ -85,6 +87,8 @@ export function polledRouter(api: string): PolledAgent<FleetPart> {
     async read(app, { without }) {
       const { regions, missing, complete } = await client.call(API.getPlacement, { path: { app } });
       const isOther = ({ region }: { readonly region: string }): boolean => region !== without;
+      // The route does not say whether the router's map is incomplete. That is inferred if neither a missing region nor
+      // omitted machines explain an incomplete placement.
       const hasPartialMap = !complete && missing.length === 0 && regions.every(({ leftOut }) => leftOut === undefined);
       return {
         part: {

@@ -17,11 +17,14 @@ export interface PolledAgent<Part> {
 }
 
 export interface PolledQuestion extends Pick<Question, "wait" | "wait_ms"> {
+  /** The subscriber's own region, which is left out of the result. */
   readonly without?: string | undefined;
 }
 
 interface Polled {
+  /** When the last completed read began, or else when the app was subscribed. */
   readMs: number;
+  /** The last reply as JSON, kept to detect changes. Undefined before the first read. */
   text: string | undefined;
 }
 
@@ -43,6 +46,7 @@ export class PollingChannel<Part> implements Channel {
   readonly #polling = pLimit(REQUESTS_MAX);
   /** The app that was read longest ago comes first. */
   readonly #followed = new Map<string, Polled>();
+  /** Set while all apps are subscribed. `over` aborts the stream, and `heardMs` is when it last delivered a line. */
   #all: { readonly over: AbortController; heardMs: number } | undefined;
   #without: string | undefined;
   #isClosed = false;
@@ -89,6 +93,7 @@ export class PollingChannel<Part> implements Channel {
     if (!this.#isClosed) this.#events.onReply(reply);
   }
 
+  /** Answers an `ask` message, and then starts a round of polls unless one is still running. */
   async #answer({ ask, apps = [], ...wait }: Question): Promise<void> {
     const reading = Promise.all(apps.map(async (app) => this.#asking(async () => this.#read(app, wait))));
     const [status, read] = await Promise.all([this.#agent.status(), reading]);
@@ -112,11 +117,13 @@ export class PollingChannel<Part> implements Channel {
   }
 
   async #poll(app: string): Promise<void> {
-    const [before, readMs] = [this.#followed.get(app), monotonicMs()];
+    const before = this.#followed.get(app);
+    const readMs = monotonicMs();
     if (before === undefined) return;
     const { reply } = await this.#read(app, {});
     if (this.#followed.get(app) !== before) return; // It was dropped meanwhile.
     const text = JSON.stringify(reply);
+    // Reinserting the app moves it to the end of the polling order.
     this.#followed.delete(app);
     this.#followed.set(app, { readMs, text });
     if (text !== before.text) this.#reply(reply);
@@ -149,6 +156,7 @@ export class PollingChannel<Part> implements Channel {
     };
     this.#guard(
       follow().catch((thrown: unknown) => {
+        // Ignore the error of a stream that has been stopped or replaced.
         if (this.#all === all) throw thrown;
       }),
     );

@@ -38,10 +38,12 @@ export async function streamWatch(
   app: string,
   keepAliveMs = KEEP_ALIVE_MS,
 ): Promise<Response> {
-  const [openedMs, hasAges] = [monotonicMs(), c.req.query("ages") === "true"];
+  const openedMs = monotonicMs();
+  const hasAges = c.req.query("ages") === "true";
   const watcher = await watches.open(
     app,
     c.req.query("from"),
+    // Identifies the client, for the limits on watches.
     leaseOf(c).share,
     watchQuestion(new URL(c.req.url).searchParams),
   );

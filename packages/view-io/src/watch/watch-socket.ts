@@ -42,6 +42,7 @@ class WatchSocket {
   readonly #watches: Watches;
   readonly #socket: ApiSocket;
   readonly #caller: Caller | undefined;
+  /** The name under which this client's watches count towards the agent's limits. */
   readonly #share: string;
   readonly #open = new Map<string, Following>();
   /** All watches that have not ended, including those of apps that the client no longer watches. */
@@ -97,6 +98,7 @@ class WatchSocket {
     const watcher = await this.#watches.open(app, from, this.#share, watchQuestion(new URLSearchParams(query)));
     if (this.#open.get(app) !== following) return watcher.close(); // The client has ended the watch meanwhile.
     following.watcher = watcher;
+    // Inserts the app's name as the first field of the event's JSON, without parsing it.
     const textOf = ({ text }: WatchLine): string => `{"app":${JSON.stringify(app)},${text.slice(1)}`;
     try {
       while (await watcher.ready()) await this.#sendInTurn(() => watcher.take().map(textOf));
@@ -107,6 +109,9 @@ class WatchSocket {
     }
   }
 
+  /**
+   * Waits for earlier sends and for room in the socket. `texts` is called only then, so that no events are queued here.
+   */
   async #sendInTurn(texts: () => readonly string[]): Promise<void> {
     const sent = this.#turn.then(async () => {
       await this.#socket.drained(BUFFERED_BYTES_MAX);
@@ -116,6 +121,7 @@ class WatchSocket {
     await sent;
   }
 
+  /** Sends an error, or disconnects a client that has stopped reading. */
   #refuse(document: unknown): void {
     if (this.#socket.waitingBytes > BUFFERED_BYTES_MAX) this.#socket.end();
     else this.#socket.send(JSON.stringify(document));

@@ -58,18 +58,22 @@ export interface Watcher {
 interface WatchedApp {
   /** The app's watches, by the JSON of their question. */
   readonly questions: Map<string, Watched>;
+  /** Tracks which callers hold the app's watches, for the limit on questions per app. */
   readonly shares: FairShares<Watched>;
   /** The watches that need an update, starting with the one that has waited longest. */
   readonly due: Set<Watched>;
+  /** Stops listening to the app's changes. */
   readonly stop: () => void;
 }
 
 /** One question about an app. */
 interface Watched {
+  /** The app to which this watch belongs. */
   readonly of: WatchedApp;
   readonly key: string;
   readonly watch: AppWatch;
   readonly watchers: Set<OpenWatcher>;
+  /** The regions that count towards the list's age, or undefined for all. */
   readonly regions: readonly string[] | undefined;
   /** The snapshot from which the latest update was built. */
   snapshot?: AppSnapshot;
@@ -90,6 +94,7 @@ export class Watches {
   readonly #all = new Set<Watched>();
   /** The questions without clients, the oldest first. */
   readonly #lingering = new Map<Watched, NodeJS.Timeout>();
+  /** Tracks which callers hold each watch, for the limit `appsMax`. */
   readonly #apps = new FairShares<Watched>();
   /** Includes clients that wait for their first snapshot. */
   readonly #watchers = new FairShares<OpenWatcher>();
@@ -143,12 +148,14 @@ export class Watches {
    */
   #enter(app: string, question: WatchQuestion, share: string): [Watched, OpenWatcher] {
     const { watchersMax } = this.#limits;
-    const [key, ofWatchers] = [JSON.stringify(question), `${watchersMax} watches are open`];
+    const key = JSON.stringify(question);
+    const ofWatchers = `${watchersMax} watches are open`;
     const loser = this.#watchers.size < watchersMax ? undefined : loserOf(this.#watchers, share, ofWatchers);
     const known = this.#byApp.get(app)?.questions.get(key);
     const room = known === undefined ? this.#roomFor(app, share) : undefined;
     const watched = known ?? this.#watch(app, key, question);
     if (room !== undefined) this.#end(room.loser, full(room.why));
+    // Check the limit again, because ending a displaced watch has also ended its watchers.
     if (this.#watchers.size >= watchersMax) loser?.end(full(ofWatchers));
     this.#stopLingering(watched);
     const watcher = new OpenWatcher(watched, () => this.#leave(watched, watcher, share));
@@ -167,6 +174,7 @@ export class Watches {
     const why = isAppFull
       ? `${questionsPerAppMax} different lists of ${app} are watched`
       : `${appsMax} apps are watched`;
+    // Prefer a watch without clients. If the app's own limit is reached, only one of its watches makes room.
     const unused = [...this.#lingering.keys()].find(({ of }) => !isAppFull || of === own);
     return { loser: unused ?? loserOf(isAppFull ? own.shares : this.#apps, share, why), why };
   }
@@ -197,13 +205,15 @@ export class Watches {
     this.#byApp.set(app, of);
     of.questions.set(key, watched);
     this.#all.add(watched);
+    // Each history's share of the total size has just become smaller.
     for (const other of this.#all) this.#trim(other);
     return watched;
   }
 
   /** Updates an app's watches within one time slice, so that an app with many questions does not delay other apps. */
   #turn(app: string): void {
-    const [due = new Set<Watched>(), endMs] = [this.#byApp.get(app)?.due, monotonicMs() + TURN_MS];
+    const due = this.#byApp.get(app)?.due ?? new Set<Watched>();
+    const endMs = monotonicMs() + TURN_MS;
     for (const watched of [...due]) {
       due.delete(watched);
       this.#update(watched);
@@ -217,14 +227,15 @@ export class Watches {
     const { view, rules, ownRegion } = this.#options;
     try {
       const snapshot = view.peek(watched.watch.app);
-      const { placement, isPending, hasPartialMap, expectsNoOtherRegion: expectsNoOtherRegion, madeMs } = snapshot;
+      const { placement, isPending, hasPartialMap, expectsNoOtherRegion, madeMs } = snapshot;
       if (isPending) return;
       const regions = placement.regions.map((region) => aged(region, monotonicMs() - madeMs));
       watched.watch.update(
-        { placement: { ...placement, regions }, hasPartialMap, expectsNoOtherRegion: expectsNoOtherRegion },
+        { placement: { ...placement, regions }, hasPartialMap, expectsNoOtherRegion },
         { rules, ownRegion, places: view.regions },
       );
-      [watched.snapshot, watched.currentAtMs] = [snapshot, undefined];
+      watched.snapshot = snapshot;
+      watched.currentAtMs = undefined;
       this.#trim(watched);
       for (const watcher of watched.watchers) watcher.wake();
     } catch (thrown) {

@@ -131,6 +131,8 @@ export class Catalog {
       listMachines(parts, this.#options.rules, region, isAccepted)
         .filter((it) => this.#regions.has(it.region)) // The copy of a moved machine may name any region.
         .sort((a, b) => compare(a.region, b.region) || compare(a.id, b.id));
+    // Only the unfiltered list is cached. `isAccepted` has no effect unless a worker is unconfirmed, so that list
+    // usually serves such callers too.
     return isShared || (region === undefined && !hasUnconfirmed(parts)) ? (known.machines ??= list()) : list();
   }
 
@@ -149,7 +151,7 @@ export class Catalog {
   /** Whether long values were omitted from the app's rows, in any region or in the given one. */
   isShortened(app: string, region?: string): boolean {
     return [...this.#regions].some(
-      ([name, it]) => (region ?? name) === name && cachedStateOf(it, app)?.shortened === true,
+      ([name, it]) => (region === undefined || region === name) && cachedStateOf(it, app)?.shortened === true,
     );
   }
 
@@ -160,11 +162,15 @@ export class Catalog {
       if (!(app === undefined ? sizes.size > 0 : sizes.has(app))) continue;
       const held = app === undefined ? undefined : link.mirror.get(app);
       const nowMs = this.#options.clock.monotonicMs();
+      // A worker with a stale replica may be serving the app as a router relays it, in which case that age applies.
       const instead = app === undefined ? undefined : borrowed?.replacementFor(app, held?.part);
       if (instead !== undefined) {
         ageMs = Math.max(ageMs, instead.staleMs, instead.part.age_ms ?? 0, instead.ageMs(nowMs));
         continue;
       }
+      // The age is the largest of three delays: the time since the link last had the app current (none if `sinceMs` is
+      // Infinity), the age that the sending agent reported for the app, and the staleness of that agent's whole
+      // replica.
       const sinceMs =
         held?.staleSinceMs ?? held?.lateSinceMs ?? (link.failure === undefined ? Infinity : link.mirror.currentAtMs);
       const behindMs = held?.part?.age_ms === undefined ? 0 : held.part.age_ms + nowMs - held.atMs;
@@ -176,11 +182,13 @@ export class Catalog {
   /** Calls `done` once the region has confirmed that all of the app's changes up to now have arrived, or gives up after `withinMs`. */
   whenCurrent(region: string, app: string, withinMs: number, done: () => void): void {
     const { clock } = this.#options;
-    const [link, sinceMs] = [this.#regions.get(region)?.link, clock.monotonicMs()];
+    const link = this.#regions.get(region)?.link;
+    const sinceMs = clock.monotonicMs();
     if (link === undefined) return done();
     const check = (): void => {
       const held = link.mirror.get(app);
       const currentAtMs = held === undefined ? link.mirror.currentAtMs : link.mirror.currentAtOf(held);
+      // Each response of the region advances `currentAtMs`, even if the request names no app.
       if (currentAtMs > sinceMs || clock.monotonicMs() - sinceMs >= withinMs) done();
       else clock.after(ASK_AGAIN_MS, () => link.ask(undefined, check));
     };
@@ -246,9 +254,13 @@ export class Catalog {
       for (const app of region.sizes.keys()) this.#noteChange(app, true);
     }
     if (retryMs !== undefined && nowMs < retryMs) return;
-    if (retryMs !== undefined) [region.askedMs, region.retryMs] = [nowMs, undefined];
+    if (retryMs !== undefined) {
+      region.askedMs = nowMs;
+      region.retryMs = undefined;
+    }
     link.followAll(true);
     const isLost = link.failure !== undefined && nowMs - Math.max(addedMs, link.mirror.currentAtMs) > keepMs;
+    // `isWhole` means that every app of the region has arrived at least once.
     if (isLost && link.mirror.isWhole) {
       // Subscribe anew, so that the region has to send everything again.
       link.followAll(false);
@@ -266,7 +278,9 @@ export class Catalog {
 
   #setStatus(name: string, region: Region, status: RegionStatus, isArriving = false): void {
     const wasListed = isListed(region);
-    [region.status, region.isArriving] = [status, isArriving];
+    region.status = status;
+    region.isArriving = isArriving;
+    // If the region has just become listed or unlisted, all its apps have to be added or removed.
     if (isListed(region) === wasListed) return;
     for (const app of [...(wasListed ? region.sizes.keys() : region.link.mirror.apps())])
       this.#updateApp(name, region, app);
@@ -318,7 +332,8 @@ function cachedStateOf({ link, borrowed }: Region, app: string): RegionPart | un
 
 /** Undefined for an app without machines and moves. */
 function partOf(region: string, it: Region, app: string): (RegionMachines & { readonly leftOut?: number }) | undefined {
-  const [part, { contact }] = [cachedStateOf(it, app), it];
+  const part = cachedStateOf(it, app);
+  const { contact } = it;
   if (part === undefined) return undefined;
   const { machines, ...more } = machinesIn(part);
   const instances = machines.filter(({ state }) => state !== "destroyed");

@@ -32,8 +32,11 @@ export class FeedReader {
   readonly #outbox: Outbox;
   /** Numbers the requests for all apps, so that a list that arrives after its request was cancelled can be ignored. */
   #loads = 0;
+  /** The subscribing worker's own region, which is left out. */
   #without: string | undefined;
+  /** The only region to send, to a worker whose own replica is stale. */
   #only: string | undefined;
+  /** The columns of short records. It stays undefined for a subscriber of 0.2.0, which sends no `columns` request. */
   #columns: Columns | undefined;
   /** The subscriber's formats for short records and for whole rows, computed when they are first needed. */
   #formats: readonly [AppFormat, AppFormat] | undefined;
@@ -55,8 +58,11 @@ export class FeedReader {
     else if ("all" in request) this.#followAll(request.all);
     else if ("got" in request) this.#acknowledge(request.got);
     else if ("columns" in request) this.#greet(request.columns);
-    else if ("only" in request) [this.#only, this.#formats] = [request.only, undefined];
-    else [this.#without, this.#formats] = [request.without, undefined];
+    else {
+      if ("only" in request) this.#only = request.only;
+      else this.#without = request.without;
+      this.#formats = undefined;
+    }
   }
 
   /**
@@ -82,7 +88,8 @@ export class FeedReader {
   /** Handles the `columns` request, by which a subscriber shows that it understands patches and acknowledgements. */
   #greet(columns: readonly string[]): void {
     if (this.#outbox.window !== undefined) return;
-    [this.#columns, this.#formats] = [new Set(columns), undefined];
+    this.#columns = new Set(columns);
+    this.#formats = undefined;
     this.#outbox.window = new SendWindow(this.#parts.options.clock);
   }
 
@@ -92,7 +99,9 @@ export class FeedReader {
   }
 
   #formatOf(wantsRows: boolean): AppFormat {
-    const [without, only, isLegacy] = [this.#without, this.#only, this.#columns === undefined];
+    const without = this.#without;
+    const only = this.#only;
+    const isLegacy = this.#columns === undefined;
     const format = (columns: Columns | undefined): AppFormat => {
       const key = JSON.stringify([without, only, isLegacy, columns && [...columns]]);
       return { key, without, only, columns, isLegacy };
@@ -112,6 +121,7 @@ export class FeedReader {
     );
   }
 
+  /** Answers a request. If `wait` names a write, it first waits for that write to reach this agent. */
   #ask(question: Question): void {
     const { wait, wait_ms: withinMs = 0 } = question;
     const waiting = wait === undefined ? undefined : this.#parts.options.source.wait?.(wait, withinMs);
@@ -143,14 +153,21 @@ export class FeedReader {
       ...(owed.length > 0 && { owed }),
       ...more,
     });
-    [this.#regions, this.#excluded] = [regions, excluded];
+    this.#regions = regions;
+    this.#excluded = excluded;
+    // The replies are already serialised, so they are spliced in before the closing brace.
     this.#outbox.send(replies.length === 0 ? head : `${head.slice(0, -1)},"apps":[${replies.join()}]}`);
   }
 
+  /**
+   * Returns the serialised states to embed in a response, and the apps that are `owed` because they do not fit or are
+   * not ready. A subscribed app is not embedded: its pending update is sent ahead of the response instead.
+   */
   #repliesTo(apps: readonly string[]): { readonly replies: string[]; readonly owed: string[] } {
     const format = this.#formatOf(true);
     const most = format.isLegacy ? LEGACY_INLINE_MAX : INLINE_MAX;
-    const [replies, owed]: [string[], string[]] = [[], []];
+    const replies: string[] = [];
+    const owed: string[] = [];
     let chars = 0;
     for (const app of apps) {
       const state = this.#outbox.flush(app);
@@ -165,6 +182,9 @@ export class FeedReader {
     return { replies, owed };
   }
 
+  /**
+   * Serialises an app's state or failure. Returns undefined if the source has no state yet, or the app is too large.
+   */
   #inline(app: string, format: AppFormat, machinesMax: number): string | undefined {
     try {
       const reply = this.#parts.options.source.replyOf(app, format);
@@ -190,6 +210,7 @@ export class FeedReader {
       .map(([app, ms]) => [app, Math.ceil(ms + Math.max(sourceMs, before.get(app) ?? 0))] as const)
       .sort((a, b) => b[1] - a[1]);
     const late = all.slice(0, this.#columns === undefined ? 0 : LATE_MAX);
+    // `lag_ms` applies to every app that `late` does not list, so it must cover the slowest of those.
     return { lag_ms: all[late.length]?.[1] ?? Math.ceil(sourceMs + usualMs), ...(late.length > 0 && { late }) };
   }
 }

@@ -62,6 +62,7 @@ const URGENT_FIRSTS_MAX = 4;
 const HEADROOM_CHARS = 64 << 10;
 /** While this many long messages are in memory, a load of all apps defers further large apps. */
 const LOADING_TRANSFERS_MAX = 4;
+/** An app with at least this many machines keeps its topic after it has been sent; see `#arrived`. */
 const KEPT_MACHINES_MIN = 200;
 const FULL_RETRY_MS = 10;
 
@@ -81,7 +82,9 @@ export class Outbox implements TopicReader, TurnTaker {
    * The apps that a load of all apps has yet to send. Undefined until they are listed, and after `whole` has been sent.
    */
   #loading: Set<string> | undefined;
+  /** The large apps that the load has put off, because too many long messages were in memory. */
   readonly #deferred = new Set<string>();
+  /** The number of apps that the subscriber has named. */
   #named = 0;
   #charsSincePiece = 0;
   #isRetrying = false;
@@ -115,7 +118,8 @@ export class Outbox implements TopicReader, TurnTaker {
     if (isNew && this.#named >= appsMax) return this.#refuse(app, `${appsMax} apps are followed on this connection`);
     const subscription = known ?? this.#add(app);
     if (isNew) this.#countNamed(subscription, 1);
-    [subscription.reason, subscription.mustSend] = [wantsRows ? "rows" : "records", true];
+    subscription.reason = wantsRows ? "rows" : "records";
+    subscription.mustSend = true;
     this.mayBegin(app);
   }
 
@@ -124,6 +128,8 @@ export class Outbox implements TopicReader, TurnTaker {
     if (subscription === undefined || subscription.reason === "listed") return;
     this.#countNamed(subscription, -1);
     subscription.reason = "listed";
+    // A subscriber to all apps still gets the app. Its record is kept if patches can build on the version that it has
+    // (`isBase`), or if a long message is in progress.
     if (!this.#isListing || (subscription.has?.isBase !== true && !this.#transfers.has(app)))
       this.#remove(app, subscription);
   }
@@ -147,6 +153,7 @@ export class Outbox implements TopicReader, TurnTaker {
     this.wake();
   }
 
+  /** Queues a change that happened at `sinceMs`. `isLate` is true if the change has been held back. */
   changed(app: string, sinceMs: number, isLate: boolean): void {
     const transfer = this.#transfers.get(app);
     if (transfer !== undefined) return void (transfer.changedMs ??= sinceMs);
@@ -156,6 +163,7 @@ export class Outbox implements TopicReader, TurnTaker {
     this.#parts.turns.ask(this, true);
   }
 
+  /** Queues the app's initial state. */
   mayBegin(app: string): void {
     this.#firsts.add(app);
     this.#parts.turns.ask(this, this.#firsts.size <= URGENT_FIRSTS_MAX);
@@ -199,6 +207,10 @@ export class Outbox implements TopicReader, TurnTaker {
     if (hasBulk) turns.ask(this, false);
   }
 
+  /**
+   * Sends a few messages. An urgent turn sends changes, and then initial states if only a few are waiting. Any other
+   * turn sends pieces of long messages, then initial states, and then continues the load of all apps.
+   */
   takeTurn(isUrgent: boolean): void {
     const hasRoom = (): boolean => this.#room > -HEADROOM_CHARS && !this.#parts.output.isFull();
     for (let pieces = 0; !isUrgent && pieces < TURN_PIECES && hasRoom() && this.#hasRoomForPiece; pieces++)
@@ -291,6 +303,7 @@ export class Outbox implements TopicReader, TurnTaker {
     this.#subscriptions.delete(app);
   }
 
+  /** Tells the subscriber to discard the app's partial message and its base for patches, if it has either. */
   #forget(app: string, subscription: Subscription): void {
     if (this.#transfers.delete(app) || subscription.has?.isBase === true) this.send(JSON.stringify({ forget: app }));
     subscription.has = undefined;
@@ -313,6 +326,7 @@ export class Outbox implements TopicReader, TurnTaker {
   #topicOf(app: string, subscription: Subscription): Topic<TopicReader> | undefined {
     const { options, topics, formatOf } = this.#parts;
     const { reason, topic: former } = subscription;
+    // A subscriber to all apps always gets whole rows.
     const format = formatOf(reason !== "records" || this.#isListing);
     if (former?.format.key === format.key) return former;
     try {
@@ -322,7 +336,9 @@ export class Outbox implements TopicReader, TurnTaker {
       const topic = topics.join(app, format, this);
       if (reason !== "listed") topic.followers++;
       if (reason !== "listed" && former !== undefined) former.followers--;
-      return Object.assign(subscription, { topic, mustSend: true }).topic;
+      subscription.topic = topic;
+      subscription.mustSend = true;
+      return topic;
     } catch (thrown) {
       this.drop(app);
       this.#refuse(app, asAppError(thrown).message);
@@ -330,6 +346,10 @@ export class Outbox implements TopicReader, TurnTaker {
     }
   }
 
+  /**
+   * Takes the app out of the queues, and sends its update, or starts a transfer if the message is long. `changedMs` is
+   * the time of a change that arrived during the previous transfer.
+   */
   #push(app: string, changedMs?: number): void {
     const nowMs = this.#parts.options.clock.monotonicMs();
     const sinceMs = changedMs ?? this.#changed.get(app) ?? this.#late.get(app) ?? nowMs;
@@ -345,6 +365,7 @@ export class Outbox implements TopicReader, TurnTaker {
       this.send(text);
       return this.#arrived(app, subscription, sending.version);
     }
+    // With `isEarlier`, the pieces hold an older version, so `changedMs` is set to make a patch follow them.
     this.#transfers.set(app, { ...sending, text, sent: 0, sinceMs, changedMs: isEarlier ? sinceMs : undefined });
     this.#parts.turns.ask(this, false);
   }
@@ -357,14 +378,17 @@ export class Outbox implements TopicReader, TurnTaker {
     this.#arrived(app, subscription, edition);
   }
 
+  /** Records that the subscriber has this version. A small app that it has not named is then no longer tracked. */
   #arrived(app: string, subscription: Subscription, edition: AppVersion): void {
-    [subscription.has, subscription.mustSend] = [edition, false];
+    subscription.has = edition;
+    subscription.mustSend = false;
     // A large app keeps its topic even if the subscriber takes no patches, because the topic measures the app's rate
     // limit.
     const isSmall = !edition.isBase && (subscription.topic?.machines ?? 0) < KEPT_MACHINES_MIN;
     if (subscription.reason === "listed" && isSmall) this.#remove(app, subscription);
   }
 
+  /** Sends one piece of the first transfer, and moves that transfer to the end of the queue unless it is finished. */
   #sendPiece(): void {
     const [next] = this.#transfers;
     if (next === undefined) return;
@@ -373,11 +397,13 @@ export class Outbox implements TopicReader, TurnTaker {
     this.send(transfer.text[transfer.sent++] ?? "");
     this.#charsSincePiece = 0;
     if (transfer.sent < transfer.text.length) return void this.#transfers.set(app, transfer);
+    // `base` tells the subscriber not to serve this older version, but only to apply the next patch to it.
     this.send(JSON.stringify({ piece: app, text: "", end: transfer.isEarlier ? "base" : "state" }));
     const subscription = this.#subscriptions.get(app);
-    if (subscription !== undefined && transfer.isEarlier)
-      [subscription.has, subscription.mustSend] = [transfer.version, true];
-    else if (subscription !== undefined) this.#arrived(app, subscription, transfer.version);
+    if (subscription !== undefined && transfer.isEarlier) {
+      subscription.has = transfer.version;
+      subscription.mustSend = true;
+    } else if (subscription !== undefined) this.#arrived(app, subscription, transfer.version);
     if (transfer.changedMs !== undefined) this.#push(app, transfer.changedMs);
   }
 }

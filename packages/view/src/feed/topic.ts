@@ -53,6 +53,7 @@ export class Topic<Reader> {
   /** Cached messages for the present version: the whole state, and the patches from earlier versions. */
   #whole: Text | undefined;
   #patches: WeakMap<AppVersion, Text> | undefined;
+  /** A long whole state that new subscribers share for `PIECES_KEEP_MS`. It may belong to an earlier version. */
   #pieces: OutgoingUpdate | undefined;
 
   constructor(app: string, format: AppFormat, options: FeedOptions) {
@@ -85,6 +86,7 @@ export class Topic<Reader> {
 
   /** Whether its first state is likely to need pieces. */
   isLarge(): boolean {
+    // This call makes sure that the app has been read.
     this.versionToSend(undefined, true);
     return this.machines >= BASE_MACHINES_MIN.listed;
   }
@@ -95,6 +97,7 @@ export class Topic<Reader> {
    */
   versionToSend(has: AppVersion | undefined, mustSend: boolean): AppVersion | undefined {
     const last = this.#present?.reply;
+    // A failure, or a state that includes an age, is valid only at the moment of its reading, and must be read again.
     const isOutdated = last?.part === undefined || hasAge(last.part);
     if (last === undefined || (isOutdated && this.#options.clock.monotonicMs() > this.#readMs)) this.read();
     return this.#present === has && !mustSend ? undefined : this.#present;
@@ -117,10 +120,14 @@ export class Topic<Reader> {
     }
   }
 
+  /** Makes the source's reply the present version. `reply` is undefined while the source is waiting for the app. */
   #take(reply: AppReply<AnyPart> | undefined): void {
     this.isWithheld = reply === undefined;
     if (reply === undefined) return;
-    const [before, { part }] = [this.#present, reply];
+    const before = this.#present;
+    const { part } = reply;
+    // A reply has either a state (`part`) or a failure. Two states are the same if there is no patch between them, and
+    // two failures if their texts are equal.
     const patch = before?.reply.part && part && patchOf(before.reply.part, part, this.format.columns);
     const isSame = part ? before?.reply.part !== undefined && !patch : before?.reply.failure === reply.failure;
     // The new rows replace the equal old ones, so that the next comparison finds the same objects.
@@ -136,7 +143,9 @@ export class Topic<Reader> {
   }
 
   #begin(version: AppVersion): AppVersion {
-    [this.#present, this.#whole, this.#patches] = [version, undefined, undefined];
+    this.#present = version;
+    this.#whole = undefined;
+    this.#patches = undefined;
     return version;
   }
 
@@ -145,15 +154,20 @@ export class Topic<Reader> {
   }
 
   #patchText(has: AppVersion, present: AppVersion): Text {
-    const [before, after] = [has.reply.part, present.reply.part];
+    const before = has.reply.part;
+    const after = present.reply.part;
     const text =
       this.#patches?.get(has) ??
       this.#textOf({ patch: (before && after && patchOf(before, after, this.format.columns)) ?? {} });
+    // The text is cached only if another subscriber could use it.
     if (this.readers.size > 1) (this.#patches ??= new WeakMap()).set(has, text);
     else this.#patches = undefined;
     return text;
   }
 
+  /**
+   * Returns the message with the whole state. Cached pieces of an earlier version are used if a patch can follow them.
+   */
   #wholeOf(present: AppVersion): OutgoingUpdate {
     const pieces = this.#pieces;
     if (pieces !== undefined && present.isBase) return { ...pieces, isEarlier: pieces.version !== present };

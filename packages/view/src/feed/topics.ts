@@ -99,6 +99,7 @@ export class Topics {
     this.#coolingDown.clear();
   }
 
+  /** Reads a changed app again, notifies its subscribers, and starts its cooldown if the work was costly. */
   #release(app: string, sinceMs: number, isLate: boolean): void {
     const topics = this.#byApp.get(app) ?? [];
     let workMs = 0;
@@ -114,6 +115,7 @@ export class Topics {
     const size = topics.some(({ machines }) => machines >= LARGE_MACHINES) ? "large" : "usual";
     const cooldownMs = Math.min(COOLDOWN_MAX_MS[size], workMs * COOLDOWN_FACTOR);
     const wasCoolingDown = this.#coolingDown.has(app);
+    // Undefined means that no change is waiting. If `flush` has interrupted a cooldown, its timer is still running.
     if (wasCoolingDown || cooldownMs >= COOLDOWN_MIN_MS) this.#coolingDown.set(app, undefined);
     if (!wasCoolingDown && cooldownMs >= COOLDOWN_MIN_MS)
       this.#options.clock.after(cooldownMs, () => this.#endCooldown(app));

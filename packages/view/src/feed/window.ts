@@ -43,7 +43,8 @@ export class SendWindow {
     if (this.#sent - this.#marked < PIECE_CHARS) return undefined;
     const nowMs = this.#clock.monotonicMs();
     if (this.#marks.size === 0 && nowMs - this.#acknowledgedMs > IDLE_MS) this.#size = WINDOW_MIN;
-    this.#marks.set((this.#marked = this.#sent), nowMs);
+    this.#marked = this.#sent;
+    this.#marks.set(this.#marked, nowMs);
     return this.#sent;
   }
 
@@ -53,11 +54,13 @@ export class SendWindow {
     if (oldest?.[0] !== mark) return;
     this.#marks.delete(mark);
     this.#acknowledgedMs = this.#clock.monotonicMs();
-    const tookMs = this.#acknowledgedMs - oldest[1];
+    const [, sentMs] = oldest;
+    const tookMs = this.#acknowledgedMs - sentMs;
     const chars = mark - this.#acknowledged;
     const wasFull = this.room < this.#size / 2;
     this.#acknowledged = mark;
     this.#quickestMs = Math.min(this.#quickestMs, tookMs);
+    // The window shrinks if data is queuing up. Otherwise it grows, provided that more than half of it was in use.
     if (tookMs > this.#quickestMs + QUEUE_MS) this.#size = Math.max(WINDOW_MIN, this.#size - chars / 2);
     else if (wasFull) this.#size = Math.min(WINDOW_MAX, this.#size + chars);
   }

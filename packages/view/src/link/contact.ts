@@ -65,6 +65,8 @@ export class ContactWatch {
     this.#unheardSinceMs ??= nowMs - noticedAfterMs;
     if (nowMs - this.#unheardSinceMs < this.#config.lostAfterMs) return;
     this.#verdict = "lost";
-    this.#isBlamed ||= this.#unheardSinceMs - this.#excusedMs < this.#config.returnAfterMs || isRegionAtFault();
+    // An outage that soon follows an excused one is attributed to the region, even without other evidence.
+    const followsExcusedOutage = this.#unheardSinceMs - this.#excusedMs < this.#config.returnAfterMs;
+    this.#isBlamed ||= followsExcusedOutage || isRegionAtFault();
   }
 }

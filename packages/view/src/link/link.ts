@@ -30,6 +30,7 @@ export class Link<Part> {
   readonly #rounds = new Map<number, Round<Part>>();
   readonly #latency = new Latency();
   readonly staleness = new Staleness();
+  /** Decides whether the region is lost. Only a router's link to a region has it. */
   readonly #contact: ContactWatch | undefined;
   readonly #listeners = new Set<() => void>();
   readonly #events: PeerEvents<Part> = {
@@ -48,6 +49,7 @@ export class Link<Part> {
    * has sent every app.
    */
   #former: Peer<Part> | undefined;
+  /** The callers that will share the next request. */
   #callers: Caller<Part>[] = [];
   #asked = 0;
   #cancelPing: Cancel | undefined;
@@ -57,6 +59,7 @@ export class Link<Part> {
   #failedMs = -Infinity;
   #comparedMs = -Infinity;
   #isSilent = false;
+  /** The newest generation passed to `handoverEndMs`, and when it was first passed. */
   #newest = { generation: 0, sinceMs: -Infinity };
 
   constructor(options: LinkOptions<Part>) {
@@ -143,6 +146,7 @@ export class Link<Part> {
 
   /** Whether the app's initial state may still arrive. */
   isAwaited({ part, failure, atMs }: Readonly<MirrorEntry<Part>>): boolean {
+    // After refused connections, an app that was requested since the failure still has the chance of a retry.
     const mayAnswer = this.#failure === undefined || (!this.#isSilent && atMs > this.#failedMs);
     return part === undefined && failure === undefined && mayAnswer;
   }
@@ -175,7 +179,10 @@ export class Link<Part> {
     this.#pingAfter(0);
   }
 
-  /** Gets the app's state as it is now. `done` is never called before this returns. */
+  /**
+   * Gets the app's state as it is now. Without `app`, it only finds out which agent responds. `wait` names a write that
+   * the agent must have first, and gives the caller a request of its own. `done` is never called before this returns.
+   */
   ask(app: string | undefined, done: Caller<Part>["done"], wait?: string): void {
     const { clock, config } = this.#options;
     this.wake();
@@ -194,8 +201,7 @@ export class Link<Part> {
 
   #askCallers(): void {
     const { askAppsMax } = this.#options.config;
-    const callers = this.#callers;
-    this.#callers = [];
+    const callers = this.#callers.splice(0);
     for (let at = 0; at < callers.length; at += askAppsMax)
       this.#begin(new Round(++this.#asked, callers.slice(at, at + askAppsMax)));
   }
@@ -212,12 +218,15 @@ export class Link<Part> {
       const isDead = peer.unansweredForMs(nowMs) > config.closeAfterMs && nowMs - peer.heardMs > config.closeAfterMs;
       if (isDead) this.#fail(peer, SILENT);
     }
+    // Once the new primary has sent every app, the former one is no longer needed.
     if (this.mirror.hasResumed) this.#setFormer(undefined);
     this.mirror.retry(nowMs);
     this.#isIdle = !this.mirror.isInUse && this.#rounds.size === 0 && this.#callers.length === 0;
     const pauseMs = this.#isIdle ? config.idlePingEveryMs : config.pingEveryMs;
+    // Without an interval for idle pings, an idle link closes until it is needed again.
     if (pauseMs === undefined) return this.#disconnect();
     this.#pingAfter(pauseMs);
+    // After a switch, `recent` asks which apps have changed lately, so that these can be requested first.
     this.#begin(new Round(++this.#asked, [], this.mirror.isResuming ? { recent: true } : {}));
     this.#compare(nowMs);
   }
@@ -227,12 +236,14 @@ export class Link<Part> {
    * normal requests would never find a better agent.
    */
   #compare(nowMs: number): void {
-    const [primary, { config }] = [this.#primary, this.#options];
+    const primary = this.#primary;
     if (primary === undefined) return;
-    const isDue = nowMs - Math.max(primary.flawedSinceMs, this.#comparedMs) >= config.compareEveryMs;
+    // `flawedSinceMs` is Infinity for a healthy primary, so no comparison is ever due.
+    const isDue = nowMs - Math.max(primary.flawedSinceMs, this.#comparedMs) >= this.#options.config.compareEveryMs;
     if (!isDue || this.#candidates().length < 2) return;
     this.#comparedMs = nowMs;
     const round = new Round<Part>(++this.#asked, []);
+    // Marking the primary as tried sends the request to another agent.
     round.tried.add(primary);
     this.#begin(round);
   }
@@ -240,7 +251,8 @@ export class Link<Part> {
   #disconnect(): void {
     for (const peer of this.#peers.values()) peer.close();
     this.#setPrimary(undefined);
-    [this.#former, this.#failure] = [undefined, undefined];
+    this.#former = undefined;
+    this.#failure = undefined;
   }
 
   #begin(round: Round<Part>): void {
@@ -267,11 +279,12 @@ export class Link<Part> {
     }
   }
 
+  /** The agents that may be asked. A link to a region includes its primary even if unlisted, and updates that flag. */
   #candidates(): readonly string[] {
-    const [listed, primary] = [this.#options.agents(), this.#primary];
-    if (primary === undefined || this.#contact === undefined) return listed;
-    primary.isUnlisted = !listed.includes(primary.api);
-    return primary.isUnlisted ? [primary.api, ...listed] : listed;
+    const listed = this.#options.agents();
+    if (this.#primary === undefined || this.#contact === undefined) return listed;
+    this.#primary.isUnlisted = !listed.includes(this.#primary.api);
+    return this.#primary.isUnlisted ? [this.#primary.api, ...listed] : listed;
   }
 
   /** The primary first, and then the agents whose last failure was longest ago. */
@@ -282,9 +295,11 @@ export class Link<Part> {
       return peer;
     });
     const first = (peer: Peer<Part>): number => Number(peer === this.#primary);
+    // Two agents that have never failed both have -Infinity, and `|| 0` turns the resulting NaN into a tie.
     return peers.sort((a, b) => first(b) - first(a) || Math.sign(a.failedMs - b.failedMs) || 0);
   }
 
+  /** Sends the request to one more agent. It gives up if none is left to try, and none may still respond. */
   #askNext(round: Round<Part>): void {
     const { clock, config, mayHedge } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -296,6 +311,7 @@ export class Link<Part> {
       return this.#giveUp(round);
     }
     const hedgeMs = this.#latency.hedgeMs(config);
+    // If this agent is already overdue with an earlier request, the next agent is asked without waiting.
     const isLate = peer.unansweredForMs(nowMs) > hedgeMs && nowMs - peer.heardMs > hedgeMs;
     round.tried.add(peer);
     round.open.add(peer);
@@ -308,6 +324,7 @@ export class Link<Part> {
   }
 
   #onReply(peer: Peer<Part>, reply: LinkReply<Part>): void {
+    // `onActivity` has just set `heardMs` to the current time.
     const nowMs = peer.heardMs;
     if ("answered" in reply) return this.#onAnswer(peer, reply, nowMs);
     if (peer === this.#former && "app" in reply) return this.mirror.takeFromFormer(reply, nowMs);
@@ -337,6 +354,7 @@ export class Link<Part> {
     if (peer === this.#primary || this.#isBetter(peer, nowMs)) this.#acceptAsPrimary(peer, answer, asked.sentMs);
     if (round?.open.has(peer) !== true) return;
     if (answer.failure === undefined && !peer.isBehind) return this.#deliver(round, peer, answer);
+    // The response of an agent that has not caught up is kept, in case no better one arrives.
     if (answer.failure === undefined) round.secondBest ??= { peer, answer, sentMs: asked.sentMs };
     round.giveUpOn(peer, answer.failure ?? "it has not caught up");
     this.#askNext(round);
@@ -344,7 +362,8 @@ export class Link<Part> {
 
   /** Whether this agent, which has just answered, should replace the primary. */
   #isBetter(peer: Peer<Part>, nowMs: number): boolean {
-    const [primary, { leaveAfterMs, compareEveryMs }] = [this.#primary, this.#options.config];
+    const primary = this.#primary;
+    const { leaveAfterMs, compareEveryMs } = this.#options.config;
     if (peer.isBehind) return false;
     if (primary === undefined || primary.isBehind || !this.#isPrimaryResponsive(nowMs, leaveAfterMs)) return true;
     return peer.flaws < primary.flaws && nowMs - primary.flawedSinceMs >= compareEveryMs;
@@ -359,10 +378,8 @@ export class Link<Part> {
     if (primary === undefined) return false;
     const patienceMs = withinMs + (this.rttMs ?? 0);
     // An idle link receives nothing for seconds, so the silence counts from the oldest unanswered request.
-    const silentMs = Math.min(
-      nowMs - primary.heardMs,
-      primary.unansweredForMs(nowMs) + this.#options.config.pingEveryMs,
-    );
+    const sinceLastByteMs = nowMs - primary.heardMs;
+    const silentMs = Math.min(sinceLastByteMs, primary.unansweredForMs(nowMs) + this.#options.config.pingEveryMs);
     return silentMs <= patienceMs;
   }
 
@@ -396,11 +413,12 @@ export class Link<Part> {
 
   /** Returns whether the region's contact state has changed. */
   #updateContact(): boolean {
-    const [{ contact, isMinority }, primary, { clock, config }] = [this, this.#primary, this.#options];
+    const { contact, isMinority } = this;
+    const { clock, config } = this.#options;
     // If an agent responds but cannot represent its region, the trouble is there and not at this router.
     const isRegionAtFault = (): boolean => this.#failure === undefined || this.#options.isRegionSilent?.() === true;
-    if (this.#failure === undefined && primary?.speaksForRegion === true)
-      this.#contact?.noteContact(clock.monotonicMs(), primary.hasRollCall);
+    if (this.#failure === undefined && this.#primary?.speaksForRegion === true)
+      this.#contact?.noteContact(clock.monotonicMs(), this.#primary.hasRollCall);
     else this.#contact?.noteNoContact(clock.monotonicMs(), this.isSilent ? config.failAfterMs : 0, isRegionAtFault);
     return this.contact !== contact || this.isMinority !== isMinority;
   }
@@ -425,26 +443,31 @@ export class Link<Part> {
     this.#end(round, resultsOf(peer.api, answer, peer === this.#primary ? this.mirror : undefined));
   }
 
+  /** Ends a round that got no good response. The link itself fails only if its primary is unresponsive too. */
   #giveUp(round: Round<Part>): void {
     if (!this.#rounds.has(round.question.ask)) return;
     const { clock, config } = this.#options;
     const nowMs = clock.monotonicMs();
+    // `isLate` means that the round timed out, rather than being refused: an agent has yet to respond, or all
+    // connections were closed for their silence.
     const isLate = round.open.size > 0 || (this.isSilent && [...round.tried].every((it) => it.failure === SILENT));
     for (const peer of [...round.open]) {
       peer.failedMs = nowMs;
       round.giveUpOn(peer, `no answer within ${config.askTimeoutMs} ms`);
     }
-    const { secondBest } = round;
-    if (secondBest !== undefined) {
-      const { peer, answer, sentMs } = secondBest;
+    if (round.secondBest !== undefined) {
+      const { peer, answer, sentMs } = round.secondBest;
       if (peer.isOpen && !this.#isPrimaryResponsive(nowMs, config.leaveAfterMs))
         this.#acceptAsPrimary(peer, answer, sentMs);
       return this.#deliver(round, peer, answer);
     }
     const failure = round.reasons.join("; ") || "no agent address is known for it";
     const hasChanged = this.#failure === undefined;
-    if (!this.#isPrimaryResponsive(nowMs, config.failAfterMs))
-      [this.#failure, this.#failedMs, this.#isSilent] = [failure, nowMs, isLate];
+    if (!this.#isPrimaryResponsive(nowMs, config.failAfterMs)) {
+      this.#failure = failure;
+      this.#failedMs = nowMs;
+      this.#isSilent = isLate;
+    }
     if (this.#failure !== undefined && (this.#updateContact() || hasChanged)) this.#notify();
     this.#end(round, () => ({ failure }));
   }

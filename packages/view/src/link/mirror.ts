@@ -57,11 +57,13 @@ export class Mirror<Part> {
   readonly #options: MirrorOptions<Part>;
   readonly #held = new Map<string, MirrorEntry<Part>>();
   readonly #listeners = new Set<(app: string) => void>();
+  /** Sends a request to the primary. Undefined while the link has none. */
   #send: ((request: LinkRequest) => void) | undefined;
   /** The subscribed apps that have not been requested from the present agent yet. */
   #unsent: string[] = [];
   /** The apps that have been requested again, but have not arrived. */
   readonly #resuming = new Set<string>();
+  /** The apps that the agent could not send, each with the start and the length of the pause before its retry. */
   readonly #failed = new Map<string, { readonly atMs: number; readonly pauseMs: number }>();
   /** Apps with `lateSinceMs`. */
   #late: readonly string[] = [];
@@ -118,12 +120,15 @@ export class Mirror<Part> {
   /** Updates the ages from the present agent's response to a request that was sent at `sentMs`. */
   confirm(sentMs: number, { lag_ms: lagMs, late = [], slow }: AgentStatus): void {
     this.currentAtMs = Math.max(this.currentAtMs, sentMs - lagMs);
+    // `currentAtMs` never goes back, so it may be later than this response implies. The slow regions' delays are
+    // relative to the response, and must include that difference.
     const aheadMs = this.currentAtMs - (sentMs - lagMs);
     this.#slowerMs = slow && new Map(slow.map(([region, ms]) => [region, Math.ceil(ms + aheadMs)]));
     if (this.#late.length + late.length === 0) return;
     const lags = new Map(late);
     for (const app of [...this.#late, ...lags.keys()]) {
-      const [held, ms] = [this.#held.get(app), lags.get(app)];
+      const held = this.#held.get(app);
+      const ms = lags.get(app);
       if (held !== undefined) held.lateSinceMs = ms === undefined ? undefined : sentMs - ms;
     }
     this.#late = [...lags.keys()];
@@ -157,7 +162,9 @@ export class Mirror<Part> {
 
   follows(app: string, wantsRows: boolean): boolean {
     const held = this.#held.get(app);
-    return held?.isFollowed === true && (held.rowsSinceMs !== undefined) === wantsRows;
+    if (held?.isFollowed !== true) return false;
+    const followsRows = held.rowsSinceMs !== undefined;
+    return followsRows === wantsRows;
   }
 
   /**
@@ -166,7 +173,9 @@ export class Mirror<Part> {
    */
   follow(app: string, wantsRows: boolean, nowMs: number, kept?: SavedEntry<Part>): void {
     const held = this.#held.get(app) ?? this.#add(app, nowMs);
-    [held.isFollowed, held.rowsSinceMs] = [true, wantsRows ? nowMs : undefined];
+    held.isFollowed = true;
+    held.rowsSinceMs = wantsRows ? nowMs : undefined;
+    // A saved entry's times are copied directly, but its part goes through `#put`, which counts the machines.
     if (kept !== undefined) this.#put(Object.assign(held, { ...kept, part: undefined }), kept.part);
     this.#sendFollow(app);
   }
@@ -183,7 +192,8 @@ export class Mirror<Part> {
 
   followAll(isAll: boolean): void {
     if (isAll === this.#isAll) return;
-    [this.#isAll, this.isWhole] = [isAll, false];
+    this.#isAll = isAll;
+    this.isWhole = false;
     if (isAll) this.#send?.({ all: true });
     else this.#options.tellAll({ all: false });
     for (const [app, held] of this.#held) this.#forgetUnlessWanted(app, held);
@@ -218,6 +228,7 @@ export class Mirror<Part> {
     }
   }
 
+  /** Call it when the link loses its primary. All parts are kept, and start to age. */
   detach(): void {
     this.#leftAtMs ??= this.currentAtMs;
     this.#send = undefined;
@@ -226,6 +237,7 @@ export class Mirror<Part> {
     for (const held of this.#held.values()) if (held.part !== undefined) held.staleSinceMs = this.currentAtOf(held);
   }
 
+  /** Stores a reply of the primary, which has either the app's state or a failure. */
   take({ app, part, failure }: AppReply<Part>, nowMs: number): void {
     if (this.#resuming.delete(app)) this.#resume();
     const held = this.#held.get(app) ?? (this.#isAll ? this.#add(app, nowMs) : undefined);
@@ -236,7 +248,8 @@ export class Mirror<Part> {
       if (held.isFollowed && !this.#failed.has(app)) this.#failed.set(app, { atMs: nowMs, pauseMs: RETRY_MIN_MS });
     } else {
       this.#replace(held, part, nowMs);
-      [held.failure, held.staleSinceMs] = [undefined, undefined];
+      held.failure = undefined;
+      held.staleSinceMs = undefined;
       this.#failed.delete(app);
     }
     this.#forgetUnlessWanted(app, held);
@@ -266,6 +279,7 @@ export class Mirror<Part> {
     if (!this.#isAll) return;
     this.isWhole = true;
     for (const [app, held] of this.#held) {
+      // Keep the apps that are subscribed by name, and those for which this agent has sent a state or a failure.
       if (held.isFollowed || held.staleSinceMs === undefined || held.failure !== undefined) continue;
       this.#put(held, undefined);
       this.#held.delete(app);
@@ -302,6 +316,7 @@ export class Mirror<Part> {
     this.#held.delete(app);
   }
 
+  /** Requests further unsent apps, until `resumingMax` are outstanding. */
   #resume(): void {
     while (this.#resuming.size < this.#options.resumingMax) {
       const app = this.#unsent.pop();

@@ -23,22 +23,31 @@ export class Peer<Part> {
   #hasAnswered = false;
   #failures = 0;
   #closedMs = -Infinity;
+  /** When the last byte arrived from the agent. */
   heardMs = -Infinity;
   /** When it last failed or was late. Agents are tried in this order, so that each gets its turn. */
   failedMs = -Infinity;
   failure = "not asked yet";
+  /** The agent has not caught up with its cluster. */
   isBehind = false;
   /** The agent was asked for all apps, and has not finished sending them. */
   isLoading = false;
-  /** This field and the next four come from the agent's last response. `AgentStatus` describes them. */
+  /**
+   * For a router, the number of regions from which it has no current data. For a worker, 1 if it can reach less than
+   * half of its region. This field and the next four come from the agent's last response.
+   */
   unreached = 0;
+  /** Although the worker is in a minority, the routers tell it which hosts are running. */
   hasRollCall = false;
+  /** The agent's whole replica may lack changes. */
   isStale = false;
+  /** Some member of the agent's region is late or stale, so the index may be outdated. */
   isUneven = false;
+  /** The workers that were most recently drained or removed. The agent sends the list only when it changes. */
   excluded: readonly string[] | undefined;
   /** The agent's cluster no longer lists it. */
   isUnlisted = false;
-  /** Since when it has had `flaws`. */
+  /** Since when the agent has had `flaws`, or Infinity if it has none. */
   flawedSinceMs = Infinity;
 
   constructor(api: string) {
@@ -72,6 +81,7 @@ export class Peer<Part> {
     return nowMs - oldestMs;
   }
 
+  /** Whether the agent is connected, or may be dialled again. `isUrgent` means that a client is waiting. */
   mayBeAsked(nowMs: number, isUrgent: boolean, { redialMinMs, redialMaxMs }: LinkConfig): boolean {
     const pauseMs = isUrgent ? redialMinMs : Math.min(redialMaxMs, redialMinMs * 2 ** this.#failures);
     return this.isOpen || nowMs - this.#closedMs >= pauseMs;
@@ -89,6 +99,7 @@ export class Peer<Part> {
 
   #onReply(sent: WireReply<Part>, receiver: Receiver<Part>, events: PeerEvents<Part>): void {
     events.onActivity(this);
+    // A mark only requests an acknowledgement, for the sender's flow control.
     if ("mark" in sent) return this.send({ got: sent.mark });
     let reply: LinkReply<Part> | undefined;
     try {
@@ -133,19 +144,25 @@ export class Peer<Part> {
     this.hasRollCall = witnessed === true;
     this.flawedSinceMs = this.flaws === 0 ? Infinity : Math.min(this.flawedSinceMs, nowMs);
     // An agent with flaws goes to the end of the order, so that the next comparison is with another one.
-    if (!this.isBehind) [this.#failures, this.failedMs] = [0, this.flaws === 0 ? -Infinity : nowMs];
+    if (!this.isBehind) {
+      this.#failures = 0;
+      this.failedMs = this.flaws === 0 ? -Infinity : nowMs;
+    }
   }
 
   fail(reason: string, nowMs: number): void {
     this.close();
     this.#failures++;
-    [this.failure, this.failedMs, this.#closedMs] = [reason, nowMs, nowMs];
+    this.failure = reason;
+    this.failedMs = nowMs;
+    this.#closedMs = nowMs;
   }
 
   close(): void {
     this.#channel?.close();
     this.#channel = undefined;
-    [this.#hasAnswered, this.isLoading] = [false, false];
+    this.#hasAnswered = false;
+    this.isLoading = false;
     this.#sentMs.clear();
   }
 }

@@ -13,6 +13,7 @@ const PIECES_CHARS_MAX = 384 << 20;
 export class Receiver<Part> {
   /** The states that the agent's next patches refer to. */
   readonly #bases = new Map<string, Part>();
+  /** The text that has arrived so far, by app. A message's `piece` and `forget` fields both hold the app's name. */
   readonly #pieces = new Map<string, string>();
   #chars = 0;
 
@@ -28,6 +29,7 @@ export class Receiver<Part> {
     this.#pieces.set(reply.piece, (this.#pieces.get(reply.piece) ?? "") + reply.text);
     if (reply.end === undefined) return undefined;
     const state = this.#stateOf(JSON.parse(this.#takeText(reply.piece)) as AppReply<Part>);
+    // A message that ends with `base` is outdated, and is only stored for the patch that follows.
     return reply.end === "state" ? state : undefined;
   }
 

@@ -13,6 +13,7 @@ export type AskResult<Part> =
   | {
       readonly api: string;
       readonly reply: AppReply<Part> | undefined;
+      /** If the request waited for a write, whether that write belongs to the agent's region. */
       readonly waited: boolean | undefined;
       readonly isUnsent: boolean;
       /** How stale the responding agent's replica is. */
@@ -73,6 +74,7 @@ export function resultsOf<Part>(api: string, answer: Answer<Part>, mirror: Mirro
   };
   return (app: string | undefined): AskResult<Part> => {
     if (app === undefined) return { api, reply: undefined, waited, isUnsent: false, staleMs };
+    // An `owed` app was too large for the response, or its latest state is still on its way.
     const reply = owed.includes(app) ? undefined : replyOf(app);
     const arrivedMs = sent.has(app) ? undefined : mirror?.get(app)?.atMs;
     return { api, reply, waited, isUnsent: reply === undefined, staleMs, arrivedMs };

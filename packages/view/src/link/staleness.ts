@@ -26,14 +26,14 @@ export class Staleness {
 
   /** Processes the response to a request that was sent at `sentMs`. Returns whether `sinceMs` has changed. */
   take(sentMs: number, { stale_ms: staleMs }: AgentStatus): boolean {
-    const [before, reported] = [this.sinceMs, staleMs === undefined ? undefined : sentMs - staleMs];
-    if (
+    const before = this.sinceMs;
+    const reported = staleMs === undefined ? undefined : sentMs - staleMs;
+    const isSmallAdvance =
       before !== undefined &&
       reported !== undefined &&
       reported >= before &&
-      reported - before <= STEP_MIN_MS + JITTER_MS
-    )
-      return false;
+      reported - before <= STEP_MIN_MS + JITTER_MS;
+    if (isSmallAdvance) return false;
     this.sinceMs = reported === undefined ? undefined : reported - JITTER_MS;
     return reported !== before;
   }

@@ -50,6 +50,7 @@ export class HeldApps {
     this.#shares.set(reader, share);
     const isFirst = !this.#has(app);
     const isUnknownName = isFirst && this.#options.isUnknown(app);
+    // The limits apply only to an app that no worker subscribes to yet.
     if (isFirst) this.#admit(share, isUnknownName);
     const held = this.#held[need].get(app) ?? { readers: 0, stop: this.#watch(app, need) };
     this.#held[need].set(app, held);
@@ -60,10 +61,8 @@ export class HeldApps {
   }
 
   release(app: string, need: "endpoints" | "rows", reader: object): void {
-    const [share, held] = [
-      must(this.#shares.get(reader), "a reader's share"),
-      must(this.#held[need].get(app), "a held app"),
-    ];
+    const share = must(this.#shares.get(reader), "a reader's share");
+    const held = must(this.#held[need].get(app), "a held app");
     share.apps--;
     share.names.delete(app);
     if (--held.readers > 0) return;
@@ -87,6 +86,7 @@ export class HeldApps {
     if (this.#held.endpoints.size + this.#held.rows.size >= appsMax * OPEN_PART && share.apps >= QUOTA.apps)
       refuse("apps");
     if (!isUnknownName || this.#unknownNames.size < appsMax * NAMES_PART) return;
+    // Count the worker's names that are still unknown, and forget those that have since become apps.
     let names = 0;
     for (const name of share.names) {
       if (!this.#unknownNames.has(name)) share.names.delete(name);

@@ -33,6 +33,7 @@ export interface RegionLinksOptions {
   readonly linkConfig: LinkConfig;
   readonly connect: Connect<RegionPart>;
   readonly map: () => RouterMap;
+  /** The operator's kill switches. Their `features` are those that are turned off. */
   readonly switches: () => Switches;
   readonly onUpdate?: () => void;
 }
@@ -56,6 +57,7 @@ export class RegionLinks {
   readonly #regionListeners = new Set<(region: string, link: RegionLink | undefined) => void>();
   /** A fingerprint of everything that decides for which regions the index can be trusted. */
   #reliability = "";
+  /** When the index became stale, or undefined while it is current. */
   #staleSinceMs: number | undefined;
   /**
    * While the index is stale, the regions that respond on their links but whose heartbeats are not arriving. `overdue`
@@ -63,6 +65,7 @@ export class RegionLinks {
    * Staleness alone proves nothing: the survivor of two routers is stale too, but receives every heartbeat.
    */
   unheard: { readonly all: readonly string[]; readonly overdue: readonly string[] } = { all: [], overdue: [] };
+  /** A fingerprint of the regions and their locations. */
   #places = "";
   #locations: ReadonlyMap<string, Location | undefined> = new Map();
   #cancelCheck: Cancel | undefined;
@@ -111,7 +114,9 @@ export class RegionLinks {
     return this.#linked.get(region)?.link ?? (this.#options.map().regions.has(region) ? this.to(region) : undefined);
   }
 
-  /** See `ViewSource.onChanged`. */
+  /**
+   * The listener is called with an app that may have changed, or with undefined when the index's reliability changes.
+   */
   onChanged(listener: (app: string | undefined) => void): void {
     this.#appListeners.add(listener);
   }
@@ -128,7 +133,8 @@ export class RegionLinks {
     this.#cancelCheck?.();
     this.#cancelCheck = clock.after(CHECK_EVERY_MS, () => this.reconcile());
     this.#findUnheard();
-    const [view, now] = [this.view, clock.now()];
+    const view = this.view;
+    const now = clock.now();
     const regions = new Set([...view.regions.keys(), ...(view.expected ?? [])]);
     for (const [region, { link }] of this.#linked) if (!regions.has(region)) this.#remove(region, link);
     const reliability = [view.complete, switches().features.join(), JSON.stringify(this.unheard)];
@@ -139,6 +145,7 @@ export class RegionLinks {
       // Starts the handover period after a restore, even if no client asks.
       linked.link.handoverEndMs(state?.generation ?? 0);
       const agentsKey = JSON.stringify([state?.generation, state?.apis, grade === "fresh"]);
+      // A request without an app only tests the link.
       if (agentsKey !== linked.agentsKey && state !== undefined) linked.link.ask(undefined, () => undefined);
       const rank = JSON.stringify([state?.generation, grade, rttRank(linked.link.rttMs)]);
       if (rank !== linked.rank) this.#invalidate(linked.link);
@@ -152,7 +159,8 @@ export class RegionLinks {
     this.#noteReliability(reliability.join());
     const places = placesOf(view.regions);
     if (JSON.stringify(places) === this.#places) return;
-    [this.#places, this.#locations] = [JSON.stringify(places), new Map(places)];
+    this.#places = JSON.stringify(places);
+    this.#locations = new Map(places);
     for (const { link } of this.#linked.values()) this.#invalidate(link);
   }
 
@@ -163,13 +171,15 @@ export class RegionLinks {
 
   #findUnheard(): void {
     const { clock, config, map } = this.#options;
-    const [{ regions, isStale = false }, now] = [map(), clock.now()];
+    const { regions, isStale = false } = map();
+    const now = clock.now();
     this.#staleSinceMs = isStale ? (this.#staleSinceMs ?? now.monotonicMs) : undefined;
     const silentFor = (ms: number): string[] =>
       [...(isStale ? regions : [])].flatMap(([region, state]) =>
         gradeOf(state, now, config).ageMs > ms && this.#linked.get(region)?.link.isCurrent === true ? region : [],
       );
-    const [overdueMs, staleMs] = [config.freshMs * OVERDUE_SHARE, now.monotonicMs - (this.#staleSinceMs ?? 0)];
+    const overdueMs = config.freshMs * OVERDUE_SHARE;
+    const staleMs = now.monotonicMs - (this.#staleSinceMs ?? 0);
     this.unheard = { all: silentFor(Math.min(overdueMs, staleMs)), overdue: silentFor(overdueMs) };
   }
 

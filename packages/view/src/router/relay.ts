@@ -21,6 +21,7 @@ export function relayedReply(
   if (failure !== undefined) return { app, failure };
   // A part from the link's former agent may be as stale as the worker's own.
   if (staleSinceMs !== undefined) return { app, failure: "its present agent has not sent the app yet" };
+  // A relay needs whole rows, and a `short` part has only the columns for endpoints.
   if (part === undefined || part.short === true) return undefined;
   return { app, part: part.age_ms === undefined ? part : { ...part, age_ms: Math.ceil(part.age_ms + nowMs - atMs) } };
 }
@@ -31,6 +32,7 @@ export function relayedReply(
  */
 export function relayedStatus(link: RegionLink | undefined, nowMs: number): ReturnType<FeedSource["status"]> {
   const lagMs = nowMs - (link?.mirror.allCurrentAtMs ?? -Infinity);
+  // The lag is infinite until the link has confirmed that its cached apps are current.
   if (link === undefined || !Number.isFinite(lagMs)) return { generation: 0, lag_ms: 0, relays: true, unreached: 1 };
   const staleMs = link.staleness.msAt(nowMs);
   return {

@@ -62,6 +62,7 @@ export class Resolver {
   fromCache(app: string, options: ResolveOptions): CachedPlacement | undefined {
     const { clock, links, source } = this.#options;
     const plan = source.plan(app, options);
+    // `keptMaxMs` is the greatest age that a cached state may have, and is 0 if the cache must not be used.
     const seen = plan.keptMaxMs > 0 && plan.unasked.length === 0 ? this.#follow(plan) : undefined;
     const answers = plan.asks.flatMap((ask) => this.#cachedAnswer(plan, ask) ?? []);
     if (seen === undefined || answers.length < plan.asks.length) return undefined;
@@ -77,6 +78,7 @@ export class Resolver {
       const ages = parts.map(([mirror, held]) => (held === undefined ? Infinity : mirror.ageMs(held, nowMs)));
       return ages.every((ageMs) => ageMs <= plan.keptMaxMs) ? ages : undefined;
     };
+    // The source `kept` marks a region that was read from the cache.
     return placement.regions.every((it) => it.source === "kept") ? { placement, agesAt } : undefined;
   }
 
@@ -94,6 +96,7 @@ export class Resolver {
     };
     this.#follow(plan);
     this.#askAll(plan, plan.asks, false, (answers) => {
+      // The fallback regions are asked only if the preferred ones have no healthy machine.
       if (plan.fallback.length === 0 || !needsFallback(plan, answers)) return finish(answers);
       const isFound = answers.some(({ outcome }) => outcome === "here");
       this.#askAll(plan, plan.fallback, isFound, (more) => finish([...answers, ...more]));
@@ -114,15 +117,20 @@ export class Resolver {
     }
   }
 
+  /** The region's cached state, if it has whole rows, is still being updated, and is recent enough for the plan. */
   #cachedAnswer({ app, keptMaxMs }: Plan, { region, generation }: Ask): RegionAnswer | undefined {
     const link = this.#options.links.to(region);
-    const [held, nowMs] = [link.mirror.get(app), this.#options.clock.monotonicMs()];
+    const held = link.mirror.get(app);
+    const nowMs = this.#options.clock.monotonicMs();
     if (held?.part === undefined || held.part.short === true) return undefined;
     if (held.part.generation < generation || link.whyStale(held, nowMs) !== undefined) return undefined;
     const ageMs = link.mirror.ageMs(held, nowMs);
     return ageMs <= keptMaxMs ? answerOf(region, held.part, agesOf(link, held, nowMs, ageMs)) : undefined;
   }
 
+  /**
+   * Collects one answer from each region in `asks`. `isFound` means that an earlier round has already found the app.
+   */
   #askAll(plan: Plan, asks: readonly Ask[], isFound: boolean, done: (answers: readonly RegionAnswer[]) => void): void {
     const { links } = this.#options;
     const answers: RegionAnswer[] = [];
@@ -150,6 +158,7 @@ export class Resolver {
     links.to(ask.region).ask(
       plan.app,
       (result) => {
+        // `result.api` is the agent that responded. If none did, the result has only a `failure`.
         const isUnsent = result.api !== undefined && result.isUnsent;
         if (isUnsent && clock.monotonicMs() - beganMs < UNSENT_WAIT_MS && links.find(ask.region) !== undefined)
           return void clock.after(UNSENT_AGAIN_MS, () => this.#ask(plan, ask, take, beganMs));

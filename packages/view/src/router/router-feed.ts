@@ -43,6 +43,7 @@ export class RouterFeed implements FeedSource {
   readonly #held: HeldApps;
   readonly #needs = new WeakMap<AppFormat, "endpoints" | "rows">();
   #status: { readonly untilMs: number; readonly status: Status } | undefined;
+  /** The cached result of `regions()`. `of` is the map from which the list was built. */
   #places: { readonly of: View["regions"]; readonly list: readonly KnownPlace[] } | undefined;
 
   constructor(options: RouterFeedOptions) {
@@ -76,6 +77,7 @@ export class RouterFeed implements FeedSource {
     const isOther = ({ region }: { readonly region: string }): boolean => region !== format.without;
     const sinceMs = clock.monotonicMs() - madeMs;
     const regions = placement.regions.filter(isOther).map((region) => aged(region, sinceMs));
+    // `blind` tells the worker that the app may run in further regions. `names` has other spellings of its name.
     const more = { ...(hasPartialMap ? { blind: true as const } : {}), ...(names === undefined ? {} : { names }) };
     return { app, part: { regions, missing: placement.missing.filter(isOther), ...more } };
   }
@@ -109,6 +111,7 @@ export class RouterFeed implements FeedSource {
       ...(unreached === 0 ? {} : { unreached }),
       ...(slow.length === 0 ? {} : { slow }),
     };
+    // An app whose changes take longer has its own lag, which is the greatest among its regions.
     const late = new Map<string, number>();
     for (const [app, atMs] of working.flatMap(([, { mirror }]) => mirror.lateApps()))
       if (Number.isFinite(atMs)) late.set(app, Math.max(late.get(app) ?? 0, nowMs - atMs));

@@ -46,8 +46,11 @@ export interface RouterSourceOptions {
 interface Collected {
   readonly need: Need;
   readonly answers: RegionAnswer[];
+  /** The regions whose state is still on its way. */
   readonly awaited: Set<string>;
+  /** For each region that is sending its changes, a function that computes the age of its data. */
   readonly liveAges: Composed["ageMs"][];
+  /** When the snapshot has to be rebuilt even if nothing changes. */
   expiresAtMs: number;
 }
 
@@ -71,6 +74,7 @@ export class RouterSource implements ViewSource {
   /** For each app, one region per stale worker to which the app is being relayed. */
   readonly #relayed = new Map<string, readonly string[]>();
   readonly #listeners = new Set<(app: string | undefined) => void>();
+  /** The regions whose heartbeats were overdue at the last check, joined for comparison. */
   #overdue = "";
 
   constructor(options: RouterSourceOptions) {
@@ -125,6 +129,7 @@ export class RouterSource implements ViewSource {
 
   plan(app: string, options: ResolveOptions, more: Partial<RouterConfig> = {}): Plan {
     const { clock, config, links, switches } = this.#options;
+    // These are the features that the operator has turned off.
     const { features } = switches();
     const probes = features.includes("probe") ? { probesMax: 0 } : {};
     const plan = planResolve(links.view, app, options, clock.now(), { ...config, ...probes, ...more });
@@ -135,6 +140,7 @@ export class RouterSource implements ViewSource {
     return this.#options.links.view.fib.lookup(app).length > 0;
   }
 
+  /** Whether the cache has machines of the app from an unreachable region, which could not be fetched again. */
   isLastKnown(app: string): boolean {
     const { clock, config, links } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -146,6 +152,7 @@ export class RouterSource implements ViewSource {
     });
   }
 
+  /** Sets how much of the app is needed, or unsubscribes from it if `need` is undefined. */
   want(app: string, need: Need | undefined): void {
     if (need === "rows") this.#wantRows.add(app);
     else this.#wantRows.delete(app);
@@ -153,6 +160,7 @@ export class RouterSource implements ViewSource {
     if (need === undefined) for (const apps of [this.#followedIn, this.#unserved]) apps.delete(app);
   }
 
+  /** Builds the data for the app's snapshot, and adjusts the regions in which the app is subscribed. */
   compose(app: string, need: Need): Composed {
     const { clock, links, viewConfig, onCorrection } = this.#options;
     const plan = this.plan(app, {}, { instancesMax: viewConfig.appMachinesMax });
@@ -168,6 +176,7 @@ export class RouterSource implements ViewSource {
       app,
       [...plan.asks, ...fallback].map(({ region }) => region),
     );
+    // Regions whose state is still on its way are taken out of the plan, and reported as missing.
     const isSettled = ({ region }: Ask): boolean => !collected.awaited.has(region);
     const missing = [...plan.missing, ...[...collected.awaited].map((region) => ({ region, reason: AWAITED }))];
     const settledPlan = {
@@ -189,6 +198,7 @@ export class RouterSource implements ViewSource {
     };
   }
 
+  /** Invalidates the apps without a healthy machine, or all apps if the set of overdue regions has changed. */
   #onReliabilityChanged(): void {
     const overdue = this.#options.links.unheard.overdue.join();
     const apps = overdue === this.#overdue ? [...this.#unserved] : [...this.#followedIn.keys()];
@@ -196,15 +206,19 @@ export class RouterSource implements ViewSource {
     for (const app of apps) for (const listener of this.#listeners) listener(app);
   }
 
+  /** Subscribes to the app in one region, and adds that region to `collected`, either as awaited or with an answer. */
   #collect(app: string, ask: Ask, collected: Collected): void {
     const { clock, config, links, viewConfig } = this.#options;
     const link = links.to(ask.region);
     const { mirror } = link;
     link.follow(app, this.#wantRows.has(app));
-    const [held, nowMs] = [mirror.get(app), clock.monotonicMs()];
+    const held = mirror.get(app);
+    const nowMs = clock.monotonicMs();
     if (held === undefined) return;
     const expire = (atMs: number): void => void (collected.expiresAtMs = Math.min(collected.expiresAtMs, atMs));
     const reason = link.whyStale(held, nowMs) ?? whyReplaced(ask, held.part);
+    // Wait a limited time for the app's initial state, or for whole rows if only some columns have arrived. A deadline
+    // of `-Infinity` means that there is nothing to wait for.
     const rowsUntilMs =
       collected.need === "rows" && reason === undefined ? rowsAwaitedUntilMs(held, viewConfig.firstReplyMs) : -Infinity;
     const untilMs = link.isAwaited(held) ? held.atMs + viewConfig.firstReplyMs : rowsUntilMs;
@@ -220,9 +234,11 @@ export class RouterSource implements ViewSource {
     const keeping = { app, need: collected.need, nowMs, keepMs: config.silentKeepMs };
     const answer = unreachable(ask, reason ?? "no answer", link, keeping);
     collected.answers.push(answer);
+    // Rebuild the snapshot as soon as the region's last known machines expire.
     if (answer.outcome === "unreachable" && answer.last) expire(keptUntilMs(ask, link, keeping) + 1);
   }
 
+  /** Subscribes to the app in the planned regions and in those that are being relayed, and unsubscribes elsewhere. */
   #followIn(app: string, planned: readonly string[]): void {
     const { links } = this.#options;
     const relayed = this.#relayed.get(app);

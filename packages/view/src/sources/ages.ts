@@ -10,8 +10,10 @@ import type { Composed } from "../app-snapshot.js";
 import type { FleetPart, RegionPart } from "../wire/messages.js";
 
 /**
- * With an empty list of regions, the function returns the age of all links, and ignores the regions that age with the
- * clock.
+ * A function `(nowMs, wanted, withoutLate) => ageMs`.
+ * - `wanted` lists the regions that count, or is undefined for all. If it is empty, all links count, but the regions
+ *   that age with the clock do not.
+ * - `withoutLate` lists regions whose late workers the caller has left out. Only the age of their links counts.
  */
 type AgeOf = Composed["ageMs"];
 
@@ -34,6 +36,8 @@ export function regionAgeOf(
 export function fleetAgeOf(mirror: Mirror<FleetPart>, held: Readonly<MirrorEntry<FleetPart>>): AgeOf {
   return (nowMs, wanted) => {
     const regions = held.part?.regions ?? [];
+    // The extra lag of the slowest wanted region. It stays undefined if the app runs only in unwanted regions, and the
+    // link's age is then irrelevant. An app without any region is as old as the link.
     let slowerMs = regions.length === 0 ? 0 : undefined;
     for (const { region } of regions)
       if (isWanted(region, wanted)) slowerMs = Math.max(slowerMs ?? 0, mirror.slowerMs(region));
@@ -50,6 +54,7 @@ function isWanted(region: string, wanted: readonly string[] | undefined): boolea
  * changes.
  */
 export function ageAt(regions: readonly PlacedRegion[], madeMs: number, live: readonly AgeOf[]): AgeOf {
+  // A region that is known only from the index has no machines that could be out of date.
   const ageing = regions.filter(({ ageMs, source }) => ageMs > 0 && source !== "index");
   const [only] = live;
   if (ageing.length === 0 && live.length === 1 && only !== undefined) return only;

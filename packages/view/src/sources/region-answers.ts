@@ -24,6 +24,7 @@ export function sizeOfRegionPart({ class: cls, machines }: RegionPart): number |
  * rows.
  */
 export function partFor(need: Need, part: RegionPart): RegionPart {
+  // `short` means that the rows have only the requested columns. `shortened` tells the caller that rows are incomplete.
   if (need === "rows") return part.short === true ? { ...part, shortened: true } : part;
   const { shortened, ...enough } = part;
   return shortened === undefined ? part : enough;
@@ -55,14 +56,17 @@ export function agesOf(link: RegionLink, held: Readonly<MirrorEntry<RegionPart>>
   return { linkMs, heldMs: nowMs - held.atMs, staleMs: link.staleness.msAt(nowMs) };
 }
 
+/** How far the responding agent may be behind its region. A part that states no age does not grow older by itself. */
 function behindMsOf({ age_ms: ageMs = 0 }: RegionPart, { heldMs, staleMs }: Ages): number {
   return Math.max(staleMs, ageMs === 0 ? 0 : Math.ceil(ageMs + heldMs));
 }
 
+/** `waited` is set if the request awaited a write, and says whether that write belongs to this region. */
 export function answerOf(region: string, part: RegionPart, ages: Ages, waited?: boolean): RegionAnswer {
   const { class: cls, generation } = part;
   const hasWaited = waited === undefined ? {} : { hasWaited: waited };
   const isStale = ages.staleMs > 0;
+  // A null class means that the agent does not have the app.
   // A stale agent cannot prove that its region lacks the app.
   if (cls === null && isStale) return { region, outcome: "unreachable", reason: STALE };
   if (cls === null) return { region, outcome: "not-here", generation, ...hasWaited };
@@ -109,6 +113,7 @@ export function keptUntilMs({ generation }: Ask, link: RegionLink, { app, nowMs,
   return held.part.generation < generation ? Math.min(untilMs, link.handoverEndMs(generation)) : untilMs;
 }
 
+/** A part's machines and the details about them, under the field names that a placement uses. */
 export function machinesIn({
   machines,
   hosts,

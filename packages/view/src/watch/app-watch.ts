@@ -76,6 +76,7 @@ export class AppWatch {
   #historyChars = 0;
   /** The number of events that the latest update produced. */
   #latest = 0;
+  /** The number of events recorded so far, which is the position in a token. */
   #changes = 0;
   #snapshot: WatchLine | undefined;
 
@@ -105,6 +106,7 @@ export class AppWatch {
     const mapState = [known.hasPartialMap, known.expectsNoOtherRegion];
     const listInputs = [[regions, missing].map(namesOf), result, complete, mapState, at.places && [...at.places]];
     const isAsBefore = changed.length === 0 && isEqual(listInputs, this.#listInputs);
+    // Without a change, no list is built and no event is recorded. The regions are still stored, for their new ages.
     const list = isAsBefore ? undefined : callerList(known, this.#question, at);
     const order = list === undefined ? [...before.regions.keys()] : namesOf(list.regions);
     // Regions that the question does not select come last.
@@ -115,7 +117,8 @@ export class AppWatch {
     this.#snapshot = undefined;
     if (list === undefined) return;
     const wasComplete = this.#isComplete ?? list.complete;
-    [this.#listInputs, this.#isComplete] = [listInputs, list.complete];
+    this.#listInputs = listInputs;
+    this.#isComplete = list.complete;
     this.#listed = JSON.stringify({ endpoints: list.endpoints, complete: list.complete }).slice(1, -1);
     const gone = [...before.regions.keys()].filter((region) => !this.#regions.has(region));
     const events = [...changed.map((region) => ({ region })), ...gone.map((region) => ({ gone: region }))];
@@ -143,6 +146,10 @@ export class AppWatch {
       this.#historyChars -= this.#history.shift()?.text.length ?? 0;
   }
 
+  /**
+   * Appends events to the history. Each line is built only after the position has advanced, so that it has its own
+   * token.
+   */
   #note(changes: readonly (() => WatchLine)[]): void {
     for (const lineOfChange of changes) {
       this.#changes++;

@@ -15,6 +15,9 @@ export class ThrottledApps {
   readonly #clock: Clock;
   readonly #work: (app: string) => void;
   readonly #backlog: Backlog;
+  /**
+   * The apps that are cooling down. `isDue` means that the app has changed again, and needs another turn afterwards.
+   */
   readonly #cooldowns = new Map<string, { readonly cancel: Cancel; isDue: boolean }>();
 
   /** `work` must not throw. `gapMs` is the shortest cooldown. */

@@ -119,6 +119,7 @@ export interface AgentStatus {
 }
 
 export interface Answer<Part> extends AgentStatus {
+  /** The number (`ask`) of the question that this answers. */
   readonly answered: number;
   /** The states of the requested apps to which this connection does not subscribe. */
   readonly apps?: readonly AppReply<Part>[];

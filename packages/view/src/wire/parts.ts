@@ -25,6 +25,7 @@ export function hasColumns(columns: Columns, wanted: Columns): boolean {
 }
 
 export function machineCount(part: AnyPart): number {
+  // A router's part has `regions`, whereas a region's part has its `machines` directly.
   return "regions" in part ? part.regions.reduce((sum, it) => sum + it.instances.length, 0) : part.machines.length;
 }
 

@@ -20,9 +20,11 @@ type List = "machines" | "instances";
  */
 export function patchOf(before: AnyPart, after: AnyPart, columns?: Columns): PartPatch | undefined {
   if (before === after) return undefined;
+  // A part without `regions` is the state of a single region.
   if (!("regions" in before && "regions" in after))
     return regionPatch(before as Region, after as Region, "machines", columns);
   const earlier = new Map(before.regions.map((it) => [it.region, it]));
+  // An unchanged region is listed by its name alone.
   const regions = after.regions.map((it) => {
     const patch = regionPatch(earlier.get(it.region) ?? {}, it, "instances", columns);
     return patch === undefined ? ([it.region] as const) : ([it.region, patch] as const);
@@ -57,6 +59,7 @@ function regionPatch(before: Region, after: Region, list: List, columns: Columns
   const [former, present] = [before, after].map((it) => fieldsOf(it)[list] as Rows | undefined);
   const record = (row: MachineRow): MachineRow => (columns ? shortRecord(row, columns, after.hosts) : row);
   const workerColumns = ({ hosts = {} }: Region): string => Object.keys(hosts).join();
+  // A shortened row also keeps the columns that name workers. If that set of columns changes, all rows are sent again.
   const isComparable =
     former !== undefined && (columns === undefined || workerColumns(before) === workerColumns(after));
   const rows = isComparable ? rowsPatch(former, present ?? [], record) : present?.map(record);
@@ -67,12 +70,14 @@ function regionPatch(before: Region, after: Region, list: List, columns: Columns
 function rowsPatch(before: Rows, after: Rows, record: (row: MachineRow) => MachineRow): RegionPatch["rows"] {
   if (before === after) return undefined;
   const shorter = Math.min(before.length, after.length);
+  // Count the identical rows at both ends, so that only the rows between them have to be looked up.
   let [head, tail] = [0, 0];
   while (head < shorter && before[head] === after[head]) head++;
   while (head + tail < shorter && before[before.length - 1 - tail] === after[after.length - 1 - tail]) tail++;
   const middle = after.slice(head, after.length - tail);
   const placeOf = placesIn(before.slice(head, before.length - tail), middle, record);
   const pieces: (MachineRow | [number, number])[] = [];
+  // Adds a range to copy, or extends the previous range if the two are adjacent.
   const copy = (from: number, count: number): void => {
     const last = pieces.at(-1);
     if (Array.isArray(last) && last[0] + last[1] === from) last[1] += count;
@@ -105,11 +110,15 @@ function placesIn(before: Rows, after: Rows, record: (row: MachineRow) => Machin
     if (places === undefined) byText.set(text, [at]);
     else places.push(at);
   }
+  // Reversed, so that `pop` returns the indexes of equal rows in their original order.
   for (const places of byText.values()) places.reverse();
   return (row: MachineRow): number | undefined =>
     byRow.get(row) ?? (byText.size === 0 ? undefined : byText.get(JSON.stringify(record(row)))?.pop());
 }
 
+/**
+ * Compares two objects recursively. `except` is the field with the rows or regions, which the caller compares itself.
+ */
 function fieldsPatch(before: Fields, after: Fields, except?: string): FieldsPatch | undefined {
   const set: [string, unknown][] = [];
   const within: [string, FieldsPatch][] = [];

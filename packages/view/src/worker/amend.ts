@@ -27,7 +27,9 @@ function withOwnWrites(relayed: RegionPart, { worker, own, rules, hasWritten }: 
   const writtenIn = ({ machines }: RegionPart): Map<string, MachineRow> =>
     new Map(machines.map((row) => [machineIdOf(row, rules), row] as const).filter(([id]) => hasWritten(id)));
   const [theirs, mine] = [writtenIn(relayed), writtenIn(own)];
+  // The keys of `hosts` are the columns in which a row names its worker.
   const columns = Object.keys(relayed.hosts ?? { [WORKER_COLUMN]: {} });
+  // Whether the region lacks this worker's write. A machine without an own row is one that the worker has deleted.
   const isUnreplicated = (id: string): boolean => {
     const [their, my] = [theirs.get(id), mine.get(id)];
     if (their === undefined) return true;
@@ -40,6 +42,7 @@ function withOwnWrites(relayed: RegionPart, { worker, own, rules, hasWritten }: 
     ...relayed.machines.filter((row) => !unreplicated.has(machineIdOf(row, rules))),
     ...[...mine].filter(([id]) => unreplicated.has(id)).map(([, row]) => row),
   ];
+  // A null class means that the region does not have the app, so only this worker can describe it.
   if (relayed.class === null) return { ...own, machines };
   return { ...relayed, class: own.class === "serving" ? own.class : relayed.class, machines };
 }
@@ -57,6 +60,7 @@ function withOwnConfirmed(relayed: RegionPart, { worker }: LocalKnowledge): Regi
  * hidden if either side knows of an exclusion, such as a drain.
  */
 function withOwnWorker(relayed: RegionPart, { worker, own }: LocalKnowledge): RegionPart {
+  // `hosts` lists the workers that are down, by column. `out` has the other reasons for which machines are hidden.
   const { hosts = {}, out = {} } = relayed;
   if (worker === undefined || !Object.values(hosts).some((down) => Object.hasOwn(down, worker))) return relayed;
   const isExcluded = (part: RegionPart | undefined): boolean => Object.hasOwn(part?.out?.workers ?? {}, worker);
@@ -64,11 +68,13 @@ function withOwnWorker(relayed: RegionPart, { worker, own }: LocalKnowledge): Re
   const others = Object.entries(hosts).map(([column, down]) => {
     return [column, Object.fromEntries(Object.entries(down).filter(([name]) => name !== worker))] as const;
   });
+  // Registrars with an expired lease are listed by a prefix that starts with their worker's name.
   const isOwn = (prefix: string): boolean => prefix.startsWith(`${worker}/`);
   const registrars = [
     ...(out.registrars ?? []).filter((it) => !isOwn(it)),
     ...(own?.out?.registrars ?? []).filter(isOwn),
   ];
+  // Leave `out` untouched if it lists no registrar either before or after the change.
   const leases = registrars.length + (out.registrars?.length ?? 0) === 0 ? {} : { out: { ...out, registrars } };
   return { ...relayed, hosts: Object.fromEntries(others), ...leases };
 }

@@ -54,6 +54,7 @@ export const CHECK_EVERY_MS = 500;
 
 export class BorrowedRegion {
   readonly #options: BorrowedRegionOptions;
+  /** For each app, the number of `hold` calls that have not been released. */
   readonly #holders = new Map<string, number>();
   /** An app without a status is served from the worker's own replica. */
   readonly #statuses = new Map<string, BorrowStatus>();
@@ -109,7 +110,8 @@ export class BorrowedRegion {
   /** The state to serve instead of `ownPart`, or undefined if the worker has to use its own replica. */
   replacementFor(app: string, ownPart: RegionPart | undefined): Borrowed | undefined {
     const link = this.#link;
-    const [status, held] = [this.#statuses.get(app), link?.mirror.get(app)];
+    const status = this.#statuses.get(app);
+    const held = link?.mirror.get(app);
     if (link === undefined || held?.part === undefined || status === undefined) return undefined;
     const { clock, own, rules } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -118,6 +120,7 @@ export class BorrowedRegion {
     const hasWritten = (id: string): boolean => own.hasWritten?.(app, id) === true;
     const part = this.#isExcluded ? relayed : amended(relayed, { worker: own.worker, rules, own: ownPart, hasWritten });
     const keptMs = status === "kept" ? this.#ageMs(app, nowMs) : 0;
+    // A part that was amended from the worker's replica is as stale as that replica.
     const staleMs = Math.max(keptMs, part === relayed ? 0 : this.#staleMs);
     return { part, staleMs, ageMs: regionAgeOf(link.mirror, held, own.name) };
   }
@@ -145,7 +148,9 @@ export class BorrowedRegion {
     // Subscribe only once a router is current, so that a region with two stale halves adds no subscriptions to the
     // routers.
     if (this.#link?.isCurrent === true) for (const app of this.#holders.keys()) this.#link.follow(app, true);
-    const [wasExcluded, excluded] = [this.#isExcluded, this.#link === undefined ? [] : this.#link.excluded];
+    const wasExcluded = this.#isExcluded;
+    // Closing the link clears the exclusion. While an open link has no list of excluded workers, nothing changes.
+    const excluded = this.#link === undefined ? [] : this.#link.excluded;
     this.#isExcluded = excluded?.some((name) => name === own.worker || name === WHOLE_REGION) ?? wasExcluded;
     for (const app of this.#link?.mirror.apps() ?? this.#statuses.keys())
       if (this.#updateStatus(app) || this.#isExcluded !== wasExcluded) this.#notify(app);
@@ -187,7 +192,8 @@ export class BorrowedRegion {
 
   /** Returns whether the app's status has changed. */
   #updateStatus(app: string): boolean {
-    const [before, status] = [this.#statuses.get(app), this.#statusOf(app)];
+    const before = this.#statuses.get(app);
+    const status = this.#statusOf(app);
     if (status === undefined) this.#statuses.delete(app);
     else this.#statuses.set(app, status);
     return status !== before;
@@ -195,7 +201,8 @@ export class BorrowedRegion {
 
   #statusOf(app: string): BorrowStatus | undefined {
     const { clock, viewConfig, own } = this.#options;
-    const [link, nowMs] = [this.#link, clock.monotonicMs()];
+    const link = this.#link;
+    const nowMs = clock.monotonicMs();
     const held = link?.mirror.get(app);
     if (link === undefined || held === undefined) return undefined;
     if (held.part === undefined) {

@@ -16,6 +16,7 @@ export interface KeptRegion extends PlacedRegion {
  * A region is kept for up to `keepMs` while the router cannot reach it, or the router's map is incomplete (`blind`).
  */
 export function carryOver(next: FleetPart, before: PreviousPart<FleetPart>, keepMs: number): FleetPart {
+  // A region whose source is `index` is only known to have the app, and comes without machines.
   const reported = new Set(next.regions.filter(({ source }) => source !== "index").map(({ region }) => region));
   const carried = before.part.regions.flatMap((last: KeptRegion): KeptRegion[] => {
     if (last.source === "index" || reported.has(last.region)) return [];
@@ -24,11 +25,13 @@ export function carryOver(next: FleetPart, before: PreviousPart<FleetPart>, keep
     // has replaced them.
     const isDropped = before.isOfSameAgent && last.ageMaxMs === undefined;
     if (isDropped || (reason === undefined && next.blind !== true)) return [];
+    // A region that was live is as old as the link that delivered it. Any other has aged since it arrived.
     const ageMs = last.ageMs === 0 ? before.ageMs : Math.ceil(last.ageMs + before.heldMs);
     // A lost region stays lost until some router has contact with it.
     const isLost = next.regions.some(({ region, contact }) => region === last.region && contact === "lost");
     const verdict = isLost ? { contact: "lost" as const } : {};
     const note = reason ?? "the router's map is incomplete";
+    // Rows that have only the endpoint columns (`short`) are marked as incomplete if they join whole rows.
     const form = before.part.short === true && next.short !== true ? { shortened: true as const } : {};
     return ageMs > keepMs
       ? []

@@ -14,7 +14,9 @@ export interface OwnRegion {
   readonly isWholeFleet?: () => boolean;
   /** The worker name that this host's machines have in their rows. */
   readonly worker?: string;
+  /** The app's state in the replica, or the reason why it cannot be read. */
   replyOf(app: string): AppReply<RegionPart>;
+  /** The other apps that a case-insensitive lookup of this lower-case name could mean. */
   spellingsOf(lower: string): Spellings | undefined;
   /** More than 0 while the whole replica may lack changes. It has all changes that are older than this. */
   staleMs?(): number;

@@ -47,10 +47,14 @@ export interface WorkerSourceOptions {
 interface OtherRegions {
   readonly regions: readonly PlacedRegion[];
   readonly missing: readonly Missing[];
+  /** A router's response is still on its way. */
   readonly isPending?: boolean;
+  /** The app cannot run in any region beyond those in `regions` and `missing`. */
   readonly isWhole?: boolean;
+  /** The worker still has a router's last response, or has no routers, so it need not wait for further regions. */
   readonly expectsNoOtherRegion?: boolean;
   readonly expiresAtMs: number;
+  /** Computes the age of the link to the router. It is set only while a router is sending the app's changes. */
   readonly liveAge?: Composed["ageMs"];
 }
 
@@ -122,6 +126,7 @@ export class WorkerSource implements ViewSource {
   ownContact(hearsRouter: boolean): Pick<PlacedRegion, "contact" | "minority"> {
     const { own, clock } = this.#options;
     if (this.borrowed.isCurrent && own.reachesNoPeer?.() !== true) return {};
+    // The routers' roll call tells the worker which hosts are running, so the region keeps its rank.
     if (!this.borrowed.isCurrent && own.hasRollCall?.() === true) return AS_MINORITY;
     return hearsRouter && clock.monotonicMs() >= this.#lostAtMs ? { contact: "lost" } : {};
   }
@@ -133,6 +138,7 @@ export class WorkerSource implements ViewSource {
       : "no global agent is configured";
   }
 
+  /** When a worker that is cut off starts to treat its own region as lost. Infinity while it is not cut off. */
   get #lostAtMs(): number {
     const { own, linkConfig } = this.#options;
     return (own.cutOffSinceMs?.() ?? Infinity) + linkConfig.lostAfterMs;
@@ -159,6 +165,7 @@ export class WorkerSource implements ViewSource {
     return (this.link.mirror.get(app)?.part?.regions.length ?? 0) > 0;
   }
 
+  /** Whether the app's cached state is still usable, but could not be fetched again because no router is responding. */
   isLastKnown(app: string): boolean {
     const { clock, linkConfig, keepMs } = this.#options;
     const held = this.link.mirror.get(app);
@@ -167,6 +174,10 @@ export class WorkerSource implements ViewSource {
     return ageMs > linkConfig.failAfterMs && ageMs <= keepMs;
   }
 
+  /**
+   * Sets how much of the app is needed, or unsubscribes if `need` is undefined. The need `own` covers only this region,
+   * and so ends the subscription to the others.
+   */
   want(app: string, need: Need | undefined): void {
     if (need === undefined) {
       if (this.#wanted.delete(app)) this.borrowed.release(app);
@@ -181,15 +192,18 @@ export class WorkerSource implements ViewSource {
 
   compose(app: string, need: Need): Composed {
     const { clock, own } = this.#options;
-    const [held, nowMs] = [need === "own" ? undefined : this.link.mirror.get(app), clock.monotonicMs()];
+    const held = need === "own" ? undefined : this.link.mirror.get(app);
+    const nowMs = clock.monotonicMs();
     const others = need === "own" ? NO_OTHERS : this.#otherRegions(held, need, nowMs);
     const { here, failure, isPending = false, liveAge } = this.own(app, need);
-    const lostAtMs = others.liveAge === undefined ? Infinity : this.#lostAtMs;
-    const verdict = this.ownContact(others.liveAge !== undefined);
+    const hearsRouter = others.liveAge !== undefined;
+    const lostAtMs = hearsRouter ? this.#lostAtMs : Infinity;
+    const verdict = this.ownContact(hearsRouter);
     const reported = nearestFirst([...(here ? [{ ...here, ...verdict }] : []), ...others.regions], own.name, (it) =>
       this.regions.get(it),
     );
-    const regions = others.liveAge === undefined ? reported.map(withTrustedCopies) : reported;
+    // Without a router, a missing region does not prove that a moved machine is gone, so its copied row stays listed.
+    const regions = hearsRouter ? reported : reported.map(withTrustedCopies);
     const missing = [...(failure === undefined ? [] : [{ region: own.name, reason: failure }]), ...others.missing];
     const complete = others.isWhole === true && missing.length === 0 && regions.every(isWhole);
     const empty = complete ? "absent" : "unknown";
@@ -197,6 +211,8 @@ export class WorkerSource implements ViewSource {
     // An app that runs only in this region does not age with the link to the router.
     const dependsOnRouter = others.regions.length > 0 || regions.length === 0;
     const liveAges = [dependsOnRouter ? others.liveAge : undefined, liveAge].filter((it) => it !== undefined);
+    // The snapshot expires at the next check of an awaited app, or when the worker's own region starts to count as
+    // lost.
     const ownUntilMs = Math.min(isPending ? nowMs + CHECK_EVERY_MS : Infinity, nowMs < lostAtMs ? lostAtMs : Infinity);
     return {
       placement,
@@ -240,7 +256,10 @@ export class WorkerSource implements ViewSource {
     if (own.isWholeFleet?.() === true) return NO_OTHERS;
     if (held === undefined || routers().length === 0)
       return { ...without(this.whyNoRouter), expectsNoOtherRegion: routers().length === 0 };
+    // Undefined while a router is sending the app's changes.
     const reason = this.link.whyStale(held, nowMs);
+    // Wait a limited time for the app's initial state, or for whole rows if only some columns have arrived. A deadline
+    // of `-Infinity` means that there is nothing to wait for.
     const rowsUntilMs =
       need === "rows" && reason === undefined ? rowsAwaitedUntilMs(held, 2 * viewConfig.firstReplyMs) : -Infinity;
     if (held.part === undefined || nowMs < rowsUntilMs) {
@@ -255,6 +274,8 @@ export class WorkerSource implements ViewSource {
     const silentMs = reason === undefined ? 0 : mirror.ageMs(held, nowMs);
     if (reason !== undefined && silentMs > keepMs) return without(reason);
     let expiresAtMs = reason === undefined ? Infinity : nowMs + keepMs - silentMs + 1;
+    // Bring each region's age up to date. A region that was carried over from an earlier router is dropped at its
+    // `ageMaxMs`. A region whose source is `index` has no rows, so it is never marked as shortened or kept.
     const regions = held.part.regions.flatMap(
       ({ ageMaxMs = Infinity, shortened, ...reported }: KeptRegion): PlacedRegion[] => {
         const lacksColumns = need === "rows" && (shortened ?? held.part?.short) === true && reported.source !== "index";
@@ -269,6 +290,7 @@ export class WorkerSource implements ViewSource {
         return [{ ...region, grade: "stale", source: "kept", ageMs, note: reason }];
       },
     );
+    // `blind` means that the router's map is incomplete.
     const { missing, blind } = held.part;
     if (reason !== undefined) return { ...without(reason), regions, expiresAtMs, expectsNoOtherRegion: blind !== true };
     return { regions, missing, isWhole: blind !== true, expiresAtMs, liveAge: fleetAgeOf(mirror, held) };
@@ -287,7 +309,8 @@ export class WorkerSource implements ViewSource {
 export function placedHere(region: string, part: RegionPart, staleMs: number): PlacedRegion | undefined {
   if (part.class === null) return undefined;
   const { machines: instances, ...more } = machinesIn(part);
-  const [ageMs, note] = [Math.max(part.age_ms ?? 0, staleMs), staleMs > 0 ? STALE_HERE : BEHIND];
+  const ageMs = Math.max(part.age_ms ?? 0, staleMs);
+  const note = staleMs > 0 ? STALE_HERE : BEHIND;
   const age = ageMs === 0 ? ({ grade: "live", ageMs } as const) : ({ grade: "stale", ageMs, note } as const);
   return { region, class: part.class, ...age, source: "region", instances, ...more };
 }

@@ -35,6 +35,7 @@ async function* answers(agent: CorrosionAgent, pieces: AsyncIterable<Buffer>): A
 }
 
 function framed(message: unknown): Buffer {
+  // The leading spaces reserve room for the length, which then overwrites them.
   const frame = Buffer.from(" ".repeat(LENGTH_BYTES) + JSON.stringify(message));
   frame.writeUInt32BE(frame.length - LENGTH_BYTES);
   return frame;

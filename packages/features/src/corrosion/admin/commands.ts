@@ -42,6 +42,7 @@ export function failure(msg: string): unknown {
 
 export async function answerTo(agent: CorrosionAgent, text: string): Promise<unknown[]> {
   try {
+    // A command is a nested enum. For example, `{"Subs":{"Info":{…}}}` is the command `Subs Info` with an argument.
     const [group, rest] = variantOf(JSON.parse(text));
     const [member, argument] = variantOf(rest);
     const name = `${group} ${member}`.trim();
@@ -50,7 +51,9 @@ export async function answerTo(agent: CorrosionAgent, text: string): Promise<unk
     const instead =
       ALTERNATIVES.get(name) ?? ALTERNATIVES.get(group) ?? `it answers ${[...COMMANDS.keys()].join(", ")}`;
     if (GROUPS.includes(group)) return [failure(`Patina does not have the command ${name}: ${instead}`)];
-    const [expected, column] = [GROUPS.map((it) => `\`${it}\``).join(", "), text.indexOf(group) + group.length + 1];
+    // An unknown group gets the error that Corrosion's JSON parser would give.
+    const expected = GROUPS.map((it) => `\`${it}\``).join(", ");
+    const column = text.indexOf(group) + group.length + 1;
     return [failure(`unknown variant \`${group}\`, expected one of ${expected} at line 1 column ${column}`)];
   } catch (thrown) {
     const { message, hint } = asAppError(thrown);
@@ -93,6 +96,9 @@ function rejoin(agent: CorrosionAgent): unknown[] {
   return [log(agent, "info", `Members rejoin on their own; other members alive: ${alive}`)];
 }
 
+/**
+ * Reports the highest version from each origin (Corrosion's "actor") in `heads`, and the missing versions in `need`.
+ */
 function syncState(agent: CorrosionAgent): unknown[] {
   const held = [...agent.holdings()].map(([origin, holding]) => ({ actor: asUuid(shortId(origin)), ...holding }));
   const heads = held.filter(({ head }) => head > 0).map(({ actor, head }) => [actor, head] as const);

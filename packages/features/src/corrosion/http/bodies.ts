@@ -36,6 +36,7 @@ function explainSyntaxError(text: string): string | undefined {
   }
 }
 
+/** Rewords a parser's "… at position N" as Corrosion's "… at line L column C". */
 function syntaxProblem(text: string, message: string): string {
   const [, what = "", position] = /^(.*) at position (\d+)$/s.exec(message) ?? [];
   if (position === undefined) return message;
@@ -80,6 +81,7 @@ export function tablesOf(body: unknown): string[] {
 
 function valueOf(value: unknown): SqlValue {
   if (value === null || typeof value === "string") return value;
+  // The parser returns only integers as plain numbers. Reals and long integers keep their text, in a `LongNumber`.
   if (typeof value === "number" || typeof value === "boolean") return BigInt(value);
   if (value instanceof LongNumber) return numberOf(value.text);
   const isByte = (item: unknown): boolean => typeof item === "number" && item >= 0 && item <= 255;

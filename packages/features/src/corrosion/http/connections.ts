@@ -36,7 +36,9 @@ export function httpConnections(agent: CorrosionAgent, updates: TableUpdates): H
       const start = socket.read(PREFACE.length) as Buffer | null;
       if (start === null) return;
       clearTimeout(timeout);
+      // A short read means that the client has already closed the connection.
       if (start.length < PREFACE.length) return void socket.destroy();
+      // Put the bytes back, so that the chosen server sees the whole request.
       socket.removeListener("readable", detectProtocol).unshift(start);
       (start.toString() === PREFACE ? http2Server : http1Server).emit("connection", socket);
     };

@@ -73,6 +73,7 @@ export class Exchange {
       from: socket.remoteAddress,
       to: socket.localAddress,
       socket,
+      // The agent destroys this response if the credential becomes invalid during the request.
       held: response,
     };
     [this.path = "/"] = url.split("?", 1);
@@ -144,6 +145,7 @@ export class Exchange {
   /** Starts the response. A stream's headers are flushed at once, because its first line may take a long time. */
   begin(headers: OutgoingHttpHeaders, status = 200): void {
     this.disconnected.throwIfAborted();
+    // Discard any part of the request's body that has not been read.
     this.#request.resume();
     this.response.writeHead(status, headers);
     if (headers["content-length"] === undefined) this.response.flushHeaders?.();

@@ -19,6 +19,7 @@ export function requestListener(
   agent: CorrosionAgent,
   updates: TableUpdates,
 ): (request: Request, response: Response) => void {
+  // All requests share this counter, which limits the memory used by partly received bodies.
   const arriving = { bytes: 0 };
   const withBody = (serve: typeof query): Route[2] => {
     return async (exchange) => serve(agent, exchange, parseJson(await exchange.body(agent.limits, arriving)));

@@ -41,6 +41,7 @@ export async function query(agent: CorrosionAgent, exchange: Exchange, body: unk
   const seconds = stopwatch(agent);
   const statement = statementOf(body);
   const { queryMs, queryMaxMs } = agent.limits;
+  // `timeout` is in seconds. A value of 0 asks for no limit, and gets the longest timeout allowed.
   const askedMs = (exchange.number("timeout") ?? queryMs / 1000) * 1000;
   const deadlineMs = askedMs === 0 ? queryMaxMs : Math.min(askedMs, queryMaxMs);
   const { columns, batches } = await agent.query(statement, deadlineMs, askerOf(exchange)).catch((thrown: unknown) => {
@@ -52,6 +53,7 @@ export async function query(agent: CorrosionAgent, exchange: Exchange, body: unk
     for await (const lines of batches) await exchange.write(lines);
     exchange.response.end(`{"eoq":{"time":${seconds()}}}\n`);
   } catch (thrown) {
+    // Status 200 has already been sent, so the error becomes the stream's last line.
     await batches.return();
     const error = asAppError(thrown).code === "sql-deadline" ? "interrupted" : fullErrorText(thrown);
     exchange.response.end(`${JSON.stringify({ error })}\n`);
@@ -92,7 +94,8 @@ export async function resubscribe(agent: CorrosionAgent, exchange: Exchange, giv
 }
 
 export async function tableStats(agent: CorrosionAgent, exchange: Exchange, body: unknown): Promise<void> {
-  const [asked, known] = [[...new Set(tablesOf(body))], new Set(agent.tables())];
+  const asked = [...new Set(tablesOf(body))];
+  const known = new Set(agent.tables());
   let total = 0;
   for (const table of asked.filter((name) => known.has(name))) {
     const [count] = await firstCells(agent, exchange, { sql: `SELECT count(*) FROM ${quoteName(table)}`, params: [] });
@@ -104,6 +107,7 @@ export async function tableStats(agent: CorrosionAgent, exchange: Exchange, body
   );
 }
 
+/** Streams the subscription for a statement or an id. If it cannot start, `refusalOf` converts the error. */
 async function streamSubscription(
   agent: CorrosionAgent,
   exchange: Exchange,
@@ -131,6 +135,7 @@ async function streamSubscription(
   }
 }
 
+/** Distinguishes a subscription that does not exist from one that cannot be resumed. Both have the same error code. */
 function isMissing(thrown: unknown): boolean {
   return asAppError(thrown).message.startsWith("there is no live query");
 }
@@ -149,15 +154,17 @@ function uuidOf(given: string): string {
 /** Collapses the white space between tokens, so that queries that differ only in spacing share one subscription. */
 function normaliseWhitespace(sql: string): string {
   const pieces: string[] = [];
-  let [from, to] = [0, 0];
+  // A run is a sequence of tokens with nothing between them.
+  let runStart = 0;
+  let runEnd = 0;
   for (const { start, end } of eachToken(sql)) {
-    if (start > to) {
-      if (to > from) pieces.push(sql.slice(from, to));
-      from = start;
+    if (start > runEnd) {
+      if (runEnd > runStart) pieces.push(sql.slice(runStart, runEnd));
+      runStart = start;
     }
-    to = end;
+    runEnd = end;
   }
-  return [...pieces, sql.slice(from, to)].join(" ");
+  return [...pieces, sql.slice(runStart, runEnd)].join(" ");
 }
 
 /**
@@ -170,6 +177,7 @@ async function requoted(
   statements: readonly Statement[],
 ): Promise<Statement[]> {
   const texts = [...new Set(statements.map(({ sql }) => sql).filter((sql) => sql.includes('"')))];
+  // `REQUOTE` names a SQL function of the query process. The query returns one row per text, in the same order.
   const asking = { sql: `SELECT ${REQUOTE}(value) FROM json_each(?)`, params: [JSON.stringify(texts)] };
   const answers = texts.length === 0 ? [] : await firstCells(agent, exchange, asking);
   const byText = new Map(answers.map((sql, i) => [texts[i], String(sql)]));

@@ -62,7 +62,8 @@ export class TableUpdates {
   }
 
   #end(table: string, response: Response, error: string): void {
-    this.#clients.get(table)?.get(response)?.();
+    const forget = this.#clients.get(table)?.get(response);
+    forget?.();
     response.end(`${JSON.stringify({ error })}\n`);
   }
 }

@@ -64,6 +64,10 @@ export function otherRefusal(thrown: unknown): Refusal {
   return jsonRefusal(TRANSIENT_CODES.includes(code) ? 503 : 500, fullErrorText(thrown));
 }
 
+/**
+ * Rewords an error about a wrong number of parameters, and returns undefined for any other error. Corrosion's text
+ * gives both numbers, so this looks for the first statement whose parameters do not match.
+ */
 function parameterCountMessage({ message }: AppError, statements: readonly Statement[]): string | undefined {
   if (!/parameter values were provided$|values were given$/.test(message)) return undefined;
   let chars = 0;

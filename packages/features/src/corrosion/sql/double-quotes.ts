@@ -20,12 +20,14 @@ export function isAboutQuotes(thrown: unknown): boolean {
 /** Returns the statement with single quotes around its strings. Any other errors are left in it. */
 export function withSingleQuotes(db: Database, sql: string): string {
   if (!sql.includes('"')) return sql;
+  // A quoted word next to a dot or before a parenthesis is always a name, as in `"t"."c"` or `"f"(x)`.
   const quoted = tokenize(sql).filter(({ text }, i, all) => {
     return text.startsWith('"') && all[i - 1]?.text !== "." && ![".", "("].includes(all[i + 1]?.text ?? "");
   });
   const strings = new Set<Token>();
   const rewritten = (): string => {
-    let [text, at] = ["", 0];
+    let text = "";
+    let at = 0;
     for (const token of quoted.filter((it) => strings.has(it))) {
       text += `${sql.slice(at, token.start)} '${token.value.replaceAll("'", "''")}'`;
       at = token.end;
@@ -48,6 +50,7 @@ export function withSingleQuotes(db: Database, sql: string): string {
   return rewritten();
 }
 
+/** Compiles the statement, and returns the double-quoted word that SQLite rejects as an unknown column, if any. */
 function unknownName(db: Database, sql: string): string | undefined {
   try {
     db.prepare(sql);

@@ -21,6 +21,7 @@ const badge = (state: string): JSX.Element => <Badge tone={state === "started" ?
 
 export function AppHistory({ app }: { app: string }): JSX.Element {
   const [[name, seconds], setSpan] = useState<(typeof SPANS)[number]>(SPANS[1]);
+  // The moment chosen with the slider. It is undefined for "now", when the panel lists changes instead of machines.
   const [atMs, setAtMs] = useState<number>();
   const path = `/v1/apps/${encodeURIComponent(app)}/history`;
   const { data = [], error } = usePolled<(HistoryChange | { end: HistoryEnd })[]>(
@@ -31,7 +32,9 @@ export function AppHistory({ app }: { app: string }): JSX.Element {
     atMs === undefined ? undefined : `${path}/machines?at=${new Date(atMs).toISOString()}`,
     30_000,
   );
-  const [changes, end] = [data.filter((line) => "at" in line), data.find((line) => "end" in line)?.end];
+  // The response has one line per change, and a final `end` line that says how complete the history is.
+  const changes = data.filter((line) => "at" in line);
+  const end = data.find((line) => "end" in line)?.end;
   const barMs = (seconds * 1000) / BARS;
   const barOf = (ms: number): number => Math.max(0, Math.min(BARS - 1, BARS - Math.ceil((Date.now() - ms) / barMs)));
   const places = changes.map(({ at }) => barOf(Date.parse(at)));
@@ -42,6 +45,7 @@ export function AppHistory({ app }: { app: string }): JSX.Element {
       {span[0]}
     </button>
   ));
+  // `isCurrent` is false while the data still belongs to an earlier position of the slider.
   const pastMachines = atMs !== undefined && past.isCurrent ? past.data : undefined;
   return (
     <Panel title="History" aside={spans}>

@@ -64,6 +64,7 @@ export function AppList({ text, fleet }: { text: string; fleet: FleetOverview })
 }
 
 function App({ of: { app, health, regions, emptied } }: { of: AppHealthPage["apps"][number] }): JSX.Element {
+  // A region has a `cause` only if the app is unhealthy there.
   const unhealthyFirst = regions.toSorted((a, b) => Number(a.cause === undefined) - Number(b.cause === undefined));
   return (
     <li>

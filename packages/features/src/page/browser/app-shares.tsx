@@ -29,6 +29,7 @@ export function AppShares(props: {
   const near = chosen ?? callers[0];
   const { data } = usePolled<Shares>(near && pathOf(app, near), EVERY_MS);
   if (data === undefined || data.regions.length === 0) return null;
+  // Keep one example machine for each combination of region and weight.
   const weights = [...new Map(data.machines.map((it) => [`${it.region} ${it.weight}`, it])).values()];
   return (
     <Panel title="Traffic split" aside="select a region for details">

@@ -25,16 +25,20 @@ type Answer = Pick<Placement, "endpoints"> & {
 
 interface Machine {
   readonly cells: readonly [id: string, region: string, worker: string, address: string];
+  /** `idle` means that the machine is not meant to be running, and `bad` that it should get traffic but cannot. */
   readonly tone: Tone;
+  /** The label of the machine's badge. */
   readonly word: string;
   /** Why the machine gets no traffic. */
   readonly why?: string | undefined;
 }
 
+/** Where a region's data came from. Only the source `region` is live; the others are fallbacks. */
 const SOURCES = { region: "the region", kept: "this router's cache", index: "the index only" };
 
 export function AppView({ app, fleet }: { app: string; fleet: FleetOverview }): JSX.Element {
   const polled = usePolled<Answer>(`/v1/apps/${encodeURIComponent(app)}/placement?everywhere=true`, 1000);
+  // `judged` has the app's overall health, and a `cause` for each region in which it is unhealthy.
   const [judged] = usePolled<AppHealthPage>(`/v1/overview/apps?app=${encodeURIComponent(app)}`, 1000).data?.apps ?? [];
   if (polled.data === undefined) return <Waiting {...polled} />;
   const regions = polled.data.regions.toSorted((a, b) => a.region.localeCompare(b.region));
@@ -127,21 +131,14 @@ function AppHeadline(props: {
   );
 }
 
-function RegionCard({
-  of,
-  fleet,
-  place,
-}: {
-  of: Region;
-  fleet: FleetOverview;
-  place: AppPlace | undefined;
-}): JSX.Element {
-  const { region, source, ageMs, instances, leftOut = 0 } = of;
-  const expected = machinesIn(of).filter(({ tone }) => tone !== "idle");
+function RegionCard(props: { of: Region; fleet: FleetOverview; place: AppPlace | undefined }): JSX.Element {
+  const { of: placed, fleet, place } = props;
+  const { region, source, ageMs, instances, leftOut = 0 } = placed;
+  const expected = machinesIn(placed).filter(({ tone }) => tone !== "idle");
   const passing = <Share part={expected.filter(({ tone }) => tone !== "bad").length} whole={expected.length} />;
   const isLive = source === "region";
   const healthy = expected.length === 0 ? "none started" : passing;
-  const status = statusIn(of, expected, place);
+  const status = statusIn(placed, expected, place);
   return (
     <section class={`panel card ${status.tone}`}>
       <div class="panel-head">
@@ -157,17 +154,17 @@ function RegionCard({
         facts={[
           ["Healthy machines", isLive ? healthy : "unknown"],
           serverOf(fleet) === "worker"
-            ? ["Class", of.class ?? "unknown"]
+            ? ["Class", placed.class ?? "unknown"]
             : [
                 "Global index",
-                `${of.class ?? "not listed yet"}, ${ago(fleet.regions.find((it) => it.region === region)?.heardAgeMs)}`,
+                `${placed.class ?? "not listed yet"}, ${ago(fleet.regions.find((it) => it.region === region)?.heardAgeMs)}`,
               ],
           ["Data from", `${SOURCES[source]}, ${ago(ageMs)}`],
         ]}
       />
       <Tiles
         label={`${count(instances.length, "machine")} in ${region}`}
-        tiles={machinesIn(of).map((it) => [`${it.cells[0]}: ${it.word}`, it.tone])}
+        tiles={machinesIn(placed).map((it) => [`${it.cells[0]}: ${it.word}`, it.tone])}
       />
       {leftOut > 0 && <p class="note">{number(leftOut)} more are not shown.</p>}
     </section>
@@ -193,9 +190,11 @@ function machinesIn(of: Region): Machine[] {
   return instances.map((row): Machine => {
     const text = (column: string): string =>
       typeof row[column] === "string" ? row[column] : (JSON.stringify(row[column]) ?? "");
+    // `hosts` is keyed by the name of the column that holds a row's worker. A row without a state counts as started.
     const cells = [text("id"), region, text(Object.keys(hosts)[0] ?? "worker"), text("address")] as const;
     const word = text("state") || "started";
     if (word !== "started") {
+      // A machine that its registrar has stopped after a failed check is unhealthy. Any other stopped machine is idle.
       const why = failedCheck(text("id"), of.out, row);
       return { cells, tone: isFailing(why) ? "bad" : "idle", word, why };
     }

@@ -40,7 +40,8 @@ export function CheckpointsView({
   const points = [...polled.data.points.filter(({ id }) => id !== picked?.id), ...(picked ? [picked] : [])].sort(
     (a, b) => a.atMs - b.atMs,
   );
-  const [oldest, newest] = [points[0], points.at(-1)];
+  const oldest = points[0];
+  const newest = points.at(-1);
   if (oldest === undefined || newest === undefined) {
     return (
       <Headline tone="warn" title={`No checkpoint of ${region} was found`}>
@@ -103,6 +104,7 @@ function Timeline(props: {
   pick: (point: RestorePoint) => void;
 }): JSX.Element {
   const { points, chosen, nowMs, pick } = props;
+  // The axis covers at least 90 seconds, and leaves a margin before the oldest checkpoint.
   const spanMs = Math.max(90_000, (nowMs - (points[0] ?? chosen).atMs) * 1.3);
   const at = (age: number): { left: string } => ({
     left: `${100 - (100 * Math.log1p(Math.max(0, age) / 5000)) / Math.log1p(spanMs / 5000)}%`,
@@ -136,7 +138,10 @@ function Preview(
   const { region, isDown, path, chosen, ageMs, lastDrill } = props;
   const polled = usePolled<RestorePreview>(`${path}/${chosen.id}`, 30_000);
   const [copied, setCopied] = useState("");
+  // `isCurrent` is false while the data still belongs to the previously chosen checkpoint.
   const preview = polled.isCurrent ? polled.data : undefined;
+  // `beyond` counts each table's rows that were written after the checkpoint, and is null if the region is down.
+  // Patina's internal tables are left out of the sum.
   const undone =
     preview?.beyond &&
     Object.entries(preview.beyond).reduce((sum, [table, rows]) => sum + (table.startsWith("_patina") ? 0 : rows), 0);

@@ -8,6 +8,7 @@ export interface Polled<T> {
   readonly data?: T;
   /** When the data arrived, by the browser's monotonic clock. */
   readonly atMs?: number;
+  /** The last request's error. `status` is 0 if there was no usable response. */
   readonly error?: { readonly status: number; readonly text: string };
 }
 
@@ -18,8 +19,8 @@ const SETTLE_MS = 120;
 const nowMs = (): number => performance.now();
 
 /**
- * Fetches `path`, and again `everyMs` after each response unless the tab is hidden. NDJSON is returned as an array.
- * `isCurrent` is false while the data still belongs to a previous path.
+ * Fetches `path`, and again `everyMs` after each response unless the tab is hidden. Nothing is fetched while `path` is
+ * undefined. NDJSON is returned as an array. `isCurrent` is false while the data still belongs to a previous path.
  */
 export function usePolled<T>(path: string | undefined, everyMs: number): Polled<T> & { readonly isCurrent: boolean } {
   const [state, setState] = useState<Polled<T> & { readonly path?: string }>({});
@@ -29,8 +30,13 @@ export function usePolled<T>(path: string | undefined, everyMs: number): Polled<
     const poll = async (): Promise<void> => {
       const next = document.hidden ? undefined : await fetchOnce<T>(path);
       if (isOver) return;
-      if (next !== undefined)
-        setState((before) => ({ ...(next.error !== undefined && before.path === path ? before : {}), ...next, path }));
+      if (next !== undefined) {
+        setState((before) => {
+          const keepsLastData = next.error !== undefined && before.path === path;
+          return { ...(keepsLastData ? before : {}), ...next, path };
+        });
+      }
+      // A hidden tab checks again soon, so that it updates as soon as it becomes visible.
       timer = setTimeout(() => void poll(), next === undefined ? SETTLE_MS : everyMs);
     };
     let timer = setTimeout(() => void poll(), state.path === undefined ? 0 : SETTLE_MS);
@@ -55,8 +61,10 @@ export function useAgeMs(atMs: number | undefined): number {
 async function fetchOnce<T>(path: string): Promise<Polled<T>> {
   try {
     const response = await fetch(path, { signal: AbortSignal.timeout(TIMEOUT_MS) });
-    const [text, type] = [await response.text(), response.headers.get("content-type") ?? ""];
+    const text = await response.text();
+    const type = response.headers.get("content-type") ?? "";
     const data: unknown = JSON.parse(type.includes("ndjson") ? `[${text.trim().replaceAll("\n", ",")}]` : text);
+    // Errors are recognised by their type, `application/problem+json`. Any other response is data, whatever its status.
     if (!type.includes("problem")) return { data: data as T, atMs: nowMs() };
     const { detail, hint = "" } = data as { detail: string; hint?: string };
     return { error: { status: response.status, text: `${detail}. ${hint}` } };

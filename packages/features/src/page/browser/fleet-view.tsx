@@ -26,7 +26,8 @@ export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boole
   const regions = fleet.regions.toSorted((a, b) => rank(a) - rank(b));
   const findings = judgeFleet(factsOfFleet(fleet));
   const unchecked = uncheckedText(fleet.hurt?.emptied?.unchecked ?? []);
-  const sum = (of: (region: RegionOverview) => number): number => regions.reduce((all, region) => all + of(region), 0);
+  const sum = (valueOf: (region: RegionOverview) => number): number =>
+    regions.reduce((total, region) => total + valueOf(region), 0);
   const healthy = sum((region) => Number(regionStatusOf(region).tone === "good"));
   const running = sum(({ report, failure }) => (failure === null ? (report?.workers.alive ?? 0) : 0));
   const figures: Fact[] = [
@@ -84,6 +85,8 @@ export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boole
 /** Returns a region's key figures. Those of an unreachable region are labelled "last known". */
 export function regionFacts({ apps, heardAgeMs, report, failure, standalone }: RegionOverview): Fact[] {
   const isLive = failure === null;
+  // Words the age of the newest checkpoint (`ageMs`) or test restore (`provedAgeMs`). The report's own age is added,
+  // because the region measured these ages when it made the report.
   const since = (which: "ageMs" | "provedAgeMs"): string => {
     if (report === null) return "unknown";
     const ageMs = report.checkpoints?.[which];
@@ -109,24 +112,25 @@ export function regionFacts({ apps, heardAgeMs, report, failure, standalone }: R
   ];
 }
 
-function Card({ of }: { of: RegionOverview }): JSX.Element {
-  const status = regionStatusOf(of);
+function Card({ of: overview }: { of: RegionOverview }): JSX.Element {
+  const status = regionStatusOf(overview);
   return (
     <section class={`panel card ${status.tone}`}>
       <div class="panel-head">
         <h2>
-          <a data-row href={regionPath(of.region)}>
-            {of.region}
+          <a data-row href={regionPath(overview.region)}>
+            {overview.region}
           </a>
         </h2>
         <Badge {...status} />
       </div>
-      <Facts kind="facts" facts={regionFacts(of)} />
+      <Facts kind="facts" facts={regionFacts(overview)} />
     </section>
   );
 }
 
 function RegionTable({ regions }: { regions: readonly RegionOverview[] }): JSX.Element {
+  // All regions have the same figures, so the first region supplies the column names.
   const head = [
     "Region",
     "State",

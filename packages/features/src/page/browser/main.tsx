@@ -31,9 +31,13 @@ function Page(): JSX.Element {
   const { pathname, searchParams } = useAddress();
   const polled = usePolled<FleetOverview>("/v1/overview/fleet", 1000);
   const ageMs = useAgeMs(polled.atMs);
+  // A hidden tab does not poll, so its data is expected to be old.
   const isOld = ageMs > OLD_AFTER_MS && !document.hidden;
+  // The paths are `apps/NAME`, `regions/NAME`, `regions/NAME/time` (the checkpoints), `regions/NAME/workers/WORKER` and
+  // `timeline`.
   const [kind = "", name = "", part = "", worker = ""] = pathname.slice(FLEET.length).split("/").map(decoded);
   const text = searchParams.get("q") ?? "";
+  // Only the first keystroke of a search adds an entry to the browser's history.
   const search = (value: string): void =>
     go(value === "" ? FLEET : `${FLEET}?q=${encodeURIComponent(value)}`, text === "" ? "pushState" : "replaceState");
   return (
@@ -92,7 +96,8 @@ function View(props: {
 }): JSX.Element {
   const { fleet, isOld, path, query } = props;
   const [kind = "", name = "", part = "", worker = ""] = path;
-  const [text, health] = [query.get("q") ?? "", query.get("health")];
+  const text = query.get("q") ?? "";
+  const health = query.get("health");
   const region = fleet.regions.find((it) => it.region === name);
   if (kind === "apps" && name !== "") return <AppView key={name} app={name} fleet={fleet} />;
   if (kind === "regions" && part === "time") return <CheckpointsView key={name} region={name} overview={region} />;

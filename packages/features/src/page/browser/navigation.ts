@@ -14,6 +14,7 @@ export const regionPath = (region: string): string => `/ui/regions/${encodeURICo
 export const workerPath = (region: string, worker: string): string =>
   `${regionPath(region)}/workers/${encodeURIComponent(worker)}`;
 
+/** Navigates without a reload. The History API fires no event for that, so one is dispatched for `useAddress`. */
 export function go(address: string, how: "pushState" | "replaceState" = "pushState"): void {
   history[how](null, "", address);
   dispatchEvent(new PopStateEvent("popstate"));
@@ -38,6 +39,7 @@ export function followLink(event: MouseEvent): void {
   open(address);
 }
 
+/** The previous key, for two-key shortcuts such as `g f`. */
 let lastKey = "";
 
 export function followKey(event: KeyboardEvent): void {
@@ -55,6 +57,7 @@ export function followKey(event: KeyboardEvent): void {
   lastKey = key;
 }
 
+/** Moves the focus by `step` rows. If no row has the focus, a step of 1 selects the first. */
 export function focusRow(step: number): void {
   const rows = [...document.querySelectorAll<HTMLElement>("main [data-row]")];
   rows[rows.indexOf(document.activeElement as HTMLElement) + step]?.focus();

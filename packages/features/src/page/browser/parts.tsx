@@ -97,6 +97,7 @@ export function Table<T>(props: {
   label: string;
   head: readonly string[];
   rows: readonly T[];
+  /** How many rows are shown at first. */
   first?: number;
   cells: (row: T) => ComponentChildren[];
 }): JSX.Element {
@@ -152,12 +153,14 @@ export function Tiles({
   );
 }
 
+/** A bar chart over time, which ends at the present. `from` labels the start of the axis. */
 export function Bars({ label, bars, from }: { label: string; bars: readonly number[]; from: string }): JSX.Element {
   const most = Math.max(1, ...bars);
   return (
     <div class="chart">
       <svg viewBox={`0 0 ${bars.length} 100`} preserveAspectRatio="none" role="img" aria-label={label}>
         {bars.map((value, x) => {
+          // Heights are percentages. A zero gets a stub, and any other value a bar that is visibly taller.
           const height = value === 0 ? 3 : 6 + (94 * value) / most;
           return <rect class={value === 0 ? "none" : ""} x={x + 0.12} y={100 - height} width={0.76} height={height} />;
         })}

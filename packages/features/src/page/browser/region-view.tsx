@@ -24,6 +24,7 @@ export function RegionView({ region }: { region: string }): JSX.Element {
   if (polled.data === undefined) return <Waiting {...polled} />;
   const { report, failure, generation } = polled.data;
   const findings = regionFindings(polled.data);
+  // The number of changed rows in each recent second, oldest first.
   const changes = report?.changes ?? [];
   const most = Math.max(0, ...changes);
   return (
@@ -65,6 +66,9 @@ export function RegionView({ region }: { region: string }): JSX.Element {
   );
 }
 
+/**
+ * `tiles` has each worker's name and state. `isOld` means that the region is unreachable, so the states are outdated.
+ */
 function Workers(props: { region: string; tiles: NonNullable<ClusterReport["tiles"]>; isOld: boolean }): JSX.Element {
   const { region, tiles, isOld } = props;
   const [text, setText] = useState("");

@@ -33,6 +33,8 @@ export function TimelineView(props: { since: string | null }): JSX.Element {
   const [filter, setFilter] = useState<keyof typeof FILTERS>("All");
   const polled = usePolled<Timeline>(`/v1/timeline?since=${since}&limit=${ENTRIES_MAX}`, POLL_EVERY_MS);
   if (polled.data === undefined) return <Waiting {...polled} />;
+  // `more` counts the omitted entries of each kind. `missing` lists the clusters that did not respond, and `gaps` those
+  // whose history is incomplete.
   const { entries, more, missing, gaps } = polled.data;
   const kinds: readonly TimelineEntry["kind"][] = FILTERS[filter];
   const leftOut = kinds.reduce((sum, kind) => sum + (more[kind] ?? 0), 0);
@@ -87,6 +89,7 @@ function folded(entries: readonly TimelineEntry[]): (TimelineEntry | number)[] {
   return entries.flatMap((entry, at): (TimelineEntry | number)[] => {
     run = entry.kind === "app" ? run + 1 : 0;
     if (run <= APPS_IN_A_ROW_MAX) return [entry];
+    // An excess entry is dropped, except that the last of a run becomes the count.
     return entries[at + 1]?.kind === "app" ? [] : [run - APPS_IN_A_ROW_MAX];
   });
 }
@@ -110,6 +113,7 @@ function cellsOf(entry: TimelineEntry): (JSX.Element | string)[] {
   if (kind === "region" && names?.length === 1) region = names[0];
   if (kind === "worker") region = cluster;
   const address = kind === "app" ? appPath(subject) : region && regionPath(region);
+  // A caller with a certificate is identified by a `patina:` URI, of which only the last part is shown.
   const who = by && `by ${by.replace(/^patina:.*\//, "")}${user === undefined ? "" : ` (${user})`}`;
   return [
     clock(at),

@@ -82,8 +82,10 @@ function linkTargetOf({
 }
 
 /** Shows what happened, its effect on traffic, and the next step. `children` are additional links. */
-function Advice({ of, children }: { of: Finding; children: ComponentChildren }): JSX.Element {
-  const { detail, impact, runbook, apps = [] } = of;
+function Advice({ of: finding, children }: { of: Finding; children: ComponentChildren }): JSX.Element {
+  const { detail, impact, runbook, apps = [] } = finding;
+  // Split a detail such as "web, shop (in iad, …)" and keep the separators, so that the first mention of each app can
+  // become a link. An app that is not mentioned gets a separate link.
   const words = detail.split(/(, | \()/);
   const linkTo = (app: string, text = app): JSX.Element => (
     <a data-row href={appPath(app)}>
@@ -104,7 +106,7 @@ function Advice({ of, children }: { of: Finding; children: ComponentChildren }):
       )}{" "}
       <Sentences texts={[impact]} />
       <span class="line">
-        <Sentences texts={[nextStepOf(of)]} />
+        <Sentences texts={[nextStepOf(finding)]} />
       </span>
       <span class="links">
         {apps.filter((app) => !words.includes(app)).map((app) => linkTo(app, `Open ${app}`))}

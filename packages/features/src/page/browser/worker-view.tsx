@@ -26,6 +26,8 @@ export function WorkerView({ region, worker }: { region: RegionOverview; worker:
   if (polled.data === undefined) return <Waiting {...polled} />;
   const { hosts, reasons, findings: reported, machines, leftOut } = polled.data;
   const [host] = hosts;
+  // The findings have two sources: the region's report of unreachable or stopped hosts with this name, and what the
+  // worker's own agent reports.
   const absent = facts.agents.filter(
     ({ name, state }) => workerOf(name) === worker && (state === "silent" || state === "stopped"),
   );

@@ -9,21 +9,25 @@ import { regionPath } from "./navigation.js";
 import { regionStatusOf, TONE_ORDER } from "./tones.js";
 
 /** The latitudes at which land.svg is cut off. */
-const [NORTH, SOUTH] = [76, -56];
+const NORTH = 76;
+const SOUTH = -56;
 /** With more regions than this, healthy regions get no label. */
 const LABELS_MAX = 12;
 /** The space that a label needs, as a percentage of the map's width and height. */
-const [LABEL_WIDTH, LABEL_HEIGHT] = [9, 8];
+const LABEL_WIDTH = 9;
+const LABEL_HEIGHT = 8;
 
 export function WorldMap({ regions }: { regions: readonly RegionOverview[] }): JSX.Element | null {
   const pins = regions.flatMap((it) => {
     if (it.location === null) return [];
+    // Positions are percentages of the map's width and height.
     const y = Math.min(100, Math.max(0, ((NORTH - it.location.lat) / (NORTH - SOUTH)) * 100));
     return [{ ...regionStatusOf(it), name: it.region, x: (it.location.lon + 180) / 3.6, y }];
   });
   if (pins.length === 0) return null;
   const isCrowded = pins.length > LABELS_MAX;
   const labelled: typeof pins = [];
+  // This sorts `pins` in place, worst first. They are drawn in reverse, so that the worst end up on top.
   for (const pin of pins.sort((a, b) => TONE_ORDER.indexOf(a.tone) - TONE_ORDER.indexOf(b.tone))) {
     const hasRoom = labelled.every(
       ({ x, y }) => Math.abs(x - pin.x) > LABEL_WIDTH || Math.abs(y - pin.y) > LABEL_HEIGHT,

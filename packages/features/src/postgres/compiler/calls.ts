@@ -35,6 +35,7 @@ export function compileCall(call: Call, scope: Scope): Typed {
   const hasClauses =
     call.isDistinct === true || (call.order ?? []).length > 0 || (call.filter ?? call.over) !== undefined;
   if (result.aggregated === undefined) {
+    // An ordinary function is complete as it is, except that a random one must be made to run for each row.
     if (!hasClauses)
       return /^random(blob)?$/.test(call.name) ? { ...result, sql: forEachRow(result.sql, scope) } : result;
     throw refusal(
@@ -46,6 +47,7 @@ export function compileCall(call: Call, scope: Scope): Typed {
   const { aggregated, ...typed } = result;
   // SQLite allows DISTINCT only in aggregates with one argument, so collect the values in an array and join them.
   if (call.name === "string_agg" && call.isDistinct === true) {
+    // Without an ORDER BY, sort by the value itself, as PostgreSQL does when it removes duplicates.
     const order =
       call.order?.length === 0 ? call.args.slice(0, 1).map((by) => ({ by, direction: "" })) : (call.order ?? []);
     const [value = "", separator] = aggregated;
@@ -56,6 +58,7 @@ export function compileCall(call: Call, scope: Scope): Typed {
   // SQLite re-evaluates the arguments of JSON aggregates for each frame, so they must not be random.
   if (call.over !== undefined && typed.sql.includes("json_group_"))
     requireStable(aggregated.join(), `in ${call.name} with OVER`);
+  // Integers and intervals add up without rounding, so SQLite can safely subtract the rows that leave a frame.
   const isExact = /^(sum|avg)$/.test(call.name) && args.every((arg) => ["int8", "interval"].includes(typeOf(arg)));
   const over = CANNOT_UNDO.test(call.name) && !isExact ? withRecomputedFrames(call.over, scope) : call.over;
   const written = (sqls: readonly string[]): string =>
@@ -102,9 +105,11 @@ function compileSpecialCall({ name }: Call, args: readonly Typed[], { context }:
   if (name === "concat") return { sql: `concat(${args.map(outputTextSql).join()})`, type: "text" };
   if (name === "concat_ws") return { sql: `patina_concat_ws(${args.map(outputTextSql).join()})`, type: "text" };
   if (name === "format") return compileFormat(first, args.slice(1));
+  // PostgreSQL's `date(x)` is a cast. With 'now', a number or more arguments, the call means SQLite's own `date`.
   if (name === "date" && second === undefined && first.literal !== "now" && !isNumber(first.type))
     return castTo(first, "date");
   if (second === undefined) return undefined;
+  // With several arguments, `min` and `max` are SQLite's scalar functions rather than aggregates.
   if (/^(nullif|min|max)$/.test(name)) return oneOf(args, (sqls) => `${name}(${sqls.join()})`);
   if (name === "mod" && third === undefined) return compileOperator("%", first, second);
   if (/^ii?f$/.test(name) && args.length <= 3) {
@@ -117,6 +122,7 @@ function compileSpecialCall({ name }: Call, args: readonly Typed[], { context }:
 }
 
 function compileFormat(format: Typed, values: readonly Typed[]): Typed {
+  // A format that is not a literal cannot be checked. A lone `%` stands in for it, so that it is rejected below.
   const text = format.literal ?? "%";
   // Only SQLite's `format` has specifiers such as `%d`, so the client must mean that function.
   if (/%[-+ #,\d.]*[dfegxXoqQc]/.test(text.replaceAll("%%", "")))
@@ -156,6 +162,7 @@ function outputTextSql(value: Typed): string {
   return value.type === "bool" ? `substr(${sql}, 1, 1)` : sql;
 }
 
+/** Converts a call's arguments to the types of the signature that fits them, and fills in that signature's SQL. */
 function bySignature(call: Call, given: readonly Typed[]): CompiledCall {
   const { takes, result, sql } = signatureFor(call.name, given.map(typeOf));
   const args = given.map((arg, i) => {
@@ -172,9 +179,11 @@ function bySignature(call: Call, given: readonly Typed[]): CompiledCall {
     isElapsed: isSame && first?.isElapsed,
   };
   if (sql.includes("(#)")) return { ...shape, sql, aggregated: sqls };
+  // `$1` stands for the first argument, and `$*` for all arguments.
   return { ...shape, sql: sql.replace(/\$(\d|\*)/g, (_, at: string) => sqls[Number(at) - 1] ?? sqls.join()) };
 }
 
+/** Returns the number of decimal places in a call's result, or undefined if the query's text does not determine it. */
 function scaleOfCall({ name, args: [first, second] }: Call): number | undefined {
   if (name === "extract") return first?.kind === "string" && /^(epoch|second)$/i.test(first.text) ? 6 : 0;
   if (!/^(round|trunc|ceil|ceiling|floor|sign)$/.test(name)) return undefined;
@@ -206,6 +215,7 @@ function signatureFor(name: string, types: readonly SqlType[]): Signature {
   throw unsupported(`${name.replace("operator ", "")}(${types.join(", ")})`, "Cast the arguments, as in value::text.");
 }
 
+/** Writes what follows an aggregate's name: its arguments in parentheses, and then FILTER and OVER. */
 function clauses({ isDistinct, order = [], filter, over }: Call, args: readonly string[], scope: Scope): string {
   let sql = `(${isDistinct === true ? "DISTINCT " : ""}${args.join()}${orderSql(order, scope)})`;
   if (filter !== undefined) sql += ` FILTER (WHERE ${condition(compile(filter, scope))})`;

@@ -34,6 +34,7 @@ function regclass(value: Typed): Typed {
 
 export function castTo(value: Typed, type: SqlType): Typed {
   const from = typeOf(value);
+  // An untyped literal or parameter simply takes the type. A literal such as '1.50' keeps its decimal places.
   if (from === "unknown") {
     const [, fraction] = /^-?\d+\.?(\d*)$/.exec(value.literal ?? "") ?? [];
     return { ...coerce(value, type), scale: fraction?.length };
@@ -47,7 +48,9 @@ export function castTo(value: Typed, type: SqlType): Typed {
   if (!isCastable(from, type))
     throw unsupported(`a cast from ${from} to ${type}`, "Use extract, or cast to text first.");
   if (type === "text") assertReturnable(value);
+  // `->>` returns a JSON boolean as the text `true` or `false`. Cast to a number, it becomes 1 or 0, as in SQLite.
   const source = value.loose === "member" && isNumber(type) ? `patina_truth_as_digit(${value.sql})` : value.sql;
+  // A time column is cast from its raw stored value. A scale of -1 means that the decimal places are unknown.
   const sql = `patina_cast(${value.stored ?? source}, '${from}', '${type}', ${value.scale ?? -1})`;
   return { sql, type, scale: scaleOf(value) };
 }
@@ -57,6 +60,9 @@ export function jsonText(sql: string): string {
   return /^patina_\d+\.(c\d+|"[^"]*")$/.test(sql) ? `iif(typeof(${sql}) = 'blob', json(${sql}), ${sql})` : sql;
 }
 
+/**
+ * Whether `patina_cast` can convert between these types. It takes no arrays, and turns a regclass only into its oid.
+ */
 function isCastable(from: SqlType, to: SqlType): boolean {
   if (itemOf(from) !== undefined || from === "regclass") return to === "int8" && from === "regclass";
   if (from === "text" || from === "any" || to === "text") return true;

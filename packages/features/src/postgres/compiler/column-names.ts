@@ -12,6 +12,7 @@ export function columnNameOf(node: Expression): string {
   return node.kind === "case" ? "case" : "?column?";
 }
 
+/** Returns the name of the column or function behind an expression, looking through wrappers such as casts. */
 function ownName(node: Expression): string | undefined {
   if (node.kind === "column") return node.name;
   if (node.kind === "call") return node.name.startsWith("operator ") ? undefined : node.name;

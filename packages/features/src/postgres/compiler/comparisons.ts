@@ -44,6 +44,7 @@ function rowSql(row: readonly Typed[], types: readonly SqlType[]): string {
 
 /** Compiles expressions that will be compared with each other, and returns their SQL in a common type. */
 export function comparable(nodes: readonly Expression[], scope: Scope, isEquality = false): string[] {
+  // JSON cannot normally be compared, but equality with simple literals such as 'true' can be tested on its text.
   const isByText = isEquality && nodes.slice(1).every((node) => node.kind === "string" && JSON_SCALAR.test(node.text));
   const rows = nodes.map((node) => rowOf(node, scope).map((value) => (isByText ? jsonAsText(value) : value)));
   const types = typesFor(rows);
@@ -51,6 +52,7 @@ export function comparable(nodes: readonly Expression[], scope: Scope, isEqualit
 }
 
 export function compileIs(left: Expression, right: Expression, scope: Scope): Typed {
+  // NOT turns any truth value into exactly 0, 1 or NULL, so `x IS TRUE` becomes `(NOT x) IS 0`.
   if (right.kind === "boolean") return bool(`(NOT ${condition(compile(left, scope))}) IS ${Number(!right.value)}`);
   if (right.kind !== "null") return bool(comparable([left, right], scope).join(" IS "));
   const value = compile(left, scope);
@@ -73,19 +75,25 @@ export function compileInList(operand: Expression, items: readonly Expression[],
 }
 
 export function compileInQuery(operand: Expression, query: Query, scope: Scope): Typed {
-  const [row, relation] = [rowOf(operand, scope), scope.context.query(query, scope)];
+  const row = rowOf(operand, scope);
+  const relation = scope.context.query(query, scope);
   const types = typesFor([row, relation.columns]);
   return bool(`${rowSql(row, types)} IN (${relation.sql(types)})`);
 }
 
+/** Compiles `operand = ANY(node)`. At run time an array is JSON text, whose items are listed by `json_each`. */
 export function compileInArray(operand: Expression, node: Expression, scope: Scope): Typed {
   if (node.kind === "array") return compileInList(operand, node.items, scope);
-  const [value, given] = [compile(operand, scope), compile(node, scope)];
-  const wanted = typeOf(given) === "unknown" ? withDefaultType(value).type : "text";
-  const itemType = itemOf(typeOf(given)) ?? itemOf(wanted) ?? (wanted === "any" ? "text" : wanted);
-  const array = coerce(given, `${itemType}[]` as SqlType);
+  const value = compile(operand, scope);
+  const givenArray = compile(node, scope);
+  // An array that has no type yet, such as `$1` or '{1,2}', takes its item type from the operand.
+  const impliedType = typeOf(givenArray) === "unknown" ? withDefaultType(value).type : "text";
+  const itemType = itemOf(typeOf(givenArray)) ?? itemOf(impliedType) ?? (impliedType === "any" ? "text" : impliedType);
+  const array = coerce(givenArray, `${itemType}[]` as SqlType);
+  // `value` is the column of `json_each`. The unary plus removes its affinity, SQLite's preferred type for a column.
   const item: Typed = { sql: "+value", type: itemType };
   const types = typesFor([[value], [item]]);
+  // A NULL array is replaced by `[null]`, so that the result is NULL rather than false.
   return bool(
     `${rowSql([value], types)} IN (SELECT ${rowSql([item], types)} FROM json_each(coalesce(${array.sql}, '[null]')))`,
   );

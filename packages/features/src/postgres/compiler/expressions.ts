@@ -79,7 +79,9 @@ export function compileExpression(node: Expression, scope: Scope): Typed {
 
 function number(text: string): Typed {
   if (/^(\d+|0x.*)$/.test(text) && BigInt(text) < 2n ** 63n) return { sql: String(BigInt(text)), type: "int8" };
-  inNumericRange(Number(text), !/^[^e]*[1-9]/.test(text));
+  const isZero = !/^[^e]*[1-9]/.test(text);
+  inNumericRange(Number(text), isZero); // Throws if the literal overflows or underflows a double.
+  // The scale is the number of decimal places. It is left unknown for a literal with an exponent.
   const scale = /^\d*\.?(\d*)$/.exec(text)?.[1]?.length ?? Infinity;
   return { sql: text, type: "numeric", scale: scale > SCALE_MAX ? undefined : scale };
 }
@@ -99,6 +101,7 @@ function column({ table, name }: Node<"column">, scope: Scope): Typed {
   if (table === undefined) {
     const item = scope.items.find((it) => it.kind === "value" && isSameName(it.alias, name));
     if (item?.kind === "value") {
+      // Hide the aliases while compiling the aliased expression, so that an alias cannot refer to itself.
       const value = compile(item.value, { ...scope, items: [] });
       return { ...value, sql: requireStable(value.sql, "behind an alias in this place") };
     }
@@ -155,11 +158,13 @@ function collated(value: Typed, name: string): Typed {
 function subscript(array: Typed, index: Typed): Typed {
   const type = itemOf(typeOf(array));
   if (type === undefined) throw unsupported(`a subscript of ${typeOf(array)}`, "Use -> for JSON.");
+  // PostgreSQL counts from 1 and JSON from 0. An index below 1 gives NULL, where SQLite would count from the end.
   return { sql: `(${array.sql} ->> (nullif(max(${coerce(index, "int8").sql}, 0), 0) - 1))`, type };
 }
 
 function compileCase({ subject, branches, otherwise }: Case, scope: Scope): Typed {
   const whens = branches.map(({ when }) => when);
+  // Without a subject, each WHEN is a condition. With a subject, each WHEN is a value to compare with it.
   const [head, ...tests] =
     subject === undefined
       ? ["", ...whens.map((when) => condition(compile(when, scope)))]

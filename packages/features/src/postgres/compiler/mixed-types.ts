@@ -31,6 +31,7 @@ export function asStored(value: Typed): Typed {
 export function argumentsFor(name: string, args: readonly Typed[]): readonly Typed[] {
   const [first, ...rest] = args;
   if (first === undefined) return args;
+  // The later arguments of `substr` are a position and a length, so they stay numbers.
   if (TEXT_FUNCTIONS.test(name)) return [asStored(first), ...(name.startsWith("substr") ? rest : rest.map(asStored))];
   if (!NUMBER_FUNCTIONS.test(name)) return args;
   const number = asNumber(first);

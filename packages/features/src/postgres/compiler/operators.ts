@@ -16,6 +16,7 @@ export function compileOperator(operator: string, left: Typed, right: Typed): Ty
   if (/^[-+*/%]$/.test(operator)) return arithmetic(operator, left, right);
   if (/^([&|]|<<|>>)$/.test(operator)) {
     const [one, other] = [left, right].map((side) => coerce(asNumber(side), "int8").sql);
+    // For the shifts `<<` and `>>`, `patina_bits` rejects a count outside 0 to 63.
     return { sql: `(${one} ${operator} ${operator.length === 1 ? other : `patina_bits(${other})`})`, type: "int8" };
   }
   if (operator === "^") return { sql: `patina_power(${both("float8").join()})`, type: "float8" };
@@ -30,6 +31,8 @@ export function compileOperator(operator: string, left: Typed, right: Typed): Ty
   if (!["text", "int8", "any"].includes(key.type)) throw noSuchOperator(operator, left, right);
   if (operator === "->>") {
     const native = `patina_member_value(${json}, ${key.sql})`;
+    // A key such as `$.a` is SQLite's syntax, so the member keeps its JSON type. Otherwise it is text, as in
+    // PostgreSQL.
     if (isPath(right.literal ?? "")) return { sql: native, type: "any", loose: "number" };
     return { sql: `patina_member_text(${json}, ${key.sql})`, type: "text", loose: "member", native };
   }
@@ -69,10 +72,12 @@ function numberArithmetic(operator: string, left: Typed, right: Typed): Typed {
     return { sql: `patina_decimal(${args}, ${scale ?? -1})`, type, scale };
   }
   const divides = operator === "/" || operator === "%";
+  // Both operands are integers here unless the type is `any`. Dividing by a positive literal needs no checks.
   if (type !== "any") {
     const cannotFail = divides && /^[1-9]\d*$/.test(other.sql);
     return { sql: cannotFail ? `(${one.sql} ${operator} ${other.sql})` : `patina_integer(${args})`, type };
   }
+  // The types are known only at run time, so use SQLite's own arithmetic, but still reject division by zero.
   const second = divides ? `patina_divisor(${other.sql})` : other.sql;
   return {
     sql: operator === "%" ? `mod(${one.sql}, ${second})` : `(${one.sql} ${operator} ${second})`,
@@ -87,24 +92,29 @@ function scaleAfter(operator: string, left: number | undefined, right: number | 
 }
 
 function timeArithmetic(operator: string, left: Typed, right: Typed): Typed {
-  const [one, other] = [typeOf(left), typeOf(right)];
+  const [leftType, rightType] = [typeOf(left), typeOf(right)];
   const isSum = operator === "+" || operator === "-";
-  if (operator === "+" && isTime(other) && !isTime(one)) return timeArithmetic(operator, right, left);
-  if (operator === "*" && one !== "interval" && other === "interval") return timeArithmetic(operator, right, left);
-  if (one === "date" && other === "int8" && isSum) {
+  // Swap commutative operands, so that the cases below find the time, or else the interval, on the left.
+  if (operator === "+" && isTime(rightType) && !isTime(leftType)) return timeArithmetic(operator, right, left);
+  if (operator === "*" && leftType !== "interval" && rightType === "interval")
+    return timeArithmetic(operator, right, left);
+  if (leftType === "date" && rightType === "int8" && isSum) {
     return { sql: `date(${left.sql}, (${operator}${right.sql}) || ' days')`, type: "date" };
   }
-  if (isTime(one) && isSum && (other === "interval" || (other === "unknown" && operator === "+"))) {
+  // An untyped operand is read as an interval after `+`, but as another time after `-`.
+  if (isTime(leftType) && isSum && (rightType === "interval" || (rightType === "unknown" && operator === "+"))) {
     return shiftedBy(left, 0, `${operator}${coerce(right, "interval").sql}`);
   }
-  if (operator === "-" && (isTime(one) || isTime(other))) {
+  // The difference of two dates is a number of days. For other times it is an interval, held as microseconds.
+  if (operator === "-" && (isTime(leftType) || isTime(rightType))) {
     const type = commonType([left, right], true);
     const sql = `patina_elapsed(${coerce(left, type).sql}, ${coerce(right, type).sql})`;
     return type === "date"
       ? { sql: `(${sql} / 86400000000)`, type: "int8" }
       : { sql, type: "interval", isElapsed: true };
   }
-  if (isTime(one) || isTime(other) || operator === "%") throw noSuchOperator(operator, left, right);
+  if (isTime(leftType) || isTime(rightType) || operator === "%") throw noSuchOperator(operator, left, right);
+  // What remains is an interval plus or minus another, or an interval multiplied or divided by a number.
   const [first, second] = [coerce(left, "interval").sql, coerce(right, isSum ? "interval" : "float8").sql];
   const args = `'${operator}', ${first}, ${second}`;
   const sql = isSum ? `patina_integer(${args})` : `patina_cast(patina_float(${args}), 'float8', 'int8', -1)`;

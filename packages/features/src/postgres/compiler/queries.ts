@@ -29,6 +29,8 @@ export function compileQuery(query: Query, outer: Scope): Relation {
     const definitions = query.named.map(({ alias, query: inner }) => {
       const sql = newName(scope);
       const isRecursive = query.isRecursive || readsItself(alias.name, inner, scope);
+      // A recursive query reads itself, so its columns must be known before it is compiled. They are taken from its
+      // anchor, the part before UNION.
       const anchor = isRecursive && inner.body.kind === "set" ? anchorOf(inner, scope) : undefined;
       if (anchor !== undefined) named.set(foldName(alias.name), { sql, columns: renamed(anchor, alias) });
       const table = tableFrom(compileQuery(inner, scope));
@@ -51,6 +53,8 @@ export function compileQuery(query: Query, outer: Scope): Relation {
     const page = limitClauseOf(query, scope);
     return {
       columns: relation.columns,
+      // `fenced` keeps SQLite from duplicating random values by adding a LIMIT, so it is skipped if there already is
+      // one.
       sql: (types) => head + (page === "" ? fenced(relation.sql(types)) : relation.sql(types) + page),
     };
   });
@@ -63,6 +67,7 @@ export function compileQuery(query: Query, outer: Scope): Relation {
 function readsItself(name: string, { body }: Query, { named, context }: Scope): boolean {
   if (body.kind !== "set" || body.right.kind !== "select" || named.has(foldName(name))) return false;
   const sources: Source[] = [...body.right.from];
+  // This loop also visits the sources that it appends, and so flattens nested joins.
   for (const source of sources) if (source.kind === "join") sources.push(source.left, source.right);
   return sources.some((it) => it.kind === "table" && isSameName(it.name, name)) && context.tableOf(name) === undefined;
 }
@@ -97,6 +102,7 @@ function limitClauseOf({ limit, offset }: Query, scope: Scope): string {
   return ` LIMIT ${count(limit, "LIMIT", -1)} OFFSET ${count(offset, "OFFSET", 0)}`;
 }
 
+/** Compiles a body other than a plain SELECT, such as a UNION, whose ORDER BY can refer only to result columns. */
 function sorted({ body, order }: Query, scope: Scope): Relation {
   const relation = compileBody(body, scope);
   const keys = order.map(({ by, direction }) => {

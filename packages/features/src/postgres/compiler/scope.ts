@@ -53,11 +53,14 @@ export interface Field {
 export interface Context {
   readonly tableOf: (name: string) => Table | undefined;
   readonly now: string;
+  /** The type of each parameter. Compiling replaces `unknown` with the type that the parameter's first use needs. */
   readonly parameters: readonly { type: SqlType }[];
   /** Set while inferring a view's column types. A column that cannot be compiled then gets the type `any`. */
   readonly isView: boolean;
+  /** This and `query` are the compiler's recursive entry points. They are passed in to avoid circular imports. */
   readonly expression: (node: Expression, scope: Scope) => Typed;
   readonly query: (node: Query, scope: Scope) => Relation;
+  /** Counts the names generated so far, the compilation steps taken, and the current nesting depth. */
   readonly used: { names: number; steps: number; depth: number };
 }
 

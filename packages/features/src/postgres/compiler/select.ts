@@ -39,6 +39,7 @@ export function compileSelect(select: Select, order: readonly Sort[], outer: Sco
   };
 }
 
+/** Compiles one entry of the select list into its result columns. Only `*` produces more than one. */
 function outputsOf(item: Item, scope: Scope): Output[] {
   if (item.kind === "star") {
     const { table } = item;
@@ -54,10 +55,12 @@ function outputsOf(item: Item, scope: Scope): Output[] {
   }
   const { value, alias } = item;
   try {
+    // A plain column keeps the spelling that its table declares, even if the query uses another case.
     const declared = value.kind === "column" ? fieldIn(scope.fields, value.table, value.name)?.name : undefined;
     const typed = compile(value, scope);
     return [{ ...(scope.context.isView ? inView(typed) : typed), name: alias ?? declared ?? columnNameOf(value) }];
   } catch (thrown) {
+    // A view may use SQL that only SQLite understands. Such a column is left untyped, and the view stays usable.
     if (!scope.context.isView || !(thrown instanceof AppError)) throw thrown;
     return [{ sql: "NULL", type: "any", name: alias ?? columnNameOf(value) }];
   }

@@ -14,6 +14,7 @@ import type { SqlType } from "../values/sql-types.js";
 
 export interface Signature {
   readonly takes: readonly (SqlType | "*")[];
+  /** Whether the last type in `takes` may be repeated. */
   readonly repeats: boolean;
   readonly result: SqlType | "same";
   readonly sql: string;

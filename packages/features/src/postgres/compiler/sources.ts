@@ -38,6 +38,7 @@ function compileSource(source: Source, scope: Scope): From {
     const named = schema === "" ? scope.named.get(foldName(name)) : undefined;
     if (named !== undefined) return aliased(named, alias, scope);
     const isKnown = ["", "public", "pg_catalog", "information_schema", "main"].includes(schema);
+    // SQLite has no such schemas, so `information_schema.tables` is a view called `information_schema_tables`.
     const table = isKnown
       ? scope.context.tableOf(schema === "information_schema" ? `${schema}_${name}` : name)
       : undefined;
@@ -52,6 +53,8 @@ function aliased({ sql, columns }: Table, alias: Alias, scope: Scope, isStored =
   const table = newName(scope);
   const fields = columns.map(({ name, needsCast = false, ...shape }, i) => {
     const stored = `${table}.${isStored ? quoteName(name) : `c${i}`}`;
+    // Stored text is marked `loose`, so that it may be compared with numbers as in SQLite. A view's text column that
+    // SQLite may compute as a number is cast to text, and keeps its original value in `native`.
     const plain: Typed = needsCast
       ? { ...shape, sql: `CAST(${stored} AS TEXT)`, loose: "member", native: stored }
       : { ...shape, sql: stored, loose: isStored && shape.type === "text" ? "column" : shape.loose };
@@ -89,6 +92,7 @@ function compileTableFunction(call: Call, alias: Alias, scope: Scope): From {
       true,
     );
   }
+  // Any other function is a scalar one, and becomes a table with a single row.
   const { sql, type } = withDefaultType(compile(call, scope));
   return single(`(${fenced(`SELECT ${sql} AS value`)})`, type);
 }
@@ -100,6 +104,7 @@ function compileJoin({ side, on, using, ...sources }: Join, scope: Scope): From 
     isMerged !== true && fieldIn(right.fields, undefined, name) !== undefined;
   const names = using === "natural" ? left.fields.filter(isShared).map(({ name }) => name) : using;
   const pairs = names.map((name) => [usingColumn(left, name), usingColumn(right, name)] as const);
+  // USING and NATURAL merge each pair of columns into one, whose value comes from the side that keeps all its rows.
   const merged = pairs.map(([one, other]): Field => {
     const either = oneOf([one.value, other.value], (sqls) => `coalesce(${sqls.join()})`);
     const preserved = side === "right" ? other : one;

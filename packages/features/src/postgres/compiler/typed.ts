@@ -60,6 +60,7 @@ export function bool(sql: string): Typed {
   return { sql: `(${sql})`, type: "bool" };
 }
 
+/** Returns a value's current type. A parameter may have been given its type since this use of it was compiled. */
 export function typeOf(value: Shape & Pick<Typed, "parameter">): SqlType {
   return value.parameter?.type ?? value.type;
 }
@@ -68,6 +69,7 @@ export function scaleOf(value: Shape): number | undefined {
   return value.type === "int8" ? 0 : value.scale;
 }
 
+/** Whether `from` converts implicitly to `to`. */
 export function widens(from: SqlType, to: SqlType): boolean {
   if (from === to || from === "unknown" || from === "any" || to === "any") return true;
   const [fromItem, toItem] = [itemOf(from), itemOf(to)];
@@ -80,12 +82,14 @@ export function widens(from: SqlType, to: SqlType): boolean {
  */
 export function coerce(value: Typed, type: SqlType): Typed {
   const { sql, literal, parameter } = value;
+  // This fixes the type of an untyped parameter for the whole statement.
   if (parameter?.type === "unknown") parameter.type = type;
   const from = typeOf(value);
   if (from === "unknown") return { sql: typeof literal === "string" ? sqlOf(fromText(literal, type)) : sql, type };
   if (from === type) return { ...value, type };
   if (isTime(type) && ["date", "text", "any"].includes(from)) return { sql: `patina_time(${sql}, '${type}')`, type };
   if (from === "any" && type === "text") return { sql: `CAST(${sql} AS TEXT)`, type };
+  // Recover a JSON member's own type. If a subquery has reduced it to text, `patina_scalar` infers the type from that.
   if (type === "any" && value.loose === "member") return { sql: value.native ?? `patina_scalar(${sql})`, type };
   if (widens(from, type)) return { sql, type, scale: scaleOf(value) };
   throw refusal("42804", `a value of type ${from} is used where ${type} is needed`, `Cast it, as in value::${type}.`);
@@ -101,6 +105,7 @@ export function jsonAsText<Value extends Shape>(value: Value): Value {
   return value.type === "json" ? { ...value, type: "text" } : value;
 }
 
+/** Returns the SQL for using a value as a condition. As in SQLite, numbers and `loose` text are accepted too. */
 export function condition(value: Typed): string {
   const type = typeOf(value);
   if (type === "text" && value.loose !== undefined) return `patina_number(${coerce(value, "any").sql})`;
@@ -112,6 +117,7 @@ export function commonType(values: readonly Omit<Typed, "sql">[], isComparison =
   if (isComparison ? isLooseComparison(values) : isLooseChoice(values)) return "any";
   return values.map(typeOf).reduce((common, type) => {
     if (type === "unknown") return common;
+    // Text or an untyped value that is compared with a time is read as a time.
     if (isComparison && [common, type].some((it) => it === "text" || it === "any")) {
       if (isTime(common) || isTime(type)) return isTime(type) ? type : common;
     }
@@ -132,6 +138,7 @@ const isNumeric = (value: Shape): boolean => isNumber(typeOf(value)) || typeOf(v
 function isLooseComparison(values: readonly Omit<Typed, "sql">[]): boolean {
   // A time can be compared with `'2026'` or `'2026-03'` as text, because such a prefix sorts before all its days.
   if (values.map(typeOf).some(isTime)) return values.some(({ literal }) => /^\d{4}(-\d\d)?$/.test(literal ?? ""));
+  // The literal '' counts as loose text, so that a test such as `cpus <> ''` is accepted.
   const texts = values.filter((value) => typeOf(value) === "text" || value.literal === "");
   return (
     values.some(isNumeric) &&

@@ -7,6 +7,7 @@ import { unsupported } from "../refusals.js";
 import type { Scope } from "./scope.js";
 
 export function isVolatile(sql: string): boolean {
+  // Quoted strings and names are removed first, so that their contents are not mistaken for a call.
   return sql.includes("random") && /\brandom(blob)?\(/.test(sql.replace(/'[^']*'|"[^"]*"/g, ""));
 }
 

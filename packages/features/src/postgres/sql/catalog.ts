@@ -72,12 +72,14 @@ const EMPTY_CATALOG = /^pg_catalog \. pg_(policy|statistic_ext|publication|inher
 export function readsEmptyCatalog(sql: string): boolean {
   if (!/pg_catalog/i.test(sql)) return false;
   const last = ["", "", ""];
-  let [depth, isEmpty] = [0, false];
+  let depth = 0;
+  let isEmpty = false;
   for (const { kind, value } of tokensOf(sql)) {
     if (kind === "word" && (value === "left" || value === "count")) return false;
     if (kind === "symbol") depth += Number(value === "(") - Number(value === ")");
     last.shift();
     last.push(value);
+    // A catalog inside parentheses does not count, because an empty subquery need not make the whole result empty.
     isEmpty ||= depth === 0 && EMPTY_CATALOG.test(last.join(" "));
   }
   return isEmpty;

@@ -34,6 +34,7 @@ export class PostgresDialect {
     this.#schema = schema;
     addFunctions(db);
     addAggregates(db);
+    // The catalogs call `patina_type` to get the type id of the column at a given position in a table.
     db.function("patina_type", { safeIntegers: true }, (table: string, place: bigint) => {
       return BigInt(announcedFor(schema.known(table)?.columns[Number(place)]?.type ?? "any").oid);
     });
@@ -48,6 +49,7 @@ export class PostgresDialect {
     let names = "";
     let before: Token | undefined;
     for (const token of tokensOf(sql)) {
+      // A string may also be used as a name, so strings are kept unless they follow `=`, where they can only be values.
       const isValue = token.kind === "string" && before?.kind === "symbol" && before.value === "=";
       if (token.kind !== "symbol" && !isValue) names += `${quoteName(token.value)} `;
       before = token;
@@ -55,6 +57,7 @@ export class PostgresDialect {
     return names;
   }
 
+  /** Compiles a query and starts it. `params` holds a request that the session has packed (see `request.ts`). */
   start(
     db: Database,
     text: string,
@@ -77,6 +80,7 @@ export class PostgresDialect {
       columns: columns.map(({ name }) => name),
       types: columns.map(({ type }) => announcedFor(type).name),
     };
+    // Without values, the client only wants the statement described. Each row then holds one parameter's type id.
     if (values === undefined) return { ...heading, rows: resolvedOids.map((oid) => [String(oid)]).values() };
     const bound = values.map(({ bytes, isBinary }, i) => [
       `p${i + 1}`,

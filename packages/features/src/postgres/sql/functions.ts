@@ -29,6 +29,7 @@ const REPEATED_CHARS_MAX = 1 << 24;
  */
 type Functions<Argument> = Readonly<Record<string, (...values: Argument[]) => SqlValue | boolean>>;
 
+/** Compiled regular expressions. A key is the pattern, preceded by `i` to ignore case or by a space to respect it. */
 const patterns = new LRUCache<string, RegExp>({
   max: PATTERNS_MAX,
   memoMethod: (key) => regExpOf(key.slice(1), key[0] === "i"),
@@ -93,7 +94,7 @@ const NUMBER_FUNCTIONS: Functions<number> = {
   to_timestamp: (time) => timeText(BigInt(Math.floor(time)) * SECOND + BigInt(Math.round((time - Math.floor(time)) * 1e6))),
 };
 
-/** Functions that receive their arguments unconverted. */
+/** Functions that receive their arguments unconverted. A `scale` is a number of decimal places, or -1 if unknown. */
 const VALUE_FUNCTIONS: Functions<Value> = {
   cast: (value, type, to, scale) =>
     cast(value, { type: type as SqlType, scale: scale === -1n ? undefined : Number(scale) }, to as SqlType),
@@ -148,6 +149,7 @@ const NULL_AWARE_FUNCTIONS: Functions<SqlValue> = {
     if (text === "") return arrayOf([]);
     return arrayOf(separator === null ? Array.from(String(text)) : split(String(text), String(separator)));
   },
+  // Returns the value of a scalar subquery that produced `count` rows.
   single: (count, value) => {
     if (Number(count) <= 1) return value;
     throw refusal("21000", "more than one row returned by a subquery used as an expression", "Add LIMIT 1.");
@@ -234,8 +236,10 @@ function uuidOf(text: string): string {
   return digits.replaceAll("-", "").replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }
 
+/** Implements `parse_ident`, which splits a name such as `public."Machines"` into an array of its parts. */
 function namesIn(text: string): string {
   const tokens = [...tokensOf(text)];
+  // Names and dots must alternate, with a name at both ends.
   const fits = tokens.every(({ kind, value }, i) =>
     i % 2 === 0 ? (kind === "word" || kind === "quoted") && value !== "" : kind === "symbol" && value === ".",
   );
@@ -276,6 +280,7 @@ function upper(text: string): string {
   );
 }
 
+/** Converts SQL's start position, which counts from 1, and a length into the bounds for `slice`. */
 function rangeOf(start: number, length: number): [from: number, to: number] {
   if (length < 0) throw refusal("22011", "negative substring length not allowed", "Use left or right.");
   return [Math.max(start - 1, 0), Math.max(start - 1 + length, 0)];
@@ -304,6 +309,7 @@ function rounded(value: Value, digits: Value, round: (it: number) => number): Va
   return typeof value === "bigint" && Number(digits) >= 0 ? value : roundDecimal(Number(value), Number(digits), round);
 }
 
+/** Sorts the non-null values: numbers by their value, and everything else by its bytes. */
 function inOrder(values: readonly SqlValue[]): Value[] {
   const isNumeric = (value: Value): boolean => typeof value === "number" || typeof value === "bigint";
   return values

@@ -45,10 +45,13 @@ export class Schema {
    * view needs another that is not loaded yet, that one is pushed, and the first is read again afterwards.
    */
   tableOf(name: string): Table | undefined {
-    const [waiting, tried] = [[name], new Set([name])];
+    const waiting = [name];
+    const tried = new Set([name]);
     for (let next = waiting.at(-1); next !== undefined && this.known(name) === undefined; next = waiting.at(-1)) {
       const count = waiting.length;
       const table = this.#read(next, (inner) => {
+        // Push at most one dependency per read, and never the same one twice, so that a cycle or a missing table cannot
+        // loop for ever.
         if (waiting.length === count && this.known(inner) === undefined && !tried.has(inner)) {
           waiting.push(inner);
           tried.add(inner);
@@ -68,8 +71,10 @@ export class Schema {
     const definition = this.#db.prepare<[string], string>(DEFINITION).pluck().get(name);
     const inferred = definition === undefined ? [] : columnsOfView(definition, tableOf);
     const columns = declared.map((column, i): Column => {
+      // Inferred types are matched to columns by position, so they are used only if there is one for every column.
       const type = inferred.length === declared.length ? storable(inferred[i]?.type) : undefined;
       const scale = /^(?:NUMERIC|DECIMAL) *\(\d+, *(\d\d?)\)$/i.exec(column.type)?.[1];
+      // If only the inference says that a column is text, SQLite may return a number in it, as it does with `->>`.
       const needsCast = type === "text" && declaredType(column.type) !== "text";
       return {
         name: column.name,

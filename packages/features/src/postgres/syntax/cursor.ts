@@ -127,6 +127,10 @@ export class Cursor {
     return inner;
   }
 
+  /**
+   * Builds the error for the next token: "not supported" if it is recognised as valid PostgreSQL, or else a syntax
+   * error.
+   */
   unexpected(): Error {
     const token = this.peek();
     if (UNSUPPORTED_KEYWORDS.has(this.word())) return unsupported(`${this.word().toUpperCase()} in this place`);

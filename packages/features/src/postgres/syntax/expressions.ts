@@ -127,6 +127,7 @@ export class ExpressionReader {
   #operation(operand: Expression, tighter: number): Expression {
     if (this.#cursor.take("not")) {
       if (this.#cursor.take("null")) return not(binary("is", operand, { kind: "null" }));
+      // Otherwise NOT must be followed by another operator of its own level, such as BETWEEN, IN or LIKE.
       if (this.#level() !== tighter - 1 || this.#cursor.word() === "not") throw this.#cursor.unexpected();
       return not(this.#operation(operand, tighter));
     }
@@ -178,7 +179,11 @@ export class ExpressionReader {
   }
 
   #is(operand: Expression, tighter: number): Expression {
-    const isNegated = this.#cursor.take("not") !== this.#cursor.take("distinct", "from");
+    const hasNot = this.#cursor.take("not");
+    const hasDistinctFrom = this.#cursor.take("distinct", "from");
+    // Each of the two negates the test, so IS NOT DISTINCT FROM is a plain IS.
+    const isNegated = hasNot !== hasDistinctFrom;
+    // After DISTINCT FROM, these words are ordinary column names.
     if (this.#cursor.word(-1) !== "from" && /^(document|normalized|nfk?[cd])$/.test(this.#cursor.word()))
       throw unsupported(`IS ${this.#cursor.word().toUpperCase()}`);
     const test = binary("is", operand, this.#cursor.take("unknown") ? { kind: "null" } : this.read(tighter));
@@ -190,6 +195,7 @@ export class ExpressionReader {
     const operator = Object.hasOwn(SYNONYMS, word) ? (SYNONYMS[word] ?? word) : word;
     const quantifier = this.#cursor.takeOne("any", "some", "all");
     if (quantifier !== undefined) {
+      // `= ANY` means IN, and `<> ALL` means NOT IN. SQLite has no equivalent of the other combinations.
       if (operator !== (quantifier === "all" ? "<>" : "=")) {
         throw unsupported(`${operator} ${quantifier}`.toUpperCase(), "Use = ANY, <> ALL or EXISTS.");
       }
@@ -209,7 +215,8 @@ export class ExpressionReader {
    * Parses a JSON key. `'k' * 2` is never valid, so `meta ->> 'k' * 2` is read as `(meta ->> 'k') * 2`, like SQLite.
    */
   #key(tighter: number): Expression {
-    const [next, wasInKey] = [this.#cursor.peek(), this.#isInKey];
+    const next = this.#cursor.peek();
+    const wasInKey = this.#isInKey;
     this.#isInKey = true;
     const key = this.read(next?.kind === "string" && Number.isNaN(Number(next.value)) ? SIGN : tighter);
     this.#isInKey = wasInKey;
@@ -241,6 +248,8 @@ export class ExpressionReader {
       const operand = this.#cursor.until("as", () => this.read());
       return { kind: "cast", operand, type: this.#cursor.until(")", () => readTypeName(this.#cursor)) };
     }
+    // A type's name starts a literal only in forms such as `date '…'` or `timestamp with time zone '…'`. Otherwise it
+    // names a column or a function.
     const hasLiteral =
       this.#cursor.peek(1)?.kind === "string" ||
       (this.#cursor.word(1).startsWith("with") && this.#cursor.word(2) === "time");
@@ -265,8 +274,10 @@ export class ExpressionReader {
   }
 
   #named(): Expression {
+    // These keywords are reserved, but are also the names of functions.
     const isCall = /^(left|right|like|glob)$/.test(this.#cursor.word()) && this.#cursor.word(1) === "(";
     if (!isCall && !this.#cursor.isAtName()) throw this.#cursor.unexpected();
+    // Keep only the last two parts of a qualified name such as `public.machines.id`.
     let [table, name]: [string | undefined, string] = [undefined, this.#cursor.name()];
     while (this.#cursor.take(".")) [table, name] = [name, this.#cursor.name()];
     return this.#cursor.word() === "(" ? this.call(name) : { kind: "column", table, name };
@@ -306,6 +317,7 @@ export class ExpressionReader {
     const side = this.#cursor.takeOne("leading", "trailing", "both") ?? "both";
     const name = { leading: "ltrim", trailing: "rtrim", both: "btrim" }[side];
     const first = this.#cursor.word() === "from" ? [] : this.list();
+    // In `trim('x' FROM name)` the characters come first, whereas the function takes them last.
     return this.#cursor.take("from") ? call(name, this.read(), ...first) : call(name, ...first);
   }
 }

@@ -9,6 +9,7 @@ import { Cursor } from "./cursor.js";
 import { ExpressionReader } from "./expressions.js";
 import type { Alias, Body, Expression, Item, Query, Select, Source } from "./tree.js";
 
+/** The first words of statements that are not read-only queries. */
 const OTHER_VERB = new RegExp(
   `^(${`insert update delete replace merge create alter drop truncate copy listen unlisten notify grant revoke vacuum analyze reindex
         pragma attach detach call do lock comment refresh`.replace(/\s+/g, "|")})$`,
@@ -45,6 +46,7 @@ class QueryReader {
       const hasNamed = this.#cursor.take("with");
       const isRecursive = hasNamed && this.#cursor.take("recursive");
       const named = hasNamed ? this.#cursor.list(() => this.#withQuery()) : [];
+      // INTERSECT binds more tightly than UNION and EXCEPT.
       const body = this.#setOperations(["union", "except"], () =>
         this.#setOperations(["intersect"], () => this.#body()),
       );
@@ -55,6 +57,7 @@ class QueryReader {
   #withQuery(): Query["named"][number] {
     const alias = { name: this.#cursor.name(), columns: this.#names() };
     this.#cursor.expect("as");
+    // Skip the planner hints MATERIALIZED and NOT MATERIALIZED.
     if (!this.#cursor.take("materialized")) this.#cursor.take("not", "materialized");
     return { alias, query: this.#cursor.inParentheses(() => this.query()) };
   }
@@ -65,6 +68,7 @@ class QueryReader {
     for (;;) {
       if (this.#cursor.take("limit")) {
         limit = this.#cursor.take("all") ? undefined : this.#expressions.read();
+        // In SQLite's `LIMIT 20, 10`, the first number is the offset.
         if (this.#cursor.take(",")) [offset, limit] = [limit, this.#expressions.read()];
       } else if (this.#cursor.take("offset")) {
         offset = this.#expressions.read();
@@ -127,6 +131,7 @@ class QueryReader {
 
   #item(): Item {
     if (this.#cursor.take("*")) return { kind: "star", table: undefined };
+    // Skip the schema in `public.machines.*`.
     if (this.#cursor.word(3) === "." && this.#cursor.word(4) === "*") this.#cursor.take("public", ".");
     if (this.#cursor.word(1) === "." && this.#cursor.word(2) === "*") {
       const table = this.#cursor.name();
@@ -152,6 +157,7 @@ class QueryReader {
 
   #source(): Source {
     if (this.#cursor.word() === "(") {
+      // Look past all opening parentheses to tell a subquery from a parenthesised join.
       let ahead = 1;
       while (this.#cursor.word(ahead) === "(") ahead++;
       if (!this.#cursor.isAtQuery(ahead))
@@ -160,10 +166,12 @@ class QueryReader {
     }
     if (!this.#cursor.isAtName()) throw this.#cursor.unexpected();
     if (this.#cursor.word() === "only") throw unsupported("ONLY", "Leave it out: no table inherits from another.");
+    // Keep only the last two parts of a qualified name, which drops the name of the database.
     let [schema, name]: [string | undefined, string] = [undefined, this.#cursor.name()];
     while (this.#cursor.take(".")) [schema, name] = [name, this.#cursor.name()];
     if (this.#cursor.word() === "(")
       return { kind: "function", call: this.#expressions.call(name), alias: this.#alias(name) };
+    // INDEXED is not reserved, so it must not be mistaken for an alias in INDEXED BY.
     const alias =
       this.#cursor.word() === "indexed" && this.#cursor.word(1) === "by" ? { name, columns: [] } : this.#alias(name);
     // Skip SQLite's planner hints, which do not affect the result.
@@ -181,6 +189,7 @@ class QueryReader {
     return this.#cursor.take("as") || this.#cursor.isAtName() ? this.#cursor.name() : undefined;
   }
 
+  /** Parses an optional list of column names in parentheses. */
   #names(): string[] {
     return this.#cursor.word() === "("
       ? this.#cursor.inParentheses(() => this.#cursor.list(() => this.#cursor.name()))

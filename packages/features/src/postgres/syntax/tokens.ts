@@ -40,6 +40,7 @@ function matchAt(pattern: RegExp, sql: string, at: number): string {
   return pattern.test(sql) ? sql.slice(at, pattern.lastIndex) : "";
 }
 
+/** Skips whitespace and comments, and returns the position of the next token. */
 function afterBlanks(sql: string, start: number): number {
   let at = start;
   for (let comments = 0; at < sql.length;) {
@@ -59,6 +60,7 @@ function afterBlanks(sql: string, start: number): number {
 function scan(sql: string, start: number, isAfterValue: boolean): Scanned {
   const first = sql.charAt(start);
   if ("(),;".includes(first)) return ["symbol", first, start + 1];
+  // A letter directly before a quote selects the kind of literal: x'…' is a blob, and e'…' has backslash escapes.
   const prefix = sql.charAt(start + 1) === "'" ? first.toLowerCase() : "";
   if (first === "'") return quoted("string", sql, start, "'");
   if (first === '"' || first === "`") return quoted("quoted", sql, start, first);
@@ -91,6 +93,9 @@ function unquoted(sql: string, start: number): Scanned {
   return number === "" ? ["parameter", text.slice(1), end] : ["number", number.toLowerCase().replaceAll("_", ""), end];
 }
 
+/**
+ * Scans a quoted token from its opening quote at `start`. A doubled closing quote stands for itself, except for `]`.
+ */
 function quoted(kind: Token["kind"], sql: string, start: number, close: string, hasEscapes = false): Scanned {
   let value = "";
   for (let at = start + 1; at < sql.length; at++) {

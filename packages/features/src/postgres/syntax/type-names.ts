@@ -28,6 +28,7 @@ export function readTypeName(cursor: Cursor): TypeName {
   cursor.take("pg_catalog", ".");
   const given = cursor.name();
   let name = cursor.take("varying") ? "varchar" : (SYNONYMS.get(given) ?? given);
+  // Skip the second word of `double precision`.
   cursor.take("precision");
   const modifier = (): number => {
     if (!/^\d{1,9}$/.test(cursor.peek()?.value ?? "")) throw cursor.unexpected();

@@ -24,6 +24,7 @@ const QUOTIENT_DIGITS = 40;
 const POWERS = Array.from({ length: 23 }, (_, i) => Number(`1e${i}`));
 const SAFE = BigInt(Number.MAX_SAFE_INTEGER);
 
+/** Returns the value unchanged, but throws if it is zero. */
 export function divisor<T extends Value>(value: T): T {
   if (Number(value) === 0) throw refusal("22012", "division by zero", "Divide by nullif(value, 0).");
   return value;
@@ -74,14 +75,17 @@ export function decimalOf(value: Value): Decimal {
   const number = numberOf(value);
   if (typeof number === "bigint" || Number.isSafeInteger(number)) return { digits: BigInt(number), exponent: 0 };
   const text = String(inNumericRange(number));
+  // The text has a form such as `1.25` or `1.25e-7`. Each digit after the point lowers the exponent by one.
   const [point, exponentAt] = [text.indexOf("."), text.indexOf("e")];
-  const [end, exponent] = exponentAt === -1 ? [text.length, 0] : [exponentAt, Number(text.slice(exponentAt + 1))];
+  const end = exponentAt === -1 ? text.length : exponentAt;
+  const exponent = exponentAt === -1 ? 0 : Number(text.slice(exponentAt + 1));
   return {
     digits: BigInt(text.slice(0, end).replace(".", "")),
     exponent: point === -1 ? exponent : exponent - (end - point - 1),
   };
 }
 
+/** Returns the digits that express the same number with a lower exponent: 1.5 at the exponent -3 is 1500. */
 function digitsAt({ digits, exponent }: Decimal, lower: number): bigint {
   return exponent === lower ? digits : digits * 10n ** BigInt(exponent - lower);
 }
@@ -93,7 +97,9 @@ function isSafe(digits: bigint): boolean {
 export function quotientOf(left: Decimal, right: Decimal): number {
   const exponent = Math.min(left.exponent, right.exponent);
   const [one, other] = [digitsAt(left, exponent), divisor(digitsAt(right, exponent))];
+  // Adding 0 turns -0 into 0.
   if (isSafe(one) && isSafe(other)) return Number(one) / Number(other) + 0;
+  // The operands do not fit into doubles exactly, so divide them as integers, with extra digits for the fraction.
   const finer = left.exponent - QUOTIENT_DIGITS;
   return Number(nearest({ digits: digitsAt(left, finer) / right.digits, exponent: finer - right.exponent }));
 }
@@ -121,6 +127,9 @@ export function withoutNoise(value: number | bigint): number | bigint {
   return typeof value === "bigint" || Number(value.toPrecision(16)) === value ? value : Number(value.toPrecision(15));
 }
 
+/**
+ * `scale` is the number of decimal places that the result should have, or undefined if the compiler could not infer it.
+ */
 export function decimalResult(operator: string, left: Value, right: Value, scale: number | undefined): number | bigint {
   if (operator === "/") return shortened(quotientOf(decimalOf(left), decimalOf(right)));
   const exact = applyToDecimals(operator, decimalOf(left), decimalOf(right));

@@ -22,6 +22,7 @@ const PATTERNS: ReadonlyMap<string, string> = new Map([
   ["MI", "minute"],
   ["SS", "second"],
 ]);
+/** Supplies the lowest value of each field that a truncation resets. */
 const START = "0001-01-01 00:00:00";
 
 function placeOf(field: string): readonly [number, number] {
@@ -56,8 +57,10 @@ export function truncateTime(field: string, time: string): string {
 }
 
 export function formatTime(time: string, format: string): string {
+  // Match quoted text, a supported pattern, or any other letter, quote or backslash, which is then rejected.
   return format.replace(/"([^"\\]*)"|YYYY(?!Y)|MM|DD(?!D)|HH24|MI|SS(?!S)|[a-z"\\]/gi, (pattern, quoted?: string) => {
     if (quoted !== undefined) return quoted;
+    // A pattern must be entirely in upper case or entirely in lower case.
     const field = /^[A-Z\d]+$|^[a-z\d]+$/.test(pattern) ? PATTERNS.get(pattern.toUpperCase()) : undefined;
     if (field === undefined) throw unsupported(`the format "${format}"`, "Use YYYY, MM, DD, HH24, MI and SS.");
     return time.slice(...placeOf(field));

@@ -10,6 +10,7 @@ const STRING = String.raw`"[^"\\]*(?:\\.[^"\\]*)*"`;
 const STRUCTURE = new RegExp(String.raw`${STRING}|[[\]{},:]`, "g");
 const BLANKS = new RegExp(String.raw`(${STRING})|\s+`, "g");
 
+/** Matches one step of a path: `."quoted key"`, `.key`, `[2]`, or `[#-1]`, which counts from the end. */
 const PATH_STEP = new RegExp(String.raw`\.(${STRING})|\.([^.[]+)|\[(\d+)\]|\[#(-\d+)\]`, "gy");
 
 /** Whether a key is a JSON path in SQLite's syntax, such as `$.a[0]`. */
@@ -31,13 +32,15 @@ export function parsedJson(text: string): unknown {
  */
 function partsOf(json: string): string[] {
   const parts: string[] = [];
-  let [depth, start] = [0, 0];
+  let depth = 0;
+  let start = 0;
   for (const { 0: token, index } of json.matchAll(STRUCTURE)) {
     if (token.startsWith('"')) continue;
     if (token === "[" || token === "{") {
       if (depth++ === 0) start = index + 1;
       continue;
     }
+    // At the top level, a comma, a colon or the closing bracket ends a part.
     if (depth === 1) {
       parts.push(json.slice(start, index));
       start = index + 1;
@@ -53,6 +56,7 @@ function partsOf(json: string): string[] {
  */
 export function memberOf(json: string, key: string | number): string | null {
   const whole = parsedJson(json);
+  // A key that looks like a SQLite path is followed as one, unless the object has exactly that key.
   if (typeof key === "string" && isPath(key) && !Object.hasOwn(whole ?? {}, key)) return memberAt(json, key);
   if (typeof whole !== "object" || whole === null) {
     // For index 0 or -1 of a scalar, `jsonb` returns the scalar but `json` returns NULL. The listener has one type for
@@ -60,11 +64,14 @@ export function memberOf(json: string, key: string | number): string | null {
     if (key !== 0 && key !== -1) return null;
     throw unsupported("indexing a JSON value that is not an array", "Keep the rows where json_type(value) = 'array'.");
   }
-  if (Array.isArray(whole) !== (typeof key === "number")) return null;
+  const doesKeyFit = Array.isArray(whole) ? typeof key === "number" : typeof key === "string";
+  if (!doesKeyFit) return null;
   const place = typeof key === "number" && key < 0 ? key + (whole as unknown[]).length : key;
   if (!Object.hasOwn(whole, place)) return null;
   const value = (whole as Record<string | number, unknown>)[place];
   if (value === null || typeof value === "string" || typeof value === "boolean") return JSON.stringify(value);
+  // Anything else is or may contain a number, so cut it out of the original text to keep its digits. In an object, the
+  // value is the part after the last matching key.
   const parts = partsOf(json);
   const at =
     typeof place === "number" ? place : parts.findLastIndex((part, i) => i % 2 === 0 && parsedJson(part) === place) + 1;

@@ -7,9 +7,11 @@ import { refusal, unsupported } from "../refusals.js";
 /** Rounds a `numeric`: halves go away from zero. It works on the decimal digits, so 1.005 becomes 1.01. */
 export function roundDecimal(value: number, digits: number, round: (it: number) => number = Math.round): number {
   const scaled = shift(Math.abs(value), digits);
+  // A value beyond the safe integers has no fraction left to round. Adding 0 turns -0 into 0.
   return scaled < Number.MAX_SAFE_INTEGER ? Math.sign(value) * shift(round(scaled), -digits) + 0 : value;
 }
 
+/** Moves the decimal point to the right by changing the exponent, because multiplying would add a rounding error. */
 function shift(value: number, digits: number): number {
   const [mantissa, exponent] = value.toExponential().split("e");
   return Number(`${mantissa}e${Number(exponent) + digits}`);
@@ -24,6 +26,7 @@ export function roundFloat(value: number): number {
 export function floatText(value: number): string {
   const size = Math.abs(value);
   if (size === 0 || size === Infinity || (size >= 1e-4 && size < 1e15)) return String(value);
+  // PostgreSQL pads the exponent to two digits, as in `1e-05`.
   return value.toExponential().replace(/e([-+])(\d)$/, "e$10$2");
 }
 
@@ -43,7 +46,10 @@ export function outOfRange(): Error {
   return refusal("22003", "value out of range for type double precision", "Leave such values out.");
 }
 
-/** A numeric is held as a double, whose range is smaller than PostgreSQL's. */
+/**
+ * Returns the value, or throws if it has overflowed. A numeric is held as a double, whose range is smaller than
+ * PostgreSQL's. If `mayBeZero` is false, the true value is not zero, so 0 is rejected as an underflow.
+ */
 export function inNumericRange(value: number, mayBeZero = true): number {
   if (Number.isFinite(value) && (mayBeZero || value !== 0)) return value;
   throw unsupported("a numeric beyond the range of double precision", "Leave such values out.");

@@ -16,10 +16,12 @@ export function parameterOf(given: Uint8Array | null, oid: number, isBinary: boo
   if (given === null) return null;
   const bytes = Buffer.from(given);
   const type = typeWithOid(oid);
+  // Binary data of unspecified type is passed on as a blob.
   if (type === undefined && isBinary && oid === 0) return bytes;
   const value = isBinary ? type && fromBinary(bytes, oid, type) : textOf(bytes);
   if (value === undefined)
     throw refusal("22P03", `a parameter cannot be read as type ${oid}`, "Send it as text in UTF-8.");
+  // A binary value is now fully decoded, whereas text still has to be parsed.
   if (isBinary || typeof value !== "string") return value;
   return oid === 0 ? numberIfNumeric(value) : fromText(value, type ?? "text");
 }
@@ -37,14 +39,17 @@ function numberIfNumeric(text: string): Value {
   return /^-?\d+\.\d+$/.test(text) && String(Number(text)) === text ? Number(text) : text;
 }
 
+/** Returns undefined if the bytes are not a valid value of this type. */
 function fromBinary(bytes: Buffer, oid: number, type: SqlType): Value | undefined {
   const { length } = bytes;
   if (itemOf(type) !== undefined) return binaryArray(bytes);
   if (type === "bytea") return bytes;
   if (oid === UUID) return bytes.toString("hex").replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
+  // Binary `jsonb` is a version byte followed by JSON text.
   if (type === "text" || type === "json") return textOf(bytes.subarray(oid === JSONB ? 1 : 0));
   if (type === "numeric") return binaryNumeric(bytes);
   if (type === "interval" && length === 16) {
+    // An interval consists of microseconds (eight bytes), days (four) and months (four).
     return withoutMonths(bytes.readInt32BE(12), bytes.readBigInt64BE() + BigInt(bytes.readInt32BE(8)) * DAY);
   }
   if (![1, 2, 4, 8].includes(length)) return undefined;
@@ -65,7 +70,10 @@ function fromBinary(bytes: Buffer, oid: number, type: SqlType): Value | undefine
  */
 function binaryNumeric(bytes: Buffer): Value | undefined {
   if (bytes.length < 8 || bytes.length !== 8 + 2 * bytes.readUInt16BE()) return undefined;
-  const [count, weight, sign] = [bytes.readUInt16BE(), bytes.readInt16BE(2), bytes.readUInt16BE(4)];
+  const count = bytes.readUInt16BE();
+  const weight = bytes.readInt16BE(2);
+  const sign = bytes.readUInt16BE(4);
+  // 0 is positive and 0x4000 is negative. The other signs stand for NaN and the infinities.
   if (sign !== 0 && sign !== 0x4000) return undefined;
   const digits = Array.from({ length: count }, (_, i) => String(bytes.readUInt16BE(8 + 2 * i)).padStart(4, "0"));
   const exponent = 4 * (weight + 1 - count);
@@ -80,9 +88,11 @@ function binaryNumeric(bytes: Buffer): Value | undefined {
 function binaryArray(bytes: Buffer): Value | undefined {
   if (bytes.length < 12 || bytes.readUInt32BE() > 1) return undefined;
   const oid = bytes.readUInt32BE(8);
+  // Reject items that are arrays themselves, or whose type is unknown.
   if (itemOf(typeWithOid(oid) ?? "any[]") !== undefined) return undefined;
   const items: SqlValue[] = [];
   for (let at = 20; at < bytes.length;) {
+    // A negative length means NULL. If the length itself is cut off, Infinity makes the bounds check fail.
     const length = at + 4 <= bytes.length ? bytes.readInt32BE(at) : Infinity;
     const end = at + 4 + Math.max(length, 0);
     if (end > bytes.length) return undefined;

@@ -38,9 +38,12 @@ const OUTSIDE: ReadonlyMap<string, string> = new Map([
 const PIECE = /\[\^?\]?(?:\[:\w+:\]|\\.|[^\]\\[]|\[(?!:\w+:\]))*\]|\{\d+(?:,\d*)?\}|\\?./gsu;
 
 export function regExpOf(pattern: string, ignoresCase: boolean): RegExp {
+  // A leading `(?i)` makes the pattern ignore case. It is removed here, and becomes a flag below.
   const body = pattern.replace(/^\(\?i\)/, "");
   const source = body.replace(PIECE, (piece) => {
     if (!piece.startsWith("[") || piece === "[") return OUTSIDE.get(piece) ?? escaped(piece);
+    // Inside a bracket expression, escape literal brackets and translate classes such as `[:digit:]`. Unknown classes
+    // and the forms `[.x.]` and `[=x=]` are rejected.
     const inner = piece.slice(1, -1).replace(/\[:\w+:\]|\[[.=:]|\\.|[[\]]/gsu, (part) => {
       if (part.length === 1) return `\\${part}`;
       return CLASSES.get(part) ?? (part.startsWith("[") ? refuse(part) : escaped(part));
@@ -58,6 +61,10 @@ export function regExpOf(pattern: string, ignoresCase: boolean): RegExp {
   }
 }
 
+/**
+ * Translates a backslash escape. Those that JavaScript shares are kept, and other letters and digits are rejected.
+ * Escaped punctuation becomes a code point, because JavaScript's Unicode mode forbids needless escapes.
+ */
 function escaped(piece: string): string {
   if (!piece.startsWith("\\") || /^\\[dDsSnrtf]?$/.test(piece)) return piece;
   return /^\\[a-z\d]/i.test(piece) ? refuse(piece) : `\\u{${piece.codePointAt(1)?.toString(16)}}`;
@@ -70,7 +77,8 @@ function refuse(piece: string): never {
 /** Rewrites a LIKE pattern to use a backslash as its escape character. SQLite's ESCAPE clause cannot be empty. */
 export function likePatternOf(pattern: string, escape: string): string {
   if (Array.from(escape).length > 1) throw refusal("22025", "invalid escape string", "Give one character, or none.");
-  let [result, isEscaped] = ["", false];
+  let result = "";
+  let isEscaped = false;
   for (const character of pattern) {
     const escapes: boolean = !isEscaped && character === escape;
     if (!escapes) result += isEscaped || character === "\\" ? `\\${character}` : character;

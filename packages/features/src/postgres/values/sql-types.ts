@@ -48,6 +48,7 @@ const KNOWN: readonly (readonly [string, number, number, Scalar])[] = [
   ["interval", 1186, 1187, "interval"],
 ];
 
+/** Patterns for the type names in SQLite's table declarations. The first match wins. */
 const DECLARED: readonly (readonly [RegExp, Scalar])[] = [
   [/BOOL/i, "bool"],
   [/TIMESTAMP|DATETIME/i, "timestamptz"],
@@ -60,11 +61,13 @@ const DECLARED: readonly (readonly [RegExp, Scalar])[] = [
 ];
 
 export function declaredType(name: string): Scalar {
-  return DECLARED.find(([pattern]) => pattern.test(name))?.[1] ?? "any";
+  const [, type] = DECLARED.find(([pattern]) => pattern.test(name)) ?? [];
+  return type ?? "any";
 }
 
 export function typeNamed(name: string): Scalar | undefined {
-  return KNOWN.find(([known]) => known === name)?.[3];
+  const [, , , type] = KNOWN.find(([known]) => known === name) ?? [];
+  return type;
 }
 
 export function typeWithOid(oid: number): SqlType | undefined {
@@ -75,7 +78,8 @@ export function typeWithOid(oid: number): SqlType | undefined {
 /** Returns 0 for a type that PostgreSQL lacks, which leaves the choice to the client. */
 export function oidOf(type: SqlType): number {
   const item = itemOf(type);
-  return KNOWN.find(([, , , known]) => known === (item ?? type))?.[item === undefined ? 1 : 2] ?? 0;
+  const [, scalarOid, arrayOid] = KNOWN.find(([, , , known]) => known === (item ?? type)) ?? [];
+  return (item === undefined ? scalarOid : arrayOid) ?? 0;
 }
 
 /** Returns an array's item type, or undefined if the type is not an array. */

@@ -12,6 +12,7 @@ import { elapsedText, intervalOf, looksLikeTime, microsOf, timeText } from "./ti
 
 export type Value = NonNullable<SqlValue>;
 
+/** Matches one item of an array literal such as `{a,"b c"}`, quoted or bare, with the comma after it. */
 const ARRAY_ITEM = /\s*(?:"((?:[^"\\]|\\.)*)"\s*|([^,{}"\\\s][^,{}"\\]*))(?:,|$)/gsy;
 
 export function fromText(text: string, type: SqlType): Value {
@@ -28,6 +29,7 @@ export function fromText(text: string, type: SqlType): Value {
   );
 }
 
+/** Returns undefined if the text is not valid for the type. */
 function scalarOf(text: string, type: SqlType): Value | undefined {
   const word = text.trim().toLowerCase();
   switch (type) {
@@ -41,7 +43,7 @@ function scalarOf(text: string, type: SqlType): Value | undefined {
     case "float8":
       return fractionOf(word, type);
     case "json":
-      parsedJson(text);
+      parsedJson(text); // Throws if the text is not valid JSON.
       return text;
     case "bytea":
       if (!text.includes("\\")) return Buffer.from(text);
@@ -63,7 +65,9 @@ function fractionOf(word: string, type: "numeric" | "float8"): Value | undefined
   }
   if (type === "numeric" && /^-?\d{1,18}$/.test(word)) return BigInt(word);
   if (!/^[-+]?(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?$/.test(word)) return undefined;
-  const [value, isZero] = [Number(word), !/^[^e]*[1-9]/.test(word)];
+  const value = Number(word);
+  // The written digits distinguish a true zero from a tiny number that has underflowed to 0.
+  const isZero = !/^[^e]*[1-9]/.test(word);
   if (type === "numeric") return inNumericRange(value, isZero);
   if (Number.isFinite(value) && (isZero || value !== 0)) return value;
   throw outOfRange();
@@ -82,6 +86,7 @@ export function checkedInt64(integer: bigint): bigint {
 function itemsIn(text: string): (string | null)[] {
   const inner = /^\{(.*)\}$/s.exec(text.trim())?.[1]?.trim();
   const parts = [...(inner ?? "").matchAll(ARRAY_ITEM)];
+  // The literal is valid only if it has braces, and the items cover all the text between them.
   if (parts.reduce((length, [part]) => length + part.length, 0) !== inner?.length) {
     throw refusal("22P02", `malformed array literal: "${text}"`, 'Write an array of one dimension, as {a,"b c"}.');
   }
@@ -140,6 +145,7 @@ export function cast(value: Value, from: Shape, to: SqlType): Value {
     return toText(value, from) ?? plainText(value);
   }
   if (typeof value === "string") {
+    // Convert a timestamptz to UTC first, because parsing it as a date or a timestamp would ignore its offset.
     return fromText(from.type === "timestamptz" && isTime(to) ? timeText(microsOf(value)) : value, to);
   }
   if (value instanceof Uint8Array) return fromText(plainText(value), to);
@@ -148,6 +154,7 @@ export function cast(value: Value, from: Shape, to: SqlType): Value {
   if (to === "float8") return Number(value);
   if (typeof value === "bigint") return value;
   if (to === "numeric") return inNumericRange(Number(value.toPrecision(15)));
+  // What remains is a cast of a double to an integer. `fromText` rejects an infinity.
   if (!Number.isFinite(value)) return fromText(String(value), to);
   return checkedInt64(BigInt(from.type === "numeric" ? roundDecimal(value, 0) : roundFloat(value)));
 }

@@ -27,6 +27,7 @@ const UNITS: readonly (readonly [RegExp, number, number])[] = [
   [/^(ms|milliseconds?)$/, 0, 1e-3],
   [/^(us|microseconds?)$/, 0, 1e-6],
 ];
+/** Matches one part of an interval, with an optional sign: a clock time such as `02:30:00`, or a count and a unit. */
 const INTERVAL_PART = /\s*([-+]?)(?:(\d+):([0-5]\d)(?::([0-5]\d(?:\.\d+)?))?|(\d+(?:\.\d+)?)\s*([a-z]+|$))/gy;
 
 export function looksLikeTime(text: string): boolean {
@@ -40,6 +41,7 @@ export function microsOf(text: string, usesZone = true): bigint {
     throw unsupported(`the time "${text}"`, "Write it as 2026-03-01 10:00:30+00, or cast the column to text.");
   const midnight = new Date(`${day}T00:00:00Z`);
   const seconds = Number(hour) * 3600 + Number(minute) * 60 + Number(second);
+  // A date such as 30 February rolls over, which changes its day. 24:00:00 and a leap second are allowed.
   if (
     midnight.getUTCDate() !== Number(day.slice(8)) ||
     seconds > 86_400 ||
@@ -56,6 +58,7 @@ export function microsOf(text: string, usesZone = true): bigint {
 export function timeText(micros: bigint): string {
   if (micros < FIRST || micros >= AFTER_LAST)
     throw unsupported("a time outside the years 1 to 9999", "Check its unit.");
+  // Count from `FIRST`, so that the fraction of a second is not negative for times before 1970.
   const rest = (micros - FIRST) % SECOND;
   const text = new Date(Number((micros - rest) / 1000n)).toISOString();
   return `${text.slice(0, 10)} ${text.slice(11, 19)}${fractionText(rest)}`;
@@ -74,9 +77,11 @@ export function dayOf(time: string): Date {
  */
 export function addInterval(time: string, months: number, micros: bigint): string {
   const day = dayOf(time);
-  const [before, date] = [day.getTime(), day.getUTCDate()];
+  const before = day.getTime();
+  const dayOfMonth = day.getUTCDate();
+  // Day 0 of the following month is the last day of the target month.
   day.setUTCMonth(day.getUTCMonth() + months + 1, 0);
-  day.setUTCDate(Math.min(date, day.getUTCDate()));
+  day.setUTCDate(Math.min(dayOfMonth, day.getUTCDate()));
   if (Number.isNaN(day.getTime())) throw unsupported("a time outside the years 1 to 9999", "Check the interval.");
   return timeText(microsOf(time) + BigInt(day.getTime() - before) * 1000n + micros);
 }
@@ -84,8 +89,11 @@ export function addInterval(time: string, months: number, micros: bigint): strin
 export function intervalOf(given: string): { months: number; micros: bigint } {
   const text = given.trim().toLowerCase();
   const unreadable = (): Error => unsupported(`the interval "${given}"`, "Write it as '1 day 2 hours' or '02:30:00'.");
-  let [months, micros, length] = [0, 0, 0];
+  let months = 0;
+  let micros = 0;
+  let length = 0;
   for (const [part, sign, hour, minute, second = 0, count, name = ""] of text.matchAll(INTERVAL_PART)) {
+    // A clock time or a bare number has an empty unit name, which `UNITS` reads as seconds.
     const [, unitMonths, unitSeconds] = UNITS.find(([names]) => names.test(name)) ?? [];
     if (unitMonths === undefined || unitSeconds === undefined) throw unreadable();
     const units = count === undefined ? Number(hour) * 3600 + Number(minute) * 60 + Number(second) : Number(count);

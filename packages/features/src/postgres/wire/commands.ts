@@ -39,8 +39,13 @@ interface Outline {
   readonly first: Token;
   second: Token | undefined;
   last: Token;
+  /** The highest parameter number, such as 2 for `$2`. */
   parameters: number;
+  /**
+   * Whether the statement mentions REPEATABLE READ or SERIALIZABLE, which need one snapshot for a whole transaction.
+   */
   wantsOneSnapshot: boolean;
+  /** Whether the statement has the word TO, as in ROLLBACK TO SAVEPOINT. */
   hasTo: boolean;
 }
 

@@ -12,6 +12,9 @@ import { asPostgresError } from "./errors.js";
 import { errorMessage, type Fields, int32, message, text, violation, Wire } from "./messages.js";
 import { Session } from "./session.js";
 
+/**
+ * A connection's first message starts with the protocol version (3.0), or with one of the three request codes below.
+ */
 const VERSION = 3 << 16;
 const CANCEL = 80_877_102;
 const USE_TLS = 80_877_103;
@@ -33,12 +36,14 @@ export function postgresConnections(agent: PostgresAgent): Protocol["onConnectio
     onLogin();
     const session = new Session(agent, wire, caller);
     const key = Buffer.from(agent.newSecret(KEY_BYTES));
+    // Send AuthenticationOk (R), a ParameterStatus (S) for each setting, and the key for cancel requests (K).
     const settings = Object.entries(ANNOUNCED).map(([name, value]) => message("S", text(name), text(value)));
     await wire.send(message("R", int32(LOGGED_IN)), ...settings, message("K", key));
     byKey.set(key.toString("hex"), session);
     socket.once("close", () => session.cancel());
     await session.serve().finally(() => byKey.delete(key.toString("hex")));
   };
+  // `startTls` is undefined if the listener has no TLS, or if the connection is already encrypted.
   const take = async (socket: Socket, startTls: (() => void) | undefined): Promise<void> => {
     const loginTimeout = setTimeout(() => socket.destroy(), agent.limits.loginMs);
     socket.once("close", () => clearTimeout(loginTimeout));
@@ -94,6 +99,7 @@ async function firstRequest(wire: Wire, hasTls: boolean): Promise<Request> {
 async function agreeOnVersion(wire: Wire, version: number, fields: Fields): Promise<void> {
   if (version >> 16 !== VERSION >> 16) throw violation(`version ${version >> 16} of the protocol is unknown`);
   const extensions: Buffer[] = [];
+  // The startup message lists pairs of a name and a value. Only the names of extensions matter, so values are skipped.
   for (let name = fields.text(); name !== ""; name = fields.text()) {
     if (name.startsWith("_pq_.")) extensions.push(text(name));
     fields.text();

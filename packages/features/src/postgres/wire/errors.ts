@@ -43,6 +43,8 @@ export function asPostgresError(thrown: unknown): PostgresError {
   if (/(ntile|nth_value) must be a positive integer$/.test(message))
     return new PostgresError("0A000", message, "Pass a number of at least 1, not NULL.");
   const state = BY_MESSAGE.find(([pattern]) => pattern.test(message))?.[1] ?? BY_CODE[code] ?? "XX000";
+  // The agent's own hints for a failed login (28P01) and a cancelled query (57014) are replaced by ones for these
+  // clients.
   if (state === "28P01") return new PostgresError(state, message, "Give a token as the password.");
   if (state === "57014") return new PostgresError(state, message, "A query may run for the agent's query.deadline_ms.");
   return new PostgresError(state, message, hint);

@@ -28,6 +28,8 @@ export function errorMessage(
   { state, message: cause, hint }: PostgresError,
   severity: "WARNING" | "ERROR" | "FATAL",
 ): Buffer {
+  // Each field starts with a letter: the severity (S and V), the SQLSTATE (C), the message (M) and the hint (H). An
+  // empty field ends the list.
   const fields = [
     `S${severity}`,
     `V${severity}`,
@@ -119,6 +121,7 @@ export class Wire {
       this.#unread.push(piece.value);
       this.#unreadBytes += piece.value.length;
     }
+    // Avoid a copy if there is only one chunk.
     const all = (this.#unread.length === 1 ? this.#unread[0] : undefined) ?? Buffer.concat(this.#unread);
     this.#unread = [all.subarray(count)];
     this.#unreadBytes -= count;

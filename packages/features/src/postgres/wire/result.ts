@@ -27,6 +27,8 @@ export function columnsOf({ columns, types }: Rows): Column[] {
 export function description(columns: readonly Column[] | undefined, formats: readonly number[]): Buffer {
   if (columns === undefined) return message("n");
   const fields = columns.flatMap(({ name, type: { oid, size } }, i) => {
+    // The fields are the name, the source table and column (none), the type's id, size and modifier (none), and the
+    // format.
     return [text(name), int32(0), int16(0), int32(oid), int16(size), int32(-1), int16(Number(isBinary(formats, i)))];
   });
   return message("T", int16(columns.length), ...fields);
@@ -35,6 +37,7 @@ export function description(columns: readonly Column[] | undefined, formats: rea
 export class Result {
   readonly columns: readonly Column[];
   readonly #batches: Rows["batches"];
+  /** The batches that have been read but not sent yet, with one JSON line for each row. */
   readonly #ahead: string[][] = [];
 
   constructor(rows: Rows) {
@@ -72,6 +75,7 @@ export class Result {
   #row(cells: readonly (string | null)[], formats: readonly number[]): Buffer {
     const fields = this.columns.flatMap(({ type }, i) => {
       const cell = cells[i] ?? null;
+      // A length of -1 means NULL.
       if (cell === null) return [int32(-1)];
       const bytes = isBinary(formats, i) ? type.binary(cell) : Buffer.from(cell);
       return [int32(bytes.length), bytes];

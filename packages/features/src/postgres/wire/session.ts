@@ -17,6 +17,7 @@ interface Prepared {
   readonly command: Command;
   /** The parameters' type ids, with 0 where the client declared none and no Describe has inferred one yet. */
   oids: readonly number[];
+  /** The statement's approximate size, which counts towards `statementBytesMax`. */
   readonly bytes: number;
   /** The result columns from the first Describe or Execute. Clients cache them, so every later run must match. */
   columns?: readonly Column[];
@@ -25,7 +26,9 @@ interface Prepared {
 interface Portal {
   readonly prepared: Prepared;
   readonly values: readonly Bound[];
+  /** The formats in which the client wants the result columns: 0 for text and 1 for binary. */
   readonly formats: readonly number[];
+  /** Set once the first Describe or Execute has started the query. */
   result?: Result;
 }
 
@@ -71,6 +74,7 @@ export class Session {
           if (this.#status === "T") this.#status = "E";
           await this.#wire.send(errorMessage(asPostgresError(thrown), "ERROR"));
         }
+        // A simple query or a Sync ends an exchange, after which the client waits for ReadyForQuery.
         if (kind !== "Q" && kind !== "S") continue;
         hasFailed = false;
         await this.#ready();
@@ -80,6 +84,7 @@ export class Session {
     }
   }
 
+  /** Sends ReadyForQuery. Portals stay open only inside a transaction that has not failed. */
   async #ready(): Promise<void> {
     if (this.#status !== "T") await this.#closePortals(this.#portals.keys());
     await this.#wire.send(message("Z", Buffer.from(this.#status)));
@@ -91,15 +96,18 @@ export class Session {
     else if (kind === "B") await this.#bind(fields);
     else if (kind === "E") await this.#execute(this.#portal(fields.text()), fields.int32());
     else if (kind === "D" || kind === "C") {
-      const [isStatement, name] = [fields.bytes(1).toString() === "S", fields.text()];
+      // Describe and Close apply to either a statement (S) or a portal.
+      const isStatement = fields.bytes(1).toString() === "S";
+      const name = fields.text();
       if (kind === "D")
         return isStatement ? this.#describeStatement(this.#statement(name)) : this.#describe(this.#portal(name));
       if (isStatement) this.#statements.delete(name);
       else await this.#closePortals([name]);
-      await this.#wire.send(message("3"));
+      await this.#wire.send(message("3")); // CloseComplete
     }
   }
 
+  /** Runs each statement of a simple query in the unnamed portal, whose name is the empty string. */
   async #simple(sql: string): Promise<void> {
     for (const command of commandsOf(sql)) {
       const portal: Portal = { prepared: { command, oids: [], bytes: 0 }, values: [], formats: [] };
@@ -111,7 +119,9 @@ export class Session {
   }
 
   async #parse(fields: Fields): Promise<void> {
-    const [name, sql, named] = [fields.text(), fields.text(), fields.list(() => fields.int32())];
+    const name = fields.text();
+    const sql = fields.text();
+    const named = fields.list(() => fields.int32());
     const [command, ...others] = commandsOf(sql);
     if (command === undefined || others.length > 0) {
       throw new PostgresError("42601", "a prepared statement cannot have several commands", "Send one at a time.");
@@ -123,11 +133,13 @@ export class Session {
     const total = [...this.#statements.values()].reduce((sum, it) => sum + it.bytes, bytes);
     if (this.#statements.size >= statementsMax || total > statementBytesMax) throw tooMany("prepared statements");
     this.#statements.set(name, { command, oids, bytes });
-    await this.#wire.send(message("1"));
+    await this.#wire.send(message("1")); // ParseComplete
   }
 
   async #bind(fields: Fields): Promise<void> {
-    const [name, prepared, given] = [fields.text(), this.#statement(fields.text()), fields.list(() => fields.int16())];
+    const name = fields.text();
+    const prepared = this.#statement(fields.text());
+    const given = fields.list(() => fields.int16());
     const cells = fields.list(() => {
       const length = fields.int32();
       return length === -1 ? null : fields.bytes(length);
@@ -140,11 +152,12 @@ export class Session {
     await this.#closePortals([name]);
     if (this.#portals.size >= this.#agent.limits.portalsMax) throw tooMany("portals");
     this.#portals.set(name, { prepared, values, formats: fields.list(() => fields.int16()) });
-    await this.#wire.send(message("2"));
+    await this.#wire.send(message("2")); // BindComplete
   }
 
   async #describeStatement(prepared: Prepared): Promise<void> {
     if (prepared.command.kind === "query") {
+      // Without values, the query is compiled but not run. Each returned row holds the type id of one parameter.
       const rows = await this.#query(prepared.command.sql, { oids: prepared.oids });
       let lines = "";
       for await (const batch of rows.batches) lines += batch;
@@ -162,6 +175,7 @@ export class Session {
     await this.#wire.send(description((await this.#resultOf(portal))?.columns, portal.formats));
   }
 
+  /** Runs a portal's command, and sends up to `rowsMax` rows. A `rowsMax` of 0 means no limit. */
   async #execute(portal: Portal, rowsMax: number): Promise<void> {
     const { command } = portal.prepared;
     if (command.kind === "empty") return this.#wire.send(message("I"));
@@ -191,6 +205,7 @@ export class Session {
     return tag;
   }
 
+  /** Starts a portal's query on first use. Returns undefined if the portal's command is not a query. */
   async #resultOf(portal: Portal): Promise<Result | undefined> {
     const { command, oids } = portal.prepared;
     if (command.kind !== "query" || portal.result !== undefined) return portal.result;

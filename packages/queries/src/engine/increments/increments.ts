@@ -42,6 +42,7 @@ export class Increments<Query> {
   readonly #parts: IncrementsParts<Query>;
   readonly #keyed: KeyedPlan;
   readonly #sources: readonly Source<Query>[];
+  /** The matches of each group, keyed by the group's GROUP BY values. */
   readonly #byGroup = new MultiMap<string>();
   readonly #statements = new Map<string, PreparedStatement>();
   /** The bound parameters. The key parameters (`k0`, `k1`, …) are overwritten for each statement. */
@@ -62,6 +63,7 @@ export class Increments<Query> {
     return this.#size;
   }
 
+  /** Remembers a match. A match has one key for each source, in the order of `#sources`. */
   add(match: string): void {
     const keys = keysOf(match);
     this.#size++;
@@ -86,11 +88,14 @@ export class Increments<Query> {
     this.#readBytes = 0;
     for (const [source, keys] of this.#keysToRead(changes)) {
       for (const key of keys) this.#readAgain(source, key, updates);
+      // The unit `query` means that no part of the result can be recomputed alone, so any relevant change needs a full
+      // run.
       if (unit === "query" && updates.size > 0) return undefined;
     }
     if (group === undefined) return updates;
     // In a query with groups, `updates` is keyed by the GROUP BY values (`terms`) of the groups to recompute.
     for (const terms of updates.keys()) {
+      // A group whose values contain invalid UTF-8 cannot be looked up in SQLite again.
       if (isGarbled(terms)) return undefined;
       this.#syncGroupMatches(terms, this.#readMatches(group, terms), updates);
     }
@@ -106,6 +111,7 @@ export class Increments<Query> {
    * its report, nothing would show that this group has to be recomputed.
    */
   #syncGroupMatches(group: string, present: readonly string[], updates: RowUpdates): void {
+    // Find the matches that are only remembered or only in the database, and reread their rows of the first source.
     const differing = new Set(this.#byGroup.get(group));
     for (const match of present) if (!differing.delete(match)) differing.add(match);
     const keys = new Set([...differing].map((match) => keysOf(match)[0] ?? ""));
@@ -136,6 +142,8 @@ export class Increments<Query> {
   #readAgain(source: Source<Query>, key: string, updates: RowUpdates): void {
     const before = new Set(source.matches.get(key));
     const now = new Set(this.#readMatches(source, key));
+    // A source has `rowsSql` only if each match is its own result row. The old rows are then marked as deleted, and
+    // those that still exist are overwritten with their cells.
     if (source.rowsSql === undefined) {
       for (const match of [...before, ...now]) updates.set(groupOf(match), undefined);
     } else {
@@ -146,6 +154,7 @@ export class Increments<Query> {
         updates.set(match, this.#cellsOf(row));
       }
     }
+    // After this loop, `oldMatches` holds only the matches that no longer exist.
     for (const match of now) if (!before.delete(match)) this.add(match);
     for (const match of before) this.#remove(match);
   }
@@ -161,6 +170,7 @@ export class Increments<Query> {
     }
   }
 
+  /** Reads the matches for a key. Without `matchesSql` it returns none, because they are read with the result rows. */
   #readMatches({ matchesSql }: Pick<KeyedSource, "matchesSql">, key: string): string[] {
     return matchesSql === undefined ? [] : this.#read(matchesSql, key).map((row) => matchText(this.#keyed, row, 0));
   }

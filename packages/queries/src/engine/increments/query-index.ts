@@ -29,6 +29,7 @@ interface Probe<Query> {
 }
 
 interface TableIndex<Query> {
+  /** The uses without equalities, which every change of the table may affect. */
   readonly unfiltered: Set<TableUse<Query>>;
   /** Maps a row's key to the uses that currently include that row. */
   readonly holders: MultiMap<TableUse<Query>>;
@@ -71,6 +72,7 @@ export class QueryIndex<Query> {
     this.#of(use.table).holders.delete(key, use);
   }
 
+  /** Returns the queries that a change of this row may affect. */
   concernedBy(table: string, key: readonly SqlValue[]): Set<Query> {
     const { unfiltered, holders, probes } = this.#of(table);
     const queries = new Set<Query>();

@@ -13,6 +13,7 @@ const SHARE = 0.1;
 export class TimeShare {
   readonly #sliceMs: number;
   #debtMs = 0;
+  /** When `#debtMs` was last adjusted, which is the start or the end of an update. */
   #sinceMs = 0;
 
   constructor(sliceMs: number) {
@@ -21,6 +22,8 @@ export class TimeShare {
 
   /** Starts an update for this number of keys, and returns its deadline. */
   begin(nowMs: number, keys: number): number {
+    // The time since the last update pays off debt. The allowance can make the debt negative, which extends this
+    // deadline, but unused allowance is not carried over.
     this.#debtMs = Math.max(0, this.#debtMs - (nowMs - this.#sinceMs) * SHARE) - keys * FREE_PER_KEY_MS;
     this.#sinceMs = nowMs;
     return nowMs + this.#sliceMs - this.#debtMs;

@@ -33,6 +33,7 @@ function looseText(value: SqlValue): string {
   if (value === null) return "";
   if (value instanceof Uint8Array) return Buffer.from(value).toString("hex");
   if (typeof value !== "string") return String(Number(value));
+  // SQLite's collations can ignore case, trailing spaces, and anything after a NUL character.
   const text = (value.split("\0", 1)[0] ?? "").trimEnd();
   return INTEGER.test(text) ? String(Number(text)) : text.toLowerCase();
 }
@@ -56,6 +57,7 @@ export function equalitiesOf(
   }
   const columns: string[] = [];
   let buckets = [""];
+  // Build every combination of the columns' allowed values, with the columns in alphabetical order.
   for (const [column, values] of [...fixed].sort(([a], [b]) => (a < b ? -1 : 1))) {
     if (buckets.length * values.length > BUCKETS_MAX) continue;
     columns.push(column);
@@ -72,12 +74,14 @@ function interpretationsOf(tokens: Tokens): [Tokens, Tokens[]][] {
   const at = tokens.findIndex((token) => token.text === "=" || isWord(token, "IN"));
   if (at === -1) return [];
   const left = tokens.slice(0, at);
+  // The operator `==` consists of two tokens.
   const right = tokens.slice(tokens[at + 1]?.text === "=" ? at + 2 : at + 1);
   if (tokens[at]?.text === "=")
     return [
       [left, [right]],
       [right, [left]],
     ];
+  // For IN, the right side must consist of one list and its two parentheses.
   const list = inside(right, 0);
   return list.length === right.length - 2 ? [[left, itemsOf(list)]] : [];
 }
@@ -89,5 +93,6 @@ function interpretationsOf(tokens: Tokens): [Tokens, Tokens[]][] {
 function hasSureBucket(value: SqlValue | undefined, { column }: SourceColumn): value is SqlValue {
   if (typeof value === "number") return column.affinity !== "text";
   if (typeof value !== "string") return value !== undefined;
+  // Text is safe if its column does not convert it, if it is an integer, or if it does not even begin like a number.
   return column.affinity === "text" || INTEGER.test(value) || !/^\s*[-+.\d]/.test(value);
 }

@@ -35,6 +35,7 @@ export function groupTermsOf(parts: SelectParts, aggregates: readonly string[]):
 function resolved(term: Tokens, items: readonly Tokens[], { sources }: SelectParts): Tokens | undefined {
   const [first] = term;
   if (term.some((token) => columnOf([token], sources) !== undefined)) return term;
+  // A term without a column must be a single number or alias. Anything else is not supported.
   if (first === undefined || term.length > 1 || first.kind === "string") return undefined;
   const alias = first.kind === "word" ? first.text : first.value;
   const item = first.kind === "number" ? items[Number(first.text) - 1] : items.find((it) => isNamed(it.at(-1), alias));
@@ -58,6 +59,7 @@ function readsArbitraryRow(tokens: Tokens, terms: readonly Tokens[], { sources }
       if (isWord(tokens[at], "FILTER", ...UNORDERED) && itemsOf(list).length <= 1) at += list.length + 2;
       continue;
     }
+    // A qualified column, such as `m.app`, has three tokens.
     const length = tokens[at + 1]?.text === "." ? 3 : 1;
     const found = columnOf(tokens.slice(at, at + length), sources);
     at += length - 1;

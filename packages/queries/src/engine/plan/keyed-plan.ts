@@ -66,6 +66,7 @@ export function keyedPlanOf(parts: SelectParts, context: PlanContext): KeyedPlan
   const { unit, terms } = unitOf(parts, context);
   const where = parts.WHERE.length === 0 ? [] : [parts.WHERE];
   const hasOptional = parts.sources.some(({ isOptional }) => isOptional);
+  // `where` restricts the result rows, and `filters` restricts the matches. They differ only with a LEFT JOIN.
   const filters = hasOptional ? filtersBeforeLeftJoins(parts, context) : where;
   if (filters === undefined) return undefined;
 
@@ -91,6 +92,7 @@ export function keyedPlanOf(parts: SelectParts, context: PlanContext): KeyedPlan
   const sources = parts.sources.map((source): KeyedSource => {
     const keyConditions = [
       ...keyColumnsOf(source).map((it, i) => `${it} = @k${i}`),
+      // With a single source, the key selects at most one row, which needs no deadline.
       ...(deadlineChecks.length > 1 ? deadlineChecks : []),
     ];
     return {
@@ -102,6 +104,7 @@ export function keyedPlanOf(parts: SelectParts, context: PlanContext): KeyedPlan
       matchesSql: selectMatches(...keyConditions),
     };
   });
+  // Without a filter, every change would cause a full run anyway, so tracking the matches would save nothing.
   if (unit === "query" && filters.length === 0) return undefined;
   const rowsSql = unit === "query" ? context.sql : selectRows() + clause("ORDER BY", parts.ORDER);
   const groupConditions = [...terms.map((term, i) => `${term} IS @k${i}`), ...deadlineChecks];
@@ -116,6 +119,7 @@ export function keyedPlanOf(parts: SelectParts, context: PlanContext): KeyedPlan
     : undefined;
 }
 
+/** Chooses the smallest part of the result that can be recomputed alone. `terms` are the GROUP BY expressions. */
 function unitOf(parts: SelectParts, context: PlanContext): { unit: KeyedPlan["unit"]; terms: string[] } {
   const hasWindow = [...parts.SELECT, ...parts.ORDER].some((token) => isWord(token, "OVER"));
   const needsAll = hasWindow || context.isRanked || parts.LIMIT.length > 0 || isWord(parts.SELECT[0], "DISTINCT");
@@ -131,6 +135,7 @@ function unitOf(parts: SelectParts, context: PlanContext): { unit: KeyedPlan["un
  * and host must be known although it was never in the result.
  */
 function filtersBeforeLeftJoins(parts: SelectParts, { textOf, compiles }: PlanContext): Tokens[] | undefined {
+  // A condition qualifies if it compiles against the part of the FROM clause that precedes the first LEFT JOIN.
   const inner = `SELECT 1 FROM ${textOf(parts.sources.findLast(({ isOptional }) => !isOptional)?.fromSoFar ?? [])}`;
   if (!compiles(inner)) return undefined;
   return conjunctsOf(parts.WHERE).filter((tokens) => compiles(`${inner} WHERE ${textOf(tokens)}`));

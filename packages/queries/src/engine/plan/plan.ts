@@ -97,6 +97,7 @@ function isCheap(tokens: Tokens, constantOf: ConstantOf): boolean {
     (sum, token) => sum + (token.kind === "parameter" ? sizeOfValue(constantOf(token) ?? null) : 0),
     0,
   );
+  // `copiesOf` estimates how many copies of a value the query's expressions can make.
   return given <= CHEAP_CHARS_MAX && copiesOf(tokens.slice(1), textIn) <= COPIES_MAX;
 }
 
@@ -114,6 +115,7 @@ function selectTokens(sql: string): Tokens {
 function withViews(tokens: Tokens, views: readonly { name: string; sql: string }[]): Tokens[] {
   const texts = [tokens];
   const unseen = new Set(views);
+  // `texts` grows during the loop, so that views within views are found too.
   for (const text of texts) {
     for (const view of unseen) {
       if (!text.some((token) => token.kind !== "string" && isNamed(token, view.name))) continue;
@@ -133,6 +135,8 @@ function refuseNow(tokens: Tokens, constantOf: ConstantOf): void {
     const name = nameOf(token)?.toLowerCase() ?? "";
     const places = TIME_ARGUMENTS.get(name);
     if (places === undefined || tokens[at + 1]?.text !== "(") continue;
+    // An argument that is not a constant becomes null, which passes. Only an omitted argument is undefined, which means
+    // now.
     const given = itemsOf(inside(tokens, at + 1)).map((it) => (it.length === 1 ? (constantOf(it[0]) ?? null) : null));
     if (places.some((place) => meansNow(given[place]))) throw dependsOnTime(`${name}()`);
   }

@@ -31,6 +31,7 @@ const JOIN_WORDS = ["NATURAL", "LEFT", "RIGHT", "FULL", "INNER", "OUTER", "CROSS
  * left join.
  */
 export function selectParts(tokens: Tokens, tables: readonly Table[]): SelectParts | undefined {
+  // An IN without parentheses names a table, which amounts to a subquery.
   const isNested = (token: Token, i: number): boolean =>
     (i > 0 && isWord(token, "SELECT", "VALUES")) || (isWord(token, "IN") && tokens[i + 1]?.text !== "(");
   if (!isWord(tokens[0], "SELECT") || tokens.some(isNested)) return undefined;
@@ -59,6 +60,7 @@ function clauseAt(tokens: Tokens, at: number): (typeof CLAUSES)[number] | undefi
   const clause = tokens[at]?.depth === 0 ? CLAUSES.find((word) => isWord(tokens[at], word)) : undefined;
   // This FROM belongs to the operator IS DISTINCT FROM.
   if (clause === "FROM" && isWord(tokens[at - 1], "DISTINCT")) return undefined;
+  // WINDOW can also be a column's name. It starts a clause only in the form `WINDOW name AS (`.
   const isColumn = clause === "WINDOW" && !(isWord(tokens[at + 2], "AS") && tokens[at + 3]?.text === "(");
   return isColumn ? undefined : clause;
 }
@@ -72,7 +74,9 @@ function sourcesOf(from: Tokens, tables: readonly Table[]): Source[] | undefined
     const end = piece.findLastIndex((token, i) => !isWord(token, ...JOIN_WORDS) || piece[i - 1]?.text === ".") + 1;
     const [first, second, third] = piece.slice(0, end);
     const table = tables.find(({ name }) => isNamed(first, name));
+    // Punctuation after the name indicates a schema prefix or a table-valued function. Neither is supported.
     if (table === undefined || second?.kind === "punctuation") return undefined;
+    // An inner join after a left join is not supported.
     if (!isOptional && sources.at(-1)?.isOptional === true) return undefined;
     const named = isWord(second, "AS") ? third : second;
     const alias = isWord(second, "ON", "USING", "INDEXED", "NOT") ? undefined : nameOf(named);

@@ -14,8 +14,11 @@ import { WalPause } from "./wal-pause.js";
 
 /** What the pool remembers about one query from its earlier runs. */
 interface History {
+  /** When the query's first run was requested. */
   readonly sinceMs: number;
+  /** The lane in which the query's next attempt waits. */
   lane: Lane;
+  /** The next run must not start before this time. */
   restsUntilMs: number;
   cpuMs: number;
   /** Whether the query cannot be updated incrementally, so that the next change of its rows needs another run. */
@@ -36,6 +39,7 @@ export class RunPool {
   readonly #lanes: Readonly<Record<keyof LiveQueriesConfig["runsMax"], Lane>>;
   readonly #histories = new Map<string, History>();
   readonly #processes = new Set<RunProcess>();
+  /** The idle processes, each with the timer that stops it. The most recently used process comes last. */
   readonly #idle = new Map<RunProcess, NodeJS.Timeout>();
   readonly #walPause: WalPause;
   #isClosed = false;
@@ -72,6 +76,8 @@ export class RunPool {
       try {
         return await this.#attempt(history, share, begin);
       } catch (thrown) {
+        // A process that was killed or has crashed fails with `internal`. After `close`, every error is ignored, and
+        // the next iteration waits for ever.
         const mayRetry = asAppError(thrown).code === "internal" && attempts < ATTEMPTS_MAX;
         if (!mayRetry && !this.#isClosed) throw thrown;
       }
@@ -129,6 +135,7 @@ export class RunPool {
       history.lane = run.cpuMs > (held === this.#lanes.first ? makeRoomMs : quickMs) ? slow : quick;
       history.cpuMs += run.cpuMs;
       history.restsUntilMs = systemNow().monotonicMs + Math.max(runGapMs, run.cpuMs * REST_PER_CPU);
+      // With the unit `query`, keys only filter out irrelevant changes, and every other change needs a full run.
       history.needsProcess = !run.isKeyed || run.planned.plan.keyed?.unit === "query";
       return run;
     } finally {

@@ -29,6 +29,7 @@ export class RunProcess {
   readonly #child: ChildProcess;
   readonly #config: LiveQueriesConfig;
   readonly #inbox: FromRun[] = [];
+  /** Ends the wait in `#nextWithin`, when a message arrives or the process is killed. */
   #wake: (() => void) | undefined;
   #isReady = false;
   #ended: AppError | undefined;
@@ -96,6 +97,7 @@ export class RunProcess {
     this.#wake?.();
   }
 
+  /** Returns the process's next message. If none arrives in time, it kills the process, and throws `timeoutError()`. */
   async #nextWithin(withinMs: number, late: () => AppError): Promise<FromRun> {
     if (this.#inbox.length === 0 && this.isAlive) {
       await new Promise<void>((resolve) => {

@@ -31,6 +31,7 @@ async function run(order: RunRequest, rowsPerChunk: number): Promise<void> {
   await send({ kind: "done", ...rest, cpuMs: (user + system) / 1000 });
 }
 
+// Makes this process exit with the agent, and be the first that the kernel kills when memory runs out.
 becomeExpendable();
 process.on("message", (message: ToRun) => {
   if (message.kind === "run") {

@@ -33,6 +33,7 @@ export class WalPause {
     const { walBytesMax, walPauseMs } = this.#limits;
     while ((statSync(this.#path, { throwIfNoEntry: false })?.size ?? 0) > walBytesMax) {
       const nowMs = systemNow().monotonicMs;
+      // Start a new pause only if the last one ended long enough ago. Until then, runs proceed despite the long log.
       if (nowMs > this.#untilMs + walPauseMs * WORK_PER_PAUSE) this.#untilMs = nowMs + walPauseMs;
       if (nowMs > this.#untilMs) return;
       await delay(POLL_EVERY_MS);

@@ -59,7 +59,7 @@ export class GlobalTier {
     const { log } = daemon;
     const files = new RibFiles(config.node_dir, log);
     this.#closing.add(async () => files.close());
-    const rib = openRib(daemon, files, (region) => repairRequests.tell(region));
+    const rib = openRib(daemon, files, (wrongRow) => repairRequests.tell(wrongRow));
     const repairRequests = new RepairRequests((region) => rib.regions.get(region)?.apis ?? [], log);
     this.#closing.add(() => repairRequests.close());
     const metrics = new RouterMetrics(daemon.metrics.registry, {
@@ -81,7 +81,7 @@ export class GlobalTier {
         return { fib, regions, complete: daemon.hasSynced && reloads.isLoaded, expected: borders.regions, isStale };
       },
       switches: () => files.switches,
-      onWrongRow: (doubt) => repairRequests.tell(doubt),
+      onWrongRow: (wrongRow) => repairRequests.tell(wrongRow),
       onUpdate: watchView(daemon.metrics.registry, {
         followed: () => routerDriver.router.view.size,
         watchers: () => watches.watchers,
@@ -170,14 +170,15 @@ function watchRegions(
 ): void {
   const { router } = routerDriver;
   // A region whose CA has been removed is no longer expected. Its row stays, but its missing heartbeats raise no alert.
-  const expected = (): RegionState[] => [...rib.regions.values()].filter(({ region }) => borders.mayPublish(region));
-  metrics.watchRegions(() => gradesOf(expected(), systemNow(), routerDriver.config));
-  const lost = (): string[] =>
-    expected().flatMap(({ region }) => (router.links.find(region)?.contact === "lost" ? region : []));
-  watchLost(daemon, lost);
+  const expectedRegions = (): RegionState[] =>
+    [...rib.regions.values()].filter(({ region }) => borders.mayPublish(region));
+  metrics.watchRegions(() => gradesOf(expectedRegions(), systemNow(), routerDriver.config));
+  const lostRegions = (): string[] =>
+    expectedRegions().flatMap(({ region }) => (router.links.find(region)?.contact === "lost" ? region : []));
+  watchLost(daemon, lostRegions);
   logContacts(daemon.log, router.links);
-  recordRegionOutages(daemon, router.links, lost);
-  const planIntroductions = introduceRouters(daemon, expected);
+  recordRegionOutages(daemon, router.links, lostRegions);
+  const planIntroductions = introduceRouters(daemon, expectedRegions);
   borders.onRead(planIntroductions);
   rib.followRegions(planIntroductions);
 }
@@ -189,9 +190,9 @@ const REPORT_LOSS_AFTER_SECONDS = 10;
  * Reports the regions that this router cannot query. Heartbeats would not show this, because a region can send them
  * while its own API is unreachable.
  */
-function watchLost(daemon: Daemon, lost: () => readonly string[]): void {
+function watchLost(daemon: Daemon, lostRegions: () => readonly string[]): void {
   const text = (): string | undefined => {
-    const names = lost();
+    const names = lostRegions();
     if (names.length === 0) return undefined;
     return `this router counts ${names.join(", ")} as lost: its agents are unreachable, or most of them are down`;
   };

@@ -48,7 +48,7 @@ await runProgram({
       const { address_column: addressColumn, only, keep, spill: spills } = config.endpoints;
       const endpointRules = { addressColumn, only, spills };
       const appReader = new AppReader(daemon.database, (name) => border.lastClass(name));
-      const worker = openWorkerView({
+      const workerView = openWorkerView({
         daemon,
         appReader,
         workers: workers.workers,
@@ -62,17 +62,17 @@ await runProgram({
         border,
         workers,
         appReader,
-        worker,
+        worker: workerView,
         endpointRules,
         routers,
       });
-      const followCatalog = catalogOnDemand(daemon, worker.catalog);
+      const followCatalog = catalogOnDemand(daemon, workerView.catalog);
       const knownUnhealthyApps = serveHealth(routes, { daemon, workers, appReader, endpointRules });
       const context = {
         daemon,
         routes,
         endpointRules,
-        view: worker.view,
+        view: workerView.view,
         ownRegion: config.cluster.name,
         routers: () => routers.inOrder(daemon.nodeId),
         followCatalog,
@@ -122,6 +122,6 @@ function standaloneRegion(daemon: Daemon, appReader: AppReader, routers: Routers
 
 /** Without `machine_owners`, the schema is that of the first release, whose rows have no owner, `tags` or `meta`. */
 function builtInSchema(hasOwners: boolean): string {
-  const own = readSchema(SCHEMA_FILES);
-  return hasOwners ? own : asFirstReleased(own);
+  const currentSchema = readSchema(SCHEMA_FILES);
+  return hasOwners ? currentSchema : asFirstReleased(currentSchema);
 }

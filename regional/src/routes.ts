@@ -123,9 +123,9 @@ function addInstancesRoute(app: Hono, { daemon, appReader, workers, worker: { wa
     }
     const options = { limit, after: c.req.query("after") };
     const { leftOut, next = null, ...found } = machinesOf(daemon.database, workers.availability, name, options);
-    const more = leftOut === 0 ? {} : { left_out: leftOut, next };
+    const paging = leftOut === 0 ? {} : { left_out: leftOut, next };
     const ageMs = Math.max(parts.ageMsOf(found.machines), staleMsOf(daemon));
-    return { region, generation, ...placement, age_ms: ageMs, ...waited, ...more, ...found };
+    return { region, generation, ...placement, age_ms: ageMs, ...waited, ...paging, ...found };
   });
 }
 

@@ -67,11 +67,11 @@ async function partsPage(c: Context, index: IndexRows): Promise<IndexPage> {
   }
   for (let after = row === undefined ? BEFORE_ALL_ROWS : BigInt(row); ; await slices.next()) {
     const names = index.namesOf(region, after, scannedPerStep);
-    for (const [number, name] of names) {
-      const sent = isWanted(name) ? rowOf(index.placementAt(number)) : undefined;
+    for (const [rowid, name] of names) {
+      const sent = isWanted(name) ? rowOf(index.placementAt(rowid)) : undefined;
       if (sent !== undefined) page.rows.push(sent);
-      if (fillsPage(sent)) return { ...page, next: `row:${number}` };
-      after = number;
+      if (fillsPage(sent)) return { ...page, next: `row:${rowid}` };
+      after = rowid;
     }
     if (names.length < scannedPerStep) return { ...page, next: null };
   }

@@ -128,15 +128,15 @@ function assertAdmitted(
   { daemon, rib }: IndexParts,
   admission: Admission,
   sender: string | undefined,
-  what: Publication,
+  publication: Publication,
 ): void {
-  const { region, sentMs } = what;
+  const { region, sentMs } = publication;
   // Only a heartbeat has `sentMs`, and has to be newer than the previous one. App rows are ordered by their own
   // timestamps.
   const [row] = sentMs === undefined ? [] : new IndexRows(daemon.database).regions(region);
   const heartbeat = row && lastHeartbeat(row);
   const known = { generation: rib.regions.get(region)?.generation ?? 0, rows: rib.fib.appsIn(region), heartbeat };
-  const refusal = admission.judge(sender, what, known, systemNow());
+  const refusal = admission.judge(sender, publication, known, systemNow());
   if (refusal === undefined) return;
   const hint = HINTS[refusal.code];
   throw new AppError(refusal.code, refusal.reason, hint === undefined ? {} : { hint });

@@ -32,7 +32,7 @@ const PLACEMENTS = `SELECT app, region, class, ${CLOCK} FROM _patina_rows_placem
 const REGIONS = `SELECT region, generation, heartbeat_ms, apis, location, apps, ${CLOCK} FROM _patina_rows_regions`;
 
 const SEPARATOR = "\x1f";
-const FIELDS = 6;
+const FIELDS_PER_ROW = 6;
 const DIGITS = /^\d+$/;
 /**
  * Returns many rows as one string, because passing each value to JavaScript takes twice as long as finding its row. The
@@ -62,7 +62,7 @@ const NAMES_MAX = 1000;
 export class IndexRows implements RibRows {
   readonly #database: ReplicatedDatabase;
   /** Millions of rows share a few region names, so each name is stored once. */
-  readonly #names = new Map<SqlValue, string>();
+  readonly #regionNames = new Map<SqlValue, string>();
 
   constructor(database: ReplicatedDatabase) {
     this.#database = database;
@@ -82,10 +82,10 @@ export class IndexRows implements RibRows {
     const to = bound("<=", next);
     const range = `${from.sql} AND ${to.sql}`;
     const params = [...from.params, ...to.params];
-    const page = `${PLACEMENTS} WHERE ${range} ORDER BY app, region`;
+    const pageSql = `${PLACEMENTS} WHERE ${range} ORDER BY app, region`;
     // A damaged row may have a blob as its app's name, which the fast query cannot return.
-    const quick = next.isText ? this.#readAsText(range, params) : undefined;
-    return { rows: quick ?? this.#database.read(page, params).map(this.#placementOf), next };
+    const rowsFromText = next.isText ? this.#readAsText(range, params) : undefined;
+    return { rows: rowsFromText ?? this.#database.read(pageSql, params).map(this.#placementOf), next };
   }
 
   /**
@@ -95,20 +95,21 @@ export class IndexRows implements RibRows {
   #readAsText(range: string, params: readonly SqlValue[]): StoredPlacement[] | undefined {
     const [[count, text] = []] = this.#database.read(`${AS_TEXT} WHERE ${range}`, params);
     const fields = String(text).split(SEPARATOR);
-    if (fields.length !== Number(count) * FIELDS) return undefined;
+    if (fields.length !== Number(count) * FIELDS_PER_ROW) return undefined;
     const origins = new Map<string, SqlValue>();
     const rows: StoredPlacement[] = [];
-    for (let at = 0; at < fields.length; at += FIELDS) {
-      const [epoch = "", hlc = "", index = ""] = [fields[at + 3], fields[at + 4], fields[at + 5]];
+    for (let at = 0; at < fields.length; at += FIELDS_PER_ROW) {
+      const [epoch = "", hlc = "", originIndex = ""] = [fields[at + 3], fields[at + 4], fields[at + 5]];
       if (!DIGITS.test(epoch) || !DIGITS.test(hlc)) return undefined;
-      if (!origins.has(index)) origins.set(index, this.#database.read(ORIGIN, [index])[0]?.[0] ?? null);
+      if (!origins.has(originIndex))
+        origins.set(originIndex, this.#database.read(ORIGIN, [originIndex])[0]?.[0] ?? null);
       rows.push({
         app: fields[at] ?? null,
-        region: this.#nameOf(fields[at + 1] ?? null),
+        region: this.#internRegion(fields[at + 1] ?? null),
         class: fields[at + 2] ?? null,
         epoch: BigInt(epoch),
         hlc: BigInt(hlc),
-        origin: origins.get(index) ?? null,
+        origin: origins.get(originIndex) ?? null,
       });
     }
     return rows;
@@ -127,9 +128,9 @@ export class IndexRows implements RibRows {
       if (end === undefined) break;
       const to = bound("<=", end);
       // The unary `+` keeps SQLite from using the index on `region`, so that it scans only this range of apps.
-      const page = `${PLACEMENTS} WHERE ${from.sql} AND ${to.sql} AND +region = ? ORDER BY app LIMIT ?`;
+      const pageSql = `${PLACEMENTS} WHERE ${from.sql} AND ${to.sql} AND +region = ? ORDER BY app LIMIT ?`;
       const params = [...from.params, ...to.params, region, BigInt(rowsMax - rows.length)];
-      rows.push(...this.#database.read(page, params).map(this.#placementOf));
+      rows.push(...this.#database.read(pageSql, params).map(this.#placementOf));
       from = bound(">", end);
     }
     return rows;
@@ -139,24 +140,24 @@ export class IndexRows implements RibRows {
   namesOf(region: string, after: bigint, rowsMax: number): (readonly [number: bigint, app: string])[] {
     return this.#database
       .read(NAMES, [region, after, BigInt(rowsMax)])
-      .map(([number, app]) => [number as bigint, String(app)]);
+      .map(([rowid, app]) => [rowid as bigint, String(app)]);
   }
 
   /** Reads the row with a rowid that `namesOf` has just returned. */
-  placementAt(number: bigint): StoredPlacement {
-    return this.#placementOf(must(this.#database.read(`${PLACEMENTS} WHERE rowid = ?`, [number])[0], "a row"));
+  placementAt(rowid: bigint): StoredPlacement {
+    return this.#placementOf(must(this.#database.read(`${PLACEMENTS} WHERE rowid = ?`, [rowid])[0], "a row"));
   }
 
   /** Yields the region's tombstones that have not been purged yet, in pages. */
   *withdrawn(region: string, rowsMax: number, afterApp?: string): Generator<readonly WithdrawnRow[], void, undefined> {
-    const end = encodeKey([region]);
+    const keySuffix = encodeKey([region]);
     let after: SqlValue = afterApp === undefined ? new Uint8Array() : encodeKey([afterApp, region]);
     for (let isLast = false; !isLast;) {
-      const rows = this.#database.read(WITHDRAWN, [after, BigInt(-end.length), end, BigInt(rowsMax)]);
+      const rows = this.#database.read(WITHDRAWN, [after, BigInt(-keySuffix.length), keySuffix, BigInt(rowsMax)]);
       yield rows.flatMap(([key, epoch = null, hlc = null]) => {
         if (!(key instanceof Uint8Array)) return [];
-        const [app, of] = decodeKey(key, key.length);
-        return of === region ? [{ app: String(app), epoch, hlc }] : [];
+        const [app, keyRegion] = decodeKey(key, key.length);
+        return keyRegion === region ? [{ app: String(app), epoch, hlc }] : [];
       });
       after = rows.at(-1)?.[0] ?? after;
       isLast = rows.length < rowsMax;
@@ -181,13 +182,13 @@ export class IndexRows implements RibRows {
   }
 
   readonly #placementOf = ([app, region = null, cls, epoch, hlc, origin]: readonly SqlValue[]): StoredPlacement => {
-    return { app, region: this.#nameOf(region), class: cls, epoch, hlc, origin } as StoredPlacement;
+    return { app, region: this.#internRegion(region), class: cls, epoch, hlc, origin } as StoredPlacement;
   };
 
-  #nameOf(region: SqlValue): SqlValue {
-    const known = this.#names.get(region);
+  #internRegion(region: SqlValue): SqlValue {
+    const known = this.#regionNames.get(region);
     if (known !== undefined) return known;
-    if (typeof region === "string" && this.#names.size < NAMES_MAX) this.#names.set(region, region);
+    if (typeof region === "string" && this.#regionNames.size < NAMES_MAX) this.#regionNames.set(region, region);
     return region;
   }
 }

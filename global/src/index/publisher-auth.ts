@@ -54,20 +54,20 @@ export class PublisherAuth {
    * must not keep a router from starting.
    */
   static async open(options: PublisherAuthOptions): Promise<PublisherAuth> {
-    const borders = new PublisherAuth(options);
+    const auth = new PublisherAuth(options);
     const dir = options.authorities;
     if (dir !== undefined) {
-      borders.#watch = new DirectoryWatch(dir, async () => borders.#reload(dir));
+      auth.#watch = new DirectoryWatch(dir, async () => auth.#reload(dir));
       try {
-        borders.#apply(await readAuthorities(dir));
+        auth.#apply(await readAuthorities(dir));
       } catch (thrown) {
-        borders.close();
+        auth.close();
         throw thrown;
       }
     } else if (!options.isInsecure) {
       options.log.warn("no region may publish: borders.authorities is not set");
     }
-    return borders;
+    return auth;
   }
 
   /** The regions that may publish. */
@@ -109,8 +109,8 @@ export class PublisherAuth {
     this.#watch?.reloadWithin(RELOAD_AFTER_REQUEST_MS);
     const { pathname, search } = new URL(c.req.url);
     const request = { method: c.req.method, path: pathname + search, body };
-    const find = (region: string): readonly X509Certificate[] => this.#authorities.get(region) ?? [];
-    const verified = await verifyRequest(c.req.header("authorization"), request, find, systemNow().wallMs);
+    const authoritiesOf = (region: string): readonly X509Certificate[] => this.#authorities.get(region) ?? [];
+    const verified = await verifyRequest(c.req.header("authorization"), request, authoritiesOf, systemNow().wallMs);
     if ("refused" in verified) {
       throw new AppError("credential-refused", `request refused: ${verified.refused}`, {
         hint: "Copy the region's ca.crt to borders.authorities of the global agents, as <region>.crt.",

@@ -66,7 +66,7 @@ export class RibFiles {
   readonly #switchesFile: JsonStateFile<Switches>;
   readonly #onSwitched = new Set<() => Promise<void>>();
   readonly #watch: DirectoryWatch;
-  #saving: NodeJS.Timeout | undefined;
+  #saveTimer: NodeJS.Timeout | undefined;
   #switches = NOTHING_OFF;
   /** Resolves when the listeners have applied the switches. */
   #applied: Promise<unknown> = Promise.resolve();
@@ -106,21 +106,21 @@ export class RibFiles {
 
   /** Saves the quarantine after a short delay, because invalid rows often arrive in bursts. */
   saveQuarantine(): void {
-    this.#saving ??= setTimeout(() => this.#saveNow(), SAVE_AFTER_MS);
+    this.#saveTimer ??= setTimeout(() => this.#saveNow(), SAVE_AFTER_MS);
   }
 
   async close(): Promise<void> {
     this.#watch.close();
-    if (this.#saving !== undefined) this.#saveNow();
+    if (this.#saveTimer !== undefined) this.#saveNow();
     this.journal.close();
     await this.#quarantineWriter.settled();
     // A failure of the last write has scheduled a retry.
-    clearTimeout(this.#saving);
+    clearTimeout(this.#saveTimer);
   }
 
   #saveNow(): void {
-    clearTimeout(this.#saving);
-    this.#saving = undefined;
+    clearTimeout(this.#saveTimer);
+    this.#saveTimer = undefined;
     this.#quarantineWriter.write(stateFileText(toFile(this.quarantine.list(), this.quarantine.suspects())));
   }
 
@@ -172,22 +172,22 @@ export class RibFiles {
 
   #saveAgainLater(err: unknown): void {
     this.#log.warn({ err }, "cannot save the quarantined rows yet");
-    this.#saving ??= setTimeout(() => this.#saveNow(), SAVE_AGAIN_AFTER_MS);
+    this.#saveTimer ??= setTimeout(() => this.#saveNow(), SAVE_AGAIN_AFTER_MS);
   }
 
   #reloadSwitches(): void {
-    const read = this.#readSwitches();
+    const changedSwitches = this.#readSwitches();
     // The promise is deliberately left unhandled: an error here comes from applying a row, and must make the process
     // exit.
-    if (read !== undefined) void this.#adopt(read);
+    if (changedSwitches !== undefined) void this.#adopt(changedSwitches);
   }
 
   /** Undefined if the file has not changed, or cannot be read. */
   #readSwitches(): Switches | undefined {
     try {
-      const read = this.#switchesFile.readIfChanged(NOTHING_OFF);
+      const changedSwitches = this.#switchesFile.readIfChanged(NOTHING_OFF);
       this.#switchesError = undefined;
-      return read;
+      return changedSwitches;
     } catch (thrown) {
       const complaint = messageOf(thrown);
       if (complaint !== this.#switchesError)

@@ -16,18 +16,18 @@ export class AgedText {
     const text = JSON.stringify(placement);
     const pieces: string[] = [];
     // The offsets rely on the order of the JSON keys, which the assertion below checks.
-    let head = `${opening({ app, result, complete })},"regions":[`;
+    let textBeforeRegion = `${opening({ app, result, complete })},"regions":[`;
     let from = 0; // The start of the next piece.
     let at = 0; // The offset of the next region in the text.
     for (const placed of regions) {
-      at += head.length;
+      at += textBeforeRegion.length;
       const ageAt = at + `${opening({ region: placed.region, class: placed.class })},"ageMs":`.length;
       const age = String(placed.ageMs);
       assert(text.startsWith(age, ageAt), "the age of a region is found in the text of its placement");
       pieces.push(text.slice(from, ageAt));
       from = ageAt + age.length;
       at += JSON.stringify(placed).length;
-      head = ",";
+      textBeforeRegion = ",";
     }
     this.#pieces = [...pieces, text.slice(from)];
     this.bytes = Buffer.byteLength(this.#pieces.join(""));

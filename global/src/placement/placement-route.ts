@@ -67,11 +67,12 @@ export function addPlacementRoute(
     const name = c.req.param("app");
     const options = resolveOptions((it) => c.req.query(it));
     const { pathname, search } = new URL(c.req.url);
-    const recalled = options.maxAgeMs === undefined ? undefined : routerDriver.router.resolver.fromCache(name, options);
-    if (recalled !== undefined) {
-      byUrl.set(pathname + search, { agesAt: recalled.agesAt, text: new AgedText(recalled.placement) });
+    const cachedPlacement =
+      options.maxAgeMs === undefined ? undefined : routerDriver.router.resolver.fromCache(name, options);
+    if (cachedPlacement !== undefined) {
+      byUrl.set(pathname + search, { agesAt: cachedPlacement.agesAt, text: new AgedText(cachedPlacement.placement) });
       routerDriver.count("found");
-      return recalled.placement;
+      return cachedPlacement.placement;
     }
     const placement = await routerDriver.resolve(name, options);
     // A URL with `wait` refers to one particular write, so it will not be requested again.

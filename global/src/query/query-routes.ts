@@ -31,7 +31,7 @@ const REGIONS_MAX = 256;
 const QUERIES_MAX = 64;
 
 export function addQueryRoutes(app: Hono, parts: QueryParts): void {
-  let underWay = 0;
+  let runningQueries = 0;
   serve(app, API.query, async (c, next) => {
     const scope = c.req.query("scope");
     if (scope === undefined) return next().then(() => c.res); // A query on this agent's own tables.
@@ -47,12 +47,12 @@ export function addQueryRoutes(app: Hono, parts: QueryParts): void {
     const gone = new AbortController();
     // A query counts only once its body has arrived, so that slow senders cannot use up the limit. Nothing is awaited
     // between the check and the increment, so that a burst cannot exceed it.
-    if (underWay >= QUERIES_MAX) {
+    if (runningQueries >= QUERIES_MAX) {
       throw new AppError("too-many", `${QUERIES_MAX} queries across regions are under way`, {
         hint: "Ask again when one has ended, or ask another router.",
       });
     }
-    underWay++;
+    runningQueries++;
     c.header("content-type", "application/x-ndjson");
     return stream(c, async (out) => {
       out.onAbort(() => gone.abort());
@@ -71,7 +71,7 @@ export function addQueryRoutes(app: Hono, parts: QueryParts): void {
         if (error !== undefined) return await write({ error: detail, code, hint });
         await write({ eoq: { time: (systemNow().monotonicMs - began) / 1000, answered, missing } });
       } finally {
-        underWay--;
+        runningQueries--;
       }
     });
   });

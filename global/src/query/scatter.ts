@@ -42,13 +42,15 @@ export async function scatter(options: ScatterOptions): Promise<Gathered> {
   const { targets, deadlineMs } = options;
   const signal = AbortSignal.any([options.signal, deadlineSignal(deadlineMs)]);
   const merger = new RowMerger(options.write);
-  const outcomes = await Promise.all(targets.map(async (target) => queryRegion(target, options, merger, signal)));
-  const missing = outcomes.flatMap((outcome) => outcome ?? []);
-  const faults = missing.map(({ error }) => error).filter(({ code }) => code.startsWith("sql-"));
+  const failureByTarget = await Promise.all(
+    targets.map(async (target) => queryRegion(target, options, merger, signal)),
+  );
+  const missing = failureByTarget.flatMap((outcome) => outcome ?? []);
+  const sqlErrors = missing.map(({ error }) => error).filter(({ code }) => code.startsWith("sql-"));
   return {
-    answered: targets.filter((_, i) => outcomes[i] === undefined).map(({ region }) => region),
+    answered: targets.filter((_, i) => failureByTarget[i] === undefined).map(({ region }) => region),
     missing: missing.map(({ region, error, rows }) => ({ region, reason: error.message, rows })),
-    error: missing.length > 0 && faults.length === targets.length ? faults[0] : undefined,
+    error: missing.length > 0 && sqlErrors.length === targets.length ? sqlErrors[0] : undefined,
   };
 }
 
@@ -68,8 +70,13 @@ async function queryRegion(
 ): Promise<Failed | undefined> {
   const path = `/v1/queries?timeout=${Math.max(1, Math.ceil(deadlineMs / 1000))}`;
   // Starts the query at one agent, and waits for the first event. `superseded` aborts if another agent responds first.
-  const begin = async (api: string, lost: AbortSignal): Promise<Events> => {
-    const options = { method: "POST", body: statement, timeoutMs: 0, signal: AbortSignal.any([signal, lost]) } as const;
+  const begin = async (api: string, superseded: AbortSignal): Promise<Events> => {
+    const options = {
+      method: "POST",
+      body: statement,
+      timeoutMs: 0,
+      signal: AbortSignal.any([signal, superseded]),
+    } as const;
     const events = new PatinaClient(api).events(path, options);
     const first = await events.next();
     if (first.done === true) throw new AppError("agent-unreachable", "its answer was cut off");

@@ -29,8 +29,10 @@ export function introduceRouters(daemon: Daemon, regions: () => Iterable<RegionS
     clearTimeout(timer);
     const now = systemNow();
     const { freshMs } = defaultRouterConfig;
-    const leftMs = Math.min(...[...regions()].map((state) => freshMs - gradeOf(state, now, defaultRouterConfig).ageMs));
-    const afterMs = Math.max(leftMs, notBeforeMs - now.monotonicMs);
+    const untilFirstOverdueMs = Math.min(
+      ...[...regions()].map((state) => freshMs - gradeOf(state, now, defaultRouterConfig).ageMs),
+    );
+    const afterMs = Math.max(untilFirstOverdueMs, notBeforeMs - now.monotonicMs);
     if (afterMs < Infinity) timer = setTimeout(round, afterMs + 1);
   };
   const round = (): void => {

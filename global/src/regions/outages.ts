@@ -20,29 +20,31 @@ const CONTACT_LINES = {
 export function logContacts(log: Daemon["log"], links: RegionLinks): void {
   links.onRegion((region, link) => {
     // `contact` is `lost` or `returning`, and undefined while the region is live.
-    let known = link?.contact;
+    let lastContact = link?.contact;
     link?.onStatusChange(() => {
-      if (link.contact === known) return;
-      known = link.contact;
-      log[known === "lost" ? "warn" : "info"]({ region }, CONTACT_LINES[known ?? "live"]);
+      if (link.contact === lastContact) return;
+      lastContact = link.contact;
+      log[lastContact === "lost" ? "warn" : "info"]({ region }, CONTACT_LINES[lastContact ?? "live"]);
     });
   });
 }
 
-export function recordRegionOutages(daemon: Daemon, links: RegionLinks, lost: () => readonly string[]): void {
+export function recordRegionOutages(daemon: Daemon, links: RegionLinks, lostRegions: () => readonly string[]): void {
   // Require a measured round trip, because a router that has just started considers a region live before any contact.
   const isUp = (region: string): boolean => {
     const link = links.find(region);
     return link?.rttMs !== undefined && link.failure === undefined && link.contact !== "lost";
   };
-  let since = new Map<string, number>();
+  let outageStartByRegion = new Map<string, number>();
   recordOutages(daemon, "region", () => {
     // A region counts as lost only after `lostAfterMs` of silence, so a new outage began that long ago.
     const silentSinceMs = daemon.now().wallMs - defaultLinkConfig.lostAfterMs;
-    since = new Map(lost().map((region) => [region, since.get(region) ?? silentSinceMs]));
-    const isFirst = coordinatorOf(daemon.nodeId, daemon.members()) === daemon.nodeId;
+    outageStartByRegion = new Map(
+      lostRegions().map((region) => [region, outageStartByRegion.get(region) ?? silentSinceMs]),
+    );
+    const isCoordinator = coordinatorOf(daemon.nodeId, daemon.members()) === daemon.nodeId;
     // Returning undefined means that this router records nothing in this round.
-    if (!isFirst || !daemon.hasSynced) return undefined;
-    return { down: [...since].map(([name, sinceMs]) => ({ name, sinceMs, isStopped: false })), isUp };
+    if (!isCoordinator || !daemon.hasSynced) return undefined;
+    return { down: [...outageStartByRegion].map(([name, sinceMs]) => ({ name, sinceMs, isStopped: false })), isUp };
   });
 }

@@ -77,13 +77,15 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, LoadCommand>>>> = 
 
 /** Adds the command named `word` to the program, or all commands if there is no such command. */
 export async function addCommands(program: Command, word: string | undefined): Promise<void> {
-  const all = Object.entries(GROUPS).flatMap(([group, loads]) =>
+  const allCommands = Object.entries(GROUPS).flatMap(([group, loads]) =>
     Object.entries(loads).map(([name, load]) => ({ group, name, load })),
   );
   // `completion` needs all commands, because its scripts list them.
-  const named = all.filter(({ name }) => name === word && name !== "completion");
+  const matchingCommands = allCommands.filter(({ name }) => name === word && name !== "completion");
   // Several commands can share a module. The map is keyed by loader, so each module is added only once.
-  const groupOf = new Map((named.length > 0 ? named : all).map(({ load, group }) => [load, group]));
+  const groupOf = new Map(
+    (matchingCommands.length > 0 ? matchingCommands : allCommands).map(({ load, group }) => [load, group]),
+  );
   const loaded = await Promise.all([...groupOf].map(async ([load, group]) => ({ group, add: await load() })));
   for (const { group, add } of loaded) add(program.commandsGroup(group));
   program.commandsGroup(LAST_GROUP).helpCommand("help [command]", "show a command's flags and examples");

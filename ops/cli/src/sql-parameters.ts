@@ -28,10 +28,10 @@ export function parametersOf(
       });
     }
     const schema = await client.call(API.getSchema);
-    const forText = await textParameters(sql, schema.sql);
+    const textPositions = await textParameters(sql, schema.sql);
     return texts.map((text, i) => {
       if (values[i] !== undefined) return values[i];
-      return forText.has(i + 1) ? text : numberOf(text);
+      return textPositions.has(i + 1) ? text : numberOf(text);
     });
   };
 }
@@ -77,13 +77,15 @@ async function textParameters(sql: string, schemaSql: string): Promise<Set<numbe
     columns.some((it) => it.name.toLowerCase() === name.toLowerCase() && ["text", "other"].includes(kindOf(it)));
   // Find the tokens that make up the whole value of a text column. The callback supplies the columns for an INSERT
   // without a column list.
-  const stored = assignmentsOf(tokens, (table) => {
-    const all = tables.find(({ name }) => name.toLowerCase() === table.toLowerCase())?.columns ?? [];
-    return all.filter(({ isGenerated }) => !isGenerated).map(({ name }) => name);
+  const storedTokens = assignmentsOf(tokens, (table) => {
+    const tableColumns = tables.find(({ name }) => name.toLowerCase() === table.toLowerCase())?.columns ?? [];
+    return tableColumns.filter(({ isGenerated }) => !isGenerated).map(({ name }) => name);
   }).flatMap(({ column, expression }) => (expression.length === 1 && isText(column) ? expression : []));
-  const compared = tokens.filter(({ kind }, i) => kind === "parameter" && isText(nameOf(comparedWith(tokens, i))));
+  const comparedTokens = tokens.filter(
+    ({ kind }, i) => kind === "parameter" && isText(nameOf(comparedWith(tokens, i))),
+  );
   const { numberOf: positions } = numberParameters(tokens);
-  return new Set([...stored, ...compared].map((token) => positions.get(token)));
+  return new Set([...storedTokens, ...comparedTokens].map((token) => positions.get(token)));
 }
 
 /**

@@ -94,15 +94,15 @@ export const PLANTED_CHECKPOINTS = [
   {
     name: "the rows of a node that missed a rollback are not saved",
     file: "packages/backup/src/restoring/prepare-data-dir.ts",
-    from: "if (await beginFromIntact(start, objects, now, fence)) return;",
-    to: "if (await beginFromIntact(start, objects, now, undefined)) return;",
+    from: "if (await beginFromIntact(start, objects, newerGeneration, fence)) return;",
+    to: "if (await beginFromIntact(start, objects, newerGeneration, undefined)) return;",
     test: STARTING,
   },
   {
     name: "a delta after a divergence builds on the checkpoints before it",
     file: "packages/backup/src/taking/divergence.ts",
-    from: "return baseTakenAtMs > this.#lastMs;",
-    to: "return baseTakenAtMs > 0 || this.#lastMs > 0;",
+    from: "return baseTakenAtMs > this.#lastDivergenceMs;",
+    to: "return baseTakenAtMs > 0 || this.#lastDivergenceMs > 0;",
     test: "packages/backup/src/taking/divergence.test.ts",
   },
   {
@@ -185,7 +185,7 @@ export const PLANTED_CHECKPOINTS = [
   {
     name: "a merge of branches brings forgotten deletions back",
     file: "packages/database/src/edit-image.ts",
-    from: "if (hasMissedPurgedDeletions) applyPurgedDeletions(target, source, forgetting);",
+    from: "if (hasMissedPurgedDeletions) applyPurgedDeletions(target, source, purgeRecord);",
     to: "",
     test: HISTORIES,
   },

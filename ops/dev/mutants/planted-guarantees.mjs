@@ -3,8 +3,8 @@ export const PLANTED_GUARANTEES = [
   {
     name: "backup: the regular check overlooks the chunks of a base",
     file: "packages/backup/src/schedule/upkeep.ts",
-    from: "return first && ",
-    to: 'return first?.object.includes("/img/") !== false ? undefined : ',
+    from: "return firstFinding && ",
+    to: 'return firstFinding?.object.includes("/img/") !== false ? undefined : ',
     test: "packages/restore/src/proof/damaged-objects.test.ts",
   },
   {

@@ -42,14 +42,14 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: an outdated copy takes versions without their deletions",
     file: "packages/replication/src/replica/purge-announcements.ts",
-    from: "return this.#outdating.has(peer);",
+    from: "return this.#outdatingPeers.has(peer);",
     to: "return false;",
     test: "ops/sim/src/explore/explore.test.ts",
   },
   {
     name: "merging: a merge removes no deleted row",
     file: "packages/replication/src/replica/merge.ts",
-    from: "progress.forgetting = this.#missedIn(progress);",
+    from: "progress.forgetting = this.#missedPurgeRecord(progress);",
     to: "",
     test: "packages/replication/src/replica/merge.test.ts",
   },
@@ -91,14 +91,14 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: a merge goes on although the peer has forgotten more",
     file: "packages/replication/src/replica/merge.ts",
-    from: "if (now === undefined) return false;",
+    from: "if (current === undefined) return false;",
     to: "return false;",
     test: "packages/replication/src/replica/merge.test.ts",
   },
   {
     name: "merging: a copy that is not outdated removes rows",
     file: "packages/replication/src/replica/merge.ts",
-    from: "if (!isOutdated(database.held, database.deletions.forgotten(), heads)) return undefined;",
+    from: "if (!isOutdated(database.heldChanges, database.deletions.forgotten(), heads)) return undefined;",
     to: "",
     test: "packages/replication/src/replica/merge.test.ts",
   },
@@ -112,7 +112,7 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: copies with equal versions stay different",
     file: "packages/replication/src/replica/merge-planner.ts",
-    from: "return void this.#differing.add(peer);",
+    from: "return void this.#differingPeers.add(peer);",
     to: "return;",
     test: "ops/sim/src/explore/explore.test.ts",
   },
@@ -133,7 +133,7 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: a minority evicts the others",
     file: "packages/replication/src/replica/eviction.ts",
-    from: "heard.length > voters.length / 2",
+    from: "votersHeardSince.length > voters.length / 2",
     to: "true",
     test: "packages/replication/src/replica/eviction.test.ts",
   },
@@ -203,7 +203,7 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: a delta has a write that a forgotten tombstone would beat",
     file: "packages/database/src/files/delta.ts",
-    from: "hlc <= horizon",
+    from: "hlc <= latestPurgedHlc",
     to: "hlc < 0n",
     test: "packages/database/src/deletions.test.ts",
   },

@@ -8,8 +8,8 @@ export const PLANTED_ROUTER = [
   {
     name: "the old worker creates a machine again that has moved away",
     file: "packages/database/src/write/local-writer.ts",
-    from: "if (isCreated) moves.assertHere(",
-    to: "if (isCreated && wanted.length === 0) moves.assertHere(",
+    from: "if (needsMoveCheck) moves.assertHere(",
+    to: "if (needsMoveCheck && wanted.length === 0) moves.assertHere(",
     test: "packages/database/src/tables/moves.test.ts",
   },
   {
@@ -106,8 +106,8 @@ export const PLANTED_ROUTER = [
   {
     name: "the DNS keeps its records when the app changes",
     file: "packages/features/src/dns/name-publisher.ts",
-    from: "seen.dependents.add(name.listener)",
-    to: "seen.dependents.has(name.listener)",
+    from: "snapshot.dependents.add(name.listener)",
+    to: "snapshot.dependents.has(name.listener)",
     test: "packages/features/src/dns/names.test.ts",
   },
   {
@@ -120,8 +120,8 @@ export const PLANTED_ROUTER = [
   {
     name: "a certificate for tomorrow takes the place of today's",
     file: "packages/daemon/src/security/security-watch.ts",
-    from: "if (stale !== undefined && validityProblem(",
-    to: "if (stale === null && validityProblem(",
+    from: "if (whyInvalid !== undefined && validityProblem(",
+    to: "if (whyInvalid === null && validityProblem(",
     test: "packages/daemon/src/security/security-watch.test.ts",
   },
   {

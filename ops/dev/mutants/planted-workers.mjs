@@ -51,8 +51,8 @@ export const PLANTED_WORKERS = [
   {
     name: "workers: time without a witness counts",
     file: "packages/endpoints/src/absences.ts",
-    from: "last?.beganMs ?? sinceMs",
-    to: "last?.beganMs ?? 0",
+    from: "previousCount?.beganMs ?? sinceMs",
+    to: "previousCount?.beganMs ?? 0",
     test: ABSENCES,
   },
   {

@@ -33,7 +33,7 @@ export const PLANTED_YEAR = [
     name: "year: status is green while an agent is cut off",
     file: "ops/cli/src/commands/status.ts",
     from: "SEVERITIES.indexOf(options.failOn))",
-    to: 'SEVERITIES.indexOf(options.failOn)) && all.some(({ name }) => name === "silent-agent")',
+    to: 'SEVERITIES.indexOf(options.failOn)) && findingsWithEffects.some(({ name }) => name === "silent-agent")',
     test: YEAR,
     complaint: /status: it is green/,
   },

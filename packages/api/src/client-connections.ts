@@ -49,25 +49,25 @@ export class Connections extends Agent {
 
   /** Node calls this when the pool needs a new connection. Returning undefined makes Node wait for `done`. */
   override createConnection(target: Target, done?: (error: Error | null, socket: Duplex) => void): undefined {
-    const name = `${target.socketPath} ${target.host} ${target.port}`;
+    const serverKey = `${target.socketPath} ${target.host} ${target.port}`;
     const fail = (error: Error): void => (done as ((error: Error) => void) | undefined)?.(error);
-    const spare = this.#spare.get(name);
-    this.#spare.delete(name);
+    const spare = this.#spare.get(serverKey);
+    this.#spare.delete(serverKey);
     const opened = spare?.readyState === "open" ? Promise.resolve(spare.ref().setTimeout(0)) : this.#open(target);
     const deliver = (socket: Socket): void => {
       if (target.isAbandoned?.() !== true) return done?.(null, socket);
-      this.#keepAsSpare(name, socket);
+      this.#keepAsSpare(serverKey, socket);
       fail(new Error("the request was given up"));
     };
     opened.then(deliver, fail);
     return undefined;
   }
 
-  #keepAsSpare(name: string, socket: Socket): void {
-    this.#spare.get(name)?.destroy();
-    this.#spare.set(name, socket);
-    const isSpare = (): boolean => this.#spare.get(name) === socket;
-    socket.once("close", () => isSpare() && this.#spare.delete(name));
+  #keepAsSpare(serverKey: string, socket: Socket): void {
+    this.#spare.get(serverKey)?.destroy();
+    this.#spare.set(serverKey, socket);
+    const isSpare = (): boolean => this.#spare.get(serverKey) === socket;
+    socket.once("close", () => isSpare() && this.#spare.delete(serverKey));
     socket.unref().setTimeout(CONNECT_WITHIN_MS, () => isSpare() && socket.destroy());
   }
 
@@ -77,17 +77,17 @@ export class Connections extends Agent {
     const address = { host, port: Number(port), ...TCP };
     if (this.#trust === undefined) return whenOpen(connect(address), "connect");
     const { default: tls } = await import("node:tls");
-    let refusal: unknown;
+    let untrustedError: unknown;
     for (const trust of this.#trust()) {
       const socket = tls.connect({ ...address, ...(isIP(host) === 0 && { servername: host }), ...trust });
       try {
         return await whenOpen(socket.setNoDelay().setKeepAlive(true, TCP.keepAliveInitialDelay), "secureConnect");
       } catch (thrown) {
         if (!isUntrusted(thrown)) throw thrown;
-        refusal = thrown;
+        untrustedError = thrown;
       }
     }
-    throw refusal;
+    throw untrustedError;
   }
 }
 
@@ -97,8 +97,8 @@ export class Connections extends Agent {
  */
 async function whenOpen(socket: Socket, event: "connect" | "secureConnect"): Promise<Socket> {
   opening.add(socket);
-  const late = (): void => void socket.destroy(new Error(`no connection within ${CONNECT_WITHIN_MS / 1000} s`));
-  const timer = setTimeout(late, CONNECT_WITHIN_MS);
+  const onTimeout = (): void => void socket.destroy(new Error(`no connection within ${CONNECT_WITHIN_MS / 1000} s`));
+  const timer = setTimeout(onTimeout, CONNECT_WITHIN_MS);
   try {
     // The error listener is never removed. Node also emits errors on a socket whose response is unread, and an
     // unhandled error would crash the process.

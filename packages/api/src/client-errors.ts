@@ -20,16 +20,16 @@ export function isUntrusted(thrown: unknown): boolean {
  * `appErrorOf` unwraps it again.
  */
 export function ownError(cause: unknown): PatinaError {
-  return new PatinaError(OWN, messageOf(cause), { status: 400, cause });
+  return new PatinaError(LOCAL_ERROR_CODE, messageOf(cause), { status: 400, cause });
 }
 
 /** The error code that marks a wrapped local error. */
-const OWN = "own";
+const LOCAL_ERROR_CODE = "own";
 
 /** Converts whatever a call has thrown. Anything but a `PatinaError` is treated as a failure to get a response. */
 export function appErrorOf(thrown: unknown, url: string, path: string): unknown {
   const { code, message, status, hint, cause } = thrown instanceof PatinaError ? thrown : unanswered(url, thrown).error;
-  if (code === OWN) return cause;
+  if (code === LOCAL_ERROR_CODE) return cause;
   // Released commands report a write with an unknown outcome as `agent-unreachable`, and their users rely on that code.
   if (code === "outcome-unknown") return new AppError("agent-unreachable", message, hint === undefined ? {} : { hint });
   // Status 0 means that no response has arrived.

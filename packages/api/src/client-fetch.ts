@@ -35,7 +35,7 @@ interface Trusted {
 /** The most redirects that are followed. A further redirect is returned as the response, which the caller reports. */
 const REDIRECTS_MAX = 5;
 
-const plain = new Connections();
+const plaintextPool = new Connections();
 let trusted: Trusted | undefined;
 
 /** Like `fetch`, but it trusts this process's CAs, never times out on an idle response, and follows no redirects. */
@@ -48,7 +48,9 @@ export async function trustingFetch(url: string, init: RequestInit): Promise<Res
   const sending = { method, headers: Object.fromEntries(headers), body, signal: init.signal ?? undefined };
   const socketPath = socketOf(api);
   if (socketPath !== undefined)
-    return (await send(plain, url.replace(origin, "http://localhost"), { ...sending, socketPath })).toResponse();
+    return (
+      await send(plaintextPool, url.replace(origin, "http://localhost"), { ...sending, socketPath })
+    ).toResponse();
   return (await send(connectionsTo(api), api === origin ? url : url.replace(origin, api), sending)).toResponse();
 }
 
@@ -75,7 +77,7 @@ export function identifiedFetch(urls: readonly string[], sign: Sign | undefined)
     const signed = await sign?.({ method, path, body: body ?? new Uint8Array() });
     const socketPath = socketOf(api);
     if (socketPath !== undefined)
-      return { pool: plain, to: `http://localhost${path}`, authorization: signed, socketPath };
+      return { pool: plaintextPool, to: `http://localhost${path}`, authorization: signed, socketPath };
     const authorization = signed ?? (await currentIdentity()?.authorize(api));
     return { pool: connectionsTo(api), to: api + path, authorization, socketPath };
   };
@@ -111,25 +113,25 @@ async function sendFollowing(
   pool: Connections,
   url: string,
   sending: OutgoingRequest,
-  left = REDIRECTS_MAX,
+  redirectsLeft = REDIRECTS_MAX,
 ): Promise<LightResponse> {
   const answer = await send(pool, url, sending);
   const location = answer.headers.get("location");
   const redirects = sending.method === "GET" ? [301, 302, 303, 307, 308] : [307, 308];
   // A streamed body cannot be sent a second time. Redirects from a Unix socket are not followed either.
   const isRepeatable = sending.socketPath === undefined && (sending.body ?? new Uint8Array()) instanceof Uint8Array;
-  if (left === 0 || location === null || !redirects.includes(answer.status) || !isRepeatable) return answer;
+  if (redirectsLeft === 0 || location === null || !redirects.includes(answer.status) || !isRepeatable) return answer;
   if (!URL.canParse(location, url)) return answer;
   await answer.body.cancel();
   const { href, origin } = new URL(location, url);
-  if (origin === new URL(url).origin) return sendFollowing(pool, href, sending, left - 1);
+  if (origin === new URL(url).origin) return sendFollowing(pool, href, sending, redirectsLeft - 1);
   const { authorization: _, ...headers } = sending.headers;
-  return sendFollowing(connectionsTo(origin), href, { ...sending, headers }, left - 1);
+  return sendFollowing(connectionsTo(origin), href, { ...sending, headers }, redirectsLeft - 1);
 }
 
 /** Returns the connection pool for an agent's URL. Its connections are reused until the trusted CAs change. */
 function connectionsTo(api: string): Connections {
-  if (!api.startsWith("https:")) return plain;
+  if (!api.startsWith("https:")) return plaintextPool;
   const identity = currentIdentity();
   const authorities = identity?.authorities() ?? trusted?.authorities ?? "";
   if (trusted?.authorities !== authorities) trusted = { authorities, contexts: [], byCluster: new Map() };

@@ -42,26 +42,26 @@ export async function send(agent: Connections, url: string, outgoing: OutgoingRe
     isAbandoned: () => signal?.aborted === true,
   };
   return new Promise((resolve, reject) => {
-    const sent = request(target, (incoming) => {
+    const httpRequest = request(target, (incoming) => {
       answer = incoming;
       resolve(new LightResponse(incoming, signal));
     });
     let answer: IncomingMessage | undefined;
     // The pool assigns a socket only once it has connected, so a request without a socket has not been sent.
     const fail = (cause: unknown): void =>
-      reject(new (sent.socket === null ? NotSent : Error)("fetch failed", { cause }));
+      reject(new (httpRequest.socket === null ? NotSent : Error)("fetch failed", { cause }));
     const abort = (): void => {
       reject(signal?.reason as Error);
-      (answer ?? sent).destroy();
+      (answer ?? httpRequest).destroy();
     };
     signal?.addEventListener("abort", abort, { once: true });
-    sent.on("error", fail).once("close", () => {
+    httpRequest.on("error", fail).once("close", () => {
       signal?.removeEventListener("abort", abort);
       // After status 101, Node reports neither a response nor an error.
       if (answer === undefined) fail(new Error("the connection closed without an answer"));
     });
-    if (body === undefined || body instanceof Uint8Array) sent.end(body);
-    else pipeline(Readable.from(body), sent).catch(fail);
+    if (body === undefined || body instanceof Uint8Array) httpRequest.end(body);
+    else pipeline(Readable.from(body), httpRequest).catch(fail);
   });
 }
 

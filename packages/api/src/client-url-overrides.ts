@@ -9,8 +9,8 @@ const reachableUrls = new Map<string, string>();
 /** Maps a URL to the host name in its agent's certificate, if the certificate does not include the URL's own host. */
 const names = new Map<string, string>();
 
-export function reachThrough(advertised: string, given: string): void {
-  reachableUrls.set(advertised.replace(/\/$/, ""), given);
+export function reachThrough(advertised: string, reachableUrl: string): void {
+  reachableUrls.set(advertised.replace(/\/$/, ""), reachableUrl);
 }
 
 /**

@@ -100,8 +100,8 @@ export class PatinaClient {
    * `unix:/PATH`.
    */
   constructor(urls: string | readonly string[], { timeoutMs = TIMEOUT_MS, sign }: ClientOptions = {}) {
-    const all = typeof urls === "string" ? [urls] : urls;
-    this.#agents = new Agents(all, undefined, identifiedFetch(all, sign));
+    const urlList = typeof urls === "string" ? [urls] : urls;
+    this.#agents = new Agents(urlList, undefined, identifiedFetch(urlList, sign));
     this.#timeoutMs = timeoutMs;
   }
 
@@ -211,7 +211,7 @@ export class PatinaClient {
   }
 
   /** With `mayLackRoute`, returns undefined instead of throwing if the agent does not have the route. */
-  async #call(route: Route, options: UrlParameters & RequestOptions = {}, mayLack = false): Promise<unknown> {
+  async #call(route: Route, options: UrlParameters & RequestOptions = {}, mayLackRoute = false): Promise<unknown> {
     const { method, isRepeatable, answers = {}, knownBy } = route;
     const path = urlOf(route, options);
     // A route can declare error statuses that carry a normal result, such as 503 from `/readyz`. Only such a result has
@@ -222,7 +222,7 @@ export class PatinaClient {
       return await this.#send(path, { ...options, method }, { isWrite: !isRepeatable, isAnswer, read });
     } catch (thrown) {
       if (isMissingRoute(thrown)) {
-        if (mayLack) return undefined;
+        if (mayLackRoute) return undefined;
         throw missingRoute(this.url, thrown);
       }
       throw appErrorOf(thrown, this.url, path);

@@ -5,7 +5,7 @@
  * collection could remove the timeout, and the request would hang. Here, the timer keeps the signal alive.
  */
 export function deadlineSignal(afterMs: number): AbortSignal {
-  const late = new AbortController();
-  setTimeout(() => late.abort(new DOMException(`timeout after ${afterMs} ms`, "TimeoutError")), afterMs).unref();
-  return late.signal;
+  const controller = new AbortController();
+  setTimeout(() => controller.abort(new DOMException(`timeout after ${afterMs} ms`, "TimeoutError")), afterMs).unref();
+  return controller.signal;
 }

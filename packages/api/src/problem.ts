@@ -58,11 +58,11 @@ export function errorOf(problem: unknown, fallback: string): AppError {
     code,
     detail,
     hint,
-    ...more
+    ...extensions
   } = (problem ?? {}) as Partial<Problem>;
-  const known = code !== undefined && Object.hasOwn(ERRORS, code) ? code : "internal";
+  const knownCode = code !== undefined && Object.hasOwn(ERRORS, code) ? code : "internal";
   const details = Object.fromEntries(
-    Object.entries(more).filter((it): it is [string, string | number] => /^(string|number)$/.test(typeof it[1])),
+    Object.entries(extensions).filter((it): it is [string, string | number] => /^(string|number)$/.test(typeof it[1])),
   );
-  return new AppError(known, detail ?? fallback, { details, ...(hint === undefined ? {} : { hint }) });
+  return new AppError(knownCode, detail ?? fallback, { details, ...(hint === undefined ? {} : { hint }) });
 }

@@ -11,7 +11,7 @@ export interface SocketOptions {
   readonly secureContext?: SecureContext;
 }
 
-let last: { readonly authorities: string; readonly context: SecureContext } | undefined;
+let cachedTls: { readonly authorities: string; readonly context: SecureContext } | undefined;
 
 export async function socketOptions(api: string): Promise<SocketOptions> {
   const authorization = await currentIdentity()?.authorize(api);
@@ -19,7 +19,7 @@ export async function socketOptions(api: string): Promise<SocketOptions> {
   const authorities = api.startsWith("https:") ? currentIdentity()?.authorities() : undefined;
   if (authorities === undefined) return { headers };
   // The TLS context is cached, because parsing all public CAs blocks the thread for 40 ms.
-  if (last?.authorities !== authorities)
-    last = { authorities, context: createSecureContext({ ca: [...rootCertificates, authorities] }) };
-  return { headers, secureContext: last.context };
+  if (cachedTls?.authorities !== authorities)
+    cachedTls = { authorities, context: createSecureContext({ ca: [...rootCertificates, authorities] }) };
+  return { headers, secureContext: cachedTls.context };
 }

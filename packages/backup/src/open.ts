@@ -34,7 +34,7 @@ export async function restoreIfNecessary(
   config: RecoveryConfig & { readonly gossip: { readonly seeds: readonly string[] } },
   credentials: Credentials | undefined,
   log: Logger,
-  asked: Pick<StartOptions, "databasePath" | "generationAtSeeds">,
+  startOptions: Pick<StartOptions, "databasePath" | "generationAtSeeds">,
 ): Promise<StoreAtStart & { generation: number; restored: Restored | undefined }> {
   let restored: Restored | undefined;
   let damageAtStart: string | undefined;
@@ -42,12 +42,12 @@ export async function restoreIfNecessary(
   const { store, key_file: keyFile } = config.checkpoint ?? {};
   // While the agent waits, a local note says why. Calling `setWaitNote` without an argument clears the note. That is
   // also done at first, because an earlier process may have left one.
-  let isNoted = true;
-  const note = (wait?: Wait): void => {
-    if (isNoted || wait !== undefined) noteWait(config.node_dir, wait);
-    isNoted = wait !== undefined;
+  let mayHaveNote = true;
+  const setWaitNote = (wait?: Wait): void => {
+    if (mayHaveNote || wait !== undefined) noteWait(config.node_dir, wait);
+    mayHaveNote = wait !== undefined;
   };
-  note();
+  setWaitNote();
   const generation = await prepareOrWait({
     objects:
       store === undefined ? undefined : await openStore({ store, keyFile }, { readsKeyLater: true, isForAgent: true }),
@@ -55,12 +55,12 @@ export async function restoreIfNecessary(
     claimant: claimantOf(credentials),
     seeds: config.gossip.seeds,
     nodeDir: config.node_dir,
-    ...asked,
+    ...startOptions,
     bootstrap: config.checkpoint?.bootstrap ?? true,
     wallMs: () => systemNow().wallMs,
     lookWithinMs: STORE_TIMEOUT_MS,
-    onWaiting: note,
-    onProgress: () => note(),
+    onWaiting: setWaitNote,
+    onProgress: () => setWaitNote(),
     onRestored: (from) => (restored = from),
     onUnread: (reason) => (whyUnread = reason),
     say: (message, details) => log.warn(details, message),
@@ -68,7 +68,7 @@ export async function restoreIfNecessary(
       damageAtStart = reason;
       log.error({ reason }, "a checkpoint is damaged and cannot be used");
     },
-  }).finally(note);
+  }).finally(setWaitNote);
   return { generation, damageAtStart, whyUnread, restored };
 }
 

@@ -24,16 +24,16 @@ export async function refuseForeignDatabase(
 ): Promise<void> {
   if (credentials === undefined) return;
   const recorded = readFleetRecord(path);
-  const own = fleetIdentityOf(credentials);
-  if (recorded === undefined || recorded.authorities.some((it) => own.authorities.includes(it))) return;
+  const ownIdentity = fleetIdentityOf(credentials);
+  if (recorded === undefined || recorded.authorities.some((it) => ownIdentity.authorities.includes(it))) return;
   // A host that was down during a CA rotation also has unknown CAs in its database. If the store cannot settle the
   // question, accept the database provided that its node id matches the certificate.
   const isKnown =
     objects &&
-    (await answerWithin(isKnownTo(objects, cluster.name, recorded, own), ANSWER_WITHIN_MS, objects).catch(
+    (await answerWithin(isKnownTo(objects, cluster.name, recorded, ownIdentity), ANSWER_WITHIN_MS, objects).catch(
       () => undefined,
     ));
-  const isOwnFleet = isKnown ?? recorded.node === own.node;
+  const isOwnFleet = isKnown ?? recorded.node === ownIdentity.node;
   if (isOwnFleet) return;
   throw new AppError(
     "data-dir-foreign",
@@ -51,14 +51,14 @@ export async function refuseForeignDatabase(
 async function isKnownTo(
   objects: ObjectStore,
   cluster: string,
-  mark: FleetRecord,
-  own: FleetRecord,
+  recorded: FleetRecord,
+  ownIdentity: FleetRecord,
 ): Promise<boolean | undefined> {
   const { known } = await authoritiesOf(objects, cluster);
-  if (!own.authorities.some((it) => known.has(it))) return undefined;
+  if (!ownIdentity.authorities.some((it) => known.has(it))) return undefined;
   // The recorded node's writes in the checkpoints count as evidence only if that node is this agent.
-  const nodes = mark.node === own.node ? [mark.node] : [];
-  return (await checkOwnership(objects, cluster, { authorities: mark.authorities, nodes })) === "own";
+  const nodes = recorded.node === ownIdentity.node ? [recorded.node] : [];
+  return (await checkOwnership(objects, cluster, { authorities: recorded.authorities, nodes })) === "own";
 }
 
 /**
@@ -70,15 +70,15 @@ export function keepFleetIdentityRecorded(
   watch: { readonly credentials: Credentials; follow(onRenewed: (credentials: Credentials) => void): void },
   log: Logger,
 ): void {
-  const mark = (credentials: Credentials): void => {
+  const recordIdentity = (credentials: Credentials): void => {
     try {
       writeFleetRecord(path, fleetIdentityOf(credentials));
     } catch (thrown) {
       log.warn({ err: thrown }, "cannot record the fleet's CAs in the database");
     }
   };
-  mark(watch.credentials);
-  watch.follow(mark);
+  recordIdentity(watch.credentials);
+  watch.follow(recordIdentity);
 }
 
 function fleetIdentityOf({ self, ca }: Credentials): FleetRecord {

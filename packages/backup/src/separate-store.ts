@@ -40,9 +40,9 @@ export class SeparateStoreWatch {
     const now = nowMs();
     if (now - this.#checkedAtMs < CHECK_EVERY_MS * Math.max(1, others() / CHECKS_PER_INTERVAL_MAX)) return;
     this.#checkedAtMs = now;
-    const own = notes().filter((note) => partsOfId(note.manifest)?.generation === cluster.generation);
+    const generationNotes = notes().filter((note) => partsOfId(note.manifest)?.generation === cluster.generation);
     // A note of the level `verified` announces a test restore rather than a new checkpoint.
-    const newest = own
+    const newest = generationNotes
       .filter(({ level }) => level !== "verified")
       .toSorted((a, b) => a.atMs - b.atMs)
       .at(-1);

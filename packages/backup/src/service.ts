@@ -98,7 +98,7 @@ export class CheckpointService {
     new URL("./taking/base.worker.js", import.meta.url),
     "taking a base",
   );
-  readonly #due: DueCheckpoints;
+  readonly #dueCheckpoints: DueCheckpoints;
   readonly #scheduler: CheckpointScheduler | undefined;
 
   constructor(options: CheckpointServiceOptions) {
@@ -112,7 +112,7 @@ export class CheckpointService {
     this.#deltas = new DeltaThread(options.databasePath);
     const deltas = this.#deltas;
     const clock = (this.clock = new StoreClock(objects, () => systemNow().wallMs));
-    const taking = this.#openTaking({ ...options, objects }, clock);
+    const writer = this.#createWriter({ ...options, objects }, clock);
     const onTaken = async (manifest: Manifest): Promise<void> => {
       await announce(driver, database, manifest);
       log.info({ checkpoint: manifest.id, bytes: manifest.content.bytes }, "checkpoint taken");
@@ -137,17 +137,24 @@ export class CheckpointService {
       nowMs: () => clock.estimateMs(),
     });
     const takeBase = async (): Promise<Manifest> => {
-      const manifest = await taking.base();
+      const manifest = await writer.base();
       await onTaken(manifest);
       return manifest;
     };
     const parts = { objects, cluster, takeBase, deltas, drill, notes, status: this.status };
     this.checkpoints = new Checkpoints({ ...parts, onFailed: this.#requestReporter(log) });
-    const work = { objects, cluster: database.cluster, self: nodeId, others, notes, onFailed: this.#reporter(log) };
-    this.upkeep = this.#openUpkeep({ ...work, takeBase }, options);
+    const sharedOptions = {
+      objects,
+      cluster: database.cluster,
+      self: nodeId,
+      others,
+      notes,
+      onFailed: this.#reporter(log),
+    };
+    this.upkeep = this.#openUpkeep({ ...sharedOptions, takeBase }, options);
     [this.lostWrites, this.#stopComparing] = this.#watchLostWrites({ ...options, objects }, others);
     const maintenance = new CheckpointMaintenance({
-      ...work,
+      ...sharedOptions,
       retention: options.retention,
       drill,
       takerOf: rememberLast(async (id) => (await readManifest(objects, cluster, id)).by.node),
@@ -162,9 +169,17 @@ export class CheckpointService {
       onSuperseded: options.onFatal,
       onFailed: (err) => log.warn({ err }, "cannot check the object store for a newer generation"),
     });
-    this.#due = new DueCheckpoints({ objects, database, taking, self: nodeId, others, clock, onTaken });
+    this.#dueCheckpoints = new DueCheckpoints({
+      objects,
+      database,
+      taking: writer,
+      self: nodeId,
+      others,
+      clock,
+      onTaken,
+    });
     const maintain = async (): Promise<void> => maintenance.doWhatIsDue(clock);
-    this.#scheduler = schedule === undefined ? undefined : this.#start(schedule, options, maintain);
+    this.#scheduler = schedule === undefined ? undefined : this.#startScheduler(schedule, options, maintain);
   }
 
   /** Whether this host is still accepted by its cluster, and the store belongs to its fleet. */
@@ -222,7 +237,7 @@ export class CheckpointService {
     });
   }
 
-  #openTaking(options: CheckpointServiceOptions, clock: StoreClock): CheckpointWriter {
+  #createWriter(options: CheckpointServiceOptions, clock: StoreClock): CheckpointWriter {
     const { driver, log, location, databasePath } = options;
     return new CheckpointWriter({
       ...options,
@@ -258,7 +273,7 @@ export class CheckpointService {
     return proof;
   }
 
-  #start(
+  #startScheduler(
     schedule: string,
     { driver, database, log }: CheckpointServiceOptions,
     maintain: () => Promise<void>,
@@ -269,8 +284,12 @@ export class CheckpointService {
         this.status.measure();
         this.separateStore.check().catch((err: unknown) => log.debug({ err }, "cannot look for the newest checkpoint"));
       },
-      takeDelta: async () => this.#due.takeDelta(),
-      longWork: [async () => this.#due.takeBase(), maintain, async () => this.upkeep.doWhatIsDue(this.clock)],
+      takeDelta: async () => this.#dueCheckpoints.takeDelta(),
+      longWork: [
+        async () => this.#dueCheckpoints.takeBase(),
+        maintain,
+        async () => this.upkeep.doWhatIsDue(this.clock),
+      ],
       onFailed: (err) => {
         this.status.onFailed("take", err);
         log.error({ err }, "cannot take a checkpoint");
@@ -283,7 +302,7 @@ export class CheckpointService {
     this.ownership.close();
     this.shutOut.close();
     this.#stopComparing();
-    this.#due.close();
+    this.#dueCheckpoints.close();
     await this.#scheduler?.close();
     await this.#drills.close();
     await this.#bases.close();
@@ -310,9 +329,9 @@ async function announceVerified(
   database: ReplicatedDatabase,
   { base, atMs }: Proof,
 ): Promise<void> {
-  const before = database.checkpoints.list().find(({ level }) => level === "verified")?.manifest ?? "";
+  const lastVerifiedId = database.checkpoints.list().find(({ level }) => level === "verified")?.manifest ?? "";
   // Ids sort by generation and time. A base that is dated in the future must not block later announcements.
-  const isNewest = base >= before || isFutureDated(partsOfId(before)?.takenAtMs ?? 0, atMs);
+  const isNewest = base >= lastVerifiedId || isFutureDated(partsOfId(lastVerifiedId)?.takenAtMs ?? 0, atMs);
   if (isNewest) await write(driver, database, { level: "verified", manifest: base, atMs });
 }
 

@@ -74,9 +74,9 @@ export class ShutOutWatch {
     const spare = await readSpare(objects, database.cluster.name);
     if (await hasNotice(objects, database.cluster.name, nodeId, spare))
       return "this host is shut out: it was revoked, so members and restores refuse its writes. Stop its agent";
-    const endedMs = (await authoritiesOf(objects, database.cluster.name, spare)).ended.get(issuer);
-    if (endedMs === undefined) return undefined;
-    return `this host is shut out: its CA was replaced at ${new Date(endedMs).toISOString()}, so members and restores refuse its writes. Give it new files with \`patina fleet renew\`, or enrol it as a new host`;
+    const caReplacedAtMs = (await authoritiesOf(objects, database.cluster.name, spare)).ended.get(issuer);
+    if (caReplacedAtMs === undefined) return undefined;
+    return `this host is shut out: its CA was replaced at ${new Date(caReplacedAtMs).toISOString()}, so members and restores refuse its writes. Give it new files with \`patina fleet renew\`, or enrol it as a new host`;
   }
 
   /** Writes the revocation notices, if more hosts have been revoked since the last call. */

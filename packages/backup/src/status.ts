@@ -103,13 +103,13 @@ export class CheckpointStatus {
    * stepped in.
    */
   get fault(): string | undefined {
-    const base = this.#failedBase;
+    const failedBase = this.#failedBase;
     if (
-      base !== undefined &&
-      base.after === this.#newestBase &&
-      this.#clock.estimateMs() - base.atMs > BASE_FAILS_FOR_MS_MAX
+      failedBase !== undefined &&
+      failedBase.after === this.#newestBase &&
+      this.#clock.estimateMs() - failedBase.atMs > BASE_FAILS_FOR_MS_MAX
     )
-      return `this agent failed to write a full checkpoint, and no other agent has written one since: ${base.reason}`;
+      return `this agent failed to write a full checkpoint, and no other agent has written one since: ${failedBase.reason}`;
     if (this.#failedAfter !== this.#covered.manifest || this.measure().behindSeconds <= BEHIND_SECONDS_MAX)
       return undefined;
     return `the backup is more than a minute behind, because checkpoints are failing: ${this.#failure}`;
@@ -175,7 +175,8 @@ export class CheckpointStatus {
     const digest = this.#database.digest();
     if (manifest !== this.#covered.manifest) {
       // The first checkpoint that this process sees may predate its start, so its real digest has to be read.
-      if (this.#covered.manifest === "" && manifest !== "") this.#compare(manifest, atMs).catch(this.#onUnread);
+      if (this.#covered.manifest === "" && manifest !== "")
+        this.#findBacklogFromBeforeStart(manifest, atMs).catch(this.#onUnread);
       this.#covered = { manifest, digest, changedAtMs: undefined };
     } else if (digest === this.#covered.digest) this.#covered.changedAtMs = undefined;
     else this.#covered.changedAtMs ??= nowMs;
@@ -185,7 +186,7 @@ export class CheckpointStatus {
    * After a restart, checks whether the previous process left changes that are not backed up. They have waited at most
    * since the newest checkpoint.
    */
-  async #compare(manifest: string, takenAtMs: number): Promise<void> {
+  async #findBacklogFromBeforeStart(manifest: string, takenAtMs: number): Promise<void> {
     const digest = await this.#digestIn(manifest);
     if (this.#covered.manifest !== manifest || digest === this.#database.digest()) return;
     this.#covered = { manifest, digest, changedAtMs: takenAtMs };

@@ -21,7 +21,7 @@ export class StoreOwnership {
   readonly #options: StoreOwnershipOptions;
   readonly #stopChecking: Stop;
   /** The result of the last check, and the CAs that the agent trusted at that time. */
-  #known: { readonly verdict: OwnershipVerdict; readonly authorities: string } | undefined;
+  #lastCheck: { readonly verdict: OwnershipVerdict; readonly authorities: string } | undefined;
   #asking: Promise<OwnershipVerdict> | undefined;
 
   constructor(options: StoreOwnershipOptions) {
@@ -44,8 +44,9 @@ export class StoreOwnership {
    */
   async permit(how?: "afresh"): Promise<void> {
     const { objects, cluster, claimant } = this.#options;
-    const isKnown = this.#known?.verdict === "own" && this.#known.authorities === claimant().authorities.join();
-    if ((!isKnown || how === "afresh") && (await this.ask()) !== "own") throw foreignStore(objects, cluster);
+    const isStillOwn =
+      this.#lastCheck?.verdict === "own" && this.#lastCheck.authorities === claimant().authorities.join();
+    if ((!isStillOwn || how === "afresh") && (await this.ask()) !== "own") throw foreignStore(objects, cluster);
   }
 
   /** Checks the ownership at the store, and records any new CAs there. Concurrent callers share one check. */
@@ -58,13 +59,13 @@ export class StoreOwnership {
     const { objects, cluster } = this.#options;
     const claimant = this.#options.claimant();
     const verdict = await claimStore(objects, cluster, claimant);
-    this.#known = { verdict, authorities: claimant.authorities.join() };
+    this.#lastCheck = { verdict, authorities: claimant.authorities.join() };
     return verdict;
   }
 
   /** The message for `patina status` if the store is not this fleet's, and otherwise undefined. */
   get fault(): string | undefined {
-    if (this.#known === undefined || this.#known.verdict === "own") return undefined;
+    if (this.#lastCheck === undefined || this.#lastCheck.verdict === "own") return undefined;
     const { message, hint = "" } = foreignStore(this.#options.objects, this.#options.cluster);
     return `this agent takes no checkpoints: ${message}. ${hint}`;
   }

@@ -54,10 +54,10 @@ export function plainNumber(text: string): bigint | number | undefined {
 function decimalOf(text: string): Decimal | undefined {
   const [, sign, whole, fraction = "", power = "0"] = DECIMAL.exec(text) ?? [];
   if (whole === undefined) return undefined;
-  const all = (whole + fraction).replace(/^0+/, "");
-  let end = all.length;
-  while (all[end - 1] === "0") end--;
+  const allDigits = (whole + fraction).replace(/^0+/, "");
+  let end = allDigits.length;
+  while (allDigits[end - 1] === "0") end--;
   // Each fractional digit lowers the exponent by one, and each trailing zero that is dropped raises it by one.
-  const exponent = end === 0 ? 0 : Number(power) - fraction.length + all.length - end;
-  return { sign: sign === "-" ? "-" : "", digits: all.slice(0, end), exponent };
+  const exponent = end === 0 ? 0 : Number(power) - fraction.length + allDigits.length - end;
+  return { sign: sign === "-" ? "-" : "", digits: allDigits.slice(0, end), exponent };
 }

@@ -88,13 +88,13 @@ export interface PurgeRecord {
 
 /** Adds `versions` to a holding. */
 export function withVersions(holding: Holding, versions: Ranges): Holding {
-  const last = versions.spans.at(-1);
-  if (last === undefined) return holding;
-  const head = Math.max(holding.head, last[1]);
+  const lastSpan = versions.spans.at(-1);
+  if (lastSpan === undefined) return holding;
+  const head = Math.max(holding.head, lastSpan[1]);
   // A span is `[low, high]`. In the common case, the new versions continue a holding without gaps, so no gap arises.
-  if (holding.gaps.isEmpty && last[0] <= holding.head + 1) return { head, gaps: holding.gaps };
-  const opened = Ranges.of(holding.head + 1, head);
-  return { head, gaps: holding.gaps.union(opened).subtract(versions) };
+  if (holding.gaps.isEmpty && lastSpan[0] <= holding.head + 1) return { head, gaps: holding.gaps };
+  const aboveOldHead = Ranges.of(holding.head + 1, head);
+  return { head, gaps: holding.gaps.union(aboveOldHead).subtract(versions) };
 }
 
 /**
@@ -107,8 +107,10 @@ export function holdingsWithin(holdings: Holdings, spansMax: number): Holdings {
 }
 
 function holdingWithin(holding: Holding, spansMax: number): Holding {
-  const beyond = holding.gaps.spans[spansMax];
-  return beyond === undefined ? holding : { head: beyond[0] - 1, gaps: holding.gaps.takeSpans(spansMax) };
+  const firstExcessGap = holding.gaps.spans[spansMax];
+  return firstExcessGap === undefined
+    ? holding
+    : { head: firstExcessGap[0] - 1, gaps: holding.gaps.takeSpans(spansMax) };
 }
 
 /**
@@ -200,6 +202,9 @@ export function readHoldings(reader: ByteReader, originsMax: number, spansMax: n
 /** Parses the holdings in a checkpoint manifest, which lists each origin's versions as text such as `1-40,42`. */
 export function parseHoldings(written: Readonly<Record<string, string>>): Map<OriginId, Holding> {
   return new Map(
-    Object.entries(written).map(([origin, held]) => [origin, withVersions(NO_HOLDING, Ranges.parse(held))]),
+    Object.entries(written).map(([origin, versionsText]) => [
+      origin,
+      withVersions(NO_HOLDING, Ranges.parse(versionsText)),
+    ]),
   );
 }

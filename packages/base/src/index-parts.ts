@@ -72,9 +72,9 @@ export class PartSums {
   /** Combines the checksums of the smallest parts into those of `count` larger parts. */
   folded(count: number): number[] {
     const sums = zeros(count);
-    this.#chunks.forEach((chunk, number) => {
+    this.#chunks.forEach((chunk, chunkIndex) => {
       chunk?.forEach((sum, at) => {
-        const part = (number * PARTS_PER_CHUNK + at) % count;
+        const part = (chunkIndex * PARTS_PER_CHUNK + at) % count;
         sums[part] = wrapped((sums[part] ?? 0) + sum);
       });
     });

@@ -65,7 +65,7 @@ function ageIn(text: string): number | undefined {
 
 /** Parses a date, a time of day, or both. `text` is the normalised input, and `typed` is the original for messages. */
 function calendarTime(typed: string, text: string, { nowMs, zoneMsAt }: TimeContext): number | undefined {
-  const [dayText = "", year, month, day, word] = DAY.exec(text) ?? [];
+  const [dayText = "", year, month, day, todayOrYesterday] = DAY.exec(text) ?? [];
   const dateMs = year === undefined ? undefined : dayMs(year, Number(month), Number(day), dayText);
   // A date without a time means midnight UTC, as in other ISO 8601 parsers.
   if (dateMs !== undefined && text === dayText) return dateMs;
@@ -85,7 +85,7 @@ function calendarTime(typed: string, text: string, { nowMs, zoneMsAt }: TimeCont
   if (dateMs !== undefined) return timeOnDay(dateMs);
   const todayMs = Math.floor((nowMs + zoneAt(nowMs)) / DAY_MS) * DAY_MS;
   // A time without a day means its most recent occurrence.
-  const isYesterday = word === undefined ? timeOnDay(todayMs) > nowMs : word === "yesterday";
+  const isYesterday = todayOrYesterday === undefined ? timeOnDay(todayMs) > nowMs : todayOrYesterday === "yesterday";
   return timeOnDay(isYesterday ? todayMs - DAY_MS : todayMs);
 }
 
@@ -105,13 +105,13 @@ function dayMs(year: string, month: number, day: number, text: string): number {
 function clockIn(text: string): { readonly ms: number; readonly zoneMs: number | undefined } | undefined {
   const found = CLOCK.exec(text);
   if (found === null) return undefined;
-  const [, hour, minute, second = 0, fraction = "", half, utc, sign, zoneHours, zoneMinutes = 0] = found;
-  const hours = half === undefined ? Number(hour) : (Number(hour) % 12) + (half === "pm" ? 12 : 0);
+  const [, hour, minute, second = 0, fraction = "", amOrPm, utc, sign, zoneHours, zoneMinutes = 0] = found;
+  const hours = amOrPm === undefined ? Number(hour) : (Number(hour) % 12) + (amOrPm === "pm" ? 12 : 0);
   const ms = ((hours * 60 + Number(minute)) * 60 + Number(second)) * 1000 + Number(fraction.padEnd(3, "0").slice(0, 3));
-  const isReal =
-    ms <= DAY_MS && Number(minute) < 60 && Number(second) < 60 && (half === undefined || Number(hour) <= 12);
+  const isValidTime =
+    ms <= DAY_MS && Number(minute) < 60 && Number(second) < 60 && (amOrPm === undefined || Number(hour) <= 12);
   // No zone is more than 14 hours from UTC, so `19:33-19:40` must be a time range, not a time with an offset.
-  if (!isReal || Number(zoneHours ?? 0) > 14) return undefined;
+  if (!isValidTime || Number(zoneHours ?? 0) > 14) return undefined;
   if (sign === undefined) return { ms, zoneMs: utc === undefined ? undefined : 0 };
   return { ms, zoneMs: (sign === "-" ? -1 : 1) * (Number(zoneHours) * 60 + Number(zoneMinutes)) * 60_000 };
 }

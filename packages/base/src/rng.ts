@@ -66,9 +66,9 @@ export class Rng {
     const out = [...items];
     for (let i = out.length - 1; i > 0; i--) {
       const j = this.below(i + 1);
-      const held = out[i] as T;
+      const swapped = out[i] as T;
       out[i] = out[j] as T;
-      out[j] = held;
+      out[j] = swapped;
     }
     return out;
   }

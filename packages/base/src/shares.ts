@@ -7,16 +7,16 @@
  * them, its payer.
  */
 
-interface Held {
+interface Entry {
   payer: string;
   /** How many times each client holds the item. */
   readonly holders: Map<string, number>;
 }
 
 export class FairShares<Item> {
-  readonly #held = new Map<Item, Held>();
+  readonly #held = new Map<Item, Entry>();
   /** The items that are charged to each client, oldest first. */
-  readonly #paid = new Map<string, Set<Item>>();
+  readonly #itemsByPayer = new Map<string, Set<Item>>();
 
   get size(): number {
     return this.#held.size;
@@ -27,7 +27,7 @@ export class FairShares<Item> {
   }
 
   itemsOf(client: string): ReadonlySet<Item> {
-    return this.#paid.get(client) ?? new Set();
+    return this.#itemsByPayer.get(client) ?? new Set();
   }
 
   /** The client that the item is charged to. */
@@ -36,30 +36,30 @@ export class FairShares<Item> {
   }
 
   hold(item: Item, client: string): void {
-    const held = this.#held.get(item);
-    if (held !== undefined) return void held.holders.set(client, (held.holders.get(client) ?? 0) + 1);
+    const entry = this.#held.get(item);
+    if (entry !== undefined) return void entry.holders.set(client, (entry.holders.get(client) ?? 0) + 1);
     this.#held.set(item, { payer: client, holders: new Map([[client, 1]]) });
     this.#charge(item, client);
   }
 
   /** Undoes one `hold`. */
   release(item: Item, client: string): void {
-    const held = this.#held.get(item);
-    const times = held?.holders.get(client);
-    if (held === undefined || times === undefined) return;
-    if (times > 1) return void held.holders.set(client, times - 1);
-    held.holders.delete(client);
-    const [next] = held.holders.keys();
-    if (next === undefined) this.delete(item);
-    else if (held.payer === client) this.#changePayer(item, held, next);
+    const entry = this.#held.get(item);
+    const times = entry?.holders.get(client);
+    if (entry === undefined || times === undefined) return;
+    if (times > 1) return void entry.holders.set(client, times - 1);
+    entry.holders.delete(client);
+    const [remainingHolder] = entry.holders.keys();
+    if (remainingHolder === undefined) this.delete(item);
+    else if (entry.payer === client) this.#changePayer(item, entry, remainingHolder);
   }
 
   /** Removes the item for all its holders. */
   delete(item: Item): void {
-    const held = this.#held.get(item);
-    if (held === undefined) return;
+    const entry = this.#held.get(item);
+    if (entry === undefined) return;
     this.#held.delete(item);
-    this.#discharge(item, held.payer);
+    this.#discharge(item, entry.payer);
   }
 
   /**
@@ -71,31 +71,34 @@ export class FairShares<Item> {
    */
   itemToEvictFor(client: string): Item | undefined {
     for (;;) {
-      let most = this.itemsOf(client);
-      for (const items of this.#paid.values()) if (items.size > most.size) most = items;
-      const [oldest] = most;
-      const held = oldest === undefined ? undefined : this.#held.get(oldest);
+      let largestShare = this.itemsOf(client);
+      for (const items of this.#itemsByPayer.values()) if (items.size > largestShare.size) largestShare = items;
+      const [oldest] = largestShare;
+      const entry = oldest === undefined ? undefined : this.#held.get(oldest);
       // If the largest share is only one item ahead of this client's, an eviction would merely swap their places.
-      if (oldest === undefined || held === undefined || most.size <= this.itemsOf(client).size + 1) return undefined;
-      const smallerHolder = [...held.holders.keys()].find((holder) => this.itemsOf(holder).size + 1 < most.size);
+      if (oldest === undefined || entry === undefined || largestShare.size <= this.itemsOf(client).size + 1)
+        return undefined;
+      const smallerHolder = [...entry.holders.keys()].find(
+        (holder) => this.itemsOf(holder).size + 1 < largestShare.size,
+      );
       if (smallerHolder === undefined) return oldest;
-      this.#changePayer(oldest, held, smallerHolder);
+      this.#changePayer(oldest, entry, smallerHolder);
     }
   }
 
-  #changePayer(item: Item, held: Held, to: string): void {
-    this.#discharge(item, held.payer);
-    held.payer = to;
+  #changePayer(item: Item, entry: Entry, to: string): void {
+    this.#discharge(item, entry.payer);
+    entry.payer = to;
     this.#charge(item, to);
   }
 
   #charge(item: Item, client: string): void {
-    this.#paid.set(client, (this.#paid.get(client) ?? new Set<Item>()).add(item));
+    this.#itemsByPayer.set(client, (this.#itemsByPayer.get(client) ?? new Set<Item>()).add(item));
   }
 
   #discharge(item: Item, client: string): void {
-    const items = this.#paid.get(client);
+    const items = this.#itemsByPayer.get(client);
     items?.delete(item);
-    if (items?.size === 0) this.#paid.delete(client);
+    if (items?.size === 0) this.#itemsByPayer.delete(client);
   }
 }

@@ -82,12 +82,12 @@ export class TrustedClock {
 
   /** Compares the host's clock with each time that could contradict it, and returns the first disagreement. */
   fault(host: Now): ClockFault | undefined {
-    const others = [
+    const referenceTimes = [
       ["wrong", this.#offsetMs],
       ["disputed", this.#disputedOffsetMs],
       ["unconfirmed", this.#beforeJumpMs],
     ] as const;
-    for (const [kind, offsetMs] of others)
+    for (const [kind, offsetMs] of referenceTimes)
       if (offsetMs !== undefined && !this.#agree(offsetOf(host), offsetMs))
         return { kind, aheadMs: offsetOf(host) - offsetMs };
     return undefined;
@@ -117,14 +117,14 @@ export class TrustedClock {
     if (winner !== undefined) return this.#trust(winner);
     // The system clocks have no majority, so look for one among the agents' corrected times. A single agreeing member
     // is not enough, because two clocks can be wrong in the same way.
-    const steady = this.#beforeJumpMs ?? this.#offsetMs;
-    const believed = reports.map(({ trustedOffsetMs, clockOffsetMs }) => trustedOffsetMs ?? clockOffsetMs);
-    if (this.#hasMajority(steady, [steady, ...believed])) return this.#trust(steady);
+    const steadyTime = this.#beforeJumpMs ?? this.#offsetMs;
+    const peerTimes = reports.map(({ trustedOffsetMs, clockOffsetMs }) => trustedOffsetMs ?? clockOffsetMs);
+    if (this.#hasMajority(steadyTime, [steadyTime, ...peerTimes])) return this.#trust(steadyTime);
     // There is no majority of either kind. Keep a time that was confirmed earlier, or else adopt the earliest time that
     // a peer has confirmed. Without either, cap timestamps at the earliest clock.
-    const trusted = reports.flatMap(({ trustedOffsetMs }) => trustedOffsetMs ?? []);
-    if (this.#isConfirmed) this.#disputedOffsetMs = trusted.find((it) => !this.#agree(it, steady));
-    else if (trusted.length > 0) this.#trust(Math.min(...trusted));
+    const confirmedPeerTimes = reports.flatMap(({ trustedOffsetMs }) => trustedOffsetMs ?? []);
+    if (this.#isConfirmed) this.#disputedOffsetMs = confirmedPeerTimes.find((it) => !this.#agree(it, steadyTime));
+    else if (confirmedPeerTimes.length > 0) this.#trust(Math.min(...confirmedPeerTimes));
     else this.#disputedOffsetMs = Math.min(...peerClocks);
   }
 

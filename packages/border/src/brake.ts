@@ -17,11 +17,11 @@ export class Brake {
   allows(apps: number, advertised: number, nowMs: number): boolean {
     const { withdrawFloor, withdrawFractionMax, brakeWindowMs } = this.#config;
     this.#recent = this.#recent.filter(({ atMs }) => nowMs < atMs + brakeWindowMs);
-    const already = this.#recent.reduce((sum, withdrawal) => sum + withdrawal.apps, 0);
-    const total = already + apps;
+    const alreadyRemoved = this.#recent.reduce((sum, withdrawal) => sum + withdrawal.apps, 0);
+    const total = alreadyRemoved + apps;
     // A few removals are always allowed. Beyond those, the limit is a fraction of the rows before the window's
     // removals.
-    return total < withdrawFloor || total <= (advertised + already) * withdrawFractionMax;
+    return total < withdrawFloor || total <= (advertised + alreadyRemoved) * withdrawFractionMax;
   }
 
   /** Records that `apps` rows were removed. */

@@ -84,10 +84,10 @@ export class OtherAgents {
     // A publisher that restarts and then stops or crashes also causes alternating heartbeats, so they prove nothing
     // about an agent that was just here.
     const isApart = (it = ""): boolean => !apis.has(it) && !this.#isMetLately(it, nowMs);
-    const named = region?.rival === undefined ? undefined : [region.rival, api].find((it) => isApart(it));
+    const reportedRival = region?.rival === undefined ? undefined : [region.rival, api].find((it) => isApart(it));
     // The router has already seen the heartbeats alternate, so this rival counts at once.
-    if (named !== undefined) this.#rival = { api: named, sinceMs: -Infinity, beatMs: nowMs };
-    if (named !== undefined || api === undefined || apis.has(api)) return;
+    if (reportedRival !== undefined) this.#rival = { api: reportedRival, sinceMs: -Infinity, beatMs: nowMs };
+    if (reportedRival !== undefined || api === undefined || apis.has(api)) return;
     // The publisher is not a live member here. Its next heartbeat will show whether it is a rival, or has died.
     if (this.#rival?.api !== api) this.#rival = { api, sinceMs: nowMs, beatMs: 0 };
     this.#rival.beatMs = nowMs - ageMs;

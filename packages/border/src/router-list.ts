@@ -34,9 +34,14 @@ export function afterAnswers(list: RouterList, answers: RouterAnswers): RouterLi
   const { configured, learned } = list;
   const silent = [...configured, ...learned].filter((api) => !answers.has(api));
   if (answers.size === 0) return { ...list, silent };
-  const named = (apis: readonly string[]): string[] => apis.flatMap((api) => answers.get(api) ?? []).toSorted();
+  const routersListedBy = (apis: readonly string[]): string[] =>
+    apis.flatMap((api) => answers.get(api) ?? []).toSorted();
   // An address that answers stays, even if others call it dead: they may be cut off from it.
-  const running = [...named(configured), ...named(learned), ...learned.filter((api) => answers.has(api))];
+  const running = [
+    ...routersListedBy(configured),
+    ...routersListedBy(learned),
+    ...learned.filter((api) => answers.has(api)),
+  ];
   return withRouters({ ...list, learned: [], silent }, running);
 }
 
@@ -44,9 +49,9 @@ export function afterAnswers(list: RouterList, answers: RouterAnswers): RouterLi
  * Adds addresses, which displace older learned ones at the limit. A worker that is configured for HTTPS learns no plain
  * HTTP address.
  */
-export function withRouters(list: RouterList, heard: readonly string[]): RouterList {
+export function withRouters(list: RouterList, newApis: readonly string[]): RouterList {
   const { configured, learned, silent, allowsHttp = configured.some((api) => api.startsWith("http:")) } = list;
-  const usable = heard.flatMap((api) => usableApi(api) ?? []).filter((api) => allowsHttp || api.startsWith("https:"));
+  const usable = newApis.flatMap((api) => usableApi(api) ?? []).filter((api) => allowsHttp || api.startsWith("https:"));
   const others = [...new Set([...usable, ...learned])].filter(
     (api) => !configured.some((own) => usableApi(own) === api),
   );

@@ -58,22 +58,22 @@ export class Rows {
   add(app: string, cls: PlacementClass, highWater: Hlc, isObserved: boolean): Row {
     const row = { app, part: partOf(app), class: cls, highWater, isObserved };
     this.#rows.set(app, row);
-    this.#count(row, 1);
+    this.#updateChecksum(row, 1);
     return row;
   }
 
   setClass(row: Row, cls: PlacementClass): void {
-    this.#count(row, -1);
+    this.#updateChecksum(row, -1);
     row.class = cls;
-    this.#count(row, 1);
+    this.#updateChecksum(row, 1);
   }
 
   delete(row: Row): void {
     this.#rows.delete(row.app);
-    this.#count(row, -1);
+    this.#updateChecksum(row, -1);
   }
 
-  #count({ app, class: cls }: Row, sign: 1 | -1): void {
+  #updateChecksum({ app, class: cls }: Row, sign: 1 | -1): void {
     this.#sums.add(app, { class: cls, generation: this.#generation }, sign);
   }
 }

@@ -99,7 +99,7 @@ export class Summary {
   #isPublishing = false;
   /** When the latest timer is due, or Infinity without one. */
   #armedMs = Infinity;
-  #heldReported = 0;
+  #reportedHeldCount = 0;
   /** When an app last returned while others were held. */
   #returnedMs = -Infinity;
   #transitions = 0;
@@ -235,9 +235,9 @@ export class Summary {
     this.#suppressed++;
     this.#holdDown.delete(row);
     this.#due.delete(row);
-    if (this.#heldReported > 0) this.#returnedMs = now.monotonicMs;
+    if (this.#reportedHeldCount > 0) this.#returnedMs = now.monotonicMs;
     // With one removal less, the rest may no longer be a mass removal.
-    if (this.#due.size + this.#heldReported > 0) this.#settle(now);
+    if (this.#due.size + this.#reportedHeldCount > 0) this.#settle(now);
   }
 
   #onWake(now: Now): void {
@@ -259,27 +259,27 @@ export class Summary {
    * that is newer than this agent's data is left alone, because this agent may be cut off from its region.
    */
   #audit(rows: readonly IndexRow[], parts: IndexParts | undefined, now: Now): void {
-    const isRead = parts && amongParts(parts);
+    const isPartRead = parts && amongParts(parts);
     const indexed = new Map(rows.map((row) => [row.app, row]));
     let missing = 0;
     let ghosts = 0;
     // First, publish the rows that are missing or wrong in the index.
     for (const row of this.#rows.values()) {
-      if (isRead?.(row.part) === false) continue;
-      const held = indexed.get(row.app);
+      if (isPartRead?.(row.part) === false) continue;
+      const indexRow = indexed.get(row.app);
       const needsNoRepair =
-        held !== undefined && held.isOutdated !== true && (held.class === row.class || isAhead(held));
+        indexRow !== undefined && indexRow.isOutdated !== true && (indexRow.class === row.class || isAhead(indexRow));
       if (needsNoRepair) continue;
       // The row is due for removal, and another agent has already removed it.
-      if (!row.isObserved && held?.class === undefined) continue;
-      row.highWater = greater(row.highWater, held?.detailHighWater ?? 0n);
+      if (!row.isObserved && indexRow?.class === undefined) continue;
+      row.highWater = greater(row.highWater, indexRow?.detailHighWater ?? 0n);
       this.#emitPublish(row);
       missing++;
     }
     // Then adopt the rows that only the index has, so that they can be withdrawn.
-    for (const held of indexed.values()) {
-      const { app, class: placement, detailHighWater = 0n } = held;
-      if (placement === undefined || this.#rows.has(app) || isAhead(held)) continue;
+    for (const indexRow of indexed.values()) {
+      const { app, class: placement, detailHighWater = 0n } = indexRow;
+      if (placement === undefined || this.#rows.has(app) || isAhead(indexRow)) continue;
       if (this.#rows.size >= this.#config.appsMax + this.#config.overflowMax) break;
       // Another publisher may have had room for an app that is in the overflow here. That app keeps its row, despite
       // the limit.
@@ -324,8 +324,8 @@ export class Summary {
   }
 
   #reportHeld(): void {
-    if (this.#due.size === this.#heldReported) return;
-    this.#heldReported = this.#due.size;
+    if (this.#due.size === this.#reportedHeldCount) return;
+    this.#reportedHeldCount = this.#due.size;
     this.#effects.push({ kind: "held", apps: this.#due.size, of: this.#rows.size });
   }
 

@@ -23,8 +23,8 @@ export async function forEachConcurrent<T>(
       await work(next.value);
     }
   };
-  const keep = (error: unknown): void => void failures.push(error);
-  await Promise.all(Array.from({ length: concurrency }, () => worker().catch(keep)));
+  const recordFailure = (error: unknown): void => void failures.push(error);
+  await Promise.all(Array.from({ length: concurrency }, () => worker().catch(recordFailure)));
   // Close the source, so that it releases its resources even if a failure has left items unread.
   await source.return(undefined);
   if (failures.length > 0) throw failures[0];

@@ -94,9 +94,9 @@ export async function openCheckpointStore(url: string, options: OpenCheckpointSt
 /** Adds the signing or encryption layer. Without keys, the layer only checks that the store does not need any. */
 async function withSeal(
   objects: ObjectStore,
-  { keyFile, ring: given, readsKeyLater = false, entropy, onKeyChanged }: OpenCheckpointStore,
+  { keyFile, ring: givenRing, readsKeyLater = false, entropy, onKeyChanged }: OpenCheckpointStore,
 ): Promise<CheckpointStore> {
-  if (given !== undefined) return new SealedObjectStore(objects, { ring: given, entropy });
+  if (givenRing !== undefined) return new SealedObjectStore(objects, { ring: givenRing, entropy });
   if (keyFile === undefined) return new UnsealedObjectStore(objects);
   const rereadRing = async (): Promise<KeyRing> => readKeyRing(keyFile);
   const ring = readsKeyLater ? undefined : await rereadRing();
@@ -113,10 +113,10 @@ export function openKeyRecords(url: string): ObjectStore {
 /** Returns the path in a `file:` URL, and throws if the URL is not valid for a directory. */
 export function directoryOf(url: string): string {
   const directory = pathOf(url);
-  const [cutAt] = /[#?]/.exec(url) ?? [];
-  if (cutAt === undefined) return directory;
+  const [delimiter] = /[#?]/.exec(url) ?? [];
+  if (delimiter === undefined) return directory;
   const escaped = url.replaceAll(/[#?]/g, encodeURIComponent);
-  throw new AppError("object-store", `${url} has a "${cutAt}", which ends the path of a URL`, {
+  throw new AppError("object-store", `${url} has a "${delimiter}", which ends the path of a URL`, {
     hint: `For a directory with that name, write ${escaped}. Checkpoints taken with this URL so far are in ${directory}; to go on there, write ${pathToFileURL(directory).href}`,
   });
 }

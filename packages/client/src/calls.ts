@@ -65,22 +65,22 @@ const TIMER_MAX_MS = 2 ** 31 - 1;
 export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
   const { agents, deadlineMs, signal } = caller;
   const beganMs = performance.now();
-  let failed: PatinaError | undefined;
+  let bestError: PatinaError | undefined;
   /**
    * The agents that denied the request. They are demoted only if another agent accepts it, so that a mistake which all
    * agents reject does not reorder them.
    */
-  const denying: string[] = [];
+  const denyingUrls: string[] = [];
   const isLookup = request.isNoWorse !== undefined;
   for (const url of isLookup ? agents.preference.urls : agents.urls) {
     signal?.throwIfAborted();
     const leftMs = Math.floor(deadlineMs - (performance.now() - beganMs));
     // The negation also rejects a deadline that is NaN.
     if (!(leftMs > 1))
-      throw failed ?? new PatinaError("agent-unreachable", "the deadline has passed, so no agent was asked");
+      throw bestError ?? new PatinaError("agent-unreachable", "the deadline has passed, so no agent was asked");
     const outcome = await askOne(caller, url, request, leftMs);
     if ("value" in outcome) {
-      for (const denier of denying) agents.demote(denier);
+      for (const denier of denyingUrls) agents.demote(denier);
       if (isLookup) probePreferredAgents(caller, url, request, outcome.value);
       return outcome.value;
     }
@@ -92,14 +92,14 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
     // call that the application has aborted says nothing about the agent.
     const hasAgentFailed = error.retryable || error.status >= 500 || (isDenied && mayHaveWritten);
     if (!isAborted && hasAgentFailed) agents.demote(url);
-    else if (isDenied) denying.push(url);
+    else if (isDenied) denyingUrls.push(url);
     if (mayHaveWritten) throw writeError(error);
     signal?.throwIfAborted();
     const triesNextAgent = request.goesOn?.(error) ?? (error.retryable || isDenied);
     if (!triesNextAgent) throw error;
-    failed = moreInformative(failed, error);
+    bestError = moreInformative(bestError, error);
   }
-  throw failed ?? noAgent();
+  throw bestError ?? noAgent();
 }
 
 /** Asks one agent, and leaves the order of the agents as it is. */
@@ -113,13 +113,13 @@ export async function callAt<T>(caller: Caller, url: string, request: Call<T>, w
  * Repeats a lookup in the background at the agents that are preferred to the one that responded, to find out whether
  * they have recovered.
  */
-function probePreferredAgents<T>(caller: Caller, answered: string, request: Call<T>, present: T): void {
+function probePreferredAgents<T>(caller: Caller, answeringUrl: string, request: Call<T>, present: T): void {
   const { preference } = caller.agents;
-  preference.noteAnswer(answered);
+  preference.noteAnswer(answeringUrl);
   // Drop the call's signal, because the application may abort it as soon as it has its result.
-  const trying = { ...caller, signal: undefined };
-  void preference.tryBetter(answered, async (url) => {
-    const outcome = await askOne(trying, url, request, TRIAL_WITHIN_MS);
+  const backgroundCaller = { ...caller, signal: undefined };
+  void preference.tryBetter(answeringUrl, async (url) => {
+    const outcome = await askOne(backgroundCaller, url, request, TRIAL_WITHIN_MS);
     return "value" in outcome && request.isNoWorse?.(outcome.value, present) === true;
   });
 }

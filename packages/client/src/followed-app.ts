@@ -71,7 +71,7 @@ export async function followApp<Tables extends Schema>(
   const closing = new LinkedController(reader?.signal, options.signal);
   const { signal } = closing;
   // The watch keeps `age` up to date.
-  const watching = { ...options, signal, [AGE]: age };
+  const watchOptions = { ...options, signal, [AGE]: age };
   let hasList = false;
   let isComplete = false;
   /** A fallback for a test double's `watch`, which does not update `age`. */
@@ -82,7 +82,7 @@ export async function followApp<Tables extends Schema>(
     // `isReported` limits the warnings to one per outage. Each failure sets it, and each new list clears it.
     for (let isReported = false; ; isReported = true) {
       try {
-        for await (const placement of patina.watch(app, watching)) {
+        for await (const placement of patina.watch(app, watchOptions)) {
           if (placement.endpoints === undefined) continue;
           picker.take(placement.endpoints);
           estimate.set(estimatedAgeMs(placement, 0));

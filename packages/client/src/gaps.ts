@@ -61,20 +61,21 @@ export function compare(tried: Listing, present: Listing, hasNear: boolean): "be
   if (tried.endpoints === undefined) return "worse";
   if (present.endpoints === undefined) return "better";
   if (!isNoWorse(tried, present)) return "worse";
-  const youngerMs = present.ageMs === undefined ? 0 : present.ageMs - (tried.ageMs ?? 0);
-  const hasRegion = (name: string): boolean => tried.endpoints?.some(({ region }) => region === name) === true;
+  const youngerByMs = present.ageMs === undefined ? 0 : present.ageMs - (tried.ageMs ?? 0);
+  const candidateHasRegion = (name: string): boolean => tried.endpoints?.some(({ region }) => region === name) === true;
   // Only the gaps that `/endpoints` reports count here, because the candidate's response has no `regions` to compare.
   const hasFewerGaps = !isNoWorse({ ...present, regions: [] }, tried);
-  if (!hasFewerGaps && youngerMs < -YOUNGER_BY_MS / 2) return "worse";
+  if (!hasFewerGaps && youngerByMs < -YOUNGER_BY_MS / 2) return "worse";
   // The candidate must have the same regions. Its list would also look younger if it had simply never heard of the
   // outdated ones.
-  const isYounger = youngerMs > YOUNGER_BY_MS && present.endpoints.every(({ region }) => hasRegion(region));
+  const isYounger = youngerByMs > YOUNGER_BY_MS && present.endpoints.every(({ region }) => candidateHasRegion(region));
   // Switching to an agent in another region must not draw traffic away from nearby machines that are healthy and up to
   // date.
-  const near = present.endpoints[0];
-  const first = tried.endpoints[0];
-  const isNearCurrent = present.regions?.some((it) => it.region === near?.region && isCurrent(it)) === true;
-  const isNearUsable = near?.health === "passing" && isNearCurrent && hasRegion(near.region);
-  const movesTraffic = !hasNear && isNearUsable && first?.region !== near.region;
+  const nearestMachine = present.endpoints[0];
+  const candidateFirstMachine = tried.endpoints[0];
+  const isNearCurrent = present.regions?.some((it) => it.region === nearestMachine?.region && isCurrent(it)) === true;
+  const isNearUsable =
+    nearestMachine?.health === "passing" && isNearCurrent && candidateHasRegion(nearestMachine.region);
+  const movesTraffic = !hasNear && isNearUsable && candidateFirstMachine?.region !== nearestMachine.region;
   return (hasFewerGaps || isYounger) && !movesTraffic ? "better" : "same";
 }

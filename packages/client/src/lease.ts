@@ -38,30 +38,30 @@ const NO_SEGMENT = /^\.{0,2}$/;
  * grant it. A later renewal that fails is reported to the client's `onRetry`, and tried again.
  */
 export async function holdLease<Tables extends Schema>(patina: Patina<Tables>, name: string): Promise<Lease> {
-  const reader = checked(patina, name);
+  const reader = readerForLease(patina, name);
   const path = `/v1/registrars/${encodeURIComponent(name)}`;
   const worker = await renew(reader, path);
   const closed = new LinkedController(reader.signal);
-  const ended = closed.signal;
+  const closedSignal = closed.signal;
   const renewer = { ...reader, timeoutMs: Math.min(reader.timeoutMs, ANSWER_WITHIN_MS) };
   // The renewal in progress, if any. No other renewal starts until it has finished.
   let renewal: Promise<void> | undefined;
   let isFailing = false;
-  const keep = async (): Promise<void> => {
+  const renewOnce = async (): Promise<void> => {
     try {
       // With `worker`, the request is rejected if the URL now leads to another worker's agent.
       await renew(renewer, `${path}?worker=${encodeURIComponent(worker)}`);
       isFailing = false;
     } catch (thrown) {
-      if (ended.aborted) return;
+      if (closedSignal.aborted) return;
       if (reader.onRetry !== undefined) reader.onRetry(thrown as PatinaError);
       else if (!isFailing) warn(`cannot renew the lease ${name}, and keeps trying: ${(thrown as Error).message}`);
       isFailing = true;
     }
   };
   const timer = setInterval(() => {
-    if (ended.aborted) clearInterval(timer);
-    else renewal ??= keep().finally(() => (renewal = undefined));
+    if (closedSignal.aborted) clearInterval(timer);
+    else renewal ??= renewOnce().finally(() => (renewal = undefined));
   }, RENEW_EVERY_MS);
   // The timer must not keep an otherwise finished process alive, and its lease with it. In browsers, timers have no
   // `unref`.
@@ -80,7 +80,7 @@ export async function holdLease<Tables extends Schema>(patina: Patina<Tables>, n
 }
 
 /** Checks that this client can hold a lease with this name, and returns the client's internal settings. */
-function checked(patina: object, name: string): NonNullable<ReturnType<typeof readerOf>> {
+function readerForLease(patina: object, name: string): NonNullable<ReturnType<typeof readerOf>> {
   const refusal = (message: string, hint: string): PatinaError =>
     new PatinaError("bad-request", message, { status: 400, hint });
   const reader = readerOf(patina);

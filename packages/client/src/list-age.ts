@@ -47,8 +47,8 @@ export class ListAge {
  */
 export function estimatedAgeMs({ regions }: Partial<Pick<Placement, "regions">>, sinceMs: number): number {
   // An age of 0 means that the region is live. A region known only from the index adds no machines to the list.
-  const stated = (regions ?? []).filter(({ ageMs, source }) => ageMs > 0 && source !== "index");
-  return UNREPORTED_MS + Math.max(0, ...stated.map(({ ageMs }) => ageMs + sinceMs));
+  const agedRegions = (regions ?? []).filter(({ ageMs, source }) => ageMs > 0 && source !== "index");
+  return UNREPORTED_MS + Math.max(0, ...agedRegions.map(({ ageMs }) => ageMs + sinceMs));
 }
 
 /** Estimates how long each line of one connection was in transit, so that a delayed line does not look fresh. */

@@ -151,9 +151,12 @@ function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): 
   }
   const reader: Reader = { agents, timeoutMs, deadlineMs, acceptBehind, signal, onRetry };
   // Runs a call that is aborted by either the client's signal or its own.
-  const withSignal = async <T>(own: AbortSignal | undefined, work: (reader: Reader) => Promise<T>): Promise<T> => {
-    const over = new LinkedController(signal, own);
-    return work({ ...reader, signal: over.signal }).finally(() => over.release());
+  const withSignal = async <T>(
+    callSignal: AbortSignal | undefined,
+    work: (reader: Reader) => Promise<T>,
+  ): Promise<T> => {
+    const linked = new LinkedController(signal, callSignal);
+    return work({ ...reader, signal: linked.signal }).finally(() => linked.release());
   };
   const patina: Client<Tables> = {
     resolve: async (app, wanted = {}) => withSignal(wanted.signal, async (caller) => resolve(caller, app, wanted)),

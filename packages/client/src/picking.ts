@@ -41,7 +41,7 @@ export class Picker {
   /** When each address last failed, the oldest first. */
   readonly #failures = new Map<string, number>();
   /** The wheel for first tries. It is built again after a change, or when a failure expires. */
-  #first: { readonly wheel: Wheel; readonly untilMs: number } | undefined;
+  #cachedWheel: { readonly wheel: Wheel; readonly untilMs: number } | undefined;
   /**
    * The position on the wheel. It starts at random, so that proxies that start together begin with different machines.
    */
@@ -57,7 +57,7 @@ export class Picker {
 
   take(endpoints: readonly Endpoint[]): void {
     this.#endpoints = endpoints;
-    this.#first = undefined;
+    this.#cachedWheel = undefined;
   }
 
   reportFailure(machine: Endpoint): void {
@@ -67,7 +67,7 @@ export class Picker {
     this.#failures.set(address, this.#now());
     const [oldest = ""] = this.#failures.keys();
     if (this.#failures.size > FAILURES_MAX) this.#failures.delete(oldest);
-    this.#first = undefined;
+    this.#cachedWheel = undefined;
   }
 
   /** `tried` lists the machines that this request has already used, and is empty for a first attempt. */
@@ -79,21 +79,21 @@ export class Picker {
       return machineAt(wheel, this.#turn);
     }
     const addresses = new Set(tried.map(addressOf));
-    const left = slicesOf(this.#endpoints.filter((machine) => !addresses.has(addressOf(machine))));
+    const untriedSlices = slicesOf(this.#endpoints.filter((machine) => !addresses.has(addressOf(machine))));
     // Filter in two steps, so that a region whose machines have all failed still avoids the most recent failures.
-    const usable = this.#withoutFailed(left, nowMs - AVOID_FOR_MS);
+    const usable = this.#withoutFailed(untriedSlices, nowMs - AVOID_FOR_MS);
     return machineAt(wheelOf(this.#withoutFailed(usable, nowMs - RETRIES_AVOID_FOR_MS)), Math.random());
   }
 
   #firstWheel(nowMs: number): Wheel {
-    if (this.#first === undefined || nowMs >= this.#first.untilMs) {
+    if (this.#cachedWheel === undefined || nowMs >= this.#cachedWheel.untilMs) {
       const sinceMs = nowMs - AVOID_FOR_MS;
       // The wheel is valid until the oldest failure that it avoids expires.
       const oldestMs = [...this.#failures.values()].find((failedMs) => failedMs > sinceMs) ?? Infinity;
       const wheel = wheelOf(this.#withoutFailed(slicesOf(this.#endpoints), sinceMs));
-      this.#first = { wheel, untilMs: oldestMs + AVOID_FOR_MS };
+      this.#cachedWheel = { wheel, untilMs: oldestMs + AVOID_FOR_MS };
     }
-    return this.#first.wheel;
+    return this.#cachedWheel.wheel;
   }
 
   /**
@@ -104,10 +104,12 @@ export class Picker {
     if (this.#failures.size === 0) return slices;
     const isWorking = ({ machine }: Slice): boolean => (this.#failures.get(addressOf(machine)) ?? -Infinity) <= sinceMs;
     return [...new Set(slices.map(({ machine }) => machine.region))].flatMap((region) => {
-      const all = slices.filter(({ machine }) => machine.region === region);
-      const working = all.filter(isWorking);
-      const scale = sumOf(all) / sumOf(working);
-      return working.length === 0 ? all : working.map(({ machine, part }) => ({ machine, part: part * scale }));
+      const regionSlices = slices.filter(({ machine }) => machine.region === region);
+      const working = regionSlices.filter(isWorking);
+      const scale = sumOf(regionSlices) / sumOf(working);
+      return working.length === 0
+        ? regionSlices
+        : working.map(({ machine, part }) => ({ machine, part: part * scale }));
     });
   }
 }

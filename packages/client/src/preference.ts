@@ -42,13 +42,13 @@ export class Preference {
    * Runs trials of the failed agents that are listed before this one. Each agent has at most one trial at a time,
    * across all calls.
    */
-  async tryBetter(url: string, answers: (url: string) => Promise<boolean>): Promise<void> {
+  async tryBetter(url: string, isWorking: (url: string) => Promise<boolean>): Promise<void> {
     // An agent without an entry has not failed, and needs no trial.
     const due = this.before(url).filter((better) => (this.#failed.get(better) ?? Infinity) <= performance.now());
     const trials = due.map(async (better) => {
       // Infinity keeps other calls from starting a trial while this one runs.
       this.#failed.set(better, Infinity);
-      if (await answers(better).catch(() => false)) this.noteAnswer(better);
+      if (await isWorking(better).catch(() => false)) this.noteAnswer(better);
       // Another call may have had a response from the agent meanwhile, in which case it no longer counts as failed.
       else if (this.#failed.has(better)) this.#failed.set(better, performance.now() + TRIAL_EVERY_MS);
     });

@@ -60,35 +60,36 @@ export async function* live<Row>(reader: Reader, statement: Statement): AsyncGen
   const rows = new LiveRows();
   const headers = headersOf(reader);
   // The query's id at the agent, and whether that agent sends `mark` events. Each new connection sets both.
-  const opened: { id?: string | undefined; isMarked?: boolean } = {};
+  const subscription: { id?: string | undefined; isMarked?: boolean } = {};
   const next = (): Ask => {
-    const isKnown = opened.id !== undefined && rows.lastChange > 0;
-    if (isKnown) return { path: `/v1/subscriptions/${opened.id}?marks=true&from=${rows.lastChange}`, headers };
+    const canResume = subscription.id !== undefined && rows.lastChange > 0;
+    if (canResume) return { path: `/v1/subscriptions/${subscription.id}?marks=true&from=${rows.lastChange}`, headers };
     return { path: "/v1/subscriptions?marks=true&ordered=true", method: "POST", body: statement, headers };
   };
-  const onOpen = (answered: Headers): void => {
-    const id = answered.get("corro-query-id") ?? undefined;
-    if (id !== opened.id) rows.lastChange = 0; // Change numbers are valid only within one query.
-    Object.assign(opened, { id, isMarked: answered.has("patina-marks") });
+  const onOpen = (responseHeaders: Headers): void => {
+    const id = responseHeaders.get("corro-query-id") ?? undefined;
+    if (id !== subscription.id) rows.lastChange = 0; // Change numbers are valid only within one query.
+    Object.assign(subscription, { id, isMarked: responseHeaders.has("patina-marks") });
   };
   // If the agent has forgotten the query, clearing its id makes the next request start it again there.
   const canRetrySameAgent = ({ code }: PatinaError): boolean => {
-    const isForgotten = code === "subscription-unknown" && opened.id !== undefined;
-    if (isForgotten) opened.id = undefined;
+    const isForgotten = code === "subscription-unknown" && subscription.id !== undefined;
+    if (isForgotten) subscription.id = undefined;
     return isForgotten;
   };
   for await (const events of follow(reader, {
     next,
     onOpen,
     isMended: canRetrySameAgent,
-    read: (all) => all as LiveEvent[],
+    read: (batch) => batch as LiveEvent[],
   })) {
     // Yield at the last `mark` event, where no transaction is half applied. Agents of earlier releases send no marks.
-    const last = opened.isMarked === true ? events.findLastIndex((event) => "mark" in event) : events.length - 1;
+    const yieldAt =
+      subscription.isMarked === true ? events.findLastIndex((event) => "mark" in event) : events.length - 1;
     for (const [at, event] of events.entries()) {
       rows.take(event);
       // `takeNews` is true if the rows are complete, and differ from those that were last yielded.
-      if (at === last && rows.takeNews()) yield rows.objects<Row>();
+      if (at === yieldAt && rows.takeNews()) yield rows.objects<Row>();
       if ("error" in event) throwIfPermanent(event);
     }
   }

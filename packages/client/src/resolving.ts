@@ -60,10 +60,10 @@ export function listCall<T extends Listing>(app: string, route: string, wanted: 
 }
 
 function resultIn({ status, text }: Answer, app: string): object {
-  const found = text.startsWith("{") ? (JSON.parse(text) as { readonly result?: string }) : undefined;
-  if (found?.result === "found" || found?.result === "absent") return found;
+  const body = text.startsWith("{") ? (JSON.parse(text) as { readonly result?: string }) : undefined;
+  if (body?.result === "found" || body?.result === "absent") return body;
   // A body without a result is an ordinary error. The only remaining result is `unknown`.
-  if (found?.result === undefined) throw errorOf(status, text);
+  if (body?.result === undefined) throw errorOf(status, text);
   throw appUnknown(app);
 }
 

@@ -23,7 +23,7 @@ export type LiveEvent =
 export class LiveRows {
   #columns: readonly string[] = [];
   readonly #rows = new Map<number, { readonly cells: Cells; readonly rank: number }>();
-  #isWhole = false;
+  #hasInitialRows = false;
   /** The rows that the consumer last received, as JSON. Undefined before the first result. */
   #lastYielded: string | undefined;
   /** The number of the last change, or 0 until the initial rows are complete. */
@@ -33,19 +33,19 @@ export class LiveRows {
     if ("columns" in event) {
       this.#columns = event.columns;
       this.#rows.clear();
-      this.#isWhole = false;
+      this.#hasInitialRows = false;
       this.lastChange = 0;
     } else if ("row" in event) {
       const [id, cells, rank = 0] = event.row;
       this.#rows.set(id, { cells, rank });
     } else if ("eoq" in event) {
-      this.#isWhole = true;
+      this.#hasInitialRows = true;
       this.lastChange = event.eoq.change_id ?? 0;
     } else if ("change" in event) {
-      const [kind, id, cells, number, rank = 0] = event.change;
+      const [kind, id, cells, changeNumber, rank = 0] = event.change;
       if (kind === "delete") this.#rows.delete(id);
       else this.#rows.set(id, { cells, rank });
-      this.lastChange = number;
+      this.lastChange = changeNumber;
     }
   }
 
@@ -54,7 +54,7 @@ export class LiveRows {
    * again.
    */
   takeNews(): boolean {
-    if (!this.#isWhole) return false;
+    if (!this.#hasInitialRows) return false;
     const text = JSON.stringify(this.#sorted());
     const hasChanged = text !== this.#lastYielded;
     this.#lastYielded = text;

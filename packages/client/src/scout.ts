@@ -35,11 +35,11 @@ export class Scout {
 
   /** Takes the watch's latest state. A new gap brings the next search forward. */
   note(present: Listing): void {
-    const known = gapsOf(this.#present);
+    const previousGaps = gapsOf(this.#present);
     const hadGaps = this.#hasGaps;
     this.#present = present;
     this.#hasGaps = gapsOf(present).length > 0;
-    const hasNewGap = this.#hasGaps && (!hadGaps || gapsOf(present).some((gap) => !known.includes(gap)));
+    const hasNewGap = this.#hasGaps && (!hadGaps || gapsOf(present).some((gap) => !previousGaps.includes(gap)));
     if (!hasNewGap) return;
     const soonMs = performance.now() + TRIAL_EVERY_MS;
     // Wait before searching, so that a brief gap does not move the watch.
@@ -66,20 +66,20 @@ export class Scout {
 
   /** All watches and calls of a client share these trials, so an agent that is down gets few requests. */
   async #tryFailed(caller: Caller, url: string): Promise<string | undefined> {
-    const passed: string[] = [];
+    const recoveredUrls: string[] = [];
     await caller.agents.preference.tryBetter(url, async (earlier) => {
       const isAsGood = await this.#isAsGood(caller, earlier);
-      if (isAsGood) passed.push(earlier);
+      if (isAsGood) recoveredUrls.push(earlier);
       return isAsGood;
     });
-    return caller.agents.preference.named.find((it) => passed.includes(it));
+    return caller.agents.preference.named.find((it) => recoveredUrls.includes(it));
   }
 
   /** Returns the first agent that the user listed before `url`, and whose list is at least as good. */
   async #tryEarlier(caller: Caller, url: string): Promise<string | undefined> {
     const earlier = caller.agents.preference.before(url);
-    const passed = await Promise.all(earlier.map(async (it) => this.#isAsGood(caller, it)));
-    return earlier.find((_, at) => passed[at]);
+    const verdicts = await Promise.all(earlier.map(async (it) => this.#isAsGood(caller, it)));
+    return earlier.find((_, at) => verdicts[at]);
   }
 
   async #isAsGood(caller: Caller, url: string): Promise<boolean> {
@@ -92,11 +92,11 @@ export class Scout {
     const { listed, watched, hasNear } = this.#probes;
     const { preference } = caller.agents;
     const answers = new Map(preference.named.map((it) => [it, listed(caller, it).catch(() => undefined)]));
-    const own = await answers.get(url);
+    const presentAnswer = await answers.get(url);
     // Compare `/endpoints` responses on both sides, or two agents could each look better than the other. The watch only
     // adds which regions are current.
     const regions = this.#present.regions?.filter(isCurrent) ?? [];
-    const present = own === undefined ? this.#present : { ...own, regions };
+    const present = presentAnswer === undefined ? this.#present : { ...presentAnswer, regions };
     for (const [other, answer] of answers) {
       const tried = other === url ? undefined : await answer;
       if (tried === undefined) continue;

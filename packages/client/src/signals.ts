@@ -39,8 +39,8 @@ export class LinkedController extends AbortController {
 }
 
 function adopt(parent: AbortSignal, child: AbortController): void {
-  const known = CHILDREN.get(parent);
-  if (known !== undefined) return void known.all.add(child);
+  const children = CHILDREN.get(parent);
+  if (children !== undefined) return void children.all.add(child);
   const all = new Set([child]);
   const onAbort = (): void => all.forEach((each) => each.abort(parent.reason));
   CHILDREN.set(parent, { all, onAbort });

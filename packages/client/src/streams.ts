@@ -60,51 +60,51 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
   /** The agents whose latest response was a rejection. */
   const refusals = new Map<string, PatinaError>();
   /** The agents that have failed in this round. Other streams reorder the shared list, so it cannot show that. */
-  const tried = new Set<string>();
+  const failedUrls = new Set<string>();
   let hasOpened = false;
   /** The number of failures since the stream last received anything. */
   let failures = 0;
   /** If set, the next attempt goes to this agent instead of the next one in order. */
-  let chosen: string | undefined;
+  let nextUrl: string | undefined;
   for (;;) {
-    if (tried.size === agents.urls.length) tried.clear();
+    if (failedUrls.size === agents.urls.length) failedUrls.clear();
     // A watch follows the user's order of preference, whereas a live query stays with the agent that last worked.
-    const url = chosen ?? (stream.scout ? agents.preference : agents).urls.find((it) => !tried.has(it));
+    const url = nextUrl ?? (stream.scout ? agents.preference : agents).urls.find((it) => !failedUrls.has(it));
     if (url === undefined) throw noAgent();
     // This is the error if the stream simply ends.
     let error = new PatinaError("agent-unreachable", `${url} has ended the stream`);
     let isRefused = false;
-    const leaving = new LinkedController(signal);
-    const staying = { ...follower, signal: leaving.signal };
+    const attempt = new LinkedController(signal);
+    const attemptCaller = { ...follower, signal: attempt.signal };
     const moveTo = (better: string): void => {
-      chosen = better;
-      leaving.abort();
+      nextUrl = better;
+      attempt.abort();
     };
-    chosen = undefined;
+    nextUrl = undefined;
     try {
       // Each failure doubles the time, so that a live query with a slow first run still opens.
       const withinMs = Math.min(OPEN_MAX_MS, timeoutMs * 2 ** failures);
-      if (stream.scout) void searchForBetterAgent(staying, url, stream.scout, moveTo);
-      for await (const lines of open(staying, url, stream, withinMs)) {
+      if (stream.scout) void searchForBetterAgent(attemptCaller, url, stream.scout, moveTo);
+      for await (const lines of open(attemptCaller, url, stream, withinMs)) {
         const events = lines.map((line): unknown => JSON.parse(line));
-        const read = stream.read(events, url);
+        const values = stream.read(events, url);
         failures = 0;
         hasOpened = true;
         refusals.clear();
-        tried.clear();
-        if (stream.scout && read.length > 0) agents.preference.noteAnswer(url);
-        yield read; // The consumer throws if the events include a permanent error.
-        const reported = errorLineOf(events.at(-1));
-        if (reported === undefined) continue;
-        error = reported;
+        failedUrls.clear();
+        if (stream.scout && values.length > 0) agents.preference.noteAnswer(url);
+        yield values; // The consumer throws if the events include a permanent error.
+        const agentError = errorLineOf(events.at(-1));
+        if (agentError === undefined) continue;
+        error = agentError;
         break;
       }
     } catch (thrown) {
       signal?.throwIfAborted();
-      if (leaving.signal.aborted) continue; // This agent works, and there is a better one.
+      if (attempt.signal.aborted) continue; // This agent works, and there is a better one.
       error = thrown instanceof PatinaError ? thrown : unanswered(url, thrown).error;
-      chosen = stream.isMended?.(error) === true ? url : undefined;
-      if (chosen !== undefined) continue; // This agent works, and will get a different request.
+      nextUrl = stream.isMended?.(error) === true ? url : undefined;
+      if (nextUrl !== undefined) continue; // This agent works, and will get a different request.
       // A watch has no SQL statement that could be at fault, so any of its errors may be specific to one agent.
       const isStatementAtFault = !error.retryable && !isDenial(error) && error.status < 500 && !stream.scout;
       if (isStatementAtFault) throw error;
@@ -112,7 +112,7 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
       // if the stream has never been open, because later it may be temporary.
       isRefused = error.status >= 300 ? !error.retryable : !hasOpened && (isSetUpWrongly(thrown) || isDenial(error));
     } finally {
-      leaving.abort();
+      attempt.abort();
     }
     if (!isRefused) refusals.delete(url);
     else if (refusals.set(url, error).size === agents.urls.length) throw [...refusals.values()].reduce(moreInformative);
@@ -120,7 +120,7 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
     if (onRetry !== undefined) onRetry(error);
     else if (failures === agents.urls.length) warn(error);
     agents.demote(url);
-    tried.add(url);
+    failedUrls.add(url);
     // A rejection must not delay trying the other agents. This cannot spin, because a round of only rejections throws
     // above.
     await pause(
@@ -184,21 +184,21 @@ export function endable<T>(
   start: (follower: Follower) => AsyncGenerator<T, void, void>,
   signal?: AbortSignal,
 ): AsyncGenerator<T, void, void> {
-  const left = new AbortController();
+  const consumerLeft = new AbortController();
   const generator = (async function* () {
-    const over = new LinkedController(follower.signal, signal, left.signal);
+    const linked = new LinkedController(follower.signal, signal, consumerLeft.signal);
     try {
-      yield* start({ ...follower, signal: over.signal });
+      yield* start({ ...follower, signal: linked.signal });
     } catch (thrown) {
-      if (!left.signal.aborted) throw thrown;
+      if (!consumerLeft.signal.aborted) throw thrown;
     } finally {
-      over.release();
+      linked.release();
     }
   })();
-  const end = generator.return.bind(generator);
+  const originalReturn = generator.return.bind(generator);
   generator.return = async () => {
-    left.abort();
-    return end();
+    consumerLeft.abort();
+    return originalReturn();
   };
   return generator;
 }
@@ -213,26 +213,26 @@ async function* open(
   stream: Pick<Stream<unknown>, "next" | "onOpen">,
   withinMs: number,
 ): AsyncGenerator<string[], void, void> {
-  const over = new LinkedController(signal);
+  const linked = new LinkedController(signal);
   const abortAfter = (ms: number): ReturnType<typeof setTimeout> =>
-    setTimeout(() => over.abort(new Error(`silent for ${ms} ms`)), ms);
-  let silence = abortAfter(withinMs);
+    setTimeout(() => linked.abort(new Error(`silent for ${ms} ms`)), ms);
+  let silenceTimer = abortAfter(withinMs);
   try {
-    const response = await agents.fetch(url, stream.next(), over.signal);
+    const response = await agents.fetch(url, stream.next(), linked.signal);
     if (response.status >= 300) throw errorIn(response, await response.text());
     if (isWebPage(response.headers)) throw webPageAt(url, response.status);
-    clearTimeout(silence);
+    clearTimeout(silenceTimer);
     const silentMaxMs = Number(response.headers.get("patina-silent-max-ms")) || SILENT_MAX_MS;
-    silence = abortAfter(silentMaxMs);
+    silenceTimer = abortAfter(silentMaxMs);
     stream.onOpen?.(response.headers);
     for await (const lines of linesOf(response)) {
-      clearTimeout(silence);
-      silence = abortAfter(silentMaxMs);
+      clearTimeout(silenceTimer);
+      silenceTimer = abortAfter(silentMaxMs);
       yield lines;
     }
   } finally {
-    clearTimeout(silence);
-    over.abort();
+    clearTimeout(silenceTimer);
+    linked.abort();
   }
 }
 

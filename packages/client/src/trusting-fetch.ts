@@ -36,13 +36,14 @@ export function fetchTrusting(ca: string | Uint8Array): Fetch {
     timeout: IDLE_MS,
     autoSelectFamilyAttemptTimeout: ADDRESS_WITHIN_MS,
   });
-  let usedMs = 0;
+  let lastUsedMs = 0;
   return async (url, init) => {
     if (!/^https:/i.test(url)) return fetch(url, init);
     const { method, signal, body } = init;
     // Close overdue idle connections here, because their timers have not fired if the event loop was blocked.
-    if (Date.now() - usedMs > IDLE_MS) for (const socket of Object.values(agent.freeSockets).flat()) socket?.destroy();
-    usedMs = Date.now();
+    if (Date.now() - lastUsedMs > IDLE_MS)
+      for (const socket of Object.values(agent.freeSockets).flat()) socket?.destroy();
+    lastUsedMs = Date.now();
     // Without a length, Node would send the body of a DELETE as the start of another request.
     const length = typeof body === "string" ? { "content-length": Buffer.byteLength(body) } : {};
     const headers = { ...Object.fromEntries(new Headers(init.headers)), ...length };

@@ -37,12 +37,12 @@ export function statementOf(sql: readonly (string | undefined)[], values: readon
     throw new PatinaError("bad-request", "a statement cannot be a value of another one", { status: 400, hint });
   }
   // Each value stands between `sql[i]` and `sql[i + 1]`.
-  const lists = values.map((value, i): readonly unknown[] => {
+  const parameterLists = values.map((value, i): readonly unknown[] => {
     const isInList = Array.isArray(value) && LIST_START.test(sql[i] ?? "") && LIST_END.test(sql[i + 1] ?? "");
     return isInList ? Array.from(value) : [value];
   });
-  const marked = sql.map((text = "", i) => text + (lists[i] ?? []).map(() => "?").join());
-  const statement = [marked.join(""), lists.flat()] as const;
+  const piecesWithPlaceholders = sql.map((text = "", i) => text + (parameterLists[i] ?? []).map(() => "?").join());
+  const statement = [piecesWithPlaceholders.join(""), parameterLists.flat()] as const;
   statements.add(statement);
   return statement;
 }

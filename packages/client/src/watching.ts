@@ -36,12 +36,12 @@ class Watch implements Stream<Placement> {
   readonly #follower: Follower;
   readonly #app: string;
   /** The query parameters of the watch's requests. */
-  readonly #wanted: Parameters<typeof pathOf>[2];
+  readonly #query: Parameters<typeof pathOf>[2];
   readonly #age: ListAge | undefined;
   /** The agents that could not supply an endpoint list since the last list arrived. */
-  readonly #unable = new Set<string>();
+  readonly #agentsWithoutList = new Set<string>();
   /** The position from which the next connection resumes. If it is undefined, the agent starts with a snapshot. */
-  #token: string | undefined;
+  #resumeToken: string | undefined;
   /** The placement after the latest event, which may not have been yielded. Undefined until a snapshot arrives. */
   #state: Placement | undefined;
   /** The agent that sent `#state`, and when it did. */
@@ -52,7 +52,7 @@ class Watch implements Stream<Placement> {
   /**
    * Set while the agent sends lines with the list's age. Events are then buffered until the age line that follows them.
    */
-  #aged: { readonly transit: Transit; readonly waiting: unknown[] } | undefined;
+  #ageTracking: { readonly transit: Transit; readonly waiting: unknown[] } | undefined;
   /** The last list that was yielded, its agent, and the time up to which its most current region had every change. */
   #lastYielded: { readonly state: Placement; readonly url: string; readonly newestMs: number } | undefined;
   /** Set while older lists are held back: their agent, its first list as JSON, and when holding back began. */
@@ -63,10 +63,10 @@ class Watch implements Stream<Placement> {
     this.#app = app;
     this.#age = age;
     const selection = selectionOf(options);
-    const trial = { path: pathOf(app, "watch", { everywhere: "true", ...selection }) };
-    this.#wanted = { everywhere: "true", ...selection, ages: age && "true" };
+    const trialRequest = { path: pathOf(app, "watch", { everywhere: "true", ...selection }) };
+    this.#query = { everywhere: "true", ...selection, ages: age && "true" };
     this.scout = new Scout({
-      watched: async (caller, url) => listIn(await firstEventAt(caller, url, trial)),
+      watched: async (caller, url) => listIn(await firstEventAt(caller, url, trialRequest)),
       listed: async (caller, url) => callAt(caller, url, listCall(app, "endpoints", selection), TRIAL_WITHIN_MS),
       hasNear: options.near !== undefined,
     });
@@ -74,16 +74,16 @@ class Watch implements Stream<Placement> {
 
   next(): Ask {
     this.#askedMs = performance.now();
-    return { path: pathOf(this.#app, "watch", { ...this.#wanted, from: this.#token }) };
+    return { path: pathOf(this.#app, "watch", { ...this.#query, from: this.#resumeToken }) };
   }
 
   onOpen(headers: Headers): void {
-    this.#aged = headers.has("patina-ages") ? { transit: new Transit(this.#askedMs), waiting: [] } : undefined;
+    this.#ageTracking = headers.has("patina-ages") ? { transit: new Transit(this.#askedMs), waiting: [] } : undefined;
   }
 
   read(events: readonly unknown[], url: string): Placement[] {
-    if (this.#aged === undefined) return this.#take(events, url, undefined);
-    const { transit, waiting } = this.#aged;
+    if (this.#ageTracking === undefined) return this.#take(events, url, undefined);
+    const { transit, waiting } = this.#ageTracking;
     waiting.push(...events);
     // Take the events up to the last age line. Later ones stay in the buffer.
     const ready = waiting.splice(0, waiting.findLastIndex(isAgeLine) + 1);
@@ -128,33 +128,33 @@ class Watch implements Stream<Placement> {
   /** Returns the states after these events. Throws if the next agent should be asked. */
   #apply(events: readonly unknown[], url: string): Placement[] {
     const states: Placement[] = [];
-    const before = this.#state;
-    let reached = this.#token;
-    this.#token = undefined; // After an error below, the watch starts over with a snapshot.
+    const previousState = this.#state;
+    let latestToken = this.#resumeToken;
+    this.#resumeToken = undefined; // After an error below, the watch starts over with a snapshot.
     for (const event of events as readonly WatchEvent[]) {
       if (Object.keys(event).length === 0 || isAgeLine(event)) continue; // These lines do not change the placement.
       // An old worker ignores `everywhere`, and sends its own region's lines, in which `region` is just a name.
       if ("region" in event && typeof event.region === "string") throw agentTooOld(url);
       this.#state = placementAfter(this.#state, event);
-      reached = "token" in event ? event.token : undefined;
+      latestToken = "token" in event ? event.token : undefined;
       if (this.#state !== undefined && !isUnknown(event)) states.push(this.#state);
     }
     const state = this.#state;
-    const last = states.at(-1);
+    const lastKnownState = states.at(-1);
     // Only old agents omit `complete`.
-    if (last !== undefined && last.complete === undefined) {
+    if (lastKnownState !== undefined && lastKnownState.complete === undefined) {
       this.#state = undefined;
       throw agentTooOld(url);
     }
-    if (state !== before && state !== undefined) {
+    if (state !== previousState && state !== undefined) {
       this.#statedBy = url;
       this.#statedMs = performance.now();
       // The two states differ if the latest event said that no region could tell where the app is.
-      if (state === last && state.endpoints !== undefined) this.#unable.clear();
+      if (state === lastKnownState && state.endpoints !== undefined) this.#agentsWithoutList.clear();
       else this.#noteUnable(url);
       this.scout.note(state);
     }
-    this.#token = reached;
+    this.#resumeToken = latestToken;
     return states;
   }
 
@@ -164,8 +164,8 @@ class Watch implements Stream<Placement> {
    */
   #noteUnable(url: string): void {
     const { agents, onRetry = warn } = this.#follower;
-    if (this.#unable.has(url)) return;
-    if (this.#unable.add(url).size < agents.urls.length) throw appUnknown(this.#app);
+    if (this.#agentsWithoutList.has(url)) return;
+    if (this.#agentsWithoutList.add(url).size < agents.urls.length) throw appUnknown(this.#app);
     onRetry(appUnknown(this.#app));
   }
 }

@@ -31,8 +31,8 @@ const OWN_FIELD = "weight";
 function entriesOf(fields: Fields): Entries {
   const spelt = (key: string): string =>
     SPELLINGS.find((name) => plainKey(name) === key) ?? key.charAt(0).toUpperCase() + key.slice(1);
-  const ofConsul = Object.entries(fields).filter(([key]) => key !== OWN_FIELD);
-  return Object.fromEntries(ofConsul.map(([key, handling]) => [spelt(key), entryOf(key, handling)]));
+  const consulFields = Object.entries(fields).filter(([key]) => key !== OWN_FIELD);
+  return Object.fromEntries(consulFields.map(([key, handling]) => [spelt(key), entryOf(key, handling)]));
 }
 
 /** Describes one field of a definition, according to how the parsers handle it (see `fields.ts`). */

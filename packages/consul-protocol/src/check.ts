@@ -173,39 +173,39 @@ function checkFields(document: unknown, unfollowed: readonly string[]): z.output
   const fields = parsed(schema, document, "check");
   const kinds = (["http", "tcp", "grpc", "ttl"] as const).filter((kind) => fields[kind] !== undefined);
   if (kinds.length === 1) return fields;
-  const found = kinds.length === 0 ? unfollowed : [`It has ${kinds.map((kind) => kind.toUpperCase()).join(" and ")}`];
-  throw new ConsulError(400, ["Invalid check: needs exactly one of HTTP, TCP, GRPC and TTL", ...found].join(". "));
+  const details = kinds.length === 0 ? unfollowed : [`It has ${kinds.map((kind) => kind.toUpperCase()).join(" and ")}`];
+  throw new ConsulError(400, ["Invalid check: needs exactly one of HTTP, TCP, GRPC and TTL", ...details].join(". "));
 }
 
-function checkFrom(it: z.output<typeof schema>, id: string, dialect: Dialect): Check {
-  const usual = dialect === "patina" ? PATINA_DEFAULTS : CONSUL_DEFAULTS;
-  const failuresToFail = Math.max(1, it.failuresbeforecritical ?? usual.failuresToFail);
-  const kindUnlessHttp = it.grpc === undefined ? "tcp" : "grpc";
-  const probed = it.http === undefined ? kindUnlessHttp : "http";
-  const explicitRedirects = it.disableredirects === true ? "fail" : "follow";
+function checkFrom(fields: z.output<typeof schema>, id: string, dialect: Dialect): Check {
+  const defaults = dialect === "patina" ? PATINA_DEFAULTS : CONSUL_DEFAULTS;
+  const failuresToFail = Math.max(1, fields.failuresbeforecritical ?? defaults.failuresToFail);
+  const kindUnlessHttp = fields.grpc === undefined ? "tcp" : "grpc";
+  const probeKind = fields.http === undefined ? kindUnlessHttp : "http";
+  const explicitRedirects = fields.disableredirects === true ? "fail" : "follow";
   return {
     id,
-    name: it.name,
-    notes: it.notes,
-    kind: it.ttl === undefined ? probed : "ttl",
-    target: it.http ?? it.grpc ?? (typeof it.tcp === "string" ? it.tcp : ""),
-    intervalMs: it.ttl ?? it.interval ?? defaultIntervalMs(it, dialect),
-    timeoutMs: it.timeout ?? usual.timeoutMs,
-    method: it.method,
-    headers: it.header,
-    body: it.body,
-    redirects: it.disableredirects === undefined ? usual.redirects : explicitRedirects,
-    usesTls: probed === "grpc" ? it.grpcusetls : it.tcpusetls,
-    isTlsVerified: !it.tlsskipverify,
-    tlsName: it.tlsservername,
-    initial: it.status,
-    successesToPass: it.successbeforepassing || 1,
-    failuresToWarn: it.failuresbeforewarning || failuresToFail,
+    name: fields.name,
+    notes: fields.notes,
+    kind: fields.ttl === undefined ? probeKind : "ttl",
+    target: fields.http ?? fields.grpc ?? (typeof fields.tcp === "string" ? fields.tcp : ""),
+    intervalMs: fields.ttl ?? fields.interval ?? defaultIntervalMs(fields, dialect),
+    timeoutMs: fields.timeout ?? defaults.timeoutMs,
+    method: fields.method,
+    headers: fields.header,
+    body: fields.body,
+    redirects: fields.disableredirects === undefined ? defaults.redirects : explicitRedirects,
+    usesTls: probeKind === "grpc" ? fields.grpcusetls : fields.tcpusetls,
+    isTlsVerified: !fields.tlsskipverify,
+    tlsName: fields.tlsservername,
+    initial: fields.status,
+    successesToPass: fields.successbeforepassing || 1,
+    failuresToWarn: fields.failuresbeforewarning || failuresToFail,
     failuresToFail,
     // In Patina's dialect, a check that starts as healthy keeps that status until its failures reach the threshold.
-    isFirstResultFinal: dialect !== "patina" || (it.status ?? "critical") === "critical",
-    outputCharsMax: Math.min(it.outputmaxsize || OUTPUT_CHARS_MAX, OUTPUT_CHARS_MAX),
-    removeAfterMs: dialect === "request" ? atLeastAMinute(it.deregistercriticalserviceafter) : undefined,
+    isFirstResultFinal: dialect !== "patina" || (fields.status ?? "critical") === "critical",
+    outputCharsMax: Math.min(fields.outputmaxsize || OUTPUT_CHARS_MAX, OUTPUT_CHARS_MAX),
+    removeAfterMs: dialect === "request" ? atLeastAMinute(fields.deregistercriticalserviceafter) : undefined,
   };
 }
 
@@ -213,8 +213,10 @@ function checkFrom(it: z.output<typeof schema>, id: string, dialect: Dialect): C
  * A check that sets its own timeout or failure threshold gets the longer default interval, because those values were
  * chosen with it in mind.
  */
-function defaultIntervalMs(it: z.output<typeof schema>, dialect: Dialect): number {
-  const isTuned = [it.timeout, it.failuresbeforewarning, it.failuresbeforecritical].some((set) => set !== undefined);
+function defaultIntervalMs(fields: z.output<typeof schema>, dialect: Dialect): number {
+  const isTuned = [fields.timeout, fields.failuresbeforewarning, fields.failuresbeforecritical].some(
+    (set) => set !== undefined,
+  );
   return dialect === "patina" && !isTuned ? UNTUNED_INTERVAL_MS : INTERVAL_MS;
 }
 

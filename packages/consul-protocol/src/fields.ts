@@ -123,12 +123,12 @@ const NO_EFFECT_VALUES = [...UNSET, "false", "0", "[]"];
  */
 export function ignoredFieldWarnings(document: unknown, fields: Fields, dialect: Dialect): string[] {
   if (!isRecord(document)) return [];
-  const set = Object.keys(document).filter((name) => !UNSET.includes(JSON.stringify(document[name])));
+  const namesInUse = Object.keys(document).filter((name) => !UNSET.includes(JSON.stringify(document[name])));
   // A field can appear in several spellings, such as `CheckID` and `check_id`, of which the last one counts.
-  const lastOf = new Map(set.map((name) => [plainKey(name), name]));
-  return set.flatMap((name) => {
+  const lastSpellings = new Map(namesInUse.map((name) => [plainKey(name), name]));
+  return namesInUse.flatMap((name) => {
     const text = JSON.stringify(document[name]) ?? "null";
-    const last = lastOf.get(plainKey(name)) ?? name;
+    const last = lastSpellings.get(plainKey(name)) ?? name;
     if (last !== name) return [`${quoted(name)} is ignored: ${quoted(last)} is the same field, and the last counts`];
     if (NO_EFFECT_VALUES.includes(text)) return [];
     const handling = Object.hasOwn(fields, plainKey(name)) ? fields[plainKey(name)] : undefined;
@@ -137,7 +137,7 @@ export function ignoredFieldWarnings(document: unknown, fields: Fields, dialect:
       throw new UnsupportedCheck(400, `Invalid check: ${quoted(name)}: ${handling.why}. Use HTTP, TCP, GRPC or TTL`);
     // A check's kind is given by the field of that name, so `method`, for example, needs the field `http`.
     if (handling.kind === "of-kind")
-      return lastOf.has(handling.check)
+      return lastSpellings.has(handling.check)
         ? []
         : [`${quoted(name)} is ignored: only a check with "${handling.check}" has it`];
     // No warning is needed if the field is always honoured, has its usual value, or is honoured in this dialect.
@@ -150,8 +150,8 @@ export function ignoredFieldWarnings(document: unknown, fields: Fields, dialect:
 /** Normalises an object's field names, and drops the fields that are unset. */
 export function plainKeys(value: unknown): unknown {
   if (!isRecord(value)) return value;
-  const set = Object.entries(value).filter(([, field]) => !UNSET.includes(JSON.stringify(field)));
-  return Object.fromEntries(set.map(([name, field]) => [plainKey(name), field]));
+  const fieldsInUse = Object.entries(value).filter(([, field]) => !UNSET.includes(JSON.stringify(field)));
+  return Object.fromEntries(fieldsInUse.map(([name, field]) => [plainKey(name), field]));
 }
 
 export function plainKey(name: string): string {

@@ -32,18 +32,23 @@ export function consulApp(admit: (c: Context) => Promise<void> | void): Hono {
   const app = new Hono();
   app.use(async (c, next) => {
     await admit(c);
-    const [foreign] = LOOKUP.test(c.req.path) ? foreignScopes(c.req) : [];
-    if (foreign !== undefined)
-      throw new ConsulError(400, `${foreign.why}. Remove ${foreign.part}, or send this request to Consul`);
+    const [unsupportedScope] = LOOKUP.test(c.req.path) ? foreignScopes(c.req) : [];
+    if (unsupportedScope !== undefined)
+      throw new ConsulError(
+        400,
+        `${unsupportedScope.why}. Remove ${unsupportedScope.part}, or send this request to Consul`,
+      );
     await next();
   });
   app.onError((thrown) => {
     if (thrown instanceof ConsulError) return text(thrown.status, thrown.message);
     const { code, message, hint = "" } = asAppError(thrown);
     const { http } = ERRORS[code];
-    const said = `${code}: ${message}. ${hint}`.trim();
+    const description = `${code}: ${message}. ${hint}`.trim();
     // As in Consul, every authentication failure gets status 403, and every server error gets 500.
-    return http === 401 || http === 403 ? text(403, `Permission denied: ${said}`) : text(Math.min(http, 500), said);
+    return http === 401 || http === 403
+      ? text(403, `Permission denied: ${description}`)
+      : text(Math.min(http, 500), description);
   });
   app.notFound(({ req }) => {
     if (NEEDS_CONSENSUS.test(req.path))

@@ -67,7 +67,7 @@ const schema = z.object({
 export function readService(document: unknown, dialect: Dialect): { service: Service; unfollowed: string[] } {
   const fields = parsed(schema, document, "service");
   const { name, id = name, address, port, meta, check = [], checks = [] } = fields;
-  const { tags, warningWeight, unfollowed: ofWeights } = resolveWeight(fields.tags, fields.weight, fields.weights);
+  const { tags, warningWeight, unfollowed: weightWarnings } = resolveWeight(fields.tags, fields.weight, fields.weights);
   if (name === "") throw new ConsulError(400, "Missing service name");
   const problem = appNameProblem(name);
   if (problem !== undefined) throw new ConsulError(400, `Invalid service name: ${problem}`);
@@ -75,14 +75,15 @@ export function readService(document: unknown, dialect: Dialect): { service: Ser
   if (place === undefined || ["0.0.0.0", "::"].includes(place.host))
     throw new ConsulError(400, "Invalid service address");
   // Some clients send an empty check to mean that there is none.
-  const defined = [check, checks].flat().filter((it) => JSON.stringify(plainKeys(it)) !== "{}");
-  if (defined.length > CHECKS_MAX) throw new ConsulError(400, `Invalid service: more than ${CHECKS_MAX} checks`);
+  const checkDefinitions = [check, checks].flat().filter((it) => JSON.stringify(plainKeys(it)) !== "{}");
+  if (checkDefinitions.length > CHECKS_MAX)
+    throw new ConsulError(400, `Invalid service: more than ${CHECKS_MAX} checks`);
   // As in Consul, a check's default id is `service:ID`, followed by a number if the service has several checks.
-  const read = defined.map((it, at) =>
-    readCheck(it, `service:${id}${defined.length === 1 ? "" : `:${at + 1}`}`, dialect),
+  const checkResults = checkDefinitions.map((it, at) =>
+    readCheck(it, `service:${id}${checkDefinitions.length === 1 ? "" : `:${at + 1}`}`, dialect),
   );
-  const all = read.map((it) => it.check);
-  const superseded = all.filter((it, at) => all.findLastIndex((other) => other.id === it.id) !== at);
+  const allChecks = checkResults.map((it) => it.check);
+  const superseded = allChecks.filter((it, at) => allChecks.findLastIndex((other) => other.id === it.id) !== at);
   return {
     service: {
       id,
@@ -94,12 +95,12 @@ export function readService(document: unknown, dialect: Dialect): { service: Ser
       ...(warningWeight === undefined ? {} : { warningWeight }),
       ...asRegistered(fields),
       meta,
-      checks: all.filter((it) => !superseded.includes(it)),
+      checks: allChecks.filter((it) => !superseded.includes(it)),
     },
     unfollowed: [
       ...ignoredFieldWarnings(document, handlingOf(fields), dialect),
-      ...ofWeights,
-      ...read.flatMap((it) => it.unfollowed.map((text) => `check ${it.check.id}: ${text}`)),
+      ...weightWarnings,
+      ...checkResults.flatMap((it) => it.unfollowed.map((text) => `check ${it.check.id}: ${text}`)),
       ...superseded.map((it) => `check ${it.id} is ignored: a later one has the same id`),
     ],
   };
@@ -107,8 +108,8 @@ export function readService(document: unknown, dialect: Dialect): { service: Ser
 
 /** Picks the port marked as the default, or else the first, from Consul's list of named ports for one service. */
 export function defaultPort(ports: unknown): number | undefined {
-  const all = namedPorts.parse(ports);
-  return (all.find((it) => it.default) ?? all[0])?.port;
+  const parsedPorts = namedPorts.parse(ports);
+  return (parsedPorts.find((it) => it.default) ?? parsedPorts[0])?.port;
 }
 
 /**

@@ -29,21 +29,31 @@ export function weightTags(weight: number | undefined): string[] {
 }
 
 /** Uses the first valid one of these: Patina's field `weight`, Consul's `Weights.Passing`, and the last weight tag. */
-export function resolveWeight(tags: readonly string[], own: unknown, weights: unknown): ResolvedWeight {
+export function resolveWeight(tags: readonly string[], weightField: unknown, weights: unknown): ResolvedWeight {
   const { passing, warning, unfollowed } = consulWeights(weights);
   const tag = tags.findLast((it) => it.startsWith(WEIGHT_TAG))?.slice(WEIGHT_TAG.length);
   // The candidates are in order of precedence, and their keys name them in the warnings.
-  const given = Object.entries({ '"weight"': own, '"weights.passing"': passing, [`the tag ${WEIGHT_TAG}`]: tag });
+  const candidates = Object.entries({
+    '"weight"': weightField,
+    '"weights.passing"': passing,
+    [`the tag ${WEIGHT_TAG}`]: tag,
+  });
   let weight: number | undefined;
-  for (const [name, value] of given.filter(([, it]) => it !== undefined)) {
-    const read = readWeight(value);
-    if (read === undefined) unfollowed.push(`${name} is ignored: ${WEIGHT_ADVICE}`);
-    else if (weight !== undefined && read !== weight) unfollowed.push(`${name} is ignored: the weight is ${weight}`);
-    weight ??= read;
+  for (const [name, value] of candidates.filter(([, it]) => it !== undefined)) {
+    const parsedWeight = readWeight(value);
+    if (parsedWeight === undefined) unfollowed.push(`${name} is ignored: ${WEIGHT_ADVICE}`);
+    else if (weight !== undefined && parsedWeight !== weight)
+      unfollowed.push(`${name} is ignored: the weight is ${weight}`);
+    weight ??= parsedWeight;
   }
-  const isOwn = typeof warning === "number" && Number.isInteger(warning) && warning >= 0 && warning !== WEIGHTS.usual;
-  const kept = tags.filter((it) => !it.startsWith(WEIGHT_TAG));
-  return { tags: [...kept, ...weightTags(weight)], warningWeight: isOwn ? warning : undefined, unfollowed };
+  const hasWarningWeight =
+    typeof warning === "number" && Number.isInteger(warning) && warning >= 0 && warning !== WEIGHTS.usual;
+  const otherTags = tags.filter((it) => !it.startsWith(WEIGHT_TAG));
+  return {
+    tags: [...otherTags, ...weightTags(weight)],
+    warningWeight: hasWarningWeight ? warning : undefined,
+    unfollowed,
+  };
 }
 
 function consulWeights(weights: unknown): { passing?: unknown; warning?: unknown; unfollowed: string[] } {

@@ -42,15 +42,15 @@ export function openApiDocument(routes: readonly Route[], tier: Tier): Json {
   };
 }
 
-function operationOf(route: Route, tier: Tier, named: Json): Json {
+function operationOf(route: Route, tier: Tier, namedSchemas: Json): Json {
   const { name, summary, right, path, query, headers, body, takes } = route;
-  const inPath = [...path.matchAll(/:(\w+)/g)].map(([, parameter]) => {
+  const pathParameters = [...path.matchAll(/:(\w+)/g)].map(([, parameter]) => {
     return { name: parameter, in: "path", required: true, schema: { type: "string" } };
   });
-  const parameters = [...inPath, ...parametersIn("query", query), ...parametersIn("header", headers)];
+  const parameters = [...pathParameters, ...parametersIn("query", query), ...parametersIn("header", headers)];
   // `takes` is a media type other than JSON that the request's body can have.
   const content = {
-    ...(body && { [JSON_TYPE]: { schema: jsonSchemaOf(body, "input", named) } }),
+    ...(body && { [JSON_TYPE]: { schema: jsonSchemaOf(body, "input", namedSchemas) } }),
     ...(takes !== undefined && { [takes]: { schema: { type: "string" } } }),
   };
   return {
@@ -63,7 +63,7 @@ function operationOf(route: Route, tier: Tier, named: Json): Json {
     ...(route.isEndless && { "x-patina-endless": true }),
     ...(parameters.length > 0 && { parameters }),
     ...(Object.keys(content).length > 0 && { requestBody: { required: true, content } }),
-    responses: responsesOf(route, named),
+    responses: responsesOf(route, namedSchemas),
   };
 }
 
@@ -80,26 +80,26 @@ function parametersIn(place: string, parameters: Readonly<Record<string, Paramet
  * Describes a route's responses. A successful one has JSON (`answer`), NDJSON (`lines`) or another media type
  * (`gives`). `answers` lists further statuses, which can come with either the normal body or an error.
  */
-function responsesOf({ answer, lines, gives, status, answers = {} }: Route, named: Json): Json {
+function responsesOf({ answer, lines, gives, status, answers = {} }: Route, namedSchemas: Json): Json {
   const content = {
-    ...(answer && { [JSON_TYPE]: { schema: jsonSchemaOf(answer, "output", named) } }),
-    ...(lines && { [NDJSON]: { schema: jsonSchemaOf(lines, "output", named) } }),
+    ...(answer && { [JSON_TYPE]: { schema: jsonSchemaOf(answer, "output", namedSchemas) } }),
+    ...(lines && { [NDJSON]: { schema: jsonSchemaOf(lines, "output", namedSchemas) } }),
     ...(gives !== undefined && { [gives]: { schema: { type: "string" } } }),
   };
-  const failed = { "application/problem+json": { schema: jsonSchemaOf(problem, "output", named) } };
-  const others = Object.entries(answers).map(([other, description]): [string, Json] => [
+  const errorContent = { "application/problem+json": { schema: jsonSchemaOf(problem, "output", namedSchemas) } };
+  const otherResponses = Object.entries(answers).map(([other, description]): [string, Json] => [
     other,
-    other === NOT_MODIFIED ? { description } : { description, content: { ...content, ...failed } },
+    other === NOT_MODIFIED ? { description } : { description, content: { ...content, ...errorContent } },
   ]);
   return {
     [status ?? 200]: { description: "The successful response.", ...(Object.keys(content).length > 0 && { content }) },
-    ...Object.fromEntries(others),
-    default: { description: "A problem document (RFC 9457).", content: failed },
+    ...Object.fromEntries(otherResponses),
+    default: { description: "A problem document (RFC 9457).", content: errorContent },
   };
 }
 
 /** Converts a zod schema to JSON Schema, and adds the named schemas that it uses to `namedSchemas`. */
-function jsonSchemaOf(schema: Schema, io: "input" | "output", named: Json): unknown {
+function jsonSchemaOf(schema: Schema, io: "input" | "output", namedSchemas: Json): unknown {
   // The schema is wrapped in a list, so that zod emits a reference for it if it is named, instead of inlining it.
   const list = z.toJSONSchema(z.array(schema()), {
     io,
@@ -120,6 +120,6 @@ function jsonSchemaOf(schema: Schema, io: "input" | "output", named: Json): unkn
     },
   });
   const { items, $defs } = JSON.parse(JSON.stringify(list).replaceAll("#/$defs/", "#/components/schemas/")) as Json;
-  Object.assign(named, $defs);
+  Object.assign(namedSchemas, $defs);
   return items;
 }

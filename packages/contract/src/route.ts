@@ -91,11 +91,11 @@ export type Route = RouteDescription & RouteIdentity & { readonly at: string };
 export function declare<const T extends Readonly<Record<string, Declaration>>>(
   declarations: T,
 ): { readonly [Name in keyof T]: T[Name] & RouteIdentity } {
-  const located = Object.entries(declarations).map(([name, declaration]) => {
+  const routes = Object.entries(declarations).map(([name, declaration]) => {
     const [method, path] = declaration.at.split(" ");
     return [name, { isRepeatable: true, ...declaration, name, method, path }];
   });
-  return Object.fromEntries(located) as { [Name in keyof T]: T[Name] & RouteIdentity };
+  return Object.fromEntries(routes) as { [Name in keyof T]: T[Name] & RouteIdentity };
 }
 
 export type PathOf<R extends Route> = R["at"] extends `${Method} ${infer Path}` ? Path : string;

@@ -234,16 +234,16 @@ export class AgentDriver {
    */
   async retryQuarantined(): Promise<{ applied: number; remaining: number }> {
     let applied = 0;
-    let at: QuarantineCursor | undefined;
+    let cursor: QuarantineCursor | undefined;
     const slices = new Slices();
     do {
-      const { outcome, next } = this.#reportingFailure(() => this.database.retryQuarantined(at));
+      const { outcome, next } = this.#reportingFailure(() => this.database.retryQuarantined(cursor));
       applied += outcome.applied;
-      at = next;
+      cursor = next;
       if (outcome.rows.length > 0) this.#emit({ kind: "changed", source: "remote", rows: outcome.rows });
       for (const conflict of outcome.conflicts) this.#emit(conflict);
       await slices.next();
-    } while (at !== undefined && !this.#isStopped);
+    } while (cursor !== undefined && !this.#isStopped);
     return { applied, remaining: this.#isStopped ? 0 : this.database.quarantinedCount() };
   }
 
@@ -264,14 +264,14 @@ export class AgentDriver {
     if (this.#isStopped) return;
     this.#inputQueue.drain();
     this.#writes.close(stoppingError());
-    const remembered = this.#rememberPeers();
+    const peersSaved = this.#rememberPeers();
     this.#isStopped = true;
     for (const timer of this.#timers) clearTimeout(timer);
     for (const stop of this.#periodicTasks) stop();
     await this.#membership?.leave();
     await this.#streams?.stop();
     await this.#flusher?.close();
-    await remembered;
+    await peersSaved;
   }
 
   async #openStreams({ gossip, security, tellTime, database }: AgentDriverOptions): Promise<Streams> {
@@ -419,10 +419,10 @@ export class AgentDriver {
     const remember = (): void => void this.#rememberPeers();
     // A new member is saved within a second, because an agent that restarts during a network partition must know which
     // members it cannot reach.
-    let saved = 0;
+    let lastMemberCount = 0;
     const rememberNew = (): void => {
-      if (this.members().length > saved) remember();
-      saved = this.members().length;
+      if (this.members().length > lastMemberCount) remember();
+      lastMemberCount = this.members().length;
     };
     const maintain = (): boolean => !this.database.refusesWrites && this.database.maintain(SWEEP_ENTRIES);
     // Returns whether housekeeping may be left to do. That includes a batch that has failed, or that was skipped

@@ -214,10 +214,10 @@ async function openTime(
   security: Security | undefined,
   closing: CleanupStack,
 ): Promise<Timekeeper> {
-  const remembered = DataDir.peersIn(config.node_dir).flatMap(({ state, address }) =>
+  const peerAddresses = DataDir.peersIn(config.node_dir).flatMap(({ state, address }) =>
     isUpFor("work", state) ? address : [],
   );
-  const time = await Timekeeper.open([...config.gossip.seeds, ...remembered], security?.credentials);
+  const time = await Timekeeper.open([...config.gossip.seeds, ...peerAddresses], security?.credentials);
   closing.add(() => time.close());
   return time;
 }

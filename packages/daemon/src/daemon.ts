@@ -60,7 +60,7 @@ export class Daemon {
   readonly #parts: DaemonParts;
   readonly #closing: CleanupStack;
   #assertTierAllows: (write: Write) => void = () => undefined;
-  #tierReasons: () => readonly string[] = () => [];
+  #tierUnreadyReasons: () => readonly string[] = () => [];
 
   private constructor(parts: DaemonParts) {
     this.#parts = parts;
@@ -184,7 +184,7 @@ export class Daemon {
 
   /** Adds the tier's conditions for readiness. The agent is not ready while `reasons` returns a non-empty list. */
   guardReadiness(reasons: () => readonly string[]): void {
-    this.#tierReasons = reasons;
+    this.#tierUnreadyReasons = reasons;
   }
 
   /** Runs a query in a separate process, so that it does not block the main thread; see `ReaderPool.query`. */
@@ -267,13 +267,15 @@ export class Daemon {
     const { address, local } = config.api;
     await this.listen({ name: "the API", address, protocol });
     if (local !== undefined) {
-      const at = local.address.replace(/^unix:/, "");
-      await this.listen({ name: "api.local", address: at, anonymous: local.right, protocol }).catch((err: unknown) => {
-        // A Unix socket is a file, which a failed disk cannot create. The agent runs without the socket, and restarts
-        // once the disk works again.
-        if (this.database.disk.trouble !== "doubtful") throw err;
-        this.log.warn({ err }, "cannot open api.local while the disk is not writable");
-      });
+      const localAddress = local.address.replace(/^unix:/, "");
+      await this.listen({ name: "api.local", address: localAddress, anonymous: local.right, protocol }).catch(
+        (err: unknown) => {
+          // A Unix socket is a file, which a failed disk cannot create. The agent runs without the socket, and restarts
+          // once the disk works again.
+          if (this.database.disk.trouble !== "doubtful") throw err;
+          this.log.warn({ err }, "cannot open api.local while the disk is not writable");
+        },
+      );
     }
     if (this.#parts.notifies) this.onStop(notifySystemd(() => this.agent.readiness(), this.log));
   }
@@ -300,11 +302,11 @@ export class Daemon {
 
   /** Records any large deletions of a client's write in the event log, and then returns the outcome unchanged. */
   #recordDeletions(outcome: WriteOutcome, asker: Requester): WriteOutcome | Promise<WriteOutcome> {
-    const large = outcome.ok
+    const deletions = outcome.ok
       ? largeDeletions(outcome.rows, (table, app) => this.database.apps.hasRows(table, app))
       : [];
-    if (large.length === 0) return outcome;
-    const recorded = large.map(async ({ subject, rows }) =>
+    if (deletions.length === 0) return outcome;
+    const recorded = deletions.map(async ({ subject, rows }) =>
       this.events.count(asker, { action: "delete", subject }, rows),
     );
     return Promise.all(recorded).then(() => outcome);
@@ -346,10 +348,10 @@ export class Daemon {
       query: (sql, params, deadlineMs, asker) => readers.query(sql, params, deadlineMs, asker),
       self: () => driver.membership.self,
       members: () => driver.members(),
-      digest: (bucketsOf) => {
+      digest: (table) => {
         const report = digestReport(database);
         // If a table is named, the report also has the digest of each of its parts (buckets).
-        return bucketsOf === undefined ? report : { ...report, buckets: database.bucketDigests(bucketsOf) };
+        return table === undefined ? report : { ...report, buckets: database.bucketDigests(table) };
       },
       schema: () => database.schemas.current(),
       schemaFiles: () => this.#parts.schemaFiles.now(),
@@ -361,9 +363,9 @@ export class Daemon {
       },
       eviction: (node) => database.members.eviction(node),
       readiness: () => {
-        const others = [...connectivityReasons(), ...this.#tierReasons()];
+        const otherReasons = [...connectivityReasons(), ...this.#tierUnreadyReasons()];
         const { shutOut, security, version } = this.#parts;
-        return { ...readinessOf(driver, database, others, findings, shutOut(), security?.expiredAt), version };
+        return { ...readinessOf(driver, database, otherReasons, findings, shutOut(), security?.expiredAt), version };
       },
       metrics: () => metrics.text(),
     };

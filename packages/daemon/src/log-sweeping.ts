@@ -20,14 +20,14 @@ export function sweepPauseMs(tookMs: number): number {
 /** Calls `sweep` every second, and more often while it returns true because work is left. */
 export function startSweeping(sweep: () => boolean): Stop {
   // The timer is set only while work is left. The check that runs every second does nothing during that time.
-  let pause: NodeJS.Timeout | undefined;
+  let pauseTimer: NodeJS.Timeout | undefined;
   const run = (): void => {
     const startMs = monotonicMs();
-    pause = sweep() ? setTimeout(run, sweepPauseMs(monotonicMs() - startMs)) : undefined;
+    pauseTimer = sweep() ? setTimeout(run, sweepPauseMs(monotonicMs() - startMs)) : undefined;
   };
-  const stop = everySeconds(1, () => (pause === undefined ? run() : undefined));
+  const stop = everySeconds(1, () => (pauseTimer === undefined ? run() : undefined));
   return () => {
     stop();
-    clearTimeout(pause);
+    clearTimeout(pauseTimer);
   };
 }

@@ -205,16 +205,20 @@ function lockFully(lock: Database): void {
   }
 }
 
-function nextIdentity(path: string, wallMs: number, named: NodeId | undefined): Identity {
-  const before = readIdentity(path);
-  if (before !== undefined && named !== undefined && before.nodeId !== named) {
-    throw new AppError("config-invalid", `the certificate is for node ${named}, and ${path} is node ${before.nodeId}`, {
-      hint: "Give the certificate's node its own directory. Only if this one is from the same fleet, issue a certificate for it: `patina tls issue --node-dir DIR --ca DIR --out DIR`.",
-    });
+function nextIdentity(path: string, wallMs: number, certificateNodeId: NodeId | undefined): Identity {
+  const storedIdentity = readIdentity(path);
+  if (storedIdentity !== undefined && certificateNodeId !== undefined && storedIdentity.nodeId !== certificateNodeId) {
+    throw new AppError(
+      "config-invalid",
+      `the certificate is for node ${certificateNodeId}, and ${path} is node ${storedIdentity.nodeId}`,
+      {
+        hint: "Give the certificate's node its own directory. Only if this one is from the same fleet, issue a certificate for it: `patina tls issue --node-dir DIR --ca DIR --out DIR`.",
+      },
+    );
   }
   return {
-    nodeId: before?.nodeId ?? named ?? newNodeId(),
-    boot: Math.max((before?.boot ?? 0) + 1, Math.floor(wallMs)),
+    nodeId: storedIdentity?.nodeId ?? certificateNodeId ?? newNodeId(),
+    boot: Math.max((storedIdentity?.boot ?? 0) + 1, Math.floor(wallMs)),
   };
 }
 

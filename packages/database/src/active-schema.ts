@@ -85,15 +85,15 @@ export class ActiveSchema {
   retryAll(): ChangedRow[] {
     const { quarantine, owners } = this.#context;
     const rows: ChangedRow[] = [];
-    let at: QuarantineCursor | undefined;
+    let cursor: QuarantineCursor | undefined;
     if (quarantine.count === 0) return rows;
     do {
-      const { outcome, next } = this.retrySome(at);
+      const { outcome, next } = this.retrySome(cursor);
       rows.push(...outcome.rows);
       // Only rows are returned, so ownership conflicts are queued for the next `ApplyOutcome` to report.
       owners.unreported.push(...outcome.conflicts);
-      at = next;
-    } while (at !== undefined);
+      cursor = next;
+    } while (cursor !== undefined);
     return rows;
   }
 

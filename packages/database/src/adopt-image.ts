@@ -45,18 +45,18 @@ const ERASED_AT_ONCE = 5000;
  * Modifies the image in place. Throws `checkpoint-damaged` if the file, its rows or its digest are wrong, and the
  * caller must then discard the file. The error's detail `part` is 0 for the image, 1 for the first delta, and so on.
  */
-export function adoptImage(imagePath: string, adopt: AdoptImage): void {
-  const { cluster, digest, deltas = [] } = adopt;
+export function adoptImage(imagePath: string, options: AdoptImage): void {
+  const { cluster, digest, deltas = [] } = options;
   inImage(imagePath, (image) => checkFacts(image, { cluster, digest }));
-  if (deltas.length > 0 || lacksSystemTables(imagePath)) applyDeltas(imagePath, adopt, deltas);
-  extendSchema(imagePath, adopt);
+  if (deltas.length > 0 || lacksSystemTables(imagePath)) applyDeltas(imagePath, options, deltas);
+  extendSchema(imagePath, options);
   inImage(imagePath, (image) => {
     checkFacts(image, { cluster, digest: deltas.at(-1)?.digest ?? digest });
     // Hash all rows again, unless the image was already verified and its stored hashes still match the digest. That is
     // slow, so it is done only for the final result. Any damaged row must come from the image, because rows from deltas
     // were hashed as they were applied.
-    if (adopt.isScrubbed !== true || !storedHashesAddUp(image, new Digest(image))) checkRows(image);
-    openGeneration(image, adopt);
+    if (options.isScrubbed !== true || !storedHashesAddUp(image, new Digest(image))) checkRows(image);
+    openGeneration(image, options);
   });
 }
 
@@ -89,16 +89,16 @@ function openWith(imagePath: string, { cluster: name, generation }: AdoptImage, 
  * table that was added to those files after the image was taken. Without this step, the table's rows would be restored
  * but stay invisible. As with an agent's schema files, a schema is adopted only if it extends the database's own.
  */
-function extendSchema(imagePath: string, adopt: AdoptImage): void {
-  const named = adopt.deltas?.flatMap(({ schemaSql }) => schemaSql ?? []) ?? [];
+function extendSchema(imagePath: string, options: AdoptImage): void {
+  const deltaSchemas = options.deltas?.flatMap(({ schemaSql }) => schemaSql ?? []) ?? [];
   // Members with different schema files may take turns writing deltas. Each distinct schema is tried once, in the order
   // of the latest delta that names it.
-  const distinct = [...new Set(named.toReversed())].toReversed();
-  for (const sql of distinct) if (sql !== schemaIn(imagePath)) openWith(imagePath, adopt, sql).close();
+  const distinctSchemas = [...new Set(deltaSchemas.toReversed())].toReversed();
+  for (const sql of distinctSchemas) if (sql !== schemaIn(imagePath)) openWith(imagePath, options, sql).close();
 }
 
-function applyDeltas(imagePath: string, adopt: AdoptImage, deltas: NonNullable<AdoptImage["deltas"]>): void {
-  const database = openWith(imagePath, adopt, schemaIn(imagePath));
+function applyDeltas(imagePath: string, options: AdoptImage, deltas: NonNullable<AdoptImage["deltas"]>): void {
+  const database = openWith(imagePath, options, schemaIn(imagePath));
   try {
     for (const [index, { path, digest }] of deltas.entries()) {
       try {
@@ -110,9 +110,12 @@ function applyDeltas(imagePath: string, adopt: AdoptImage, deltas: NonNullable<A
       }
       // The delta's digest was taken after the data of dropped tables and columns had been erased.
       while (database.schemas.isErasing) database.maintain(ERASED_AT_ONCE);
-      const found = database.digest();
-      if (found !== digest)
-        throw damaged(`its rows do not follow from the checkpoint before: digest ${found}, not ${digest}`, index + 1);
+      const actualDigest = database.digest();
+      if (actualDigest !== digest)
+        throw damaged(
+          `its rows do not follow from the checkpoint before: digest ${actualDigest}, not ${digest}`,
+          index + 1,
+        );
     }
     database.makeDurable();
   } finally {

@@ -88,8 +88,8 @@ async function* pagesOf({ select, except }: TableCopy, layout: Database): AsyncG
   await copyLayout(select, layout);
   const unknown = new UnknownColumns(layout);
   for (const table of tablesOf(layout, parseSchema(await schemaAt(select)))) {
-    const isOfSchemas = table.name === SCHEMAS_TABLE_NAME;
-    if (!isOfSchemas && !isWanted(table.name)) continue;
+    const isSchemaHistory = table.name === SCHEMAS_TABLE_NAME;
+    if (!isSchemaHistory && !isWanted(table.name)) continue;
     // The first two clock columns are `epoch` and `hlc`. `rowOf` expects them between the key and the values.
     const columns = [...CLOCK_COLUMNS.slice(0, 2), ...table.values.map(({ column }) => quoteName(column))];
     const source = { from: quoteName(table.rowsTable), key: table.key.map(quoteName), columns };
@@ -97,7 +97,7 @@ async function* pagesOf({ select, except }: TableCopy, layout: Database): AsyncG
       const rows = page.map((values) => rowOf(table, values, layout, unknown));
       // Schema versions are applied one by one, so that the tables and columns which a version hid become hidden in the
       // copy too, and can still be dropped.
-      yield* isOfSchemas ? rows.map((row) => [row]) : [rows];
+      yield* isSchemaHistory ? rows.map((row) => [row]) : [rows];
     }
   }
   // Rows of unknown tables (`_patina_aside`) and deletions are already stored in encoded form.
@@ -137,20 +137,20 @@ interface Source {
 /** Reads a table page by page, in key order. Each row has the key columns first, followed by `columns`. */
 async function* pages(select: Select, { from, key, columns, where = "1" }: Source): AsyncGenerator<SqlValue[][]> {
   // The key of the last row read. It is empty before the first page, and undefined after a page that was not full.
-  let after: SqlValue[] | undefined = [];
-  while (after !== undefined) {
-    const range = after.length === 0 ? "1" : `(${key.join()}) > (${key.map(() => "?").join()})`;
-    const rest = `${from} WHERE ${where} AND ${range} ORDER BY ${key.join()} LIMIT ${ROWS_PER_QUERY}`;
-    const rows = await select([...key, ...columns], rest, after);
+  let lastKey: SqlValue[] | undefined = [];
+  while (lastKey !== undefined) {
+    const range = lastKey.length === 0 ? "1" : `(${key.join()}) > (${key.map(() => "?").join()})`;
+    const fromClause = `${from} WHERE ${where} AND ${range} ORDER BY ${key.join()} LIMIT ${ROWS_PER_QUERY}`;
+    const rows = await select([...key, ...columns], fromClause, lastKey);
     yield rows;
-    after = rows[ROWS_PER_QUERY - 1]?.slice(0, key.length);
+    lastKey = rows[ROWS_PER_QUERY - 1]?.slice(0, key.length);
   }
 }
 
 function rowOf(table: Table, values: readonly SqlValue[], layout: Database, unknown: UnknownColumns): RowChange {
   const key = encodeKey(values.slice(0, table.key.length));
-  const [epoch, hlc, ...own] = values.slice(table.key.length);
-  const state = encodeState(table, own, unknown.read(layout, table.name, key));
+  const [epoch, hlc, ...columnValues] = values.slice(table.key.length);
+  const state = encodeState(table, columnValues, unknown.read(layout, table.name, key));
   return { table: table.name, key, epoch: Number(epoch), hlc: hlc as Hlc, state };
 }
 

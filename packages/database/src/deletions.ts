@@ -26,7 +26,7 @@ export class Deletions {
    */
   keepsOldTombstones = false;
   readonly #context: DatabaseContext;
-  readonly #read: PreparedStatement;
+  readonly #readPurgedVersions: PreparedStatement;
   #isFromCheckpoint: boolean;
   /** The cached result of `forgotten`, which is valid until the collector's `revision` changes. */
   #forgotten: { readonly revision: number; readonly heads: Heads } | undefined;
@@ -35,7 +35,7 @@ export class Deletions {
     const { plain, limits } = context;
     this.#context = context;
     this.collector = new TombstoneCollector(plain, limits.deletionsKeptMax);
-    this.#read = plain.prepare("SELECT origin, version FROM _patina_collected").raw();
+    this.#readPurgedVersions = plain.prepare("SELECT origin, version FROM _patina_collected").raw();
     this.#isFromCheckpoint = readMeta(plain, FROM_CHECKPOINT) !== undefined;
     // A recreated row must get a later timestamp than its deletion, even if the tombstone has been purged.
     context.clock.observe(this.collector.horizon);
@@ -78,7 +78,7 @@ export class Deletions {
   }
 
   #readForgotten(): Heads {
-    const rows = this.#context.guard.read(() => this.#read.all()) as [origin: number, version: number][];
+    const rows = this.#context.guard.read(() => this.#readPurgedVersions.all()) as [origin: number, version: number][];
     return new Map(
       rows.map(([origin, version]): [OriginId, number] => [this.#context.origins.originOf(origin), version]),
     );

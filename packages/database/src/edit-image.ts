@@ -125,16 +125,20 @@ export function mergeImages(path: string, otherPath: string): void {
 
 /** Gives `target` all changes that only `source` has, including deletions whose tombstones `source` has purged. */
 function pullInto(target: ReplicatedDatabase, source: ReplicatedDatabase): void {
-  const held = new Map(target.holdings());
-  const { deletions: known } = source;
-  const forgetting = { heads: known.forgotten(), horizon: known.horizon, settled: known.settled() };
-  const hasMissedPurgedDeletions = [...forgetting.heads].some(
-    ([origin, version]) => !holdsUpTo(held.get(origin) ?? NO_HOLDING, version),
+  const targetHoldings = new Map(target.holdings());
+  const { deletions: sourceDeletions } = source;
+  const purgeRecord = {
+    heads: sourceDeletions.forgotten(),
+    horizon: sourceDeletions.horizon,
+    settled: sourceDeletions.settled(),
+  };
+  const hasMissedPurgedDeletions = [...purgeRecord.heads].some(
+    ([origin, version]) => !holdsUpTo(targetHoldings.get(origin) ?? NO_HOLDING, version),
   );
-  if (hasMissedPurgedDeletions) applyPurgedDeletions(target, source, forgetting);
+  if (hasMissedPurgedDeletions) applyPurgedDeletions(target, source, purgeRecord);
   pullVersions(target, source, () => true);
   // The target lacks those tombstones too, so it adopts the source's record of what was purged.
-  if (hasMissedPurgedDeletions) target.merges.finish(new Map(), forgetting);
+  if (hasMissedPurgedDeletions) target.merges.finish(new Map(), purgeRecord);
   while (target.schemas.isErasing) target.maintain(ROWS_AT_ONCE);
 }
 
@@ -144,15 +148,17 @@ function pullVersions(
   source: ReplicatedDatabase,
   isWanted: (origin: string) => boolean,
 ): void {
-  const held = new Map(target.holdings());
+  const targetHoldings = new Map(target.holdings());
   for (const [origin, holding] of source.holdings()) {
     if (!isWanted(origin)) continue;
-    let wanted = heldVersions(holding).subtract(heldVersions(held.get(origin) ?? NO_HOLDING));
-    while (!wanted.isEmpty) {
+    let missingVersions = heldVersions(holding).subtract(heldVersions(targetHoldings.get(origin) ?? NO_HOLDING));
+    while (!missingVersions.isEmpty) {
       // Each round copies one batch. `empty` are the versions whose rows have all been overwritten.
-      const { changes, empty } = source.extract(origin, wanted, PART_BYTES);
+      const { changes, empty } = source.extract(origin, missingVersions, PART_BYTES);
       target.apply(changes, empty.isEmpty ? [] : [{ origin, versions: empty }]);
-      wanted = wanted.subtract(empty).subtract(Ranges.from(changes.map(({ version }) => [version, version])));
+      missingVersions = missingVersions
+        .subtract(empty)
+        .subtract(Ranges.from(changes.map(({ version }) => [version, version])));
     }
   }
 }
@@ -236,12 +242,15 @@ export interface CarriedOverState extends Editor {
 export function prepareNextGeneration(path: string, state: CarriedOverState): string {
   const { members, tokens, orders, events = [], isCopy, node: editor, wallMs } = state;
   const edit = (database: ReplicatedDatabase): string => {
-    const existing = new Map(
+    const tokenHashesInImage = new Map(
       database.read(`SELECT id, hash FROM ${TOKENS.rows}`).map(([id, hash]) => [String(id), hash]),
     );
-    const valid = tokens === undefined ? existing : new Set(tokens.map((token) => String(token["id"])));
-    const added = (tokens ?? []).filter((token) => existing.get(String(token["id"])) !== token["hash"]);
-    const dropped = isCopy ? [] : database.members.voters().filter((node) => !members.has(node));
+    const validTokenIds =
+      tokens === undefined ? tokenHashesInImage : new Set(tokens.map((token) => String(token["id"])));
+    const newOrChangedTokens = (tokens ?? []).filter(
+      (token) => tokenHashesInImage.get(String(token["id"])) !== token["hash"],
+    );
+    const absentNodes = isCopy ? [] : database.members.voters().filter((node) => !members.has(node));
     // For each restore policy, a test of whether the record with a given key is kept. Among the tables below, only the
     // token table uses the last two policies.
     const stays: Record<RestorePolicy, (key: string) => boolean> = {
@@ -249,22 +258,27 @@ export function prepareNextGeneration(path: string, state: CarriedOverState): st
       "in-same-store": () => !isCopy,
       "if-running": (node) => members.has(node),
       deleted: () => false,
-      present: (id) => valid.has(id),
-      "in-any-copy": (id) => valid.has(id),
+      present: (id) => validTokenIds.has(id),
+      "in-any-copy": (id) => validTokenIds.has(id),
     };
-    const obsoleteRecords = (table: string, column: string, unknown: RestorePolicy): RowWrite[] =>
-      deletions(database, table, column, (key) => !stays[recordKindOf(table, key)?.restore ?? unknown](key));
+    const obsoleteRecords = (table: string, column: string, policyOfUnknownKinds: RestorePolicy): RowWrite[] =>
+      deletions(
+        database,
+        table,
+        column,
+        (key) => !stays[recordKindOf(table, key)?.restore ?? policyOfUnknownKinds](key),
+      );
     commit(database, wallMs, [
       ...obsoleteRecords(MEMBERS_TABLE.name, "node", "deleted"),
       ...obsoleteRecords(CHECKPOINTS_TABLE.name, "level", "in-same-store"),
       ...obsoleteRecords(TOKENS.table, "id", "present"),
-      ...added.map((values) => ({ table: TOKENS.table, values })),
+      ...newOrChangedTokens.map((values) => ({ table: TOKENS.table, values })),
       ...(orders === undefined ? [] : cancellationsOfOrders(database, wallMs)),
       ...(orders ?? []).map((values) => ({ table: ORDERS.table, values })),
     ]);
     // This is a second commit, because the removed workers are looked up in the orders that were just written.
     commit(database, wallMs, [
-      ...dropped.map((node) => database.members.dropping(node)),
+      ...absentNodes.map((node) => database.members.dropping(node)),
       ...deletionsForRemovedWorkers(database),
       ...events,
     ]);

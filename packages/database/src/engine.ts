@@ -94,9 +94,9 @@ export class Engine {
     dropTemporaryObjects(db);
     // `tables` includes system tables and hidden tables. Users' SQL can write only to those in the schema.
     const tables = tablesOf(db, schema);
-    const named = byName(tables);
-    const visible = schema.tables.flatMap(({ name }) => named.get(name) ?? []);
-    this.#tables = byName(visible);
+    const tablesByName = byName(tables);
+    const userTables = schema.tables.flatMap(({ name }) => tablesByName.get(name) ?? []);
+    this.#tables = byName(userTables);
     // These objects mirror tables in memory. Each transaction saves them on commit, and reloads them on rollback.
     const mirrors = [origins, digest, quarantine];
     const captured = { transactions: new Transactions(sql, mirrors, sync), rows: rowsOf(sql, tables, unknownData) };
@@ -106,11 +106,11 @@ export class Engine {
     this.transactions = plain.transactions;
     const reader = new LogReader(db, plain.rows, unknownData.rows, owners.marks);
     this.log = new ChangeLog(db, reader, origins);
-    const names = new DroppedNames(drops);
-    const shared = { log: this.log, origins, digest, clock, owners, dropped: names, limits };
-    const capture = new Capture(sql, visible, limits.touchesMax);
+    const droppedNames = new DroppedNames(drops);
+    const sharedParts = { log: this.log, origins, digest, clock, owners, dropped: droppedNames, limits };
+    const capture = new Capture(sql, userTables, limits.touchesMax);
     this.writer = new LocalWriter({
-      ...shared,
+      ...sharedParts,
       captured,
       plain,
       objects: new ObjectWrites(clock, origins, parts.needsStamp),
@@ -123,10 +123,17 @@ export class Engine {
     this.eraser = new Eraser({ db, rows: plain.rows, unknownData, digest, origins }, drops);
     const { rows: unknownRows } = unknownData;
     const rowsMax = limits.transactionRowsMax;
-    const supersededRows = new SupersededRows({ db, rows: plain.rows, unknownRows, dropped: names, origins, rowsMax });
+    const supersededRows = new SupersededRows({
+      db,
+      rows: plain.rows,
+      unknownRows,
+      dropped: droppedNames,
+      origins,
+      rowsMax,
+    });
     this.quarantineSweep = new QuarantineSweep({ db, supersededRows, origins, quarantine });
     this.applier = new RemoteApplier({
-      ...shared,
+      ...sharedParts,
       ...plain,
       fence: parts.fence,
       onRow: parts.onRow,

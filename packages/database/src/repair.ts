@@ -41,13 +41,15 @@ export class Repairs {
    * Repairs a bucket with a peer's rows, in one durable transaction. Both lists may be out of date, so each row is read
    * again. Throws `table-unknown`, `store-busy` and `store-failed`.
    */
-  repair(table: string, mine: readonly BucketRow[], theirs: readonly BucketRow[]): Repaired {
+  repair(table: string, localRows: readonly BucketRow[], peerRows: readonly BucketRow[]): Repaired {
     const { plain: db, origins, digest, guard, engine } = this.#context;
     const { rows, log, transactions } = engine;
-    const repaired = rows.get(table);
-    if (repaired === undefined) throw tableUnknown(table, rows);
+    const tableRows = rows.get(table);
+    if (tableRows === undefined) throw tableUnknown(table, rows);
     const parts = { db, origins, digest, log };
-    const outcome = guard.write(() => transactions.run("FULL", () => repairRows(parts, repaired, mine, theirs)));
+    const outcome = guard.write(() =>
+      transactions.run("FULL", () => repairRows(parts, tableRows, localRows, peerRows)),
+    );
     this.#onRepaired(outcome.rows);
     return outcome;
   }
@@ -60,15 +62,22 @@ export class Repairs {
   }
 }
 
-function repairRows(parts: Parts, rows: TableRows, mine: readonly BucketRow[], theirs: readonly BucketRow[]): Repaired {
-  const offered = new Map(theirs.filter(({ isSound }) => isSound).map((row) => [rowId(rows.table.name, row.key), row]));
+function repairRows(
+  parts: Parts,
+  rows: TableRows,
+  localRows: readonly BucketRow[],
+  peerRows: readonly BucketRow[],
+): Repaired {
+  const soundPeerRows = new Map(
+    peerRows.filter(({ isSound }) => isSound).map((row) => [rowId(rows.table.name, row.key), row]),
+  );
   const changed: ChangedRow[] = [];
   let unresolved = 0;
   // Check the damaged local rows, and all of the peer's rows, since any of those may be missing here.
-  const suspects = [...mine.filter(({ isSound }) => !isSound), ...theirs];
+  const suspects = [...localRows.filter(({ isSound }) => !isSound), ...peerRows];
   const distinctSuspects = new Map(suspects.map((row) => [rowId(rows.table.name, row.key), row]));
   for (const { key } of distinctSuspects.values()) {
-    const outcome = repairRow(parts, rows, key, offered.get(rowId(rows.table.name, key)));
+    const outcome = repairRow(parts, rows, key, soundPeerRows.get(rowId(rows.table.name, key)));
     if (outcome === "unresolved") unresolved++;
     else if (outcome !== undefined) changed.push(outcome);
   }
@@ -91,16 +100,16 @@ function repairRow(
   const local = rows.read(key, keyBytes);
   const stamp = local?.clock && { ...local.clock, origin: origins.originOf(local.clock.origin) };
   if (local !== undefined && isSound(rows, keyBytes, local, stamp)) return undefined;
-  const theirs = offered?.stamp;
+  const peerStamp = offered?.stamp;
   // The peer's row is usable if it is not older than the local one, this replica has already received its version, and
   // the row has not been deleted here.
-  const isNewer = theirs !== undefined && (stamp === undefined || compareStamps(theirs, stamp) >= 0);
-  const isHeld = theirs !== undefined && holds(origins.holding(theirs.origin), theirs.version);
+  const isAtLeastAsNew = peerStamp !== undefined && (stamp === undefined || compareStamps(peerStamp, stamp) >= 0);
+  const isHeld = peerStamp !== undefined && holds(origins.holding(peerStamp.origin), peerStamp.version);
   const isDeleted = local === undefined && rows.tombstone(keyBytes) !== undefined;
   const appBefore = rows.appOf(key, local?.values);
-  if (offered !== undefined && theirs !== undefined && isNewer && isHeld && !isDeleted) {
-    const clock = { ...theirs, origin: must(origins.knownIndex(theirs.origin), "an origin that is held") };
-    const hash = rowHash(table.name, keyBytes, theirs, offered.state);
+  if (offered !== undefined && peerStamp !== undefined && isAtLeastAsNew && isHeld && !isDeleted) {
+    const clock = { ...peerStamp, origin: must(origins.knownIndex(peerStamp.origin), "an origin that is held") };
+    const hash = rowHash(table.name, keyBytes, peerStamp, offered.state);
     const values = rows.putState(
       key,
       keyBytes,
@@ -109,7 +118,7 @@ function repairRow(
       local,
     );
     // The change log's sweep may have removed the row's key while the row was missing, so the key is logged again.
-    parts.log.appendMore(parts.db, clock.origin, theirs.version, [{ table: table.name, key: keyBytes }]);
+    parts.log.appendMore(parts.db, clock.origin, peerStamp.version, [{ table: table.name, key: keyBytes }]);
     // The digest still includes the hash of a row that vanished or lost its timestamp, so it needs no change then.
     // Otherwise the new hash replaces the old one.
     digest.add(table.name, keyBytes, local?.clock === undefined ? 0n : hash - local.clock.hash);

@@ -105,7 +105,7 @@ export class ReplicatedDatabase {
   readonly registrars: Registrars;
   /** Machines that moved to or from another region. */
   readonly moves: MoveNotes;
-  readonly #active: ActiveSchema;
+  readonly #activeSchema: ActiveSchema;
   /** Counts the calls of `maintain`, so that its tasks can take turns. */
   #turn = 0;
   /** The value of `writeMark` up to which another thread has synced the file (see `noteFlushed`). */
@@ -130,7 +130,7 @@ export class ReplicatedDatabase {
       createEngineTables(sql);
       this.cluster = { name: options.cluster.name, generation: checkCluster(sql, options.cluster, options.path) };
       const unknownData = { columns: new UnknownColumns(sql), rows: new UnknownRows(sql) };
-      const before = readMeta(sql, "schema");
+      const previousSchemaSql = readMeta(sql, "schema");
       const adoption = new Adoption(sql, unknownData);
       const schema = adoption.open(readFiles);
       const db = adoptDbId(sql, options.node, options.newDbId);
@@ -158,7 +158,7 @@ export class ReplicatedDatabase {
       const parts = { sql, plain, ...data, clock, sync, owners: this.owners, moves: this.moves, limits, onRow, self };
       const context = { ...parts, guard: this.#guard, engine: new Engine(schema, readDrops(sql), parts) };
       this.#context = context;
-      this.#active = new ActiveSchema(context, adoption);
+      this.#activeSchema = new ActiveSchema(context, adoption);
       this.schemas = new Schemas({ db: plain, author: options.node, adoption, context });
       this.apps = new Apps(context, (text, params) => this.read(text, params));
       this.repairs = new Repairs(context, (rows) => this.#onSystemRows(rows));
@@ -169,7 +169,7 @@ export class ReplicatedDatabase {
       this.lineage = new Lineage(plain, this.#guard, options.place);
       this.merges = new Merges(context, this.deletions.collector, (rows) => this.#onSystemRows(rows));
       // A new schema may accept changes that are in quarantine.
-      if (before !== schema.sql) this.#active.retryAll();
+      if (previousSchemaSql !== schema.sql) this.#activeSchema.retryAll();
     } catch (thrown) {
       this.close();
       throw cannotOpen(options.path, thrown);
@@ -199,7 +199,7 @@ export class ReplicatedDatabase {
    * that was rolled back.
    */
   resume(): void {
-    if (this.#guard.resume()) this.#active.rebuild();
+    if (this.#guard.resume()) this.#activeSchema.rebuild();
   }
 
   /**
@@ -224,7 +224,7 @@ export class ReplicatedDatabase {
     this.#guard.write(() => this.#engine.transactions.run("FULL", rename));
     this.#context.self = originId(node, id);
     this.members.rename(id);
-    this.#active.rebuild();
+    this.#activeSchema.rebuild();
   }
 
   /**
@@ -262,9 +262,9 @@ export class ReplicatedDatabase {
     dependencies: Heads = new Map(),
   ): ApplyOutcome {
     const { origins } = this.#context;
-    const fresh = changes.filter(({ origin, version }) => !holds(origins.holding(origin), version));
+    const newChanges = changes.filter(({ origin, version }) => !holds(origins.holding(origin), version));
     const outcome = this.#guard.write(() => this.#engine.applier.apply(changes, empties, dependencies));
-    this.#recent.addApplied(fresh, outcome);
+    this.#recent.addApplied(newChanges, outcome);
     return this.#complete(outcome);
   }
 
@@ -369,17 +369,17 @@ export class ReplicatedDatabase {
   }
 
   columns(table: string): string[] {
-    return [...this.#active.columns(table)];
+    return [...this.#activeSchema.columns(table)];
   }
 
   /** Runs an internal query, and returns the rows as arrays. Never pass a user's SQL, which could block this thread. */
   read(sql: string, params: readonly SqlValue[] = []): SqlValue[][] {
-    return this.#active.statement(sql).all(...params) as SqlValue[][];
+    return this.#activeSchema.statement(sql).all(...params) as SqlValue[][];
   }
 
   /** Like `read`, but lazy. The caller must not use the database until it has stopped iterating. */
   rows(sql: string, params: readonly SqlValue[]): Iterable<SqlValue[]> {
-    return this.#active.statement(sql).iterate(...params) as Iterable<SqlValue[]>;
+    return this.#activeSchema.statement(sql).iterate(...params) as Iterable<SqlValue[]>;
   }
 
   /**
@@ -387,17 +387,17 @@ export class ReplicatedDatabase {
    * do. Call it regularly, or the log, the tombstones and the quarantine keep growing. Throws like `commit`.
    */
   maintain(keysMax: number): boolean {
-    this.#active.adoptIfPostponed();
+    this.#activeSchema.adoptIfPostponed();
     const { eraser, quarantineSweep, log, transactions } = this.#engine;
     // Erasing dropped data has priority. Otherwise the tombstone collector takes turns with the log's sweep, because it
     // keeps revisiting tombstones that must stay.
-    const due = eraser.isDue ? [eraser] : [this.deletions.collector, log].filter(({ isDue }) => isDue);
-    const sweeper = due[this.#turn++ % due.length];
+    const dueSweepers = eraser.isDue ? [eraser] : [this.deletions.collector, log].filter(({ isDue }) => isDue);
+    const sweeper = dueSweepers[this.#turn++ % dueSweepers.length];
     // The quarantine is always due under a flood of writes, so it runs beside the others, not in turn.
     const sweepers = [sweeper, quarantineSweep.isDue ? quarantineSweep : undefined].filter((it) => it !== undefined);
     if (sweepers.length === 0) return false;
     this.#guard.write(() => transactions.run("NORMAL", () => sweepers.forEach((it) => it.sweep(keysMax))));
-    if (eraser.hasErasedTable) this.#active.rebuild();
+    if (eraser.hasErasedTable) this.#activeSchema.rebuild();
     return true;
   }
 
@@ -410,7 +410,7 @@ export class ReplicatedDatabase {
     }
     const moved = rows.filter(({ table }) => table === MOVES_TABLE.name);
     if (moved.length > 0) this.moves.reload(moved.map(({ key }) => key));
-    return rows.some(({ table }) => table === SCHEMAS_TABLE.name) ? this.#active.adoptLatest() : [];
+    return rows.some(({ table }) => table === SCHEMAS_TABLE.name) ? this.#activeSchema.adoptLatest() : [];
   }
 
   /** The object of `table` with this key, given by column name. Throws `table-unknown` and `bad-request`. */
@@ -422,8 +422,8 @@ export class ReplicatedDatabase {
   bucketDigests(table: string): Record<number, string> {
     const { digest } = this.#context;
     // A table that the schema lacks can still have replicated rows, and then appears in the digest.
-    const isThere = this.#engine.rows.has(table) || digest.tables().some(([name]) => name === table);
-    if (!isThere) throw tableUnknown(table, this.#engine.rows);
+    const isKnownTable = this.#engine.rows.has(table) || digest.tables().some(([name]) => name === table);
+    if (!isKnownTable) throw tableUnknown(table, this.#engine.rows);
     return digest.bucketsWithRows(table);
   }
 
@@ -447,7 +447,7 @@ export class ReplicatedDatabase {
 
   /** Retries a few quarantined changes in one transaction. `next` is undefined at the end. Throws like `apply`. */
   retryQuarantined(after: QuarantineCursor | undefined): { outcome: ApplyOutcome; next: QuarantineCursor | undefined } {
-    const { outcome, next } = this.#active.retrySome(after);
+    const { outcome, next } = this.#activeSchema.retrySome(after);
     return { outcome: this.#complete(outcome), next };
   }
 
@@ -463,9 +463,13 @@ export class ReplicatedDatabase {
 
   /** Completes an outcome with the rows that a new schema made visible, and with unreported conflicts. */
   #complete(outcome: ApplyOutcome): ApplyOutcome {
-    const shown = this.#onSystemRows(outcome.rows);
+    const newlyVisibleRows = this.#onSystemRows(outcome.rows);
     const conflicts = [...outcome.conflicts, ...this.owners.unreported.splice(0)];
-    return { ...outcome, rows: shown.length === 0 ? outcome.rows : [...outcome.rows, ...shown], conflicts };
+    return {
+      ...outcome,
+      rows: newlyVisibleRows.length === 0 ? outcome.rows : [...outcome.rows, ...newlyVisibleRows],
+      conflicts,
+    };
   }
 
   close(): void {

@@ -75,19 +75,19 @@ export class AbsenceTracker {
     nowMs: number,
     isUndivided: () => boolean,
   ): [T, AbsenceRecord][] {
-    const before = this.#counts;
+    const previousCounts = this.#counts;
     this.#counts = new Map();
     return missed.flatMap((host): [T, AbsenceRecord][] => {
       const { id, sinceMs, record } = host;
       // The host's rows have already been dropped, and no restore has brought them back.
       if (record?.droppedIn === this.#generation) return [];
       // The previous count applies only if it is about the same loss of contact.
-      const last = before.get(id)?.sinceMs === sinceMs ? before.get(id) : undefined;
+      const previousCount = previousCounts.get(id)?.sinceMs === sinceMs ? previousCounts.get(id) : undefined;
       const recordedMs = record?.awayMs ?? 0;
       // If the record has been cleared since the last call, the count starts again. Otherwise, the longer of the
       // observed and the recorded absence counts.
-      const wasCleared = record === undefined && (last?.recordedMs ?? 0) > 0;
-      const beganMs = wasCleared ? nowMs : Math.min(last?.beganMs ?? sinceMs, nowMs - recordedMs);
+      const wasCleared = record === undefined && (previousCount?.recordedMs ?? 0) > 0;
+      const beganMs = wasCleared ? nowMs : Math.min(previousCount?.beganMs ?? sinceMs, nowMs - recordedMs);
       this.#counts.set(id, { sinceMs, recordedMs, beganMs });
       const next = this.#nextRecord(host, Math.floor(nowMs - beganMs), limitMs, isUndivided);
       return next === undefined || nowMs - sinceMs < ABSENCE_MS.missedMin ? [] : [[host, next]];

@@ -57,8 +57,10 @@ export function silentPrefixes(
   ids: readonly string[],
 ): string[] {
   const found = silent.flatMap((prefix) => {
-    const uncovered = ids.filter((id) => id.startsWith(prefix) && !running.some((kept) => id.startsWith(kept)));
-    if (!running.some((kept) => kept.startsWith(prefix))) return uncovered.length > 0 ? prefix : [];
+    const uncovered = ids.filter(
+      (id) => id.startsWith(prefix) && !running.some((runningPrefix) => id.startsWith(runningPrefix)),
+    );
+    if (!running.some((runningPrefix) => runningPrefix.startsWith(prefix))) return uncovered.length > 0 ? prefix : [];
     // Some namespaces of this cluster have a running registrar, so list the other namespaces individually.
     return uncovered.map((id) => id.slice(0, id.indexOf("/", prefix.length) + 1) || id);
   });

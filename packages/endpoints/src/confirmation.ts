@@ -107,9 +107,9 @@ export class Confirmation {
 /** Updates the fields of `trouble` that decide whether the peer is `late` or `returning`. */
 function noteLag(trouble: Trouble, { node, state, isLate }: Peer, observer: Observer, nowMs: number): void {
   trouble.lateSinceMs = isLate ? (trouble.lateSinceMs ?? nowMs) : undefined;
-  const isSeen = nowMs - (trouble.lateSinceMs ?? Infinity) >= CONFIRMATION.seenLateMs;
+  const isLateLongEnough = nowMs - (trouble.lateSinceMs ?? Infinity) >= CONFIRMATION.seenLateMs;
   const allowedMs = trouble.isLagging === true ? CONFIRMATION.caughtUpMs : CONFIRMATION.behindMs;
-  trouble.isLagging = isSeen && !observer.hasCaughtUpWith(node, nowMs - allowedMs);
+  trouble.isLagging = isLateLongEnough && !observer.hasCaughtUpWith(node, nowMs - allowedMs);
   if (state === "dead") trouble.deadAtMs = nowMs;
   else if (trouble.deadAtMs !== undefined && observer.hasCaughtUpWith(node, trouble.deadAtMs))
     trouble.deadAtMs = undefined;

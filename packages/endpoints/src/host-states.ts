@@ -122,15 +122,15 @@ export function lastKnownStateOf({ state, departure, wasDead }: AgentSeen): Agen
  */
 export function presenceOf(agent: AgentSeen, { awayForMs, wasEvicted }: AbsenceMemory): Exclude<Presence, "doubted"> {
   const { isEnlisted, departure, awaitedForMs = Infinity } = agent;
-  const last = lastKnownStateOf(agent);
+  const lastKnownState = lastKnownStateOf(agent);
   // A host that was evicted gets no traffic until its changes have arrived.
   const unlessBehind = <T>(state: T) => (wasEvicted && agent.isBehind === true ? "catching-up" : state);
   if (isAgentReachable(agent)) return unlessBehind("up" as const);
   // An evicted agent is not expected back, so it gets no grace period unless a restore evicted it.
   if (!isEnlisted)
-    return last === undefined && awaitedForMs < GRACE_MS.unheard ? unlessBehind("awaited" as const) : "gone";
-  if (last === "dead") return "silent";
-  if (last === undefined) return awayForMs < GRACE_MS.unheard ? unlessBehind("awaited" as const) : "silent";
+    return lastKnownState === undefined && awaitedForMs < GRACE_MS.unheard ? unlessBehind("awaited" as const) : "gone";
+  if (lastKnownState === "dead") return "silent";
+  if (lastKnownState === undefined) return awayForMs < GRACE_MS.unheard ? unlessBehind("awaited" as const) : "silent";
   // The only remaining case is `left`, which means that the agent stopped cleanly.
   const isRestarting = agent.isInTransfer === true || Math.max(awayForMs, departure?.agoMs ?? 0) < GRACE_MS.left;
   return isRestarting ? unlessBehind("restarting" as const) : "stopped";

@@ -96,9 +96,9 @@ export function listMachines(
   only?: string | readonly string[],
   isAccepted: (row: MachineRow) => boolean = () => true,
 ): ListedMachine[] {
-  const all = withDemotions(judgeAll(regions, rules, only), regions, isAccepted);
-  const used = new Set(toUse(all.filter((it) => it.isStarted)));
-  return all.map((it) => {
+  const machines = withDemotions(judgeAll(regions, rules, only), regions, isAccepted);
+  const used = new Set(toUse(machines.filter((it) => it.isStarted)));
+  return machines.map((it) => {
     const { endpoint, row, reason, check } = it;
     // Node 20 takes several times as long for an object that begins with a spread, and this runs for each machine of each answer.
     return {
@@ -220,25 +220,25 @@ function judgeAll(
   const outs = new Map(regions.map(({ region, out }) => [region, out]));
   const wanted = typeof only === "string" ? [only] : only;
   // `placesOf` lists each machine once, even while two regions have a row for it during a move.
-  const all = placesOf(regions)
+  const machines = placesOf(regions)
     .filter(({ region }) => wanted?.includes(region) ?? true)
     .flatMap((place) => judge(place, outs.get(place.region), rules) ?? []);
   const lost = regions.filter(({ contact }) => contact === "lost");
-  return lost.length === 0 ? all : withLostRegions(all, lost);
+  return lost.length === 0 ? machines : withLostRegions(machines, lost);
 }
 
 /**
  * Makes a lost region's machines critical, but only if a better region can take their traffic: a live region, or one
  * whose last contact was much later. Often only the route to a region's agents is broken, and its machines still work.
  */
-function withLostRegions(all: Judged[], lost: readonly RegionMachines[]): Judged[] {
+function withLostRegions(machines: Judged[], lost: readonly RegionMachines[]): Judged[] {
   const ages = new Map(lost.map(({ region, ageMs = 0 }) => [region, ageMs]));
   // A live region gets -Infinity, so that it beats every lost region by more than `LOST_TOGETHER_MS`.
   const silenceOf = ({ endpoint }: Judged): number => ages.get(endpoint.region) ?? -Infinity;
-  const usable = all.filter(({ isStarted, reason }) => isStarted && (reason === undefined || canFailOpen(reason)));
-  const leastMs = usable.reduce((least, it) => Math.min(least, silenceOf(it)), Infinity);
-  return all.map((it) =>
-    it.isStarted && it.reason === undefined && silenceOf(it) > leastMs + LOST_TOGETHER_MS
+  const usable = machines.filter(({ isStarted, reason }) => isStarted && (reason === undefined || canFailOpen(reason)));
+  const shortestSilenceMs = usable.reduce((least, it) => Math.min(least, silenceOf(it)), Infinity);
+  return machines.map((it) =>
+    it.isStarted && it.reason === undefined && silenceOf(it) > shortestSilenceMs + LOST_TOGETHER_MS
       ? { ...it, reason: "region-lost", endpoint: { ...it.endpoint, health: "critical" } }
       : it,
   );
@@ -251,19 +251,19 @@ function withLostRegions(all: Judged[], lost: readonly RegionMachines[]): Judged
  * address.
  */
 function withDemotions(
-  all: Judged[],
+  machines: Judged[],
   regions: readonly RegionMachines[],
   isAccepted: (row: MachineRow) => boolean,
 ): Judged[] {
-  if (!hasUnconfirmed(regions)) return all;
-  const workers = new Map(regions.map(({ region, out }) => [region, out?.unconfirmed ?? {}]));
+  if (!hasUnconfirmed(regions)) return machines;
+  const unconfirmedByRegion = new Map(regions.map(({ region, out }) => [region, out?.unconfirmed ?? {}]));
   const passes = ({ isStarted, reason }: Judged): boolean => isStarted && reason === undefined;
   const isUnconfirmed = ({ endpoint: { region, worker } }: Judged): boolean =>
-    worker !== undefined && Object.hasOwn(workers.get(region) ?? {}, worker);
+    worker !== undefined && Object.hasOwn(unconfirmedByRegion.get(region) ?? {}, worker);
   const groupOf = ({ endpoint: { region, host, port } }: Judged): string =>
     `${region} ${isIpv4(host)} ${isIpv6(host)} ${port === undefined}`;
   const weights = new Map<string, { confirmed: number; total: number }>();
-  for (const it of all.filter((each) => passes(each) && isAccepted(each.row))) {
+  for (const it of machines.filter((each) => passes(each) && isAccepted(each.row))) {
     const { confirmed = 0, total = 0 } = weights.get(groupOf(it)) ?? {};
     const weight = weightOf(it.row);
     weights.set(groupOf(it), { confirmed: confirmed + (isUnconfirmed(it) ? 0 : weight), total: total + weight });
@@ -272,7 +272,7 @@ function withDemotions(
     const group = weights.get(groupOf(it));
     return group !== undefined && group.confirmed >= group.total * CONFIRMED_SHARE_MIN;
   };
-  return all.map((it) =>
+  return machines.map((it) =>
     passes(it) && isUnconfirmed(it) && isReplaceable(it)
       ? { ...it, reason: "unconfirmed", endpoint: { ...it.endpoint, health: "critical" } }
       : it,

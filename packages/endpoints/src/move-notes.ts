@@ -67,10 +67,12 @@ export function placesOf(regions: readonly RegionMachines[]): readonly LocatedMa
       return isCurrentRow(region, id, notes.get(id), regions) ? [{ region, row, hosts }] : [];
     }),
   );
-  const copies = [...notes].flatMap(([id, all]) =>
-    all.flatMap((noted) => {
+  const copies = [...notes].flatMap(([id, machineNotes]) =>
+    machineNotes.flatMap((noted) => {
       const { row, region } = noted.note;
-      return row !== undefined && isCopyNeeded(noted, id, all, regions) ? [{ region, row, hosts: undefined }] : [];
+      return row !== undefined && isCopyNeeded(noted, id, machineNotes, regions)
+        ? [{ region, row, hosts: undefined }]
+        : [];
     }),
   );
   return copies.length === 0 ? places : [...places, ...copies];
@@ -82,8 +84,8 @@ export function placesOf(regions: readonly RegionMachines[]): readonly LocatedMa
  */
 export function withTrustedCopies<T extends Pick<RegionMachines, "moves">>(part: T): T {
   if (part.moves === undefined) return part;
-  const notes = Object.entries(part.moves).map(([id, told]) => {
-    const { late: _, ...note } = told;
+  const notes = Object.entries(part.moves).map(([id, originalNote]) => {
+    const { late: _, ...note } = originalNote;
     return [id, note] as const;
   });
   return { ...part, moves: Object.fromEntries(notes) };
@@ -106,10 +108,12 @@ function isCurrentRow(
   regions: readonly RegionMachines[],
 ): boolean {
   if (notes === undefined) return true;
-  const own = notes.find((it) => it.region === region);
+  const regionNote = notes.find((it) => it.region === region);
   // Find the latest note about the life of this row. A row without a note can only belong to a life that began in its
   // own region.
-  const latest = notes.find((it) => (own === undefined ? originOf(it) === region : isSameLife(own.note, it.note)));
+  const latest = notes.find((it) =>
+    regionNote === undefined ? originOf(it) === region : isSameLife(regionNote.note, it.note),
+  );
   if (latest === undefined || homeOf(latest) === region) return true;
   // A region that has not learnt of a cancellation lets the app create the row again. An open move whose own row has
   // been deleted must therefore not hide the machine's arrival in another region.
@@ -120,7 +124,9 @@ function isCurrentRow(
       id,
     );
   return (
-    own !== undefined && isOpenHere(own) && notes.find((it) => isSameLife(own.note, it.note) && !isDeleted(it)) === own
+    regionNote !== undefined &&
+    isOpenHere(regionNote) &&
+    notes.find((it) => isSameLife(regionNote.note, it.note) && !isDeleted(it)) === regionNote
   );
 }
 
@@ -143,12 +149,12 @@ function isCopyNeeded(
   const { note } = noted;
   // Only the latest note of a life counts, and only if it says that the machine has left.
   if (note.state !== "gone" || notes.find((it) => isSameLife(note, it.note)) !== noted) return false;
-  const home = regions.find(({ region }) => region === note.region);
+  const destination = regions.find(({ region }) => region === note.region);
   // The destination has not responded. With `late`, that is because the app no longer runs there.
-  if (home === undefined) return note.late !== true;
+  if (destination === undefined) return note.late !== true;
   // If the destination's response already knows of this move or a later one, its own rows decide.
-  if ((notes.find(({ region }) => region === home.region)?.note.number ?? 0) >= note.number) return false;
-  return !hasRow(home, id);
+  if ((notes.find(({ region }) => region === destination.region)?.note.number ?? 0) >= note.number) return false;
+  return !hasRow(destination, id);
 }
 
 export function isSameLife(a: MoveNote, b: MoveNote): boolean {

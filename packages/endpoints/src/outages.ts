@@ -68,18 +68,18 @@ export function outageWrites(
   // would drop the next record, and so on for ever.
   const horizonMs = records.length < kept ? -Infinity : (oldestFirst[0]?.lastMs ?? 0);
   const recorded = new Set(records.flatMap(({ away }) => away));
-  const fresh = new Map(
+  const unrecorded = new Map(
     down.flatMap((it) => (recorded.has(it.name) || it.sinceMs <= horizonMs ? [] : [[it.name, it]])),
   );
   // The newest records are tried first, so that a flap reopens the latest record of its names. `flapped` removes those
   // names from `unrecorded`, so that they get no new record below.
   const changed = oldestFirst
     .toReversed()
-    .flatMap((record) => returned(record, isUp, nowMs) ?? flapped(record, fresh) ?? [])
+    .flatMap((record) => returned(record, isUp, nowMs) ?? flapped(record, unrecorded) ?? [])
     .slice(-recordsAtOnce);
-  const begun = groupsOf([...fresh.values()])
+  const begun = groupsOf([...unrecorded.values()])
     .slice(0, recordsAtOnce)
-    .map((group) => begin(group, newKey()));
+    .map((group) => newRecord(group, newKey()));
   // Old records are dropped only to make room for new ones.
   const surplus = begun.length === 0 ? 0 : Math.min(records.length + begun.length - kept, 2 * recordsAtOnce);
   const dropped = oldestFirst.filter(({ key }) => !changed.some((it) => it.key === key)).slice(0, Math.max(0, surplus));
@@ -96,30 +96,30 @@ function returned(record: Outage, isUp: OutageObservation["isUp"], nowMs: number
  * Reopens a record if all of its names have gone down again soon, and removes them from `unrecorded`. A single host
  * that fails after a mass outage does not reopen the whole group's record.
  */
-function flapped(record: Outage, fresh: Map<string, Down>): Outage | undefined {
+function flapped(record: Outage, unrecorded: Map<string, Down>): Outage | undefined {
   const { names, away, times, lastMs } = record;
-  if (away.length > 0 || !names.every((name) => fresh.has(name))) return undefined;
-  const { downMs, isStopped } = begin(
-    names.flatMap((name) => fresh.get(name) ?? []),
+  if (away.length > 0 || !names.every((name) => unrecorded.has(name))) return undefined;
+  const { downMs, isStopped } = newRecord(
+    names.flatMap((name) => unrecorded.get(name) ?? []),
     record.key,
   );
   if (downMs - lastMs > OUTAGE_LIMITS.flapMs) return undefined;
-  for (const name of names) fresh.delete(name);
+  for (const name of names) unrecorded.delete(name);
   const againMs = Math.max(downMs, lastMs + 1);
   return { ...record, away: names, isStopped, times: times + 1, downMs: againMs, lastMs: againMs };
 }
 
 /** Divides new outages into groups that each get one record. Clean stops never share a record with failures. */
-function groupsOf(fresh: readonly Down[]): Down[][] {
+function groupsOf(unrecorded: readonly Down[]): Down[][] {
   const { apart, namesPerRecord } = OUTAGE_LIMITS;
-  const size = fresh.length <= apart ? 1 : namesPerRecord;
+  const size = unrecorded.length <= apart ? 1 : namesPerRecord;
   return [false, true].flatMap((isStopped) => {
-    const alike = fresh.filter((it) => it.isStopped === isStopped).sort((a, b) => a.sinceMs - b.sinceMs);
+    const alike = unrecorded.filter((it) => it.isStopped === isStopped).sort((a, b) => a.sinceMs - b.sinceMs);
     return Array.from({ length: Math.ceil(alike.length / size) }, (_, at) => alike.slice(at * size, (at + 1) * size));
   });
 }
 
-function begin(group: readonly Down[], key: string): Outage {
+function newRecord(group: readonly Down[], key: string): Outage {
   const names = group.map(({ name }) => name).sort();
   const downMs = Math.floor(Math.max(...group.map(({ sinceMs }) => sinceMs)));
   const isStopped = group.every((it) => it.isStopped);

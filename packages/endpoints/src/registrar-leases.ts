@@ -139,9 +139,9 @@ export class RegistrarLeases {
   }
 
   #changedStates(stored: readonly RegistrarState[]): RegistrarState[] {
-    const known = new Map(stored.map((state) => [state.source, state]));
+    const storedBySource = new Map(stored.map((state) => [state.source, state]));
     return this.#sources(stored).flatMap((source) => {
-      const previous = known.get(source);
+      const previous = storedBySource.get(source);
       const current = this.#stateOf(source, previous);
       const isUnchanged =
         previous?.isLapsed === current.isLapsed && previous.boot === current.boot && previous.report === current.report;

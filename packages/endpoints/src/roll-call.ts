@@ -39,16 +39,16 @@ export class RollCall {
 
   /** Notes a request, and returns the region's roll. `region` and `node` come from the caller's certificate. */
   answer(region: string, node: string, nowMs: number): Roll | undefined {
-    const asked = this.#askedMs.get(region) ?? new Map<string, number>();
-    asked.delete(node);
-    this.#askedMs.set(region, asked.set(node, nowMs));
+    const lastPollMs = this.#askedMs.get(region) ?? new Map<string, number>();
+    lastPollMs.delete(node);
+    this.#askedMs.set(region, lastPollMs.set(node, nowMs));
     // Forget the agents that have stopped polling. One entry beyond the limit is kept, to show that it is exceeded.
-    for (const [other, atMs] of asked) {
-      if (nowMs - atMs <= ROLL_CALL.heardMs && asked.size <= ROLL_CALL.agentsMax + 1) break;
-      asked.delete(other);
+    for (const [other, atMs] of lastPollMs) {
+      if (nowMs - atMs <= ROLL_CALL.heardMs && lastPollMs.size <= ROLL_CALL.agentsMax + 1) break;
+      lastPollMs.delete(other);
     }
-    if (asked.size > ROLL_CALL.agentsMax) return undefined;
-    return { nodes: [...asked.keys()], isWhole: nowMs - this.#beganMs >= ROLL_CALL.heardMs };
+    if (lastPollMs.size > ROLL_CALL.agentsMax) return undefined;
+    return { nodes: [...lastPollMs.keys()], isWhole: nowMs - this.#beganMs >= ROLL_CALL.heardMs };
   }
 }
 

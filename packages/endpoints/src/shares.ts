@@ -125,8 +125,8 @@ function assignSlots(tallies: readonly Tally[], spills: boolean): Map<Tally, Pic
   // with any usable machine gets all traffic.
   const [first, ...further] = tallies.filter(({ passing, contact }) => passing > 0 && contact === undefined);
   if (first === undefined) {
-    const last = tallies.find(({ used }) => used > 0);
-    return new Map(last === undefined ? [] : [[last, { seats: last.used, reason: "last-resort" }]]);
+    const lastResort = tallies.find(({ used }) => used > 0);
+    return new Map(lastResort === undefined ? [] : [[lastResort, { seats: lastResort.used, reason: "last-resort" }]]);
   }
   const firstAt = tallies.indexOf(first);
   // The client's normal capacity comes from the regions that it would use if all were healthy.
@@ -138,8 +138,8 @@ function assignSlots(tallies: readonly Tally[], spills: boolean): Map<Tally, Pic
   // neighbour down.
   const lostSize = largest(lost.some(({ isUncounted }) => isUncounted) ? tallies : lost);
   // A live region's normal size counts only if the region may spill over.
-  const size = Math.max(lostSize, largest(usual.filter(({ isMinority }) => spills || isMinority === true)));
-  const reason = size === lostSize ? "for-lost" : "spill";
+  const normalSize = Math.max(lostSize, largest(usual.filter(({ isMinority }) => spills || isMinority === true)));
+  const reason = normalSize === lostSize ? "for-lost" : "spill";
   const assigned = new Map<Tally, Pick<RegionShare, "seats" | "reason">>([
     [first, { seats: first.passing, reason: "nearest" }],
   ]);
@@ -149,7 +149,7 @@ function assignSlots(tallies: readonly Tally[], spills: boolean): Map<Tally, Pic
     // while the routers are down, and a tiny first region must not then get all of a lost region's traffic.
     if (tally.isUnheard && !first.isUnheard) continue;
     // A region that is degraded itself takes less, so equally degraded regions send each other no traffic.
-    const seats = Math.min(tally.passing, Math.floor((size * tally.passing) / tally.counted / 2) - total);
+    const seats = Math.min(tally.passing, Math.floor((normalSize * tally.passing) / tally.counted / 2) - total);
     if (seats <= 0) continue;
     assigned.set(tally, { seats, reason });
     total += seats;

@@ -40,9 +40,11 @@ export interface Timeline {
 
 /** The newest `limit` entries of each kind, the newest first. */
 export function mergeTimelines(parts: readonly Partial<Timeline>[], limit: number): Timeline {
-  const all = parts.flatMap(({ entries = [] }) => entries).sort((a, b) => (a.at > b.at ? -1 : Number(a.at < b.at)));
+  const newestFirst = parts
+    .flatMap(({ entries = [] }) => entries)
+    .sort((a, b) => (a.at > b.at ? -1 : Number(a.at < b.at)));
   const counts = new Map<TimelineKind, number>();
-  const entries = all.filter(({ kind }) => {
+  const entries = newestFirst.filter(({ kind }) => {
     const count = (counts.get(kind) ?? 0) + 1;
     counts.set(kind, count);
     return count <= limit;

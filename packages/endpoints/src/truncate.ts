@@ -36,16 +36,16 @@ export function truncateMachines(
     turns.set(tag, turn + 1);
     return turn;
   };
-  const tagged = instances.map((row) => tagsOf(row).map((tag) => tag.toLowerCase()));
+  const tagsByRow = instances.map((row) => tagsOf(row).map((tag) => tag.toLowerCase()));
   const counts = new Map<string, number>();
-  for (const tags of tagged) for (const tag of tags) counts.set(tag, (counts.get(tag) ?? 0) + 1);
+  for (const tags of tagsByRow) for (const tag of tags) counts.set(tag, (counts.get(tag) ?? 0) + 1);
   const judged = instances.map((row, at) => {
     const rank = truncationRankOf(region, row, rules); // Lower is more useful, and 0 is healthy.
-    const tags = tagged[at] ?? [];
-    const ofTags = (tags.length === 0 ? [""] : tags).map((tag) => takeTurn(`${rank} ${tag}`));
+    const tags = tagsByRow[at] ?? [];
+    const turnsOfTags = (tags.length === 0 ? [""] : tags).map((tag) => takeTurn(`${rank} ${tag}`));
     // If every machine also has a unique tag, all machines get the first turn. Rarer tags then break the tie.
     const rarity = tags.reduce((sum, tag) => sum + 1 / (counts.get(tag) ?? 1), 0);
-    return { at, rank, turn: ofTags.reduce((least, turn) => Math.min(least, turn)), rarity };
+    return { at, rank, turn: turnsOfTags.reduce((least, turn) => Math.min(least, turn)), rarity };
   });
   const best = judged
     .sort((a, b) => a.rank - b.rank || a.turn - b.turn || b.rarity - a.rarity || a.at - b.at)

@@ -60,7 +60,7 @@ interface TrackedNode {
 }
 
 export class WorkerHealth {
-  readonly #known = new Map<string, TrackedNode>();
+  readonly #trackedNodes = new Map<string, TrackedNode>();
   readonly #presences = new Map<string, Presence>();
   readonly #surelySilent: Set<string>;
   #minoritySinceMs: number | undefined;
@@ -99,7 +99,7 @@ export class WorkerHealth {
 
   /** Undefined for a node that has never been evaluated. */
   stateOf(node: string): HostState | undefined {
-    return this.#known.get(node)?.state;
+    return this.#trackedNodes.get(node)?.state;
   }
 
   /** Returns the first of these nodes whose state lets it hold its worker name. */
@@ -109,7 +109,7 @@ export class WorkerHealth {
 
   /** Undefined unless the node's state counts as absent. */
   absenceOf(node: string): NodeAbsence | undefined {
-    return this.#known.get(node)?.absence;
+    return this.#trackedNodes.get(node)?.absence;
   }
 
   /**
@@ -121,13 +121,13 @@ export class WorkerHealth {
     nowMs: number,
     askRouters: () => Roll | undefined = () => undefined,
   ): WorkersDown {
-    const seen = agents.map((agent) => ({ agent, presence: this.#notePresence(agent, nowMs) }));
-    const { isMinority, roll, isAsking } = checkMajority(seen, askRouters);
+    const observations = agents.map((agent) => ({ agent, presence: this.#notePresence(agent, nowMs) }));
+    const { isMinority, roll, isAsking } = checkMajority(observations, askRouters);
     this.#minoritySinceMs = isMinority ? (this.#minoritySinceMs ?? nowMs) : undefined;
     this.#hasRollCall = isMinority && roll !== undefined;
     this.#isWaiting = isAsking;
     // First settle every host's presence, because one host's state can depend on that of another with its name.
-    for (const it of seen) {
+    for (const it of observations) {
       const { node, departure } = it.agent;
       const isUnrecorded = it.presence === "silent" && departure === undefined;
       if (isUnrecorded && this.#isDefinitelyDown(node, roll, nowMs)) this.#surelySilent.add(node);
@@ -141,12 +141,14 @@ export class WorkerHealth {
     }
     const down = new Map<string, Absence>();
     const up = new Set<string>();
-    for (const { agent, presence } of seen) {
+    for (const { agent, presence } of observations) {
       const absence = HOST_STATES[presence].traffic === "yes" ? undefined : absenceOf(agent, presence);
-      const known = this.#knownOf(agent.node);
+      const tracked = this.#trackedNodeOf(agent.node);
       const isMissed = absence !== undefined && HOST_STATES[presence].isMissed;
-      known.state = stateOf(agent, this.#presences);
-      known.absence = isMissed ? { sinceMs: known.unheardSinceMs ?? nowMs, isRecorded: absence.isRecorded } : undefined;
+      tracked.state = stateOf(agent, this.#presences);
+      tracked.absence = isMissed
+        ? { sinceMs: tracked.unheardSinceMs ?? nowMs, isRecorded: absence.isRecorded }
+        : undefined;
       if (agent.worker === undefined) continue;
       if (absence === undefined) up.add(agent.worker);
       else if (isLikelier(absence, down.get(agent.worker))) down.set(agent.worker, absence);
@@ -165,7 +167,7 @@ export class WorkerHealth {
     if (roll?.nodes.includes(node) === true) return false;
     if (this.#surelySilent.has(node)) return true;
     if (this.#minoritySinceMs === undefined)
-      return nowMs - (this.#knownOf(node).unheardSinceMs ?? nowMs) >= SURE_AFTER_MS;
+      return nowMs - (this.#trackedNodeOf(node).unheardSinceMs ?? nowMs) >= SURE_AFTER_MS;
     // A host that is running behind the network partition would have noticed it at about the same time, and would have
     // contacted the routers by now.
     return roll?.isWhole === true && nowMs - this.#minoritySinceMs >= ROLL_CALL.heardMs;
@@ -181,34 +183,34 @@ export class WorkerHealth {
     return nowMs - (this.#minoritySinceMs ?? nowMs) < ROLL_CALL.validMs;
   }
 
-  #notePresence(seen: AgentSeen, nowMs: number): Presence {
-    const agent = this.#surelySilent.has(seen.node) ? { ...seen, wasDead: true } : seen;
-    const known = this.#knownOf(agent.node);
-    known.unheardSinceMs = isAgentReachable(agent) ? undefined : (known.unheardSinceMs ?? nowMs);
+  #notePresence(observedAgent: AgentSeen, nowMs: number): Presence {
+    const agent = this.#surelySilent.has(observedAgent.node) ? { ...observedAgent, wasDead: true } : observedAgent;
+    const tracked = this.#trackedNodeOf(agent.node);
+    tracked.unheardSinceMs = isAgentReachable(agent) ? undefined : (tracked.unheardSinceMs ?? nowMs);
     const presence = presenceOf(agent, {
-      awayForMs: nowMs - (known.unheardSinceMs ?? nowMs),
-      wasEvicted: known.wasEvicted,
+      awayForMs: nowMs - (tracked.unheardSinceMs ?? nowMs),
+      wasEvicted: tracked.wasEvicted,
     });
     // Remember an eviction until the host is back and has caught up. A change of name or a restore also makes a host
     // `gone`, but does not count as such an eviction.
-    if (presence === "gone") known.wasEvicted ||= agent.isFormerName !== true && agent.awaitedForMs === undefined;
-    else if (!HOST_STATES[presence].isMissed) known.wasEvicted = presence === "catching-up";
+    if (presence === "gone") tracked.wasEvicted ||= agent.isFormerName !== true && agent.awaitedForMs === undefined;
+    else if (!HOST_STATES[presence].isMissed) tracked.wasEvicted = presence === "catching-up";
     return presence;
   }
 
-  #knownOf(node: string): TrackedNode {
-    const known = this.#known.get(node) ?? {
+  #trackedNodeOf(node: string): TrackedNode {
+    const tracked = this.#trackedNodes.get(node) ?? {
       unheardSinceMs: undefined,
       wasEvicted: false,
       state: "awaited",
       absence: undefined,
     };
-    this.#known.set(node, known);
-    return known;
+    this.#trackedNodes.set(node, tracked);
+    return tracked;
   }
 }
 
-interface Seen {
+interface Observation {
   readonly agent: AgentSeen;
   readonly presence: Presence;
 }
@@ -218,20 +220,20 @@ interface Seen {
  * majority records each departure. The routers are therefore asked as soon as most hosts are unreachable, whether or
  * not their departures are recorded, and a host on their roll counts again.
  */
-function checkMajority(seen: readonly Seen[], askRouters: () => Roll | undefined) {
-  const voters = seen.filter(({ agent, presence }) => votes(agent, presence));
-  const departed = seen.filter(({ agent, presence }) => presence === "silent" && !votes(agent, presence));
+function checkMajority(observations: readonly Observation[], askRouters: () => Roll | undefined) {
+  const voters = observations.filter(({ agent, presence }) => votes(agent, presence));
+  const departed = observations.filter(({ agent, presence }) => presence === "silent" && !votes(agent, presence));
   // Suspects count as absent here, because an isolated agent suspects all its peers before it declares the first one
   // dead.
-  const heard = voters.filter(({ agent }) => isUpFor("work", agent.state)).length;
-  const isAsking = heard * 2 < voters.length + departed.length;
+  const respondingCount = voters.filter(({ agent }) => isUpFor("work", agent.state)).length;
+  const isAsking = respondingCount * 2 < voters.length + departed.length;
   const roll = isAsking ? askRouters() : undefined;
-  const isMinority = heard * 2 < voters.length + departed.filter((it) => isOnlyOnRoll(it, roll)).length;
+  const isMinority = respondingCount * 2 < voters.length + departed.filter((it) => isOnlyOnRoll(it, roll)).length;
   return { isAsking, roll, isMinority };
 }
 
 /** Whether the host is unreachable from this agent, but has contacted a router. */
-function isOnlyOnRoll({ agent, presence }: Seen, roll: Roll | undefined): boolean {
+function isOnlyOnRoll({ agent, presence }: Observation, roll: Roll | undefined): boolean {
   return presence === "silent" && roll?.nodes.includes(agent.node) === true;
 }
 

@@ -25,10 +25,10 @@ export function hostsOf(orders: Orders, nodes: readonly string[]): NamedHost[] {
   const recorded = nodes
     .filter((node) => namedMs(node) > 0)
     .sort((a, b) => namedMs(a) - namedMs(b) || (a < b ? -1 : 1));
-  return [...(unrecorded.length === 0 ? [] : [unrecorded]), ...recorded.map((node) => [node])].map((own) => ({
-    nodes: own,
-    namedMs: namedMs(own[0] ?? ""),
-    takeoversMs: own.flatMap((node) => orders[`tenure/${node}`]?.detail ?? []),
+  return [...(unrecorded.length === 0 ? [] : [unrecorded]), ...recorded.map((node) => [node])].map((hostNodes) => ({
+    nodes: hostNodes,
+    namedMs: namedMs(hostNodes[0] ?? ""),
+    takeoversMs: hostNodes.flatMap((node) => orders[`tenure/${node}`]?.detail ?? []),
   }));
 }
 
@@ -45,9 +45,11 @@ export function hostOfRow(hosts: readonly NamedHost[], writer: string, writtenMs
  * knowing of the latest takeover.
  */
 export function claimantsOfRow(hosts: readonly NamedHost[], writer: string, writtenMs: number): NamedHost[] {
-  const own = hostOfRow(hosts, writer, writtenMs);
+  const rowHost = hostOfRow(hosts, writer, writtenMs);
   // If the row's host did not write the row itself, every host that had the name by then is a claimant too.
-  return hosts.filter((host) => host === own || (own?.nodes.includes(writer) === false && host.namedMs <= writtenMs));
+  return hosts.filter(
+    (host) => host === rowHost || (rowHost?.nodes.includes(writer) === false && host.namedMs <= writtenMs),
+  );
 }
 
 /** The host from which the present holder has taken the name. */

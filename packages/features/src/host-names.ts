@@ -64,7 +64,7 @@ export const lookUpInTurn: Lookup = async (name, { app, wasSlow, isUrgent }) =>
 export class HostNames {
   readonly #options: HostNamesOptions;
   readonly #lookup: Lookup;
-  readonly #known = new Map<string, CachedHost>();
+  readonly #hosts = new Map<string, CachedHost>();
   /** Charges each name to an app (its "payer"), so that one app cannot fill the cache. */
   readonly #shares = new FairShares<CachedHost>();
   readonly #turns: LookupTurns;
@@ -83,7 +83,7 @@ export class HostNames {
 
   /** Whether the name is cached, which means that a machine with this host name has been requested. */
   has(name: string): boolean {
-    return this.#known.has(name);
+    return this.#hosts.has(name);
   }
 
   /**
@@ -93,78 +93,78 @@ export class HostNames {
   addressesOf(name: string, app?: string): readonly string[] {
     const { domain, nowMs } = this.#options;
     if (domain !== undefined && (name === domain || name.endsWith(`.${domain}`))) return NONE;
-    const known = this.#known.get(name) ?? this.#add(name, app ?? "");
-    if (nowMs() >= known.dueMs) {
-      const payer = app ?? this.#shares.payerOf(known) ?? "";
-      const isFirstLookup = known.dueMs === -Infinity;
-      this.#turns.add(known, payer, isFirstLookup);
+    const host = this.#hosts.get(name) ?? this.#add(name, app ?? "");
+    if (nowMs() >= host.dueMs) {
+      const payer = app ?? this.#shares.payerOf(host) ?? "";
+      const isFirstLookup = host.dueMs === -Infinity;
+      this.#turns.add(host, payer, isFirstLookup);
     }
-    return known.addresses;
+    return host.addresses;
   }
 
   /**
    * Resolves once the first lookup of each name has finished or timed out. Undefined if there is nothing to wait for.
    */
   firstLookups(names: readonly string[]): Promise<unknown> | undefined {
-    const awaited = names.flatMap((name) => this.#known.get(name)?.first?.over ?? []);
+    const awaited = names.flatMap((name) => this.#hosts.get(name)?.first?.over ?? []);
     return awaited.length === 0 ? undefined : Promise.all(awaited);
   }
 
   /** Cancels the lookups that have not started. */
   close(): void {
-    for (const known of this.#known.values()) this.#turns.delete(known);
+    for (const host of this.#hosts.values()) this.#turns.delete(host);
   }
 
   /** Makes room for a name of `app`. An app that already has its fair share loses its own oldest name. */
   #forgetOne(app: string): void {
     const [oldestOfApp] = this.#shares.itemsOf(app);
-    const [oldestOverall] = this.#known.values();
-    const loser = this.#shares.itemToEvictFor(app) ?? oldestOfApp ?? oldestOverall;
-    if (loser === undefined) return;
-    this.#known.delete(loser.name);
-    this.#shares.delete(loser);
-    this.#turns.delete(loser);
+    const [oldestOverall] = this.#hosts.values();
+    const evicted = this.#shares.itemToEvictFor(app) ?? oldestOfApp ?? oldestOverall;
+    if (evicted === undefined) return;
+    this.#hosts.delete(evicted.name);
+    this.#shares.delete(evicted);
+    this.#turns.delete(evicted);
   }
 
   #add(name: string, app: string): CachedHost {
-    if (this.#known.size >= NAMES_MAX) this.#forgetOne(app);
-    const run = async (payer: string): Promise<void> => this.#resolve(known, payer);
-    const known: CachedHost = { name, addresses: NONE, dueMs: -Infinity, first: undefined, wasSlow: false, run };
+    if (this.#hosts.size >= NAMES_MAX) this.#forgetOne(app);
+    const run = async (payer: string): Promise<void> => this.#resolve(host, payer);
+    const host: CachedHost = { name, addresses: NONE, dueMs: -Infinity, first: undefined, wasSlow: false, run };
     let release = (): void => undefined;
     const over = new Promise<void>((resolve) => (release = resolve));
     const end = (): void => {
       clearTimeout(timer);
-      known.first = undefined;
+      host.first = undefined;
       release();
     };
     const timer = setTimeout(end, WAIT_MS).unref();
-    known.first = { over, end };
-    this.#known.set(name, known);
-    this.#shares.hold(known, app);
-    return known;
+    host.first = { over, end };
+    this.#hosts.set(name, host);
+    this.#shares.hold(host, app);
+    return host;
   }
 
-  async #resolve(known: CachedHost, app: string): Promise<void> {
+  async #resolve(host: CachedHost, app: string): Promise<void> {
     const { encode = (ip) => ip, forOthers, onChanged, nowMs, keepMs } = this.#options;
     const beganMs = nowMs();
-    known.dueMs = Infinity;
+    host.dueMs = Infinity;
     try {
       const resolved = (
-        await this.#lookup(known.name, { app, wasSlow: known.wasSlow, isUrgent: known.first !== undefined })
+        await this.#lookup(host.name, { app, wasSlow: host.wasSlow, isUrgent: host.first !== undefined })
       ).map(({ address }) => address);
-      const found = forOthers === undefined ? resolved : await forOthers(known.name, resolved);
+      const found = forOthers === undefined ? resolved : await forOthers(host.name, resolved);
       // Sort the addresses, so that a resolver that rotates them does not seem to change them.
       const addresses = [...new Set(found.map((address) => encode(address)))].sort().slice(0, ADDRESSES_MAX);
-      if (addresses.join() !== known.addresses.join()) {
-        known.addresses = addresses;
+      if (addresses.join() !== host.addresses.join()) {
+        host.addresses = addresses;
         this.#edition++;
-        onChanged?.(known.name);
+        onChanged?.(host.name);
       }
     } catch {
       // The last addresses are the best answer while the resolver fails.
     }
-    known.wasSlow = nowMs() - beganMs >= WAIT_MS;
-    known.dueMs = nowMs() + keepMs;
-    known.first?.end();
+    host.wasSlow = nowMs() - beganMs >= WAIT_MS;
+    host.dueMs = nowMs() + keepMs;
+    host.first?.end();
   }
 }

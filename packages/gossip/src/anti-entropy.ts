@@ -35,8 +35,8 @@ export class AntiEntropy {
    * Peers that did not answer their last round. They are still tried in turn, but the next round does not wait for
    * them.
    */
-  readonly #silent = new Set<NodeId>();
-  readonly #requested = new Map<OriginId, OpenRequest[]>();
+  readonly #silentPeers = new Set<NodeId>();
+  readonly #openRequests = new Map<OriginId, OpenRequest[]>();
   #requestCount = 0;
   /** The number of consecutive rounds in which there was no news and no response was outstanding. */
   #quietRounds = 0;
@@ -67,11 +67,11 @@ export class AntiEntropy {
     if (this.#round !== undefined) {
       if (this.#round.untilMs > now.monotonicMs) return undefined;
       // The previous round has timed out without a response.
-      this.#silent.add(this.#round.peer);
+      this.#silentPeers.add(this.#round.peer);
     }
     const byLastTry = connected.toSorted((a, b) => this.#lastTried(a) - this.#lastTried(b));
-    const random = this.#rng.pick(connected.filter((it) => !this.#silent.has(it)));
-    const peer = this.#rng.chance(0.5) ? (random ?? byLastTry[0]) : byLastTry[0];
+    const randomPeer = this.#rng.pick(connected.filter((it) => !this.#silentPeers.has(it)));
+    const peer = this.#rng.chance(0.5) ? (randomPeer ?? byLastTry[0]) : byLastTry[0];
     if (peer !== undefined) this.#begin(peer, now);
     return peer;
   }
@@ -84,7 +84,7 @@ export class AntiEntropy {
   /** Ends the round with this peer. */
   onAnswer(peer: NodeId, now: Now): void {
     this.#triedMs.set(peer, now.monotonicMs);
-    this.#silent.delete(peer);
+    this.#silentPeers.delete(peer);
     if (this.#round?.peer === peer) this.#round = undefined;
   }
 
@@ -94,9 +94,9 @@ export class AntiEntropy {
     const askAgainAtMs = Math.max(askOthersAtMs, now.monotonicMs + this.#config.wantTimeoutMs);
     const request = ++this.#requestCount;
     for (const { origin, versions } of wants) {
-      const asked = this.#requested.get(origin) ?? [];
-      this.#requested.set(origin, [
-        ...asked.filter((it) => it.askAgainAtMs > now.monotonicMs),
+      const requests = this.#openRequests.get(origin) ?? [];
+      this.#openRequests.set(origin, [
+        ...requests.filter((it) => it.askAgainAtMs > now.monotonicMs),
         { peer, request, versions, askOthersAtMs, askAgainAtMs },
       ]);
     }
@@ -109,18 +109,18 @@ export class AntiEntropy {
    */
   onRepaired(peer: NodeId): void {
     let oldest = Infinity;
-    for (const asked of this.#requested.values())
-      for (const it of asked) if (it.peer === peer && it.request < oldest) oldest = it.request;
+    for (const requests of this.#openRequests.values())
+      for (const it of requests) if (it.peer === peer && it.request < oldest) oldest = it.request;
     this.#closeRequests(peer, oldest);
   }
 
   /** Closes the peer's requests whose sequence number is at most `upTo`. */
   #closeRequests(peer: NodeId, upTo: number): void {
-    for (const [origin, asked] of this.#requested) {
-      if (!asked.some((it) => it.peer === peer)) continue;
-      const rest = asked.filter((it) => it.peer !== peer || it.request > upTo);
-      if (rest.length === 0) this.#requested.delete(origin);
-      else this.#requested.set(origin, rest);
+    for (const [origin, requests] of this.#openRequests) {
+      if (!requests.some((it) => it.peer === peer)) continue;
+      const rest = requests.filter((it) => it.peer !== peer || it.request > upTo);
+      if (rest.length === 0) this.#openRequests.delete(origin);
+      else this.#openRequests.set(origin, rest);
     }
   }
 
@@ -130,7 +130,7 @@ export class AntiEntropy {
    */
   requested(origin: OriginId, now: Now, peerToAsk?: NodeId): Ranges {
     let ranges = Ranges.empty;
-    for (const { peer, versions, askOthersAtMs, askAgainAtMs } of this.#requested.get(origin) ?? []) {
+    for (const { peer, versions, askOthersAtMs, askAgainAtMs } of this.#openRequests.get(origin) ?? []) {
       const expiresAtMs = peer === peerToAsk ? askAgainAtMs : askOthersAtMs;
       if (expiresAtMs > now.monotonicMs) ranges = ranges.union(versions);
     }
@@ -141,13 +141,13 @@ export class AntiEntropy {
   forgetPeer(peer: NodeId): void {
     this.#closeRequests(peer, Infinity);
     this.#triedMs.delete(peer);
-    this.#silent.delete(peer);
+    this.#silentPeers.delete(peer);
     if (this.#round?.peer === peer) this.#round = undefined;
   }
 
   #begin(peer: NodeId, now: Now): void {
     this.#triedMs.set(peer, now.monotonicMs);
-    const isAwaited = !this.#silent.has(peer);
+    const isAwaited = !this.#silentPeers.has(peer);
     this.#round = isAwaited ? { peer, untilMs: now.monotonicMs + this.#config.syncTimeoutMs } : undefined;
   }
 

@@ -23,7 +23,7 @@ export class Broadcast {
   #gathered: Change[] = [];
   #gatheredBytes = 0;
   #isUrgent = false;
-  #isOpen = false;
+  #isWindowOpen = false;
   #isBusy = false;
 
   constructor(config: GossipConfig) {
@@ -40,8 +40,8 @@ export class Broadcast {
     this.#gathered.push(...changes);
     this.#isUrgent ||= isUrgent;
     for (const change of changes) this.#gatheredBytes += changeBytes(change);
-    if (!this.#isOpen) {
-      this.#isOpen = true;
+    if (!this.#isWindowOpen) {
+      this.#isWindowOpen = true;
       return this.#take(this.#windowMs);
     }
     // A batch that is sent before the window ends needs no new timer, because the window's timer is still pending.
@@ -51,7 +51,7 @@ export class Broadcast {
 
   onWake(): BroadcastStep {
     if (this.#gathered.length > 0) return this.#take(this.#windowMs);
-    this.#isOpen = false;
+    this.#isWindowOpen = false;
     return NOTHING;
   }
 

@@ -12,7 +12,7 @@ export class BusyDetector {
   #arrivals = 0;
   /** Whether the arrival rate reached the threshold in the last complete window. */
   #wasBusy = false;
-  #lastMs = -Infinity;
+  #lastArrivalMs = -Infinity;
 
   constructor(config: GossipConfig) {
     this.#config = config;
@@ -30,9 +30,9 @@ export class BusyDetector {
       this.#windowBeganMs = now.monotonicMs;
       this.#arrivals = 0;
     }
-    const waits = this.#wasBusy && now.monotonicMs - this.#lastMs < gatherMs;
+    const waits = this.#wasBusy && now.monotonicMs - this.#lastArrivalMs < gatherMs;
     this.#arrivals++;
-    this.#lastMs = now.monotonicMs;
+    this.#lastArrivalMs = now.monotonicMs;
     return waits;
   }
 }

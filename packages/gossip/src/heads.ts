@@ -49,14 +49,14 @@ export class HeadGossip {
    * and repeating its head would cost more than the change itself.
    */
   noteAdvanced(origin: OriginId, isOwn: boolean): boolean {
-    const isFirst = !this.#isScheduled;
+    const needsTimer = !this.#isScheduled;
     this.#isScheduled = true;
     const wasRequested = (this.#missing.get(origin)?.tries ?? 0) > 0;
     this.#announcementsLeft.set(
       origin,
       isOwn || wasRequested ? this.#config.headsRepeat : (this.#announcementsLeft.get(origin) ?? 1),
     );
-    return isFirst;
+    return needsTimer;
   }
 
   /** Returns the heads to announce now. Unless the result is empty, the caller must set the timer again. */
@@ -85,9 +85,9 @@ export class HeadGossip {
     }
     if (this.#missing.size >= this.#config.missingOriginsMax) return undefined; // Anti-entropy fetches the rest.
     const afterMs = this.#config.pullAfterMs[0] ?? 0;
-    const isFirst = this.#missing.size === 0;
+    const needsTimer = this.#missing.size === 0;
     this.#missing.set(origin, { head, holders: new Set([holder]), tries: 0, dueMs: now.monotonicMs + afterMs });
-    return isFirst ? afterMs : undefined;
+    return needsTimer ? afterMs : undefined;
   }
 
   /**
@@ -99,14 +99,14 @@ export class HeadGossip {
     now: Now,
   ): { pulls: Pull[]; wakeAfterMs: number | undefined } {
     const pulls: Pull[] = [];
-    let soonest: number | undefined;
+    let soonestDelayMs: number | undefined;
     for (const [origin, missing] of this.#missing) {
       if (isHeld(origin, missing.head)) this.#missing.delete(origin);
       else if (missing.dueMs <= now.monotonicMs) this.#ask(origin, missing, pulls, now);
       if (!this.#missing.has(origin)) continue;
-      soonest = Math.min(soonest ?? Infinity, Math.max(1, missing.dueMs - now.monotonicMs));
+      soonestDelayMs = Math.min(soonestDelayMs ?? Infinity, Math.max(1, missing.dueMs - now.monotonicMs));
     }
-    return { pulls, wakeAfterMs: soonest };
+    return { pulls, wakeAfterMs: soonestDelayMs };
   }
 
   forgetPeer(peer: NodeId): void {

@@ -46,7 +46,7 @@ export class Inbox {
   readonly #config: GossipConfig;
   readonly #byOrigin = new Map<OriginId, ReorderBuffer>();
   #bytes = 0;
-  #versions = 0;
+  #changeCount = 0;
   #emptySpans = 0;
   #dropped = 0;
   /** Number of slices taken so far with scope `all`. */
@@ -84,11 +84,11 @@ export class Inbox {
    */
   offerEmpty({ origin, versions }: OriginRanges, holdings: HoldingLookup): void {
     const parked = this.#parkedOf(origin);
-    const all = parked.empties.union(versions);
+    const allEmpties = parked.empties.union(versions);
     // The limit on ranges is shared by all origins, so this origin may use what the others have left.
     const room = this.#config.parkedVersionsMax - (this.#emptySpans - parked.emptySpans);
-    const kept = all.takeSpans(Math.max(0, room));
-    if (kept.spanCount < all.spanCount) this.#dropped++;
+    const kept = allEmpties.takeSpans(Math.max(0, room));
+    if (kept.spanCount < allEmpties.spanCount) this.#dropped++;
     const next = nextVersion(holdings.get(origin) ?? NO_HOLDING);
     const spanWithNext = versions.spans.find(([low, high]) => low <= next && next <= high);
     const taken = spanWithNext === undefined ? kept : kept.union(Ranges.of(next, spanWithNext[1]));
@@ -111,20 +111,20 @@ export class Inbox {
    * Removes and returns the changes that can be applied now, in order per origin. If an origin's next change has a
    * timestamp after `latest`, only that origin waits. A slice holds at most `bytesMax`, or a single larger change.
    */
-  takeReady(holdings: HoldingLookup, bytesMax: number, latest: Hlc, served: SliceScope = "all"): Ready {
+  takeReady(holdings: HoldingLookup, bytesMax: number, latest: Hlc, scope: SliceScope = "all"): Ready {
     // A `fresh` slice does not affect the other origins' turns, so it is not counted.
-    if (served === "all") this.#slices++;
+    if (scope === "all") this.#slices++;
     const arrivals: Arrival[] = [];
     const early: Change[] = [];
     let bytes = 0;
     let more = false;
-    let waiting = this.#inTurn(served).map(([origin, parked]) => ({
+    let waiting = this.#inTurn(scope).map(([origin, parked]) => ({
       origin,
       parked,
       ...nextRangeOf(holdings.get(origin)),
     }));
     while (waiting.length > 0) {
-      const again: typeof waiting = [];
+      const nextTurns: typeof waiting = [];
       for (const queue of waiting) {
         // This runs even when the slice is full, so that `early` lists every origin that is waiting for the clock.
         const turn = this.#serve(queue, { roomBytes: bytesMax - bytes, isFirst: bytes === 0 }, latest);
@@ -135,9 +135,9 @@ export class Inbox {
         // Either the slice is full, or a gap has been filled and the versions after it are already held. In both cases,
         // the next slice continues from the updated holdings.
         if (turn.arrivals.length === 0 || turn.next > queue.last) more = true;
-        else again.push({ ...queue, next: turn.next });
+        else nextTurns.push({ ...queue, next: turn.next });
       }
-      waiting = again;
+      waiting = nextTurns;
     }
     return { arrivals, more, early };
   }
@@ -163,9 +163,9 @@ export class Inbox {
   /**
    * Orders the origins for a slice: first those that the last slice skipped, then new ones, then those that it served.
    */
-  #inTurn(served: SliceScope): [OriginId, ReorderBuffer][] {
+  #inTurn(scope: SliceScope): [OriginId, ReorderBuffer][] {
     const waiting = [...this.#byOrigin].filter(
-      ([, { servedInSlice }]) => served === "all" || servedInSlice === undefined,
+      ([, { servedInSlice }]) => scope === "all" || servedInSlice === undefined,
     );
     // The half ranks a new origin just ahead of those that were served in the last slice before it appeared.
     const rank = ({ createdInSlice, servedInSlice }: ReorderBuffer): number => servedInSlice ?? createdInSlice - 0.5;
@@ -187,7 +187,7 @@ export class Inbox {
     const { bytes, changeCount, emptySpans } = parked;
     const result = act();
     this.#bytes += parked.bytes - bytes;
-    this.#versions += parked.changeCount - changeCount;
+    this.#changeCount += parked.changeCount - changeCount;
     this.#emptySpans += parked.emptySpans - emptySpans;
     if (parked.isEmpty) this.#byOrigin.delete(origin);
     else if (!this.#byOrigin.has(origin)) this.#byOrigin.set(origin, parked);
@@ -210,7 +210,7 @@ export class Inbox {
 
   #isFullFor(parked: ReorderBuffer, bytes: number): boolean {
     const { parkedBytesMax, parkedVersionsMax, parkedOriginShare } = this.#config;
-    if (this.#bytes + bytes > parkedBytesMax || this.#versions >= parkedVersionsMax) return true;
+    if (this.#bytes + bytes > parkedBytesMax || this.#changeCount >= parkedVersionsMax) return true;
     const isOverShare =
       parked.bytes + bytes > parkedBytesMax * parkedOriginShare ||
       parked.changeCount >= parkedVersionsMax * parkedOriginShare;

@@ -9,14 +9,14 @@ import type { Now } from "@patina/base";
 export class RateLimit {
   readonly #bytesPerSecond: number;
   readonly #burstBytes: number;
-  #left: number;
-  #atMs: number | undefined;
-  #isOver = false;
+  #availableBytes: number;
+  #refilledAtMs: number | undefined;
+  #isThrottling = false;
 
   constructor(bytesPerSecond: number, burstBytes: number) {
     this.#bytesPerSecond = bytesPerSecond;
     this.#burstBytes = burstBytes;
-    this.#left = burstBytes;
+    this.#availableBytes = burstBytes;
   }
 
   /**
@@ -24,15 +24,15 @@ export class RateLimit {
    * it is half full.
    */
   spend(bytes: number, now: Now): boolean {
-    const seconds = (now.monotonicMs - (this.#atMs ?? now.monotonicMs)) / 1000;
-    this.#atMs = now.monotonicMs;
-    this.#left = Math.min(this.#burstBytes, this.#left + seconds * this.#bytesPerSecond);
+    const seconds = (now.monotonicMs - (this.#refilledAtMs ?? now.monotonicMs)) / 1000;
+    this.#refilledAtMs = now.monotonicMs;
+    this.#availableBytes = Math.min(this.#burstBytes, this.#availableBytes + seconds * this.#bytesPerSecond);
     // A batch that is larger than the whole bucket may be sent when the bucket is full. The balance then goes negative.
-    const hasEnough = this.#left >= Math.min(bytes, this.#burstBytes);
-    const isStillRefilling = this.#isOver && this.#left < this.#burstBytes / 2;
-    this.#isOver = !hasEnough || isStillRefilling;
-    if (this.#isOver) return false;
-    this.#left -= bytes;
+    const hasEnough = this.#availableBytes >= Math.min(bytes, this.#burstBytes);
+    const isStillRefilling = this.#isThrottling && this.#availableBytes < this.#burstBytes / 2;
+    this.#isThrottling = !hasEnough || isStillRefilling;
+    if (this.#isThrottling) return false;
+    this.#availableBytes -= bytes;
     return true;
   }
 }

@@ -41,7 +41,7 @@ export class ReorderBuffer {
   /** The number of the last slice that took something from this buffer. */
   servedInSlice: number | undefined;
   readonly #changes = new Map<number, Change>();
-  #versions = Ranges.empty;
+  #changeVersions = Ranges.empty;
   #empties = Ranges.empty;
   #bytes = 0;
 
@@ -68,18 +68,18 @@ export class ReorderBuffer {
 
   /** All buffered versions: changes and empty versions. */
   get versions(): Ranges {
-    return this.#versions.union(this.#empties);
+    return this.#changeVersions.union(this.#empties);
   }
 
   /** The highest version with a buffered change; 0 if there is none. */
   get lastChange(): number {
-    return this.#versions.spans.at(-1)?.[1] ?? 0;
+    return this.#changeVersions.spans.at(-1)?.[1] ?? 0;
   }
 
   dropLast(): void {
     const last = this.lastChange;
     this.#drop(last);
-    if (last > 0) this.#versions = this.#versions.subtract(Ranges.of(last, last));
+    if (last > 0) this.#changeVersions = this.#changeVersions.subtract(Ranges.of(last, last));
   }
 
   has(version: number): boolean {
@@ -88,7 +88,7 @@ export class ReorderBuffer {
 
   add(change: Change): void {
     this.#changes.set(change.version, change);
-    this.#versions = this.#versions.union(Ranges.of(change.version, change.version));
+    this.#changeVersions = this.#changeVersions.union(Ranges.of(change.version, change.version));
     this.#bytes += changeBytes(change);
   }
 
@@ -103,7 +103,7 @@ export class ReorderBuffer {
   /** Drops all versions except these. */
   keep(versions: Ranges): void {
     for (const version of this.#changes.keys()) if (!versions.has(version)) this.#drop(version);
-    this.#versions = this.#versions.intersect(versions);
+    this.#changeVersions = this.#changeVersions.intersect(versions);
     this.#empties = this.#empties.intersect(versions);
   }
 
@@ -111,11 +111,11 @@ export class ReorderBuffer {
   forgetBelow(version: number): void {
     if (version <= 1) return;
     const below = Ranges.of(1, version - 1);
-    for (const [low, high] of this.#versions.spans) {
+    for (const [low, high] of this.#changeVersions.spans) {
       if (low >= version) break;
       for (let old = low; old <= Math.min(high, version - 1); old++) this.#drop(old);
     }
-    this.#versions = this.#versions.subtract(below);
+    this.#changeVersions = this.#changeVersions.subtract(below);
     if ((this.#empties.spans[0]?.[0] ?? version) < version) this.#empties = this.#empties.subtract(below);
   }
 
@@ -155,16 +155,16 @@ export class ReorderBuffer {
   }
 
   #isBuffered(version: number): boolean {
-    return this.#changes.has(version) || this.#spanAt(version) !== undefined;
+    return this.#changes.has(version) || this.#emptySpanAt(version) !== undefined;
   }
 
   #emptyFrom(version: number, last: number): Arrival | undefined {
-    const span = this.#spanAt(version);
+    const span = this.#emptySpanAt(version);
     if (span === undefined) return undefined;
     return { kind: "empty", empty: { origin: this.#origin, versions: Ranges.of(version, Math.min(span[1], last)) } };
   }
 
-  #spanAt(version: number): Range | undefined {
+  #emptySpanAt(version: number): Range | undefined {
     return this.#empties.spans.find(([low, high]) => low <= version && version <= high);
   }
 

@@ -98,7 +98,7 @@ class Round {
   /** The previous report. In an idle cluster, every report is the same object, so repeats can be skipped. */
   #last: Holdings | undefined;
   /** Set once a report has referred to this member's holdings. */
-  #mine: HeldVersions | undefined;
+  #ownHoldings: HeldVersions | undefined;
 
   note(replica: OriginId, holdings: Holdings): void {
     if (this.#reported.has(replica)) return;
@@ -114,8 +114,8 @@ class Round {
   noteHeldExcept(replica: OriginId, listed: Holdings, mine: HeldVersions): void {
     if (this.#reported.has(replica)) return;
     this.#reported.add(replica);
-    if (this.#mine === undefined) this.#add(mine.all());
-    this.#mine = mine;
+    if (this.#ownHoldings === undefined) this.#add(mine.all());
+    this.#ownHoldings = mine;
     for (const [origin, holding] of listed) {
       if (holding.head > (this.heldByAny.get(origin) ?? 0)) this.heldByAny.set(origin, holding.head);
       if (gaplessHead(holding) < (this.heldByAll.get(origin) ?? 0)) this.heldByAll.set(origin, gaplessHead(holding));
@@ -123,7 +123,7 @@ class Round {
   }
 
   end(): this {
-    if (this.#mine !== undefined) this.#add(this.#mine.all());
+    if (this.#ownHoldings !== undefined) this.#add(this.#ownHoldings.all());
     return this;
   }
 
@@ -138,8 +138,8 @@ class Round {
     }
     if (isFirst) return;
     for (const [origin, head] of this.heldByAll) {
-      const theirs = gaplessHead(holdings.get(origin));
-      if (theirs < head) this.heldByAll.set(origin, theirs);
+      const reportedHead = gaplessHead(holdings.get(origin));
+      if (reportedHead < head) this.heldByAll.set(origin, reportedHead);
     }
   }
 

@@ -59,7 +59,7 @@ export class Topology {
       return;
     }
     this.#groups = groupCount(size, this.#groups);
-    const own = groupOf(this.#self, this.#groups);
+    const ownGroupNumber = groupOf(this.#self, this.#groups);
     const byGroup = new Map<number, NodeId[]>();
     for (const node of up) {
       const group = groupOf(node, this.#groups);
@@ -67,8 +67,8 @@ export class Topology {
       if (nodes === undefined) byGroup.set(group, [node]);
       else nodes.push(node);
     }
-    this.#ownGroup = byGroup.get(own) ?? [];
-    byGroup.delete(own);
+    this.#ownGroup = byGroup.get(ownGroupNumber) ?? [];
+    byGroup.delete(ownGroupNumber);
     this.#contacts = new Map([...byGroup].map(([group, nodes]) => [group, this.#ranked(nodes, mayRelay)]));
   }
 
@@ -82,9 +82,12 @@ export class Topology {
   routes(isReachable: (node: NodeId) => boolean): Routes {
     const relays: Relay[] = [];
     for (const [group, nodes] of this.#contacts) {
-      const able = nodes.slice(0, this.#config.contactsMax).filter(isReachable).slice(0, this.#config.relaysPerGroup);
+      const chosenRelays = nodes
+        .slice(0, this.#config.contactsMax)
+        .filter(isReachable)
+        .slice(0, this.#config.relaysPerGroup);
       const interval = intervalOf(group, this.#groups);
-      able.forEach((to, index) => relays.push({ to, interval, isSecond: index > 0 }));
+      chosenRelays.forEach((to, index) => relays.push({ to, interval, isSecond: index > 0 }));
     }
     return { direct: this.#ownGroup.filter(isReachable), relays };
   }

@@ -51,9 +51,9 @@ export class AppTally {
       this.#names = [...this.#names, app].sort().slice(0, NAMED_MAX);
     for (const { region, cause } of places) {
       if (cause === undefined) continue;
-      const same = this.#causes.get(`${region} ${cause}`) ?? { region, cause, apps: 0 };
-      this.#causes.set(`${region} ${cause}`, same);
-      same.apps++;
+      const causeCount = this.#causes.get(`${region} ${cause}`) ?? { region, cause, apps: 0 };
+      this.#causes.set(`${region} ${cause}`, causeCount);
+      causeCount.apps++;
     }
   }
 

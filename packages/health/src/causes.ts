@@ -37,16 +37,16 @@ const REPORTS_OF_LOST_REGION: readonly string[] = ["lost-region", "partial-catal
 export function byCause(findings: readonly Finding[], clusters: readonly string[]): Finding[] {
   // A finding means that a whole cluster is lost only if its subject is the cluster, rather than one agent.
   const losses = findings.filter(({ name, cluster, subject }) => name === lossOf(cluster) && subject === cluster);
-  const running = new Set(clusters.filter((cluster) => !losses.some((it) => it.cluster === cluster)));
-  const firsts = new Map(findings.toReversed().map((it) => [`${it.cluster} ${it.name}`, it]));
+  const runningClusters = new Set(clusters.filter((cluster) => !losses.some((it) => it.cluster === cluster)));
+  const firstByClusterAndName = new Map(findings.toReversed().map((it) => [`${it.cluster} ${it.name}`, it]));
   const causeOf = (it: Finding): Finding | undefined => {
-    const own = (name: string): Finding | undefined => firsts.get(`${it.cluster} ${name}`);
+    const inSameCluster = (name: string): Finding | undefined => firstByClusterAndName.get(`${it.cluster} ${name}`);
     // A lost cluster has only one known cause: its agents are waiting for their data.
-    if (losses.includes(it)) return own("waiting-agents");
+    if (losses.includes(it)) return inSameCluster("waiting-agents");
     const causes = EFFECTS.flatMap(([cause, effects]) =>
-      cause !== it.name && effects.some((name) => name === it.name) ? (own(cause) ?? []) : [],
+      cause !== it.name && effects.some((name) => name === it.name) ? (inSameCluster(cause) ?? []) : [],
     );
-    return [lossBehind(it, losses, running), ...causes].find(
+    return [lossBehind(it, losses, runningClusters), ...causes].find(
       (cause) => cause !== undefined && rankOf(cause) <= rankOf(it),
     );
   };
@@ -69,13 +69,19 @@ export function rankOf({ severity }: Pick<Finding, "severity">): number {
 }
 
 /** Finds the loss of a whole cluster that explains the finding, if there is one. */
-function lossBehind(it: Finding, losses: readonly Finding[], running: ReadonlySet<string>): Finding | undefined {
+function lossBehind(
+  it: Finding,
+  losses: readonly Finding[],
+  runningClusters: ReadonlySet<string>,
+): Finding | undefined {
   if (EFFECTS_IN_LOST_CLUSTER.includes(it.name)) return losses.find(({ cluster }) => cluster === it.cluster);
   if (it.name === "unreachable-routers") return losses.find(({ cluster }) => cluster === GLOBAL);
   if (!REPORTS_OF_LOST_REGION.includes(it.name)) return undefined;
   // If the text also names a running region, the loss explains only part of it, so the finding stays separate.
   const words = it.detail.split(/[\s,:;]+/);
-  return words.some((word) => running.has(word)) ? undefined : losses.find(({ cluster }) => words.includes(cluster));
+  return words.some((word) => runningClusters.has(word))
+    ? undefined
+    : losses.find(({ cluster }) => words.includes(cluster));
 }
 
 /**
@@ -89,18 +95,18 @@ function joinRepeats(findings: readonly Finding[]): Finding[] {
     const isSilent = it.name === "silent-agent";
     append(alike, `${it.cluster} ${it.name} ${it.severity} ${isSilent ? "" : it.detail || it.text}`, it);
   }
-  return [...alike.values()].flatMap((same) => {
-    const [first] = same;
-    const apartMax = first?.name === "silent-agent" ? SEPARATE_UNREACHABLE_MAX : 1;
-    return first === undefined || same.length <= apartMax ? same : joined(first, same);
+  return [...alike.values()].flatMap((group) => {
+    const [first] = group;
+    const separateMax = first?.name === "silent-agent" ? SEPARATE_UNREACHABLE_MAX : 1;
+    return first === undefined || group.length <= separateMax ? group : joined(first, group);
   });
 }
 
 /** Builds one finding for a group, modelled on the group's first finding. The originals become its `effects`. */
-function joined({ name, cluster, subject, severity, detail, runbook }: Finding, same: readonly Finding[]): Finding {
-  const agents = same.reduce((sum, it) => sum + it.count, 0);
+function joined({ name, cluster, subject, severity, detail, runbook }: Finding, group: readonly Finding[]): Finding {
+  const agents = group.reduce((sum, it) => sum + it.count, 0);
   const names = someOf(
-    same
+    group
       .filter((it) => it.count === 1)
       .slice(0, NAMED_MAX)
       .map((it) => it.subject),
@@ -115,7 +121,10 @@ function joined({ name, cluster, subject, severity, detail, runbook }: Finding, 
           text: `${cluster} ${names}: ${name === "unready-agent" ? "not ready: " : ""}${detail}`,
           detail,
         };
-  return { ...findingOf(name, cluster, { agent: cluster, severity, runbook, count: agents, ...words }), effects: same };
+  return {
+    ...findingOf(name, cluster, { agent: cluster, severity, runbook, count: agents, ...words }),
+    effects: group,
+  };
 }
 
 function append<K>(lists: Map<K, Finding[]>, key: K, finding: Finding): void {

@@ -19,14 +19,14 @@ type Found = readonly [name: FindingName, particulars: FindingDetails];
 export function conditionsOf(facts: ClusterFacts): Finding[] {
   const { cluster, agents } = facts;
   const found = [
-    ...ofContact(facts),
-    ...agents.flatMap((agent) => [...ofState(cluster, agent), ...ofRefusal(facts, agent)]),
-    ...ofMembers(facts),
-    ...ofStore(facts),
-    ...ofObserver(facts),
+    ...contactFindings(facts),
+    ...agents.flatMap((agent) => [...agentStateFindings(cluster, agent), ...refusalFindings(facts, agent)]),
+    ...membershipFindings(facts),
+    ...backupFindings(facts),
+    ...observerFindings(facts),
   ];
-  const reported = agents.flatMap(({ name: agent, agents: agentCount = 1, reported: own = [] }) =>
-    own.map(({ name, severity, text }) => {
+  const reported = agents.flatMap(({ name: agent, agents: agentCount = 1, reported: agentFindings = [] }) =>
+    agentFindings.map(({ name, severity, text }) => {
       const who = agentCount === 1 ? agent : `${agent} and ${count(agentCount - 1, "other")}`;
       return findingOf(name, cluster, {
         agent,
@@ -56,7 +56,7 @@ export function lossOf(cluster: string): FindingName {
 }
 
 /** Findings about a cluster that has never reported, is not responding, or has stopped sending heartbeats. */
-function ofContact({ cluster, agents, isAllAsked, failure, unheardMs }: ClusterFacts): Found[] {
+function contactFindings({ cluster, agents, isAllAsked, failure, unheardMs }: ClusterFacts): Found[] {
   // `unheardMs` is the age of an overdue heartbeat. It is null if there has never been a heartbeat, and undefined if
   // none is overdue. `failure` is set if the routers get no response from the region.
   if (unheardMs === null) {
@@ -69,11 +69,11 @@ function ofContact({ cluster, agents, isAllAsked, failure, unheardMs }: ClusterF
   const isAllSilent = isAllAsked === true && agents.length > 0 && agents.every(({ state }) => state === "silent");
   if (isAllSilent || failure !== undefined) {
     const [only, ...others] = agents;
-    const ofAgents =
+    const silentAgentsText =
       others.length === 0
         ? `${only?.name} does not answer, and is its only agent`
         : `does not answer: all ${agents.length} agents are unreachable`;
-    const text = `${cluster} ${isAllSilent ? ofAgents : `does not answer the routers: ${failure}`}`;
+    const text = `${cluster} ${isAllSilent ? silentAgentsText : `does not answer the routers: ${failure}`}`;
     const title = `${cluster === GLOBAL ? "The global tier" : cluster} does not answer`;
     found.push([lossOf(cluster), { title, text, detail: heartbeat || "Routers get no answer from its agents" }]);
   }
@@ -85,13 +85,13 @@ function ofContact({ cluster, agents, isAllAsked, failure, unheardMs }: ClusterF
 }
 
 /** The finding for an agent that is not running normally. */
-function ofState(cluster: string, facts: AgentFacts): Found[] {
+function agentStateFindings(cluster: string, facts: AgentFacts): Found[] {
   const { name: agent, agents = 1, state, forMs, reasons, through, successor, removal } = facts;
   const who = `${cluster} ${agent}`;
-  const about = (name: FindingName, text: string, more: Partial<FindingDetails> = {}): Found[] => [
+  const agentFinding = (name: FindingName, text: string, more: Partial<FindingDetails> = {}): Found[] => [
     [name, { agent, count: agents, text: `${who} ${text}`, ...more }],
   ];
-  const absent = {
+  const outageDetails = {
     detail: forMs === undefined ? "" : `It has been unreachable for ${duration(forMs)}`,
     ...(removal !== undefined && { remedy: `${IF_GONE} \`${removal} --dry-run\`` }),
   };
@@ -100,27 +100,30 @@ function ofState(cluster: string, facts: AgentFacts): Found[] {
     case "running":
       return [];
     case "expired":
-      return about(
+      return agentFinding(
         "expired-certificate",
         "has an expired certificate: run `patina fleet renew`. An enrolled host renews its own certificate once a signer accepts it",
       );
     case "untrusted":
-      return about("unknown-authority", "has a certificate from an unknown CA");
+      return agentFinding("unknown-authority", "has a certificate from an unknown CA");
     case "unready": {
       const why = reasons?.join("; ") ?? "no reason given";
-      return about("unready-agent", `is not ready: ${why}`, { detail: why });
+      return agentFinding("unready-agent", `is not ready: ${why}`, { detail: why });
     }
     case "stopped":
-      return about("silent-agent", `is stopped${since}`, {
-        ...absent,
+      return agentFinding("silent-agent", `is stopped${since}`, {
+        ...outageDetails,
         title: titleOf(cluster, agent, agents, "is stopped"),
       });
     case "silent": {
       // `through` is the tunnel by which the agent was contacted, and `successor` is a running host with the same name.
       const way = through === undefined ? "" : ` at ${through}: either the agent or the network path is down`;
-      if (successor === undefined) return about("silent-agent", `does not answer${way}${since}`, absent);
+      if (successor === undefined) return agentFinding("silent-agent", `does not answer${way}${since}`, outageDetails);
       const duplicateNote = `Its name is also used by ${successor}, which is running. If the unreachable host is permanently gone, run \`${removal}\``;
-      return about("silent-agent", `does not answer${way}. ${duplicateNote}`, { ...absent, detail: duplicateNote });
+      return agentFinding("silent-agent", `does not answer${way}. ${duplicateNote}`, {
+        ...outageDetails,
+        detail: duplicateNote,
+      });
     }
   }
 }
@@ -129,19 +132,19 @@ function ofState(cluster: string, facts: AgentFacts): Found[] {
  * Reports an agent that rejects the observer's credential. If all agents reject it, the credential is at fault rather
  * than the agent, unless a wrong clock is the cause.
  */
-function ofRefusal({ cluster, agents }: ClusterFacts, { name: agent, refusal }: AgentFacts): Found[] {
+function refusalFindings({ cluster, agents }: ClusterFacts, { name: agent, refusal }: AgentFacts): Found[] {
   if (refusal === undefined) return [];
-  const isAccepted = agents.some(
+  const isAcceptedByAnother = agents.some(
     (it) => (it.state === "running" || it.state === "unready") && it.refusal === undefined,
   );
   const text = `${cluster} ${agent} refuses this command's credential (${refusal})`;
-  return isAccepted || refusal.includes("is a clock wrong?") ? [["refusing-agent", { agent, text }]] : [];
+  return isAcceptedByAnother || refusal.includes("is a clock wrong?") ? [["refusing-agent", { agent, text }]] : [];
 }
 
 /**
  * Findings about revoked agents that are still running, members without any contact, and a network partition (`cut`).
  */
-function ofMembers({ cluster, revoked = [], unheard = [], cut }: ClusterFacts): Found[] {
+function membershipFindings({ cluster, revoked = [], unheard = [], cut }: ClusterFacts): Found[] {
   const divided = cut && `${cluster} is divided: ${cut.by} cannot reach ${cut.names.join(", ")}, so their rows differ`;
   return [
     ...revoked.map((agent): Found => [
@@ -153,23 +156,26 @@ function ofMembers({ cluster, revoked = [], unheard = [], cut }: ClusterFacts): 
       const text = `${cluster} is waiting for ${agent}, which it has not heard from. ${remedy}`;
       return ["unheard-member", { agent, remedy, text }];
     }),
-    ...given("divided-cluster", divided && `${divided}. Check the network and the gossip port between them`),
+    ...findingIfText("divided-cluster", divided && `${divided}. Check the network and the gossip port between them`),
   ];
 }
 
-function ofStore({ cluster, backup, waiting, pendingRestore, unstartedRestore }: ClusterFacts): Found[] {
+function backupFindings({ cluster, backup, waiting, pendingRestore, unstartedRestore }: ClusterFacts): Found[] {
   const waitingMs = backup?.waitingMs ?? 0;
   const ageMs = backup?.ageMs ?? 0;
   const unsaved = `the backup of ${cluster} is ${duration(waitingMs)} behind`;
   return [
-    ...given("waiting-agents", waiting && `${cluster} has agents that are waiting for their data, because ${waiting}`),
-    ...given("pending-restore", pendingRestore && pendingText(cluster, pendingRestore)),
-    ...given(
+    ...findingIfText(
+      "waiting-agents",
+      waiting && `${cluster} has agents that are waiting for their data, because ${waiting}`,
+    ),
+    ...findingIfText("pending-restore", pendingRestore && pendingText(cluster, pendingRestore)),
+    ...findingIfText(
       "unstarted-restore",
       unstartedRestore && `${restoreText(cluster, unstartedRestore)}. Each agent carries it out when it starts`,
     ),
-    ...given("waiting-changes", waitingMs > WAITING_MS_MAX ? unsaved : undefined),
-    ...given(
+    ...findingIfText("waiting-changes", waitingMs > WAITING_MS_MAX ? unsaved : undefined),
+    ...findingIfText(
       "old-checkpoint",
       ageMs > CHECKPOINT_OLD_MS ? `the newest checkpoint of ${cluster} is ${duration(ageMs)} old` : undefined,
     ),
@@ -177,18 +183,28 @@ function ofStore({ cluster, backup, waiting, pendingRestore, unstartedRestore }:
 }
 
 /** Findings about the observer itself, such as agents or a store that it cannot reach. */
-function ofObserver({ cluster, storeFailure, refusal, ownEnding, unreached, partialView }: ClusterFacts): Found[] {
+function observerFindings({
+  cluster,
+  storeFailure,
+  refusal,
+  ownEnding,
+  unreached,
+  partialView,
+}: ClusterFacts): Found[] {
   const source = unreached?.seenBy === undefined ? "unknown" : `as ${unreached.seenBy} sees it`;
   const why = unreached?.isUnasked === true ? "cannot be asked through a local socket" : "this host cannot reach";
   const unread = `the store of ${cluster} cannot be read from here, so it is unknown whether its agents are waiting for a checkpoint`;
   const unchecked = `${cluster} refuses this credential, so only the readiness of its agents is checked`;
   return [
-    ...given("partial-view", partialView && `other regions may be missing from this report, because ${partialView}`),
-    ...given("unread-store", storeFailure && `${unread}: ${storeFailure}`),
-    ...given("unchecked-cluster", refusal && `${unchecked}: ${refusal}`),
+    ...findingIfText(
+      "partial-view",
+      partialView && `other regions may be missing from this report, because ${partialView}`,
+    ),
+    ...findingIfText("unread-store", storeFailure && `${unread}: ${storeFailure}`),
+    ...findingIfText("unchecked-cluster", refusal && `${unchecked}: ${refusal}`),
     // `ownEnding` is a warning that the observer's own certificate expires soon.
-    ...given("expiring-clients", ownEnding && `${cluster}: ${ownEnding}`),
-    ...given(
+    ...findingIfText("expiring-clients", ownEnding && `${cluster}: ${ownEnding}`),
+    ...findingIfText(
       "unreached-agents",
       unreached && `${cluster} has ${count(unreached.agents, "agent")} that ${why}, so their state is ${source}`,
     ),
@@ -196,6 +212,6 @@ function ofObserver({ cluster, storeFailure, refusal, ownEnding, unreached, part
 }
 
 /** Returns the finding if there is a text for it, and otherwise nothing. */
-function given(name: FindingName, text: string | undefined): Found[] {
+function findingIfText(name: FindingName, text: string | undefined): Found[] {
   return text === undefined ? [] : [[name, { text, detail: text }]];
 }

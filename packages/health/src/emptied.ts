@@ -56,16 +56,16 @@ export function changedText({ deleted, stopped, addressChanged }: ChangedMachine
  */
 export function ofEmptied(cluster: string, emptied: EmptiedApps | undefined): Finding[] {
   // `emptied.first` lists only the few most urgent of the `emptied.count` apps.
-  const first = emptied?.first[0];
-  if (emptied === undefined || first === undefined) return [];
+  const mostUrgent = emptied?.first[0];
+  if (emptied === undefined || mostUrgent === undefined) return [];
   const where = cluster === GLOBAL ? "" : ` in ${cluster}`;
-  const explain = `run \`${explainCommand(first.app)}\``;
+  const explain = `run \`${explainCommand(mostUrgent.app)}\``;
   const details = emptied.first.map((it) => `${it.app} (${changedText(it)} ${ago(it.agoMs)})`);
   const listAll = cluster === GLOBAL ? "patina apps list --health emptied" : `patina timeline --region ${cluster}`;
   const many = `${emptied.isWhole ? "" : "At least "}${count(emptied.count, "app")}`;
   const [title, detail] =
     emptied.count === 1
-      ? [`${first.app} lost its last endpoint${where}`, `${changedText(first)} ${ago(first.agoMs)}`]
+      ? [`${mostUrgent.app} lost its last endpoint${where}`, `${changedText(mostUrgent)} ${ago(mostUrgent.agoMs)}`]
       : [
           `${many} lost their last endpoint${where} in the past ${duration(EMPTIED_SHOWN_MS)}`,
           someOf(details, emptied.count),
@@ -84,10 +84,10 @@ export function ofEmptied(cluster: string, emptied: EmptiedApps | undefined): Fi
 
 /** Names the regions that could not be checked for emptied apps. Undefined if every region was checked. */
 export function uncheckedText(unchecked: EmptiedApps["unchecked"]): string | undefined {
-  const [first] = unchecked;
-  if (first === undefined) return undefined;
+  const [mostUrgent] = unchecked;
+  if (mostUrgent === undefined) return undefined;
   const names = unchecked.slice(0, NAMED_MAX).map(({ region }) => region);
-  const why = unchecked.length === 1 ? first.reason : `${first.region}: ${first.reason}`;
+  const why = unchecked.length === 1 ? mostUrgent.reason : `${mostUrgent.region}: ${mostUrgent.reason}`;
   return `Apps that have just lost their last endpoint may go unnoticed in ${someOf(names, unchecked.length)} (${why})`;
 }
 

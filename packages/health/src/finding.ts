@@ -40,9 +40,9 @@ export type FindingDetails = Pick<Finding, "text"> &
 export const APPS = "apps";
 
 /** Builds a finding about `agent`, or about the whole cluster if no agent is given. */
-export function findingOf(name: string, cluster: string, { agent, ...own }: FindingDetails): Finding {
+export function findingOf(name: string, cluster: string, { agent, ...overrides }: FindingDetails): Finding {
   const [severity, title] = kindOf(name);
-  const isOne = agent !== undefined && (own.count ?? 1) === 1;
+  const isAboutOneAgent = agent !== undefined && (overrides.count ?? 1) === 1;
   const clusterLabel = cluster === GLOBAL ? "The global tier" : cluster;
   return {
     name,
@@ -50,11 +50,11 @@ export function findingOf(name: string, cluster: string, { agent, ...own }: Find
     cluster,
     subject: agent ?? cluster,
     count: 1,
-    title: agent === undefined ? `${clusterLabel} ${title}` : titleOf(cluster, agent, own.count ?? 1, title),
+    title: agent === undefined ? `${clusterLabel} ${title}` : titleOf(cluster, agent, overrides.count ?? 1, title),
     detail: "",
-    ...adviceOf(name, cluster, isOne ? workerOf(agent) : undefined),
-    ...own,
-    ...withOwnRunbook(own),
+    ...adviceOf(name, cluster, isAboutOneAgent ? workerOf(agent) : undefined),
+    ...overrides,
+    ...withOwnRunbook(overrides),
     effects: [],
   };
 }
@@ -98,8 +98,8 @@ export function adviceOf(
   cluster: string,
   agent?: string,
 ): Pick<Finding, "impact" | "remedy" | "runbook"> {
-  const [, , general, runbook, impact] = kindOf(name);
-  const remedy = remedyIn(cluster, agent === undefined && general.includes(" NAME ") ? MEMBERS : general);
+  const [, , remedyTemplate, runbook, impact] = kindOf(name);
+  const remedy = remedyIn(cluster, agent === undefined && remedyTemplate.includes(" NAME ") ? MEMBERS : remedyTemplate);
   return {
     impact: cluster === GLOBAL && SINGLE_ROUTER_KINDS.has(name) ? ROUTER_IMPACT : impact,
     remedy: remedy.replace(" NAME ", () => ` ${shellWord(agent ?? "")} `),

@@ -27,14 +27,14 @@ const ORDER = new Map(Object.keys(KINDS).map((name, at) => [name, at]));
  */
 export function judgeFleet({ clusters, hurt }: FleetFacts): Finding[] {
   // The fleet-wide summary of unhealthy apps is preferred. Without it, each region's own list is reported.
-  const ofRegions = clusters.flatMap((it) =>
-    it.hurt ? ofApps("hurt-apps", it.cluster, it.hurt, it.hurt.isWhole) : [],
+  const regionalAppFindings = clusters.flatMap((it) =>
+    it.hurt ? appFindings("hurt-apps", it.cluster, it.hurt, it.hurt.isWhole) : [],
   );
-  const apps = hurt === undefined ? ofRegions : ofFleet(hurt, clusters);
+  const apps = hurt === undefined ? regionalAppFindings : fleetAppFindings(hurt, clusters);
   const emptied = [...ofEmptied(GLOBAL, hurt?.emptied), ...clusters.flatMap((it) => ofEmptied(it.cluster, it.emptied))];
-  const uncounted = clusters.flatMap(({ cluster, hurt: own }) => {
+  const uncounted = clusters.flatMap(({ cluster, hurt: regionalList }) => {
     // The fleet-wide summary names the regions with incomplete counts. Without it, the region's own list says so.
-    const isUncounted = hurt?.uncounted.includes(cluster) ?? own?.isWhole === false;
+    const isUncounted = hurt?.uncounted.includes(cluster) ?? regionalList?.isWhole === false;
     if (!isUncounted) return [];
     const detail = "More apps may be unhealthy there";
     return findingOf("uncounted-apps", cluster, {
@@ -59,7 +59,7 @@ function sortOrderOf({ name, cluster, subject }: Finding): number {
   return name === "lost-region" && subject === cluster ? -1 : (ORDER.get(name) ?? ORDER.size);
 }
 
-function ofFleet({ down, degraded, uncounted }: UnhealthyApps, clusters: readonly ClusterFacts[]): Finding[] {
+function fleetAppFindings({ down, degraded, uncounted }: UnhealthyApps, clusters: readonly ClusterFacts[]): Finding[] {
   const isWhole = uncounted.length === 0;
   // A region that the routers have lost may still be serving its apps. That is likely if the observer has contacted the
   // region's agents itself (`isAllAsked`), and found one running.
@@ -69,10 +69,10 @@ function ofFleet({ down, degraded, uncounted }: UnhealthyApps, clusters: readonl
       (it) => it.cluster === region && it.isAllAsked === true && it.agents.some(({ state }) => state === "running"),
     );
   return [
-    ...ofApps("down-apps", GLOBAL, down, isWhole, down.causes.every(isOnlyCutOff) ? "may be down" : undefined),
+    ...appFindings("down-apps", GLOBAL, down, isWhole, down.causes.every(isOnlyCutOff) ? "may be down" : undefined),
     // If a region has not counted its apps, do not claim that other regions serve these: they may be unhealthy there
     // too.
-    ...ofApps("degraded-apps", GLOBAL, degraded, isWhole, isWhole ? undefined : "is down in one region or more"),
+    ...appFindings("degraded-apps", GLOBAL, degraded, isWhole, isWhole ? undefined : "is down in one region or more"),
   ];
 }
 
@@ -80,7 +80,7 @@ function ofFleet({ down, degraded, uncounted }: UnhealthyApps, clusters: readonl
  * Builds one finding for a group of unhealthy apps, or none if the group is empty. `isWhole` is false if the count may
  * be too low. `predicate` completes "1 app …", and defaults to the title of the finding's kind.
  */
-function ofApps(
+function appFindings(
   name: FindingName,
   cluster: string,
   apps: Apps,

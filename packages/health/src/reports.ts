@@ -73,14 +73,14 @@ const STATES = { dead: "silent", stopped: "stopped", behind: "unready" } as cons
  * included so that none of its problems is hidden.
  */
 export function reportedIn({ version, findings, warnings = [], problems = [] }: Readiness): readonly Reported[] {
-  const own =
+  const agentFindings =
     findings ??
     warnings.map((text): Reported => ({
       name: "unnamed",
       severity: problems.includes(text) ? "problem" : "warning",
       text,
     }));
-  return version === undefined || isSupported(version) ? own : [oldRelease(version), ...own];
+  return version === undefined || isSupported(version) ? agentFindings : [oldRelease(version), ...agentFindings];
 }
 
 export function factsOfReport(
@@ -93,8 +93,8 @@ export function factsOfReport(
         ?.filter((it) => it.state === reportedState)
         .map(({ worker, ...rest }) => ({ ...rest, name: worker, state })) ?? [];
     // The workers that the report counts but does not name are combined into one entry, such as "7 agents".
-    const agents = (workers[reportedState] ?? 0) - named.length;
-    return agents <= 0 ? named : [...named, { name: count(agents, "agent"), state, agents }];
+    const unnamedCount = (workers[reportedState] ?? 0) - named.length;
+    return unnamedCount <= 0 ? named : [...named, { name: count(unnamedCount, "agent"), state, agents: unnamedCount }];
   });
   // Skip `unready-agent`, because `unwell` already has those agents and their reasons.
   const reporting = notices
@@ -123,8 +123,14 @@ export function factsOfReport(
  * If the region is unreachable, its last report is ignored, because it says nothing about the agents' current state.
  */
 export function factsOfRegion({ region, grade, heardAgeMs, failure, waiting, report }: Overview): ClusterFacts {
-  const own = report === null || failure !== null ? { cluster: region, agents: [] } : factsOfReport(region, report);
-  return { ...own, failure: failure ?? undefined, unheardMs: grade === "fresh" ? undefined : heardAgeMs, waiting };
+  const reportedFacts =
+    report === null || failure !== null ? { cluster: region, agents: [] } : factsOfReport(region, report);
+  return {
+    ...reportedFacts,
+    failure: failure ?? undefined,
+    unheardMs: grade === "fresh" ? undefined : heardAgeMs,
+    waiting,
+  };
 }
 
 export function factsOfFleet(fleet: {

@@ -19,8 +19,8 @@ export function routerHostsAmong(
 ): string[] | undefined {
   const hosts = new Set(members.map(hostOf));
   if (routers === undefined && hosts.has(undefined)) return undefined;
-  const ofRouters = routers === undefined ? hosts : new Set(routers.map(hostOf));
-  return [...ofRouters].flatMap((host) => (host !== undefined && hosts.has(host) ? host : [])).sort();
+  const routerHostSet = routers === undefined ? hosts : new Set(routers.map(hostOf));
+  return [...routerHostSet].flatMap((host) => (host !== undefined && hosts.has(host) ? host : [])).sort();
 }
 
 function hostOf(api: string | undefined): string | undefined {

@@ -22,9 +22,9 @@ export class ColumnNames {
   readonly columns: readonly ImportColumn[];
   /** The field that `--map` names for a column. */
   readonly mapped = new Map<ImportColumn, string>();
-  readonly #exact = new Map<string, ImportColumn>();
+  readonly #byName = new Map<string, ImportColumn>();
   /** The columns by normalised name. The value is undefined if the name is ambiguous, as for `a_b` and `ab`. */
-  readonly #plain = new Map<string, ImportColumn | undefined>();
+  readonly #byPlainName = new Map<string, ImportColumn | undefined>();
 
   /** Throws `bad-request` for a mapping to a column that does not exist. */
   constructor(table: TableSchema, mappings: readonly string[] = []) {
@@ -32,8 +32,8 @@ export class ColumnNames {
     this.columns = table.columns.filter(({ isGenerated }) => !isGenerated).map((it) => ({ ...it, kind: kindOf(it) }));
     for (const column of this.columns) {
       const plain = plainName(column.name);
-      this.#exact.set(column.name.toLowerCase(), column).set(column.name, column);
-      this.#plain.set(plain, this.#plain.has(plain) ? undefined : column);
+      this.#byName.set(column.name.toLowerCase(), column).set(column.name, column);
+      this.#byPlainName.set(plain, this.#byPlainName.has(plain) ? undefined : column);
     }
     for (const mapping of mappings) {
       const [, name = "", field = ""] = /^([^=]+)=(.+)$/s.exec(mapping) ?? [];
@@ -48,7 +48,9 @@ export class ColumnNames {
 
   /** Finds a field's column, trying the exact name first, then ignoring case, and finally ignoring separators too. */
   find(name: string): ImportColumn | undefined {
-    return this.#exact.get(name) ?? this.#exact.get(name.trim().toLowerCase()) ?? this.#plain.get(plainName(name));
+    return (
+      this.#byName.get(name) ?? this.#byName.get(name.trim().toLowerCase()) ?? this.#byPlainName.get(plainName(name))
+    );
   }
 
   /** Returns the error for a field that matches no column. */

@@ -48,7 +48,7 @@ export async function copyCorrosion(
     const client = await connect();
     const { tables } = parseSchema((await client.call(API.getSchema)).sql);
     const copied: CopiedTable[] = [];
-    const matches = matchAll(db, chosenOf(names, options.without), tables);
+    const matches = matchAll(db, tablesToCopy(names, options.without), tables);
     assertRealsAreKept(db, path, matches);
     if (options.isPruned && options.confirm !== undefined) {
       // A first pass only counts the rows to delete, so that the user can confirm before anything is written.
@@ -113,7 +113,7 @@ function checkGaps(db: Database, path: string, { isPruned, allowsGaps, onNote }:
   });
 }
 
-function chosenOf(names: readonly string[], without: readonly string[]): string[] {
+function tablesToCopy(names: readonly string[], without: readonly string[]): string[] {
   const unknown = without.find((name) => !names.includes(name));
   if (unknown === undefined) return names.filter((name) => !without.includes(name));
   throw new AppError("bad-request", `Corrosion replicates no table ${unknown}`, {
@@ -140,16 +140,16 @@ function matchAll(db: Database, names: readonly string[], tables: readonly Table
  * leaves out generated columns, which the region computes itself.
  */
 function match(db: Database, name: string, tables: readonly TableSchema[]): Match | string {
-  const found = db.prepare("SELECT name, pk FROM pragma_table_info(?) ORDER BY pk").all(name) as {
+  const sourceColumns = db.prepare("SELECT name, pk FROM pragma_table_info(?) ORDER BY pk").all(name) as {
     name: string;
     pk: bigint;
   }[];
   const table = tables.find((it) => it.name === name);
-  const columns = found.map((it) => it.name);
+  const columns = sourceColumns.map((it) => it.name);
   if (table === undefined) return `the table ${name}`;
   const missing = columns.filter((column) => !table.columns.some((it) => it.name === column && !it.isGenerated));
   if (missing.length > 0) return `these columns of ${name}: ${missing.join(", ")}`;
-  const key = found
+  const key = sourceColumns
     .filter(({ pk }) => pk > 0n)
     .map((it) => it.name)
     .join(", ");
@@ -180,15 +180,17 @@ async function prune(db: Database, table: TableSchema, client: PatinaClient, may
   // Each result row is a single text with the whole key, such as `'web', 3`.
   const select = `SELECT ${table.key.map((column) => `quote(${quoteName(column)})`).join(" || ', ' || ")} FROM ${name}`;
   let deleted = 0;
-  for (let after = ""; ;) {
-    const page = (await client.query(`${select} ${after} ORDER BY ${key} LIMIT ${KEYS_PER_PAGE}`)).rows.map(String);
+  for (let afterLastKey = ""; ;) {
+    const page = (await client.query(`${select} ${afterLastKey} ORDER BY ${key} LIMIT ${KEYS_PER_PAGE}`)).rows.map(
+      String,
+    );
     if (page.length === 0) return deleted;
-    const gone = page.filter(
+    const keysToDelete = page.filter(
       (literal) => db.prepare(`SELECT 1 FROM ${name} WHERE (${key}) = (${literal})`).get() === undefined,
     );
-    if (mayWrite && gone.length > 0)
-      await client.transact(gone.map((literal) => `DELETE FROM ${name} WHERE (${key}) = (${literal})`));
-    deleted += gone.length;
-    after = `WHERE (${key}) > (${page.at(-1)})`;
+    if (mayWrite && keysToDelete.length > 0)
+      await client.transact(keysToDelete.map((literal) => `DELETE FROM ${name} WHERE (${key}) = (${literal})`));
+    deleted += keysToDelete.length;
+    afterLastKey = `WHERE (${key}) > (${page.at(-1)})`;
   }
 }

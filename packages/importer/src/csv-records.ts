@@ -64,10 +64,10 @@ export class CsvReader {
   readonly #isPadded: boolean;
   #bytes = Buffer.alloc(0);
   /** The offset in `#bytes` at which the next record begins. */
-  #at = 0;
+  #recordStart = 0;
   /** The number of lines consumed so far. */
   #line = 0;
-  #isLast = false;
+  #isLastChunk = false;
 
   constructor({ delimiter, isPadded }: CsvDialect) {
     this.#delimiter = delimiter.charCodeAt(0);
@@ -76,11 +76,11 @@ export class CsvReader {
 
   /** Returns the records that this chunk completes, and keeps the remaining bytes for the next call. */
   read(chunk: Uint8Array, isLast: boolean, recordsMax = Infinity): CsvRecord[] {
-    this.#bytes = Buffer.concat([this.#bytes.subarray(this.#at), chunk]);
-    this.#at = 0;
-    this.#isLast = isLast;
+    this.#bytes = Buffer.concat([this.#bytes.subarray(this.#recordStart), chunk]);
+    this.#recordStart = 0;
+    this.#isLastChunk = isLast;
     const records: CsvRecord[] = [];
-    while (this.#at < this.#bytes.length && records.length < recordsMax) {
+    while (this.#recordStart < this.#bytes.length && records.length < recordsMax) {
       const record = this.#next();
       if (record === undefined) break;
       if (record.bytes.length > 0) records.push(record);
@@ -100,11 +100,13 @@ export class CsvReader {
 
   /** Consumes the record that ends at `end`, together with its line ending. */
   #take(end: number, fields: readonly CsvField[]): CsvRecord {
-    const bytes = this.#bytes.subarray(this.#at, end);
-    const isPair = this.#bytes[end] === CARRIAGE_RETURN && this.#bytes[end + 1] === LINE_FEED;
-    this.#at = end + (isPair ? 2 : 1);
-    const inside = fields.map(({ text, isQuoted }) => (isQuoted ? (text.match(/\r\n|\r|\n/g)?.length ?? 0) : 0));
-    this.#line += inside.reduce((sum, ends) => sum + ends, 1);
+    const bytes = this.#bytes.subarray(this.#recordStart, end);
+    const isCrLf = this.#bytes[end] === CARRIAGE_RETURN && this.#bytes[end + 1] === LINE_FEED;
+    this.#recordStart = end + (isCrLf ? 2 : 1);
+    const lineBreaksPerField = fields.map(({ text, isQuoted }) =>
+      isQuoted ? (text.match(/\r\n|\r|\n/g)?.length ?? 0) : 0,
+    );
+    this.#line += lineBreaksPerField.reduce((sum, ends) => sum + ends, 1);
     return { line: this.#line, bytes, fields };
   }
 
@@ -114,12 +116,13 @@ export class CsvReader {
   #scan(): Scanned {
     const delimiter = this.#delimiter;
     const fields: CsvField[] = [];
-    for (let at = this.#at; ; at++) {
+    for (let at = this.#recordStart; ; at++) {
       at = this.#afterPadding(at);
-      const offset = at - this.#at;
-      const field = this.#bytes[at] === QUOTE ? this.#quoted(at) : this.#plain(at, delimiter);
+      const offset = at - this.#recordStart;
+      const field = this.#bytes[at] === QUOTE ? this.#scanQuoted(at) : this.#scanUnquoted(at, delimiter);
       if (typeof field === "string") return { problem: field, offset };
-      if (field === undefined || field.end - this.#at > RECORD_BYTES_MAX) return this.#unlessTooLong(offset);
+      if (field === undefined || field.end - this.#recordStart > RECORD_BYTES_MAX)
+        return this.#incompleteOrTooLong(offset);
       fields.push(field);
       at = this.#afterPadding(field.end);
       const next = this.#bytes[at];
@@ -131,25 +134,30 @@ export class CsvReader {
   }
 
   /** Scans a quoted field. Returns undefined if more bytes are needed, or a string that describes a syntax error. */
-  #quoted(start: number): (CsvField & { readonly end: number }) | string | undefined {
+  #scanQuoted(start: number): (CsvField & { readonly end: number }) | string | undefined {
     const bytes = this.#bytes;
     let close = bytes.indexOf(QUOTE, start + 1);
     while (close !== -1 && bytes[close + 1] === QUOTE) close = bytes.indexOf(QUOTE, close + 2);
-    if (close === -1) return this.#isLast ? "a quote is not closed" : undefined;
+    if (close === -1) return this.#isLastChunk ? "a quote is not closed" : undefined;
     const text = bytes.toString("utf8", start + 1, close).replaceAll('""', '"');
-    return { text, isQuoted: true, offset: start - this.#at, end: close + 1 };
+    return { text, isQuoted: true, offset: start - this.#recordStart, end: close + 1 };
   }
 
   /** Scans an unquoted field, with the same results as `#scanQuoted`. */
-  #plain(start: number, delimiter: number): (CsvField & { readonly end: number }) | string | undefined {
+  #scanUnquoted(start: number, delimiter: number): (CsvField & { readonly end: number }) | string | undefined {
     const bytes = this.#bytes;
     for (let end = start; end <= bytes.length; end++) {
       const byte = bytes[end];
       if (byte === QUOTE) return "a field with a quote inside must be quoted, and the quote doubled";
-      if (byte === undefined && !this.#isLast) return undefined;
+      if (byte === undefined && !this.#isLastChunk) return undefined;
       if (byte === undefined || byte === delimiter || byte === LINE_FEED || byte === CARRIAGE_RETURN) {
         const text = bytes.toString("utf8", start, end);
-        return { text: this.#isPadded ? text.trimEnd() : text, isQuoted: false, offset: start - this.#at, end };
+        return {
+          text: this.#isPadded ? text.trimEnd() : text,
+          isQuoted: false,
+          offset: start - this.#recordStart,
+          end,
+        };
       }
     }
     return undefined;
@@ -162,9 +170,9 @@ export class CsvReader {
   }
 
   /** Asks for more bytes, unless the record has already exceeded the size limit. */
-  #unlessTooLong(offset: number): Scanned {
-    if (this.#bytes.length - this.#at <= RECORD_BYTES_MAX) return "incomplete";
-    const isOneLine = (this.#lineEnd() ?? Infinity) - this.#at > RECORD_BYTES_MAX;
+  #incompleteOrTooLong(offset: number): Scanned {
+    if (this.#bytes.length - this.#recordStart <= RECORD_BYTES_MAX) return "incomplete";
+    const isOneLine = (this.#lineEnd() ?? Infinity) - this.#recordStart > RECORD_BYTES_MAX;
     return {
       problem: `it has more than ${RECORD_BYTES_MAX} bytes${isOneLine ? "" : ": is a quote not closed?"}`,
       offset,
@@ -174,14 +182,14 @@ export class CsvReader {
   /** Whether the buffer ends here, so that the next chunk could still complete a CRLF or a doubled quote. */
   #needsMoreBytesAt(end: number): boolean {
     const isAtEnd = end >= this.#bytes.length - (this.#bytes[end] === CARRIAGE_RETURN ? 1 : 0);
-    return isAtEnd && !this.#isLast;
+    return isAtEnd && !this.#isLastChunk;
   }
 
   /** Returns the end of the current line, or undefined if more bytes are needed. */
   #lineEnd(): number | undefined {
-    const rest = this.#bytes.subarray(this.#at);
+    const rest = this.#bytes.subarray(this.#recordStart);
     const ends = [rest.indexOf(LINE_FEED), rest.indexOf(CARRIAGE_RETURN)].filter((end) => end !== -1);
-    const end = this.#at + Math.min(rest.length, ...ends);
+    const end = this.#recordStart + Math.min(rest.length, ...ends);
     if (!this.#needsMoreBytesAt(end)) return end;
     if (rest.length <= LINE_BYTES_MAX) return undefined;
     const line = this.#line + 1;

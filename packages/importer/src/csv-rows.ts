@@ -41,12 +41,16 @@ export async function* csvRows(
   if (titleLines.length > 0) options.onNote(`line ${header.line} names the columns; the text above it is left out`);
   // A fully quoted header suggests an exporter that quotes everything, even NULL. Warn about the first such field,
   // unless `--null ''` has already settled its meaning.
-  let mayQuoteAll = header.fields.every(({ isQuoted }) => isQuoted) && options.null?.includes("") !== true;
+  let shouldWarnOfEmptyText = header.fields.every(({ isQuoted }) => isQuoted) && options.null?.includes("") !== true;
   for await (const records of rows) {
-    const unclear = mayQuoteAll ? records.find((record) => hasAmbiguousEmptyField(record, layout)) : undefined;
-    if (unclear !== undefined) {
-      options.onNote(`line ${unclear.line}: "" is read as empty text; if it stands for no value, add --null ''`);
-      mayQuoteAll = false;
+    const ambiguousRecord = shouldWarnOfEmptyText
+      ? records.find((record) => hasAmbiguousEmptyField(record, layout))
+      : undefined;
+    if (ambiguousRecord !== undefined) {
+      options.onNote(
+        `line ${ambiguousRecord.line}: "" is read as empty text; if it stands for no value, add --null ''`,
+      );
+      shouldWarnOfEmptyText = false;
     }
     yield records.map((record) =>
       converted({ number: record.line, source: record.bytes }, () => rowOf(record, layout)),
@@ -56,10 +60,10 @@ export async function* csvRows(
 
 /** Whether a record has a `""` that may mean NULL. An exporter that quotes every field writes both in the same way. */
 function hasAmbiguousEmptyField({ fields }: CsvRecord, { targets }: Layout): boolean {
-  const takesBoth = ({ kind, isNullable }: ImportColumn): boolean => kind === "text" && isNullable;
+  const acceptsNullAndEmptyText = ({ kind, isNullable }: ImportColumn): boolean => kind === "text" && isNullable;
   return (
     fields.every(({ isQuoted }) => isQuoted) &&
-    fields.some(({ text }, i) => text === "" && targets[i]?.some(takesBoth) === true)
+    fields.some(({ text }, i) => text === "" && targets[i]?.some(acceptsNullAndEmptyText) === true)
   );
 }
 
@@ -69,8 +73,8 @@ function hasAmbiguousEmptyField({ fields }: CsvRecord, { targets }: Layout): boo
  */
 function columnsFor(name: string, names: ColumnNames): ImportColumn[] {
   const mapped = [...names.mapped].flatMap(([column, field]) => (plainName(field) === plainName(name) ? [column] : []));
-  const own = names.find(name);
-  return own === undefined || names.mapped.has(own) ? mapped : [own, ...mapped];
+  const columnOfSameName = names.find(name);
+  return columnOfSameName === undefined || names.mapped.has(columnOfSameName) ? mapped : [columnOfSameName, ...mapped];
 }
 
 /**
@@ -78,24 +82,26 @@ function columnsFor(name: string, names: ColumnNames): ImportColumn[] {
  * missing.
  */
 function targetsOf(header: CsvRecord, names: ColumnNames, { ignoreUnknown }: ReadOptions): ImportColumn[][] {
-  const seen = new Set<ImportColumn>();
+  const filledColumns = new Set<ImportColumn>();
   const targets = header.fields.map(({ text, offset }) => {
     const columns = columnsFor(text, names);
     // A field may fill no column if it has no name, or if `--map` fills its column from another field.
     const isUnknown = columns.length === 0 && text.trim() !== "" && names.find(text) === undefined;
     if (isUnknown && text.includes(REPLACEMENT)) throw atOffset(header, offset, notUtf8("the header"));
     if (isUnknown && ignoreUnknown !== true) throw atOffset(header, offset, names.unknown(text, "bad-request"));
-    if (columns.some((column) => seen.has(column))) throw atOffset(header, offset, namedTwice(text));
-    for (const column of columns) seen.add(column);
+    if (columns.some((column) => filledColumns.has(column))) throw atOffset(header, offset, namedTwice(text));
+    for (const column of columns) filledColumns.add(column);
     return columns;
   });
-  const absent = names.columns.find((column) => (column.isKey || names.mapped.has(column)) && !seen.has(column));
-  if (absent === undefined) return targets;
-  const hint = `Add it to the header, or name the field that holds it: --map ${absent.name}=FIELD.`;
+  const missingColumn = names.columns.find(
+    (column) => (column.isKey || names.mapped.has(column)) && !filledColumns.has(column),
+  );
+  if (missingColumn === undefined) return targets;
+  const hint = `Add it to the header, or name the field that holds it: --map ${missingColumn.name}=FIELD.`;
   throw atOffset(
     header,
     0,
-    new AppError("bad-request", `the header has no ${names.mapped.get(absent) ?? absent.name}`, { hint }),
+    new AppError("bad-request", `the header has no ${names.mapped.get(missingColumn) ?? missingColumn.name}`, { hint }),
   );
 }
 

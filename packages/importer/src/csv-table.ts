@@ -33,11 +33,11 @@ const HEADER_WITHIN = 50;
  */
 export function csvTable({ start, chunks }: TextStream, isExpected: (name: string) => boolean): CsvTable {
   // If the file begins with a line such as `sep=;`, only that separator is tried, and the line itself is skipped.
-  const declared = /^"?sep=([\t!#-~])"?[\r\n]/i.exec(start.toString("latin1", 0, 16))?.[1];
-  const candidates = (declared === undefined ? DELIMITERS : [declared]).flatMap((delimiter) => {
+  const declaredDelimiter = /^"?sep=([\t!#-~])"?[\r\n]/i.exec(start.toString("latin1", 0, 16))?.[1];
+  const candidates = (declaredDelimiter === undefined ? DELIMITERS : [declaredDelimiter]).flatMap((delimiter) => {
     const records = new CsvReader({ delimiter, isPadded: true })
       .read(start, true, HEADER_WITHIN)
-      .slice(declared === undefined ? 0 : 1)
+      .slice(declaredDelimiter === undefined ? 0 : 1)
       .filter((it) => !isEmpty(it));
     return records.map((header, i) => {
       const names = new Set(header.fields.map(({ text }) => text).filter(isExpected));
@@ -80,12 +80,12 @@ export function assertReadable(record: CsvRecord, { fields: names }: CsvRecord):
 }
 
 /** Adds a position to an error: the file's line and column for the byte at `offset` in the record. */
-export function atOffset({ line: last, bytes }: CsvRecord, offset: number, thrown: unknown): AppError {
-  const upTo = (end: number): ReturnType<typeof textPositionOf> =>
+export function atOffset({ line: lastLine, bytes }: CsvRecord, offset: number, thrown: unknown): AppError {
+  const positionInRecord = (end: number): ReturnType<typeof textPositionOf> =>
     textPositionOf(Buffer.from(bytes.subarray(0, end)).toString(), end);
-  const { line, column } = upTo(offset);
+  const { line, column } = positionInRecord(offset);
   // A record can span several lines, and knows only the number of its last one.
-  const linesBeforeRecord = last - upTo(bytes.length).line;
+  const linesBeforeRecord = lastLine - positionInRecord(bytes.length).line;
   return atPlace({ line: linesBeforeRecord + line, column }, thrown);
 }
 
@@ -94,9 +94,12 @@ export function atOffset({ line: last, bytes }: CsvRecord, offset: number, throw
  * rows would otherwise be skipped as titles.
  */
 function refuseRowsAbove(header: CsvRecord, above: readonly CsvRecord[]): void {
-  const filled = ({ fields }: CsvRecord): number => fields.filter((field) => !isBlank(field)).length;
+  const filledFieldCount = ({ fields }: CsvRecord): number => fields.filter((field) => !isBlank(field)).length;
   const row = above.find(
-    (it) => it.fields.length === header.fields.length && filled(it) > filled(header) / 2 && !isComment(it),
+    (it) =>
+      it.fields.length === header.fields.length &&
+      filledFieldCount(it) > filledFieldCount(header) / 2 &&
+      !isComment(it),
   );
   if (row === undefined) return;
   throw atPlace(

@@ -22,13 +22,13 @@ const MISSING = /^(null|none|nan|#?n\/?a|\\N|-)$/i;
 /** Returns a JSON value, or undefined to leave the column out. Throws `bad-request` if the field does not fit the column. */
 export function csvValue(column: ImportColumn, { text, isQuoted }: Omit<CsvField, "offset">, style: CsvStyle): unknown {
   const { kind, isNullable } = column;
-  const absent = isNullable ? null : undefined;
+  const nullOrDefault = isNullable ? null : undefined;
   // `style.null` lists the texts that stand for NULL. In a text column, quotes make such a text an ordinary value.
   const isQuotedText = isQuoted && text !== "" && kind === "text";
-  if (!isQuotedText && style.null?.includes(text) === true) return absent;
+  if (!isQuotedText && style.null?.includes(text) === true) return nullOrDefault;
   if (kind === "text") return text === "" && !isQuoted && isNullable ? null : text;
   const field = text.trim();
-  if (field === "") return absent;
+  if (field === "") return nullOrDefault;
   if (kind === "any") return valueToJson(isQuoted ? text : (plainNumber(text) ?? text));
   if (kind === "blob") {
     const digits = field.replace(/^[\\0]x/, "");

@@ -67,12 +67,12 @@ class ObjectSplitter {
   }
 
   read(chunk: Uint8Array): void {
-    const kept = this.#depth === 0 ? "" : this.#text.slice(this.#start);
-    if (kept.length > LINE_BYTES_MAX)
+    const unfinishedObject = this.#depth === 0 ? "" : this.#text.slice(this.#start);
+    if (unfinishedObject.length > LINE_BYTES_MAX)
       throw broken(this.#place, `the object has more than ${LINE_BYTES_MAX} bytes`, PICK_HINT);
-    this.#text = kept + Buffer.from(chunk).toString("latin1");
+    this.#text = unfinishedObject + Buffer.from(chunk).toString("latin1");
     this.#start = 0;
-    for (let at = kept.length; at < this.#text.length; at++) {
+    for (let at = unfinishedObject.length; at < this.#text.length; at++) {
       const character = this.#text.charAt(at);
       if (character < "\x80" || character >= "\xc0") this.#column++; // UTF-8 continuation bytes do not count.
       if (this.#state !== "outside") this.#inString(character);

@@ -28,16 +28,16 @@ export async function* jsonRows(
   const chunks = text.start.includes(LINE_FEED) ? text.chunks : withLineFeeds(text);
   // An array holds the rows if it has one of the usual names, unless the object around it looks like a row itself:
   // either that name is a column, or a key column came earlier.
-  const isRowList = (name: string, before: readonly string[]): boolean =>
+  const isRowList = (name: string, earlierNames: readonly string[]): boolean =>
     [...ROW_LISTS, names.table.name].includes(name) &&
     names.find(name) === undefined &&
-    !before.some((it) => names.find(it)?.isKey === true);
+    !earlierNames.some((it) => names.find(it)?.isKey === true);
   // The input is read line by line where possible, so that one malformed line does not affect the others.
-  const first = /\S.*/.exec(text.start.toString())?.[0] ?? "";
+  const firstLine = /\S.*/.exec(text.start.toString())?.[0] ?? "";
   // Find the name of the first array on the first line, as in `{"kind": "List", "items": [`.
-  const wrapper = /^\{[^[{]*?(?:\{[^[{]*?)?"(\w+)"\s*:\s*\[/.exec(first.slice(0, 1000))?.[1] ?? "";
-  const startsArrayOrMultilineObject = /^(\[|\{\s*$)/.test(first);
-  if (options.format === "json" || startsArrayOrMultilineObject || isRowList(wrapper, [])) {
+  const firstArrayName = /^\{[^[{]*?(?:\{[^[{]*?)?"(\w+)"\s*:\s*\[/.exec(firstLine.slice(0, 1000))?.[1] ?? "";
+  const startsArrayOrMultilineObject = /^(\[|\{\s*$)/.test(firstLine);
+  if (options.format === "json" || startsArrayOrMultilineObject || isRowList(firstArrayName, [])) {
     let number = 0;
     for await (const page of jsonObjects(chunks, isRowList)) {
       yield page.map(({ bytes, place }) => {
@@ -70,14 +70,14 @@ class ObjectRows {
   readonly #names: ColumnNames;
   readonly #options: ReadOptions;
   /** Fields of `--map` that no object has had so far. */
-  readonly #unseen: Set<string>;
+  readonly #unseenMappedFields: Set<string>;
   /** Whether the user has been told which columns a tool's output fills. That note is shown only once. */
   #isToolNoted = false;
 
   constructor(names: ColumnNames, options: ReadOptions) {
     this.#names = names;
     this.#options = options;
-    this.#unseen = new Set(names.mapped.values());
+    this.#unseenMappedFields = new Set(names.mapped.values());
   }
 
   /** Converts one object to a JSON row with the table's column names. Returns no bytes for a blank line. */
@@ -87,7 +87,7 @@ class ObjectRows {
     const values = this.#valuesFromToolOutput(object) ?? this.#valuesFromFields(object);
     for (const [column, path] of this.#names.mapped) {
       values.set(column, valueAt(object, path));
-      if (values.get(column) !== undefined) this.#unseen.delete(path);
+      if (values.get(column) !== undefined) this.#unseenMappedFields.delete(path);
     }
     const row = Buffer.from(
       stringifyExactly(Object.fromEntries([...values].map(([{ name }, value]) => [name, value]))),
@@ -97,7 +97,8 @@ class ObjectRows {
   }
 
   end(): void {
-    for (const path of this.#unseen) this.#options.onNote(`no object has the field ${path} that --map names`);
+    for (const path of this.#unseenMappedFields)
+      this.#options.onNote(`no object has the field ${path} that --map names`);
   }
 
   #valuesFromFields(object: Fields): Map<ImportColumn, unknown> {
@@ -119,21 +120,21 @@ class ObjectRows {
 
   /** Extracts the column values from an object that kubectl, Docker or Podman printed. Undefined for other objects. */
   #valuesFromToolOutput(object: Fields): Map<ImportColumn, unknown> | undefined {
-    const known = toolObject(object, this.#names.table.name);
+    const toolOutput = toolObject(object, this.#names.table.name);
     // If the table has a column for each of the object's fields, the object is imported without flattening.
     const matchesTable = (): boolean =>
       Object.keys(object).every((name) => this.#names.find(name) !== undefined) &&
       this.#names.table.key.every((name) => name in object);
-    if (known === undefined || matchesTable()) return undefined;
+    if (toolOutput === undefined || matchesTable()) return undefined;
     const values = new Map<ImportColumn, unknown>();
-    for (const [name, value] of known.fields) {
+    for (const [name, value] of toolOutput.fields) {
       const column = this.#names.find(name);
       if (column !== undefined && value !== undefined && value !== null) values.set(column, value);
     }
     if (!this.#isToolNoted) {
       const filled = [...values.keys()].map(({ name }) => name).join(", ");
       this.#options.onNote(
-        `objects of ${known.tool} fill ${filled || "no column"}; --map COLUMN=FIELD takes other fields`,
+        `objects of ${toolOutput.tool} fill ${filled || "no column"}; --map COLUMN=FIELD takes other fields`,
       );
     }
     this.#isToolNoted = true;

@@ -24,13 +24,19 @@ const STATES = new Map([
 export function toolObject(object: Fields, table: string): ToolObject | undefined {
   const isMachine = table === "machines";
   if ("apiVersion" in object && "kind" in object && isFields(object["metadata"])) {
-    const parts = [object["status"], object["spec"], object["metadata"], object, ofKubernetes(object, isMachine)];
+    const parts = [
+      object["status"],
+      object["spec"],
+      object["metadata"],
+      object,
+      derivedKubernetesFields(object, isMachine),
+    ];
     return { tool: "Kubernetes", fields: parts.filter(isFields).flatMap((part) => Object.entries(part)) };
   }
   if (!("Image" in object && "Names" in object && ("ID" in object || "Id" in object))) return undefined;
   return {
     tool: "Docker or Podman",
-    fields: [object, ofContainer(object, isMachine)].flatMap((part) => Object.entries(part)),
+    fields: [object, derivedContainerFields(object, isMachine)].flatMap((part) => Object.entries(part)),
   };
 }
 
@@ -42,7 +48,7 @@ export function valueAt(value: unknown, path: string): unknown {
   return names.map((name) => valueAt(value[name], path.slice(name.length + 1))).find((found) => found !== undefined);
 }
 
-function ofKubernetes(object: Fields, isMachine: boolean): Fields {
+function derivedKubernetesFields(object: Fields, isMachine: boolean): Fields {
   const at = (path: string): unknown => valueAt(object, path);
   const phase = at("status.phase");
   const ip = at("status.podIP");
@@ -52,9 +58,9 @@ function ofKubernetes(object: Fields, isMachine: boolean): Fields {
     Array.isArray(conditions) &&
     conditions.some((it) => valueAt(it, "type") === "Ready" && valueAt(it, "status") !== "True");
   // A started machine receives traffic, so a pod that is unready or terminating must not count as running.
-  let serving = phase;
-  if (at("metadata.deletionTimestamp")) serving = "stopping";
-  else if (phase === "Running" && isUnready) serving = "pending";
+  let effectivePhase = phase;
+  if (at("metadata.deletionTimestamp")) effectivePhase = "stopping";
+  else if (phase === "Running" && isUnready) effectivePhase = "pending";
   return {
     id:
       at("metadata.uid") ??
@@ -64,14 +70,14 @@ function ofKubernetes(object: Fields, isMachine: boolean): Fields {
       at("metadata.labels.app") ??
       at("metadata.labels.k8s-app") ??
       at("metadata.name"),
-    state: isMachine ? stateOf(serving) : phase,
+    state: isMachine ? stateOf(effectivePhase) : phase,
     address: typeof ip === "string" && typeof port === "number" ? `${ip.includes(":") ? `[${ip}]` : ip}:${port}` : ip,
     image: at("spec.containers.0.image") ?? at("spec.template.spec.containers.0.image"),
   };
 }
 
 /** Docker joins names and labels by commas; Podman has a list and an object. */
-function ofContainer({ Names: names, Labels: labels, State: state }: Fields, isMachine: boolean): Fields {
+function derivedContainerFields({ Names: names, Labels: labels, State: state }: Fields, isMachine: boolean): Fields {
   const [name] = String(names).replace(/^\//, "").split(",");
   const service =
     typeof labels === "string"

@@ -22,12 +22,13 @@ export async function* sourceLines(
 ): AsyncGenerator<readonly SourceLine[], void, void> {
   const names = new ColumnNames(table, options.map);
   const text = await openText(input, options.encoding);
-  const first = /\S/.exec(text.start.toString())?.[0];
+  const firstCharacter = /\S/.exec(text.start.toString())?.[0];
   // `text.start` has the first lines of the input, and `isWhole` says that nothing follows them.
-  if (first === undefined && text.isWhole) {
+  if (firstCharacter === undefined && text.isWhole) {
     if (options.allowEmpty === true) return;
     throw new AppError("bad-request", "the file is empty", { hint: "Did its export fail? If not, add --allow-empty." });
   }
-  const isCsv = options.format === undefined ? first !== "{" && first !== "[" : options.format === "csv";
+  const isCsv =
+    options.format === undefined ? firstCharacter !== "{" && firstCharacter !== "[" : options.format === "csv";
   yield* (isCsv ? csvRows : jsonRows)(text, names, options);
 }

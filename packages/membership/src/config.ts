@@ -246,6 +246,6 @@ export function checkMembershipConfig(config: MembershipConfig): void {
   assert(config.directTimeoutMinMs <= config.directTimeoutMaxMs, "the direct timeout's bounds are in order");
   assert(config.suspicionMaxFactor >= 1, "the longest suspicion is not shorter than the shortest");
   assert(config.joinBackoffMinMs <= config.joinBackoffMaxMs, "the join backoff's bounds are in order");
-  const record = RECORD_BYTES_MAX + config.addressBytesMax + config.apiBytesMax;
-  assert(config.datagramBytesMax >= 2 * record, "a datagram holds its sender's record and one more");
+  const recordBytes = RECORD_BYTES_MAX + config.addressBytesMax + config.apiBytesMax;
+  assert(config.datagramBytesMax >= 2 * recordBytes, "a datagram holds its sender's record and one more");
 }

@@ -49,10 +49,10 @@ export class Dissemination {
   }
 
   #dropMostSent(): void {
-    let most: QueuedRumour | undefined;
+    let mostSent: QueuedRumour | undefined;
     for (const rumour of this.#queue.values()) {
-      if (most === undefined || rumour.timesSent > most.timesSent) most = rumour;
+      if (mostSent === undefined || rumour.timesSent > mostSent.timesSent) mostSent = rumour;
     }
-    if (most !== undefined) this.#queue.delete(most.node);
+    if (mostSent !== undefined) this.#queue.delete(mostSent.node);
   }
 }

@@ -38,19 +38,19 @@ export class JoinAddresses {
 
   /** Returns up to `joinFanout` addresses to contact now. Successive calls rotate through all candidates. */
   next(roster: Roster): string[] {
-    const present = new Set(roster.present().map(({ address }) => address));
-    present.add(roster.self.address);
+    const liveAddresses = new Set(roster.present().map(({ address }) => address));
+    liveAddresses.add(roster.self.address);
     const unknownMembers = [...this.#remembered, ...this.#forgotten].filter(
       ({ nodeId }) => roster.get(nodeId) === undefined,
     );
     const wanted = new Set([...this.#seeds, ...unknownMembers.map(({ address }) => address)]);
-    const missing = [...wanted].filter((address) => !present.has(address));
-    if (missing.length === 0) {
+    const candidates = [...wanted].filter((address) => !liveAddresses.has(address));
+    if (candidates.length === 0) {
       this.#backoffMs = this.#config.joinBackoffMinMs;
       return [];
     }
-    this.#nextIndex %= missing.length;
-    const chosen = [...missing.slice(this.#nextIndex), ...missing.slice(0, this.#nextIndex)].slice(
+    this.#nextIndex %= candidates.length;
+    const chosen = [...candidates.slice(this.#nextIndex), ...candidates.slice(0, this.#nextIndex)].slice(
       0,
       this.#config.joinFanout,
     );

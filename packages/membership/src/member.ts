@@ -87,8 +87,8 @@ function isName(host: string): boolean {
 }
 
 function isV6(host: string): boolean {
-  const dotted = /(?<=:)[^:]*\.[^:]*$/.exec(host)?.[0];
-  if (dotted !== undefined && !V4.test(dotted)) return false;
+  const trailingV4 = /(?<=:)[^:]*\.[^:]*$/.exec(host)?.[0];
+  if (trailingV4 !== undefined && !V4.test(trailingV4)) return false;
   const halves = host.replace(/[^:]*\.[^:]*$/, "0:0").split("::"); // The dotted part stands for two groups.
   const groups = halves.flatMap((half) => (half === "" ? [] : half.split(":")));
   // An address has eight groups, or fewer if a single `::` stands for the rest.

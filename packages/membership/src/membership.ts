@@ -130,8 +130,10 @@ export class Membership {
 
   /** The smoothed round-trip time to each alive or suspect member that has responded to a probe. */
   roundTripsMs(): Map<NodeId, number> {
-    const all = this.#roster.present().map(({ nodeId }) => [nodeId, this.#roster.get(nodeId)?.rtt.smoothedMs] as const);
-    return new Map(all.flatMap(([nodeId, ms]) => (ms === undefined ? [] : [[nodeId, ms]])));
+    const roundTrips = this.#roster
+      .present()
+      .map(({ nodeId }) => [nodeId, this.#roster.get(nodeId)?.rtt.smoothedMs] as const);
+    return new Map(roundTrips.flatMap(([nodeId, ms]) => (ms === undefined ? [] : [[nodeId, ms]])));
   }
 
   /**
@@ -208,8 +210,8 @@ export class Membership {
     // One of the seed addresses turned out to be this node's own.
     if (sender.nodeId === this.#roster.self.nodeId) return;
     this.#memberStates.hearSender(sender, now);
-    const known = this.#roster.get(sender.nodeId);
-    if (known !== undefined) known.unansweredPings = 0;
+    const entry = this.#roster.get(sender.nodeId);
+    if (entry !== undefined) entry.unansweredPings = 0;
     if (messages.some((each) => this.#isMeantForUs(each, sender)))
       this.#noteSignOfLife(sender.nodeId, sender.boot, now);
     for (const message of messages) this.#onMessage(message, sender, from, now);
@@ -340,26 +342,26 @@ export class Membership {
    */
   #reconnect(now: Now): void {
     const gone = this.#rng.pick(this.#roster.gone());
-    const known = gone === undefined ? undefined : this.#roster.get(gone.nodeId);
-    if (known !== undefined) {
-      const accusation = this.#roster.rumourOf(known, now);
-      this.#outbox.send(known.member.address, [accusation, { kind: "roster-request" }], now);
+    const entry = gone === undefined ? undefined : this.#roster.get(gone.nodeId);
+    if (entry !== undefined) {
+      const accusation = this.#roster.rumourOf(entry, now);
+      this.#outbox.send(entry.member.address, [accusation, { kind: "roster-request" }], now);
     }
     this.#outbox.arm("reconnect", this.#config.reconnectIntervalMs, now);
   }
 
   #onHeard(node: NodeId, now: Now): void {
-    const known = this.#roster.get(node);
-    if (known === undefined) return;
-    this.#noteSignOfLife(node, known.member.boot, now);
+    const entry = this.#roster.get(node);
+    if (entry === undefined) return;
+    this.#noteSignOfLife(node, entry.member.boot, now);
     // The member is evidently running, but only it can refute its record, so it is told what that record says.
-    if (known.member.state !== "alive") this.#outbox.accuse(node, this.#memberStates.accuserOf(node), now);
+    if (entry.member.state !== "alive") this.#outbox.accuse(node, this.#memberStates.accuserOf(node), now);
   }
 
   /** Suspects the member immediately, without waiting for a probe. The usual suspicion timeout applies. */
   #onUnreachable(node: NodeId, now: Now): void {
-    const known = this.#roster.get(node);
-    if (known !== undefined) this.#memberStates.accuse(known.member, now);
+    const entry = this.#roster.get(node);
+    if (entry !== undefined) this.#memberStates.accuse(entry.member, now);
   }
 
   #isLatestBoot({ nodeId, boot }: Member): boolean {
@@ -367,9 +369,9 @@ export class Membership {
   }
 
   #noteSignOfLife(node: NodeId, boot: number, now: Now): void {
-    const known = this.#roster.get(node);
-    if (known === undefined || known.member.boot !== boot) return; // An older process of the node proves nothing.
-    known.heardMs = now.monotonicMs;
+    const entry = this.#roster.get(node);
+    if (entry === undefined || entry.member.boot !== boot) return; // An older process of the node proves nothing.
+    entry.heardMs = now.monotonicMs;
     this.#probe.onSignOfLife(node);
   }
 

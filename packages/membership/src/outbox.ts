@@ -130,10 +130,10 @@ export class Outbox {
       this.#pinged.delete(oldest);
     }
     const messages: Message[] = [{ kind: "ping", seq, target, rosterHash: this.#roster.hash }];
-    const known = this.#roster.get(target);
-    if (known !== undefined) known.unansweredPings = (known.unansweredPings ?? 0) + 1;
-    if (known !== undefined && known.member.state !== "alive") {
-      messages.push(this.#roster.rumourOf(known, now, accuser));
+    const entry = this.#roster.get(target);
+    if (entry !== undefined) entry.unansweredPings = (entry.unansweredPings ?? 0) + 1;
+    if (entry !== undefined && entry.member.state !== "alive") {
+      messages.push(this.#roster.rumourOf(entry, now, accuser));
     }
     this.send(address, messages, now);
     return seq;
@@ -154,11 +154,11 @@ export class Outbox {
     const alreadySent = new Set(messages.map((message) => (message.kind === "rumour" ? message.member.nodeId : "")));
     // The callback returns true if the rumour counts as sent, and false if the datagram is full.
     this.#rumours.fill(this.#roster.clusterSize, (node, accuser) => {
-      const known = this.#roster.get(node);
+      const entry = this.#roster.get(node);
       if (alreadySent.has(node)) return true;
       // The node has since been forgotten, or it is this node, whose record is in the header.
-      if (known === undefined) return true;
-      return datagram.add(encodeMessage(this.#roster.rumourOf(known, now, accuser)));
+      if (entry === undefined) return true;
+      return datagram.add(encodeMessage(this.#roster.rumourOf(entry, now, accuser)));
     });
     this.#effects.push({ kind: "datagram", to, bytes: datagram.done() });
   }
@@ -172,14 +172,14 @@ export class Outbox {
     const members = this.#roster.all();
     const rotated = [...members.slice(startIndex), ...members.slice(0, startIndex)];
     const encoded = rotated.flatMap(({ nodeId }) => {
-      const known = this.#roster.get(nodeId);
-      return known === undefined ? [] : [encodeMessage(this.#roster.rumourOf(known, now))];
+      const entry = this.#roster.get(nodeId);
+      return entry === undefined ? [] : [encodeMessage(this.#roster.rumourOf(entry, now))];
     });
-    let left = this.#config.rosterDatagramsMax - 1;
+    let extraDatagramsLeft = this.#config.rosterDatagramsMax - 1;
     let datagram = new DatagramBuilder(header, this.#config.datagramBytesMax);
     for (const message of [...first.map(encodeMessage), ...encoded]) {
       if (datagram.add(message)) continue;
-      if (left-- === 0) break;
+      if (extraDatagramsLeft-- === 0) break;
       this.#effects.push({ kind: "datagram", to, bytes: datagram.done() });
       datagram = new DatagramBuilder(header, this.#config.datagramBytesMax);
       datagram.add(message);
@@ -189,13 +189,13 @@ export class Outbox {
 
   /** Tells a node that it is considered suspect or dead, so that it can refute that. This is rate-limited per node. */
   accuse(node: NodeId, accuser: NodeId | undefined, now: Now): void {
-    const known = this.#roster.get(node);
-    if (known === undefined || !this.#roster.may("accuse", node, this.#config.accusationIntervalMs, now)) return;
+    const entry = this.#roster.get(node);
+    if (entry === undefined || !this.#roster.may("accuse", node, this.#config.accusationIntervalMs, now)) return;
     // A ping carries the accusation with it. A node that is recorded as alive only gets its record, from which an
     // outdated process learns of a later start.
-    if (known.member.state === "suspect" || isGone(known.member)) {
-      this.ping(node, known.member.address, now, accuser);
-    } else this.send(known.member.address, [this.#roster.rumourOf(known, now)], now);
+    if (entry.member.state === "suspect" || isGone(entry.member)) {
+      this.ping(node, entry.member.address, now, accuser);
+    } else this.send(entry.member.address, [this.#roster.rumourOf(entry, now)], now);
   }
 }
 

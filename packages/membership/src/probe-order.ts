@@ -9,7 +9,7 @@ import type { Member } from "./member.js";
 export class ProbeOrder {
   readonly #rng: Rng;
   #order: NodeId[] = [];
-  #next = 0;
+  #nextIndex = 0;
   #inCycle = new Set<NodeId>();
 
   constructor(rng: Rng) {
@@ -21,14 +21,14 @@ export class ProbeOrder {
     if (present.length === 0) return undefined;
     const byNode = new Map(present.map((member) => [member.nodeId, member]));
     this.#admit(present);
-    while (this.#next < this.#order.length) {
-      const member = byNode.get(this.#order[this.#next++] ?? "");
+    while (this.#nextIndex < this.#order.length) {
+      const member = byNode.get(this.#order[this.#nextIndex++] ?? "");
       if (member !== undefined) return member;
     }
     // The cycle is complete. Start another in a new order, and return its first member.
     this.#order = this.#rng.shuffle(present).map(({ nodeId }) => nodeId);
     this.#inCycle = new Set(this.#order);
-    this.#next = 1;
+    this.#nextIndex = 1;
     return byNode.get(this.#order[0] ?? "");
   }
 
@@ -37,7 +37,7 @@ export class ProbeOrder {
     for (const { nodeId } of present) {
       if (this.#inCycle.has(nodeId)) continue;
       this.#inCycle.add(nodeId);
-      this.#order.splice(this.#next + this.#rng.below(this.#order.length - this.#next + 1), 0, nodeId);
+      this.#order.splice(this.#nextIndex + this.#rng.below(this.#order.length - this.#nextIndex + 1), 0, nodeId);
     }
   }
 }

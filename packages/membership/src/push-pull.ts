@@ -16,7 +16,7 @@ export class PushPull {
   readonly #roster: Roster;
   readonly #outbox: Outbox;
   readonly #rng: Rng;
-  #lastMs = -Infinity;
+  #lastExchangeMs = -Infinity;
 
   constructor(config: MembershipConfig, roster: Roster, outbox: Outbox, rng: Rng) {
     this.#config = config;
@@ -32,9 +32,9 @@ export class PushPull {
   compare(peer: Member, rosterHash: number, now: Now): void {
     const { exchangeAnywayMs, exchangeIntervalMs } = this.#config;
     if (rosterHash === this.#roster.hash) return;
-    if (this.#outbox.hasRumours && now.monotonicMs - this.#lastMs < exchangeAnywayMs) return;
+    if (this.#outbox.hasRumours && now.monotonicMs - this.#lastExchangeMs < exchangeAnywayMs) return;
     if (!this.#roster.may("exchange", peer.nodeId, exchangeIntervalMs, now)) return;
-    this.#lastMs = now.monotonicMs;
+    this.#lastExchangeMs = now.monotonicMs;
     this.#sendRoster(peer.address, [{ kind: "roster-request" }], now);
   }
 

@@ -45,7 +45,7 @@ export type OfferResult =
 
 export class Roster {
   readonly #config: MembershipConfig;
-  readonly #known = new Map<NodeId, RosterEntry>();
+  readonly #entries = new Map<NodeId, RosterEntry>();
   #self: Member;
   #hash: number;
   #forgotten: NodeId[] = [];
@@ -75,17 +75,17 @@ export class Roster {
   }
 
   get(node: NodeId): RosterEntry | undefined {
-    return this.#known.get(node);
+    return this.#entries.get(node);
   }
 
   /** The number of other known nodes, including tombstones. */
   get size(): number {
-    return this.#known.size;
+    return this.#entries.size;
   }
 
   /** All other nodes, including dead and left ones, sorted by node id. */
   all(): Member[] {
-    return [...this.#known.values()].map(({ member }) => member).sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
+    return [...this.#entries.values()].map(({ member }) => member).sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
   }
 
   /** The other nodes that are alive or suspect, sorted by node id. */
@@ -104,7 +104,7 @@ export class Roster {
    */
   offer({ member, ageMs = 0 }: Rumour, firstHand: boolean, now: Now): OfferResult {
     assert(member.nodeId !== this.#self.nodeId, "our own record is never offered");
-    const known = this.#known.get(member.nodeId);
+    const known = this.#entries.get(member.nodeId);
     if (!this.isPlausible(member, now)) return { kind: "implausible" };
     if (known === undefined) return this.#add(member, ageMs, now);
     const order = compareMembers(member, known.member);
@@ -130,13 +130,13 @@ export class Roster {
 
   /** Whether a record could be true. Checked before anything else in its datagram is used. */
   isPlausible(member: Member, now: Now): boolean {
-    const known = member.nodeId === this.#self.nodeId ? this.#self : this.#known.get(member.nodeId)?.member;
+    const known = member.nodeId === this.#self.nodeId ? this.#self : this.#entries.get(member.nodeId)?.member;
     // A boot number that was accepted once stays valid if our clock is set back. Otherwise that node could never be declared
     // dead.
     if (this.#isAhead(member, now) && member.boot > (known?.boot ?? 0)) return false;
     // Each boot counts its incarnations from 0.
-    const base = known?.boot === member.boot ? known.incarnation : 0;
-    return member.incarnation - base <= this.#config.incarnationJumpMax;
+    const knownIncarnation = known?.boot === member.boot ? known.incarnation : 0;
+    return member.incarnation - knownIncarnation <= this.#config.incarnationJumpMax;
   }
 
   /** Raises our incarnation above `incarnation`, which refutes all accusations up to it. */
@@ -154,7 +154,7 @@ export class Roster {
    * Rate-limits an action per node. Returns true, and records the action, if it was not taken in the last `everyMs`.
    */
   may(action: LimitedAction, node: NodeId, everyMs: number, now: Now): boolean {
-    const known = this.#known.get(node);
+    const known = this.#entries.get(node);
     if (known === undefined || now.monotonicMs - known.lastMs[action] < everyMs) return false;
     known.lastMs[action] = now.monotonicMs;
     return true;
@@ -169,7 +169,7 @@ export class Roster {
 
   /** Drops expired tombstones, and returns their members. */
   reap(now: Now): Member[] {
-    const expired = [...this.#known.values()].filter(
+    const expired = [...this.#entries.values()].filter(
       ({ member, goneSinceMs }) => isGone(member) && now.monotonicMs - goneSinceMs >= this.#config.tombstoneMs,
     );
     for (const known of expired) this.#drop(known);
@@ -189,8 +189,8 @@ export class Roster {
 
   #add(member: Member, ageMs: number, now: Now): OfferResult {
     if (isGone(member) && ageMs >= this.#config.tombstoneMs) return { kind: "expired" };
-    if (this.#known.size >= this.#config.membersMax && !this.#makeRoom()) return { kind: "full" };
-    this.#known.set(member.nodeId, {
+    if (this.#entries.size >= this.#config.membersMax && !this.#makeRoom()) return { kind: "full" };
+    this.#entries.set(member.nodeId, {
       member,
       goneSinceMs: now.monotonicMs - ageMs,
       heardMs: -Infinity,
@@ -203,14 +203,14 @@ export class Roster {
 
   /** Drops the oldest tombstone. Returns false if there is none. */
   #makeRoom(): boolean {
-    const gone = [...this.#known.values()].filter(({ member }) => isGone(member));
+    const gone = [...this.#entries.values()].filter(({ member }) => isGone(member));
     const oldest = gone.sort((a, b) => a.goneSinceMs - b.goneSinceMs)[0];
     if (oldest !== undefined) this.#drop(oldest);
     return oldest !== undefined;
   }
 
   #drop(known: RosterEntry): void {
-    this.#known.delete(known.member.nodeId);
+    this.#entries.delete(known.member.nodeId);
     this.#forgotten.push(known.member.nodeId);
     this.#swapHash(known.member, undefined);
   }

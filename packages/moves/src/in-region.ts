@@ -49,10 +49,10 @@ export function visibleNote(stored: StoredNote, nowMs: number): MoveNote | undef
   const late = ageMs >= MOVE_INDEXED_AFTER_MS ? ({ late: true } as const) : {};
   // `life` is when the machine's first move began, and `origin` is the region that it left. `origin` is eventually
   // omitted, so that this region can reuse the id for a new machine.
-  const isYoung = origin !== undefined && nowMs - (note.life ?? 0) < MOVE_NOTES_FOR_MS;
+  const showsOrigin = origin !== undefined && nowMs - (note.life ?? 0) < MOVE_NOTES_FOR_MS;
   return {
     ...note,
-    ...(isYoung && { origin }),
+    ...(showsOrigin && { origin }),
     ...(row !== undefined && ageMs < MOVE_COPY_FOR_MS && { row, ...late }),
   };
 }
@@ -98,7 +98,7 @@ export interface MachineAt {
 export type RowRead = { readonly app: string; readonly writtenMs?: number | undefined } | null;
 
 /** Whether the region's row is still the one on which the step was planned. */
-export function isAsRead(read: RowRead, { row, app, writtenMs }: MachineAt): boolean {
-  if (read === null || row === undefined) return read === null && row === undefined;
-  return read.app === app && (read.writtenMs ?? writtenMs) === writtenMs;
+export function isAsRead(plannedRow: RowRead, { row, app, writtenMs }: MachineAt): boolean {
+  if (plannedRow === null || row === undefined) return plannedRow === null && row === undefined;
+  return plannedRow.app === app && (plannedRow.writtenMs ?? writtenMs) === writtenMs;
 }

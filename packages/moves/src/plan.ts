@@ -43,9 +43,9 @@ export function planMove(places: readonly MachineAt[], request: MoveRequest): Mo
   const survey = new Survey(places, request.isWhole);
   const to = survey.at(request.to);
   if (to === undefined) return { kind: "absent" };
-  const [machine, ...more] = survey.machines().filter((it) => isSameApp(it.app, request.app));
-  if (machine !== undefined && more.length > 0)
-    return { kind: "ambiguous", regions: [machine, ...more].map(({ region }) => region) };
+  const [machine, ...otherMachines] = survey.machines().filter((it) => isSameApp(it.app, request.app));
+  if (machine !== undefined && otherMachines.length > 0)
+    return { kind: "ambiguous", regions: [machine, ...otherMachines].map(({ region }) => region) };
   const app = request.app ?? machine?.app;
   // An id can be reused. A "head" is the latest note of one of the machines ("lives") that have had the id.
   const heads = survey.heads().filter((head) => isSameApp(appOfNote(head), app));
@@ -78,8 +78,8 @@ function isCancelledBy({ kind, region, note }: MoveStep, to: MachineAt, machine:
 /** The first step of a move, in which the source notes that the machine is leaving. */
 function leave(survey: Survey, from: MachineAt, to: MachineAt): MovePlan {
   // The move is blocked by a row in the destination, or if another app still needs either region's note.
-  const taken = to.row === undefined ? [from, to].find((it) => survey.isReserved(it, from.app)) : to;
-  if (taken !== undefined) return { kind: "occupied", region: taken.region };
+  const occupiedPlace = to.row === undefined ? [from, to].find((it) => survey.isReserved(it, from.app)) : to;
+  if (occupiedPlace !== undefined) return { kind: "occupied", region: occupiedPlace.region };
   // A machine that has moved recently continues its life. Any other begins a new one.
   const note =
     isNoted(from) && hasUnexpiredNotedRow(from) && from.note.life !== undefined
@@ -104,8 +104,8 @@ function arrive(survey: Survey, from: NotedAt, to: MachineAt): MovePlan {
  * machine.
  */
 function release(survey: Survey, to: MachineAt, app: string | undefined): MovePlan {
-  const isKeptOut = isNoted(to) && to.note.state === "gone" && !hasExpired(to) && isSameApp(appOfNote(to), app);
-  if (!isKeptOut || !survey.isWhole) return { kind: "absent" };
+  const isIdBlocked = isNoted(to) && to.note.state === "gone" && !hasExpired(to) && isSameApp(appOfNote(to), app);
+  if (!isIdBlocked || !survey.isWhole) return { kind: "absent" };
   const note = firstNote(to, survey.nextNumber, "here", to.region);
   return step({ ...stepAt(to, appOfNote(to)), kind: "stay", note });
 }

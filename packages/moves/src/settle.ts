@@ -60,8 +60,8 @@ export function settleLives(survey: Survey, heads: readonly NotedAt[]): Settling
   const settlers = { leaving: cancel, gone: recoverArrival, here: finishMove };
   // Handle arrivals that a region has lost first, because any new note in that region would hide the loss.
   const ordered = heads.toSorted((a, b) => Number(survey.isLost(b)) - Number(survey.isLost(a)));
-  const all = ordered.flatMap((head) => settlers[head.note.state](survey, head) ?? []);
-  return all.find(({ kind }) => kind === "step") ?? all[0];
+  const outcomes = ordered.flatMap((head) => settlers[head.note.state](survey, head) ?? []);
+  return outcomes.find(({ kind }) => kind === "step") ?? outcomes[0];
 }
 
 export function step(next: MoveStep): Stepping {
@@ -114,19 +114,25 @@ function recoverArrival(survey: Survey, head: NotedAt): Settling | undefined {
  */
 function finishMove(survey: Survey, head: NotedAt): Settling | undefined {
   const others = survey.places.filter((place) => place !== head);
-  const old = others.find((place) => isRowOf(place, head));
+  const oldRowPlace = others.find((place) => isRowOf(place, head));
   // A note without `life` is from an earlier release, and is not taken as proof that its move finished.
   const isFinished = head.note.life !== undefined && head.note.open !== true;
   // Two moves are open, and the later one's row was deleted. Endpoint lists already show the other row, so keep it.
-  if (old !== undefined && isNoted(old) && isOpenHere(old) && isOpenHere(head) && !hasNotedRow(head))
-    return stay(survey, head, old, head.region);
+  if (
+    oldRowPlace !== undefined &&
+    isNoted(oldRowPlace) &&
+    isOpenHere(oldRowPlace) &&
+    isOpenHere(head) &&
+    !hasNotedRow(head)
+  )
+    return stay(survey, head, oldRowPlace, head.region);
   // The new row was deleted before the move finished, so the old row may be the machine's only one.
-  if (old !== undefined && !hasNotedRow(head) && !isFinished)
+  if (oldRowPlace !== undefined && !hasNotedRow(head) && !isFinished)
     return {
       kind: "orphaned",
-      region: old.region,
+      region: oldRowPlace.region,
       home: head.region,
-      revival: stay(survey, head, old, head.region).step,
+      revival: stay(survey, head, oldRowPlace, head.region).step,
     };
   // Two concurrent moves may have got the same number. A new note with a higher number resolves the contradiction.
   const rival = survey.notes.find(
@@ -137,7 +143,7 @@ function finishMove(survey: Survey, head: NotedAt): Settling | undefined {
       homeOf(it) !== head.region,
   );
   if (rival !== undefined) return stay(survey, head, head, head.note.region);
-  if (old !== undefined) return depart(head, old, "depart");
+  if (oldRowPlace !== undefined) return depart(head, oldRowPlace, "depart");
   const unaware = others.find((place) => lacksGoneNote(survey, place, head));
   if (unaware !== undefined) return depart(head, unaware, "stay");
   // A new machine has reused the id in the first region. If the moved machine is gone, a note of its own makes the new

@@ -85,11 +85,11 @@ export class Survey {
    * if no endpoint list and no open move depends on it.
    */
   isReserved(place: MachineAt, app: string | undefined): boolean {
-    const isOthers = (noted: NotedAt): boolean => !isSameApp(appOfNote(noted), app) && !hasExpired(noted);
+    const isOfOtherApp = (noted: NotedAt): boolean => !isSameApp(appOfNote(noted), app) && !hasExpired(noted);
     // Both ends of a lost arrival are reserved until the arrival has been repeated.
-    const lost = this.heads().filter((head) => isOthers(head) && this.isLost(head));
+    const lost = this.heads().filter((head) => isOfOtherApp(head) && this.isLost(head));
     if (lost.some((head) => head === place || head.note.region === place.region)) return true;
-    if (!isNoted(place) || !isOthers(place)) return false;
+    if (!isNoted(place) || !isOfOtherApp(place)) return false;
     if (isUnfinished(place.note) || isRecentMove(storedNoteAt(place), place.nowMs ?? Infinity)) return true;
     // The note is also needed while any response names this region as a machine's first region.
     return this.notes.some((it) => visibleNoteAt(it)?.origin === place.region);
@@ -153,9 +153,9 @@ export function isRowOf(place: MachineAt, noted: NotedAt): boolean {
   if (isNoted(place) && hasNotedRow(place) && isOneLife(place, noted)) return true;
   if (hasUnexpiredNotedRow(place)) return false;
   // A note's `life` is the time at which the machine's first move began.
-  const isOlder = (place.writtenMs ?? 0) <= (noted.note.life ?? noted.notedMs ?? Infinity);
+  const predatesFirstMove = (place.writtenMs ?? 0) <= (noted.note.life ?? noted.notedMs ?? Infinity);
   const isAtOrigin = originOf(noted) === place.region && isSameApp(place.app, appOfNote(noted));
-  return place.row !== undefined && isAtOrigin && isOlder;
+  return place.row !== undefined && isAtOrigin && predatesFirstMove;
 }
 
 /** A further note of the same life. */

@@ -67,18 +67,18 @@ function callerIn(env: Environment): Identity | undefined {
   const [dir, ca] = [env["PATINA_IDENTITY"], env["PATINA_CA"]].map((path) => (path === "" ? undefined : path));
   const tokens = Object.entries(env).filter(([name]) => name.startsWith("PATINA_TOKEN"));
   // Reject invalid characters here. The error from `fetch` would reveal the token, and look like an outage.
-  const [broken] = tokens.find(([, token = ""]) => /[^ -~]/.test(token.trim())) ?? [];
-  if (broken !== undefined) {
-    throw new AppError("config-invalid", `${broken} has a line break or another character that no token has`, {
+  const [invalidVariable] = tokens.find(([, token = ""]) => /[^ -~]/.test(token.trim())) ?? [];
+  if (invalidVariable !== undefined) {
+    throw new AppError("config-invalid", `${invalidVariable} has a line break or another character that no token has`, {
       hint: "Set it to the line that `patina token create` has printed on standard output.",
     });
   }
   if (dir === undefined && ca === undefined && tokens.length === 0) return undefined;
-  let texts: string | undefined;
+  let caCertificates: string | undefined;
   // The latest signed header for each cluster and host. `header` is undefined if there is no certificate to sign with.
-  const signed = new Map<string, { readonly header: Promise<string> | undefined; readonly atMs: number }>();
+  const signedHeaders = new Map<string, { readonly header: Promise<string> | undefined; readonly atMs: number }>();
   return {
-    authorities: () => (texts ??= authoritiesIn(dir) + (ca === undefined ? "" : textOf(ca, "PATINA_CA"))),
+    authorities: () => (caCertificates ??= authoritiesIn(dir) + (ca === undefined ? "" : textOf(ca, "PATINA_CA"))),
     clusterOf: (url) => clusters.get(url),
     authorize: async (url) => {
       const cluster = clusters.get(url) ?? "";
@@ -87,11 +87,11 @@ function callerIn(env: Environment): Identity | undefined {
       // A signature is valid only for the agent's own host name, which differs from the URL's behind a tunnel.
       const host = expectedNameAt(url) ?? new URL(url).hostname;
       const { monotonicMs, wallMs } = systemNow();
-      const before = signed.get(`${cluster} ${host}`);
-      if (before !== undefined && monotonicMs - before.atMs < SIGN_EVERY_MS) return before.header;
-      const pair = pairIn(dir, cluster);
+      const cached = signedHeaders.get(`${cluster} ${host}`);
+      if (cached !== undefined && monotonicMs - cached.atMs < SIGN_EVERY_MS) return cached.header;
+      const pair = keyPairIn(dir, cluster);
       const header = pair && signIdentity(pair, host, wallMs);
-      signed.set(`${cluster} ${host}`, { header, atMs: monotonicMs });
+      signedHeaders.set(`${cluster} ${host}`, { header, atMs: monotonicMs });
       return header;
     },
   };
@@ -102,7 +102,7 @@ function callerIn(env: Environment): Identity | undefined {
  * credential.
  */
 export function certificateFor({ identity }: Fleet, cluster: string, env: Environment): KeyPair | undefined {
-  return tokenFor(cluster, env) === undefined ? pairIn(identity ?? env["PATINA_IDENTITY"], cluster) : undefined;
+  return tokenFor(cluster, env) === undefined ? keyPairIn(identity ?? env["PATINA_IDENTITY"], cluster) : undefined;
 }
 
 /** Returns the user's identity in the form that agents log, for audit records that the command writes itself. */
@@ -127,7 +127,7 @@ function tokenFor(cluster: string, env: Environment): string | undefined {
   return token === "" ? undefined : token;
 }
 
-function pairIn(dir: string | undefined, cluster: string): KeyPair | undefined {
+function keyPairIn(dir: string | undefined, cluster: string): KeyPair | undefined {
   if (dir === undefined || dir === "" || !existsSync(join(dir, `${cluster}.crt`))) return undefined;
   const read = (suffix: string): string => textOf(join(dir, cluster + suffix), "PATINA_IDENTITY");
   return { certificate: read(".crt"), key: read(".key") };

@@ -50,7 +50,7 @@ export interface IndexCheck {
 
 /** Compares a router's map with each region's own list of apps. Regions that do not answer are left out. */
 export async function checkIndex(fleet: Fleet, router: PatinaClient): Promise<IndexCheck> {
-  const inRegions = new Set<string>();
+  const regionEntries = new Set<string>();
   const answered = new Set<string>();
   for (const [region, agents] of Object.entries(fleet.regions)) {
     // Use the first of the region's agents that responds.
@@ -63,7 +63,7 @@ export async function checkIndex(fleet: Fleet, router: PatinaClient): Promise<In
         .catch(() => undefined);
       if (document === undefined) continue;
       answered.add(region);
-      for (const { app, class: cls } of document.apps) inRegions.add(`${app}@${region}:${cls}`);
+      for (const { app, class: cls } of document.apps) regionEntries.add(`${app}@${region}:${cls}`);
       break;
     }
   }
@@ -80,8 +80,8 @@ export async function checkIndex(fleet: Fleet, router: PatinaClient): Promise<In
   return {
     apps,
     answered: [...answered],
-    ghosts: [...index].filter((entry) => !inRegions.has(entry)),
-    missing: [...inRegions].filter((entry) => !index.has(entry)),
+    ghosts: [...index].filter((entry) => !regionEntries.has(entry)),
+    missing: [...regionEntries].filter((entry) => !index.has(entry)),
   };
 }
 
@@ -132,9 +132,9 @@ export async function waitUntilConsistent(
   router: PatinaClient,
   withinMs: number,
 ): Promise<string | undefined> {
-  let wrong: string | undefined = "never looked";
-  await waitUntil(async () => (wrong = await inconsistencyOf(fleet, router)) === undefined, withinMs);
-  return wrong;
+  let inconsistency: string | undefined = "never looked";
+  await waitUntil(async () => (inconsistency = await inconsistencyOf(fleet, router)) === undefined, withinMs);
+  return inconsistency;
 }
 
 async function inconsistencyOf(fleet: Fleet, router: PatinaClient): Promise<string | undefined> {

@@ -43,17 +43,17 @@ export async function persistentDifferences(agents: readonly FleetAgent[], withi
 export function agentsDifferingFromMajority({ buckets }: Differences): string[] {
   const outliers = new Set<string>();
   for (const { sums } of buckets) {
-    const all = Object.entries(sums);
-    const countOf = (sum: string | null): number => all.filter(([, other]) => other === sum).length;
-    const majority = all.find(([, sum]) => countOf(sum) > all.length / 2);
-    for (const [agent, sum] of all) if (majority !== undefined && sum !== majority[1]) outliers.add(agent);
+    const agentSums = Object.entries(sums);
+    const countOf = (sum: string | null): number => agentSums.filter(([, other]) => other === sum).length;
+    const majority = agentSums.find(([, sum]) => countOf(sum) > agentSums.length / 2);
+    for (const [agent, sum] of agentSums) if (majority !== undefined && sum !== majority[1]) outliers.add(agent);
   }
   return [...outliers].toSorted();
 }
 
 function commonDifferences(before: Differences, now: Differences): Differences {
-  const known = new Set(before.buckets.map(nameOf));
-  return { ...now, buckets: now.buckets.filter((each) => known.has(nameOf(each))) };
+  const earlierBuckets = new Set(before.buckets.map(nameOf));
+  return { ...now, buckets: now.buckets.filter((each) => earlierBuckets.has(nameOf(each))) };
 }
 
 function nameOf({ table, bucket }: DifferingBucket): string {
@@ -65,9 +65,11 @@ async function differencesOf(agents: readonly FleetAgent[]): Promise<Differences
   const reports = await Promise.all(agents.map((agent) => reportOf(agent)));
   let sameHoldings = haveSameHoldings(reports);
   const tables = new Set(reports.flatMap((report) => Object.keys(report.tables)));
-  const differing = [...tables].filter((table) => new Set(reports.map((report) => report.tables[table])).size > 1);
+  const differingTables = [...tables].filter(
+    (table) => new Set(reports.map((report) => report.tables[table])).size > 1,
+  );
   const buckets: DifferingBucket[] = [];
-  for (const table of differing.toSorted()) {
+  for (const table of differingTables.toSorted()) {
     // While a schema spreads, an agent may not have the table yet, and then has no buckets of it.
     const detailed = await Promise.all(
       reports.map(async (report, i) => {

@@ -38,7 +38,7 @@ export function rememberEntryAgent(fleet: Fleet): void {
  */
 export async function findAgent(agents: readonly FleetAgent[], what: string): Promise<PatinaClient> {
   if (agents.length === 0 && what === GLOBAL_CLUSTER) throw noRouters();
-  const tried: string[] = [];
+  const failures: string[] = [];
   let hint = "Are they running, and is the port open? In a clone, `npm start` starts a local fleet.";
   for (const [at, { name, api }] of agents.entries()) {
     try {
@@ -46,13 +46,13 @@ export async function findAgent(agents: readonly FleetAgent[], what: string): Pr
       return new PatinaClient(agents.slice(at, at + AGENTS_MAX).map((agent) => agent.api));
     } catch (thrown) {
       if (isUntrusted(thrown)) hint = asAppError(thrown).hint ?? hint;
-      tried.push(`${name}: ${messageOf(thrown)}`);
+      failures.push(`${name}: ${messageOf(thrown)}`);
     }
   }
   // `through` marks an agent that the tunnel or socket leads to. A cluster without one may be up, but out of reach.
   if (entryAgent !== undefined && !agents.some(({ through }) => through !== undefined))
     throw outOfReach(entryAgent, what);
-  throw new AppError("region-unreachable", `no agent of ${what} answers\n  ${tried.join("\n  ")}`, { hint });
+  throw new AppError("region-unreachable", `no agent of ${what} answers\n  ${failures.join("\n  ")}`, { hint });
 }
 
 /** True if no agent answered, so that a command can go on with the other clusters. */

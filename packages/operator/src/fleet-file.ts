@@ -84,12 +84,12 @@ export function agentsOf(fleet: Fleet, region: string): FleetAgent[] {
   const entryAgent = entryAgentOf(fleet);
   if (entryAgent !== undefined && entryAgent.cluster !== GLOBAL_CLUSTER && fleet.global.length > 0)
     throw outOfReach(entryAgent, `region ${region}`);
-  const known = Object.keys(fleet.regions).join(", ");
+  const knownRegions = Object.keys(fleet.regions).join(", ");
   throw new AppError("region-unknown", `there is no region ${region}`, {
     hint:
-      known === ""
+      knownRegions === ""
         ? "No region is known. If it is down, name the fleet's directory: --fleet patina-fleet."
-        : `The regions are ${known}.`,
+        : `The regions are ${knownRegions}.`,
   });
 }
 
@@ -115,8 +115,8 @@ type EntryAgent = FleetAgent & { readonly cluster: string };
 /** Returns the entry agents, with routers first. The list is empty if this host reaches the fleet directly. */
 export function entryAgentsOf({ regions, global }: Fleet): EntryAgent[] {
   const clusters = [[GLOBAL_CLUSTER, global] as const, ...Object.entries(regions)];
-  return clusters.flatMap(([cluster, own]) =>
-    own.flatMap((it) => (it.through === undefined ? [] : { ...it, cluster })),
+  return clusters.flatMap(([cluster, agents]) =>
+    agents.flatMap((it) => (it.through === undefined ? [] : { ...it, cluster })),
   );
 }
 

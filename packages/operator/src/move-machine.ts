@@ -105,21 +105,23 @@ export async function moveMachines(
   return failures;
 }
 
-async function moveAmong(answering: readonly Region[], move: MoveMachine): Promise<MovedMachine> {
-  const target = targetOf(answering, move);
+async function moveAmong(reachableRegions: readonly Region[], move: MoveMachine): Promise<MovedMachine> {
+  const target = targetOf(reachableRegions, move);
   // Use the new worker's agent in the destination, and elsewhere the agent of the machine's owner if it is up.
   const regions = await Promise.all(
-    answering.map(async (it) => (it.name === target.name ? target : atOwner(it, move))),
+    reachableRegions.map(async (it) => (it.name === target.name ? target : atOwner(it, move))),
   );
-  const first = await Promise.all(regions.map(async (region) => readMoveState(region, move)));
-  refuseRegistered(first, move);
-  refuseFixedColumns(first, move);
+  const initialStates = await Promise.all(regions.map(async (region) => readMoveState(region, move)));
+  refuseRegistered(initialStates, move);
+  refuseFixedColumns(initialStates, move);
   const progress: Progress = { isOpen: false };
-  const last = await takeSteps(move, { regions, target, first }, progress).catch(async (thrown: unknown) => {
-    throw thrown instanceof AppError ? await afterFailure(thrown, move, progress) : thrown;
-  });
-  const row = await finish(last, target, move);
-  const cancelled = cancelledBy(first, target);
+  const finalStates = await takeSteps(move, { regions, target, first: initialStates }, progress).catch(
+    async (thrown: unknown) => {
+      throw thrown instanceof AppError ? await afterFailure(thrown, move, progress) : thrown;
+    },
+  );
+  const row = await finish(finalStates, target, move);
+  const cancelled = cancelledBy(initialStates, target);
   const warnings = await warningsOf(target, move.to);
   return { id: move.id, worker: move.to, region: target.name, row, ...(cancelled && { cancelled }), warnings };
 }
@@ -127,22 +129,27 @@ async function moveAmong(answering: readonly Region[], move: MoveMachine): Promi
 /** Performs steps until the machine is in the destination region, and returns each region's final state. */
 async function takeSteps(
   move: MoveMachine,
-  { regions, target, first }: { regions: readonly Region[]; target: Region; first: readonly MoveState[] },
+  {
+    regions,
+    target,
+    first: initialStates,
+  }: { regions: readonly Region[]; target: Region; first: readonly MoveState[] },
   progress: Progress,
 ): Promise<readonly MoveState[]> {
   const hasAllRegions = regions.length === Object.keys(move.fleet.regions).length;
   for (let steps = 0; steps < STEPS_MAX; steps++) {
-    const found = steps === 0 ? first : await Promise.all(regions.map(async (region) => readMoveState(region, move)));
-    progress.isOpen = found.some(({ note }) => note !== null && isUnfinished(note));
-    const plan = planMove(found.map(toMachineAt), { to: target.name, app: move.app, isWhole: hasAllRegions });
-    if (plan.kind === "done") return found;
-    if (plan.kind !== "step") throw refusalOf(plan, move, hasAllRegions, found);
+    const states =
+      steps === 0 ? initialStates : await Promise.all(regions.map(async (region) => readMoveState(region, move)));
+    progress.isOpen = states.some(({ note }) => note !== null && isUnfinished(note));
+    const plan = planMove(states.map(toMachineAt), { to: target.name, app: move.app, isWhole: hasAllRegions });
+    if (plan.kind === "done") return states;
+    if (plan.kind !== "step") throw refusalOf(plan, move, hasAllRegions, states);
     // The values of `--set` are applied when the destination inserts the row.
     const step = plan.step.kind === "arrive" ? { ...plan.step, row: { ...plan.step.row, ...move.set } } : plan.step;
     if (step.kind === "leave") await assertMayWrite(target);
     progress.sent = step;
     // `performStep` returns false if the state has changed since it was read. The next round then plans again.
-    const effect = (await performStep(step, move, regions, found)) ? effectOf(step) : undefined;
+    const effect = (await performStep(step, move, regions, states)) ? effectOf(step) : undefined;
     progress.isOpen = true;
     progress.sent = undefined;
     if (effect !== undefined) move.say(effect);
@@ -188,41 +195,41 @@ async function afterFailure(error: AppError, move: MoveMachine, { isOpen, sent }
  * Detects that this move has cancelled an earlier one, in which the machine was leaving the region that is now its
  * destination. An earlier attempt to cancel may itself have been interrupted.
  */
-function cancelledBy(first: readonly MoveState[], { name }: Region): MovedMachine["cancelled"] {
-  const { row = null, note = null, worker = null } = first.find(({ region }) => region === name) ?? {};
+function cancelledBy(initialStates: readonly MoveState[], { name }: Region): MovedMachine["cancelled"] {
+  const { row = null, note = null, worker = null } = initialStates.find(({ region }) => region === name) ?? {};
   if (row === null || note === null) return undefined;
   // A note's `region` is the other end of its move, and each later move has a higher `number`.
-  const otherNote = first.find(({ region }) => region === note.region)?.note;
+  const otherNote = initialStates.find(({ region }) => region === note.region)?.note;
   const hasArrived = otherNote?.state === "here" && otherNote.region === name;
   // The machine had arrived there, but a newer, unfinished note here shows that a cancellation had already begun.
   const isUndone = note.open === true && hasArrived && otherNote.number < note.number;
   // The machine was leaving this region, and no region knows of a later move.
-  const isLeaving = note.state === "leaving" && first.every((it) => (it.note?.number ?? 0) <= note.number);
+  const isLeaving = note.state === "leaving" && initialStates.every((it) => (it.note?.number ?? 0) <= note.number);
   return isLeaving || isUndone ? { to: note.region, worker } : undefined;
 }
 
 /** Returns the reasons why the machine gets no traffic on its new worker. A failed request only omits a warning. */
 async function warningsOf({ name, client, drained }: Region, worker: string): Promise<string[]> {
   const unlisted = "so the machine is in no endpoint list";
-  const ofRegion =
+  const regionWarnings =
     drained === true
       ? [`region ${name} is drained, ${unlisted}. \`patina region resume --region ${name}\` ends the drain`]
       : [];
   try {
     const { out } = await client.call(API.getWorker, { path: { name: worker } });
     // `out` says why the worker gets no traffic, and is null if it does.
-    if (typeof out !== "string" || out === "region-drained") return ofRegion;
+    if (typeof out !== "string" || out === "region-drained") return regionWarnings;
     const remedy = `If it is drained or removed, \`patina workers resume ${worker}\` restores its traffic`;
-    return [...ofRegion, `worker ${worker} gets no traffic (${out}), ${unlisted}. ${remedy}`];
+    return [...regionWarnings, `worker ${worker} gets no traffic (${out}), ${unlisted}. ${remedy}`];
   } catch (thrown) {
     if (!(thrown instanceof AppError)) throw thrown;
-    return ofRegion;
+    return regionWarnings;
   }
 }
 
 /** Rejects `--set` for the id, app and worker columns, which identify the machine and its owner. */
-function refuseFixedColumns(found: readonly MoveState[], { set }: MoveMachine): void {
-  for (const { app_column: app = APP_COLUMN, worker_column: worker = WORKER_COLUMN } of found) {
+function refuseFixedColumns(states: readonly MoveState[], { set }: MoveMachine): void {
+  for (const { app_column: app = APP_COLUMN, worker_column: worker = WORKER_COLUMN } of states) {
     const fixed = ["id", app, worker].map((name) => name.toLowerCase());
     const column = Object.keys(set).find((name) => fixed.includes(name.toLowerCase()));
     if (column === undefined) continue;
@@ -257,8 +264,8 @@ function targetOf(regions: readonly Region[], { to, region, fleet }: MoveMachine
     const names = candidates.map(({ name }) => name).join(" and ");
     throw new AppError("bad-request", `${names} have a worker ${to}`, { hint: "Add --region." });
   }
-  const up = candidates[0] && atWorker(candidates[0], to);
-  if (up !== undefined) return up;
+  const target = candidates[0] && atWorker(candidates[0], to);
+  if (target !== undefined) return target;
   if (candidates.length > 0)
     throw new AppError("agent-unreachable", `worker ${to} is down, so it cannot take a machine`);
   const unreachable = Object.keys(fleet.regions).filter((name) => !regions.some((it) => it.name === name));
@@ -267,12 +274,12 @@ function targetOf(regions: readonly Region[], { to, region, fleet }: MoveMachine
       hint: `It may be in ${unreachable.join(" or ")}: see \`patina status\`.`,
     });
   }
-  const known = regions.flatMap(({ workers }) => workers.map(({ worker }) => worker));
+  const workerNames = regions.flatMap(({ workers }) => workers.map(({ worker }) => worker));
   throw new AppError("row-absent", `no region has a worker ${to}`, {
     hint:
-      known.length === 0
+      workerNames.length === 0
         ? "No agent has named any worker: see `patina status`."
-        : `The workers are ${known.slice(0, 20).join(", ")}${known.length > 20 ? ", …" : ""}.`,
+        : `The workers are ${workerNames.slice(0, 20).join(", ")}${workerNames.length > 20 ? ", …" : ""}.`,
   });
 }
 
@@ -280,9 +287,9 @@ function targetOf(regions: readonly Region[], { to, region, fleet }: MoveMachine
  * Rejects moving a row that a registrar manages, because no registrar would ever update or delete it afterwards. The
  * row may still follow its own worker into another region.
  */
-function refuseRegistered(found: readonly MoveState[], { id, to }: MoveMachine): void {
-  const registrar = REGISTRAR_ROW_ID.exec(id)?.[1];
-  const withRow = found.filter(({ row }) => row !== null);
+function refuseRegistered(states: readonly MoveState[], { id, to }: MoveMachine): void {
+  const registrarWorker = REGISTRAR_ROW_ID.exec(id)?.[1];
+  const withRow = states.filter(({ row }) => row !== null);
   if (id.startsWith("k8s/") && withRow.some(({ worker }) => (worker ?? NO_WORKER) === NO_WORKER)) {
     throw new AppError(
       "bad-request",
@@ -292,25 +299,30 @@ function refuseRegistered(found: readonly MoveState[], { id, to }: MoveMachine):
       },
     );
   }
-  if (registrar === undefined || registrar === to || withRow.length === 0) return;
-  if (withRow.some(({ worker }) => worker !== registrar)) return; // An earlier release has moved it.
-  throw new AppError("bad-request", `${id} is managed by \`patina register\` on ${registrar}, so it cannot move`, {
-    hint: `Start the service on ${to}, where it gets a row of its own, and then stop it on ${registrar}.`,
-  });
+  if (registrarWorker === undefined || registrarWorker === to || withRow.length === 0) return;
+  if (withRow.some(({ worker }) => worker !== registrarWorker)) return; // An earlier release has moved it.
+  throw new AppError(
+    "bad-request",
+    `${id} is managed by \`patina register\` on ${registrarWorker}, so it cannot move`,
+    {
+      hint: `Start the service on ${to}, where it gets a row of its own, and then stop it on ${registrarWorker}.`,
+    },
+  );
 }
 
 /**
  * Once the row is in the destination region, gives it the requested worker and column values if it lacks them. Returns
  * the final row.
  */
-async function finish(found: readonly MoveState[], target: Region, move: MoveMachine): Promise<MovedMachine["row"]> {
+async function finish(states: readonly MoveState[], target: Region, move: MoveMachine): Promise<MovedMachine["row"]> {
   const { id, table, to, set } = move;
-  const here = must(
-    found.find((it) => it.region === target.name),
+  const targetState = must(
+    states.find((it) => it.region === target.name),
     "the target's answer",
   );
   const isAsWanted =
-    here.worker === to && Object.entries(set).every(([column, value]) => String(here.row?.[column]) === value);
+    targetState.worker === to &&
+    Object.entries(set).every(([column, value]) => String(targetState.row?.[column]) === value);
   if (!isAsWanted) await sendStep(target, { kind: "take", id, table, set });
   return (await readMoveState(target, move)).row ?? {};
 }
@@ -319,16 +331,16 @@ function refusalOf(
   plan: Exclude<MovePlan, { kind: "step" | "done" }>,
   { id }: MoveMachine,
   hasAllRegions: boolean,
-  found: readonly MoveState[],
+  states: readonly MoveState[],
 ): AppError {
   switch (plan.kind) {
     case "absent": {
       // A move note without any row shows that the machine did exist.
-      const hasEnded = found.some(({ note }) => note !== null);
-      const ended = hasEnded
+      const wasDeleted = states.some(({ note }) => note !== null);
+      const deletionHint = wasDeleted
         ? { hint: "The machine was deleted after its last move. The destination worker can create it again." }
         : {};
-      const details = hasAllRegions ? ended : { hint: "Try again when all regions answer." };
+      const details = hasAllRegions ? deletionHint : { hint: "Try again when all regions answer." };
       return new AppError("row-absent", `no region that answered has a machine ${id}`, details);
     }
     case "underway":

@@ -54,8 +54,8 @@ export async function openRegion(fleet: Fleet, name: string, failed: ReadonlySet
   const { members } = await callRegion({ name, client }, async () => client.call(API.listMembers));
   // A worker still counts as up for a while after its agent has gone. Its URL is dropped, because the address may
   // belong to another region by now.
-  const gone = new Set(members.flatMap(({ nodeId, state }) => (!isUpFor("presence", state) ? nodeId : [])));
-  return { name, client, workers: workers.map((it) => (gone.has(it.node) ? { ...it, api: null } : it)), drained };
+  const goneNodes = new Set(members.flatMap(({ nodeId, state }) => (!isUpFor("presence", state) ? nodeId : [])));
+  return { name, client, workers: workers.map((it) => (goneNodes.has(it.node) ? { ...it, api: null } : it)), drained };
 }
 
 /**
@@ -73,8 +73,8 @@ export async function callRegion<T>(
     const { code, message, hint } = cause;
     const details = { ...cause.details, asked_region: name, asked_agent: client.url };
     if (!isDenied(cause)) throw new AppError(code, message, { cause: cause.cause, details, ...(hint && { hint }) });
-    const own = `PATINA_TOKEN_${name.toUpperCase().replaceAll("-", "_")} holds the token for ${name}.`;
-    throw new AppError(code, `region ${name}: ${message}`, { details, hint: `${hint ?? ""} ${own}`.trim() });
+    const tokenHint = `PATINA_TOKEN_${name.toUpperCase().replaceAll("-", "_")} holds the token for ${name}.`;
+    throw new AppError(code, `region ${name}: ${message}`, { details, hint: `${hint ?? ""} ${tokenHint}`.trim() });
   }
 }
 
@@ -130,12 +130,12 @@ export async function performStep(
   step: MoveStep,
   { table, id }: MachineKey,
   regions: readonly Region[],
-  all: readonly MoveState[],
+  states: readonly MoveState[],
 ): Promise<boolean> {
   const at = regions.findIndex(({ name }) => name === step.region);
   const place = must(regions[at], "the region of a step");
   // The step is conditional on the note's version (`seen`), and on the row as it was when the step was planned (`read`).
-  const { seen } = must(all[at], "its answer");
+  const { seen } = must(states[at], "its answer");
   const { kind, note, app, read: row } = step;
   const common = { id, table, seen, note, app, read: row && { app: row.app, written_at: row.writtenMs } };
   const body: Step = kind === "arrive" ? { ...common, kind, row: step.row } : { ...common, kind };

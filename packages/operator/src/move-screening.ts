@@ -53,7 +53,7 @@ export async function unfinishedIn(
     regions.map(async (it) => statesIn(it, table, ids, notes.get(it.name) ?? [])),
   );
   // Each region's states are in the order of `ids`. `planSettling` returns undefined if nothing is left to do.
-  const statesOf = (i: number): MachineAt[] => statesByRegion.flatMap((all) => all[i] ?? []);
+  const statesOf = (i: number): MachineAt[] => statesByRegion.flatMap((regionStates) => regionStates[i] ?? []);
   return ids.filter((_, i) => planSettling(statesOf(i), hasAllRegions) !== undefined);
 }
 
@@ -67,15 +67,15 @@ async function statesIn(
   // The response for any one id gives the region's clock and the table's app column.
   const { region: name, now, app_column: column } = await readMoveState(region, { table, id: ids[0] ?? "" });
   const rows = await callRegion(region, async (client) => rowsIn(client, table, ids));
-  const noted = new Map(notes.filter((it) => it.table === table).map((it) => [it.id, it.noted]));
+  const notesById = new Map(notes.filter((it) => it.table === table).map((it) => [it.id, it.noted]));
   return ids.map((id) => {
     const { row = null, writtenMs = 0 } = rows.get(id) ?? {};
     const app = row?.[column ?? ""];
     // These two fields are present only if the region has the row. Spreading `false` adds nothing.
-    const written = row !== null && { written_at: writtenMs };
-    const named = row !== null && column !== undefined && { app: isName(app) ? String(app) : "" };
-    const found = { region: name, row, worker: null, note: null, seen: null, ...(now !== undefined && { now }) };
-    return toMachineAt({ ...found, ...written, ...named, ...noted.get(id) });
+    const writeTimeField = row !== null && { written_at: writtenMs };
+    const appField = row !== null && column !== undefined && { app: isName(app) ? String(app) : "" };
+    const baseState = { region: name, row, worker: null, note: null, seen: null, ...(now !== undefined && { now }) };
+    return toMachineAt({ ...baseState, ...writeTimeField, ...appField, ...notesById.get(id) });
   });
 }
 
@@ -86,19 +86,19 @@ function isName(value: unknown): value is string | number | bigint {
 type RowsRead = Map<string, { readonly row: MoveState["row"]; readonly writtenMs: number }>;
 
 async function rowsIn(client: PatinaClient, table: string, ids: readonly string[]): Promise<RowsRead> {
-  const found: RowsRead = new Map();
+  const rowsById: RowsRead = new Map();
   // The underlying table also has each row's timestamp, `_patina_hlc`. The query returns the id and that timestamp
   // first, and then the whole row.
-  const stored = `"_patina_rows_${table.replaceAll('"', '""')}"`;
+  const storageTable = `"_patina_rows_${table.replaceAll('"', '""')}"`;
   for (let from = 0; from < ids.length; from += IDS_PER_QUERY) {
     const page = ids.slice(from, from + IDS_PER_QUERY);
     const where = `id IN (${page.map(() => "?").join()})`;
-    const sql = `SELECT CAST(id AS TEXT), CAST(_patina_hlc AS TEXT), * FROM ${stored} WHERE ${where}`;
+    const sql = `SELECT CAST(id AS TEXT), CAST(_patina_hlc AS TEXT), * FROM ${storageTable} WHERE ${where}`;
     const { columns, rows } = await client.query([sql, page]);
     for (const values of rows) {
       const row = Object.fromEntries(columns.map((column, i) => [column, values[i]]).slice(2)) as MoveState["row"];
-      found.set(String(values[0]), { row, writtenMs: hlcToMs(BigInt(String(values[1]))) });
+      rowsById.set(String(values[0]), { row, writtenMs: hlcToMs(BigInt(String(values[1]))) });
     }
   }
-  return found;
+  return rowsById;
 }

@@ -73,13 +73,13 @@ export async function settleMoves(settle: SettleMoves): Promise<MovesFound> {
   const run: Run = { ...settle, connections: new RegionConnections(settle.fleet), unread: new Map() };
   const notes = await readNotes(run);
   const keys = settle.only ?? (await unfinishedMoves(run, notes));
-  const names = [...notes.keys()];
+  const regionNames = [...notes.keys()];
   const settled: SettledMove[] = [];
   const open: OpenMove[] = [];
   await mapLimited(keys, async ({ table, id }) => {
     const steps: MoveStep[] = [];
     try {
-      const moveProblem = await run.connections.inRegions(names, async (regions) =>
+      const moveProblem = await run.connections.inRegions(regionNames, async (regions) =>
         settleOne({ table, id }, regions, run, steps),
       );
       if (moveProblem !== undefined) open.push({ table, id, ...moveProblem });
@@ -111,12 +111,14 @@ async function readNotes({ fleet, only, table, connections, unread }: Run): Prom
       return [];
     }
   });
-  const all = (await Promise.all(reading)).flat();
-  if (table !== undefined && unread.size === 0 && !all.some(({ isKnown }) => isKnown))
+  const regionResults = (await Promise.all(reading)).flat();
+  if (table !== undefined && unread.size === 0 && !regionResults.some(({ isKnown }) => isKnown))
     throw new AppError("table-unknown", `no region has a table ${table}`, {
       hint: "Correct --table, or leave it out to settle the moves of all tables.",
     });
-  return new Map(all.map(({ name, notes }) => [name, notes.filter((it) => it.table === (table ?? it.table))]));
+  return new Map(
+    regionResults.map(({ name, notes }) => [name, notes.filter((it) => it.table === (table ?? it.table))]),
+  );
 }
 
 /**
@@ -125,15 +127,15 @@ async function readNotes({ fleet, only, table, connections, unread }: Run): Prom
  */
 async function unfinishedMoves(run: Run, notes: Map<string, readonly NoteRead[]>): Promise<MachineKey[]> {
   const keys: MachineKey[] = [];
-  const all = [...notes.values()].flat();
-  for (const table of new Set(all.map((it) => it.table))) {
-    const ids = [...new Set(all.filter((it) => it.table === table).map(({ id }) => id))];
+  const allNotes = [...notes.values()].flat();
+  for (const table of new Set(allNotes.map((it) => it.table))) {
+    const ids = [...new Set(allNotes.filter((it) => it.table === table).map(({ id }) => id))];
     const hasAllRegions = notes.size === Object.keys(run.fleet.regions).length;
     try {
-      const left = await run.connections.inRegions([...notes.keys()], async (regions) =>
+      const unfinishedIds = await run.connections.inRegions([...notes.keys()], async (regions) =>
         unfinishedIn(regions, notes, { table, ids }, hasAllRegions),
       );
-      keys.push(...left.map((id) => ({ table, id })));
+      keys.push(...unfinishedIds.map((id) => ({ table, id })));
     } catch (thrown) {
       if (recordUnreadRegion(run, thrown)) {
         for (const name of run.unread.keys()) notes.delete(name);
@@ -178,18 +180,18 @@ export async function persistentOpenMoves(fleet: Fleet, withinMs: number): Promi
  */
 async function settleOne(
   key: MachineKey,
-  given: readonly Region[],
+  initialRegions: readonly Region[],
   { fleet, mayWrite, abandons, connections }: Run,
   taken: MoveStep[],
 ): Promise<MoveProblem | undefined> {
-  const hasAllRegions = given.length === Object.keys(fleet.regions).length;
-  let regions = given;
+  const hasAllRegions = initialRegions.length === Object.keys(fleet.regions).length;
+  let regions = initialRegions;
   for (let round = 0; round < STEPS_MAX; round++) {
-    const found = await Promise.all(regions.map(async (region) => readMoveState(region, key)));
-    const plan = planSettling(found.map(toMachineAt), hasAllRegions);
+    const states = await Promise.all(regions.map(async (region) => readMoveState(region, key)));
+    const plan = planSettling(states.map(toMachineAt), hasAllRegions);
     // No plan means that the move is settled. Any plan other than a step is a problem for the operator.
     if (plan?.kind !== "step") return plan && problemOfPlan(plan, key);
-    const owner = await ownerFor(plan.step, key, regions, found, connections);
+    const owner = await ownerFor(plan.step, key, regions, states, connections);
     if (owner === undefined && abandons !== true) return lostRowProblem(plan.step, key);
     if (!mayWrite) return { problem: describeMissingStep(plan.step), remedy: SETTLE };
     const at = regions.findIndex(({ name }) => name === plan.step.region);
@@ -200,7 +202,7 @@ async function settleOne(
     }
     // Without an owner, the lost row is abandoned: `stay` writes the step's note, but does not restore the row.
     const step: MoveStep = owner === undefined ? { ...plan.step, kind: "stay" } : plan.step;
-    if (await performStep(step, key, regions, found)) taken.push(step);
+    if (await performStep(step, key, regions, states)) taken.push(step);
   }
   return { problem: "it keeps changing", remedy: `Another client may be moving it. ${SETTLE}` };
 }
@@ -213,7 +215,7 @@ async function ownerFor(
   step: MoveStep,
   key: MachineKey,
   regions: readonly Region[],
-  found: readonly MoveState[],
+  states: readonly MoveState[],
   { failed }: RegionConnections,
 ): Promise<Region | undefined> {
   const at = regions.findIndex(({ name }) => name === step.region);
@@ -224,7 +226,7 @@ async function ownerFor(
     return failed.has(owner.client.url) ? region : owner;
   }
   // `arrive` restores a row, which only its own worker's agent may write. Any agent may write a row without a worker.
-  const worker = step.row[found[at]?.worker_column ?? WORKER_COLUMN];
+  const worker = step.row[states[at]?.worker_column ?? WORKER_COLUMN];
   return typeof worker === "string" && worker !== "" ? atWorker(region, worker) : region;
 }
 

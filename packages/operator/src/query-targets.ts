@@ -48,8 +48,8 @@ export async function bestQueryTargets(fleet: Fleet): Promise<QueryTargets> {
   const workers = entryAgent === undefined ? Object.values(fleet.regions).flat() : [entryAgent];
   const setups = await setupsOf(workers);
   // Put the workers that have responded first, beginning with those that are ready.
-  const best = setups.toSorted((a, b) => Number(b.isReady) - Number(a.isReady)).map(({ agent }) => agent);
-  const chosen = { agents: [...new Set([...best, ...workers])], what: "the fleet" };
+  const respondingWorkers = setups.toSorted((a, b) => Number(b.isReady) - Number(a.isReady)).map(({ agent }) => agent);
+  const chosen = { agents: [...new Set([...respondingWorkers, ...workers])], what: "the fleet" };
   if (setups.length === 0) return { kind: "workers", ...chosen };
   const regions = Object.values(fleet.regions).filter((agents) => agents.length > 0);
   if (regions.length === 1 && setups.every(({ isStandalone }) => isStandalone))

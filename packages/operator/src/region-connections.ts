@@ -29,8 +29,8 @@ export class RegionConnections {
     for (let attempt = 1; ; attempt++) {
       try {
         const regions = await Promise.all(names.map(async (name) => this.#open(name)));
-        const isRepeated = attempt > 1 && regions.some(({ client }) => this.failed.has(client.url));
-        if (isRepeated) await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
+        const reusesFailedAgent = attempt > 1 && regions.some(({ client }) => this.failed.has(client.url));
+        if (reusesFailedAgent) await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
         return await work(regions);
       } catch (thrown) {
         if (!(thrown instanceof AppError) || isDefiniteRejection(thrown) || attempt === ATTEMPTS_MAX) throw thrown;

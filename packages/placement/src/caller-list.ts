@@ -91,31 +91,33 @@ const SHARE_DIGITS = 6;
 /** Stepping by the golden ratio spreads any number of picks evenly over the capacity slots. */
 const GOLDEN_STEP = (Math.sqrt(5) - 1) / 2;
 
-export function callerList(known: KnownApp, question: Question, at: Viewpoint): CallerList {
+export function callerList(known: KnownApp, question: Question, viewpoint: Viewpoint): CallerList {
   const { app, result, complete, missing } = known.placement;
   const { tags = [], nearest } = question;
-  const named = namedIn(question);
+  const requestedRegions = namedIn(question);
   // With a tag, all regions are evaluated together. Otherwise, a region could fail open to its unreachable former
   // primary although the new primary is healthy elsewhere.
-  const judged = candidatesOf(known.placement.regions, {
-    rules: at.rules,
-    among: tags.length === 0 ? named : undefined,
+  const candidates = candidatesOf(known.placement.regions, {
+    rules: viewpoint.rules,
+    among: tags.length === 0 ? requestedRegions : undefined,
     // Tags matter here only for demotion. Omitting them lets callers with different tags share one cached evaluation.
     tags: hasUnconfirmed(known.placement.regions) ? tags : undefined,
     seed: nearest?.seed,
   });
-  const regions = withShares(inOrder(known.placement, judged, question, at), question, at.rules);
+  const regions = withShares(inOrder(known.placement, candidates, question, viewpoint), question, viewpoint.rules);
   const isPlain = regions.filter(({ seats }) => seats > 0).length <= 1 && regions.every(weighsTheSame);
   const endpoints = nearest === undefined ? byRank(regions, isPlain, question) : nearestUsed(regions, nearest);
-  const gap = gapIn(known, named, at);
+  const gap = gapIn(known, requestedRegions, viewpoint);
   // Even while no router is reachable, proxies must stop using an app's last machine when it stops or is drained.
   const mayBeEmpty = gap === undefined || (gap === "unnamed" && known.expectsNoOtherRegion === true);
-  const omissions = omissionsOf(known.placement, judged, endpoints, question, at);
+  const omissions = omissionsOf(known.placement, candidates, endpoints, question, viewpoint);
   // If the app is serving but no machine has the tag, the list is empty rather than unknown. Callers must stop using a
   // former primary, whatever an unreachable region may have.
-  const serves = [...judged].some(([region, all]) => (named?.includes(region) ?? true) && all.some(isListable));
+  const isServing = [...candidates].some(
+    ([region, all]) => (requestedRegions?.includes(region) ?? true) && all.some(isListable),
+  );
   const isUnknown =
-    result === "unknown" || (!mayBeEmpty && !serves) || (omissions.length > 0 && !endpoints.some(isPassing));
+    result === "unknown" || (!mayBeEmpty && !isServing) || (omissions.length > 0 && !endpoints.some(isPassing));
   return {
     app,
     result: isUnknown ? "unknown" : result,
@@ -129,8 +131,12 @@ export function callerList(known: KnownApp, question: Question, at: Viewpoint): 
 }
 
 /** Adds the endpoint list to a placement, for a caller that selects only by location and region. */
-export function withEndpoints(known: KnownApp, question: Pick<Question, "near" | "regions">, at: Viewpoint): Placement {
-  const { endpoints } = callerList(known, question, at);
+export function withEndpoints(
+  known: KnownApp,
+  question: Pick<Question, "near" | "regions">,
+  viewpoint: Viewpoint,
+): Placement {
+  const { endpoints } = callerList(known, question, viewpoint);
   return endpoints === undefined ? known.placement : { ...known.placement, endpoints };
 }
 
@@ -162,18 +168,23 @@ function namedIn({ regions }: Question): readonly string[] | undefined {
 type Steered = Omit<SteeredRegion, "machines"> & { readonly machines: readonly Candidate[] };
 
 /** Every region by rank and distance, with the machines that the caller selects. */
-function inOrder(placement: KnownApp["placement"], judged: Candidates, question: Question, at: Viewpoint): Steered[] {
-  const { near = at.ownRegion } = question;
-  const locationOf = (region: string): Location | undefined => at.places?.get(region);
+function inOrder(
+  placement: KnownApp["placement"],
+  candidates: Candidates,
+  question: Question,
+  viewpoint: Viewpoint,
+): Steered[] {
+  const { near = viewpoint.ownRegion } = question;
+  const locationOf = (region: string): Location | undefined => viewpoint.places?.get(region);
   const ranked = nearestFirst(placement.regions, near, locationOf);
   const distances = ranked.map(({ region }) => distanceTo(region, near, locationOf));
-  const machinesOf = (region: string) => selectIn(region, judged.get(region) ?? [], question);
+  const machinesOf = (region: string) => selectIn(region, candidates.get(region) ?? [], question);
   const reported = ranked.map((placed, place) => {
     const { region, out, grade, source, class: cls, nearerThan: byRouter = [] } = placed;
-    const own = distances[place] ?? 0;
+    const distance = distances[place] ?? 0;
     // As when sorting, the router's round-trip times break ties between equal distances.
     const isFarther = (other: PlacedRegion, otherPlace: number): boolean =>
-      own === distances[otherPlace] ? byRouter.includes(other.region) : own < (distances[otherPlace] ?? 0);
+      distance === distances[otherPlace] ? byRouter.includes(other.region) : distance < (distances[otherPlace] ?? 0);
     const isUnheard = grade === "stale" || grade === "expired" || placement.missing.some((it) => it.region === region);
     const farther = ranked.slice(0, place).filter(isFarther);
     // The source `index` means that only the index lists the region, so its machines are unknown.
@@ -183,11 +194,11 @@ function inOrder(placement: KnownApp["placement"], judged: Candidates, question:
     return { region, ...reachability, out, isUnheard, isUncounted, nearerThan, machines: machinesOf(region) };
   });
   // A machine that has moved may be in a region that is known only from its move note.
-  const noted = [...judged.keys()]
+  const noted = [...candidates.keys()]
     .filter((region) => !ranked.some((it) => it.region === region))
     .map((region) => ({ region, isUnheard: true, isUncounted: false, nearerThan: [], machines: machinesOf(region) }));
   // Of two lost regions, the one with the more recent contact comes first, even if it is farther away.
-  const isBehind = ({ region }: Steered): number => Number(judged.get(region)?.some(isOfLostRegion) ?? false);
+  const isBehind = ({ region }: Steered): number => Number(candidates.get(region)?.some(isOfLostRegion) ?? false);
   return [...reported, ...noted].sort((a, b) => isBehind(a) - isBehind(b));
 }
 
@@ -226,8 +237,8 @@ function withShares(all: readonly Steered[], question: Question, { spills = fals
 /** Lists the used machines in the order of their regions, followed by the machines of lost regions. */
 function byRank(regions: readonly ListedRegion[], isPlain: boolean, { omitsLost }: Question): Endpoint[] {
   // A tag must not select only a lost region's machines, because that region's primary may have been replaced.
-  const hasLost = omitsLost !== true && regions.some(({ used }) => used.length > 0);
-  const lost = hasLost ? regions.flatMap((it) => it.lost) : [];
+  const includesLost = omitsLost !== true && regions.some(({ used }) => used.length > 0);
+  const lost = includesLost ? regions.flatMap((it) => it.lost) : [];
   if (isPlain) return [...regions.flatMap(({ used }) => used), ...lost];
   const used = regions.flatMap(machineShares).map((it) => ({ ...it, share: Number(it.share.toFixed(SHARE_DIGITS)) }));
   return [...used, ...lost.map((it) => ({ ...it, share: 0 }))];
@@ -268,20 +279,21 @@ function nearestOf(regions: readonly ListedRegion[], { seed, count }: NonNullabl
  */
 function gapIn(
   { placement, hasPartialMap }: KnownApp,
-  named: readonly string[] | undefined,
-  at: Viewpoint,
+  requestedRegions: readonly string[] | undefined,
+  viewpoint: Viewpoint,
 ): "named" | "unnamed" | undefined {
   const sourceOf = (name: string) => placement.regions.find(({ region }) => region === name)?.source;
   // `region` is a current response and `kept` a cached one, whereas `index` means that the machines are unknown.
   const hasReported = (name: string): boolean => sourceOf(name) === "region" || sourceOf(name) === "kept";
-  if (named?.every(hasReported) === true) return undefined;
+  if (requestedRegions?.every(hasReported) === true) return undefined;
   // A region for which the index is merely unreliable makes the list incomplete, but not unknown. Otherwise, proxies in
   // the whole fleet would keep using drained machines.
   const mayHaveApp = (name: string): boolean =>
-    sourceOf(name) === "index" || (name === at.ownRegion && !hasReported(name));
+    sourceOf(name) === "index" || (name === viewpoint.ownRegion && !hasReported(name));
   const missing = placement.missing.map(({ region }) => region);
   const remembered = hasPartialMap === true ? placement.regions.map(({ region }) => region) : [];
-  if ([...missing, ...remembered].some((name) => (named?.includes(name) ?? true) && mayHaveApp(name))) return "named";
+  if ([...missing, ...remembered].some((name) => (requestedRegions?.includes(name) ?? true) && mayHaveApp(name)))
+    return "named";
   // A name in parentheses stands for regions that the agent cannot name.
   return hasPartialMap === true || missing.some((name) => name.startsWith("(")) ? "unnamed" : undefined;
 }
@@ -292,28 +304,31 @@ function gapIn(
  */
 function omissionsOf(
   { regions }: KnownApp["placement"],
-  judged: Candidates,
+  candidates: Candidates,
   endpoints: readonly Endpoint[],
   question: Question,
   { places }: Viewpoint,
 ): Missing[] {
-  const named = namedIn(question);
+  const requestedRegions = namedIn(question);
   const isKnown = (name: string): boolean => (places?.has(name) ?? true) || regions.some((it) => it.region === name);
   // An empty list would take all servers from a proxy whose configuration has a typo.
-  if (named !== undefined && !named.some(isKnown))
-    return named.map((region) => ({ region, reason: "no region of this name is known here" }));
+  if (requestedRegions !== undefined && !requestedRegions.some(isKnown))
+    return requestedRegions.map((region) => ({ region, reason: "no region of this name is known here" }));
   // A truncated response can be missing healthy machines only if all the machines that it kept are usable.
   const mayLackPassing = ({ region, instances, leftOut }: PlacedRegion): boolean =>
     leftOut !== undefined &&
-    (named?.includes(region) ?? true) &&
-    (judged.get(region) ?? []).filter(isListable).length >= instances.length;
-  const cut = endpoints.length === 0 ? regions.filter(mayLackPassing) : [];
+    (requestedRegions?.includes(region) ?? true) &&
+    (candidates.get(region) ?? []).filter(isListable).length >= instances.length;
+  const truncatedRegions = endpoints.length === 0 ? regions.filter(mayLackPassing) : [];
   return [
     ...(question.tooOld ?? []).map(({ region, workers }) => ({
       region,
       reason: `its machines ${workers === undefined ? "" : `on ${workers.join(", ")} `}are older than max_age`,
     })),
-    ...cut.map(({ region }) => ({ region, reason: "it has more healthy machines than fit into a response" })),
+    ...truncatedRegions.map(({ region }) => ({
+      region,
+      reason: "it has more healthy machines than fit into a response",
+    })),
   ];
 }
 

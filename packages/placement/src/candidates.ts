@@ -56,9 +56,9 @@ function evaluate(regions: readonly PlacedRegion[], { rules, among, tags = [], s
   }));
   const byRegion = new Map<string, Candidate[]>();
   for (const { machine } of turns.sort((a, b) => a.turn - b.turn || (a.machine.id < b.machine.id ? -1 : 1))) {
-    const own = byRegion.get(machine.region) ?? [];
-    byRegion.set(machine.region, own);
-    own.push({ endpoint: endpointOf(machine, machine.row), ...machine });
+    const regionCandidates = byRegion.get(machine.region) ?? [];
+    byRegion.set(machine.region, regionCandidates);
+    regionCandidates.push({ endpoint: endpointOf(machine, machine.row), ...machine });
   }
   return byRegion;
 }

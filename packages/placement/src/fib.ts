@@ -49,18 +49,18 @@ export class Fib {
   }
 
   /** Replaces all routes of the app, at most one per region. An empty list removes the app. */
-  set(app: string, all: readonly Route[]): void {
-    const routes = all.length > ROUTES_MAX ? all.slice(0, ROUTES_MAX) : all;
+  set(app: string, givenRoutes: readonly Route[]): void {
+    const routes = givenRoutes.length > ROUTES_MAX ? givenRoutes.slice(0, ROUTES_MAX) : givenRoutes;
     assert(routes.every(isFirstOfRegion), "one route per app and region");
     this.#codec.encode(routes, encoded);
-    const before = this.#table.set(app, routes.length === 0 ? undefined : encoded);
+    const previousBytes = this.#table.set(app, routes.length === 0 ? undefined : encoded);
     for (const route of routes) this.#count(app, route, 1);
-    for (const route of before === undefined ? NO_ROUTES : this.#codec.decode(before)) {
+    for (const route of previousBytes === undefined ? NO_ROUTES : this.#codec.decode(previousBytes)) {
       this.#count(app, route, -1);
       // The codec counts the routes that use each of its codes, so that it can reuse a code.
       this.#codec.release(route);
     }
-    const hadRoutes = before !== undefined;
+    const hadRoutes = previousBytes !== undefined;
     const hasRoutes = routes.length > 0;
     if (hadRoutes !== hasRoutes) this.names.set(app, hasRoutes);
   }
@@ -78,11 +78,11 @@ export class Fib {
   }
 
   #count(app: string, route: Route, by: 1 | -1): void {
-    let known = this.#regions.get(route.region);
-    if (known === undefined) this.#regions.set(route.region, (known = { apps: 0, sums: new PartSums() }));
-    known.apps += by;
-    known.sums.add(app, route, by);
-    if (known.apps === 0) this.#regions.delete(route.region);
+    let regionRoutes = this.#regions.get(route.region);
+    if (regionRoutes === undefined) this.#regions.set(route.region, (regionRoutes = { apps: 0, sums: new PartSums() }));
+    regionRoutes.apps += by;
+    regionRoutes.sums.add(app, route, by);
+    if (regionRoutes.apps === 0) this.#regions.delete(route.region);
   }
 }
 

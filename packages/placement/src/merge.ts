@@ -157,16 +157,16 @@ export function needsFallback({ asks, endpointRules }: Plan, answers: readonly R
 
 /** Merges the answers in any order. Answers of regions that were not asked are ignored. */
 export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: Now): Placement {
-  const answered = firstByRegion(answers);
+  const answersByRegion = firstByRegion(answers);
   const elapsedMs = Math.max(0, now.monotonicMs - plan.plannedMs);
   const usesFallback = plan.fallback.length + plan.unverified.length > 0 && needsFallback(plan, answers);
   // If the fallback is not needed, its regions are included only if they have reported the app anyway.
   const fallback = usesFallback
     ? plan.fallback
-    : plan.fallback.filter((it) => answered.get(it.region)?.outcome === "here");
+    : plan.fallback.filter((it) => answersByRegion.get(it.region)?.outcome === "here");
   const parts = [
-    ...plan.asks.map((ask) => partOf(plan, ask, answered.get(ask.region), elapsedMs)),
-    ...fallback.map((ask) => partOf(plan, ask, answered.get(ask.region) ?? notAsked(ask), elapsedMs)),
+    ...plan.asks.map((ask) => partOf(plan, ask, answersByRegion.get(ask.region), elapsedMs)),
+    ...fallback.map((ask) => partOf(plan, ask, answersByRegion.get(ask.region) ?? notAsked(ask), elapsedMs)),
     ...plan.unasked.map(({ ask, note }) => partFromIndex(plan, ask, note, elapsedMs)),
   ];
   const placed = parts.flatMap((part) => part.placed ?? []);
@@ -178,8 +178,8 @@ export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: 
   ];
   const waited = plan.wait === undefined ? {} : { hasWaited: answers.some(hasWaitedFor) };
   const complete = plan.complete && missing.length === 0 && waited.hasWaited !== false && regions.every(isWhole);
-  const empty = complete ? "absent" : "unknown";
-  const result = regions.length > 0 ? "found" : empty;
+  const resultIfEmpty = complete ? "absent" : "unknown";
+  const result = regions.length > 0 ? "found" : resultIfEmpty;
   return { app: plan.app, result, complete, regions, missing, ...waited };
 }
 
@@ -198,9 +198,9 @@ export function isUnchanged(before: Placement, after: Placement): boolean {
 
 /** The index entries that their regions have contradicted, in the plan's order. */
 export function correctionsOf(plan: Plan, answers: readonly RegionAnswer[]): Correction[] {
-  const answered = firstByRegion(answers);
+  const answersByRegion = firstByRegion(answers);
   return plan.asks.flatMap((ask) => {
-    const answer = answered.get(ask.region);
+    const answer = answersByRegion.get(ask.region);
     // Only a region that the index lists can contradict it, and only with data that no restore has replaced.
     if (ask.reason !== "index" || answer?.outcome !== "not-here" || answer.generation < ask.generation) return [];
     return [{ app: plan.app, region: ask.region, generation: answer.generation }];
@@ -249,11 +249,11 @@ function contactOf(
   { endpointRules }: Plan,
 ): Pick<PlacedRegion, "contact" | "minority" | "nearerThan"> {
   // `nearerThan` matters only if traffic can spill over from this region, and is omitted otherwise.
-  const isSteering = contact !== undefined || isMinority === true || endpointRules.spills === true;
+  const maySpill = contact !== undefined || isMinority === true || endpointRules.spills === true;
   return {
     ...(contact && { contact }),
     ...(isMinority && AS_MINORITY),
-    ...(isSteering && nearerThan && { nearerThan }),
+    ...(maySpill && nearerThan && { nearerThan }),
   };
 }
 

@@ -129,7 +129,7 @@ export function planResolve(
   // The awaited write may be in any region, so all of them are asked like indexed ones.
   const isWaiting = options.wait !== undefined;
   const isUrgent = ({ region }: Ask): boolean => isWaiting || view.unheard?.includes(region) === true;
-  const probesOf = (some: readonly Ask[], max: number) => divide(order(view, app, some, options.near), max);
+  const probesOf = (candidates: readonly Ask[], max: number) => divide(order(view, app, candidates, options.near), max);
   const urgent = probesOf(unreliable.filter(isUrgent), isWaiting ? config.candidatesMax : config.probesMax);
   const { asks, unasked } = divide(order(view, app, [...indexed, ...urgent.asks], options.near), config.candidatesMax);
   const probes = probesOf(
@@ -199,8 +199,9 @@ export function isPartial({ fib, regions }: RouterView, region: string): boolean
  */
 function gapsOf(view: RouterView, routes: readonly Route[], wanted: ReadonlySet<string> | undefined): Missing[] {
   const routed = new Set(routes.map(({ region }) => region));
-  const silent = (view.expected ?? []).filter((region) => !view.regions.has(region) && !routed.has(region));
-  if (wanted === undefined) return silent.map((region) => ({ region, reason: "it has not published anything yet" }));
+  const unpublished = (view.expected ?? []).filter((region) => !view.regions.has(region) && !routed.has(region));
+  if (wanted === undefined)
+    return unpublished.map((region) => ({ region, reason: "it has not published anything yet" }));
   const unknown = [...wanted].filter((region) => !view.regions.has(region) && !routed.has(region));
   const outside = [...routed].filter((region) => !wanted.has(region));
   return [
@@ -230,8 +231,11 @@ function divide(ordered: readonly Ask[], asksMax: number): Pick<Plan, "asks" | "
   const overLimit = reachable
     .slice(asksMax)
     .map((ask) => ({ ask, note: `not asked: more than ${asksMax} candidates` }));
-  const silent = ordered.filter(({ apis }) => apis.length === 0);
-  return { asks, unasked: [...overLimit, ...silent.map((ask) => ({ ask, note: "not asked: no address known" }))] };
+  const withoutAddress = ordered.filter(({ apis }) => apis.length === 0);
+  return {
+    asks,
+    unasked: [...overLimit, ...withoutAddress.map((ask) => ({ ask, note: "not asked: no address known" }))],
+  };
 }
 
 /**

@@ -34,9 +34,9 @@ const MORE = 0x4000;
 
 export class RouteCodec {
   readonly #kinds: Kind[] = [];
-  readonly #free: number[] = [];
+  readonly #freeNumbers: number[] = [];
   /** By region, then by `variantOf`. */
-  readonly #known = new Map<string, Map<number, Kind>>();
+  readonly #kindsByRegion = new Map<string, Map<number, Kind>>();
 
   /** Call `release` when these bytes are no longer kept. */
   encode(routes: readonly Route[], to: Bytes): void {
@@ -72,21 +72,24 @@ export class RouteCodec {
   release(route: Route): void {
     const kind = must(this.#kindOf(route), "a kind of route");
     if (--kind.uses > 0) return;
-    const ofRegion = this.#known.get(route.region);
-    ofRegion?.delete(variantOf(route));
-    if (ofRegion?.size === 0) this.#known.delete(route.region);
-    this.#free.push(kind.number);
+    const regionKinds = this.#kindsByRegion.get(route.region);
+    regionKinds?.delete(variantOf(route));
+    if (regionKinds?.size === 0) this.#kindsByRegion.delete(route.region);
+    this.#freeNumbers.push(kind.number);
   }
 
   #kindOf(route: Route): Kind | undefined {
-    return this.#known.get(route.region)?.get(variantOf(route));
+    return this.#kindsByRegion.get(route.region)?.get(variantOf(route));
   }
 
   #add(route: Route): Kind {
     const { region, class: cls, generation } = route;
-    const kind = { region, class: cls, generation, number: this.#free.pop() ?? this.#kinds.length, uses: 0 };
+    const kind = { region, class: cls, generation, number: this.#freeNumbers.pop() ?? this.#kinds.length, uses: 0 };
     this.#kinds[kind.number] = kind;
-    this.#known.set(region, (this.#known.get(region) ?? new Map<number, Kind>()).set(variantOf(route), kind));
+    this.#kindsByRegion.set(
+      region,
+      (this.#kindsByRegion.get(region) ?? new Map<number, Kind>()).set(variantOf(route), kind),
+    );
     return kind;
   }
 }

@@ -11,7 +11,7 @@ import type { Say } from "./say.js";
 const RETRY_AFTER_MS = 1000;
 const LOG_EVERY_MS = 60_000;
 /** Node's error codes for a socket, name, host or listener that does not exist yet, or has just gone away. */
-const ABSENT =
+const ABSENCE_CODES =
   /^(ENOENT|ENOTFOUND|EAI_AGAIN|EAGAIN|EADDRNOTAVAIL|ENETUNREACH|EHOST(UNREACH|DOWN)|ETIMEDOUT|ECONN(REFUSED|RESET)|EPIPE)$/;
 /** The API client's own timeouts have no error code, so they are recognised by their message. */
 const TIMED_OUT = /^(timeout after|no connection within) /;
@@ -21,15 +21,15 @@ const TIMED_OUT = /^(timeout after|no connection within) /;
  * aborted.
  */
 export async function waitForAgent<T>(ask: () => Promise<T>, say: Say, stop: AbortSignal): Promise<T | undefined> {
-  for (let saidAtMs = -Infinity; !stop.aborted;) {
+  for (let loggedAtMs = -Infinity; !stop.aborted;) {
     try {
       const answer = await ask();
       return stop.aborted ? undefined : answer;
     } catch (thrown) {
       if (!isTemporary(thrown)) throw thrown;
-      if (monotonicMs() - saidAtMs >= LOG_EVERY_MS) {
+      if (monotonicMs() - loggedAtMs >= LOG_EVERY_MS) {
         say(`waiting for the agent: ${asAppError(thrown).message}`, "warning");
-        saidAtMs = monotonicMs();
+        loggedAtMs = monotonicMs();
       }
     }
     await delay(RETRY_AFTER_MS, undefined, { signal: stop }).catch(() => undefined); // An abort ends the pause.
@@ -44,7 +44,7 @@ export async function waitForAgent<T>(ask: () => Promise<T>, say: Say, stop: Abo
 function isTemporary(thrown: unknown): boolean {
   const { code, cause } = asAppError(thrown);
   if (code !== "agent-unreachable") return [429, 503].includes(ERRORS[code].http);
-  return errorsIn(cause).some(({ code: errno = "", message }) => ABSENT.test(errno) || TIMED_OUT.test(message));
+  return errorsIn(cause).some(({ code: errno = "", message }) => ABSENCE_CODES.test(errno) || TIMED_OUT.test(message));
 }
 
 /** Flattens an error and its causes. Connecting to a host with several addresses gives one error for each. */

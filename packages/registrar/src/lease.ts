@@ -30,11 +30,11 @@ export interface LeaseReport {
 /** Builds a report within the limits. It is sorted, so the same facts always give the same report. */
 export function leaseReportOf(failing: ReadonlyMap<string, string>, problems: Iterable<string>): LeaseReport {
   const ids = [...failing.keys()].sort().slice(0, FAILING_MAX);
-  const all = [...new Set([...problems].map(shortLine))].sort();
-  const more = `${all.length - PROBLEMS_MAX + 1} more problems are in the log of patina register`;
+  const lines = [...new Set([...problems].map(shortLine))].sort();
+  const overflowLine = `${lines.length - PROBLEMS_MAX + 1} more problems are in the log of patina register`;
   return {
     failing: Object.fromEntries(ids.map((id) => [id, shortLine(failing.get(id) ?? "")])),
-    problems: all.length > PROBLEMS_MAX ? [...all.slice(0, PROBLEMS_MAX - 1), more] : all,
+    problems: lines.length > PROBLEMS_MAX ? [...lines.slice(0, PROBLEMS_MAX - 1), overflowLine] : lines,
   };
 }
 
@@ -49,7 +49,7 @@ export class Lease {
   readonly #path: { readonly source: string };
   /** The report that each renewal sends. While it is undefined, the lease is not renewed. */
   #report: LeaseReport | undefined;
-  #hasAsked = false;
+  #hasRequestedLease = false;
   /** Aborting this ends the pause before the next renewal. */
   #woken = new AbortController();
 
@@ -63,12 +63,12 @@ export class Lease {
    * Rows that never had a lease would stay healthy forever if the registrar died.
    */
   async take(report: LeaseReport): Promise<void> {
-    if (!this.#hasAsked) {
+    if (!this.#hasRequestedLease) {
       await this.#send(report).catch((thrown: unknown) => {
         if (!isRefusal(thrown)) throw thrown; // If the agent rejects the lease, the next renewal reports that.
       });
     }
-    this.#hasAsked = true;
+    this.#hasRequestedLease = true;
     this.renewWith(report);
   }
 

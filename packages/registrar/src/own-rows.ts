@@ -15,7 +15,7 @@ export type Row = Readonly<Record<"app" | "state" | "address" | "tags" | "meta",
 export type StoredRows = ReadonlyMap<string, Readonly<Record<string, unknown>>>;
 
 /** A schema from the first release lacks these columns. */
-const OPTIONAL = ["tags", "meta"];
+const OPTIONAL_COLUMNS = ["tags", "meta"];
 /**
  * The values of `tags` that contain no tag from a user. Dropping them in a table without that column needs no warning.
  */
@@ -65,11 +65,11 @@ export class OwnRows {
   async read(): Promise<{ columns: string[]; rows: StoredRows }> {
     const sql = "SELECT * FROM machines WHERE worker = ? AND instr(id, ?) = 1";
     const { columns, rows } = await this.#client.query([sql, [this.#worker, this.#prefix]]);
-    const mayShare = rows.length > 0 && this.#worker !== NO_WORKER;
-    const foreign = new Set(mayShare ? (await this.#client.call(API.listNamesakeMachines)).ids : []);
+    const mayHaveNamesake = rows.length > 0 && this.#worker !== NO_WORKER;
+    const namesakeRowIds = new Set(mayHaveNamesake ? (await this.#client.call(API.listNamesakeMachines)).ids : []);
     const objects = rows
       .map((cells) => Object.fromEntries(columns.map((name, at) => [name, cells[at]])))
-      .filter((row) => !foreign.has(String(row["id"])));
+      .filter((row) => !namesakeRowIds.has(String(row["id"])));
     return { columns, rows: new Map(objects.map((row) => [String(row["id"]).slice(this.#prefix.length), row])) };
   }
 
@@ -91,7 +91,7 @@ export class OwnRows {
     const others: Change[] = [];
     for (const [id, row] of wanted) {
       const stored = rows.get(id);
-      const cells = Object.entries(row).filter(([name]) => columns.includes(name) || !OPTIONAL.includes(name));
+      const cells = Object.entries(row).filter(([name]) => columns.includes(name) || !OPTIONAL_COLUMNS.includes(name));
       if (cells.every(([name, value]) => stored?.[name] === value)) continue;
       const change = { id, done: `${row.app} is ${row.state} ${row.address}`, ...upsertOf(cells) };
       if (stored?.["state"] !== "started") others.push(change);

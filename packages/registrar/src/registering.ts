@@ -94,16 +94,16 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
     await address.follow(stop);
     // Load the service files before serving the Consul API, because its first request may refer to one of their
     // services.
-    const files = await sources
+    const fileListing = await sources
       .get("file")
       ?.list()
       .catch(() => undefined);
-    if (files !== undefined) health.follow("file", files);
+    if (fileListing !== undefined) health.follow("file", fileListing);
     // Consul API requests wait for their rows to be written, but not for Docker, which may be slow to list its
     // containers.
-    const ofRequests = registrars.filter(({ name }) => name !== "docker");
+    const awaitedRegistrars = registrars.filter(({ name }) => name !== "docker");
     const server = await agent?.serve(health, wakeAll, async () => {
-      await Promise.all(ofRequests.map(async ({ registrar }) => registrar.untilListed()));
+      await Promise.all(awaitedRegistrars.map(async ({ registrar }) => registrar.untilListed()));
     });
     say(`registering for ${node} in ${self.datacenter}, at ${address.host}. The rows stay when this command ends.`);
     await Promise.all(
@@ -133,12 +133,12 @@ async function openSources(
   const catalog = consul?.catalog === undefined ? ownAgent(client) : consulListener(consul.catalog);
   const agent = consul && new ConsulAgent({ address: consul.address, catalog, place, self, say });
   if (agent !== undefined) sources.set("consul", agent);
-  const names = async (): Promise<Names> => {
+  const readConsulRowNames = async (): Promise<Names> => {
     const { rows } = await new OwnRows(client, self.node, "consul").read();
     return new Map([...rows].map(([id, { app }]) => [id, String(app)]));
   };
   if (fromConsul !== undefined)
-    sources.set("consul", new FollowedConsul(fromConsul, names, { name: self.node, place: address }));
+    sources.set("consul", new FollowedConsul(fromConsul, readConsulRowNames, { name: self.node, place: address }));
   const stored = new Map<SourceName, StoredRows>();
   for (const name of sources.keys()) stored.set(name, (await new OwnRows(client, self.node, name).read()).rows);
   return { sources, agent, stored };

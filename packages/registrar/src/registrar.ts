@@ -49,7 +49,7 @@ export class Registrar {
    * The ids of rows from before the start that the source has not listed, but that may belong to a file or container
    * which it cannot read.
    */
-  readonly #unlisted: Set<string>;
+  readonly #unlistedIds: Set<string>;
   /** The worker's host at startup. An unlisted row with this host in its address follows the worker's address. */
   readonly #firstHost: string;
   /** Why each failing row was stopped in the last pass, by row id. */
@@ -58,7 +58,7 @@ export class Registrar {
    * The problems of the last write. They are reported until the next write has finished, so that the lease's report
    * does not flap.
    */
-  #unwritten: readonly string[] = [];
+  #writeProblems: readonly string[] = [];
   /** The callers of `untilListed`. */
   readonly #waiting = new Set<() => void>();
   /** Set if `untilListed` has timed out since the last successful pass. Further callers then do not wait. */
@@ -69,7 +69,7 @@ export class Registrar {
 
   constructor(options: RegistrarOptions) {
     this.#options = options;
-    this.#unlisted = new Set(options.earlier.keys());
+    this.#unlistedIds = new Set(options.earlier.keys());
     this.#firstHost = options.worker.host;
     options.health.onChanged(this.wake);
   }
@@ -97,14 +97,14 @@ export class Registrar {
   async run(stop: AbortSignal): Promise<void> {
     const { lease, rows, isFatal, say } = this.#options;
     stop.addEventListener("abort", this.wake);
-    let failed: string | undefined;
+    let previousFailure: string | undefined;
     const renewing = lease.run(stop, (failure) => {
-      if (failure !== undefined && failure !== failed)
+      if (failure !== undefined && failure !== previousFailure)
         say(`cannot renew the lease for the rows ${rows.pattern}: ${failure}`, "warning");
       if (failure !== undefined) this.wake(); // The agent may come back with different rows, as after a restore.
-      failed = failure;
+      previousFailure = failure;
     });
-    for (let said = new Set<string>(); !stop.aborted;) {
+    for (let loggedProblems = new Set<string>(); !stop.aborted;) {
       // This pass releases only the callers that are already waiting, because it may miss a later caller's change.
       const waiting = [...this.#waiting];
       this.#woken = new AbortController();
@@ -122,8 +122,8 @@ export class Registrar {
         problems = new Set([problem]);
         pauseMs = RETRY_AFTER_MS;
       }
-      for (const problem of problems) if (!said.has(problem)) say(problem, "warning");
-      said = problems;
+      for (const problem of problems) if (!loggedProblems.has(problem)) say(problem, "warning");
+      loggedProblems = problems;
       for (const release of waiting) release();
       await delay(pauseMs, undefined, { signal }).catch(() => undefined); // `wake` ends the pause.
       if (this.#waiting.size === 0) await delay(GATHER_MS);
@@ -141,26 +141,31 @@ export class Registrar {
     this.#hasListed = true;
     if (stop.aborted) return [];
     const checks = health.checks();
-    const judged = health.services(name).map((service) => ({ service, ...this.#judge(service, checks) }));
-    const wanted = new Map(judged.map((it) => [it.service.id, this.#rowOf(it.service, it)]));
-    const warnings = judged.flatMap(({ service, warning }) =>
+    const verdicts = health.services(name).map((service) => ({ service, ...this.#judge(service, checks) }));
+    const wanted = new Map(verdicts.map((it) => [it.service.id, this.#rowOf(it.service, it)]));
+    const warnings = verdicts.flatMap(({ service, warning }) =>
       warning ? [`${rows.idOf(service.id)}: ${warning}`] : [],
     );
-    const failing = this.#failing(judged);
-    const problems = (): string[] => [...listing.problems, ...warnings, ...health.sharedIds(name), ...this.#unwritten];
+    const failing = this.#failing(verdicts);
+    const problems = (): string[] => [
+      ...listing.problems,
+      ...warnings,
+      ...health.sharedIds(name),
+      ...this.#writeProblems,
+    ];
     // `write` calls back once it has corrected the stale rows, so the lease is taken before any new row is added.
     // Afterwards, the lease's report is updated with the problems of this write.
-    this.#unwritten = await rows.write(wanted, say, async () => lease.take(leaseReportOf(failing, problems())));
+    this.#writeProblems = await rows.write(wanted, say, async () => lease.take(leaseReportOf(failing, problems())));
     lease.renewWith(leaseReportOf(failing, problems()));
     return problems();
   }
 
   /** Returns the reason why each failing row is stopped, by row id, and logs each new cause. */
-  #failing(judged: readonly (Verdict & { readonly service: DiscoveredService })[]): Map<string, string> {
+  #failing(verdicts: readonly (Verdict & { readonly service: DiscoveredService })[]): Map<string, string> {
     const { rows, say } = this.#options;
     const before = this.#reasons;
     this.#reasons = new Map();
-    for (const { service, reason } of judged) {
+    for (const { service, reason } of verdicts) {
       const id = rows.idOf(service.id);
       if (reason === undefined) continue;
       this.#reasons.set(id, steadyReason(before.get(id), reason));
@@ -171,17 +176,17 @@ export class Registrar {
 
   /** Adds a service for each row in `#unlistedIds`, so that an unreadable file or container does not lose its rows. */
   #withUnlisted(listing: Listing): Listing {
-    for (const { id } of listing.services) this.#unlisted.delete(id);
-    for (const id of this.#unlisted) if (listing.mayHave?.(id) !== true) this.#unlisted.delete(id);
+    for (const { id } of listing.services) this.#unlistedIds.delete(id);
+    for (const id of this.#unlistedIds) if (listing.mayHave?.(id) !== true) this.#unlistedIds.delete(id);
     const { earlier } = this.#options;
-    const kept = [...this.#unlisted].flatMap((id) => serviceOfRow(id, earlier.get(id) ?? {}, this.#firstHost) ?? []);
+    const kept = [...this.#unlistedIds].flatMap((id) => serviceOfRow(id, earlier.get(id) ?? {}, this.#firstHost) ?? []);
     return { ...listing, services: [...listing.services, ...kept] };
   }
 
   /** Decides a service's state from the registrar's checks, the source's own check results, and maintenance mode. */
-  #judge(service: DiscoveredService, all: readonly WatchedCheck[]): Verdict {
+  #judge(service: DiscoveredService, allChecks: readonly WatchedCheck[]): Verdict {
     const { name, health, earlier, isOnlyPassing } = this.#options;
-    const checks = all
+    const checks = allChecks
       .filter((it) => appliesTo(it, name, service.id))
       .map(({ existedAtStart, running }) => ({
         ...running.result,
@@ -196,8 +201,8 @@ export class Registrar {
 
   #rowOf(service: DiscoveredService, verdict: Verdict): Row {
     const { app, host, port, meta, isUnreachable = false } = service;
-    const own = service.tags.filter((tag) => tag !== FAILING_TAG);
-    const tags = countsAsFailing(verdict, service) ? [...own, FAILING_TAG] : own;
+    const serviceTags = service.tags.filter((tag) => tag !== FAILING_TAG);
+    const tags = countsAsFailing(verdict, service) ? [...serviceTags, FAILING_TAG] : serviceTags;
     const json = (value: object): string => (Object.keys(value).length === 0 ? "" : JSON.stringify(value));
     const address = isUnreachable ? "" : formatAddress(host || this.#options.worker.host, port);
     return { app, state: verdict.state, address, tags: json(tags), meta: json(meta) };

@@ -44,8 +44,10 @@ export function verdictOn({ service, maintenance, checks, earlier, isOnlyPassing
     return { state: "stopped", reason: { cause: `maintenance: ${maintenance}`, output: "" } };
   if (failure !== undefined) return { state, reason: { cause: "HEALTHCHECK fails", output: failure } };
   // After a restart, an existing row keeps its state until its checks have results, so that no traffic is dropped.
-  const known = earlier === undefined ? checks : checks.filter(({ isAwaited }) => !isAwaited);
-  const failing = known.filter(({ status }) => status === "critical" || (isOnlyPassing && status === "warning"));
+  const countedChecks = earlier === undefined ? checks : checks.filter(({ isAwaited }) => !isAwaited);
+  const failing = countedChecks.filter(
+    ({ status }) => status === "critical" || (isOnlyPassing && status === "warning"),
+  );
   // Prefer a check with an output, which explains the failure. A check that has not run yet has none.
   const failed = failing.find(({ output }) => output !== "") ?? failing[0];
   if (failed !== undefined) {
@@ -53,8 +55,8 @@ export function verdictOn({ service, maintenance, checks, earlier, isOnlyPassing
     return { state: "stopped", reason: { cause, output: failed.output } };
   }
   // While some results are still awaited, a row that was not started before stays stopped.
-  if (known.length < checks.length && earlier !== "started") return { state: "stopped" };
-  const warned = known.find(({ status }) => status === "warning");
+  if (countedChecks.length < checks.length && earlier !== "started") return { state: "stopped" };
+  const warned = countedChecks.find(({ status }) => status === "warning");
   if (warned === undefined) return { state };
   const warning = `check ${warned.name} warns, and the machine keeps its traffic. Consul's ?passing would leave it out, as --only-passing does`;
   return { state, warning };

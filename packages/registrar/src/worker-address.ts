@@ -38,10 +38,10 @@ export class WorkerAddress implements WorkerLocation {
   readonly #isFixed: boolean;
   readonly #events = new EventEmitter();
   /** Finds the addresses of the interface through which this host reaches the cluster's other members. */
-  readonly #own = new OwnAddresses(() => this.#peers);
+  readonly #ownAddresses = new OwnAddresses(() => this.#peers);
   #peers: readonly string[] = [];
   /** The names whose DNS lookup is in progress. */
-  readonly #asked = new Set<string>();
+  readonly #pendingLookups = new Set<string>();
 
   /** `isFixed` means that the operator chose `host`, so it does not follow the agent's address. */
   constructor(client: PatinaClient, host: string, isFixed: boolean) {
@@ -69,7 +69,7 @@ export class WorkerAddress implements WorkerLocation {
     // If the lookup fails or is slow, keep the previous addresses, unless they belong to a previous host.
     const resolved = found.length > 0 || isChanged ? found : this.resolved;
     // The interface's addresses are needed only if the advertised host does not lead straight to this computer.
-    const inner = isLoopback(host) || (await areOwn(resolved)) ? [] : await this.#own.find();
+    const inner = isLoopback(host) || (await areOwn(resolved)) ? [] : await this.#ownAddresses.find();
     this.host = host;
     this.resolved = resolved;
     this.inner = inner.filter((ip) => !resolved.includes(ip));
@@ -93,10 +93,10 @@ export class WorkerAddress implements WorkerLocation {
    */
   async #lookUp(host: string): Promise<readonly string[]> {
     if (isIP(host) !== 0) return [host];
-    if (this.#asked.has(host)) return [];
-    this.#asked.add(host);
+    if (this.#pendingLookups.has(host)) return [];
+    this.#pendingLookups.add(host);
     const found = (await addressesOfName(host)).slice(0, ADDRESSES_MAX);
-    this.#asked.delete(host);
+    this.#pendingLookups.delete(host);
     if (found.length > 0 && host === this.host) this.resolved = found;
     return found;
   }

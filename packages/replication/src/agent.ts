@@ -250,7 +250,7 @@ export class Agent {
         const { member, previous } = input;
         // A switch between alive and suspect affects no stream. It happens often in a large cluster, so skip the
         // update.
-        const isSame =
+        const keepsSameStreams =
           this.#delivery.isRelayed && isUp(member) && isSameProcess(this.#peers.up().get(member.nodeId), member);
         this.#peers.onMember(member);
         const closed = isUp(member) ? [] : this.#streams.disconnect(member.nodeId);
@@ -259,7 +259,7 @@ export class Agent {
         return [
           ...closed,
           ...(isHealed ? this.#streams.redialAll() : []),
-          ...(isSame ? [] : this.#updateStreamsSoon()),
+          ...(keepsSameStreams ? [] : this.#updateStreamsSoon()),
           { kind: "event", event: { kind: "member", member, previous } },
         ];
       }
@@ -356,11 +356,12 @@ export class Agent {
    * streams to all others.
    */
   #evictGone(now: Now): Effect[] {
-    const up = this.#delivery.isRelayed ? [] : [...this.#peers.up().keys()];
+    const membersToReach = this.#delivery.isRelayed ? [] : [...this.#peers.up().keys()];
     // When each live member was last heard from, without those that neither this agent nor a responding peer can reach.
     const heardOf = this.#peers.lastHeardOfLive(now);
-    for (const node of this.#reachability.unreached(up)) heardOf.delete(node);
-    const isGone = (node: NodeId): boolean => !up.includes(node) || this.#reachability.isUnreachedByAll(node);
+    for (const node of this.#reachability.unreached(membersToReach)) heardOf.delete(node);
+    const isGone = (node: NodeId): boolean =>
+      !membersToReach.includes(node) || this.#reachability.isUnreachedByAll(node);
     // Only the connected member with the lowest id asks the others which members they can reach.
     const hasLowestId = coordinatorAmong(this.#node, this.#streams.reachable()) === this.#node;
     const isMissed = (node: NodeId): boolean => this.#peers.isMissed(node);
@@ -368,7 +369,7 @@ export class Agent {
     const returned = this.#freshnessMonitor.returns.nodes;
     const isStale = this.freshness.staleSinceMs !== undefined;
     return [
-      ...(hasLowestId ? this.#reachability.ask(up) : []),
+      ...(hasLowestId ? this.#reachability.ask(membersToReach) : []),
       ...this.#toAgentEffects(
         this.#replica.updateMemberTable({ heardOf, isGone, isMissed, stateOf, returned, isStale }, now),
       ),
@@ -421,14 +422,14 @@ export class Agent {
         return [];
       default: {
         // These effects tell the failure detector that the sender is alive.
-        const heard = this.#duplicatePeers.isSignOfLife(stream, member) ? this.#peers.heard(from, now) : [];
-        if (frame.kind === "mark-want") return [...heard, ...this.#freshnessMonitor.answer(from, frame, now)];
+        const signOfLife = this.#duplicatePeers.isSignOfLife(stream, member) ? this.#peers.heard(from, now) : [];
+        if (frame.kind === "mark-want") return [...signOfLife, ...this.#freshnessMonitor.answer(from, frame, now)];
         if (frame.kind === "mark" || frame.kind === "lapses")
-          return [...heard, ...this.#freshnessMonitor.onAnswer(from, frame, now)];
+          return [...signOfLife, ...this.#freshnessMonitor.onAnswer(from, frame, now)];
         if (frame.kind === "holdings" || frame.kind === "recent") this.#joining.onHoldings(frame.holdings);
         if (frame.kind === "piece") this.#freshnessMonitor.noteSnapshotPiece(now);
         return [
-          ...heard,
+          ...signOfLife,
           ...this.#toAgentEffects(this.#replica.onFrame(from, frame, now)),
           ...this.#releaseWrites(now),
         ];
@@ -460,11 +461,11 @@ export class Agent {
   /** Converts the replica's effects, which address members, into the agent's effects, which address streams. */
   #toAgentEffects(effects: readonly ReplicaEffect[]): Effect[] {
     // `sendFrame` uses this set to treat this step's frames for one peer and queue as one message.
-    const begun = new Set<string>();
+    const begunMessages = new Set<string>();
     return effects.flatMap((effect): Effect[] => {
       switch (effect.kind) {
         case "frame":
-          return this.#delivery.sendFrame(effect.to, effect.frame, begun);
+          return this.#delivery.sendFrame(effect.to, effect.frame, begunMessages);
         case "broadcast":
           return this.#delivery.broadcast(effect.changes, effect.isUrgent, this.#replica.isBusy);
         case "forward":

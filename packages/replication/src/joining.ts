@@ -34,8 +34,8 @@ export class Joining {
   }
 
   /** Removes a seed that has turned out to be this agent's own address. */
-  noteOwnSeed(own: string): void {
-    this.#seeds = this.#seeds.filter((seed) => seed !== own);
+  noteOwnSeed(ownSeed: string): void {
+    this.#seeds = this.#seeds.filter((seed) => seed !== ownSeed);
   }
 
   /** Records that the agent has waited `aloneAfterMs` for its peers. */
@@ -47,12 +47,12 @@ export class Joining {
    * Checks a peer's version vector for writes of this node that are missing here, which show that the node has lost its
    * disk. The first host of a cluster has no other seed, so this is how it learns that it must catch up.
    */
-  onHoldings(theirs: Holdings): void {
+  onHoldings(peerHoldings: Holdings): void {
     if (!this.#isNew) return;
     const node = originNode(this.#database.origin);
-    const mine = this.#database.held;
-    this.#hasLostDisk ||= [...theirs.keys()].some(
-      (origin) => originNode(origin) === node && mine.get(origin) === undefined,
+    const localHoldings = this.#database.held;
+    this.#hasLostDisk ||= [...peerHoldings.keys()].some(
+      (origin) => originNode(origin) === node && localHoldings.get(origin) === undefined,
     );
     this.#hasWaited ||= this.#seeds.length === 0; // An agent without seeds has no timer that would call `noteWaited`.
   }
@@ -62,10 +62,10 @@ export class Joining {
    * the start. The replicated member table must also list every live member. After `noteWaited`, a majority is enough,
    * because one member may be unable to send.
    */
-  onSynced(up: () => readonly NodeId[]): void {
+  onSynced(liveMembers: () => readonly NodeId[]): void {
     if (!this.#isNew) return;
     const enlisted = new Set(this.#database.members.roster());
-    const live = up();
+    const live = liveMembers();
     const enlistedCount = live.filter((node) => enlisted.has(node)).length;
     if (enlistedCount === live.length || (this.#hasWaited && enlistedCount > live.length / 2)) this.#isNew = false;
   }

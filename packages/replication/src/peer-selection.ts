@@ -31,7 +31,7 @@ export class PeerSelection {
   /** When membership was last told that a member is alive because one of its frames arrived. */
   readonly #heardMs = new Map<NodeId, number>();
   /** Members that have sent no frame since their last stream closed. */
-  readonly #lost = new Set<NodeId>();
+  readonly #disconnected = new Set<NodeId>();
 
   constructor(node: NodeId, database: DatabasePort, streams: PeerStreams, delivery: Delivery, config: AgentConfig) {
     this.#node = node;
@@ -67,7 +67,7 @@ export class PeerSelection {
     this.#members.delete(node);
     this.#sorted = this.#up = undefined;
     this.#unfit.delete(node);
-    this.#lost.delete(node);
+    this.#disconnected.delete(node);
   }
 
   onFitness(node: NodeId, isFit: boolean): void {
@@ -78,14 +78,15 @@ export class PeerSelection {
   /** The last stream to this member has closed. */
   onUnreachable(node: NodeId): void {
     this.#heardMs.delete(node);
-    this.#lost.add(node);
+    this.#disconnected.add(node);
   }
 
   /** Whether the member is suspected, or is alive but has lost a stream that it should have. */
   isMissed(node: NodeId): boolean {
     const state = this.#members.get(node)?.state;
     return (
-      state === "suspect" || (isUpFor("work", state) && this.#lost.has(node) && this.#delivery.keepsStreamTo(node))
+      state === "suspect" ||
+      (isUpFor("work", state) && this.#disconnected.has(node) && this.#delivery.keepsStreamTo(node))
     );
   }
 
@@ -153,7 +154,7 @@ export class PeerSelection {
   heard(node: NodeId, now: Now): Effect[] {
     if (now.monotonicMs - this.#lastHeardMs(node) < this.#config.heardEveryMs) return [];
     this.#heardMs.set(node, now.monotonicMs);
-    this.#lost.delete(node);
+    this.#disconnected.delete(node);
     return [{ kind: "heard", node }];
   }
 }

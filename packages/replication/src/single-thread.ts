@@ -91,25 +91,26 @@ export class SingleThread {
     switch (input.kind) {
       case "start":
         return [
-          ...this.#ofMembership(this.#membership.handle(input, now), now),
-          ...this.#ofAgent(this.#agent.handle(input, now), now),
+          ...this.#routeMembershipEffects(this.#membership.handle(input, now), now),
+          ...this.#routeAgentEffects(this.#agent.handle(input, now), now),
         ];
       case "datagram":
       case "lag":
       case "leave":
-        return this.#ofMembership(this.#membership.handle(input, now), now);
+        return this.#routeMembershipEffects(this.#membership.handle(input, now), now);
       case "wake": {
         const { timer } = input;
-        if (timer.kind !== "membership") return this.#ofAgent(this.#agent.handle({ kind: "wake", timer }, now), now);
-        return this.#ofMembership(this.#membership.handle({ kind: "wake", timer: timer.timer }, now), now);
+        if (timer.kind !== "membership")
+          return this.#routeAgentEffects(this.#agent.handle({ kind: "wake", timer }, now), now);
+        return this.#routeMembershipEffects(this.#membership.handle({ kind: "wake", timer: timer.timer }, now), now);
       }
       default:
-        return this.#ofAgent(this.#agent.handle(input, now), now);
+        return this.#routeAgentEffects(this.#agent.handle(input, now), now);
     }
   }
 
   /** Delivers the effects that are meant for the agent, and returns the rest. */
-  #ofMembership(effects: readonly MembershipEffect[], now: Now): NodeEffect[] {
+  #routeMembershipEffects(effects: readonly MembershipEffect[], now: Now): NodeEffect[] {
     return effects.flatMap((effect): NodeEffect[] => {
       switch (effect.kind) {
         case "datagram":
@@ -120,16 +121,16 @@ export class SingleThread {
         case "outlived":
           return [{ kind: "event", event: effect }];
         default:
-          return this.#ofAgent(this.#agent.handle(effect, now), now);
+          return this.#routeAgentEffects(this.#agent.handle(effect, now), now);
       }
     });
   }
 
   /** Delivers the effects that are meant for membership, and returns the rest. */
-  #ofAgent(effects: readonly Effect[], now: Now): NodeEffect[] {
+  #routeAgentEffects(effects: readonly Effect[], now: Now): NodeEffect[] {
     return effects.flatMap((effect): NodeEffect[] => {
       if (effect.kind !== "heard" && effect.kind !== "unreachable") return [effect];
-      return this.#ofMembership(this.#membership.handle(effect, now), now);
+      return this.#routeMembershipEffects(this.#membership.handle(effect, now), now);
     });
   }
 }

@@ -10,7 +10,7 @@ export class BackgroundFile {
   readonly #path: string;
   readonly #onWritten: (failure: Error | undefined) => void;
   /** The text to write next. If several texts arrive during a write, only the latest is kept. */
-  #waiting: string | undefined;
+  #nextText: string | undefined;
   /** The running write loop. Undefined while there is nothing to write. */
   #writing: Promise<void> | undefined;
 
@@ -21,7 +21,7 @@ export class BackgroundFile {
   }
 
   write(text: string): void {
-    this.#waiting = text;
+    this.#nextText = text;
     this.#writing ??= this.#writeWaiting();
   }
 
@@ -31,8 +31,8 @@ export class BackgroundFile {
   }
 
   async #writeWaiting(): Promise<void> {
-    for (let text = this.#waiting; text !== undefined; text = this.#waiting) {
-      this.#waiting = undefined;
+    for (let text = this.#nextText; text !== undefined; text = this.#nextText) {
+      this.#nextText = undefined;
       this.#onWritten(await writeInBackground(this.#path, text).catch((thrown: unknown) => thrown as Error));
     }
     this.#writing = undefined;

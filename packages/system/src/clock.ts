@@ -10,7 +10,7 @@ import type { Now, TrustedClock } from "@patina/base";
 const CORRECTION = "patina-clock-correction";
 
 /** Set only in an agent's main thread. */
-let trusted: TrustedClock | undefined;
+let trustedClock: TrustedClock | undefined;
 /** The milliseconds that the main thread last added to the host's clock, in memory that all threads share. */
 let correction = getEnvironmentData(CORRECTION) as Float64Array | undefined;
 
@@ -19,19 +19,19 @@ export function systemNow(): Now {
   const host = hostNow();
   if (correction === undefined) return host;
   // A worker thread applies the shared correction, which the main thread updates at every reading.
-  if (trusted === undefined) return { monotonicMs: host.monotonicMs, wallMs: host.wallMs + (correction[0] ?? 0) };
-  const now = trusted.read(host);
+  if (trustedClock === undefined) return { monotonicMs: host.monotonicMs, wallMs: host.wallMs + (correction[0] ?? 0) };
+  const now = trustedClock.read(host);
   correction[0] = now.wallMs - host.wallMs;
   return now;
 }
 
 /** Makes `systemNow` use this clock, including in threads that start later. Returns a function that undoes that. */
 export function useClock(clock: TrustedClock): () => void {
-  trusted = clock;
+  trustedClock = clock;
   correction = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT));
   setEnvironmentData(CORRECTION, correction);
   return () => {
-    if (trusted === clock) trusted = correction = undefined;
+    if (trustedClock === clock) trustedClock = correction = undefined;
   };
 }
 

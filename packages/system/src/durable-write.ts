@@ -51,10 +51,10 @@ export function moveDurably(from: string, to: string): void {
 
 /** Creates a directory and its missing parents. An existing directory costs no sync. */
 export function makeDirectoryDurably(path: string, mode?: number): void {
-  const first = mkdirSync(resolve(path), { recursive: true, mode });
-  if (first === undefined) return;
+  const topmostCreated = mkdirSync(resolve(path), { recursive: true, mode });
+  if (topmostCreated === undefined) return;
   // A new directory is an entry of its parent, so sync the parent of each one that was created.
-  for (let made = resolve(path); made.length >= first.length; made = dirname(made)) syncToDisk(dirname(made));
+  for (let made = resolve(path); made.length >= topmostCreated.length; made = dirname(made)) syncToDisk(dirname(made));
 }
 
 /** Removes a file, a link or a directory with its content. A missing path costs no sync. */

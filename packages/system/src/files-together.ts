@@ -98,9 +98,9 @@ class Swap {
    */
   #keepOld(files: readonly NamedFile[]): boolean {
     try {
-      for (const made of [this.#path(), this.#path("old"), this.#path("new")]) {
-        mkdirSync(made);
-        chmodSync(made, DIRECTORY_MODE);
+      for (const directory of [this.#path(), this.#path("old"), this.#path("new")]) {
+        mkdirSync(directory);
+        chmodSync(directory, DIRECTORY_MODE);
       }
       for (const { name } of files) {
         const path = join(this.#dir, name);
@@ -115,7 +115,7 @@ class Swap {
       if (CANNOT_LINK.includes(String((thrown as NodeJS.ErrnoException).code))) return false;
       throw thrown;
     }
-    for (const made of [this.#path("old"), this.#path(), this.#dir]) syncToDisk(made);
+    for (const directory of [this.#path("old"), this.#path(), this.#dir]) syncToDisk(directory);
     return true;
   }
 

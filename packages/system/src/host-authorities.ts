@@ -21,7 +21,7 @@ const FILE_BYTES_MAX = 4 << 20;
 const CERTIFICATE = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]+-----END (TRUSTED )?CERTIFICATE-----/g;
 
 /** The last context, and the environment settings (`places`) from which it was built. */
-let last: { readonly places: string; readonly context: SecureContext } | undefined;
+let cache: { readonly places: string; readonly context: SecureContext } | undefined;
 
 /**
  * Returns a TLS context that trusts the host's CAs. It is cached, because parsing the files blocks the thread for about
@@ -30,9 +30,9 @@ let last: { readonly places: string; readonly context: SecureContext } | undefin
 export function hostAuthorities(): SecureContext {
   const { SSL_CERT_FILE: bundle, SSL_CERT_DIR: dirs, NODE_EXTRA_CA_CERTS: extra } = hostSettings();
   const places = JSON.stringify([bundle, dirs, extra]);
-  if (last?.places === places) return last.context;
-  last = { places, context: createSecureContext({ ca: hostCertificates(), allowPartialTrustChain: true }) };
-  return last.context;
+  if (cache?.places === places) return cache.context;
+  cache = { places, context: createSecureContext({ ca: hostCertificates(), allowPartialTrustChain: true }) };
+  return cache.context;
 }
 
 /** Returns the host's CAs as PEM, for a client that needs its own TLS context because it presents a certificate. */
@@ -44,8 +44,8 @@ export function hostCertificates(): string[] {
     ...(dirs ? dirs.split(delimiter) : DIRECTORIES).flatMap(filesIn),
   ];
   // Most certificates are in several places, with different line breaks.
-  const all = [...rootCertificates, ...files.flatMap(certificatesIn)];
-  const distinct = new Map(all.map((pem) => [pem.replaceAll(/\s/g, ""), pem]));
+  const certificates = [...rootCertificates, ...files.flatMap(certificatesIn)];
+  const distinct = new Map(certificates.map((pem) => [pem.replaceAll(/\s/g, ""), pem]));
   return [...distinct.values()];
 }
 

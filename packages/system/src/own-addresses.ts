@@ -25,8 +25,10 @@ const ANY_PORT = 9;
 /** The addresses at which other networks may reach this host, IPv4 first. */
 export function interfaceAddresses(): string[] {
   try {
-    const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
-    return ipv4First(all.flatMap(({ address, internal }) => (internal || LINK_LOCAL.test(address) ? [] : address)));
+    const interfaceEntries = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
+    return ipv4First(
+      interfaceEntries.flatMap(({ address, internal }) => (internal || LINK_LOCAL.test(address) ? [] : address)),
+    );
   } catch {
     return []; // A sandbox may forbid listing the interfaces.
   }
@@ -70,12 +72,12 @@ export class OwnAddresses {
 
   /** Returns the source address of the route to a peer. If there is none, returns the first interfaces' addresses. */
   async find(): Promise<string[]> {
-    const known = await this.#towardsPeer();
-    if (known !== undefined) return [known];
+    const sourceBeforeSearch = await this.#towardsPeer();
+    if (sourceBeforeSearch !== undefined) return [sourceBeforeSearch];
     this.#search ??= this.#searchPeer().finally(() => (this.#search = undefined));
     await Promise.race([this.#search, delay(SEARCH_WAIT_MS, undefined, { ref: false })]);
-    const found = await this.#towardsPeer();
-    return found === undefined ? interfaceAddresses().slice(0, ADDRESSES_MAX) : [found];
+    const sourceAfterSearch = await this.#towardsPeer();
+    return sourceAfterSearch === undefined ? interfaceAddresses().slice(0, ADDRESSES_MAX) : [sourceAfterSearch];
   }
 
   async #towardsPeer(): Promise<string | undefined> {

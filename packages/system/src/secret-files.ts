@@ -44,11 +44,11 @@ export function undoGroupWrite(dir: string): void {
 /** Writes `path` with the owner and mode of the file `replaced`. A secret's mode is tightened if it is too open. */
 export function writeInPlaceOf(replaced: string, path: string, text: string, isSecret: boolean): void {
   const target = targetOf(path);
-  const before = statSync(replaced, { throwIfNoEntry: false });
+  const replacedStats = statSync(replaced, { throwIfNoEntry: false });
   makeDirectoryDurably(dirname(target));
-  if (before === undefined) return writeDurably(target, text, isSecret ? SECRET_MODE : PUBLIC_MODE);
-  const { uid, gid } = before;
-  const mode = isSecret && (before.mode & TOO_OPEN) !== 0 ? SECRET_MODE : before.mode & 0o777;
+  if (replacedStats === undefined) return writeDurably(target, text, isSecret ? SECRET_MODE : PUBLIC_MODE);
+  const { uid, gid } = replacedStats;
+  const mode = isSecret && (replacedStats.mode & TOO_OPEN) !== 0 ? SECRET_MODE : replacedStats.mode & 0o777;
   try {
     writeDurably(target, text, mode, { uid, gid });
   } catch (thrown) {

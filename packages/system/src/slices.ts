@@ -21,10 +21,10 @@ const YIELD_MS_MAX = 1000;
  * thread stays busy, it resumes after `workedMs`, so long-running work gets half of the time and cannot starve.
  */
 export function yieldUntilIdle(workedMs: number, resume: () => void, nowMs = monotonicMs): void {
-  const latestMs = nowMs() + Math.min(workedMs, YIELD_MS_MAX);
+  const deadlineMs = nowMs() + Math.min(workedMs, YIELD_MS_MAX);
   const check = (lastCheckMs: number): void => {
     const atMs = nowMs();
-    if (atMs - lastCheckMs < QUIET_TURN_MS || atMs >= latestMs) resume();
+    if (atMs - lastCheckMs < QUIET_TURN_MS || atMs >= deadlineMs) resume();
     else setImmediate(check, atMs);
   };
   // The first check never counts as idle, because the work may have run after this turn's sockets were read.

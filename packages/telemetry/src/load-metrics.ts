@@ -23,7 +23,7 @@ export function watchRequests(registry: Registry): OnAnswered {
 }
 
 export function watchDisk(registry: Registry, databasePath: string): void {
-  const read = (name: string, help: string, value: () => Promise<number>): void => {
+  const addGauge = (name: string, help: string, value: () => Promise<number>): void => {
     new Gauge({
       name,
       help,
@@ -33,11 +33,11 @@ export function watchDisk(registry: Registry, databasePath: string): void {
       },
     });
   };
-  read("patina_database_bytes", "Size of the database with its write-ahead log.", async () => {
+  addGauge("patina_database_bytes", "Size of the database with its write-ahead log.", async () => {
     const [database, log] = await Promise.all([stat(databasePath), stat(`${databasePath}-wal`)]);
     return database.size + log.size;
   });
-  read("patina_disk_free_bytes", "Free space on the file system of the database.", async () => {
+  addGauge("patina_disk_free_bytes", "Free space on the file system of the database.", async () => {
     const { bavail, bsize } = await statfs(databasePath);
     return bavail * bsize;
   });

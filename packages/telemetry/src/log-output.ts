@@ -12,22 +12,22 @@ export const logLimits = { waitingBytesMax: 1 << 20 } as const;
 /** The syslog priority for each of pino's levels. Lower levels count as `debug`. */
 const PRIORITIES: Readonly<Record<string, Priority>> = { 30: "info", 40: "warning", 50: "error", 60: "critical" };
 
-let lost = 0;
+let lostLines = 0;
 
 export function writeLogLine(line: string): void {
   const { stderr } = process;
   if (!stderr.listeners("error").includes(ignore)) stderr.on("error", ignore);
   if (stderr.writableLength > logLimits.waitingBytesMax) {
-    lost++;
+    lostLines++;
     return;
   }
-  const before = lost;
-  lost = 0;
+  const lostEarlier = lostLines;
+  lostLines = 0;
   const priority = PRIORITIES[/^\{"level":(\d+)/.exec(line)?.[1] ?? ""] ?? "debug";
-  const text = printableJson(before === 0 ? line : `{"linesLost":${before},${line.slice(1)}`);
+  const text = printableJson(lostEarlier === 0 ? line : `{"linesLost":${lostEarlier},${line.slice(1)}`);
   stderr.write(withPriority(priority, text), (error) => {
     // The failed line carried the earlier count, so that count has to be reported again.
-    if (error) lost += before + 1;
+    if (error) lostLines += lostEarlier + 1;
   });
 }
 

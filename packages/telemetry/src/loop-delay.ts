@@ -14,7 +14,7 @@ const SAMPLES_PER_SECOND = 1000 / SAMPLE_EVERY_MS;
 const IDLE_BELOW = 0.05;
 
 export class LoopDelay {
-  readonly #micros = createHistogram();
+  readonly #delaysMicros = createHistogram();
   #sampler: NodeJS.Timeout | undefined;
   #atLastSample = performance.eventLoopUtilization();
   #atLastSecond = performance.eventLoopUtilization();
@@ -26,16 +26,16 @@ export class LoopDelay {
   /** The 99th percentile since the last call. */
   takeP99Seconds(): number {
     // Subtract the 1 that `#record` adds.
-    const seconds = Math.max(0, this.#micros.percentile(99) - 1) / 1e6;
-    this.#micros.reset();
+    const seconds = Math.max(0, this.#delaysMicros.percentile(99) - 1) / 1e6;
+    this.#delaysMicros.reset();
     return seconds;
   }
 
   #onSecond(): void {
     const before = this.#atLastSecond;
-    const used = performance.eventLoopUtilization();
-    const { utilization, active } = performance.eventLoopUtilization(used, before);
-    this.#atLastSecond = used;
+    const current = performance.eventLoopUtilization();
+    const { utilization, active } = performance.eventLoopUtilization(current, before);
+    this.#atLastSecond = current;
     if (this.#sampler === undefined) {
       // All the work of an unsampled second counts as one delay, which is the worst that it can have caused.
       this.#record(utilization < IDLE_BELOW ? 0 : active);
@@ -45,7 +45,7 @@ export class LoopDelay {
       clearInterval(this.#sampler);
       this.#sampler = undefined;
     } else if (this.#sampler === undefined) {
-      this.#atLastSample = used;
+      this.#atLastSample = current;
       this.#sampler = setInterval(() => this.#sample(), SAMPLE_EVERY_MS).unref();
     }
   }
@@ -59,6 +59,6 @@ export class LoopDelay {
   }
 
   #record(lateMs: number): void {
-    this.#micros.record(1 + Math.max(0, Math.round(lateMs * 1000))); // Add 1, because the histogram rejects 0.
+    this.#delaysMicros.record(1 + Math.max(0, Math.round(lateMs * 1000))); // Add 1, because the histogram rejects 0.
   }
 }

@@ -175,40 +175,40 @@ export class AgentMetrics {
   /** Adds the checkpoint metrics. Call it if an object store is configured. */
   watchCheckpoints(readStats: () => CheckpointStats): void {
     const registers = [this.registry];
-    const read = (name: string, help: string, value: (stats: CheckpointStats) => number | undefined): void => {
+    const addGauge = (name: string, help: string, value: (stats: CheckpointStats) => number | undefined): void => {
       new Gauge({
         name,
         help,
         registers,
         collect() {
-          const now = value(readStats());
-          if (now !== undefined) this.set(now);
+          const currentValue = value(readStats());
+          if (currentValue !== undefined) this.set(currentValue);
         },
       });
     };
-    read("patina_checkpoint_age_seconds", "Seconds since the cluster's newest checkpoint.", (it) => it.ageSeconds);
-    read(
+    addGauge("patina_checkpoint_age_seconds", "Seconds since the cluster's newest checkpoint.", (it) => it.ageSeconds);
+    addGauge(
       "patina_checkpoint_behind_seconds",
       "How long changes have been waiting for a checkpoint.",
       (it) => it.behindSeconds,
     );
-    read(
+    addGauge(
       "patina_checkpoint_verified_age_seconds",
       "Seconds since the newest full checkpoint that passed a test restore.",
       (it) => it.verifiedAgeSeconds,
     );
-    read("patina_checkpoint_drill_seconds", "Duration of this agent's last test restore.", (it) => it.drillSeconds);
+    addGauge("patina_checkpoint_drill_seconds", "Duration of this agent's last test restore.", (it) => it.drillSeconds);
     const failures = this.#counter(
       "patina_checkpoint_failures_total",
       "Failed checkpoint work of this agent, by work: take, drill, check or prune.",
       "work",
     );
     // The statistics hold totals, but a counter takes only increments.
-    const counted: Record<string, number> = {};
+    const totalsAtLastScrape: Record<string, number> = {};
     this.#beforeText.push(() => {
       for (const [work, times] of Object.entries(readStats().failures)) {
-        failures.inc({ work }, times - (counted[work] ?? 0));
-        counted[work] = times;
+        failures.inc({ work }, times - (totalsAtLastScrape[work] ?? 0));
+        totalsAtLastScrape[work] = times;
       }
     });
   }
@@ -280,7 +280,7 @@ export class AgentMetrics {
           this.set({ state }, agent.members().filter((member) => member.state === state).length);
       },
     });
-    const read = (name: string, help: string, value: () => number): void => {
+    const addGauge = (name: string, help: string, value: () => number): void => {
       new Gauge({
         name,
         help,
@@ -290,43 +290,49 @@ export class AgentMetrics {
         },
       });
     };
-    read("patina_peers_reachable", "Members with an open stream.", () => agent.reachable().length);
-    read(
+    addGauge("patina_peers_reachable", "Members with an open stream.", () => agent.reachable().length);
+    addGauge(
       "patina_stale",
       "1 while this replica may be missing changes, so that its responses report a growing age.",
       () => (agent.freshness.staleSinceMs === undefined ? 0 : 1),
     );
-    read("patina_members_late", "Members whose latest writes may be missing here.", () => agent.freshness.late.size);
-    read("patina_synced", "1 once caught up with a peer since the start.", () => (agent.hasSynced ? 1 : 0));
-    read(
+    addGauge(
+      "patina_members_late",
+      "Members whose latest writes may be missing here.",
+      () => agent.freshness.late.size,
+    );
+    addGauge("patina_synced", "1 once caught up with a peer since the start.", () => (agent.hasSynced ? 1 : 0));
+    addGauge(
       "patina_unconfirmed",
       "1 while this agent accepts writes although no peer has confirmed that its data is current.",
       () => (agent.isUnconfirmed ? 1 : 0),
     );
-    read("patina_doubled", "1 while another agent runs with this node's id and the others accept only that one.", () =>
-      agent.supersededBy === undefined ? 0 : 1,
+    addGauge(
+      "patina_doubled",
+      "1 while another agent runs with this node's id and the others accept only that one.",
+      () => (agent.supersededBy === undefined ? 0 : 1),
     );
-    read(
+    addGauge(
       "patina_local_health",
       "0 is healthy; grows while this node finds itself slow.",
       () => membership().localHealth,
     );
-    read("patina_parked_bytes", "Bytes of received changes that wait for earlier ones.", () => agent.parkedBytes);
-    read(
+    addGauge("patina_parked_bytes", "Bytes of received changes that wait for earlier ones.", () => agent.parkedBytes);
+    addGauge(
       "patina_stable_rounds",
       "How often since the start all members have reported which versions they hold.",
       () => agent.stableRounds,
     );
-    read("patina_quarantined_changes", "Changes that could not be applied.", () => database.quarantinedCount());
-    read(
+    addGauge("patina_quarantined_changes", "Changes that could not be applied.", () => database.quarantinedCount());
+    addGauge(
       "patina_whole",
       "1 while this agent has every change that its rows depend on. At 0 it takes no checkpoints.",
       () => (database.isComplete ? 1 : 0),
     );
-    read("patina_doubtful_rows", "Rows that two workers claim now.", () => database.owners.doubtfulCount());
-    read("patina_origins", "Databases whose changes this agent knows.", () => database.held.size);
-    read("patina_uptime_seconds", "Seconds since this agent's start.", () => Math.floor(upMs() / 1000));
-    read("patina_gap_versions", "Versions known to be missing.", () => database.held.missingCount);
+    addGauge("patina_doubtful_rows", "Rows that two workers claim now.", () => database.owners.doubtfulCount());
+    addGauge("patina_origins", "Databases whose changes this agent knows.", () => database.held.size);
+    addGauge("patina_uptime_seconds", "Seconds since this agent's start.", () => Math.floor(upMs() / 1000));
+    addGauge("patina_gap_versions", "Versions known to be missing.", () => database.held.missingCount);
   }
 
   #addSecurityGauges(security: { status(): SecurityStatus }): void {

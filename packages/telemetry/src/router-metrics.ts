@@ -45,8 +45,8 @@ export class RouterMetrics {
       help: "Refused requests of publishing regions, by reason, which is an error code.",
     };
     this.#refusals = new Counter({ ...refusals, labelNames: ["reason"], registers });
-    read(registry, "patina_map_apps", "Apps in the router's map.", apps);
-    read(
+    addGauge(registry, "patina_map_apps", "Apps in the router's map.", apps);
+    addGauge(
       registry,
       "patina_map_quarantined_rows",
       "Quarantined rows of the global tier, which placements ignore.",
@@ -96,8 +96,13 @@ export interface ViewSources {
 
 /** Adds the metrics for an agent's subscriptions. Call the returned function whenever an app's state arrives. */
 export function watchView(registry: Registry, { followed, watchers }: ViewSources): () => void {
-  read(registry, "patina_followed_apps", "Apps and unknown names that this agent subscribes to and caches.", followed);
-  read(registry, "patina_watchers", "Placement watches that are open.", watchers);
+  addGauge(
+    registry,
+    "patina_followed_apps",
+    "Apps and unknown names that this agent subscribes to and caches.",
+    followed,
+  );
+  addGauge(registry, "patina_watchers", "Placement watches that are open.", watchers);
   const help = "States of apps that have arrived from regions or routers.";
   const updates = new Counter({ name: "patina_followed_updates_total", help, registers: [registry] });
   return () => updates.inc();
@@ -123,10 +128,10 @@ export function watchMachines(registry: Registry, { machines, failingApps }: Mac
   });
   const help =
     "Apps with failing machines and no healthy machine in the region. One agent counts them, and the others report 0.";
-  read(registry, "patina_failing_apps", help, failingApps);
+  addGauge(registry, "patina_failing_apps", help, failingApps);
 }
 
-function read(registry: Registry, name: string, help: string, value: () => number): void {
+function addGauge(registry: Registry, name: string, help: string, value: () => number): void {
   new Gauge({
     name,
     help,

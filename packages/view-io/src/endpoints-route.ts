@@ -67,12 +67,12 @@ export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute
     const { status, json, headers = [] } = answerOf(prepared, monotonicMs(), c.req.header("if-none-match"));
     onAnswered?.(status === PLACEMENT_STATUS.unknown ? "unknown" : prepared.result);
     // `headers` is a flat list in which names and values alternate.
-    const named = headers.flatMap((name, at): [string, string][] =>
+    const headerPairs = headers.flatMap((name, at): [string, string][] =>
       at % 2 === 0 ? [[name, headers[at + 1] ?? ""]] : [],
     );
     return new Response(status === 304 ? null : json, {
       status,
-      headers: [["content-type", "application/json"], ...named],
+      headers: [["content-type", "application/json"], ...headerPairs],
     });
   });
   // The direct route returns undefined to pass a request on to the framework.
@@ -99,11 +99,12 @@ async function snapshotFor(
   app: string,
   { regions, tags }: ListQuery,
 ): Promise<AppSnapshot> {
-  const own = regions?.every((region) => region === ownRegion) === true ? await settled(view, app, "own") : undefined;
-  const passes = (snapshot: AppSnapshot): boolean =>
+  const ownRegionSnapshot =
+    regions?.every((region) => region === ownRegion) === true ? await settled(view, app, "own") : undefined;
+  const hasHealthyMachine = (snapshot: AppSnapshot): boolean =>
     callerList(snapshot, {}, { rules }).regions.some(({ passing }) => passing > 0);
-  return own?.placement.result === "found" && (tags.length === 0 || passes(own))
-    ? own
+  return ownRegionSnapshot?.placement.result === "found" && (tags.length === 0 || hasHealthyMachine(ownRegionSnapshot))
+    ? ownRegionSnapshot
     : settled(view, app, "endpoints");
 }
 
@@ -149,7 +150,7 @@ function leavesOutTooMuch({ snapshot, query, tooOld }: Prepared, nowMs: number):
 function answerOf(
   { snapshot, app, result, query, regions, withoutLate, head, headBytes, etag }: Prepared,
   nowMs: number,
-  known: string | undefined,
+  clientEtags: string | undefined,
 ): DirectAnswer {
   const ageMs = snapshot.ageMs(nowMs, regions, withoutLate);
   const age = String(ageMs);
@@ -162,7 +163,7 @@ function answerOf(
   const bytes = headBytes + age.length + 1;
   if (result !== "found") return { status: PLACEMENT_STATUS[result], json, bytes };
   // The comparison ignores the `W/` prefix of a weak ETag.
-  if (known?.includes(etag.slice(2)) === true || known === "*")
+  if (clientEtags?.includes(etag.slice(2)) === true || clientEtags === "*")
     return { status: 304, json: "", bytes: 0, headers: ["ETag", etag, AGE_HEADER, age] };
   return { status: 200, json, bytes, headers: ["ETag", etag] };
 }

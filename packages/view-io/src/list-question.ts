@@ -19,11 +19,11 @@ const PARAMETERS = ["near", "regions", "max_age", "tag", "nearest"];
  * Throws `bad-request`. An unknown parameter is rejected, because ignoring a misspelt filter would send traffic to the
  * wrong machines.
  */
-export function listQuery(parameters: URLSearchParams, known: readonly string[] = PARAMETERS): ListQuery {
-  const unknownName = [...parameters.keys()].find((name) => !known.includes(name));
+export function listQuery(parameters: URLSearchParams, allowedNames: readonly string[] = PARAMETERS): ListQuery {
+  const unknownName = [...parameters.keys()].find((name) => !allowedNames.includes(name));
   if (unknownName !== undefined)
     throw new AppError("bad-request", `the parameter ${unknownName} is not known`, {
-      hint: `Use ${known.join(", ")}.`,
+      hint: `Use ${allowedNames.join(", ")}.`,
     });
   const nearest = parameters.get("nearest") ?? undefined;
   if (nearest !== undefined && !/^[1-9]\d{0,8}$/.test(nearest))

@@ -11,7 +11,7 @@ import type { Hono } from "hono";
 import { listQuery } from "./list-question.js";
 import { settled } from "./settled.js";
 
-const NAMED_MAX = 100;
+const LISTED_MACHINES_MAX = 100;
 const NONE_TAGGED = "none of its healthy machines has this tag";
 
 export function addSharesRoute(
@@ -20,19 +20,19 @@ export function addSharesRoute(
 ): void {
   serve(app, API.getShares, async (c) => {
     const { near, tags } = listQuery(new URL(c.req.url).searchParams, ["near", "tag"]);
-    const seen = await settled(view, c.req.param("app"), "endpoints");
+    const snapshot = await settled(view, c.req.param("app"), "endpoints");
     const {
       app: name,
       result,
       complete,
       regions,
-    } = callerList(seen, { near, tags }, { rules, ownRegion, places: view.regions });
+    } = callerList(snapshot, { near, tags }, { rules, ownRegion, places: view.regions });
     // `seats` are a region's capacity slots. A region without any gets no traffic.
-    const all = regions
+    const allMachines = regions
       .flatMap((it) => (it.seats > 0 ? machineShares(it) : []))
       .map(({ id, region, weight = WEIGHTS.usual, share }) => ({ id, region, weight, share }));
     // The list is truncated, so it starts with one example of each combination of region and weight.
-    const oneOfEach = new Map(all.map((it) => [`${it.region} ${it.weight}`, it]));
+    const oneOfEach = new Map(allMachines.map((it) => [`${it.region} ${it.weight}`, it]));
     const texts = tags.length === 0 ? SHARE_TEXTS : { ...SHARE_TEXTS, "none-passes": NONE_TAGGED };
     return {
       app: name,
@@ -41,7 +41,7 @@ export function addSharesRoute(
       regions: regions.map(({ region, passing, counted, seats, share, reason }) => {
         return { region, passing, counted, seats, share, why: texts[reason] };
       }),
-      machines: [...new Set([...oneOfEach.values(), ...all])].slice(0, NAMED_MAX),
+      machines: [...new Set([...oneOfEach.values(), ...allMachines])].slice(0, LISTED_MACHINES_MAX),
     };
   });
 }

@@ -69,9 +69,9 @@ export interface ViewSource {
 /** The view's record of one app and need. */
 export interface SnapshotOwner {
   /** Whether this snapshot may still be served. The call counts as a request for the app. */
-  isPresent(seen: AppSnapshot, nowMs: number): boolean;
+  isPresent(snapshot: AppSnapshot, nowMs: number): boolean;
   /** Rebuilds the app if this snapshot was invalidated by a change that may turn out not to affect it. */
-  tryToRenew(seen: AppSnapshot): void;
+  tryToRenew(snapshot: AppSnapshot): void;
   /** The current snapshot, or undefined if the app has changed since it was built. */
   readonly seen: AppSnapshot | undefined;
   readonly dependents: Set<(isDropped: boolean) => void>;
@@ -126,8 +126,8 @@ export class AppSnapshot implements Composed {
     return regions.flatMap(({ region, source, lateWorkers: workers }): TooOld[] => {
       if (wanted?.includes(region) === false || this.ageMs(nowMs, [region]) <= maxAgeMs) return [];
       // If a region is unreachable or its agent is stale, all its data is old, whichever workers it reported as late.
-      const isHeard = source === "region" && !missing.some((it) => it.region === region);
-      const isRestYoung = isHeard && workers !== undefined && this.ageMs(nowMs, [region], [region]) <= maxAgeMs;
+      const isResponding = source === "region" && !missing.some((it) => it.region === region);
+      const isRestYoung = isResponding && workers !== undefined && this.ageMs(nowMs, [region], [region]) <= maxAgeMs;
       return [isRestYoung ? { region, workers } : { region }];
     });
   }

@@ -34,7 +34,7 @@ export class Entry implements SnapshotOwner {
   /** The invalidated snapshot, kept in case the change turns out not to affect it. */
   #outdated: AppSnapshot | undefined;
   /** The pinned snapshot of a large app, and when the pin expires. */
-  #polled: { readonly seen: AppSnapshot; readonly untilMs: number } | undefined;
+  #pin: { readonly seen: AppSnapshot; readonly untilMs: number } | undefined;
   /** The regions and their locations when the last snapshot was built. */
   #regions: ViewSource["regions"] | undefined;
   /** A snapshot has been ready before. From then on, an app with endpoints does not wait for an additional region. */
@@ -51,14 +51,14 @@ export class Entry implements SnapshotOwner {
   }
 
   /** Whether this snapshot may still be served. The call counts as a request for the app. */
-  isPresent(seen: AppSnapshot, nowMs: number): boolean {
+  isPresent(snapshot: AppSnapshot, nowMs: number): boolean {
     this.askedMs = nowMs;
-    if (this.pinned(nowMs) === seen) return true;
-    return seen.recheck(nowMs);
+    if (this.pinned(nowMs) === snapshot) return true;
+    return snapshot.recheck(nowMs);
   }
 
-  tryToRenew(seen: AppSnapshot): void {
-    if (this.#outdated === seen) this.#refresh(this);
+  tryToRenew(snapshot: AppSnapshot): void {
+    if (this.#outdated === snapshot) this.#refresh(this);
   }
 
   get dependents(): SnapshotOwner["dependents"] {
@@ -67,8 +67,8 @@ export class Entry implements SnapshotOwner {
 
   /** The snapshot that polling clients still get, whatever has changed since. */
   pinned(nowMs: number): AppSnapshot | undefined {
-    if (this.#polled !== undefined && nowMs >= this.#polled.untilMs) this.#polled = undefined;
-    return this.#polled?.seen;
+    if (this.#pin !== undefined && nowMs >= this.#pin.untilMs) this.#pin = undefined;
+    return this.#pin?.seen;
   }
 
   /**
@@ -77,7 +77,7 @@ export class Entry implements SnapshotOwner {
   notePolled(seen: AppSnapshot, nowMs: number): void {
     const machines = machineCount(seen.placement);
     if (machines < POLLED.machinesMin || seen.isPending || this.need === "rows" || seen !== this.seen) return;
-    this.#polled = {
+    this.#pin = {
       seen,
       untilMs: Math.min(seen.expiresAtMs, nowMs + Math.min(POLLED.msMax, machines * POLLED.msEach)),
     };
@@ -105,7 +105,7 @@ export class Entry implements SnapshotOwner {
   invalidate(nowMs: number): void {
     const { seen } = this;
     if (seen === undefined) return;
-    if (seen === this.#polled?.seen) seen.beginAgeing(nowMs);
+    if (seen === this.#pin?.seen) seen.beginAgeing(nowMs);
     this.seen = undefined;
     if (this.need !== "rows" && machineCount(seen.placement) >= RENEWED_MACHINES_MIN) this.#outdated = seen;
     for (const listener of this.listeners ?? []) listener();
@@ -117,7 +117,7 @@ export class Entry implements SnapshotOwner {
   end(): void {
     this.seen = undefined;
     this.#outdated = undefined;
-    this.#polled = undefined;
+    this.#pin = undefined;
     for (const dependent of this.#dependents ?? []) dependent(true);
   }
 }

@@ -41,7 +41,7 @@ export class View {
   #cancelSweep: Cancel | undefined;
   #size = 0;
   #sweeps = 0;
-  #waiting = 0;
+  #waitingRequests = 0;
   #isInBackground = false;
 
   constructor(options: ViewOptions) {
@@ -85,10 +85,10 @@ export class View {
     const nowMs = this.#options.clock.monotonicMs();
     if (!this.#isInBackground) entry.askedMs = nowMs;
     // `entry.seen` is the entry's cached snapshot.
-    const seen = entry.seen !== undefined && nowMs < entry.seen.expiresAtMs ? entry.seen : this.#compose(entry);
+    const snapshot = entry.seen !== undefined && nowMs < entry.seen.expiresAtMs ? entry.seen : this.#compose(entry);
     // Only the other region can tell whether a machine that moves still counts here.
-    const isMoving = need === "own" && Object.keys(seen.placement.regions[0]?.moves ?? {}).length > 0;
-    return isMoving ? this.peek(app, "endpoints") : seen;
+    const isMoving = need === "own" && Object.keys(snapshot.placement.regions[0]?.moves ?? {}).length > 0;
+    return isMoving ? this.peek(app, "endpoints") : snapshot;
   }
 
   /** Like `peek`, for clients that poll. The snapshot of a large app that changes constantly may be slightly older. */
@@ -98,9 +98,9 @@ export class View {
     const nowMs = this.#options.clock.monotonicMs();
     const pinned = entry.pinned(nowMs);
     if (pinned !== undefined) return pinned;
-    const seen = this.peek(app, need);
-    entry.notePolled(seen, nowMs);
-    return seen;
+    const snapshot = this.peek(app, need);
+    entry.notePolled(snapshot, nowMs);
+    return snapshot;
   }
 
   /**
@@ -122,25 +122,25 @@ export class View {
   appNamed(name: string, need: Need = "endpoints"): string | undefined {
     const lower = name.toLowerCase();
     const { placement, names, isPending } = this.peek(lower, need);
-    const hasLower = placement.regions.length > 0;
+    const hasLowerCaseApp = placement.regions.length > 0;
     // Without a router, other spellings are unknown, but an app that is subscribed under exactly this name can still be
     // found.
     const isFollowed = (): boolean =>
       this.#needOf(name) !== undefined && this.peek(name, need).placement.regions.length > 0;
     if (name !== lower && placement.result === "unknown" && isFollowed()) return name;
     // An exact match is final even while regions are awaited, because no other spelling could be preferred to it.
-    const isSure = !isPending || (hasLower && name === lower) || names?.others?.includes(name) === true;
-    return isSure ? appNamed(name, hasLower, names) : undefined;
+    const isSure = !isPending || (hasLowerCaseApp && name === lower) || names?.others?.includes(name) === true;
+    return isSure ? appNamed(name, hasLowerCaseApp, names) : undefined;
   }
 
   /**
    * Calls `done` with the first snapshot that is not waiting for a region, immediately if there is one. Throws like
    * `peek`.
    */
-  settled(app: string, done: (seen: AppSnapshot) => void, need: Need = "rows"): void {
+  settled(app: string, done: (snapshot: AppSnapshot) => void, need: Need = "rows"): void {
     const first = this.poll(app, need);
     if (!first.isPending) return done(first);
-    const leave = this.admitWaiting();
+    const stopWaiting = this.admitWaiting();
     const { clock } = this.#options;
     const waitsFor = need === "own" ? "endpoints" : need;
     let cancel: Cancel | undefined;
@@ -149,23 +149,23 @@ export class View {
       cancel = clock.after(ms, check);
     };
     const check = (): void => {
-      const seen = this.peek(app, waitsFor);
-      if (seen.isPending) return checkAfter(Math.max(1, seen.expiresAtMs - clock.monotonicMs()));
-      leave();
-      stop();
-      done(seen);
+      const snapshot = this.peek(app, waitsFor);
+      if (snapshot.isPending) return checkAfter(Math.max(1, snapshot.expiresAtMs - clock.monotonicMs()));
+      stopWaiting();
+      stopWatching();
+      done(snapshot);
     };
-    const stop = this.watch(app, () => checkAfter(0), waitsFor);
+    const stopWatching = this.watch(app, () => checkAfter(0), waitsFor);
     checkAfter(Math.max(1, first.expiresAtMs - clock.monotonicMs()));
   }
 
   /** Counts a waiting request until the returned function is called. Throws `too-many`. */
   admitWaiting(): () => void {
     const { waitingMax } = this.#options.config;
-    if (this.#waiting >= waitingMax)
+    if (this.#waitingRequests >= waitingMax)
       throw new AppError("too-many", `${waitingMax} resolutions are under way`, { hint: "Ask another agent." });
-    this.#waiting++;
-    return () => void this.#waiting--;
+    this.#waitingRequests++;
+    return () => void this.#waitingRequests--;
   }
 
   /**
@@ -176,11 +176,11 @@ export class View {
   watch(app: string, listener: () => void, need: Exclude<Need, "own"> = "rows"): () => void {
     const entry = this.#entryOf(app, need);
     // The wrapper lets the same listener be added twice, and removed separately.
-    const own = (): void => listener();
-    (entry.listeners ??= new Set()).add(own);
+    const uniqueListener = (): void => listener();
+    (entry.listeners ??= new Set()).add(uniqueListener);
     this.#classify(entry, entry.isKnown);
     return () => {
-      entry.listeners?.delete(own);
+      entry.listeners?.delete(uniqueListener);
       if (entry.listeners?.size === 0) entry.listeners = undefined;
       entry.askedMs = this.#options.clock.monotonicMs();
       this.#classify(entry, entry.isKnown);
@@ -196,7 +196,7 @@ export class View {
     return NEEDS.find((need) => this.#entries[need].has(app));
   }
 
-  *#all(): Iterable<Entry> {
+  *#allEntries(): Iterable<Entry> {
     for (const need of NEEDS) yield* this.#entries[need].values();
   }
 
@@ -222,7 +222,8 @@ export class View {
     if (this.#unknown.size >= config.unknownNamesMax) this.#dropOldest(this.#unknown);
     if (this.#size >= config.appsMax && this.#unknown.size > 0) this.#dropOldest(this.#unknown);
     // An app frees its place only once its entries for all needs have been dropped.
-    for (let left = NEEDS.length; left > 0 && this.#size >= config.appsMax; left--) this.#dropOldest(this.#all());
+    for (let left = NEEDS.length; left > 0 && this.#size >= config.appsMax; left--)
+      this.#dropOldest(this.#allEntries());
     if (this.#size >= config.appsMax)
       throw new AppError("too-many", `${config.appsMax} apps are watched here`, { hint: "Ask another agent." });
     this.#size++;
@@ -230,9 +231,9 @@ export class View {
 
   #compose(entry: Entry): AppSnapshot {
     const { clock, source } = this.#options;
-    const seen = entry.compose(source, clock.monotonicMs());
-    this.#classify(entry, seen.placement.regions.length > 0 || source.isKnown(entry.app));
-    return seen;
+    const snapshot = entry.compose(source, clock.monotonicMs());
+    this.#classify(entry, snapshot.placement.regions.length > 0 || source.isKnown(entry.app));
+    return snapshot;
   }
 
   /** Adds the entry to `#unknown` and `#expiring`, or removes it, according to its present state. */
@@ -254,7 +255,7 @@ export class View {
 
   #invalidateUnknown(): void {
     const nowMs = this.#options.clock.monotonicMs();
-    for (const entry of this.#all())
+    for (const entry of this.#allEntries())
       if (!entry.isKnown || entry.seen?.hasPartialMap === true || entry.seen?.placement.regions.length === 0)
         entry.invalidate(nowMs);
   }
@@ -263,8 +264,8 @@ export class View {
     const { clock, config, source } = this.#options;
     const nowMs = clock.monotonicMs();
     for (const entry of this.#expiring) if (nowMs >= (entry.seen?.expiresAtMs ?? Infinity)) entry.invalidate(nowMs);
-    if (source.machines > config.machinesMax) this.#dropOldest(this.#all());
-    for (const entry of ++this.#sweeps % IDLE_EVERY_SWEEPS === 0 ? this.#all() : []) {
+    if (source.machines > config.machinesMax) this.#dropOldest(this.#allEntries());
+    for (const entry of ++this.#sweeps % IDLE_EVERY_SWEEPS === 0 ? this.#allEntries() : []) {
       const isIdle = nowMs - entry.askedMs > (entry.isKnown ? config.idleMs : config.unknownIdleMs);
       // An idle app stays if its machines could not be fetched again, because their sender is unreachable.
       if (isIdle && entry.listeners === undefined && !source.isLastKnown(entry.app)) this.#drop(entry);
@@ -273,8 +274,10 @@ export class View {
   }
 
   #dropOldest(entries: Iterable<Entry>): void {
-    const free = [...entries].filter(({ listeners }) => listeners === undefined).sort((a, b) => a.askedMs - b.askedMs);
-    for (const entry of free.slice(0, Math.ceil(free.length * DROPPED_SHARE))) this.#drop(entry);
+    const unwatched = [...entries]
+      .filter(({ listeners }) => listeners === undefined)
+      .sort((a, b) => a.askedMs - b.askedMs);
+    for (const entry of unwatched.slice(0, Math.ceil(unwatched.length * DROPPED_SHARE))) this.#drop(entry);
   }
 
   #drop(entry: Entry): void {
@@ -282,8 +285,8 @@ export class View {
     entry.end();
     this.#entries[need].delete(app);
     this.#unknown.delete(entry);
-    const left = this.#needOf(app);
-    if (left === undefined) this.#size--;
-    this.#options.source.want(app, left);
+    const remainingNeed = this.#needOf(app);
+    if (remainingNeed === undefined) this.#size--;
+    this.#options.source.want(app, remainingNeed);
   }
 }

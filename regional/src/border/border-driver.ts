@@ -234,9 +234,10 @@ export class BorderDriver {
     }
   }
 
-  async #audit(asked: Extract<BorderEffect, { kind: "read-sums" | "read-index" }>): Promise<BorderInput> {
-    if (asked.kind === "read-sums") return { kind: "sums", sums: await this.#globals.readSums(asked.to, asked.count) };
-    return { kind: "index", rows: await this.#globals.readIndex(asked.to, asked.parts) };
+  async #audit(request: Extract<BorderEffect, { kind: "read-sums" | "read-index" }>): Promise<BorderInput> {
+    if (request.kind === "read-sums")
+      return { kind: "sums", sums: await this.#globals.readSums(request.to, request.count) };
+    return { kind: "index", rows: await this.#globals.readIndex(request.to, request.parts) };
   }
 
   /**
@@ -249,13 +250,15 @@ export class BorderDriver {
     onFailure: BorderInput,
     failureMessage: string,
   ): void {
-    const failed = (thrown: unknown): BorderInput => {
+    const handleFailure = (thrown: unknown): BorderInput => {
       if (!this.#isStopped) this.#logFailure(thrown, failureMessage);
       this.#routers.noteFailure();
       return onFailure;
     };
     const isPaused = this.#replacementBackoff.isPaused(systemNow().monotonicMs);
-    const result = isPaused ? Promise.resolve(onFailure) : this.#beforeRequest().then(request).then(onAnswer, failed);
+    const result = isPaused
+      ? Promise.resolve(onFailure)
+      : this.#beforeRequest().then(request).then(onAnswer, handleFailure);
     void result.then((input) => {
       if (input !== undefined) this.#step(input);
     });

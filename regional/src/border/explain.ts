@@ -47,19 +47,19 @@ export function explainApp(
   const { name: region, generation } = database.cluster;
   const { isPublishing, doubts } = border.counts;
   const problem = border.problemOf(app);
-  const { machines, leftOut, ...about } = machinesOf(database, availability, app, { limit: EXAMINED_MAX });
-  const regionalState = { ...about, region, instances: machines };
+  const { machines, leftOut, ...details } = machinesOf(database, availability, app, { limit: EXAMINED_MAX });
+  const regionalState = { ...details, region, instances: machines };
   // These machines are passed over because this agent may lack their workers' latest writes.
   const demoted = demotedRows(regionalState, endpointRules);
-  const listed = new Map(listMachines([regionalState], endpointRules).map((it) => [it.row, it]));
+  const machinesByRow = new Map(listMachines([regionalState], endpointRules).map((it) => [it.row, it]));
   const unhealthy = machines.flatMap((row) => {
     if (row["state"] === "destroyed") return [];
     const why = demoted.has(row) ? REASON_TEXTS.unconfirmed : whyOut(regionalState, row, endpointRules);
     return why === undefined ? [] : [{ row, why }];
   });
-  const named = unhealthy.slice(0, NAMED_MAX).map(({ row, why }) => {
+  const unhealthyDetails = unhealthy.slice(0, NAMED_MAX).map(({ row, why }) => {
     const cause = demoted.has(row) ? "unconfirmed" : troubleOf(regionalState, row, endpointRules);
-    const worker = listed.get(row)?.worker;
+    const worker = machinesByRow.get(row)?.worker;
     const address = row[endpointRules.addressColumn];
     return {
       id: machineIdOf(row, endpointRules),
@@ -80,8 +80,8 @@ export function explainApp(
     class: appReader.classOf(app) ?? null,
     machines: machines.length + leftOut,
     not_passing: unhealthy.length,
-    not_passing_machines: named,
-    leases: leasesOf([...listed.values()], availability),
+    not_passing_machines: unhealthyDetails,
+    leases: leasesOf([...machinesByRow.values()], availability),
     app_column: otherColumns.length === 0 ? appColumn : undefined,
     started_state: startedStateOf(endpointRules) ?? null,
     high_water: String(appReader.highWater(app)),
@@ -109,8 +109,11 @@ function leasesOf(
 ): GivenAnswer<Api["explainInRegion"]>["leases"] {
   return [...new Set(machines.map(({ worker }) => worker ?? NO_WORKER))].flatMap((worker) =>
     availability.registrarsOf(worker).map(({ source }) => {
-      const onWorker = isSchedulerLease(source) ? "scheduler" : "registrar";
-      return { prefix: rowPrefix(worker, source), holder: worker === NO_WORKER ? "kubernetes" : onWorker } as const;
+      const holderOnWorker = isSchedulerLease(source) ? "scheduler" : "registrar";
+      return {
+        prefix: rowPrefix(worker, source),
+        holder: worker === NO_WORKER ? "kubernetes" : holderOnWorker,
+      } as const;
     }),
   );
 }

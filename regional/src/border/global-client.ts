@@ -90,13 +90,13 @@ export class GlobalClient {
    */
   async readIndex(to: number, { count, wanted }: IndexParts): Promise<IndexedRow[]> {
     const client = this.#client(to, BYTES.pageOfParts);
-    const asked = { region: this.#options.region, count, wanted: wanted.join(".") };
+    const selection = { region: this.#options.region, count, wanted: wanted.join(".") };
     const rows: IndexedRow[] = [];
-    for (let from = {}; ;) {
-      const page = await client.call(API.listPlacementParts, { query: { ...asked, ...from } });
+    for (let cursor = {}; ;) {
+      const page = await client.call(API.listPlacementParts, { query: { ...selection, ...cursor } });
       for (const row of [...(page.withdrawn ?? []), ...page.rows]) rows.push(indexedRowOf(row));
       if (page.next === null) return rows;
-      from = { after: page.next };
+      cursor = { after: page.next };
     }
   }
 

@@ -45,9 +45,9 @@ export class AppReader {
     const schema = this.#database.schemas.sql;
     if (this.#view?.schema !== schema) {
       const sql = "SELECT 1 FROM sqlite_schema WHERE type = 'view' AND lower(name) = ?";
-      const isOwn = this.#database.read(sql, [PLACEMENT_VIEW]).length > 0;
+      const hasOwnView = this.#database.read(sql, [PLACEMENT_VIEW]).length > 0;
       const derived = derivedView(this.#database);
-      this.#view = { schema, source: isOwn ? PLACEMENT_VIEW : derived && `(${derived})` };
+      this.#view = { schema, source: hasOwnView ? PLACEMENT_VIEW : derived && `(${derived})` };
     }
     return this.#view.source;
   }
@@ -121,11 +121,11 @@ export class AppReader {
 
   /** Undefined if the app is absent. Throws `not-ready` if its class was never readable. */
   app(app: string): AppPlacement | undefined {
-    const read = this.classOf(app);
+    const currentClass = this.classOf(app);
     // After an app's last machine has moved away, keep the app for a while. Subscribers then learn from this region
     // where the machine went, until the other region's update reaches them.
-    if (read === undefined) return hasMovedLately(this.#database, app) ? { app, class: "standby" } : undefined;
-    const known = read === "unreadable" ? this.#lastClass(app) : read;
+    if (currentClass === undefined) return hasMovedLately(this.#database, app) ? { app, class: "standby" } : undefined;
+    const known = currentClass === "unreadable" ? this.#lastClass(app) : currentClass;
     if (known !== undefined) return { app, class: known };
     throw new AppError("not-ready", `${PLACEMENT_VIEW} fails on the rows of app ${app}`, {
       hint: "Correct that row, or the view.",
@@ -134,11 +134,12 @@ export class AppReader {
 
   /** Returns undefined if the app is absent, and `unreadable` if the view fails on its rows. */
   classOf(app: string): PlacementClass | "unreadable" | undefined {
-    const read = (name: SqlValue) => this.#readView(`SELECT class FROM ${this.#source} WHERE app = ? LIMIT 1`, [name]);
-    const asText = read(app);
+    const readClass = (name: SqlValue) =>
+      this.#readView(`SELECT class FROM ${this.#source} WHERE app = ? LIMIT 1`, [name]);
+    const asText = readClass(app);
     // Retry a numeric name as a number, because in a UNION SQLite compares a numeric column with text without
     // converting either.
-    const rows = asText.length === 0 && /^(0|[1-9]\d{0,17})$/.test(app) ? read(BigInt(app)) : asText;
+    const rows = asText.length === 0 && /^(0|[1-9]\d{0,17})$/.test(app) ? readClass(BigInt(app)) : asText;
     if (rows === "unreadable") return rows;
     const [row] = rows;
     return row === undefined ? undefined : classFrom(row[0]);

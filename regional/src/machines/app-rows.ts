@@ -59,8 +59,8 @@ export class AppRows {
    * out.
    */
   readonly #groups: readonly Group[];
-  readonly #kept = new Map<string, CachedRow>();
-  #destroyed = 0;
+  readonly #rowsById = new Map<string, CachedRow>();
+  #destroyedCount = 0;
   #listed: ListedRows | undefined;
 
   /** Reads the app's rows. `budget` is how many bytes they may use beyond the free allowance. */
@@ -69,21 +69,21 @@ export class AppRows {
     this.#app = app;
     this.#groups = groupsOf(database);
     if (this.#readAll(budget)) return;
-    this.exceededBudget = budget < APP_BYTES_MAX && this.#kept.size < ROWS_MAX ? budget : undefined;
-    this.#kept.clear();
+    this.exceededBudget = budget < APP_BYTES_MAX && this.#rowsById.size < ROWS_MAX ? budget : undefined;
+    this.#rowsById.clear();
     this.isShortened = true;
     this.bytes = 0;
-    this.#destroyed = 0;
+    this.#destroyedCount = 0;
     this.isPartial = !this.#readAll(budget);
   }
 
   get size(): number {
-    return this.#kept.size;
+    return this.#rowsById.size;
   }
 
   /** The bytes that this app uses beyond its free allowance. */
   get excess(): number {
-    return Math.max(0, this.bytes - FREE_BYTES.app - this.#kept.size * FREE_BYTES.row);
+    return Math.max(0, this.bytes - FREE_BYTES.app - this.#rowsById.size * FREE_BYTES.row);
   }
 
   /** The rows as a list. The same objects are returned until a row changes. */
@@ -91,12 +91,12 @@ export class AppRows {
     if (this.#listed !== undefined) return this.#listed;
     const started: Instance[] = [];
     const others: Instance[] = [];
-    let spare = WITH_DESTROYED_MAX - (this.#kept.size - this.#destroyed);
-    for (const { row } of this.#kept.values()) {
+    let roomForDestroyed = WITH_DESTROYED_MAX - (this.#rowsById.size - this.#destroyedCount);
+    for (const { row } of this.#rowsById.values()) {
       if (isStarted(row)) started.push(row);
-      else if (row[STATE] !== DESTROYED || spare-- > 0) others.push(row);
+      else if (row[STATE] !== DESTROYED || roomForDestroyed-- > 0) others.push(row);
     }
-    const leftOut = this.isPartial ? this.#countNotDestroyed() - (this.#kept.size - this.#destroyed) : 0;
+    const leftOut = this.isPartial ? this.#countNotDestroyed() - (this.#rowsById.size - this.#destroyedCount) : 0;
     return (this.#listed = { machines: started.concat(others), leftOut });
   }
 
@@ -126,7 +126,7 @@ export class AppRows {
     for (const group of this.#groups) {
       const sql = `${this.#select(group)} AND ${group.where}`;
       const mayBeDestroyed = group.columns.includes(STATE) && !group.isStarted;
-      const hasEnoughDestroyed = (): boolean => mayBeDestroyed && this.#destroyed >= WITH_DESTROYED_MAX;
+      const hasEnoughDestroyed = (): boolean => mayBeDestroyed && this.#destroyedCount >= WITH_DESTROYED_MAX;
       for (const values of this.#database.rows(sql, [this.#app])) {
         if (!this.#add(group, values, budget)) return false;
         if (hasEnoughDestroyed()) break;
@@ -157,20 +157,20 @@ export class AppRows {
     const id = idOf(table, values.slice(columns.length));
     const row: Record<string, unknown> = {};
     for (const [at, name] of columns.entries()) row[name] = valueToJson(values[at] ?? null);
-    const isSpare = row[STATE] === DESTROYED && this.#destroyed >= WITH_DESTROYED_MAX;
-    this.#set(id, isSpare ? undefined : { row, bytes: bytesOf(values) });
-    if (this.#kept.size <= ROWS_MAX && this.bytes <= APP_BYTES_MAX && this.excess <= budget) return true;
+    const isSurplusDestroyed = row[STATE] === DESTROYED && this.#destroyedCount >= WITH_DESTROYED_MAX;
+    this.#set(id, isSurplusDestroyed ? undefined : { row, bytes: bytesOf(values) });
+    if (this.#rowsById.size <= ROWS_MAX && this.bytes <= APP_BYTES_MAX && this.excess <= budget) return true;
     this.#set(id, undefined);
     return false;
   }
 
   /** Sets or deletes a row, and updates the totals. A changed row keeps its position in the map. */
   #set(id: string, kept: CachedRow | undefined): void {
-    const before = this.#kept.get(id);
+    const before = this.#rowsById.get(id);
     this.bytes += (kept?.bytes ?? 0) - (before?.bytes ?? 0);
-    this.#destroyed += Number(kept?.row[STATE] === DESTROYED) - Number(before?.row[STATE] === DESTROYED);
-    if (kept === undefined) this.#kept.delete(id);
-    else this.#kept.set(id, kept);
+    this.#destroyedCount += Number(kept?.row[STATE] === DESTROYED) - Number(before?.row[STATE] === DESTROYED);
+    if (kept === undefined) this.#rowsById.delete(id);
+    else this.#rowsById.set(id, kept);
   }
 
   #countNotDestroyed(): number {

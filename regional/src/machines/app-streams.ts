@@ -150,12 +150,12 @@ async function* counted(
   gone: AbortSignal,
   linesUntil: (signal: AbortSignal) => Lines,
 ): Lines {
-  const over = new AbortController();
-  open.hold(over, share);
+  const eviction = new AbortController();
+  open.hold(eviction, share);
   try {
-    yield* linesUntil(AbortSignal.any([gone, over.signal]));
+    yield* linesUntil(AbortSignal.any([gone, eviction.signal]));
   } finally {
-    open.delete(over);
+    open.delete(eviction);
   }
 }
 

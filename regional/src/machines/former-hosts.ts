@@ -30,7 +30,7 @@ export class FormerHosts {
   readonly #workers: Workers;
   readonly #addressColumn: string;
   /** The cached waiting machines by worker. Only names that several hosts have used have an entry. */
-  readonly #known = new Map<string, { readonly atMs: number; readonly machines: readonly WaitingMachine[] }>();
+  readonly #cache = new Map<string, { readonly atMs: number; readonly machines: readonly WaitingMachine[] }>();
   /** The apps of each worker's waiting machines. A change to one of these apps invalidates the worker's cache entry. */
   readonly #apps = new Map<string, ReadonlySet<string | undefined>>();
 
@@ -47,7 +47,7 @@ export class FormerHosts {
 
   /** Invalidates the cache for a worker. Call it when the worker's hosts or administrative state have changed. */
   forget(worker: string): void {
-    this.#known.delete(worker);
+    this.#cache.delete(worker);
     this.#apps.delete(worker);
   }
 
@@ -57,12 +57,12 @@ export class FormerHosts {
   waiting(worker: string): readonly WaitingMachine[] {
     const { database, hasSynced } = this.#daemon;
     if (database.workers.nodesNamed(worker).length < 2 || this.#workers.down.has(worker)) return [];
-    const known = this.#known.get(worker);
+    const cached = this.#cache.get(worker);
     const atMs = this.#daemon.now().monotonicMs;
-    if (known !== undefined && atMs - known.atMs < READ_AGAIN_MS) return known.machines;
+    if (cached !== undefined && atMs - cached.atMs < READ_AGAIN_MS) return cached.machines;
     const found = this.#machinesAmong(this.#rowsOf(worker));
     const machines = found.map(({ id, row }) => ({ id, isAutoRemoved: this.#awaitsDrop(worker, row) }));
-    if (hasSynced) this.#known.set(worker, { atMs, machines });
+    if (hasSynced) this.#cache.set(worker, { atMs, machines });
     if (found.length > 0) this.#apps.set(worker, new Set(found.map(({ app }) => app)));
     return machines;
   }
@@ -76,9 +76,10 @@ export class FormerHosts {
     // A host is identified by its node ids. The holder at the time `Infinity` is the name's latest one.
     const previous = previousHolder(hosts)?.nodes ?? [];
     const present = holderAt(hosts, Infinity)?.nodes ?? [];
-    const isOf = (row: WorkerRow, host: readonly string[]): boolean => row.nodes.some((node) => host.includes(node));
+    const isFromHost = (row: WorkerRow, host: readonly string[]): boolean =>
+      row.nodes.some((node) => host.includes(node));
     return this.#rowsOf(worker).filter(
-      (row) => !isOf(row, present) && (isOf(row, previous) || !this.#awaitsDrop(worker, row)),
+      (row) => !isFromHost(row, present) && (isFromHost(row, previous) || !this.#awaitsDrop(worker, row)),
     );
   }
 
@@ -97,8 +98,8 @@ export class FormerHosts {
 
   /** The worker's rows that came from a host which gets no traffic. */
   #rowsOf(worker: string): WorkerRow[] {
-    const all = this.#daemon.database.workerRows.of(worker);
-    return all.filter(({ nodes }) => !nodes.some((node) => this.#workers.getsTraffic(node)));
+    const workerRows = this.#daemon.database.workerRows.of(worker);
+    return workerRows.filter(({ nodes }) => !nodes.some((node) => this.#workers.getsTraffic(node)));
   }
 
   /**

@@ -51,7 +51,7 @@ export function listInstances(database: ReplicatedDatabase, app: string, limit: 
   const isFull = (): boolean => remaining.rows <= 0 || remaining.bytes <= 0;
   for (const [index, group] of groups.entries()) {
     if (index < cursor.group || isFull()) continue;
-    const { rows, bytes, lastKey } = read(database, group, app, { from: cursor.key, ...remaining });
+    const { rows, bytes, lastKey } = readGroup(database, group, app, { from: cursor.key, ...remaining });
     machines.push(...rows);
     remaining.rows -= rows.length;
     remaining.bytes -= bytes;
@@ -69,10 +69,10 @@ export function listInstances(database: ReplicatedDatabase, app: string, limit: 
 export function* scanInstances(database: ReplicatedDatabase, app: string, pageRows: number): Generator<Instance[]> {
   let page: Instance[] = [];
   for (const table of database.apps.machineTables()) {
-    const names = database.apps.key(table).map(quoteName).join();
-    const ofApp = appCondition(database, table);
-    const keys = database.read(`SELECT ${names} ${ofApp}`, [app]);
-    const byKey = `SELECT * FROM ${quoteName(table)} WHERE (${names}) = (${database.apps
+    const keyColumns = database.apps.key(table).map(quoteName).join();
+    const fromAppRows = appCondition(database, table);
+    const keys = database.read(`SELECT ${keyColumns} ${fromAppRows}`, [app]);
+    const byKey = `SELECT * FROM ${quoteName(table)} WHERE (${keyColumns}) = (${database.apps
       .key(table)
       .map(() => "?")
       .join()})`;
@@ -81,7 +81,7 @@ export function* scanInstances(database: ReplicatedDatabase, app: string, pageRo
       if (page.length > 0) yield page;
       const rows =
         keys.length <= pageRows
-          ? database.read(`SELECT * ${ofApp}`, [app])
+          ? database.read(`SELECT * ${fromAppRows}`, [app])
           : keys.slice(first, first + pageRows).flatMap((key) => database.read(byKey, key));
       const columns = database.columns(table);
       page = rows.map((row) => instanceOf(columns, row));
@@ -133,7 +133,7 @@ export function groupsOf(database: Pick<ReplicatedDatabase, "apps" | "columns">)
  * Reads a group's rows after the key `from`. `lastKey` is undefined if no rows remain. Most apps fit into one page, so
  * it first reads without sorting, and sorts only if the page overflows.
  */
-function read(
+function readGroup(
   database: ReplicatedDatabase,
   group: Group,
   app: string,
@@ -141,7 +141,7 @@ function read(
 ): { readonly rows: Instance[]; readonly bytes: number; readonly lastKey: readonly SqlValue[] | undefined } {
   const { sql, params } = condition(database, group, app, from);
   const { table, key, columns } = group;
-  const take = (found: Iterable<readonly SqlValue[]>) => {
+  const fillPage = (found: Iterable<readonly SqlValue[]>) => {
     const page = { rows: [] as Instance[], bytes: 0, lastKey: undefined as readonly SqlValue[] | undefined };
     for (const row of found) {
       if (page.rows.length >= remaining.rows || page.bytes >= remaining.bytes) return page;
@@ -151,19 +151,19 @@ function read(
     }
     return { ...page, lastKey: undefined };
   };
-  const unsorted = take(database.rows(`SELECT * ${sql}`, params));
+  const unsorted = fillPage(database.rows(`SELECT * ${sql}`, params));
   if (unsorted.lastKey === undefined) return unsorted;
   // Only the keys are sorted, since the rows may be large. One extra key shows whether any rows remain.
-  const names = key.map(quoteName);
-  const keys = database.read(`SELECT ${names.join()} ${sql} ORDER BY ${names.join()} ${LIMIT}`, [
+  const keyColumns = key.map(quoteName);
+  const keys = database.read(`SELECT ${keyColumns.join()} ${sql} ORDER BY ${keyColumns.join()} ${LIMIT}`, [
     ...params,
     BigInt(remaining.rows + 1),
   ]);
-  const byKey = `SELECT * FROM ${quoteName(table)} WHERE (${names.join()}) = (${names.map(() => "?").join()})`;
+  const byKey = `SELECT * FROM ${quoteName(table)} WHERE (${keyColumns.join()}) = (${keyColumns.map(() => "?").join()})`;
   function* inOrder(): Iterable<readonly SqlValue[]> {
     for (const values of keys) yield* database.read(byKey, values);
   }
-  return take(inOrder());
+  return fillPage(inOrder());
 }
 
 function countFrom(database: ReplicatedDatabase, groups: readonly Group[], app: string, cursor: Cursor): number {

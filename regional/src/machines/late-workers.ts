@@ -27,11 +27,13 @@ export class LateWorkers {
     // load.
     if (freshness.staleSinceMs !== undefined || freshness.late.size + this.#late.size === 0) return [];
     // A dead worker's machines are not listed, so its missing writes must not increase the age of any list.
-    const present = new Set(this.#daemon.members().flatMap(({ nodeId, state }) => (state === "dead" ? [] : nodeId)));
+    const nodesNotDead = new Set(
+      this.#daemon.members().flatMap(({ nodeId, state }) => (state === "dead" ? [] : nodeId)),
+    );
     const before = this.#late;
     const late = new Map<string, number>();
     for (const [node, atMs] of freshness.late) {
-      const worker = present.has(node) ? database.workers.all().get(node) : undefined;
+      const worker = nodesNotDead.has(node) ? database.workers.all().get(node) : undefined;
       if (worker !== undefined) late.set(worker, Math.min(atMs, late.get(worker) ?? Infinity));
     }
     this.#late = late;

@@ -65,7 +65,7 @@ export class MachineAvailability {
    * For each worker, the leases that have expired although its agent could not write the expiry, for example on a full
    * disk.
    */
-  #unwritten: ReadonlyMap<string, readonly string[]> = new Map();
+  #unwrittenExpiries: ReadonlyMap<string, readonly string[]> = new Map();
   #unconfirmed: ReadonlyMap<string, Unconfirmed> = new Map();
 
   constructor(
@@ -113,17 +113,17 @@ export class MachineAvailability {
    * the name.
    */
   noteLapses(lapses: ReadonlyMap<string, readonly string[]>): void {
-    const before = this.#unwritten;
-    const held = [...lapses].flatMap(([node, sources]) => {
+    const before = this.#unwrittenExpiries;
+    const expiriesByWorker = [...lapses].flatMap(([node, sources]) => {
       const worker = this.#database.workers.all().get(node);
       const { holdsName, writes } = HOST_STATES[this.#workers.stateOf(node)];
       if (worker === undefined || !writes) return [];
       // A host that does not hold the name counts only while no agent with that name is reachable.
       return holdsName || this.#workers.reachableNodesOf(worker).length === 0 ? [[worker, sources] as const] : [];
     });
-    this.#unwritten = new Map(held);
-    const changed = [...new Set([...before.keys(), ...this.#unwritten.keys()])].filter(
-      (worker) => before.get(worker)?.join() !== this.#unwritten.get(worker)?.join(),
+    this.#unwrittenExpiries = new Map(expiriesByWorker);
+    const changed = [...new Set([...before.keys(), ...this.#unwrittenExpiries.keys()])].filter(
+      (worker) => before.get(worker)?.join() !== this.#unwrittenExpiries.get(worker)?.join(),
     );
     for (const worker of changed) this.#leaseSummaries.delete(worker);
     if (changed.length > 0) this.#notify(changed);
@@ -149,7 +149,7 @@ export class MachineAvailability {
 
   /** The worker's leases as recorded in the database, corrected by any expiries that its agent could not write. */
   registrarsOf(worker: string): RegistrarState[] {
-    const unwritten = this.#unwritten.get(worker) ?? [];
+    const unwritten = this.#unwrittenExpiries.get(worker) ?? [];
     return this.#database.registrars
       .of(worker)
       .map((it) => (isAmongLapses(it.source, unwritten) ? { ...it, isLapsed: true } : it));
@@ -207,27 +207,28 @@ export class MachineAvailability {
     const namesIn = (column: string): string[] => [
       ...new Set(machines.flatMap((row) => (typeof row[column] === "string" && row[column] !== "" ? row[column] : []))),
     ];
-    const names = new Map(columns.map((column) => [column, namesIn(column)]));
-    const all = [...new Set([...names.values()].flat())];
-    const exclusions = new Map(entriesOf(all, (worker) => this.exclusionOf(worker)));
+    const workersByColumn = new Map(columns.map((column) => [column, namesIn(column)]));
+    const allWorkers = [...new Set([...workersByColumn.values()].flat())];
+    const exclusions = new Map(entriesOf(allWorkers, (worker) => this.exclusionOf(worker)));
     // Subscribers of earlier releases understand only `hosts`, so a drained worker is also reported there, as `left`.
     const stateOf = (worker: string): "dead" | "left" | undefined =>
       this.#workers.down.get(worker)?.state ?? (drained || exclusions.has(worker) ? "left" : undefined);
     const hosts = Object.fromEntries(
-      [...names].map(([column, workers]) => [column, Object.fromEntries(entriesOf(workers, stateOf))]),
+      [...workersByColumn].map(([column, workers]) => [column, Object.fromEntries(entriesOf(workers, stateOf))]),
     );
     // Workers that have been unreachable for so long that their machines no longer count towards the region's capacity.
-    const departed = all.filter(
+    const departed = allWorkers.filter(
       (worker) => this.#workers.down.get(worker)?.isLongGone === true && !exclusions.has(worker),
     );
-    const unconfirmed = this.#unconfirmed.size === 0 ? [] : entriesOf(all, (worker) => this.#unconfirmed.get(worker));
+    const unconfirmed =
+      this.#unconfirmed.size === 0 ? [] : entriesOf(allWorkers, (worker) => this.#unconfirmed.get(worker));
     const out = {
       ...(drained && { drained }),
       ...(exclusions.size > 0 && { workers: Object.fromEntries(exclusions) }),
       ...(departed.length > 0 && { departed }),
       ...(unconfirmed.length > 0 && { unconfirmed: Object.fromEntries(unconfirmed) }),
-      ...this.#ofFormerHosts(machines, all),
-      ...this.#ofRegistrars(machines, [...all, NO_WORKER]),
+      ...this.#formerHostReasons(machines, allWorkers),
+      ...this.#registrarReasons(machines, [...allWorkers, NO_WORKER]),
     };
     return Object.keys(out).length === 0 ? { hosts } : { hosts, out };
   }
@@ -242,7 +243,7 @@ export class MachineAvailability {
       .filter((it) => this.#database.orders.of(it).removal !== undefined);
   }
 
-  #ofFormerHosts(machines: readonly MachineRow[], workers: readonly string[]): Pick<Out, "former"> {
+  #formerHostReasons(machines: readonly MachineRow[], workers: readonly string[]): Pick<Out, "former"> {
     // The set is built only on demand, because few workers have machines from a former host.
     let ids: ReadonlySet<string> | undefined;
     const former = entriesOf(workers, (worker) => {
@@ -256,13 +257,13 @@ export class MachineAvailability {
   }
 
   /** The expired leases and the failing health checks that concern these machines. */
-  #ofRegistrars(machines: readonly MachineRow[], workers: readonly string[]): Pick<Out, "registrars" | "checks"> {
-    const registered = workers.map((worker) => this.#leaseSummaryOf(worker));
-    const silent = registered.flatMap((it) => it.silent);
-    const failing = registered.flatMap((it) => [...it.failing]);
+  #registrarReasons(machines: readonly MachineRow[], workers: readonly string[]): Pick<Out, "registrars" | "checks"> {
+    const summaries = workers.map((worker) => this.#leaseSummaryOf(worker));
+    const silent = summaries.flatMap((it) => it.silent);
+    const failing = summaries.flatMap((it) => [...it.failing]);
     if (silent.length + failing.length === 0) return {};
     const ids = new Set(machines.map(({ id }) => String(id)));
-    const registrars = registered.flatMap((it) =>
+    const registrars = summaries.flatMap((it) =>
       it.silent.length === 0 ? [] : silentPrefixes(it.silent, it.running, [...ids]),
     );
     const checks = failing.filter(([id]) => ids.has(id));
@@ -276,14 +277,14 @@ export class MachineAvailability {
     const known = this.#leaseSummaries.get(worker);
     if (known !== undefined) return known;
     const states = this.registrarsOf(worker);
-    const registered = {
+    const summary = {
       silent: states.flatMap(({ source, isLapsed }) => (isLapsed ? rowPrefix(worker, source) : [])),
       running: states.flatMap(({ source, isLapsed }) => (isLapsed ? [] : rowPrefix(worker, source))),
       failing: new Map(states.flatMap(({ report }) => Object.entries(reportIn(report).failing))),
     };
     if (this.#leaseSummaries.size >= WORKERS_KEPT_MAX) this.#leaseSummaries.clear();
-    this.#leaseSummaries.set(worker, registered);
-    return registered;
+    this.#leaseSummaries.set(worker, summary);
+    return summary;
   }
 
   #notify(workers: readonly string[] | undefined): void {

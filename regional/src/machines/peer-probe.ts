@@ -59,9 +59,9 @@ export class PeerProbe {
       if (failure !== undefined) throw new Error(failure);
       return at;
     });
-    const answered = await Promise.any(tries).catch(() => undefined);
-    this.#nextPeerIndex = from + (answered ?? round.length);
-    return answered !== undefined;
+    const acceptedIndex = await Promise.any(tries).catch(() => undefined);
+    this.#nextPeerIndex = from + (acceptedIndex ?? round.length);
+    return acceptedIndex !== undefined;
   }
 
   #set(reachesNone: boolean): void {

@@ -78,8 +78,9 @@ export class RegionParts {
   get fault(): string | undefined {
     const named = [...this.#oversized].slice(0, NAMED_MAX).map(([app, lack]) => `${app} (${lack})`);
     if (named.length === 0) return undefined;
-    const more = this.#oversized.size > named.length ? ` and ${this.#oversized.size - named.length} more` : "";
-    return `these apps are too large, so their answers are incomplete: ${named.join(", ")}${more}. Split them, or keep large values elsewhere`;
+    const optionalFields =
+      this.#oversized.size > named.length ? ` and ${this.#oversized.size - named.length} more` : "";
+    return `these apps are too large, so their answers are incomplete: ${named.join(", ")}${optionalFields}. Split them, or keep large values elsewhere`;
   }
 
   /** The listener is called with an app that may have changed, or with undefined for all. */
@@ -166,23 +167,27 @@ export class RegionParts {
       if (!hasSynced) return { app, failure: `this agent has not caught up with region ${name} yet` };
       return { app, part: { generation, class: null, machines: [] } };
     }
-    const { machines: all, leftOut: unread, isShortened } = this.#rows.listed(app);
-    const unavailable = availability.about(all, workerColumns(database));
-    const machines = truncateMachines({ instances: all, ...unavailable }, defaultViewConfig.appMachinesMax, rules);
-    const leftOut = unread + all.length - machines.length;
+    const { machines: allMachines, leftOut: unreadCount, isShortened } = this.#rows.listed(app);
+    const unavailable = availability.about(allMachines, workerColumns(database));
+    const machines = truncateMachines(
+      { instances: allMachines, ...unavailable },
+      defaultViewConfig.appMachinesMax,
+      rules,
+    );
+    const leftOut = unreadCount + allMachines.length - machines.length;
     const moves = movesOf(database, app);
     if (leftOut > 0) this.#oversized.set(app, `${leftOut} machines are left out`);
     else if (isShortened) this.#oversized.set(app, "its rows lack their long values");
     else this.#oversized.delete(app);
     const nodes = this.#workerAddresses.of(machines, unavailable.hosts, rules.addressColumn);
-    const more = {
+    const optionalFields = {
       ...(nodes && { nodes }),
       ...(Object.keys(moves).length > 0 && { moves }),
       ...(leftOut > 0 && { left_out: leftOut }),
       ...(isShortened && { shortened: true as const }),
-      ...this.#ageOf(all),
+      ...this.#ageOf(allMachines),
     };
-    return { app, part: { generation, class: placement.class, machines, ...unavailable, ...more } };
+    return { app, part: { generation, class: placement.class, machines, ...unavailable, ...optionalFields } };
   }
 
   /** Runs every second, and announces the changes that no event signals. */

@@ -150,8 +150,8 @@ export class RowCache {
 
   /** The excess that the app may have: the unused budget, or half of the largest other app's excess if that is more. */
   #budgetFor(app: string): number {
-    const left = BUDGET_BYTES - this.#excessBytes + (this.#excess.get(app) ?? 0);
-    return left > BUDGET_BYTES / 2 ? left : Math.max(left, this.#largest(app).excess / 2);
+    const unusedBytes = BUDGET_BYTES - this.#excessBytes + (this.#excess.get(app) ?? 0);
+    return unusedBytes > BUDGET_BYTES / 2 ? unusedBytes : Math.max(unusedBytes, this.#largest(app).excess / 2);
   }
 
   #largest(except?: string): { readonly app: string; readonly excess: number } {

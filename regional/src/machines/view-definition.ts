@@ -79,8 +79,8 @@ export class ViewDefinition {
     this.#tables = tables;
     const usesAll = texts.some((sql) => ALL_COLUMNS.test(sql));
     const columns = [...tables].sort().flatMap((table) => {
-      const all = this.#database.read(`PRAGMA table_xinfo(${quoteName(table)})`);
-      const used = all.filter(([, name]) => usesAll || words.has(String(name).toLowerCase()));
+      const allColumns = this.#database.read(`PRAGMA table_xinfo(${quoteName(table)})`);
+      const used = allColumns.filter(([, name]) => usesAll || words.has(String(name).toLowerCase()));
       // Leave out each column's first field, its position, which does not affect the view.
       return used.map(([, ...facts]) => `${table}.${facts.map(String).join(" ")}`);
     });

@@ -55,7 +55,7 @@ function affectsWorkerNames({ table, key }: ChangedRow): boolean {
 export class Workers {
   readonly #daemon: Inputs;
   readonly #routerReports: Pick<RouterReports, "roll">;
-  readonly #silent: SilentNodes;
+  readonly #savedSilentNodes: SilentNodes;
   readonly #health: WorkerHealth;
   readonly #listeners = new Set<(workers: readonly string[]) => void>();
   readonly #down = new Map<string, Absence>();
@@ -70,7 +70,7 @@ export class Workers {
   #needsRefresh = false;
   #ticks = 0;
   #lastMemberCount = 0;
-  #gathering: NodeJS.Timeout | undefined;
+  #refreshTimer: NodeJS.Timeout | undefined;
   readonly #minorityListeners = new Set<() => void>();
   /** For each worker, its nodes that get no traffic and their states, joined into a string that is easy to compare. */
   readonly #absentHosts = new Map<string, string>();
@@ -79,7 +79,7 @@ export class Workers {
   constructor(daemon: Inputs, routerReports: Pick<RouterReports, "roll">, silent: SilentNodes) {
     this.#daemon = daemon;
     this.#routerReports = routerReports;
-    this.#silent = silent;
+    this.#savedSilentNodes = silent;
     this.#health = new WorkerHealth(silent.read());
   }
 
@@ -218,19 +218,20 @@ export class Workers {
    */
   refresh(): void {
     const { monotonicMs: nowMs, wallMs } = this.#daemon.now();
-    clearTimeout(this.#gathering);
-    this.#gathering = undefined;
+    clearTimeout(this.#refreshTimer);
+    this.#refreshTimer = undefined;
     this.#needsRefresh = false;
     const agents = this.#agentsAt(wallMs);
     const { cutOffSinceMs, hasRollCall } = this;
-    const silent = this.#health.surelySilent;
+    const silentBefore = this.#health.surelySilent;
     const down = this.#health.evaluate(agents, nowMs, () => this.#routerReports.roll());
     // Save the nodes that are definitely down, so that they are remembered after a restart.
-    if (!isDeepStrictEqual(silent, this.#health.surelySilent)) this.#silent.keep(this.#health.surelySilent);
+    if (!isDeepStrictEqual(silentBefore, this.#health.surelySilent))
+      this.#savedSilentNodes.keep(this.#health.surelySilent);
     const byWorker = new Map([...this.#workersToRefresh].map((worker): [string, AgentSeen[]] => [worker, []]));
     for (const agent of agents) if (agent.worker !== undefined) byWorker.get(agent.worker)?.push(agent);
-    const changed = [...byWorker].flatMap(([worker, own]) =>
-      this.#update(worker, own, down.get(worker), wallMs) ? worker : [],
+    const changed = [...byWorker].flatMap(([worker, workerAgents]) =>
+      this.#update(worker, workerAgents, down.get(worker), wallMs) ? worker : [],
     );
     if (changed.length > 0) {
       const workers = changed.slice(0, LOGGED_MAX);
@@ -250,15 +251,15 @@ export class Workers {
     // A worker that is down and has no agent on the roster needs no further refresh until its records change.
     const isSettled = agents.length === 0 || (absence !== undefined && agents.every(({ isEnlisted }) => !isEnlisted));
     if (isSettled) this.#workersToRefresh.delete(worker);
-    const absent = agents
+    const absentHostsKey = agents
       .flatMap(({ node }) => (this.getsTraffic(node) ? [] : `${node} ${this.stateOf(node)}`))
       .sort()
       .join();
     const isSame =
-      absent === (this.#absentHosts.get(worker) ?? "") && isDeepStrictEqual(this.#down.get(worker), absence);
+      absentHostsKey === (this.#absentHosts.get(worker) ?? "") && isDeepStrictEqual(this.#down.get(worker), absence);
     if (isSame) return false;
-    if (absent === "") this.#absentHosts.delete(worker);
-    else this.#absentHosts.set(worker, absent);
+    if (absentHostsKey === "") this.#absentHosts.delete(worker);
+    else this.#absentHosts.set(worker, absentHostsKey);
     if (absence === undefined) this.#down.delete(worker);
     else this.#down.set(worker, absence);
     return true;
@@ -279,7 +280,7 @@ export class Workers {
 
   #refreshSoon(): void {
     if (this.#lastMemberCount <= IMMEDIATE_REFRESH_MEMBERS_MAX) this.refresh();
-    else this.#gathering ??= setTimeout(() => this.refresh(), GATHER_MS).unref();
+    else this.#refreshTimer ??= setTimeout(() => this.refresh(), GATHER_MS).unref();
   }
 
   /**
@@ -292,36 +293,36 @@ export class Workers {
     const formerNames = database.workers.formerNames();
     for (const node of enlisted) this.#noteName(database.workers.all().get(node));
     for (const { worker } of formerNames) this.#noteName(worker);
-    const own = database.owners.self.worker;
-    if (database.workers.nodesNamed(own).length > 0) this.#noteName(own);
-    const workers = new Map(
+    const ownWorker = database.owners.self.worker;
+    if (database.workers.nodesNamed(ownWorker).length > 0) this.#noteName(ownWorker);
+    const workerByNode = new Map(
       [...this.#workersToRefresh].flatMap((worker) =>
         database.workers.nodesNamed(worker).map((node) => [node, worker] as const),
       ),
     );
     // A removed node no longer represents its worker once a new host has taken the name.
-    const replaced = replacedNodes(workers, (worker) => database.orders.of(worker));
-    this.#isReplaced = replaced.has(nodeId) && workers.get(nodeId) === database.owners.self.worker;
+    const replaced = replacedNodes(workerByNode, (worker) => database.orders.of(worker));
+    this.#isReplaced = replaced.has(nodeId) && workerByNode.get(nodeId) === database.owners.self.worker;
     const states = new Map(this.#daemon.members().map(({ nodeId: node, state }) => [node, state]));
     this.#lastMemberCount = Math.max(enlisted.size, states.size);
     const restoredForMs = this.#restoredForMs(wallMs);
-    const present = [...new Set([...enlisted, ...workers.keys()])].map((node): AgentSeen => {
+    const present = [...new Set([...enlisted, ...workerByNode.keys()])].map((node): AgentSeen => {
       const state = node === nodeId ? "alive" : states.get(node);
-      const gone = database.members.departure(node);
-      const departure = gone && { how: gone.how, agoMs: wallMs - hlcToMs(gone.hlc) };
+      const departureRecord = database.members.departure(node);
+      const departure = departureRecord && { how: departureRecord.how, agoMs: wallMs - hlcToMs(departureRecord.hlc) };
       const wasDead = deadAtLastStop.has(node);
-      const worker = replaced.has(node) ? undefined : workers.get(node);
+      const worker = replaced.has(node) ? undefined : workerByNode.get(node);
       // A restore has taken the node off the roster, but its host is expected back.
       const isAwaited = database.members.wasDropped(node) && !database.members.isNodeEvicted(node);
       const awaitedForMs = isAwaited ? restoredForMs : undefined;
       const isBehind = node !== nodeId && !this.#daemon.hasCaughtUpWith(node);
       // Unlike `worker`, this is also set for a replaced node, and for this agent before its name is recorded.
-      const name = node === nodeId ? own : workers.get(node);
+      const name = node === nodeId ? ownWorker : workerByNode.get(node);
       const records = {
         isEnlisted: enlisted.has(node),
         isRemoved: name !== undefined && removedNodes(database.orders.of(name)).includes(node),
         isInTransfer: worker !== undefined && isInTransfer(database.orders.of(worker), node, wallMs),
-        isUnnamed: node === nodeId && workers.get(node) !== own,
+        isUnnamed: node === nodeId && workerByNode.get(node) !== ownWorker,
         olderNodes: name === undefined || !isUpFor("work", state) ? [] : this.#olderNodesOf(node, name),
       };
       return { node, worker, state, departure, wasDead, awaitedForMs, isBehind, ...records };
@@ -341,9 +342,9 @@ export class Workers {
     const { database } = this.#daemon;
     if (database.workers.nodesNamed(worker).every((it) => it === node)) return [];
     const hosts = database.workerRows.hosts(worker);
-    const own = hosts.findIndex(({ nodes }) => nodes.includes(node));
+    const hostIndex = hosts.findIndex(({ nodes }) => nodes.includes(node));
     // An unrecorded host follows all recorded ones, unless it is assumed to be one of them with a new disk.
-    const older = own === -1 ? hosts.filter(() => this.isDistinct) : hosts.slice(0, own);
+    const older = hostIndex === -1 ? hosts.filter(() => this.isDistinct) : hosts.slice(0, hostIndex);
     const removed = removedNodes(database.orders.of(worker));
     return older.flatMap(({ nodes }) => nodes).filter((it) => !removed.includes(it));
   }

@@ -70,90 +70,107 @@ function stateOf({ database }: Daemon, table: string, id: string): GivenAnswer<t
 function machineAt(database: AgentDatabase, table: string, id: string): MachineAt {
   assertMovable(database, table);
   const values = database.readObject(table, { id })?.values;
-  const stored = database.readObject(MOVES, { tbl: table, id })?.values;
+  const noteValues = database.readObject(MOVES, { tbl: table, id })?.values;
   const [[hlc] = []] = database.read(`SELECT _patina_hlc FROM ${quoteName(rowsTable(table))} WHERE id = ?`, [id]);
   return {
     region: database.cluster.name,
     row: values && toJson(values),
     app: values && appOf(database, table, values),
     writtenMs: typeof hlc === "bigint" ? hlcToMs(hlc) : undefined,
-    note: stored && (JSON.parse(String(stored["note"])) as MoveNote),
-    noteApp: stored && String(stored["app"]),
-    notedMs: stored && Number(stored["at"]),
+    note: noteValues && (JSON.parse(String(noteValues["note"])) as MoveNote),
+    noteApp: noteValues && String(noteValues["app"]),
+    notedMs: noteValues && Number(noteValues["at"]),
     nowMs: Math.floor(systemNow().wallMs),
   };
 }
 
 function appOf({ apps }: AgentDatabase, table: string, values: Readonly<Record<string, unknown>>): string {
-  const named = values[apps.column(table) ?? ""];
-  return typeof named === "string" || typeof named === "number" || typeof named === "bigint" ? String(named) : "";
+  const appValue = values[apps.column(table) ?? ""];
+  return typeof appValue === "string" || typeof appValue === "number" || typeof appValue === "bigint"
+    ? String(appValue)
+    : "";
 }
 
 /**
  * Translates a step into writes. `take` claims an existing row for this worker, `arrive` writes a row that comes from
  * another region, and `depart` deletes the row. Every step except `take` also writes a note.
  */
-function writesOf({ database }: Daemon, wanted: Step): RowWrite[] {
-  const { table, id } = wanted;
-  const at = machineAt(database, table, id);
-  assertSameId(wanted);
+function writesOf({ database }: Daemon, requestedStep: Step): RowWrite[] {
+  const { table, id } = requestedStep;
+  const machine = machineAt(database, table, id);
+  assertSameId(requestedStep);
   const current = database.readObject(table, { id });
   const column = database.apps.worker(table, WORKER_COLUMN);
-  const own = column === undefined ? {} : { [column]: database.owners.self.worker };
+  const ownerValues = column === undefined ? {} : { [column]: database.owners.self.worker };
   // The conditions make the write fail if the row changes between this read and the commit.
   const claiming = (values: Values): RowWrite => {
     if (current === undefined) return { table, values, claim: true, condition: { kind: "absent" } };
     if (current.tag === undefined) return { table, values, claim: true };
     return { table, values, claim: true, condition: { kind: "at", tags: [current.tag] } };
   };
-  if (wanted.kind === "take") {
+  if (requestedStep.kind === "take") {
     if (current === undefined) throw new AppError("row-absent", `${table} has no machine ${id}`);
-    return [claiming({ ...current.values, ...toValues(wanted.set), ...own })];
+    return [claiming({ ...current.values, ...toValues(requestedStep.set), ...ownerValues })];
   }
-  assertRowUnchanged(database, wanted, at);
+  assertRowUnchanged(database, requestedStep, machine);
   const app =
-    wanted.kind === "arrive" ? appOf(database, table, wanted.row) : (wanted.app ?? at.app ?? at.noteApp ?? "");
-  const notes = noteWrites(database, wanted, app);
-  if (wanted.kind === "arrive") return [claiming({ ...toValues(wanted.row), ...own }), ...notes];
-  return wanted.kind === "depart" ? [{ ...claiming({ id }), deleted: true }, ...notes] : notes;
+    requestedStep.kind === "arrive"
+      ? appOf(database, table, requestedStep.row)
+      : (requestedStep.app ?? machine.app ?? machine.noteApp ?? "");
+  const notes = noteWrites(database, requestedStep, app);
+  if (requestedStep.kind === "arrive") return [claiming({ ...toValues(requestedStep.row), ...ownerValues }), ...notes];
+  return requestedStep.kind === "depart" ? [{ ...claiming({ id }), deleted: true }, ...notes] : notes;
 }
 
 /** Stores the step's note, and deletes some that have expired. */
 function noteWrites({ moves }: AgentDatabase, { table, id, note, seen }: NotedStep, app: string): RowWrite[] {
   const { wallMs: atMs } = systemNow();
-  const kept = moves.writing({ table, id, app, atMs, note: note as MoveNote });
+  const noteWrite = moves.writing({ table, id, app, atMs, note: note as MoveNote });
   const condition: RowCondition = seen === null ? { kind: "absent" } : { kind: "at", tags: [seen] };
-  const old = moves
+  const expiredNotes = moves
     .all()
     .filter((move) => isExpired(move, safeWallMsOf(systemNow())) && !(move.id === id && move.table === table));
-  return [{ ...kept, condition }, ...old.slice(0, EXPIRED_NOTES_MAX).map((move) => moves.forgetting(move))];
+  return [
+    { ...noteWrite, condition },
+    ...expiredNotes.slice(0, EXPIRED_NOTES_MAX).map((move) => moves.forgetting(move)),
+  ];
 }
 
 /** Rejects a step that changes the row's id, because that would create a second machine. */
-function assertSameId(wanted: Step): void {
-  if (wanted.kind !== "arrive" && wanted.kind !== "take") return;
-  const { id } = toValues(wanted.kind === "arrive" ? wanted.row : { id: wanted.id, ...wanted.set });
-  if (String(id) === wanted.id) return;
-  throw new AppError("bad-request", `a move cannot change the id of ${wanted.id}`, {
+function assertSameId(requestedStep: Step): void {
+  if (requestedStep.kind !== "arrive" && requestedStep.kind !== "take") return;
+  const { id } = toValues(
+    requestedStep.kind === "arrive" ? requestedStep.row : { id: requestedStep.id, ...requestedStep.set },
+  );
+  if (String(id) === requestedStep.id) return;
+  throw new AppError("bad-request", `a move cannot change the id of ${requestedStep.id}`, {
     hint: "Leave id out of --set. For another id, create a new row and delete this one.",
   });
 }
 
 /** Rejects a step if the row has changed since the command read it and planned the step. */
-function assertRowUnchanged(database: AgentDatabase, { kind, table, id, note, read }: NotedStep, at: MachineAt): void {
+function assertRowUnchanged(
+  database: AgentDatabase,
+  { kind, table, id, note, read }: NotedStep,
+  machine: MachineAt,
+): void {
   // `read` describes the row on which the step was planned, and is null if there was none.
   if (read !== undefined) {
-    if (isAsRead(read && { app: read.app, writtenMs: read.written_at }, at)) return;
+    if (isAsRead(read && { app: read.app, writtenMs: read.written_at }, machine)) return;
     throw new AppError("version-mismatch", `the row of ${id} has changed since it was read`, { hint: "Try again." });
   }
   // The command of an earlier release sends no `read`, and deletes every other row with this id. Its note carries a
   // copy of the row at the destination, which shows whether that row really replaces this one.
-  if (kind !== "depart" || at.row === undefined) return;
-  const isLeaving = at.note?.state === "leaving" && at.note.number === note.number;
-  if (note.row !== undefined && (isLeaving || appOf(database, table, note.row) === at.app)) return;
-  throw new AppError("bad-request", `${id} stays in ${at.region}, since ${note.region} has no row that replaces it`, {
-    hint: "Run `patina move MACHINE --to WORKER` with the same release as this agent.",
-  });
+  if (kind !== "depart" || machine.row === undefined) return;
+  const isLeaving = machine.note?.state === "leaving" && machine.note.number === note.number;
+  if (note.row !== undefined && (isLeaving || appOf(database, table, note.row) === machine.app)) return;
+  throw new AppError(
+    "bad-request",
+    `${id} stays in ${machine.region}, since ${note.region} has no row that replaces it`,
+    {
+      hint: "Run `patina move MACHINE --to WORKER` with the same release as this agent.",
+    },
+  );
 }
 
 function assertMovable({ apps }: AgentDatabase, table: string): void {

@@ -17,7 +17,7 @@ const ENTRY_BYTES = 300;
  * Matches app names that need no URL decoding. `near` can be ignored, because a response with one region is the same
  * wherever the client is.
  */
-const PLAIN = /^\/v1\/apps\/(\w[\w.-]*)\/placement(?:\?near=[a-z][a-z0-9-]*)?$/;
+const PLAIN_PLACEMENT_URL = /^\/v1\/apps\/(\w[\w.-]*)\/placement(?:\?near=[a-z][a-z0-9-]*)?$/;
 
 export function directPlacement(finder: PlacementFinder, parts: Pick<RegionParts, "onChanged">): DirectRoute {
   const byApp = new LRUCache<string, DirectAnswer>({
@@ -26,7 +26,7 @@ export function directPlacement(finder: PlacementFinder, parts: Pick<RegionParts
   });
   parts.onChanged((app) => (app === undefined ? byApp.clear() : byApp.delete(app)));
   return (url) => {
-    const app = PLAIN.exec(url)?.[1];
+    const app = PLAIN_PLACEMENT_URL.exec(url)?.[1];
     if (app === undefined || !finder.isCurrent) return undefined;
     const cached = byApp.get(app);
     if (cached !== undefined) return cached;

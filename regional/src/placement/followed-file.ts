@@ -147,8 +147,8 @@ export class FollowedFile {
     for (const table of ["apps", "patches"])
       db.exec(`UPDATE ${table} SET stale_since = (SELECT current_at FROM link) WHERE stale_since IS NULL`);
     db.exec("DELETE FROM patches WHERE base IS NOT (SELECT arrived FROM apps WHERE app = patches.app)");
-    const latest = "coalesce((SELECT max(stale_since) FROM patches WHERE app = apps.app), stale_since, 0)";
-    db.prepare(`DELETE FROM apps WHERE ${latest} < ?`).run(wallMs - keepMs);
+    const lastCurrentSql = "coalesce((SELECT max(stale_since) FROM patches WHERE app = apps.app), stale_since, 0)";
+    db.prepare(`DELETE FROM apps WHERE ${lastCurrentSql} < ?`).run(wallMs - keepMs);
     const regions = db.prepare<[], string>("SELECT regions FROM link").pluck().get();
     source.setRegions(JSON.parse(regions ?? "[]") as KnownPlace[]);
     type Row = [app: string, text: string, arrivedMs: number, staleSinceMs: number];
@@ -156,14 +156,14 @@ export class FollowedFile {
     const patches = db
       .prepare<[string], Row>("SELECT app, patch, arrived, stale_since FROM patches WHERE app = ? ORDER BY rowid")
       .raw();
-    for (const first of rows.iterate()) {
-      const [app, text] = first;
-      const later = text.length < PATCHED_CHARS_MIN ? [] : patches.all(app);
-      const part = later.reduce(
+    for (const baseRow of rows.iterate()) {
+      const [app, text] = baseRow;
+      const patchRows = text.length < PATCHED_CHARS_MIN ? [] : patches.all(app);
+      const part = patchRows.reduce(
         (it, [, patch]) => applyPatch(it, JSON.parse(patch) as PartPatch),
         JSON.parse(text) as FleetPart,
       );
-      const [, , arrivedMs, staleSinceMs] = later.at(-1) ?? first;
+      const [, , arrivedMs, staleSinceMs] = patchRows.at(-1) ?? baseRow;
       // A `short` part has only the columns that endpoints need.
       const need = part.short === true ? "endpoints" : "rows";
       source.link.follow(app, need === "rows", {
@@ -223,29 +223,33 @@ export class FollowedFile {
     if (this.#unsaved.size === 0 && (this.#saved.size === 0 || mirror.currentAtMs === this.#savedContactMs)) return;
     const db = this.#db ?? this.#open().exec(SCHEMA);
     const now = systemNow();
-    const wall = (ms: number): number => Math.max(0, now.wallMs - now.monotonicMs + ms);
+    const toWallMs = (ms: number): number => Math.max(0, now.wallMs - now.monotonicMs + ms);
     const file = statementsOf(db);
     const places = [...source.regions].map(([region, location]) => ({ region, location }));
     db.transaction(() => {
-      const waiting = this.#unsaved.size;
+      const unsavedAtStart = this.#unsaved.size;
       for (const app of this.#unsaved) {
-        if (this.#unsaved.size < waiting && monotonicMs() > untilMs) break;
-        const held = mirror.get(app);
+        if (this.#unsaved.size < unsavedAtStart && monotonicMs() > untilMs) break;
+        const entry = mirror.get(app);
         const part = this.#partOf(app);
         this.#unsaved.delete(app);
-        if (held === undefined || part === undefined) {
+        if (entry === undefined || part === undefined) {
           file.remove(app);
           this.#saved.delete(app);
           continue;
         }
-        const times: Times = [wall(held.atMs), held.staleSinceMs === undefined ? null : wall(held.staleSinceMs)];
-        if (!this.#patch(file, app, part, times)) this.#replace(file, app, part, times, wall(mirror.currentAtOf(held)));
+        const times: Times = [
+          toWallMs(entry.atMs),
+          entry.staleSinceMs === undefined ? null : toWallMs(entry.staleSinceMs),
+        ];
+        if (!this.#patch(file, app, part, times))
+          this.#replace(file, app, part, times, toWallMs(mirror.currentAtOf(entry)));
       }
       // Advance the contact time only when all changes are saved. Otherwise, an unsaved app would look current after a
       // crash.
       if (this.#unsaved.size === 0)
         this.#savedContactMs = Math.min(mirror.currentAtMs, ...mirror.lateApps().map(([, atMs]) => atMs));
-      db.prepare("REPLACE INTO link VALUES (1, ?, ?)").run(wall(this.#savedContactMs), JSON.stringify(places));
+      db.prepare("REPLACE INTO link VALUES (1, ?, ?)").run(toWallMs(this.#savedContactMs), JSON.stringify(places));
     })();
   }
 

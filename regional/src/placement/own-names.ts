@@ -56,11 +56,11 @@ export class OwnNames {
 
   /** Updates the spellings if the app has appeared or disappeared since its last check. */
   #check(app: string): void {
-    const isThere = this.#appReader.classOf(app) !== undefined;
-    if (isThere === this.#apps.has(app)) return;
-    if (isThere) this.#apps.add(app);
+    const exists = this.#appReader.classOf(app) !== undefined;
+    if (exists === this.#apps.has(app)) return;
+    if (exists) this.#apps.add(app);
     else this.#apps.delete(app);
-    this.#names.set(app, isThere);
+    this.#names.set(app, exists);
     for (const name of relatedNames(app)) this.#onChanged(name);
   }
 }

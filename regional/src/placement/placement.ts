@@ -83,8 +83,8 @@ export class PlacementFinder {
     const here = part && placedHere(region, part, 0);
     // Ages and notes about moves change with time, so a response that has either cannot be cached.
     if (here?.ageMs !== 0 || here.moves !== undefined) return undefined;
-    const own = this.#placement(app, [here], { complete: isWholeFleet(), missing: [] });
-    return own.endpoints?.some(({ health }) => health === "passing") === true ? own : undefined;
+    const localPlacement = this.#placement(app, [here], { complete: isWholeFleet(), missing: [] });
+    return localPlacement.endpoints?.some(({ health }) => health === "passing") === true ? localPlacement : undefined;
   }
 
   async find({ app, isEverywhere, query }: PlacementRequest): Promise<Placement> {
@@ -97,9 +97,14 @@ export class PlacementFinder {
     // Skip the local rows if they are too old for the client. A router may reach a more current agent of this region.
     const here = placed !== undefined && placed.ageMs > 0 && !accepts(optionsOf(query), placed) ? undefined : placed;
     // The local response is incomplete, because the other regions have not been asked.
-    const own = here && this.#placement(app, [here], { complete: false, missing: [] });
+    const localPlacement = here && this.#placement(app, [here], { complete: false, missing: [] });
     const ownStatus = this.#ownRegionStatus;
-    if (ownStatus.contact === undefined && own !== undefined && (await this.#isEnoughLocally(own))) return own;
+    if (
+      ownStatus.contact === undefined &&
+      localPlacement !== undefined &&
+      (await this.#isEnoughLocally(localPlacement))
+    )
+      return localPlacement;
     const options = optionsOf(query);
     const cached = this.#fromCache(this.#subscribe(app), options);
     if (cached !== undefined) return cached;
@@ -109,8 +114,8 @@ export class PlacementFinder {
     // For its own region, the worker's assessment replaces the router's.
     const regions = this.#amended(answer, options, here !== undefined).map((it): PlacedRegion => {
       if (it.region !== region) return it;
-      const { contact: _contact, minority: _minority, ...judgedHere } = it;
-      return { ...judgedHere, ...ownStatus };
+      const { contact: _contact, minority: _minority, ...withoutStatus } = it;
+      return { ...withoutStatus, ...ownStatus };
     });
     if (regions.length === 0) return answer;
     const { endpoints: _beforeAmending, ...rest } = answer;
@@ -124,12 +129,14 @@ export class PlacementFinder {
   #inOnlyRegion(app: string, options: ResolveOptions): Placement {
     const { region, source } = this.#options;
     const { here, failure } = source.own(app, "rows");
-    const named = options.regions ?? [region];
-    const missing = named.filter((it) => it !== region).map((it) => ({ region: it, reason: "unknown region" }));
+    const requestedRegions = options.regions ?? [region];
+    const missing = requestedRegions
+      .filter((it) => it !== region)
+      .map((it) => ({ region: it, reason: "unknown region" }));
     const regions: PlacedRegion[] = [];
     if (failure !== undefined) missing.push({ region, reason: failure });
     if (here !== undefined) {
-      if (!named.includes(region))
+      if (!requestedRegions.includes(region))
         missing.push({ region, reason: "has the app, but is not among the regions asked for" });
       else if (accepts(options, here)) regions.push(here);
       else missing.push({ region, reason: "its machines are older than the request allows" });
@@ -164,8 +171,8 @@ export class PlacementFinder {
     const { rules, view } = this.#options;
     if (endpoints.some(({ health }) => health === "passing")) return true;
     if (regions[0]?.class !== "serving" || listMachines(regions, rules).length > 0) return false;
-    const seen = this.#subscribe(app, "endpoints") && (await settled(view, app, "endpoints"));
-    return (seen?.endpoints()?.length ?? 0) === 0;
+    const snapshot = this.#subscribe(app, "endpoints") && (await settled(view, app, "endpoints"));
+    return (snapshot?.endpoints()?.length ?? 0) === 0;
   }
 
   /**
@@ -183,10 +190,10 @@ export class PlacementFinder {
       .filter((region) => !regions.some((it) => it.region === region && it.source !== "index"));
     const wanted = prefersOwn ? [this.#options.region, ...unreached] : unreached;
     if (wanted.length === 0) return regions;
-    const better = this.#known(app, options, "the router does not reach it").filter(
+    const betterRegions = this.#knownRegions(app, options, "the router does not reach it").filter(
       ({ region, source }) => wanted.includes(region) && source !== "index",
     );
-    return [...better, ...regions.filter(({ region }) => !better.some((it) => it.region === region))];
+    return [...betterRegions, ...regions.filter(({ region }) => !betterRegions.some((it) => it.region === region))];
   }
 
   /**
@@ -204,29 +211,29 @@ export class PlacementFinder {
 
   /** Builds the response from the view, if that is complete and the client accepts its age. */
   #fromCache(
-    seen: AppSnapshot | undefined,
+    snapshot: AppSnapshot | undefined,
     { maxAgeMs = 0, requireLive, wait, regions, near }: ResolveOptions,
   ): Placement | undefined {
-    if (seen?.placement.complete !== true || requireLive === true || wait !== undefined || regions !== undefined)
+    if (snapshot?.placement.complete !== true || requireLive === true || wait !== undefined || regions !== undefined)
       return undefined;
     // Cached data is at least 1 ms old, so a request without `max_age` is never served from the cache.
-    const ageMs = Math.max(1, seen.ageMs(monotonicMs()));
+    const ageMs = Math.max(1, snapshot.ageMs(monotonicMs()));
     if (ageMs > maxAgeMs) return undefined;
     // A current local region, and any stale region, keeps its own age. The rest are marked as cached, with the view's
     // age.
-    const kept = seen.placement.regions.map((it): PlacedRegion =>
+    const kept = snapshot.placement.regions.map((it): PlacedRegion =>
       (it.region === this.#options.region && this.#options.staleMs() === 0) || it.grade === "stale"
-        ? aged(it, monotonicMs() - seen.madeMs)
+        ? aged(it, monotonicMs() - snapshot.madeMs)
         : { ...it, grade: "fresh", source: "kept", ageMs },
     );
-    return this.#placement(seen.placement.app, kept, { complete: true, missing: [] }, { near });
+    return this.#placement(snapshot.placement.app, kept, { complete: true, missing: [] }, { near });
   }
 
   /** Builds the incomplete response that is given when no router responds. */
   #lastKnown(app: string, options: ResolveOptions, reason: string): Placement {
-    const regions = this.#known(app, options, reason);
-    const seen = this.#subscribe(app);
-    const expectsNoOtherRegion = seen?.hasPartialMap === false || seen?.expectsNoOtherRegion;
+    const regions = this.#knownRegions(app, options, reason);
+    const snapshot = this.#subscribe(app);
+    const expectsNoOtherRegion = snapshot?.hasPartialMap === false || snapshot?.expectsNoOtherRegion;
     const missing = [{ region: ALL_OTHERS, reason }];
     return this.#placement(app, regions, { complete: false, missing, expectsNoOtherRegion }, options);
   }
@@ -234,32 +241,32 @@ export class PlacementFinder {
   /**
    * The regions that are known without asking a router: this worker's own region, and the other regions in the view.
    */
-  #known(app: string, options: ResolveOptions, reason: string): PlacedRegion[] {
+  #knownRegions(app: string, options: ResolveOptions, reason: string): PlacedRegion[] {
     const { maxAgeMs = Infinity, requireLive, regions } = options;
-    const { region: own } = this.#options;
-    const seen = this.#subscribe(app);
+    const { region: ownRegion } = this.#options;
+    const snapshot = this.#subscribe(app);
     const nowMs = monotonicMs();
-    const remote = (requireLive === true ? [] : (seen?.placement.regions ?? []))
-      .filter(({ region }) => region !== own && regions?.includes(region) !== false)
+    const remote = (requireLive === true ? [] : (snapshot?.placement.regions ?? []))
+      .filter(({ region }) => region !== ownRegion && regions?.includes(region) !== false)
       .map((it): PlacedRegion => {
         // A region with an age only grows older. One that was live is now reported as last known, with the view's age.
-        if (it.ageMs > 0 || seen === undefined) return aged(it, nowMs - (seen?.madeMs ?? nowMs));
-        return { ...it, grade: "stale", source: "kept", ageMs: seen.ageMs(nowMs), note: reason };
+        if (it.ageMs > 0 || snapshot === undefined) return aged(it, nowMs - (snapshot?.madeMs ?? nowMs));
+        return { ...it, grade: "stale", source: "kept", ageMs: snapshot.ageMs(nowMs), note: reason };
       })
       .filter(({ ageMs }) => ageMs <= maxAgeMs);
-    const here = regions?.includes(own) === false ? undefined : this.#inOwnRegion(app);
+    const here = regions?.includes(ownRegion) === false ? undefined : this.#inOwnRegion(app);
     return here === undefined || !accepts(options, here) ? remote : [here, ...remote];
   }
 
   /** Orders the regions by distance, limits their machines, and adds the lookup's result and its endpoint list. */
   #placement(
     app: string,
-    all: readonly PlacedRegion[],
+    placedRegions: readonly PlacedRegion[],
     known: Pick<Placement, "complete" | "missing"> & Pick<KnownApp, "expectsNoOtherRegion">,
-    { near, regions: named }: Pick<Question, "near" | "regions"> = {},
+    { near, regions: requestedRegions }: Pick<Question, "near" | "regions"> = {},
   ): Placement {
     const { region: ownRegion, rules, view } = this.#options;
-    const ordered = nearestFirst(all, near ?? ownRegion, (it) => view.regions.get(it));
+    const ordered = nearestFirst(placedRegions, near ?? ownRegion, (it) => view.regions.get(it));
     const regions = ordered.map((it) => withAtMost(it, INSTANCES_MAX, rules));
     const complete = known.complete && regions.every(isWhole);
     const resultIfEmpty = complete ? "absent" : "unknown";
@@ -268,7 +275,7 @@ export class PlacementFinder {
     const { expectsNoOtherRegion } = known;
     return withEndpoints(
       { placement, expectsNoOtherRegion },
-      { near, regions: named },
+      { near, regions: requestedRegions },
       { rules, places: view.regions, ownRegion },
     );
   }

@@ -178,9 +178,9 @@ function watchFeedOf(parts: RegionParts, { borrowed }: WorkerSource, generation:
   const replyOf = (app: string): AppReply<RegionPart> | undefined => {
     if (borrowed.isAwaited(app)) return undefined;
     const reply = parts.replyOf(app);
-    const instead = borrowed.replacementFor(app, reply.part);
-    if (instead === undefined) return reply;
-    const { part, staleMs } = instead;
+    const replacement = borrowed.replacementFor(app, reply.part);
+    if (replacement === undefined) return reply;
+    const { part, staleMs } = replacement;
     return { app, part: staleMs > (part.age_ms ?? 0) ? { ...part, age_ms: staleMs } : part };
   };
   const feed = new Feed({

@@ -51,7 +51,7 @@ export class RegionFinder implements RouterReports {
   readonly #rng = new Rng(newSeed());
   readonly #beganMs = systemNow().monotonicMs;
   readonly #stopped = new AbortController();
-  readonly #rolls = new Rolls();
+  readonly #rollCalls = new Rolls();
   /**
    * True if `isUndivided` or the roll call has been used since the last request. The routers are then polled more
    * often.
@@ -100,7 +100,7 @@ export class RegionFinder implements RouterReports {
   roll(): Roll | undefined {
     if (this.#liveAgentCount > ROLL_CALL.agentsMax) return undefined;
     this.#isWanted = true;
-    return this.#rolls.at(systemNow().monotonicMs);
+    return this.#rollCalls.at(systemNow().monotonicMs);
   }
 
   get #liveAgentCount(): number {
@@ -130,7 +130,7 @@ export class RegionFinder implements RouterReports {
     const { name, generation } = this.#daemon.database.cluster;
     const asking = this.#routers.inOrder(name).map(async (api) => {
       const response = await this.#ask(api, API.listRegions, regionsDocument);
-      this.#rolls.note(api, response.roll, systemNow().monotonicMs);
+      this.#rollCalls.note(api, response.roll, systemNow().monotonicMs);
       return response;
     });
     const answer = await Promise.any(asking).catch((thrown: unknown) =>
@@ -155,7 +155,7 @@ export class RegionFinder implements RouterReports {
   #assess(region: RegionAtRouter | undefined): void {
     if (this.#stopped.signal.aborted) return;
     const hadToJoin = this.#others.mustJoin;
-    this.#others.update(region, this.#known(), systemNow().monotonicMs);
+    this.#others.update(region, this.#knownAgents(), systemNow().monotonicMs);
     const { mustJoin } = this.#others;
     if (mustJoin !== hadToJoin) this.#daemon.joining.setMustJoin(mustJoin);
   }
@@ -177,7 +177,7 @@ export class RegionFinder implements RouterReports {
   /**
    * The URLs of this agent and its live peers. `hasPast` is true if the database also lists absent or evicted members.
    */
-  #known(): KnownHere {
+  #knownAgents(): KnownHere {
     const { database, apiUrl, nodeId } = this.#daemon;
     const enlisted = new Set(database.members.roster()).add(nodeId);
     const live = this.#daemon.members().filter((it) => isLive(it.state) && enlisted.has(it.nodeId));
@@ -194,7 +194,7 @@ export class RegionFinder implements RouterReports {
     if (mustJoin)
       return `this agent is empty, and waits for ${unknownAgents[0]}, which the routers know for its region. ${remedy}. If those hosts are gone, the wait ends five minutes after their last heartbeat`;
     const rival = this.#others.rival;
-    if (rival === undefined || this.#known().apis.has(rival)) return undefined;
+    if (rival === undefined || this.#knownAgents().apis.has(rival)) return undefined;
     return `the region is divided: ${rival} publishes for it, and does not reach this agent. ${remedy}`;
   }
 

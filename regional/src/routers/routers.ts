@@ -94,7 +94,7 @@ export class Routers {
     this.noteFailure();
     // `silent` has the routers that did not respond in the last round.
     if (this.#learnsRouters && [...configured, ...learned].every((api) => silent.includes(api)))
-      this.#use(withRouters(this.#list, apis));
+      this.#setList(withRouters(this.#list, apis));
   }
 
   /** Loads the saved list, and keeps it up to date until the agent stops. */
@@ -105,11 +105,11 @@ export class Routers {
     if (this.#list.configured.length === 0) {
       // Reinstalling an old join bundle must not make the worker forget that its fleet has routers.
       const known = saved === undefined ? [] : [...saved.configured, ...saved.learned];
-      this.#use(withRouters({ ...this.#list, allowsHttp: agent.apiUrl.startsWith("http:") }, known));
+      this.#setList(withRouters({ ...this.#list, allowsHttp: agent.apiUrl.startsWith("http:") }, known));
     } else if (saved !== undefined && isDeepStrictEqual(saved.configured, this.#list.configured)) {
       // The saved list is used only if `global.apis` is unchanged, because a new value may point to a different global
       // tier.
-      this.#use(withRouters({ ...saved, learned: [] }, saved.learned));
+      this.#setList(withRouters({ ...saved, learned: [] }, saved.learned));
     }
     const file = new BackgroundFile(path, (err) => {
       if (err !== undefined)
@@ -125,13 +125,13 @@ export class Routers {
       this.#stopped.abort();
       await file.settled();
     });
-    const follow = async (): Promise<void> => {
+    const runRoundIfDue = async (): Promise<void> => {
       if (!this.isStandalone && systemNow().monotonicMs >= this.#nextRoundMs) await this.#round(agent);
     };
-    void follow().then(() => {
+    void runRoundIfDue().then(() => {
       if (this.#stopped.signal.aborted) return;
       // `everySecondsWithoutOverlap` starts the timer now, and returns the function that stops it.
-      this.#stopped.signal.addEventListener("abort", everySecondsWithoutOverlap(PAUSE_MIN_SECONDS, follow));
+      this.#stopped.signal.addEventListener("abort", everySecondsWithoutOverlap(PAUSE_MIN_SECONDS, runRoundIfDue));
     });
   }
 
@@ -164,7 +164,7 @@ export class Routers {
   /** Asks every known router which routers are running. If none responds, it asks a random peer instead. */
   async #round(agent: Agent): Promise<void> {
     const answers = await this.#askRouters();
-    this.#use(afterAnswers(this.#list, answers));
+    this.#setList(afterAnswers(this.#list, answers));
     const peers = agent.members().filter(({ state }) => isUpFor("work", state));
     if (answers.size > 0) {
       // The pause is random, so that a region's workers do not all ask at once, and one of them always has a recent
@@ -180,7 +180,7 @@ export class Routers {
   /** Adds the routers that a peer knows. Returns whether the peer has responded. */
   async #learnFrom(peerApi: string): Promise<boolean> {
     const response = await this.#ask(peerApi, API.getFleet, fleetDocument);
-    if (response !== undefined) this.#use(withRouters(this.#list, response.global));
+    if (response !== undefined) this.#setList(withRouters(this.#list, response.global));
     return response !== undefined;
   }
 
@@ -211,7 +211,7 @@ export class Routers {
     return schema.safeParse(await answer.catch(() => undefined)).data;
   }
 
-  #use(list: RouterList): void {
+  #setList(list: RouterList): void {
     if (this.#stopped.signal.aborted || isDeepStrictEqual(list, this.#list)) return;
     this.#list = list;
     if (!this.isStandalone) this.#setWholeFleet(false);

@@ -49,8 +49,8 @@ export function checkStandalone({ agent, isStandalone, learnFrom, onResult }: St
     }
     if (peers.length === 0) return;
     isAsking = true;
-    const asked = rng.shuffle(peers).slice(0, PEERS_ASKED_MAX);
-    const answers = await Promise.all(asked.map(async ({ meta }) => learnFrom(meta.api)));
+    const chosenPeers = rng.shuffle(peers).slice(0, PEERS_ASKED_MAX);
+    const answers = await Promise.all(chosenPeers.map(async ({ meta }) => learnFrom(meta.api)));
     isAsking = false;
     if (!answers.includes(true) || !isCurrent()) return;
     hasPeerConfirmed ||= isLagMeasured(

@@ -32,7 +32,7 @@ export class AutoRemoval {
   readonly #daemon: HostAgent;
   readonly #workers: Workers;
   readonly #routerReports: RouterReports;
-  readonly #count: AbsenceTracker;
+  readonly #absenceTracker: AbsenceTracker;
   readonly #failedMs = new Map<string, number>();
   /**
    * When this agent was last in a minority. Absences count only from then on, because an isolated agent cannot tell who
@@ -45,18 +45,18 @@ export class AutoRemoval {
     this.#daemon = daemon;
     this.#workers = workers;
     this.#routerReports = routerReports;
-    this.#count = new AbsenceTracker(daemon.database.cluster.generation);
+    this.#absenceTracker = new AbsenceTracker(daemon.database.cluster.generation);
     workers.onCutOff(() => (this.#cutOffUntilMs = this.#daemon.now().monotonicMs));
   }
 
   /** Writes the steps that are due. Call it every second. */
   tick(isCoordinator: () => boolean): void {
-    const seconds = this.#daemon.database.orders.of(WHOLE_REGION)["auto-remove"]?.detail;
-    if (seconds === undefined || this.#isWriting || !isCoordinator()) return;
+    const limitSeconds = this.#daemon.database.orders.of(WHOLE_REGION)["auto-remove"]?.detail;
+    if (limitSeconds === undefined || this.#isWriting || !isCoordinator()) return;
     const nowMs = this.#daemon.now().monotonicMs;
     for (const [id, atMs] of this.#failedMs) if (nowMs - atMs > RETRY_AFTER_MS) this.#failedMs.delete(id);
-    const due = this.#count
-      .due(this.#absentHosts(), seconds * 1000, nowMs, () => this.#routerReports.isUndivided())
+    const due = this.#absenceTracker
+      .due(this.#absentHosts(), limitSeconds * 1000, nowMs, () => this.#routerReports.isUndivided())
       .filter(([{ id }]) => !this.#failedMs.has(id));
     this.#isWriting = true;
     void this.#writeAll(due.slice(0, HOSTS_AT_ONCE_MAX)).finally(() => (this.#isWriting = false));
@@ -108,11 +108,11 @@ export class AutoRemoval {
     const { database, log, events } = this.#daemon;
     const { worker, nodes, record } = host;
     // `droppedIn` is the generation in which the rows are deleted. A new value means that the deletion is due.
-    const leftovers = next.droppedIn === record?.droppedIn ? [] : await this.#dropRows(host);
+    const leaseDeletions = next.droppedIn === record?.droppedIn ? [] : await this.#dropRows(host);
     await writeRows(this.#daemon, [
       ...nodes.map((node) => database.orders.ordering(worker, `absence/${node}`, this.#daemon.now().wallMs, next)),
       ...(next.isRemoved === true ? nodes.flatMap((node) => database.members.eviction(node) ?? []) : []),
-      ...leftovers,
+      ...leaseDeletions,
     ]);
     if (next.isRemoved === record?.isRemoved) return;
     log.info({ worker }, "removed a worker that has stayed away");
@@ -125,16 +125,17 @@ export class AutoRemoval {
    */
   async #dropRows({ nodes, worker }: AbsentWorkerHost): Promise<RowWrite[]> {
     const { database, log, events } = this.#daemon;
-    const all = database.workerRows.of(worker);
+    const workerRows = database.workerRows.of(worker);
     const orders = database.orders.of(worker);
     // A row that another worker wrote may be meant for any of several hosts (`claimants`), so it is deleted only with
     // the last of them.
     const isGone = (node: string): boolean =>
       nodes.includes(node) || removedNodes(orders).includes(node) || absenceOf(orders, node)?.droppedIn !== undefined;
-    const rows = all.filter(
+    const rows = workerRows.filter(
       ({ claimants }) => claimants.some((node) => nodes.includes(node)) && claimants.every(isGone),
     );
-    for (const some of inTransactions(rows)) await writeRows(this.#daemon, database.droppedRows.dropping(worker, some));
+    for (const batch of inTransactions(rows))
+      await writeRows(this.#daemon, database.droppedRows.dropping(worker, batch));
     if (rows.length > 0) {
       log.info({ worker, rows: rows.length }, "dropped the rows of a worker that has stayed away");
       await events.done(
@@ -143,7 +144,7 @@ export class AutoRemoval {
         `${rows.length} rows; it stayed away`,
       );
     }
-    if (rows.length < all.length || !this.#workers.down.has(worker)) return [];
+    if (rows.length < workerRows.length || !this.#workers.down.has(worker)) return [];
     return database.registrars.of(worker).map(({ source }) => database.registrars.forgetting(worker, source));
   }
 }

@@ -24,15 +24,15 @@ const SEARCH_EVERY_MS = 30_000;
 export function watchDrains(daemon: HostAgent, availability: MachineAvailability, lifeCycle: LifeCycle): void {
   const { worker } = daemon.database.owners.self;
   const region = daemon.database.cluster.name;
-  const ofWorker = drainOrigin(daemon, worker, worker);
-  const ofRegion = drainOrigin(daemon, WHOLE_REGION, `region ${region}`);
+  const describeWorkerDrain = drainOrigin(daemon, worker, worker);
+  const describeRegionDrain = drainOrigin(daemon, WHOLE_REGION, `region ${region}`);
   daemon.watchFinding("drained", () => {
     const texts = [
       availability.isRegionDrained &&
         lifeCycle.isCoordinator &&
-        `this region is drained${ofRegion()}. To end the drain, run \`patina region resume --region ${region}\``,
+        `this region is drained${describeRegionDrain()}. To end the drain, run \`patina region resume --region ${region}\``,
       availability.requestedExclusionOf(worker) === "drained" &&
-        `this worker is drained${ofWorker()}. To end the drain, run \`patina workers resume ${shellWord(worker)} --region ${region}\``,
+        `this worker is drained${describeWorkerDrain()}. To end the drain, run \`patina workers resume ${shellWord(worker)} --region ${region}\``,
     ];
     return texts.filter(Boolean).join("; ") || undefined;
   });
@@ -45,12 +45,12 @@ export function watchDrains(daemon: HostAgent, availability: MachineAvailability
 function drainOrigin(daemon: HostAgent, worker: string, subject: string): () => string {
   const { database } = daemon;
   // `atMs` identifies the drain that the text describes, and `untilMs` is when the text expires.
-  let known: { readonly atMs: number; readonly text: string; readonly untilMs: number } | undefined;
+  let cached: { readonly atMs: number; readonly text: string; readonly untilMs: number } | undefined;
   return () => {
     const atMs = database.orders.of(worker).drain?.atMs;
     const nowMs = daemon.now().monotonicMs;
     if (atMs === undefined) return "";
-    if (known?.atMs === atMs && nowMs < known.untilMs) return known.text;
+    if (cached?.atMs === atMs && nowMs < cached.untilMs) return cached.text;
     const filter = { sinceMs: atMs - EVENT_BEFORE_MS, action: "drain", limit: EVENTS_MAX };
     const event = readEvents((sql, params) => database.read(sql, params), filter).find((it) => it.subject === subject);
     const time = new Date(atMs).toISOString().replace(/\.\d+Z$/, "Z");
@@ -59,7 +59,7 @@ function drainOrigin(daemon: HostAgent, worker: string, subject: string): () => 
       event === undefined
         ? `. The drain was ordered at ${time}`
         : `. The drain was ordered at ${time} by ${whoText(event.by, event.user)}, who ${why}`;
-    known = { atMs, text, untilMs: nowMs + SEARCH_EVERY_MS };
+    cached = { atMs, text, untilMs: nowMs + SEARCH_EVERY_MS };
     return text;
   };
 }

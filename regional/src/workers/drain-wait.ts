@@ -38,9 +38,9 @@ export interface DrainWait {
 
 const TIMEOUT_MS = 3000;
 const POLL_EVERY_MS = 100;
-const ASK_AGAIN_AFTER_MS = 1000;
+const ROUTER_RETRY_AFTER_MS = 1000;
 /** How often to retry if no router responds. Routers that are down must not delay a shutdown for long. */
-const ASKED_AGAIN_MAX = 2;
+const ROUTER_RETRIES_MAX = 2;
 /**
  * The most apps that are checked at the routers. One connection carries the changes of all apps, so the others arrive
  * at the same time.
@@ -55,29 +55,29 @@ interface DrainCheck {
 
 export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
   const deadlineMs = monotonicMs() + wait.withinMs;
-  const unasked = new Map<string, string>();
+  const errorsByAgent = new Map<string, string>();
   const routerChecks = checksOfRouters(wait);
-  const isUnconfirmed = (): boolean => routerChecks.length > 0 && wait.routers.every((api) => unasked.has(api));
+  const isUnconfirmed = (): boolean => routerChecks.length > 0 && wait.routers.every((api) => errorsByAgent.has(api));
   let pending = [...checksOfMembers(wait), ...routerChecks];
   // An agent whose check fails is reported, but no longer awaited. After the deadline, checks stay pending without
   // being run.
   const isPending = async ({ api, isListing }: DrainCheck): Promise<boolean> => {
-    if (unasked.has(api)) return false;
+    if (errorsByAgent.has(api)) return false;
     if (monotonicMs() > deadlineMs) return true;
     return isListing(new PatinaClient(api, { timeoutMs: TIMEOUT_MS })).catch((thrown: unknown) => {
-      unasked.set(api, asAppError(thrown).message);
+      errorsByAgent.set(api, asAppError(thrown).message);
       return false;
     });
   };
-  for (let askedAgain = 0; ;) {
-    const answers = await mapLimited(pending, isPending);
-    pending = pending.filter((_, at) => answers[at]);
+  for (let routerRetries = 0; ;) {
+    const stillPending = await mapLimited(pending, isPending);
+    pending = pending.filter((_, at) => stillPending[at]);
     // Retry if no router has responded. They may all have been busy, and without them nothing is known about the other
     // regions' lists.
-    const hasTime = monotonicMs() + ASK_AGAIN_AFTER_MS + TIMEOUT_MS < deadlineMs;
-    if (pending.length === 0 && isUnconfirmed() && hasTime && askedAgain++ < ASKED_AGAIN_MAX) {
-      await delay(ASK_AGAIN_AFTER_MS);
-      for (const api of wait.routers) unasked.delete(api);
+    const hasTime = monotonicMs() + ROUTER_RETRY_AFTER_MS + TIMEOUT_MS < deadlineMs;
+    if (pending.length === 0 && isUnconfirmed() && hasTime && routerRetries++ < ROUTER_RETRIES_MAX) {
+      await delay(ROUTER_RETRY_AFTER_MS);
+      for (const api of wait.routers) errorsByAgent.delete(api);
       pending = routerChecks;
     }
     if (pending.length === 0 || monotonicMs() > deadlineMs || wait.signal.aborted) break;
@@ -89,7 +89,7 @@ export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
     .filter(({ state, nodeId }) => state === "dead" && !database.members.isNodeEvicted(nodeId));
   const silent = { apis: dead.map(({ meta }) => meta.api), path: pathOf(wait.worker) };
   const listing = [...new Set(pending.map(({ api }) => api))];
-  return { listing, unasked: [...unasked.values()], silent, ...(isUnconfirmed() && { unconfirmed: true }) };
+  return { listing, unasked: [...errorsByAgent.values()], silent, ...(isUnconfirmed() && { unconfirmed: true }) };
 }
 
 function pathOf(worker: string): string {

@@ -64,11 +64,11 @@ export function watchWorkers(
   daemon.watchFinding("expired-lease", () => expiredLeases(daemon, availability));
   daemon.watchFinding("registrar-problems", () => {
     // Kubernetes leases belong to no worker. Their `boot` field names the worker whose agent holds them.
-    const held = [
+    const leasesHeldHere = [
       ...database.registrars.of(self),
       ...database.registrars.of(NO_WORKER).filter(({ boot }) => boot === self),
     ];
-    const problems = held.flatMap((it) => (isSilent(it) ? [] : reportIn(it.report).problems));
+    const problems = leasesHeldHere.flatMap((it) => (isSilent(it) ? [] : reportIn(it.report).problems));
     return problems.length === 0
       ? undefined
       : `its registrar reports: ${joinNames([...new Set(problems)], "; ", PROBLEMS_NAMED_MAX)}`;
@@ -255,11 +255,13 @@ function silentClusters({ database }: HostAgent, workers: Workers, lifeCycle: Li
     !isLapsed && workers.reachableNodesOf(holder).length > 0
       ? holder === database.owners.self.worker
       : lifeCycle.isCoordinator;
-  const running = leases.flatMap((it) => (isSilent(it) ? [] : rowPrefix(NO_WORKER, it.source)));
+  const renewedPrefixes = leases.flatMap((it) => (isSilent(it) ? [] : rowPrefix(NO_WORKER, it.source)));
   // A lease that is not being renewed matters only if it covers rows that no renewed lease covers.
   const silent = leases
     .filter((it) => isSilent(it) && isReportedHere(it))
-    .filter(({ source }) => withMachines(database, [NO_WORKER], rowPrefix(NO_WORKER, source), running).length > 0);
+    .filter(
+      ({ source }) => withMachines(database, [NO_WORKER], rowPrefix(NO_WORKER, source), renewedPrefixes).length > 0,
+    );
   if (silent.length === 0) return undefined;
   // One phrase for the expired leases, and one for those in their grace period. A source is `k8s:CLUSTER[:NAMESPACE]`.
   const fates = [true, false].flatMap((isLapsed) => {

@@ -77,7 +77,7 @@ export function watchHealth(inputs: CensusInputs): HealthWatch {
   const { daemon, availability, isCoordinator } = inputs;
   let census: Census | undefined;
   let counting: Promise<void> | undefined;
-  let askedMs = -Infinity;
+  let lastRequestMs = -Infinity;
   availability.onChanged((workers) => census?.noteWorkers(workers));
   daemon.onEvent((event) => {
     if (event.kind !== "changed" || census === undefined) return;
@@ -88,11 +88,11 @@ export function watchHealth(inputs: CensusInputs): HealthWatch {
     }
   });
   const countOnce = async (): Promise<void> => {
-    const unaskedMs = monotonicMs() - askedMs;
+    const sinceRequestMs = monotonicMs() - lastRequestMs;
     try {
-      census = isCoordinator() || unaskedMs < KEEP_FOR_MS ? (census ?? new Census(inputs)) : undefined;
+      census = isCoordinator() || sinceRequestMs < KEEP_FOR_MS ? (census ?? new Census(inputs)) : undefined;
       census?.plan();
-      await inSlices(() => census?.step() === true, unaskedMs < HURRY_FOR_MS ? HURRIED_PACE : BACKGROUND_PACE);
+      await inSlices(() => census?.step() === true, sinceRequestMs < HURRY_FOR_MS ? HURRIED_PACE : BACKGROUND_PACE);
     } catch (err) {
       daemon.log.debug({ err }, "cannot count the machines, so the count will restart");
       census = undefined;
@@ -109,7 +109,7 @@ export function watchHealth(inputs: CensusInputs): HealthWatch {
   reportChecks(daemon, coordinatorCensus);
   const countUnhealthy = async (): Promise<UnhealthyApps> => {
     const beganMs = monotonicMs();
-    askedMs = beganMs;
+    lastRequestMs = beganMs;
     do {
       void count();
       await delay(POLL_EVERY_MS);
@@ -144,7 +144,7 @@ class Census {
   /** The apps that are meant to serve but have no healthy machine, each with the cause. */
   readonly #unhealthy = new Map<string, Cause>();
   readonly #totals = { ...NO_MACHINES };
-  readonly #changed = new Set<string>();
+  readonly #changedApps = new Set<string>();
   /** The workers whose apps have to be recounted. */
   readonly #workers = new Set<string>();
   /** The apps that remain in the current round over all apps. */
@@ -163,7 +163,7 @@ class Census {
   /** Whether the count is up to date, apart from at most `apps` recently changed apps. */
   isWithin(apps: number): boolean {
     const isInRound = this.#isRoundDue || this.#isListing || this.#round.length > 0;
-    return !isInRound && this.#workers.size === 0 && this.#changed.size <= apps;
+    return !isInRound && this.#workers.size === 0 && this.#changedApps.size <= apps;
   }
 
   get unhealthyApps(): UnhealthyApps {
@@ -189,7 +189,7 @@ class Census {
 
   noteApp(app: string | undefined): void {
     if (app === undefined) return;
-    if (this.#changed.size < WAITING_MAX.apps) this.#changed.add(app);
+    if (this.#changedApps.size < WAITING_MAX.apps) this.#changedApps.add(app);
     else this.#isRoundDue = true;
   }
 
@@ -229,9 +229,9 @@ class Census {
   /** Yields true after each page, and false while there is nothing to do. Changed apps and the round take turns, so neither starves. */
   *#countForEver(): Generator<boolean, never> {
     for (;;) {
-      const [changed] = this.#changed;
+      const [changed] = this.#changedApps;
       if (changed !== undefined) {
-        this.#changed.delete(changed);
+        this.#changedApps.delete(changed);
         yield* this.#count(changed);
       }
       const next = this.#round.at(-1);

@@ -90,7 +90,7 @@ export class LifeCycle {
    * several hosts are running with the name.
    */
   async adopt(worker: string): Promise<string | undefined> {
-    const [running, ...others] = this.#running(worker);
+    const [running, ...others] = this.#runningNodes(worker);
     if (others.length > 0) {
       throw new AppError("bad-request", `several hosts run with the name ${worker}`, {
         hint: "Stop all but one, or give them other names.",
@@ -138,7 +138,7 @@ export class LifeCycle {
    */
   async #rewrite(rows: readonly WorkerRow[]): Promise<void> {
     const { database, log } = this.#daemon;
-    const size = Math.min(ADOPTED_AT_ONCE_MAX, Math.ceil(rows.length / 2));
+    const batchSize = Math.min(ADOPTED_AT_ONCE_MAX, Math.ceil(rows.length / 2));
     if (rows.length <= ADOPTED_AT_ONCE_MAX) {
       try {
         return await writeRows(
@@ -151,13 +151,13 @@ export class LifeCycle {
         if (rows.length === 1) return log.warn({ err, table: rows[0]?.table }, "cannot adopt a row of a former host");
       }
     }
-    for (let at = 0; at < rows.length; at += size) await this.#rewrite(rows.slice(at, at + size));
+    for (let at = 0; at < rows.length; at += batchSize) await this.#rewrite(rows.slice(at, at + batchSize));
   }
 
   /** Evicts the worker's agents and deletes its rows. Throws `bad-request` while its agent runs. */
   async remove(worker: string): Promise<Removed> {
     const { database } = this.#daemon;
-    if (this.#running(worker).length > 0) {
+    if (this.#runningNodes(worker).length > 0) {
       throw new AppError("bad-request", `the agent of worker ${worker} is still running`, {
         hint: `Run \`patina workers drain ${worker} --wait\`, and stop the host or its agent. Then remove it. For former hosts of this name, add --former.`,
       });
@@ -180,7 +180,7 @@ export class LifeCycle {
    */
   async removeFormer(worker: string): Promise<Removed> {
     const { database } = this.#daemon;
-    const running = this.#running(worker);
+    const running = this.#runningNodes(worker);
     if (running.length === 0) {
       throw new AppError("bad-request", `no agent of worker ${worker} is running, so its current host is not known`, {
         hint: "Start it, or remove the whole worker.",
@@ -212,7 +212,7 @@ export class LifeCycle {
     nodes: readonly string[],
     rows: readonly WorkerRow[],
     atMs: number,
-    more: readonly RowWrite[],
+    extraWrites: readonly RowWrite[],
   ): Promise<Removed> {
     const { orders, members } = this.#daemon.database;
     const evictions = nodes.flatMap((node) => members.eviction(node) ?? []);
@@ -221,7 +221,7 @@ export class LifeCycle {
       orders.ordering(worker, "removal", atMs, [...new Set([...removedNodes(orders.of(worker)), ...nodes])]),
       // If a host returns, this order makes it delete the rows that it has written in the meantime.
       ...nodes.map((node) => orders.ordering(worker, `clearing/${node}`, this.#daemon.now().wallMs, undefined)),
-      ...more,
+      ...extraWrites,
       ...evictions,
       ...first,
     ]);
@@ -229,7 +229,7 @@ export class LifeCycle {
     return { evicted: evictions.length, rows: rows.length };
   }
 
-  #running(worker: string): string[] {
+  #runningNodes(worker: string): string[] {
     this.#workers.refresh();
     return this.#workers.reachableNodesOf(worker);
   }

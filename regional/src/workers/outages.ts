@@ -22,12 +22,14 @@ function downIn(daemon: Daemon, workers: Workers): Down[] {
   const { monotonicMs, wallMs } = daemon.now();
   return [...workers.down].flatMap(([name, { exclusion, state }]) => {
     if (exclusion !== undefined && exclusion !== "left") return [];
-    const agoMs = workers.agentsOf(name).flatMap(({ node, departure }) => {
+    const absenceDurationsMs = workers.agentsOf(name).flatMap(({ node, departure }) => {
       const absence = workers.absenceOf(node);
       // The departure record may show that the outage began before this process started.
       return absence === undefined ? [] : Math.max(monotonicMs - absence.sinceMs, departure?.agoMs ?? 0);
     });
     // The worker has been down since the last of its agents went away.
-    return agoMs.length === 0 ? [] : { name, sinceMs: wallMs - Math.min(...agoMs), isStopped: state === "left" };
+    return absenceDurationsMs.length === 0
+      ? []
+      : { name, sinceMs: wallMs - Math.min(...absenceDurationsMs), isStopped: state === "left" };
   });
 }

@@ -70,9 +70,9 @@ export class OwnName {
     if (this.#workers.isReplaced) return new AppError("not-owner", REPLACED, { hint: RENAME });
     const olderNode = this.#workers.olderNameHolder;
     if (olderNode === undefined) return undefined;
-    const taken = `the worker's name ${this.#worker} belongs to an older host, node ${olderNode}, so this agent takes no writes`;
-    if (this.runningDuplicates.includes(olderNode)) return new AppError("not-owner", taken, { hint: RENAME });
-    return new AppError("not-ready", taken, {
+    const message = `the worker's name ${this.#worker} belongs to an older host, node ${olderNode}, so this agent takes no writes`;
+    if (this.runningDuplicates.includes(olderNode)) return new AppError("not-owner", message, { hint: RENAME });
+    return new AppError("not-ready", message, {
       hint: `That host's agent may only be restarting. Wait a minute, or if it is gone, run \`patina workers remove ${shellWord(this.#worker)} --former\`.`,
     });
   }
@@ -127,27 +127,29 @@ export class OwnName {
     // Use a time after every row in the replica, even if this host's clock is behind.
     const nowMs = Math.max(Math.floor(safeWallMsOf(this.#daemon.now())), hlcToMs(database.highWater()) + 1);
     // Empty once the region has recorded this node under this name.
-    const naming = database.workers.naming(nodeId, worker);
-    if (naming.length > 0) {
+    const namingWrites = database.workers.naming(nodeId, worker);
+    if (namingWrites.length > 0) {
       // Catch up first. A host that has lost its disk would otherwise record itself as a new host.
       if (!this.#daemon.hasSynced) return [];
       // A restore can revert the row with the node's name, but keeps its `tenure` record. The host is not new in that
       // case.
       const isNew = (tenure === undefined || database.workers.all().has(nodeId)) && this.#workers.isDistinct;
-      return isNew ? [...naming, database.orders.ordering(worker, kind, nowMs, [])] : naming;
+      return isNew ? [...namingWrites, database.orders.ordering(worker, kind, nowMs, [])] : namingWrites;
     }
     const hosts = database.workerRows.hosts(worker);
-    const own = hosts.find(({ nodes }) => nodes.includes(nodeId));
+    const ownHost = hosts.find(({ nodes }) => nodes.includes(nodeId));
     // A removed host never takes over, or two removed hosts would take the name from each other for ever.
-    if (own === undefined || hosts.length === 1 || this.#workers.stateOf(nodeId) === "removed") return [];
+    if (ownHost === undefined || hosts.length === 1 || this.#workers.stateOf(nodeId) === "removed") return [];
     // The holder at the time `Infinity` is the host with the latest takeover, or else the oldest.
-    const isTakingOver = holderAt(hosts, Infinity) !== own && this.#mayTakeOver();
+    const isTakingOver = holderAt(hosts, Infinity) !== ownHost && this.#mayTakeOver();
     return [
       ...this.#endingShutdownOf(
-        hosts.flatMap((host) => (host === own ? [] : host.nodes)),
+        hosts.flatMap((host) => (host === ownHost ? [] : host.nodes)),
         tenure?.atMs ?? 0,
       ),
-      ...(isTakingOver ? [database.orders.ordering(worker, kind, tenure?.atMs ?? 0, withTakeover(own, nowMs))] : []),
+      ...(isTakingOver
+        ? [database.orders.ordering(worker, kind, tenure?.atMs ?? 0, withTakeover(ownHost, nowMs))]
+        : []),
     ];
   }
 
@@ -180,11 +182,13 @@ export class OwnName {
     if (shutdown === undefined || this.runningDuplicates.length > 0) return [];
     // A shutdown record from an earlier release does not name its node, so its time decides whether it is another
     // host's.
-    const gone = others.filter((node) => (shutdown.detail === "" ? shutdown.atMs < namedMs : node === shutdown.detail));
-    if (gone.length === 0) return [];
+    const shutDownNodes = others.filter((node) =>
+      shutdown.detail === "" ? shutdown.atMs < namedMs : node === shutdown.detail,
+    );
+    if (shutDownNodes.length === 0) return [];
     return [
       orders.lifting(this.#worker, "shutdown", this.#daemon.now().wallMs),
-      ...gone.flatMap((node) => members.eviction(node) ?? []),
+      ...shutDownNodes.flatMap((node) => members.eviction(node) ?? []),
     ];
   }
 }

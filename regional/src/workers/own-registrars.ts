@@ -29,17 +29,17 @@ const CLUSTERS_MAX = 256;
 
 export class OwnRegistrars {
   readonly #daemon: HostAgent;
-  readonly #leases: RegistrarLeases;
+  readonly #workerLeases: RegistrarLeases;
   readonly #unwritten = new UnwrittenLapses();
-  readonly #clusters: ClusterLeases;
+  readonly #kubernetesLeases: ClusterLeases;
   readonly #holders: Holders;
-  #writing: Promise<void> = Promise.resolve();
+  #writeQueue: Promise<void> = Promise.resolve();
 
   constructor(daemon: HostAgent, holders: Holders) {
     this.#daemon = daemon;
     this.#holders = holders;
-    this.#leases = new RegistrarLeases(bootId() ?? "", this.#stored());
-    this.#clusters = new ClusterLeases(daemon.database.owners.self.worker);
+    this.#workerLeases = new RegistrarLeases(bootId() ?? "", this.#stored());
+    this.#kubernetesLeases = new ClusterLeases(daemon.database.owners.self.worker);
   }
 
   /** Renews a lease. The promise resolves once any resulting change has been written. */
@@ -52,7 +52,7 @@ export class OwnRegistrars {
         throw new AppError("too-many", `this region has the registrars of ${CLUSTERS_MAX} clusters or namespaces`, {
           hint: "Remove one with `patina register --kubernetes NAME --leave`.",
         });
-      return this.#clusters.renew(source, report, stored).map((state) => registrars.writing(NO_WORKER, state));
+      return this.#kubernetesLeases.renew(source, report, stored).map((state) => registrars.writing(NO_WORKER, state));
     });
   }
 
@@ -63,13 +63,13 @@ export class OwnRegistrars {
   async forget(source: string, isForced = false): Promise<void> {
     const { registrars, owners } = this.#daemon.database;
     if (isSchedulerLease(source)) return this.#enqueue(async () => this.#release(source, isForced));
-    this.#leases.forget(source);
+    this.#workerLeases.forget(source);
     if (clusterOfSource(source) === undefined)
       return this.#write(() => [registrars.forgetting(owners.self.worker, source)]);
     // A whole cluster's rows include those of its namespaces, so release the namespaces' leases too.
     return this.#write(() => {
-      const inside = registrars.of(NO_WORKER).filter((it) => it.source.startsWith(`${source}:`));
-      return [source, ...inside.map((it) => it.source)].map((each) => registrars.forgetting(NO_WORKER, each));
+      const namespaceLeases = registrars.of(NO_WORKER).filter((it) => it.source.startsWith(`${source}:`));
+      return [source, ...namespaceLeases.map((it) => it.source)].map((each) => registrars.forgetting(NO_WORKER, each));
     });
   }
 
@@ -79,14 +79,14 @@ export class OwnRegistrars {
    */
   tick(): ReadonlyMap<string, readonly string[]> {
     const { database, lapses, nodeId } = this.#daemon;
-    this.#leases.tick(database.refusesWrites);
-    this.#clusters.tick(database.registrars.of(NO_WORKER), this.#holders);
+    this.#workerLeases.tick(database.refusesWrites);
+    this.#kubernetesLeases.tick(database.registrars.of(NO_WORKER), this.#holders);
     if (!database.refusesWrites) this.#writeDue();
     // Agents exchange their unwritten expiries as bit masks. `lapses.own` is this agent's report, `heard` has the
     // reports of its peers, and `asked` lists the peers from which it requests them.
-    lapses.own = this.#leases.unwritten(this.#stored());
-    const own = lapses.own.leases === 0 ? [] : [[nodeId, lapses.own.leases] as const];
-    return this.#unwritten.tick(new Map([...lapses.heard, ...own]), new Set([...lapses.asked, nodeId]));
+    lapses.own = this.#workerLeases.unwritten(this.#stored());
+    const ownReport = lapses.own.leases === 0 ? [] : [[nodeId, lapses.own.leases] as const];
+    return this.#unwritten.tick(new Map([...lapses.heard, ...ownReport]), new Set([...lapses.asked, nodeId]));
   }
 
   /**
@@ -95,19 +95,20 @@ export class OwnRegistrars {
    */
   async #renewOwn(source: string, report: RegistrarReport): Promise<void> {
     const { registrars, owners } = this.#daemon.database;
-    const isNew = (): boolean => isSchedulerLease(source) && !this.#leases.schedulers(this.#stored()).includes(source);
+    const isNew = (): boolean =>
+      isSchedulerLease(source) && !this.#workerLeases.schedulers(this.#stored()).includes(source);
     // Renew in memory before queueing, so that this lease does not expire behind another lease's slow write.
-    if (!isNew()) this.#leases.renew(source, report);
+    if (!isNew()) this.#workerLeases.renew(source, report);
     return this.#enqueue(async () => {
       const wasNew = isNew();
       if (wasNew) await this.#makeRoom();
-      this.#leases.renew(source, report);
-      const due = this.#leases.due(this.#stored()).filter((state) => state.source === source);
+      this.#workerLeases.renew(source, report);
+      const due = this.#workerLeases.due(this.#stored()).filter((state) => state.source === source);
       await writeRows(
         this.#daemon,
         due.map((state) => registrars.writing(owners.self.worker, state)),
       ).catch((thrown: unknown) => {
-        if (wasNew) this.#leases.forget(source);
+        if (wasNew) this.#workerLeases.forget(source);
         throw thrown;
       });
     });
@@ -119,7 +120,7 @@ export class OwnRegistrars {
    */
   async #makeRoom(): Promise<void> {
     const stored = this.#stored();
-    const names = this.#leases.schedulers(stored);
+    const names = this.#workerLeases.schedulers(stored);
     if (names.length < SCHEDULER_LEASES_MAX) return;
     const unused = stored.find(
       ({ source, isLapsed }) => isLapsed && isSchedulerLease(source) && !this.#coversRows(source),
@@ -149,7 +150,7 @@ export class OwnRegistrars {
       );
     }
     await writeRows(this.#daemon, [registrars.forgetting(worker, source)]);
-    this.#leases.forget(source);
+    this.#workerLeases.forget(source);
   }
 
   #coversRows(source: string): boolean {
@@ -176,13 +177,13 @@ export class OwnRegistrars {
     const { worker } = owners.self;
     // An agent that has not caught up must not expire a Kubernetes lease, which may long since have moved to another
     // agent.
-    const ofClusters =
-      this.#daemon.hasSynced && this.#leases.mayWriteLapses
-        ? this.#clusters.due(registrars.of(NO_WORKER), this.#holders, this.#daemon.now().wallMs)
+    const kubernetesStates =
+      this.#daemon.hasSynced && this.#workerLeases.mayWriteLapses
+        ? this.#kubernetesLeases.due(registrars.of(NO_WORKER), this.#holders, this.#daemon.now().wallMs)
         : [];
     return [
-      ...this.#leases.due(registrars.of(worker)).map((state) => registrars.writing(worker, state)),
-      ...ofClusters.map((state) => registrars.writing(NO_WORKER, state)),
+      ...this.#workerLeases.due(registrars.of(worker)).map((state) => registrars.writing(worker, state)),
+      ...kubernetesStates.map((state) => registrars.writing(NO_WORKER, state)),
     ];
   }
 
@@ -192,8 +193,8 @@ export class OwnRegistrars {
 
   /** Runs writes one at a time, so that each is computed from the result of the previous one. */
   async #enqueue(write: () => Promise<void>): Promise<void> {
-    const written = this.#writing.then(write);
-    this.#writing = written.catch(() => undefined); // The caller gets the error.
+    const written = this.#writeQueue.then(write);
+    this.#writeQueue = written.catch(() => undefined); // The caller gets the error.
     await written;
   }
 }

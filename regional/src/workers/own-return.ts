@@ -65,7 +65,7 @@ export class OwnReturn {
       // Check that the removal still applies, because a resume by an agent of 0.2.0 leaves that record behind.
       const isRemoved = removedNodes(database.orders.of(worker)).includes(nodeId);
       const rows = database.workerRows.of(worker).filter(({ nodes }) => isRemoved && nodes.includes(nodeId));
-      for (const some of inTransactions(rows)) await writeRows(this.#daemon, some.map(deletionOf));
+      for (const batch of inTransactions(rows)) await writeRows(this.#daemon, batch.map(deletionOf));
       await writeRows(this.#daemon, [database.orders.lifting(worker, `clearing/${nodeId}`, this.#daemon.now().wallMs)]);
       if (rows.length > 0) {
         log.warn({ rows: rows.length }, "deleted this worker's rows, since an operator has removed it");
@@ -86,7 +86,7 @@ export class OwnReturn {
 
   async #rescueRows(): Promise<void> {
     const { database, log } = this.#daemon;
-    let rows = 0;
+    let rescuedCount = 0;
     let failure: string | undefined;
     for (let hasMore = true; hasMore;) {
       const next = database.droppedRows.nextRewrites(RESCUES_AT_ONCE_MAX);
@@ -94,13 +94,14 @@ export class OwnReturn {
       const done = next.rewrites.filter((_, at) => failures[at] === undefined);
       // `kept` identifies the local copy of a deleted row, which is no longer needed.
       database.droppedRows.forget(done.map(({ kept }) => kept));
-      rows += done.length;
+      rescuedCount += done.length;
       failure ??= failures.find((it) => it !== undefined);
       hasMore = next.hasMore;
     }
     this.failure = failure;
     this.#isDue ||= failure !== undefined;
-    if (rows > 0) log.warn({ rows }, "wrote this worker's rows again, which the region had dropped in its absence");
+    if (rescuedCount > 0)
+      log.warn({ rows: rescuedCount }, "wrote this worker's rows again, which the region had dropped in its absence");
   }
 
   /**

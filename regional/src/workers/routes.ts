@@ -181,8 +181,8 @@ function workerState(
   const isRunning = workers.reachableNodesOf(worker).length > 0;
   const isDown = workers.down.has(worker);
   // A worker that does not count as down yet has either just stopped, or has had no contact with this agent.
-  const away = workers.down.get(worker)?.state ?? (states.includes("left") ? "left" : "unheard");
-  const agentState = isRunning ? "running" : away;
+  const stateIfAway = workers.down.get(worker)?.state ?? (states.includes("left") ? "left" : "unheard");
+  const agentState = isRunning ? "running" : stateIfAway;
   const downReason = isDown ? "down" : null;
   return {
     region: database.cluster.name,

@@ -49,8 +49,8 @@ export function serveHealth(
   });
   serve(app, API.listHurtApps, async (c) => {
     // A forwarded request has `own=true`, so that it is not forwarded again.
-    const counted = c.req.query("own") === "true" ? undefined : await askCoordinator(daemon);
-    return counted ?? (await health.countUnhealthy());
+    const coordinatorResult = c.req.query("own") === "true" ? undefined : await askCoordinator(daemon);
+    return coordinatorResult ?? (await health.countUnhealthy());
   });
   return health.knownUnhealthyApps;
 }

@@ -68,9 +68,9 @@ export function withMachines(
   const found = tablesIn(database).flatMap(({ table, column }) => {
     if (workers.length === 0 || (prefix !== undefined && !database.columns(table).includes("id"))) return [];
     const name = quoteName(column);
-    const ofPrefix =
+    const prefixCondition =
       prefix === undefined ? "" : ` AND instr(id, ?) = 1${" AND instr(id, ?) <> 1".repeat(except.length)}`;
-    const sql = `SELECT DISTINCT ${name} FROM ${quoteName(table)} WHERE ${name} IN (SELECT value FROM json_each(?))${ofPrefix}`;
+    const sql = `SELECT DISTINCT ${name} FROM ${quoteName(table)} WHERE ${name} IN (SELECT value FROM json_each(?))${prefixCondition}`;
     return database
       .read(sql, [JSON.stringify(workers), ...(prefix === undefined ? [] : [prefix, ...except])])
       .map(([it]) => String(it));

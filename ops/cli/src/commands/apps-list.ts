@@ -54,11 +54,11 @@ async function listApps(options: Flags): Promise<void> {
   // `hurt` summarises the unhealthy apps of the whole fleet, not just those on this page.
   const { down, degraded, emptied, uncounted } = page.hurt;
   const unhealthy = down.count + (health === "down" ? 0 : degraded.count);
-  const more =
+  const nextPageHint =
     health === undefined
       ? `${page.total} apps in total; continue with`
       : `${health === "emptied" ? emptied?.count : unhealthy} such apps; continue with --health ${health}`;
-  if (page.next !== null) note(pc.dim(`${more} --after ${shellWord(page.next)}`));
+  if (page.next !== null) note(pc.dim(`${nextPageHint} --after ${shellWord(page.next)}`));
   if (uncounted.length > 0)
     note(`${pc.yellow("warning")} Not all apps in ${uncounted.join(", ")} are counted, so more may be unhealthy.`);
   const unchecked = health === "emptied" ? uncheckedText(emptied?.unchecked ?? []) : undefined;

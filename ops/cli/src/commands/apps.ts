@@ -97,16 +97,19 @@ async function withdrawApps(options: CommonOptions & DestructiveFlags & { region
     agents.map(async ({ api }) => new PatinaClient(api).call(API.getBorder, { timeoutMs: COUNT_TIMEOUT_MS })),
   );
   // Each agent reports how many removals it is holding back. These are the same apps, so the counts are not added up.
-  const held = Math.max(0, ...publishers.map((it) => (it.status === "fulfilled" ? it.value.held : 0)));
-  if (!(await confirmPlan(options, [`remove ${counted(held, "app")} of ${options.region} from the index`]))) return;
-  const asked = agents.map(async ({ api }) => new PatinaClient(api).call(API.confirmWithdrawals));
-  const outcomes = await Promise.allSettled(asked);
-  const answered = outcomes.flatMap((outcome) => (outcome.status === "fulfilled" ? [outcome.value.confirmed] : []));
+  const heldBackApps = Math.max(0, ...publishers.map((it) => (it.status === "fulfilled" ? it.value.held : 0)));
+  if (!(await confirmPlan(options, [`remove ${counted(heldBackApps, "app")} of ${options.region} from the index`])))
+    return;
+  const confirmations = agents.map(async ({ api }) => new PatinaClient(api).call(API.confirmWithdrawals));
+  const outcomes = await Promise.allSettled(confirmations);
+  const confirmedCounts = outcomes.flatMap((outcome) =>
+    outcome.status === "fulfilled" ? [outcome.value.confirmed] : [],
+  );
   outcomes.forEach((outcome, i) => {
     if (outcome.status === "rejected") note(`missing ${agents[i]?.name}: ${messageOf(outcome.reason)}`);
   });
-  if (answered.length < agents.length) process.exitCode = EXIT.unreachable;
-  const apps = Math.max(0, ...answered);
+  if (confirmedCounts.length < agents.length) process.exitCode = EXIT.unreachable;
+  const apps = Math.max(0, ...confirmedCounts);
   print(
     options.output,
     { region: options.region, confirmed: apps },
@@ -212,12 +215,14 @@ function placementText(app: string, { result, complete, regions, missing }: Plac
 }
 
 function instancesText(regions: PlacementDocument["regions"]): string {
-  const rows = regions.flatMap((of) => {
-    const { region, instances } = of;
-    const demoted = demotedRows(of, defaultEndpointRules);
+  const rows = regions.flatMap((placedRegion) => {
+    const { region, instances } = placedRegion;
+    const demoted = demotedRows(placedRegion, defaultEndpointRules);
     // The worker's name is followed by the reason, if any, why its machine gets no traffic, as in `iad-1 (drained)`.
     const workerCell = (row: MachineRow): unknown => {
-      const reason = demoted.has(row) ? "unconfirmed" : reasonFor(of, row)?.replace("worker-", "").replace("-", " ");
+      const reason = demoted.has(row)
+        ? "unconfirmed"
+        : reasonFor(placedRegion, row)?.replace("worker-", "").replace("-", " ");
       const { worker } = row;
       return reason === undefined ? worker : `${typeof worker === "string" ? worker : ""} (${reason})`;
     };

@@ -31,14 +31,14 @@ export function addCheckpointDoctor(checkpoint: Command): void {
 }
 
 async function storeToTest(given: string | undefined, flags: ClusterFlags): Promise<string> {
-  const isOfCluster = flags.region !== undefined || flags.global === true;
-  if (given !== undefined && !isOfCluster) return given;
+  const isClusterSelected = flags.region !== undefined || flags.global === true;
+  if (given !== undefined && !isClusterSelected) return given;
   if (given !== undefined)
     throw new AppError("bad-request", "a URL cannot be combined with --region or --global", {
       hint: "Name either the store or the cluster.",
     });
   const fleet = await fleetToRead(flags);
-  const clusters = [...clustersOf(fleet, flags), ...(isOfCluster ? [] : [GLOBAL_CLUSTER])];
+  const clusters = [...clustersOf(fleet, flags), ...(isClusterSelected ? [] : [GLOBAL_CLUSTER])];
   const [url, ...others] = new Set(clusters.flatMap((cluster) => namedStore(fleet, cluster) ?? []));
   if (url === undefined)
     throw new AppError("bad-request", `no checkpoint store is known for ${clusters.join(", ")}`, {
@@ -58,9 +58,11 @@ async function examine(url: string, { output }: { output: OutputFormat }): Promi
   const open = (at: string): ObjectStore => openObjectStore(at, { wallMs, s3Limits: { outageMs: 0 } });
   const options = { wallMs, nonce: newDbId() };
   const examination = await examineStore(open(url), options);
-  const other = examination.level === "unusable" ? await findSettings(url, open, options) : undefined;
-  print(output, { ...examination, ...(other && { otherSettings: other }) }, () =>
-    other === undefined ? tableOf(examination) : `${tableOf(examination)}\nWith other settings:\n${tableOf(other)}`,
+  const withOtherSettings = examination.level === "unusable" ? await findSettings(url, open, options) : undefined;
+  print(output, { ...examination, ...(withOtherSettings && { otherSettings: withOtherSettings }) }, () =>
+    withOtherSettings === undefined
+      ? tableOf(examination)
+      : `${tableOf(examination)}\nWith other settings:\n${tableOf(withOtherSettings)}`,
   );
   if (examination.level === "unusable") process.exitCode = EXIT.findings;
 }

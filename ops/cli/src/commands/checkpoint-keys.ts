@@ -76,10 +76,10 @@ async function rotate(given: string | undefined, options: RotateFlags): Promise<
   const objects = openKeyRecords(url);
   const ring = await readKeyRing(keyFile);
   // An earlier rotation is unfinished if the file's current key does not open the store yet.
-  const isFinished = await isRotated(objects, ring);
-  if (options.retire === true && !isFinished) throw rotationUnfinishedError(url, keyFile);
+  const isLastRotationFinished = await isRotated(objects, ring);
+  if (options.retire === true && !isLastRotationFinished) throw rotationUnfinishedError(url, keyFile);
   // This throws if none of the file's keys opens the store. Only an empty store has no key.
-  const isOpened = (await findStoreKey(objects, ring)) !== undefined;
+  const hasStoreKey = (await findStoreKey(objects, ring)) !== undefined;
   const owner = await ownerOf(keyFile, options);
   // Rotating the wrong store would later retire the keys that the fleet's real store needs.
   if (owner !== undefined) await refuseUnusedStore(objects, ring, owner);
@@ -88,12 +88,14 @@ async function rotate(given: string | undefined, options: RotateFlags): Promise<
       `${url} has no checkpoints. If ${keyFile} is the key of another store, stop: --retire would lock you out of that store.`,
     );
   if (options.retire === true) {
-    if (!isOpened) throw rotationUnfinishedError(url, keyFile);
+    if (!hasStoreKey) throw rotationUnfinishedError(url, keyFile);
     const fleet = await fleetToCheck(options);
     if (options.force !== true) await assertOldKeysUnused(objects.url, ring, fleet);
-    const old = ring.keys.slice(1).map(({ id }) => id);
+    const oldKeyIds = ring.keys.slice(1).map(({ id }) => id);
     if (
-      !(await confirmPlan(options, [`delete the keys ${old.join(", ") || "(none)"} from ${keyFile} and from ${url}`]))
+      !(await confirmPlan(options, [
+        `delete the keys ${oldKeyIds.join(", ") || "(none)"} from ${keyFile} and from ${url}`,
+      ]))
     )
       return;
     const event = new ReportedEvent(fleet ?? { regions: {}, global: [] }, GLOBAL_CLUSTER, "rotate-key", objects.url);
@@ -106,7 +108,7 @@ async function rotate(given: string | undefined, options: RotateFlags): Promise<
     note(`${url} now opens only with key ${ring.keys[0]?.id}.`);
     return;
   }
-  const next = isFinished ? withNewKey(ring, newBytes) : ring;
+  const next = isLastRotationFinished ? withNewKey(ring, newBytes) : ring;
   writeKeyFile(keyFile, next);
   await rewrapStoreKey(objects, next, newBytes);
   note(
@@ -130,14 +132,14 @@ async function rotationTarget(
     [GLOBAL_CLUSTER, ...Object.keys(fleet.regions)].map(async (it) => locateFleetStore(fleet, it)),
   );
   const stores = new Set(located.map(({ store }) => store));
-  const first = must(located[0], "the global tier's store");
+  const globalStore = must(located[0], "the global tier's store");
   if (url === undefined && stores.size > 1)
     throw new AppError("bad-request", `the fleet has several stores: ${[...stores].join(", ")}`, {
       hint: "Run the command once for each store, with its URL.",
     });
-  const keyFile = options.keyFile ?? first.keyFile;
+  const keyFile = options.keyFile ?? globalStore.keyFile;
   if (keyFile === undefined) throw noKeyFile();
-  return { url: url ?? first.store, keyFile };
+  return { url: url ?? globalStore.store, keyFile };
 }
 
 function noKeyFile(): AppError {
@@ -187,16 +189,16 @@ async function fleetToCheck(options: CommonOptions & { force?: boolean }): Promi
 async function assertOldKeysUnused(url: string, { keys }: KeyRing, fleet: Fleet | undefined): Promise<void> {
   if (fleet === undefined)
     return note("No fleet was specified, so the command did not check whether agents still need an old key.");
-  const isNamed = storesOf(fleet).includes(url);
-  const lacking = keyUsers(
+  const isFleetStore = storesOf(fleet).includes(url);
+  const hostsLackingKey = keyUsers(
     await surveyFleet(fleet),
     keys.map(({ id }) => id),
-    isNamed,
+    isFleetStore,
   );
-  if (lacking.length === 0) return;
+  if (hostsLackingKey.length === 0) return;
   throw new AppError(
     "not-ready",
-    `these hosts may still need an old key, so none was retired:\n  ${lacking.join("\n  ")}`,
+    `these hosts may still need an old key, so none was retired:\n  ${hostsLackingKey.join("\n  ")}`,
     {
       hint: "Give them the new key file first; `patina fleet renew` writes join bundles that contain it. --force retires the old keys anyway.",
     },

@@ -38,7 +38,7 @@ async function run(options: PruneFlags): Promise<void> {
     throw new AppError("bad-request", "--dry-run and --yes exclude each other", { hint: "Use only one of them." });
   const fleet = await fleetOf(options);
   const { policy, force = false } = options;
-  const yes = await announcePlan(
+  const isRealRun = await announcePlan(
     dryRunUnlessYes(options),
     clustersOf(fleet, options).map(
       (it) =>
@@ -49,17 +49,20 @@ async function run(options: PruneFlags): Promise<void> {
   for (const cluster of clustersOf(fleet, options)) {
     const claimant = operatorClaimant(fleet, cluster);
     // With `change`, opening the store also checks that its checkpoints belong to this fleet.
-    const change = yes ? ({ work: "prune", claimant, running: await askAgents(fleet, cluster) } as const) : undefined;
+    const change = isRealRun
+      ? ({ work: "prune", claimant, running: await askAgents(fleet, cluster) } as const)
+      : undefined;
     const objects = await openFleetStore(fleet, cluster, { change });
     const notes = await notesOf(fleet, cluster);
-    if (notes === undefined && yes && !force) throw noMemberError(cluster);
+    if (notes === undefined && isRealRun && !force) throw noMemberError(cluster);
     const noted = (notes ?? []).map(({ manifest }) => manifest);
     // A random id identifies this run.
     const by = newDbId().slice(0, 8);
     const event = new ReportedEvent(fleet, cluster, "prune", `by the policy ${policy}`);
-    if (yes) await event.begin("Some checkpoints may already be deleted. Those that the policy keeps are intact.");
+    if (isRealRun)
+      await event.begin("Some checkpoints may already be deleted. Those that the policy keeps are intact.");
     const work = async (): Promise<PruneReport> =>
-      prune({ objects, cluster, policy, noted, by, isDryRun: !yes, force });
+      prune({ objects, cluster, policy, noted, by, isDryRun: !isRealRun, force });
     reports.push(await event.around(work, (report) => eventOutcomeOf(report, force)));
   }
   print(options.output, reports, () => reports.map(textOf).join("\n"));

@@ -131,10 +131,10 @@ async function listOfFleet(options: ClusterFlags): Promise<Map<string, CatalogEn
     isOnHost
       ? [...(await (await findClusterAgent(fleet, cluster)).call(API.listCheckpoints)).checkpoints]
       : listCheckpoints(await openFleetStore(fleet, cluster), cluster);
-  const local = new Set(entryAgentsOf(fleet).map(({ cluster }) => cluster));
+  const clustersOnHost = new Set(entryAgentsOf(fleet).map(({ cluster }) => cluster));
   const wanted = clustersOf(fleet, options);
   for (const cluster of wanted) {
-    if (isOnHost && wanted.length > 1 && !local.has(cluster))
+    if (isOnHost && wanted.length > 1 && !clustersOnHost.has(cluster))
       note(`${cluster} is left out, because this host has no agent in that cluster.`);
     else byCluster.set(cluster, await listOf(cluster));
   }
@@ -164,13 +164,13 @@ async function show(id: string, options: ClusterFlags): Promise<void> {
 async function verify(id: string, options: ClusterFlags & { quick?: boolean }): Promise<void> {
   const fleet = await fleetOf(options);
   // An id belongs to one cluster; `latest` or a time selects a checkpoint in each cluster.
-  const isOne = partsOfId(id) !== undefined;
-  const clusters = isOne ? [(await findCheckpoint(fleet, id, options)).cluster] : clustersOf(fleet, options);
+  const isCheckpointId = partsOfId(id) !== undefined;
+  const clusters = isCheckpointId ? [(await findCheckpoint(fleet, id, options)).cluster] : clustersOf(fleet, options);
   const reports = [];
   for (const cluster of clusters) {
     const objects = withManifestCache(await openFleetStore(fleet, cluster), cluster);
     const lost = options.quick === true ? await lostCheckpoints(fleet, cluster, objects) : [];
-    const ask = async (): Promise<VerifyReport> =>
+    const runVerification = async (): Promise<VerifyReport> =>
       options.quick === true
         ? verifyCheckpoint(objects, cluster, id, { data: false })
         : verifyByRestore(objects, cluster, id, async (chain) =>
@@ -180,7 +180,7 @@ async function verify(id: string, options: ClusterFlags & { quick?: boolean }): 
     const found =
       lost.length > 0
         ? { objects: 0, findings: lost, spared: [] }
-        : await (clusters.length > 1 ? orMissing(id, ask) : ask());
+        : await (clusters.length > 1 ? orMissing(id, runVerification) : runVerification());
     reports.push({ cluster, ...found });
   }
   await noteKeyCopies(fleet, clusters);
@@ -188,9 +188,9 @@ async function verify(id: string, options: ClusterFlags & { quick?: boolean }): 
 }
 
 /** Reports a cluster without such a checkpoint as a finding, so that the other clusters are still verified. */
-async function orMissing(id: string, ask: () => Promise<VerifyReport>): Promise<VerifyReport> {
+async function orMissing(id: string, runVerification: () => Promise<VerifyReport>): Promise<VerifyReport> {
   try {
-    return await ask();
+    return await runVerification();
   } catch (thrown) {
     if (!(thrown instanceof AppError) || thrown.code !== "checkpoint-unknown") throw thrown;
     const finding: Finding = { object: id, problem: "missing", expected: "a checkpoint", got: "none" };
@@ -256,8 +256,8 @@ async function findCheckpoint(
 
 function manifestRow({ cluster, id, tables, content, digest }: Manifest): unknown[] {
   // Only a full checkpoint counts its rows. A delta has null instead.
-  const counted = Object.values(tables).map(({ rows: each }) => each);
-  const rows = counted.includes(null) ? null : counted.reduce<number>((sum, each) => sum + (each ?? 0), 0);
+  const rowCounts = Object.values(tables).map(({ rows: each }) => each);
+  const rows = rowCounts.includes(null) ? null : rowCounts.reduce<number>((sum, each) => sum + (each ?? 0), 0);
   return [
     cluster,
     id,

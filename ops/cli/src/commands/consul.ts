@@ -50,24 +50,24 @@ async function compare(services: readonly string[], flags: CompareFlags): Promis
     throw new AppError("bad-request", "--datacenter needs a region", { hint: "Add --region REGION." });
   const consul = new ConsulApi(process.env);
   const fleet = await fleetOf(flags);
-  const all = await datacentersOf(consul);
-  const named = flags.datacenter ?? flags.region;
-  if (named !== undefined && !all.includes(named))
-    throw new AppError("bad-request", `Consul has no datacenter ${named}`, {
-      hint: `Name one of ${all.join(", ")} with --datacenter, or set CONSUL_HTTP_ADDR to an agent of that datacenter.`,
+  const datacenters = await datacentersOf(consul);
+  const selectedDatacenter = flags.datacenter ?? flags.region;
+  if (selectedDatacenter !== undefined && !datacenters.includes(selectedDatacenter))
+    throw new AppError("bad-request", `Consul has no datacenter ${selectedDatacenter}`, {
+      hint: `Name one of ${datacenters.join(", ")} with --datacenter, or set CONSUL_HTTP_ADDR to an agent of that datacenter.`,
     });
   await assertMayRead(consul, services);
   const { accept = [] } = flags;
   const results: Result[] = [];
-  for (const datacenter of named === undefined ? all : [named]) {
+  for (const datacenter of selectedDatacenter === undefined ? datacenters : [selectedDatacenter]) {
     // By default, a datacenter is compared with the region of the same name. Null means that Patina has no such region.
     const region = flags.region ?? (Object.hasOwn(fleet.regions, datacenter) ? datacenter : null);
     const agent = region === null ? undefined : await findRegionAgent(fleet, region);
     const pair = { consul, datacenter, region: agent, isOfConsulNodes: flags.consulNodes === true, accept };
     results.push({ datacenter, region, ...(await compareCatalogs(pair, services, flags.within * 1000)) });
   }
-  const unknown = services.filter((name) => results.every((it) => it.unknown.includes(name.toLowerCase())));
-  const lacking = unknown.map((name) => `neither side has the service ${name}\n`);
+  const unknownServices = services.filter((name) => results.every((it) => it.unknown.includes(name.toLowerCase())));
+  const lacking = unknownServices.map((name) => `neither side has the service ${name}\n`);
   print(flags.output, { datacenters: results }, () => [...results.map(textOf), ...lacking].join(""));
   const accepted = results.flatMap((it) => it.accepted);
   for (const pattern of accept)
@@ -79,7 +79,7 @@ async function compare(services: readonly string[], flags: CompareFlags): Promis
   }
   // A misspelt service or a token without permissions also yields no differences, which must not look like a successful
   // migration.
-  else if (unknown.length > 0 || results.every((it) => it.services === 0)) process.exitCode = EXIT.absent;
+  else if (unknownServices.length > 0 || results.every((it) => it.services === 0)) process.exitCode = EXIT.absent;
 }
 
 function textOf({ datacenter, services, instances, differences, accepted }: Result): string {
@@ -90,7 +90,7 @@ function textOf({ datacenter, services, instances, differences, accepted }: Resu
   const line = `${datacenter}: ${verdict} in ${counted(services, "service")} with ${counted(instances, "passing instance")}\n`;
   // These differences concern no single instance, so they get a table of their own.
   const isGeneral = ({ field }: { field: string }): boolean => field === "unsupported" || field === "hidden";
-  const ofInstances = differences
+  const instanceRows = differences
     .filter((it) => !isGeneral(it))
     .map(({ name, node, id, consul, patina, reason }) => [
       name,
@@ -100,11 +100,11 @@ function textOf({ datacenter, services, instances, differences, accepted }: Resu
       patina,
       reason.slice(0, REASON_CHARS_MAX),
     ]);
-  const general = differences.filter(isGeneral).map(({ name, reason }) => [name, reason]);
+  const generalRows = differences.filter(isGeneral).map(({ name, reason }) => [name, reason]);
   const parts = [
-    ofInstances.length > 0 &&
-      renderTable(["difference", "node", "id", "consul", "patina", "likely reason"], ofInstances),
-    general.length > 0 && renderTable(["difference", "reason"], general),
+    instanceRows.length > 0 &&
+      renderTable(["difference", "node", "id", "consul", "patina", "likely reason"], instanceRows),
+    generalRows.length > 0 && renderTable(["difference", "reason"], generalRows),
     accepted.length > 0 && `accepted: ${printable([...new Set(accepted.map(({ name }) => name))].join(", "))}\n`,
   ];
   return line + parts.filter(Boolean).join("\n");

@@ -44,14 +44,14 @@ function add(name: string, url: string): void {
 
 function use(name: string): void {
   const { contexts } = readContexts();
-  if (!Object.hasOwn(contexts, name)) throw unknown(name);
+  if (!Object.hasOwn(contexts, name)) throw unknownContextError(name);
   writeContexts({ current: name, contexts });
   note(`commands now work on ${name}: ${contexts[name]}`);
 }
 
 function remove(name: string): void {
   const { current, contexts } = readContexts();
-  if (!Object.hasOwn(contexts, name)) throw unknown(name);
+  if (!Object.hasOwn(contexts, name)) throw unknownContextError(name);
   const left = Object.fromEntries(Object.entries(contexts).filter(([each]) => each !== name));
   writeContexts({ ...(current === undefined || current === name ? {} : { current }), contexts: left });
 }
@@ -67,6 +67,6 @@ function list({ output }: { output: OutputFormat }): void {
   );
 }
 
-function unknown(name: string): AppError {
+function unknownContextError(name: string): AppError {
   return new AppError("fleet-unknown", `there is no context ${name}`, { hint: "`patina context` lists the contexts." });
 }

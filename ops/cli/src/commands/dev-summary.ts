@@ -15,12 +15,12 @@ export async function devSummary({ fleet, dir }: Layout): Promise<string> {
   const router = await findRouter(fleet);
   const { total, apps } = await router.call(API.listIndexedApps);
   const byRegion = Object.entries(fleet.regions).map(([region, agents]) => {
-    const here = apps.filter(({ regions }) => regions.some((placed) => placed.region === region)).length;
-    return [region, agents.length, here, agents.map(({ api }) => api).join(" ")];
+    const appCount = apps.filter(({ regions }) => regions.some((placed) => placed.region === region)).length;
+    return [region, agents.length, appCount, agents.map(({ api }) => api).join(" ")];
   });
   const widest = apps.toSorted((a, b) => b.regions.length - a.regions.length).slice(0, APPS_SHOWN);
   const example = must(widest[0]?.app ?? "no-app", "an app");
-  const [first] = Object.keys(fleet.regions);
+  const [firstRegion] = Object.keys(fleet.regions);
   return [
     "",
     renderTable(
@@ -33,7 +33,7 @@ export async function devSummary({ fleet, dir }: Layout): Promise<string> {
     ),
     `${pc.bold("Open:")} ${fleet.global[0]?.api}/ui/\n`,
     pc.bold("Try:"),
-    `  npx patina apps resolve ${example} --near ${first}${fleetFlag(dir)}`,
+    `  npx patina apps resolve ${example} --near ${firstRegion}${fleetFlag(dir)}`,
     `  npx patina query --all "SELECT state, count(*) FROM machines GROUP BY state"${fleetFlag(dir)}`,
     `  curl -s ${fleet.global[0]?.api}/v1/apps/${example}/placement`,
     "",

@@ -60,16 +60,16 @@ async function dev(flags: DevFlags): Promise<void> {
   const speed = numberUpTo(flags.speed, "--speed", 1e9);
   const holdDownMs = flags.holdDown === undefined ? undefined : numberUpTo(flags.holdDown, "--hold-down", 600_000);
   const events = flags.trace === undefined ? undefined : await readTrace(flags.trace, DEFAULT_SHAPE.regions);
-  let ready = 0;
+  let readyCount = 0;
   note(
     `${pc.bold("patina dev")}: three regions (${DEFAULT_SHAPE.regions.join(" ")}) and a global tier, state in ${flags.dir}/`,
   );
-  const count = DEFAULT_SHAPE.regions.length * DEFAULT_SHAPE.agentsPerRegion + DEFAULT_SHAPE.globalAgents;
+  const agentCount = DEFAULT_SHAPE.regions.length * DEFAULT_SHAPE.agentsPerRegion + DEFAULT_SHAPE.globalAgents;
   const interrupted = interruption();
   const { dir, checkpoints, checkpointKey: checkpointKeyFile } = flags;
   const shape = { ...DEFAULT_SHAPE, dir, basePort, holdDownMs, checkpoints, checkpointKeyFile, hasIntegrations: true };
   const fleet = await LocalFleet.start(shape, (name) => {
-    note(pc.dim(`  ${String(++ready).padStart(2)}/${count} ready: ${name}`));
+    note(pc.dim(`  ${String(++readyCount).padStart(2)}/${agentCount} ready: ${name}`));
   });
   try {
     const problem = await Promise.race([loadData(fleet, events, machines, speed), interrupted.promise]);

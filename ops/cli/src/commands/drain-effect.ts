@@ -95,16 +95,16 @@ export async function effectOf(
   const names = apps.filter((app) => appNameProblem(app) === undefined);
   // The agent is found on first use, and shared by all lookups.
   let agent: Promise<PatinaClient> | undefined;
-  let unanswered = 0;
+  let unansweredInARow = 0;
   let firstFailure = "";
   // Returns undefined if the app could not be checked.
   const endpointsOf = async (app: string): Promise<readonly Endpoint[] | undefined> => {
-    for (let attempt = 0; attempt < ATTEMPTS_PER_APP && unanswered < UNANSWERED_MAX; attempt++) {
+    for (let attempt = 0; attempt < ATTEMPTS_PER_APP && unansweredInARow < UNANSWERED_MAX; attempt++) {
       try {
         agent ??= find();
         const client = await agent;
         const found = await client.call(API.getPlacement, { path: { app }, query: { everywhere: true } });
-        unanswered = 0;
+        unansweredInARow = 0;
         const { result, endpoints = [], missing } = found;
         // A worker without a router cannot see other regions. That matters only if the app looks stranded without them.
         const mayRunElsewhere =
@@ -113,7 +113,7 @@ export async function effectOf(
         firstFailure ||= missing.map((it) => `${it.region}: ${it.reason}`).join("; ");
       } catch (thrown) {
         if (!isUnreachable(thrown)) throw thrown;
-        unanswered++;
+        unansweredInARow++;
         firstFailure ||= messageOf(thrown);
       }
     }
@@ -124,11 +124,11 @@ export async function effectOf(
     return { app, effect: endpoints && effectOnApp(app, endpoints, drained) };
   });
   const unchecked = effects.flatMap(({ app, effect }) => (effect === undefined ? app : [])).sort();
-  const known = (found: string[]): string[] | null =>
+  const nullIfInconclusive = (found: string[]): string[] | null =>
     found.length === 0 && unchecked.length > 0 ? null : found.sort();
   return {
-    only_here: known(effects.flatMap(({ app, effect }) => (effect?.isStranded === true ? app : []))),
-    consul_names: known(effects.flatMap(({ effect }) => effect?.names ?? [])),
+    only_here: nullIfInconclusive(effects.flatMap(({ app, effect }) => (effect?.isStranded === true ? app : []))),
+    consul_names: nullIfInconclusive(effects.flatMap(({ effect }) => effect?.names ?? [])),
     ...(unchecked.length > 0 && {
       unchecked: { apps: unchecked, checked: names.length - unchecked.length, reason: firstFailure },
     }),

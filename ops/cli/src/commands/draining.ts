@@ -73,10 +73,10 @@ export interface OwnAgent {
  * Returns an agent that can reach most of its region, so that a change made there replicates widely. Falls back to any
  * reachable agent.
  */
-export async function wellConnectedAgent(fleet: Fleet, region: string, own?: OwnAgent): Promise<PatinaClient> {
+export async function wellConnectedAgent(fleet: Fleet, region: string, ownAgent?: OwnAgent): Promise<PatinaClient> {
   const rankOf = (name: string): number => {
-    if (name !== own?.worker) return 0;
-    return own.isFirst === true ? -1 : 1;
+    if (name !== ownAgent?.worker) return 0;
+    return ownAgent.isFirst === true ? -1 : 1;
   };
   const agents = agentsOf(fleet, region).toSorted((a, b) => rankOf(a.name) - rankOf(b.name));
   for (const { api } of agents) {

@@ -22,9 +22,9 @@ const ASKED_MAX = 20;
 export async function withEnrolled(fleet: Fleet, region: string, distrusted: string): Promise<Fleet> {
   const listed = fleet.regions[region] ?? [];
   const apis = listed.map(({ api }) => api);
-  const membersAtAny = async (some: readonly string[]): Promise<string[] | undefined> => {
-    const asked = [...new Set(some)].filter((api) => api !== distrusted).slice(0, ASKED_MAX);
-    return Promise.any(asked.map(async (api) => membersAt(api, region))).catch(() => undefined);
+  const membersAtAny = async (candidates: readonly string[]): Promise<string[] | undefined> => {
+    const apisToAsk = [...new Set(candidates)].filter((api) => api !== distrusted).slice(0, ASKED_MAX);
+    return Promise.any(apisToAsk.map(async (api) => membersAt(api, region))).catch(() => undefined);
   };
   const running =
     (await membersAtAny(apis)) ??

@@ -44,8 +44,8 @@ export function limitUpTo(max: number): (text: string) => number {
 
 async function events(flags: Flags): Promise<void> {
   const fleet = await fleetToRead(flags);
-  const all = [...Object.keys(fleet.regions), ...(fleet.global.length === 0 ? [] : [GLOBAL_CLUSTER])];
-  const lists = (flags.region === undefined ? all : [flags.region]).map(async (cluster) =>
+  const allClusters = [...Object.keys(fleet.regions), ...(fleet.global.length === 0 ? [] : [GLOBAL_CLUSTER])];
+  const lists = (flags.region === undefined ? allClusters : [flags.region]).map(async (cluster) =>
     eventsOf(fleet, cluster, flags).catch((thrown: unknown) => {
       if (!isUnreachable(thrown) && !isDenied(asAppError(thrown))) throw thrown;
       note(`missing ${cluster}: ${messageOf(thrown)}`);

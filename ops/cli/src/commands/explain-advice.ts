@@ -67,11 +67,11 @@ function verdictOf(
   );
   const because = why === "" ? "" : ` (${why})`;
   if (healthy.length > 0) {
-    const has = `${count(healthy.length, "endpoint")} in ${listed(healthy.map(({ region }) => region))}`;
+    const endpointSummary = `${count(healthy.length, "endpoint")} in ${listed(healthy.map(({ region }) => region))}`;
     // The app is degraded only if a region with a fault has no healthy endpoint left.
-    const lost = [...unreachable, ...causes].some(({ region }) => !healthy.some((it) => it.region === region));
-    if (lost) return ["degraded", `${app} is degraded${because}. It still has ${has}.`];
-    return ["up", `${app} has ${has}.${why === "" ? "" : ` Other machines get no traffic${because}.`}`];
+    const hasLostRegion = [...unreachable, ...causes].some(({ region }) => !healthy.some((it) => it.region === region));
+    if (hasLostRegion) return ["degraded", `${app} is degraded${because}. It still has ${endpointSummary}.`];
+    return ["up", `${app} has ${endpointSummary}.${why === "" ? "" : ` Other machines get no traffic${because}.`}`];
   }
   // None of these endpoints is healthy. They are still returned because their machines may be running.
   if (endpoints.length > 0) {

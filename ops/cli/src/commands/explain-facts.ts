@@ -34,19 +34,19 @@ const TIMEOUT_MS = 10_000;
 export async function gatherFacts(fleet: Fleet, app: string, { near, tag }: ExplainQuestion): Promise<Explained> {
   const resolving = await preferRouter(fleet, await resolvingAgent(fleet, app, near));
   const { agent, kind, partialViewError } = resolving;
-  const asked = { path: { app }, timeoutMs: TIMEOUT_MS };
+  const request = { path: { app }, timeoutMs: TIMEOUT_MS };
   // An invalid app name has no endpoint list. The regions' reports explain what is wrong with the name.
   const hasList = appNameProblem(app) === undefined;
-  const [tiers, shares, list, history] = await Promise.all([
-    kind === "routers" ? agent.call(API.explain, asked) : explainFromWorkers(resolving, app),
-    hasList ? agent.call(API.getShares, { ...asked, query: { near, tag } }) : undefined,
-    hasList ? agent.call(API.getEndpoints, { ...asked, query: { near, tag } }) : undefined,
+  const [explanation, shares, list, history] = await Promise.all([
+    kind === "routers" ? agent.call(API.explain, request) : explainFromWorkers(resolving, app),
+    hasList ? agent.call(API.getShares, { ...request, query: { near, tag } }) : undefined,
+    hasList ? agent.call(API.getEndpoints, { ...request, query: { near, tag } }) : undefined,
     historyOf(fleet, resolving, app),
   ]);
   if (partialViewError !== undefined)
     note(`Only the machines of this worker's region are explained, because ${partialViewError.message}.`);
   const answeredBy = kind === "routers" ? "router" : "worker";
-  return { ...tiers, shares, endpoints: list?.endpoints ?? [], history, answered_by: answeredBy };
+  return { ...explanation, shares, endpoints: list?.endpoints ?? [], history, answered_by: answeredBy };
 }
 
 /**
@@ -68,21 +68,21 @@ async function explainFromWorkers({ agent, workers = new Map() }: ResolvingAgent
   const ask = async (worker: PatinaClient) =>
     worker.call(API.explainInRegion, { path: { app }, timeoutMs: TIMEOUT_MS });
   const others = [...workers].filter(([, worker]) => worker !== agent);
-  const [own, { result, complete, missing, regions }, ...otherEntries] = await Promise.all([
+  const [ownReport, { result, complete, missing, regions }, ...otherEntries] = await Promise.all([
     ask(agent),
     agent.call(API.getPlacement, { path: { app }, query: { everywhere: true } }),
     ...others.map(async ([region, worker]) =>
       regionEntryOf(region, worker instanceof AppError ? worker : await ask(worker).catch(asAppError)),
     ),
   ]);
-  const { region, node, synced, peers } = own;
+  const { region, node, synced, peers } = ownReport;
   // In a router's format, `asks` lists the regions that a lookup of the app queries.
   const asks = [...new Set([region, ...regions.map((it) => it.region)])];
   return {
     app,
     verdict: { result, complete, missing },
     router: { node, synced, peers, index: [], map: [], asks, quarantine: [] },
-    regions: [regionEntryOf(region, own), ...otherEntries],
+    regions: [regionEntryOf(region, ownReport), ...otherEntries],
   };
 }
 
@@ -106,8 +106,8 @@ async function historyOf(fleet: Fleet, { agent, kind, workers }: ResolvingAgent,
   // One agent normally returns the history of all regions. During a router outage, each region's worker is asked
   // instead.
   if (workers === undefined) {
-    const asked = kind === "standalone" ? askJournals(fleet, ask, hasNoGaps) : ask(agent);
-    return asked.catch((thrown: unknown) => missing("the fleet", thrown));
+    const pendingHistory = kind === "standalone" ? askJournals(fleet, ask, hasNoGaps) : ask(agent);
+    return pendingHistory.catch((thrown: unknown) => missing("the fleet", thrown));
   }
   const parts = [...workers].map(async ([region, worker]) =>
     worker instanceof AppError

@@ -21,10 +21,10 @@ export function hasIndexFault(facts: Explained, nowMs: number): boolean {
   const { router, regions, history, answered_by: answeredBy } = facts;
   const isFaulty = ({ region, grade, says }: Explained["regions"][number]): boolean => {
     if (says === null || grade !== "fresh" || !says.synced || says.problem !== undefined) return true;
-    const changed = history.changes.find((it) => it.region === region);
-    const isSettled = changed === undefined || nowMs - Date.parse(changed.at) > PUBLISHED_WITHIN_MS;
-    const mapped = router.map.find((it) => it.region === region)?.class ?? null;
-    return answeredBy === "router" && isSettled && mapped !== says.class;
+    const latestChange = history.changes.find((it) => it.region === region);
+    const isSettled = latestChange === undefined || nowMs - Date.parse(latestChange.at) > PUBLISHED_WITHIN_MS;
+    const classInMap = router.map.find((it) => it.region === region)?.class ?? null;
+    return answeredBy === "router" && isSettled && classInMap !== says.class;
   };
   return !router.synced || quarantineLines(facts).length > 0 || regions.some(isFaulty);
 }
@@ -44,11 +44,13 @@ export function indexText(facts: Explained): string {
 }
 
 function quarantineLines({ app, router, regions }: Explained): string[] {
-  const ofIndex = router.quarantine.map((it) => `${printable(it.app ?? "(heartbeat)")} in ${it.region}: ${it.reason}`);
-  const ofRegions = regions.flatMap(({ region, says }) =>
+  const indexLines = router.quarantine.map(
+    (it) => `${printable(it.app ?? "(heartbeat)")} in ${it.region}: ${it.reason}`,
+  );
+  const regionLines = regions.flatMap(({ region, says }) =>
     (says?.quarantine_reasons ?? []).map((reason) => `change of ${printable(app)} in ${region}: ${reason}`),
   );
-  return [...ofIndex, ...ofRegions].map((text) => `${pc.red("quarantined")} ${text}`);
+  return [...indexLines, ...regionLines].map((text) => `${pc.red("quarantined")} ${text}`);
 }
 
 /** Renders the app's index rows, and shows for each whether the router's map has the same class and timestamp. */

@@ -100,14 +100,14 @@ function splitText(facts: Explained, { near, tag, verbose }: Layout): string {
   const isWanted = (near ?? tag ?? verbose) !== undefined || isWeighted || (regions.length > 1 && machines.length > 0);
   if (!isWanted || regions.length === 0) return "";
   const percent = (share: number): string => `${Number((100 * share).toPrecision(3))} %`;
-  const ofRegions = regions.map(({ region, passing, counted, share, why }) => {
+  const regionRows = regions.map(({ region, passing, counted, share, why }) => {
     const healthy = isUnreachableRegion(facts, region) ? "unknown" : `${passing} of ${counted}`;
     return [region, healthy, percent(share), why];
   });
-  const ofMachines = machines.map(({ region, id, weight, share }) => [region, id, weight, percent(share)]);
+  const machineRows = machines.map(({ region, id, weight, share }) => [region, id, weight, percent(share)]);
   return [
-    renderTable(["region", "healthy", "share", "reason"], ofRegions),
-    ...(isWeighted ? [renderTable(["region", "machine", "weight", "share"], ofMachines)] : []),
+    renderTable(["region", "healthy", "share", "reason"], regionRows),
+    ...(isWeighted ? [renderTable(["region", "machine", "weight", "share"], machineRows)] : []),
   ].join("\n");
 }
 

@@ -47,16 +47,16 @@ export function disruptionIn(
 ): Disruption | undefined {
   // `says` is the region's own report on the app. Agents of 0.4.0 do not report which state counts as started, so the
   // default is assumed. Null means that machines in any state get traffic.
-  const started =
+  const startedState =
     says?.started_state === undefined ? startedStateOf(defaultEndpointRules) : (says.started_state ?? undefined);
   const changes = facts.history.changes.filter((it) => it.region === region);
   // A registrar stops a machine whose check fails. That is a fault of the service, which no undo repairs.
   const failing = new Set(says?.not_passing_machines?.flatMap(({ id, cause }) => (cause === "failed-check" ? id : [])));
-  const run = lastDisruption(changes, started);
+  const run = lastDisruption(changes, startedState);
   const [last, first] = [run[0], run.at(-1)];
   if (last === undefined || first === undefined || failing.has(last.id)) return undefined;
 
-  const machines = run.reduce((sum, it) => countEffect(sum, effectOnEndpoint(it, started)), NONE_CHANGED);
+  const machines = run.reduce((sum, it) => countEffect(sum, effectOnEndpoint(it, startedState)), NONE_CHANGED);
   const agoMs = nowMs - Date.parse(last.at);
   // If the run reaches the end of a history that was cut off, it may have begun earlier.
   const isTruncated = facts.history.more && first === changes.at(-1);
@@ -64,14 +64,14 @@ export function disruptionIn(
   const when = spanMs < 1000 ? ago(agoMs) : `over ${duration(spanMs)}, until ${ago(agoMs)}`;
   const text = `${isTruncated ? "at least " : ""}${changedText(machines)} in ${region} ${when}`;
   // A change is routine if it restored earlier addresses, or if other machines replaced the removed ones.
-  const isRoutine = machines.addressChanged > 0 ? isRevert(last, changes) : isReplaced(facts, run, started);
+  const isRoutine = machines.addressChanged > 0 ? isRevert(last, changes) : isReplaced(facts, run, startedState);
 
   const [flags, scope] = selectionOf(run, changes, whereFlag(facts.app, says?.app_column), agoMs <= RECENT_MS);
   const earlier = changes.find(({ at }) => at < first.at);
-  const managed = managerAdvice(last);
+  const adviceAtSource = managerAdvice(last);
   const lines = [
-    `If the last change (${text}) was a mistake, ${managed ?? "preview its undo"}.`,
-    managed === undefined
+    `If the last change (${text}) was a mistake, ${adviceAtSource ?? "preview its undo"}.`,
+    adviceAtSource === undefined
       ? "An undo restores rows, and does not start machines."
       : "An undo skips these rows while that program is running. If it has exited, preview the undo.",
     scope,
@@ -118,14 +118,14 @@ function selectionOf(
 function isReplaced(
   { history }: Pick<Explained, "history">,
   run: readonly HistoryChange[],
-  started: string | undefined,
+  startedState: string | undefined,
 ): boolean {
   const ids = new Set(run.map(({ id }) => id));
   const { region, at = "" } = run.at(-1) ?? {};
   return history.changes
     .filter((it) => Math.abs(Date.parse(it.at) - Date.parse(at)) <= DEPLOY_PAUSE_MS)
     .filter((it) => (it.region === region ? !ids.has(it.id) : ids.has(it.id)))
-    .some((it) => effectOnEndpoint(it, started) === "added");
+    .some((it) => effectOnEndpoint(it, startedState) === "added");
 }
 
 /** Whether the change gave the machine back the address that it had before its recent changes, as an undo does. */

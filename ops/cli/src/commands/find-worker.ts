@@ -29,12 +29,12 @@ export async function findWorker(fleet: Fleet, worker: string, options: Flags, p
   const ask = async (client: PatinaClient) =>
     client.call(API.getWorker, { path, query: { apps: true } }).catch(ignoreUnknownMember);
   const answers = await askRegions(fleet, options, ask, { worker, isFirst: prefersOwnAgent });
-  const all = answers.found.filter(({ answer }) => answer !== undefined);
-  const [first] = all;
-  if (first !== undefined && all.length === 1)
+  const matches = answers.found.filter(({ answer }) => answer !== undefined);
+  const [first] = matches;
+  if (first !== undefined && matches.length === 1)
     return { ...first.answer, client: first.client, region: first.region, path };
   if (first !== undefined) {
-    const regions = all.map(({ region }) => region).join(" and ");
+    const regions = matches.map(({ region }) => region).join(" and ");
     throw new AppError("bad-request", `${regions} each have a worker ${worker}`, { hint: "Add --region." });
   }
   throw new AppError(
@@ -51,11 +51,11 @@ export async function askRegions<T>(
   fleet: Fleet,
   { region: only }: Flags,
   ask: (client: PatinaClient) => Promise<T>,
-  own?: OwnAgent,
+  ownAgent?: OwnAgent,
 ) {
-  const asked = (only === undefined ? Object.keys(fleet.regions) : [only]).map(async (region) => {
+  const requests = (only === undefined ? Object.keys(fleet.regions) : [only]).map(async (region) => {
     try {
-      const client = await wellConnectedAgent(fleet, region, own);
+      const client = await wellConnectedAgent(fleet, region, ownAgent);
       return { region, client, answer: await ask(client) };
     } catch (thrown) {
       if (!isUnreachable(thrown)) throw thrown;
@@ -63,6 +63,6 @@ export async function askRegions<T>(
       return undefined;
     }
   });
-  const answers = await Promise.all(asked);
+  const answers = await Promise.all(requests);
   return { found: answers.filter((it) => it !== undefined), isAnyMissing: answers.includes(undefined) };
 }

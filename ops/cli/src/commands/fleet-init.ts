@@ -61,8 +61,10 @@ export async function init(flags: InitFlags): Promise<void> {
   if (key !== undefined) fleet.keys.prepare(key.store, key.ring);
   if (variables !== undefined) fleet.writeVariables(variables);
   const { machines, standalone: isStandalone } = await fleet.init(regions, settings);
-  const back = machines.filter(({ cluster }) => before?.retired.includes(cluster) === true).map(({ name }) => name);
-  if (back.length > 0) note(`These hosts of a retired region are listed again: ${back.join(", ")}.`);
+  const relistedHosts = machines
+    .filter(({ cluster }) => before?.retired.includes(cluster) === true)
+    .map(({ name }) => name);
+  if (relistedHosts.length > 0) note(`These hosts of a retired region are listed again: ${relistedHosts.join(", ")}.`);
   if (key !== undefined) {
     fleet.adoptKey(key.store);
     noteKeyBackup(fleet);
@@ -92,17 +94,17 @@ function checkSecondRegion(
   { regions, existing_regions: existing, machines }: FleetPlan,
   added: readonly string[],
 ): void {
-  const [only = "", ...others] = regions;
+  const [onlyRegion = "", ...others] = regions;
   // `existing_regions` lists the regions that were running before the fleet got routers.
-  const wasStandalone = others.length === 0 && existing?.includes(only) === true;
-  if (!wasStandalone || added.every((region) => region === only)) return;
+  const wasStandalone = others.length === 0 && existing?.includes(onlyRegion) === true;
+  if (!wasStandalone || added.every((region) => region === onlyRegion)) return;
   if (machines.every(({ cluster }) => cluster !== GLOBAL_CLUSTER)) {
-    throw new AppError("bad-request", `${only} ran standalone, and a second region needs routers`, {
+    throw new AppError("bad-request", `${onlyRegion} ran standalone, and a second region needs routers`, {
       hint: "Add routers first: `patina fleet add router-1 --global --address HOST --ssh`.",
     });
   }
   note(
-    `Before you start apps in the new region, check that \`patina status\` shows the routers as ready. Until a router has reached ${only}, its workers report those apps as absent.`,
+    `Before you start apps in the new region, check that \`patina status\` shows the routers as ready. Until a router has reached ${onlyRegion}, its workers report those apps as absent.`,
   );
 }
 
@@ -154,21 +156,21 @@ async function keyOf(
   before: ReturnType<FleetDir["read"]> | undefined,
   flags: InitFlags,
 ): Promise<{ store: string; ring: KeyRing } | undefined> {
-  const present = keys.present();
+  const currentKey = keys.present();
   const url = flags.checkpoints ?? before?.checkpoints;
   // Reuse a key that an interrupted run created, because the operator may already have backed it up.
-  const made = present ?? (url === undefined ? undefined : keys.prepared(openObjectStore(url).url));
-  const ring = await chosenKey(flags, made);
+  const existingKey = currentKey ?? (url === undefined ? undefined : keys.prepared(openObjectStore(url).url));
+  const ring = await chosenKey(flags, existingKey);
   if (ring === undefined) return undefined;
   if (url === undefined) throw new AppError("bad-request", "a key needs a store", { hint: "Add --checkpoints URL." });
   const isInUse = before !== undefined && before.machines.length > 0 && isSameStore(before.checkpoints, url);
   // Two rings with the same `names` are versions of the same key file. If the directory has no key, `--checkpoint-key`
   // is accepted, because hosts may already have that key in their local settings.
-  const isKnown = present === undefined ? flags.checkpointKey !== undefined : present.names === ring.names;
-  if (!isInUse || isKnown) return { store: openObjectStore(url).url, ring };
+  const isKeyOfHosts = currentKey === undefined ? flags.checkpointKey !== undefined : currentKey.names === ring.names;
+  if (!isInUse || isKeyOfHosts) return { store: openObjectStore(url).url, ring };
   throw new AppError(
     "sealing-mismatch",
-    `the fleet's hosts use ${url} with ${present === undefined ? "no" : "another"} key`,
+    `the fleet's hosts use ${url} with ${currentKey === undefined ? "no" : "another"} key`,
     {
       hint: "`patina fleet move-store NEW-URL --encrypt` gives a running fleet a new key.",
     },

@@ -74,8 +74,8 @@ export function addMoveStore(fleet: Command): void {
       const agents = new FleetDir(flags.dir).agents();
       useCaller(agents, process.env);
       // The audit event is recorded in the global tier, or in the first region if the fleet has no routers.
-      const [recorder = GLOBAL_CLUSTER] = agents.global.length === 0 ? Object.keys(agents.regions) : [];
-      const event = new ReportedEvent(agents, recorder, "move-store", `to ${openObjectStore(url).url}`);
+      const [auditCluster = GLOBAL_CLUSTER] = agents.global.length === 0 ? Object.keys(agents.regions) : [];
+      const event = new ReportedEvent(agents, auditCluster, "move-store", `to ${openObjectStore(url).url}`);
       await event.begin("Nothing was deleted in either store. Run the command again to continue the move.");
       await event.around(async () => moveStore(url, flags));
     });

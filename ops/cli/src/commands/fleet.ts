@@ -120,33 +120,33 @@ async function addHost(cluster: string, name: string, flags: AddFlags): Promise<
   const fleet = new FleetDir(dir);
   const plan = fleet.read(cluster);
   const preparation = flags.install === undefined ? undefined : installationOf(flags.install);
-  const before = plan.machines.find((each) => each.cluster === cluster && each.name === name);
+  const previousEntry = plan.machines.find((each) => each.cluster === cluster && each.name === name);
   // A signer that is added again remains a signer, because its host still has the signing key.
-  const { signer = before?.signer, days = before?.days } = flags;
+  const { signer = previousEntry?.signer, days = previousEntry?.days } = flags;
   // A host that is added again at the same address keeps the other fields of its entry.
-  const kept = before?.address === address ? before : {};
-  const { plan: next, machine } = withHost(plan, { ...kept, cluster, name, address, signer, days });
-  const isNewSigner = signer === true && (before?.signer !== true || before.address !== address);
+  const kept = previousEntry?.address === address ? previousEntry : {};
+  const { plan: nextPlan, machine } = withHost(plan, { ...kept, cluster, name, address, signer, days });
+  const isNewSigner = signer === true && (previousEntry?.signer !== true || previousEntry.address !== address);
   // Other hosts need new join bundles to learn of a new signer, or of a signer's new address.
-  const others = isNewSigner
+  const hostsToUpdate = isNewSigner
     ? (await prepareSigner(fleet, cluster)).filter((each) => each.cluster !== cluster || each.name !== name)
     : [];
-  if (next.standalone !== true && next.machines.every((each) => each.cluster !== GLOBAL_CLUSTER))
+  if (nextPlan.standalone !== true && nextPlan.machines.every((each) => each.cluster !== GLOBAL_CLUSTER))
     note(
       "The fleet has no routers yet. Add them and run `patina fleet renew`, or declare a single region with `patina fleet init --standalone`.",
     );
   // The last argument reissues the certificate if its lifetime has changed.
-  const file = await joinBundleFor(fleet, next, machine, days !== before?.days);
+  const file = await joinBundleFor(fleet, nextPlan, machine, days !== previousEntry?.days);
   if (flags.ssh !== true) writeSecret(out, `${JSON.stringify(file)}\n`);
-  fleet.write(next);
-  if (plan.standalone !== next.standalone)
+  fleet.write(nextPlan);
+  if (plan.standalone !== nextPlan.standalone)
     note(
       "The fleet is no longer standalone. Once all routers have joined, update the workers' join bundles: patina fleet renew --ssh",
     );
-  const outOfOthers = join(dirname(out), "machines");
+  const otherBundlesDir = join(dirname(out), "machines");
   if (flags.ssh === true)
     return deliverOverSsh(
-      [{ machine, file, path: out, preparation }, ...(await deliveriesFor(fleet, others, outOfOthers))],
+      [{ machine, file, path: out, preparation }, ...(await deliveriesFor(fleet, hostsToUpdate, otherBundlesDir))],
       flags,
     );
   process.stdout.write(`${address} ${out}\n`);
@@ -154,9 +154,9 @@ async function addHost(cluster: string, name: string, flags: AddFlags): Promise<
     `${out} is the join bundle for ${name} of ${cluster}. It contains a private key, so copy it securely to ${address}, and delete it after use.`,
   );
   note(pc.dim(`  patina join ${out}     # on ${address}`));
-  if (others.length === 0) return;
+  if (hostsToUpdate.length === 0) return;
   note("Before any host enrols, these hosts must install new join bundles to learn of the signer:");
-  await distributeBundles(fleet, others, { dir, out: outOfOthers });
+  await distributeBundles(fleet, hostsToUpdate, { dir, out: otherBundlesDir });
 }
 
 interface TokenFlags {

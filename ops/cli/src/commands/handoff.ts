@@ -137,11 +137,11 @@ function printResult({ output }: CommonOptions, result: HandoffResult): void {
 async function list(options: CommonOptions & { region?: string }): Promise<void> {
   const fleet = await fleetOf(options);
   const regions = options.region === undefined ? Object.keys(fleet.regions) : [options.region];
-  const asked = regions.map(async (region) => {
+  const requests = regions.map(async (region) => {
     const reports = await askEach(agentsOf(fleet, region), (client) => client.call(API.listHandoffs));
     return reports.map((report) => ({ region, ...report }));
   });
-  const reports = (await Promise.all(asked)).flat();
+  const reports = (await Promise.all(requests)).flat();
   print(options.output, { agents: reports }, () => {
     const rows = reports.flatMap(({ region, agent, doubtful, fenced }) => [
       ...doubtful.map((row) => [

@@ -50,22 +50,22 @@ export async function hostOf(fleet: Fleet, dir: FleetDir | undefined, name: stri
     const isUnknown = ["member-unknown", "region-unreachable", "region-unknown"].includes(asAppError(thrown).code);
     // `--former` applies only to worker names, so it has no fallback.
     if (!isUnknown || cluster === undefined || flags.former === true) throw thrown;
-    const known = { name, cluster, machines: undefined, wasRemoved: false, listed };
+    const baseFields = { name, cluster, machines: undefined, wasRemoved: false, listed };
     const node = listed && dir?.nodeOf(listed);
-    const member = await memberOf(fleet, cluster, node ?? name).catch(async (missing: unknown) => {
+    const member = await memberOf(fleet, cluster, node ?? name).catch(async (memberError: unknown) => {
       // The host is not in the directory either. For a region, the worker lookup's error is the more helpful one.
-      if (listed === undefined) throw cluster === GLOBAL_CLUSTER ? missing : thrown;
+      if (listed === undefined) throw cluster === GLOBAL_CLUSTER ? memberError : thrown;
       // A host that only the directory knows can be removed, unless its cluster may be running out of reach.
-      if (flags.force === true || !isUnreachable(missing) || !(await mayBeRunningOutOfReach(fleet, cluster)))
+      if (flags.force === true || !isUnreachable(memberError) || !(await mayBeRunningOutOfReach(fleet, cluster)))
         return undefined;
       throw new AppError("region-unreachable", `this host cannot reach ${cluster}, so ${name} may still be running`, {
         hint: `Nothing was changed. Point --addr at an agent of ${cluster}. If the host is gone or compromised, add --force.`,
       });
     });
     const nodes = node === undefined ? [] : [{ node, api: undefined }];
-    if (member === undefined) return { ...known, nodes, client: undefined, isRunning: false };
+    if (member === undefined) return { ...baseFields, nodes, client: undefined, isRunning: false };
     const { worker: workerName, ...found } = member;
-    const own = machines.find((it) => it.cluster === cluster && dir?.nodeOf(it) === found.nodes[0]?.node);
+    const directoryEntry = machines.find((it) => it.cluster === cluster && dir?.nodeOf(it) === found.nodes[0]?.node);
     // A member that was given by address or node id may still be a worker, whose rows have to be deleted too.
     const worker =
       workerName === undefined || flags.keepRows === true
@@ -73,7 +73,7 @@ export async function hostOf(fleet: Fleet, dir: FleetDir | undefined, name: stri
         : await workerOf(fleet, workerName, { region: cluster });
     // If several nodes share the worker name, only this node is removed, because the worker's rows may belong to
     // another host.
-    return { ...(worker?.nodes.length === 1 ? worker : { ...known, ...found }), listed: own };
+    return { ...(worker?.nodes.length === 1 ? worker : { ...baseFields, ...found }), listed: directoryEntry };
   }
 }
 
@@ -114,10 +114,10 @@ async function mayBeRunningOutOfReach(fleet: Fleet, cluster: string): Promise<bo
   if (region?.grade !== "fresh") return false;
   // If one of the published addresses responds, the region is reachable, and only the agents in the fleet directory are
   // down.
-  const asked = region.apis.map(async (api) =>
+  const probes = region.apis.map(async (api) =>
     new PatinaClient(api, { timeoutMs: PROBE_TIMEOUT_MS }).call(API.getLiveness),
   );
-  return (await Promise.any(asked).catch(() => undefined)) === undefined;
+  return (await Promise.any(probes).catch(() => undefined)) === undefined;
 }
 
 export async function isAlive(client: PatinaClient, nodes: readonly { readonly node: string }[]): Promise<boolean> {

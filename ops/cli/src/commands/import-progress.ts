@@ -29,11 +29,12 @@ interface ImportStats extends LoadState {
 
 function figures(state: LoadState, beganMs: number, bytesRead: number, bytes: number | undefined): ImportStats {
   const elapsedMs = Math.max(1, systemNow().monotonicMs - beganMs);
-  const left = bytes === undefined || bytesRead === 0 ? undefined : Math.max(0, bytes - bytesRead) / bytesRead;
+  const unreadToReadRatio =
+    bytes === undefined || bytesRead === 0 ? undefined : Math.max(0, bytes - bytesRead) / bytesRead;
   return {
     ...state,
     rate: Math.round((state.read * 1000) / elapsedMs),
-    remainingS: left === undefined ? undefined : Math.round((left * elapsedMs) / 1000),
+    remainingS: unreadToReadRatio === undefined ? undefined : Math.round((unreadToReadRatio * elapsedMs) / 1000),
   };
 }
 
@@ -59,9 +60,9 @@ class Bar implements ImportProgress {
 
   constructor(bytes: number | undefined) {
     this.#bytes = bytes;
-    const known = "{bar} {percentage}%  {rows} rows  {rate}/s  {left} left";
+    const formatWithBar = "{bar} {percentage}%  {rows} rows  {rate}/s  {left} left";
     this.#bar = new SingleBar({
-      format: bytes === undefined ? "{rows} rows  {rate}/s" : known,
+      format: bytes === undefined ? "{rows} rows  {rate}/s" : formatWithBar,
       hideCursor: true,
       clearOnComplete: true,
       barsize: 30,

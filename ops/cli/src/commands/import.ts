@@ -124,8 +124,8 @@ async function importAny(
   options: ImportFlags & DestructiveFlags,
 ): Promise<void> {
   const { corrosion, prune: isPruned = false, allowGaps: allowsGaps = false, without = [] } = options;
-  const isOfCorrosion = corrosion !== undefined || isPruned || allowsGaps || without.length > 0;
-  if (table !== undefined && !isOfCorrosion) return importFile(table, file, options);
+  const hasCorrosionFlag = corrosion !== undefined || isPruned || allowsGaps || without.length > 0;
+  if (table !== undefined && !hasCorrosionFlag) return importFile(table, file, options);
   if (table !== undefined || corrosion === undefined) {
     throw new AppError("bad-request", "specify either a table or a Corrosion database", {
       hint: "Write `import TABLE FILE` or `import --corrosion FILE [--prune]`.",
@@ -162,15 +162,15 @@ async function importFile(table: string, file: string, options: ImportFlags): Pr
   });
   const progress = importProgress(options.output, bytes);
   const beganMs = systemNow().monotonicMs;
-  let last: LoadState = { line: options.skip, read: 0, changed: 0, rejected: 0 };
+  let latestState: LoadState = { line: options.skip, read: 0, changed: 0, rejected: 0 };
   const end = (how: End): void => {
     progress.end();
     rejects?.close();
     rejections.end(options.rejects ?? "");
-    report(options, last, beganMs, how);
+    report(options, latestState, beganMs, how);
   };
   try {
-    last = await loadTable({
+    latestState = await loadTable({
       table,
       lines: sourceLines(input, schema, {
         ...options,
@@ -181,7 +181,7 @@ async function importFile(table: string, file: string, options: ImportFlags): Pr
       skip: options.skip,
       connect,
       isStopped: () => isStopped,
-      onProgress: (state) => progress.update((last = state), bytesRead()),
+      onProgress: (state) => progress.update((latestState = state), bytesRead()),
       ...(rejects && { onRejected: (error, row) => (rejects.add(row), rejections.add(error)) }),
     });
   } catch (thrown) {
@@ -193,7 +193,7 @@ async function importFile(table: string, file: string, options: ImportFlags): Pr
   }
   end(isStopped ? "stopped" : "done");
   if (isStopped) process.exitCode = EXIT.interrupted;
-  else if (last.rejected > 0) process.exitCode = EXIT.findings;
+  else if (latestState.rejected > 0) process.exitCode = EXIT.findings;
 }
 
 type End = "done" | "stopped" | "failed";

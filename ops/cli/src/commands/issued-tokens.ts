@@ -70,11 +70,11 @@ export async function takeOverTokens(
   ids: readonly string[],
   kept: readonly IssuedToken[],
 ): Promise<Kept> {
-  const pair = certificateFor(fleet, cluster, process.env);
+  const operatorKeys = certificateFor(fleet, cluster, process.env);
   if (
     kept.length > 0 &&
-    pair !== undefined &&
-    ids.includes(certificateId(new X509Certificate(pair.certificate).serialNumber))
+    operatorKeys !== undefined &&
+    ids.includes(certificateId(new X509Certificate(operatorKeys.certificate).serialNumber))
   ) {
     throw new AppError("bad-request", "you cannot keep tokens while revoking the certificate that you are using", {
       hint: "Run the command as another operator.",
@@ -86,13 +86,15 @@ export async function takeOverTokens(
   return kept.flatMap(({ id, right, expires, fingerprint }): Kept => {
     if (right === "join") return [];
     // Only an `operate` token carries its issuer's signature, and only an operator with a certificate can sign.
-    if (right !== "operate" || pair === undefined) return [{ id }];
+    if (right !== "operate" || operatorKeys === undefined) return [{ id }];
     if (fingerprint === undefined)
       throw new AppError("switched-off", `an agent of ${cluster} runs a release that cannot keep the token ${id}`, {
         hint: "Upgrade the cluster first.",
       });
     const endMs = Date.parse(expires);
-    return [{ id, signed: { ...signGrant(pair, takeoverOf(id, fingerprint, endMs), wallMs), expires_ms: endMs } }];
+    return [
+      { id, signed: { ...signGrant(operatorKeys, takeoverOf(id, fingerprint, endMs), wallMs), expires_ms: endMs } },
+    ];
   });
 }
 

@@ -111,15 +111,15 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
       `${config} was changed by hand, so it was not updated. To apply the fleet's settings, move your changes to ${localConfigOf(config)}, delete the changed file, and join again.`,
     );
   }
-  const environment = resolve(etc, `${cluster}.env`);
-  const closed = restrictEnvironmentFiles(etc, joined.shares_host);
-  const variables = joined.variables && installVariables(environment, joined.variables);
+  const environmentFile = resolve(etc, `${cluster}.env`);
+  const permissionFindings = restrictEnvironmentFiles(etc, joined.shares_host);
+  const variables = joined.variables && installVariables(environmentFile, joined.variables);
   // If the configuration or the variables have changed, a running agent needs a restart.
   const isNew = joined.isNew || variables?.isNew === true;
   const environmentFindings = [
-    ...closed,
+    ...permissionFindings,
     ...(variables?.findings ?? []),
-    ...useAgentsEnvironment(environment, hasSystemd() || !start),
+    ...useAgentsEnvironment(environmentFile, hasSystemd() || !start),
   ];
   // The systemd units expect the default directories.
   const startsUnits = start && hasSystemd() && etc === DEFAULT_DIRECTORIES.etc && data === DEFAULT_DIRECTORIES.data;
@@ -150,9 +150,9 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
     if (registrar !== "none") note(`\`journalctl -u patina-register@${cluster}\` has the registrar's log.`);
     return;
   }
-  const wanted = registerArgs ?? fleetRegisterArgs;
-  if (wanted !== undefined)
-    note(`There is no systemd here, so run this yourself: ${["patina register", ...wanted].join(" ")}`);
+  const effectiveRegisterArgs = registerArgs ?? fleetRegisterArgs;
+  if (effectiveRegisterArgs !== undefined)
+    note(`There is no systemd here, so run this yourself: ${["patina register", ...effectiveRegisterArgs].join(" ")}`);
   if (isAgentRunning(resolve(data, cluster, "node"))) {
     note(
       isNew

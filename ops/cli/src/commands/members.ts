@@ -36,9 +36,10 @@ async function evict(
     const client = cluster === "global" ? await findRouter(fleet) : await findRegionAgent(fleet, cluster);
     const { members: known, unheard = [] } = await client.call(API.listMembers);
     const { workers = [] } = (await client.callIfThere(API.listWorkers)) ?? {};
-    const named = workers.filter(({ worker }) => worker === prefix).map(({ node: id }) => id);
+    const workerNodes = workers.filter(({ worker }) => worker === prefix).map(({ node: id }) => id);
     // A worker's name takes precedence over a prefix of a node id.
-    const isMeant = (id: string): boolean => (named.length > 0 ? named.includes(id) : id.startsWith(prefix));
+    const isMeant = (id: string): boolean =>
+      workerNodes.length > 0 ? workerNodes.includes(id) : id.startsWith(prefix);
     const [node, ...others] = [...known, ...unheard].map(({ nodeId }) => nodeId).filter(isMeant);
     if (node === undefined) continue;
     if (others.length > 0) {
@@ -69,8 +70,9 @@ async function members(options: CommonOptions & { region?: string; global?: bool
       documents.push(document);
       // The member list names only routers. Workers' names take another request, and only the table shows them.
       for (const [node, name] of Object.entries(document.names ?? {})) names.set(node, name);
-      const named = cluster === "global" || options.output === "json" ? undefined : await client.call(API.listWorkers);
-      for (const { node, worker } of named?.workers ?? []) names.set(node, worker);
+      const workerList =
+        cluster === "global" || options.output === "json" ? undefined : await client.call(API.listWorkers);
+      for (const { node, worker } of workerList?.workers ?? []) names.set(node, worker);
     } catch (thrown) {
       if (!isUnreachable(thrown)) throw thrown;
       note(`missing ${cluster}: ${messageOf(thrown)}`);

@@ -82,13 +82,13 @@ async function fleetOfDirectory(options: CommonOptions & { readonly dir?: string
  * - the context selected with `patina context`
  */
 export async function namedFleet({ fleet, addr }: CommonOptions): Promise<Fleet | undefined> {
-  const named = fleet === undefined ? (addr ?? contextUrl(hasLocalFleet())) : undefined;
-  if (fleet === undefined && named === undefined && !hasLocalFleet()) return undefined;
-  const found = named === undefined ? await fleetInFiles(fleet) : await discoverFleet(named);
+  const agentUrl = fleet === undefined ? (addr ?? contextUrl(hasLocalFleet())) : undefined;
+  if (fleet === undefined && agentUrl === undefined && !hasLocalFleet()) return undefined;
+  const found = agentUrl === undefined ? await fleetInFiles(fleet) : await discoverFleet(agentUrl);
   useCaller(found, process.env);
   rememberEntryAgent(found);
   const keyFile = process.env["PATINA_CHECKPOINT_KEY_FILE"];
-  if (named === undefined) return { ...found, checkpoint_key_file: keyFile ?? found.checkpoint_key_file };
+  if (agentUrl === undefined) return { ...found, checkpoint_key_file: keyFile ?? found.checkpoint_key_file };
   // Agents do not reveal the checkpoint key, so a discovered fleet gets it from the operator's local files.
   return withStoreOf(await storeOfIdentity(process.env["PATINA_IDENTITY"], found), found, keyFile);
 }

@@ -106,8 +106,8 @@ export function rewritePrintedTime(typed: string, localZone: string): string | u
       return " ";
     })
     .replace(JOINED_DAY, " $1 $3 $4 ")
-    .replace(CLOCK, (_, time: string, half: string | undefined) => {
-      clock = half === undefined ? time : `${time} ${half}m`;
+    .replace(CLOCK, (_, time: string, amOrPm: string | undefined) => {
+      clock = amOrPm === undefined ? time : `${time} ${amOrPm}m`;
       return " ";
     })
     .replaceAll(OFFSET, (_, sign: string, hours: string, minutes = "0") => {

@@ -77,12 +77,12 @@ async function isTrusted(router: PatinaClient, region: string): Promise<boolean 
 }
 
 /** Names the region's agents that still respond, among those in the directory and in the discovered fleet. */
-async function runningIn(dir: FleetDir, region: string, found?: Fleet): Promise<string[]> {
+async function runningIn(dir: FleetDir, region: string, discoveredFleet?: Fleet): Promise<string[]> {
   if (region === GLOBAL_CLUSTER) throw new AppError("bad-request", "the global tier cannot be retired");
   dir.read(region); // Throws if the directory has no such region.
   const listed = dir.agents();
   useCaller(listed, process.env);
-  const agents = [...(found?.regions[region] ?? []), ...(listed.regions[region] ?? [])];
+  const agents = [...(discoveredFleet?.regions[region] ?? []), ...(listed.regions[region] ?? [])];
   const answers = await mapLimited([...new Map(agents.map((it) => [it.api, it])).values()], async ({ name, api }) => {
     const client = new PatinaClient(api, { timeoutMs: PROBE_TIMEOUT_MS });
     return (await client.call(API.getLiveness).catch(() => undefined))?.cluster === region ? [name] : [];
@@ -126,10 +126,10 @@ async function removeApps(
   fleet: Fleet,
   region: string,
   flags: CommonOptions & DestructiveFlags,
-  isDelivered: boolean,
+  hasNewBundles: boolean,
 ): Promise<void> {
   const router = await findRouter(fleet);
-  if (isDelivered) await waitUntil(async () => (await isTrusted(router, region)) !== true, DISTRUSTED_WITHIN_MS);
+  if (hasNewBundles) await waitUntil(async () => (await isTrusted(router, region)) !== true, DISTRUSTED_WITHIN_MS);
   const known = (await router.call(API.listRegions)).regions.find((it) => it.region === region);
   if (known === undefined) throw new AppError("region-unknown", `there is no region ${region}`);
   const plan = [
@@ -141,7 +141,7 @@ async function removeApps(
     .call(API.retireRegion, { path: { region }, timeoutMs: RETIRE_TIMEOUT_MS })
     .catch((thrown: unknown) => {
       const { code, message } = asAppError(thrown);
-      if (code !== "bad-request" || !isDelivered) throw thrown;
+      if (code !== "bad-request" || !hasNewBundles) throw thrown;
       throw new AppError(code, message, {
         hint: "Install the routers' new join bundles first. `patina fleet renew --global` writes them.",
       });

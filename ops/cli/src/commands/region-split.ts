@@ -82,17 +82,17 @@ async function prepare({ fleet, from, to, flags }: Split, workers: readonly stri
   const plan: string[] = [];
   for (const name of workers) {
     const { drained } = await agent.call(API.getWorker, { path: { name } });
-    const own = listed.filter((it) => it.name === name);
+    const entries = listed.filter((it) => it.name === name);
     // The directory lists this name in both regions.
-    if (own.length > 1)
+    if (entries.length > 1)
       throw new AppError("bad-request", `${to} has a host ${name} already`, { hint: "Remove that host first." });
     plan.push(`keep the machines of ${name} listed in ${from} for an hour after its agent has stopped`);
     plan.push(
-      own.length === 0 ? `write no join bundle, since ${flags.dir} does not list ${name}` : `list ${name} in ${to}`,
+      entries.length === 0 ? `write no join bundle, since ${flags.dir} does not list ${name}` : `list ${name} in ${to}`,
     );
-    if (flags.ssh === true && own.length > 0) plan.push(`stop the agent of ${name} over SSH, and join it to ${to}`);
+    if (flags.ssh === true && entries.length > 0) plan.push(`stop the agent of ${name} over SSH, and join it to ${to}`);
     if (drained) plan.push(`${name} is drained in ${from}, and will not be in ${to}`);
-    if (own[0]?.signer === true)
+    if (entries[0]?.signer === true)
       plan.push(`${name} will not be a signer in ${to}, but keeps the signers' key of ${from}`);
   }
   if (!(await confirmPlan(flags, plan))) return;
@@ -123,19 +123,19 @@ async function prepare({ fleet, from, to, flags }: Split, workers: readonly stri
 }
 
 /** The second run, without `--worker`. */
-async function moveAll(found: Split): Promise<void> {
-  const { split, workers } = await arrivedWorkers(found);
+async function moveAll(initialSplit: Split): Promise<void> {
+  const { split, workers } = await arrivedWorkers(initialSplit);
   const { fleet, from, to, flags } = split;
   const source = await findRegionAgent(fleet, from);
-  const machines = new Map<string, string[]>();
-  for (const worker of workers) machines.set(worker, await idsOn(source, worker, flags));
+  const idsByWorker = new Map<string, string[]>();
+  for (const worker of workers) idsByWorker.set(worker, await idsOn(source, worker, flags));
   const { details = [] } = await source.call(API.listWorkers, { query: { details: true } });
   // Only workers prepared with `--worker` are evicted. Scripts for earlier releases evict the worker themselves, and
   // would fail if it were already evicted.
   const toEvict = details.filter((it) => it.transfer === true && it.out !== "evicted" && workers.includes(it.worker));
-  const all = [...machines].flatMap(([worker, ids]) => ids.map((id) => ({ id, worker })));
+  const allMachines = [...idsByWorker].flatMap(([worker, ids]) => ids.map((id) => ({ id, worker })));
   const plan = [
-    ...[...machines].flatMap(([worker, ids]) =>
+    ...[...idsByWorker].flatMap(([worker, ids]) =>
       ids.length === 0 ? [] : `move ${counted(ids.length, "machine")} of ${worker} from ${from} to ${to}`,
     ),
     ...toEvict.map(({ worker }) => `evict ${worker} from ${from}, and revoke its certificate there`),
@@ -145,27 +145,27 @@ async function moveAll(found: Split): Promise<void> {
     const event = new ReportedEvent(fleet, from, "split", `to ${to}`);
     await event.begin("Each machine is listed in one of the regions. Run the command again to move the rest.");
     const work = async (): Promise<void> => {
-      for (const [worker, ids] of machines) await moveMachinesOf(split, source, worker, ids);
+      for (const [worker, ids] of idsByWorker) await moveMachinesOf(split, source, worker, ids);
       for (const { worker } of toEvict) await revokeAndEvict(split, source, worker);
     };
-    await event.around(work, () => ({ outcome: "done", detail: counted(all.length, "machine") }));
-  } else for (const { id, worker } of all) note(pc.dim(`${id} on ${worker}`));
-  const text = `${counted(all.length, "machine")} ${isReal ? "moved" : "would move"} from ${from} to ${to}\n`;
-  print(flags.output, { from, to, machines: all }, () => text);
+    await event.around(work, () => ({ outcome: "done", detail: counted(allMachines.length, "machine") }));
+  } else for (const { id, worker } of allMachines) note(pc.dim(`${id} on ${worker}`));
+  const text = `${counted(allMachines.length, "machine")} ${isReal ? "moved" : "would move"} from ${from} to ${to}\n`;
+  print(flags.output, { from, to, machines: allMachines }, () => text);
 }
 
 /**
  * Returns the workers that are running in the new region and not in the old one. If workers have stopped for the split,
  * waits briefly for one of them to arrive.
  */
-async function arrivedWorkers(found: Split): Promise<{ split: Split; workers: string[] }> {
-  const { from, to, flags } = found;
-  const source = await findRegionAgent(found.fleet, from);
+async function arrivedWorkers(initialSplit: Split): Promise<{ split: Split; workers: string[] }> {
+  const { from, to, flags } = initialSplit;
+  const source = await findRegionAgent(initialSplit.fleet, from);
   const { details = [] } = await source.call(API.listWorkers, { query: { details: true } });
   // A worker in transfer has stopped its agent, but its machines still get traffic (`out` is null).
   const awaited = details.filter(({ agent, out }) => agent === "left" && out === null).map(({ worker }) => worker);
   const staying = new Set(await runningWorkers(source));
-  let { fleet } = found;
+  let { fleet } = initialSplit;
   let workers: string[] = [];
   let failure = undefined as AppError | undefined;
   const checkArrival = async (): Promise<boolean> => {
@@ -182,7 +182,7 @@ async function arrivedWorkers(found: Split): Promise<{ split: Split; workers: st
     return false;
   };
   await waitUntil(checkArrival, JOINED_WITHIN_MS);
-  if (workers.length > 0) return { split: { ...found, fleet }, workers };
+  if (workers.length > 0) return { split: { ...initialSplit, fleet }, workers };
   const hint = `Begin with --worker NAME: ops/guide/operate/regions.md#splitting-a-region.`;
   throw failure ?? new AppError("row-absent", `no worker has gone from ${from} to ${to}`, { hint });
 }
@@ -221,11 +221,11 @@ async function moveMachinesOf(
     code === "version-mismatch" && REGISTRAR_ROW_ID.test(id) && idsAtDestination.has(id) ? id : [],
   );
   for (let at = 0; at < duplicates.length; at += DELETED_AT_ONCE) {
-    const some = duplicates.slice(at, at + DELETED_AT_ONCE);
+    const batch = duplicates.slice(at, at + DELETED_AT_ONCE);
     // Only a row's owner may delete it, and that worker has left, so this agent claims the rows first.
-    await source.call(API.handOff, { body: some.map((id) => ({ table, key: [id], claim: true as const })) });
-    await source.call(API.deleteObjects, { path: { table }, body: some.map((id) => ({ id })) });
-    for (const id of some) failures.delete(id);
+    await source.call(API.handOff, { body: batch.map((id) => ({ table, key: [id], claim: true as const })) });
+    await source.call(API.deleteObjects, { path: { table }, body: batch.map((id) => ({ id })) });
+    for (const id of batch) failures.delete(id);
   }
   if (failures.size === 0) return;
   const [id, { code, message, hint = "" }] = must([...failures][0], "a failure");
@@ -242,11 +242,11 @@ async function revokeAndEvict({ fleet, from, flags }: Split, source: PatinaClien
   const { workers } = await source.call(API.listWorkers);
   const nodes = workers.filter((it) => it.worker === worker).map(({ node }) => node);
   // The worker's address now belongs to its agent in the new region, so it is left out of the old region's agents.
-  const others = {
+  const fleetWithoutWorker = {
     ...fleet,
     regions: { ...fleet.regions, [from]: (fleet.regions[from] ?? []).filter(({ name }) => name !== worker) },
   };
-  for (const node of nodes) await revokeHost(others, from, node, undefined);
+  for (const node of nodes) await revokeHost(fleetWithoutWorker, from, node, undefined);
   (await directoryOf(fleet, flags.dir))?.forgetKey({ cluster: from, name: worker, address: "" });
   for (const node of nodes) await source.call(API.evictMember, { path: { node } }).catch(ignoreUnknownMember);
 }

@@ -104,7 +104,7 @@ async function restore(cluster: string, options: RestoreFlags): Promise<void> {
       ? undefined
       : await openSource({ store: options.source, keyFile: options.sourceKeyFile }, note);
   const mode = replace === true ? "replace" : "restore";
-  const { result, took, moves } = await run({ cluster, action: "restore" }, options, async (common) =>
+  const { result, took, moves } = await runRestore({ cluster, action: "restore" }, options, async (common) =>
     restoreCluster({ ...common, from, source, mode, reason: "restore" }),
   );
   print(output, { ...result, moves }, () =>
@@ -123,7 +123,7 @@ async function restore(cluster: string, options: RestoreFlags): Promise<void> {
 async function rollback(cluster: string, options: RollbackFlags): Promise<void> {
   const action = options.to === undefined ? "rebuild" : "rollback";
   const { to: from, reason = action } = options;
-  const ran = await run({ cluster, action }, options, async (common) =>
+  const ran = await runRestore({ cluster, action }, options, async (common) =>
     restoreCluster({ ...common, from, mode: "rollback", reason }),
   );
   printRolledBack(options, ran);
@@ -141,7 +141,7 @@ async function readmit(region: string, options: Flags): Promise<void> {
   ];
   if (!(await confirmPlan(options, plan))) return;
   const readmitting = { cluster: region, action: "readmit", isConfirmed: true };
-  printRolledBack(options, await run(readmitting, options, readmitRegion));
+  printRolledBack(options, await runRestore(readmitting, options, readmitRegion));
 }
 
 interface RestoreOutcome {
@@ -155,7 +155,7 @@ interface RestoreOutcome {
  * Runs a restore procedure with progress output and confirmation, and then settles the machine moves that it affected.
  * `isConfirmed` means that the caller has already shown its own plan.
  */
-async function run(
+async function runRestore(
   { cluster, action, isConfirmed = false }: { cluster: string; action: string; isConfirmed?: boolean },
   options: Flags,
   procedure: (common: Omit<RestoreCluster, "from" | "mode" | "reason">) => Promise<RestoredCluster>,
@@ -197,8 +197,8 @@ async function run(
   // If a machine moved to or from this region after the checkpoint, the restore has undone this region's half of the
   // move.
   const moves = isRunningRegion ? await settleMoves({ fleet, mayWrite: true }) : undefined;
-  const isOld = result.lostSeconds * 1000 > MOVE_NOTES_FOR_MS && Object.keys(fleet.regions).length > 1;
-  if (isOld && cluster !== GLOBAL_CLUSTER)
+  const isOlderThanMoveNotes = result.lostSeconds * 1000 > MOVE_NOTES_FOR_MS && Object.keys(fleet.regions).length > 1;
+  if (isOlderThanMoveNotes && cluster !== GLOBAL_CLUSTER)
     note(
       "Regions remember moves for a week. The checkpoint is older, so a machine that moved after it may have no row, or two.",
     );

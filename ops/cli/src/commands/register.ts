@@ -245,12 +245,12 @@ async function identifyRegion(client: PatinaClient, agents: readonly string[]): 
  * Fetches the region's name, with one attempt per agent. An unresponsive agent uses up a whole call's timeout, and the
  * client then sends the next call to another agent.
  */
-async function regionAt(client: PatinaClient, agents: number): Promise<string> {
+async function regionAt(client: PatinaClient, attemptsLeft: number): Promise<string> {
   try {
     return (await client.call(API.getLiveness)).cluster ?? "";
   } catch (thrown) {
-    if (agents <= 1 || asAppError(thrown).code !== "agent-unreachable") throw thrown;
-    return regionAt(client, agents - 1);
+    if (attemptsLeft <= 1 || asAppError(thrown).code !== "agent-unreachable") throw thrown;
+    return regionAt(client, attemptsLeft - 1);
   }
 }
 

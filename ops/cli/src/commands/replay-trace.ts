@@ -27,11 +27,11 @@ export async function replayTrace(
     events,
     speed,
     () => systemNow().monotonicMs,
-    ({ events: done, of, traceSeconds }) => {
+    ({ events: done, of: total, traceSeconds }) => {
       // Report progress after every twentieth of the events, and at the end.
-      if (done < reported + of / 20 && done < of) return;
+      if (done < reported + total / 20 && done < total) return;
       reported = done;
-      note(pc.dim(`  ${done} of ${of} events, day ${(traceSeconds / 86_400).toFixed(1)}`));
+      note(pc.dim(`  ${done} of ${total} events, day ${(traceSeconds / 86_400).toFixed(1)}`));
     },
   );
   note(

@@ -31,13 +31,13 @@ export interface ResolvingAgent extends Omit<QueryTargets, "what"> {
 
 /** If no worker is reachable either, throws the error from contacting the routers. */
 export async function resolvingAgent(fleet: Fleet, app: string, near: string | undefined): Promise<ResolvingAgent> {
-  const answering = await bestQueryTargets(fleet);
+  const targets = await bestQueryTargets(fleet);
   try {
-    return { ...answering, agent: await findAgent(answering.agents, answering.what) };
+    return { ...targets, agent: await findAgent(targets.agents, targets.what) };
   } catch (thrown) {
-    const instead = answering.kind === "routers" && isUnreachable(thrown) && (await bestWorker(fleet, app, near));
-    if (!instead) throw thrown;
-    return instead;
+    const fallbackWorker = targets.kind === "routers" && isUnreachable(thrown) && (await bestWorker(fleet, app, near));
+    if (!fallbackWorker) throw thrown;
+    return fallbackWorker;
   }
 }
 
@@ -51,9 +51,9 @@ async function bestWorker(fleet: Fleet, app: string, near: string | undefined): 
   const ranked = await mapLimited(Object.keys(fleet.regions), async (region) => {
     try {
       const agent = await findRegionAgent(fleet, region);
-      const known = await knowledgeScore(agent, app, region);
+      const score = await knowledgeScore(agent, app, region);
       workers.set(region, agent);
-      return [{ region, agent, rank: region === near ? Infinity : known }];
+      return [{ region, agent, rank: region === near ? Infinity : score }];
     } catch (thrown) {
       workers.set(region, asAppError(thrown));
       return [];

@@ -64,8 +64,8 @@ function revertedText(changed: RestorePlan["changed"], isCopy: boolean): string 
 
 /** Formats row counts as `900 rows in machines, 1 row in notes`, without Patina's internal tables. */
 function rowsText(counts: Readonly<Record<string, number>>): string {
-  const own = Object.entries(counts).filter(([table]) => !table.startsWith("_patina_"));
-  return own.map(([table, rows]) => `${counted(rows, "row")} in ${table}`).join(", ") || "no rows";
+  const userTables = Object.entries(counts).filter(([table]) => !table.startsWith("_patina_"));
+  return userTables.map(([table, rows]) => `${counted(rows, "row")} in ${table}`).join(", ") || "no rows";
 }
 
 /**
@@ -125,8 +125,8 @@ export function rolledBackText(result: RestoredCluster, took: string): string {
 }
 
 function countsText(counts: Readonly<Record<string, number>>): string {
-  const own = Object.entries(counts).filter(([table]) => !table.startsWith("_patina_"));
-  return own.map(([table, rows]) => `${table} ${rows}`).join(", ") || NO_ROWS;
+  const userTables = Object.entries(counts).filter(([table]) => !table.startsWith("_patina_"));
+  return userTables.map(([table, rows]) => `${table} ${rows}`).join(", ") || NO_ROWS;
 }
 
 /** Describes the other checkpoints that were merged into the restore, and newer ones that were skipped as damaged. */

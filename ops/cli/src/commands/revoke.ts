@@ -67,13 +67,13 @@ async function token(given: string, options: Flags & { join?: boolean; keepIssue
     if (options.dryRun === true) await assertKnown(fleet, cluster, idInToken(given) ?? given);
     return revokeToken(given, options);
   }
-  const joining = idInJoinToken(given) === undefined ? undefined : await readJoinToken(given);
-  const id = joining?.id ?? idInToken(given) ?? given;
+  const joinToken = idInJoinToken(given) === undefined ? undefined : await readJoinToken(given);
+  const id = joinToken?.id ?? idInToken(given) ?? given;
   // A join token is created offline, so the cluster may not know it. Only its region can be checked, and only if the
   // whole token was given.
-  if (joining === undefined && options.join !== true) await assertKnown(fleet, cluster, id);
-  else if (cluster === GLOBAL_CLUSTER || cluster !== (joining?.region ?? cluster)) {
-    const region = joining?.region ?? "REGION";
+  if (joinToken === undefined && options.join !== true) await assertKnown(fleet, cluster, id);
+  else if (cluster === GLOBAL_CLUSTER || cluster !== (joinToken?.region ?? cluster)) {
+    const region = joinToken?.region ?? "REGION";
     throw new AppError("bad-request", `this token is not for joining ${cluster}`, {
       hint: `Write --region ${region}.`,
     });
@@ -118,8 +118,11 @@ async function certificate(given: string, options: Flags & KeepFlags): Promise<v
   print(options.output, answer, () => revokedText(`certificate ${serial}${earlier}`, answer));
   if (isSerial && revokedTokens.length + kept.length === 0)
     note("Agents keep no list of certificates, so they cannot check this serial number. Make sure that it is correct.");
-  const own = certificateFor(fleet, cluster, process.env);
-  if (own !== undefined && certificateId(new X509Certificate(own.certificate).serialNumber) === answer.revoked)
+  const callerKeys = certificateFor(fleet, cluster, process.env);
+  if (
+    callerKeys !== undefined &&
+    certificateId(new X509Certificate(callerKeys.certificate).serialNumber) === answer.revoked
+  )
     note(
       `This command used that certificate. \`patina tls client --ca DIR --out DIR --name NAME --right operate\` issues a new one for ${cluster}.`,
     );

@@ -52,20 +52,20 @@ export async function revokeHost(
   const request = revocationOf(hostId(cluster, node));
   const others = agentsOfCluster(fleet, cluster).filter((agent) => agent.api !== api);
   // A failure in the host's own cluster is thrown only at the end, so that the other tier is still notified.
-  const [own] = await Promise.allSettled([revokeAtEach(others, cluster, request)]);
+  const [ownClusterResult] = await Promise.allSettled([revokeAtEach(others, cluster, request)]);
   const otherTier = cluster === GLOBAL_CLUSTER ? Object.values(fleet.regions).flat() : fleet.global;
   await notifyEach(otherTier, request, "until the next heartbeat between the tiers");
   if (api !== undefined && certificateFor(fleet, cluster, process.env) !== undefined) {
     // Once the host knows, its agent stops serving outdated data.
     await request(new PatinaClient(api, { timeoutMs: NOTIFY_TIMEOUT_MS })).catch(() => undefined);
   }
-  if (own.status === "rejected") throw own.reason;
-  return own.value;
+  if (ownClusterResult.status === "rejected") throw ownClusterResult.reason;
+  return ownClusterResult.value;
 }
 
 export function revokedText(what: string, { tokens = [] }: Revoked): string {
-  const ended = tokens.map(({ id, name, right }) => printable(`  and token ${id} (${right}) ${name}`.trimEnd()));
-  return [`${what} is revoked`, ...ended, ""].join("\n");
+  const tokenLines = tokens.map(({ id, name, right }) => printable(`  and token ${id} (${right}) ${name}`.trimEnd()));
+  return [`${what} is revoked`, ...tokenLines, ""].join("\n");
 }
 
 /**
@@ -122,15 +122,24 @@ export async function findHost(
   const apis = new Map([self, ...members].map(({ nodeId, meta }) => [nodeId, meta.api]));
   const namedApi = agents.find(({ name }) => name === given)?.api;
   // Match the argument against workers' names, routers' names, and addresses.
-  const named = [
+  const namedNodes = [
     ...workers.flatMap(({ worker, node }) => (worker === given ? node : [])),
     ...Object.keys(names).filter((node) => names[node] === given),
     ...[...apis].flatMap(([node, api]) => (api === namedApi || URL.parse(api)?.hostname === given ? node : [])),
   ];
   // A full node id is accepted even if the cluster no longer knows it.
-  const all = [...apis.keys(), ...unheard.map(({ nodeId }) => nodeId), ...evicted, ...(isNodeId(given) ? [given] : [])];
+  const candidateIds = [
+    ...apis.keys(),
+    ...unheard.map(({ nodeId }) => nodeId),
+    ...evicted,
+    ...(isNodeId(given) ? [given] : []),
+  ];
   // A prefix needs eight digits, because a shorter one could be a mistyped name, and a revocation cannot be reverted.
-  const nodes = [...new Set(named.length > 0 ? named : all.filter((id) => given.length >= 8 && id.startsWith(given)))];
+  const nodes = [
+    ...new Set(
+      namedNodes.length > 0 ? namedNodes : candidateIds.filter((id) => given.length >= 8 && id.startsWith(given)),
+    ),
+  ];
   const withState = (id: string): string =>
     `${id} (${[self, ...members].find(({ nodeId }) => nodeId === id)?.state ?? "no member"})`;
   const [node] = nodes;

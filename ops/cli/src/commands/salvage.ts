@@ -191,10 +191,10 @@ async function sourcesOf(
  * because they hold the bad rows that the rollback was meant to remove.
  */
 async function selectedFiles(fleet: Fleet, { region, agent, rollback }: RegionFlags): Promise<HeldFile[]> {
-  const all = agentsOfCluster(fleet, region);
-  const agents = all.filter(({ name }) => name === (agent ?? name));
+  const clusterAgents = agentsOfCluster(fleet, region);
+  const agents = clusterAgents.filter(({ name }) => name === (agent ?? name));
   if (agent !== undefined && agents.length === 0) {
-    const hint = `Its agents are ${all.map(({ name }) => name).join(", ")}.`;
+    const hint = `Its agents are ${clusterAgents.map(({ name }) => name).join(", ")}.`;
     throw new AppError("member-unknown", `${region} has no agent ${agent}`, { hint });
   }
   // `silent` has a message for each agent that did not respond. A file's `rollback` is the generation that its rollback
@@ -202,12 +202,13 @@ async function selectedFiles(fleet: Fleet, { region, agent, rollback }: RegionFl
   const { files, silent } = await heldFiles(agents);
   for (const text of silent) note(text);
   if (silent.length > 0) process.exitCode = EXIT.unreachable;
-  for (const other of new Set(files.map((file) => file.rollback))) {
-    if (other !== null && rollback?.includes(other) !== true)
-      note(`Rows that a rollback removed are left out: select them with --rollback ${other}.`);
+  for (const fileGeneration of new Set(files.map((file) => file.rollback))) {
+    if (fileGeneration !== null && rollback?.includes(fileGeneration) !== true)
+      note(`Rows that a rollback removed are left out: select them with --rollback ${fileGeneration}.`);
   }
-  for (const named of rollback ?? []) {
-    if (!files.some((file) => file.rollback === named)) note(`No agent has rows for --rollback ${named}.`);
+  for (const requestedGeneration of rollback ?? []) {
+    if (!files.some((file) => file.rollback === requestedGeneration))
+      note(`No agent has rows for --rollback ${requestedGeneration}.`);
   }
   const selected: readonly (number | null)[] = rollback ?? [null];
   return files.filter((file) => selected.includes(file.rollback));

@@ -46,15 +46,15 @@ export async function printTypes(client: PatinaClient): Promise<void> {
 
 /** Renders one column. A constraint such as `CHECK (state IN ('a', 'b'))` becomes a union of string literals. */
 function fieldOf({ name, type, affinity, definition, isNullable }: Column): string {
-  const [, checked, choices = ""] =
+  const [, checkedColumn, choices = ""] =
     /CHECK\s*\(\s*(\w+)\s+IN\s*\(((?:\s*'[\w -]*'\s*,?)+)\)\s*\)/i.exec(definition) ?? [];
-  const usual = DECLARED[type] ?? TYPES[affinity.toLowerCase()] ?? "unknown";
-  const own =
-    checked === name
+  const plainType = DECLARED[type] ?? TYPES[affinity.toLowerCase()] ?? "unknown";
+  const fieldType =
+    checkedColumn === name
       ? choices
           .trim()
           .split(/\s*,\s*/)
           .join(" | ")
-      : usual;
-  return `    ${JSON.stringify(name)}: ${own}${isNullable ? " | null" : ""};\n`;
+      : plainType;
+  return `    ${JSON.stringify(name)}: ${fieldType}${isNullable ? " | null" : ""};\n`;
 }

@@ -173,9 +173,10 @@ async function apply(files: readonly string[], options: SchemaFlags): Promise<vo
   if (!answer.applied) return print(options.output, { ...answer, adopted: [] }, () => planText(answer));
   note(planText(answer).trimEnd());
   // `through` marks an agent that is reached through a tunnel. The others cannot be polled then.
-  const reached = agents.filter(({ through }) => through !== undefined);
-  if (reached.length > 0) note(`This host reaches only one agent of ${name}. The others get the schema from that one.`);
-  const adopted = await waitForAll(reached.length > 0 ? reached : agents, answer, waitMs(options));
+  const tunnelledAgents = agents.filter(({ through }) => through !== undefined);
+  if (tunnelledAgents.length > 0)
+    note(`This host reaches only one agent of ${name}. The others get the schema from that one.`);
+  const adopted = await waitForAll(tunnelledAgents.length > 0 ? tunnelledAgents : agents, answer, waitMs(options));
   print(options.output, { ...answer, adopted }, () => {
     return `${pc.green("applied")} version ${answer.version}, adopted by ${adopted.length} of ${agents.length} agents of ${name}\n`;
   });

@@ -178,8 +178,8 @@ export async function writerOf({ region, worker, ...options }: ExecFlags): Promi
       `region ${region}`,
     );
   }
-  const own = agents.filter(({ name }) => name === worker);
-  if (own.length > 0) return findAgent(own, `the worker ${worker}`);
+  const workerAgents = agents.filter(({ name }) => name === worker);
+  if (workerAgents.length > 0) return findAgent(workerAgents, `the worker ${worker}`);
   throw new AppError("bad-request", `${region} has no agent for the worker ${worker}`, {
     hint: `\`patina workers list --region ${region}\` lists the workers.`,
   });

@@ -28,19 +28,24 @@ export interface AgentState {
   readonly refusal?: string | undefined;
 }
 
-export async function readinessOf(of: FleetAgent): Promise<AgentState> {
-  const { name, api } = of;
+export async function readinessOf(fleetAgent: FleetAgent): Promise<AgentState> {
+  const { name, api } = fleetAgent;
   const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
   // `/readyz` needs no credential, so this second request tests the credential.
   const credentialCheck = client.call(API.getFleet).then(() => undefined, asAppError);
   return client.readiness().then(
     async (readiness) => {
       const error = await credentialCheck;
-      return { agent: name, of, readiness, refusal: error?.code === "credential-refused" ? error.message : undefined };
+      return {
+        agent: name,
+        of: fleetAgent,
+        readiness,
+        refusal: error?.code === "credential-refused" ? error.message : undefined,
+      };
     },
     (thrown: unknown) => ({
       agent: name,
-      of,
+      of: fleetAgent,
       readiness: undefined,
       isUntrusted: isUntrusted(thrown),
       hasExpired: isExpired(thrown),
@@ -49,9 +54,9 @@ export async function readinessOf(of: FleetAgent): Promise<AgentState> {
 }
 
 export function agentFacts(cluster: string, state: AgentState, hostIndex: WorkerHostIndex): AgentFacts {
-  const { agent, of, readiness, refusal } = state;
+  const { agent, of: fleetAgent, readiness, refusal } = state;
   // If several hosts have used this address, the address does not identify a node.
-  const [node, ...more] = hostIndex.nodesAt(of.api);
+  const [node, ...more] = hostIndex.nodesAt(fleetAgent.api);
   const soleNode = more.length === 0 ? node : undefined;
   const name = hostIndex.label(agent, soleNode);
   if (state.hasExpired === true) return { name, state: "expired" };
@@ -62,13 +67,13 @@ export function agentFacts(cluster: string, state: AgentState, hostIndex: Worker
   }
   // The agent did not respond, so find the node to suggest for removal. If several hosts have used its address, the
   // worker name must match too, or the suggested command could remove the wrong worker.
-  const own = soleNode ?? hostIndex.nodesAt(of.api, agent)[0];
+  const nodeToRemove = soleNode ?? hostIndex.nodesAt(fleetAgent.api, agent)[0];
   const successor = soleNode && hostIndex.successorOf(soleNode);
   return {
     name,
     state: "silent",
-    through: of.through,
+    through: fleetAgent.through,
     successor,
-    removal: own && hostIndex.removalCommand(own, cluster),
+    removal: nodeToRemove && hostIndex.removalCommand(nodeToRemove, cluster),
   };
 }

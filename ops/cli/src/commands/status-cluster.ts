@@ -58,36 +58,38 @@ export async function gatherClusterStatus(
   down?: "some" | "all",
 ): Promise<ClusterStatus> {
   const agentsWithReadiness = (ready: boolean): FleetAgent[] =>
-    probed.flatMap(({ of, readiness }) => (readiness?.ready === ready ? of : []));
+    probed.flatMap(({ of: fleetAgent, readiness }) => (readiness?.ready === ready ? fleetAgent : []));
   const up = [...agentsWithReadiness(true), ...agentsWithReadiness(false)];
   // The list of a large region's workers is long, so a healthy region is not asked for it.
   const isHealthy = probed.every(({ readiness, refusal }) => readiness?.ready === true && refusal === undefined);
   const hostIndex = isHealthy || cluster === GLOBAL_CLUSTER ? new WorkerHostIndex() : await WorkerHostIndex.at(up);
   // A host that an operator has removed is not expected to respond, so it is not counted as down.
-  const states = probed.filter(({ of, readiness }) => readiness !== undefined || !hostIndex.isRemoved(of.api));
+  const states = probed.filter(
+    ({ of: fleetAgent, readiness }) => readiness !== undefined || !hostIndex.isRemoved(fleetAgent.api),
+  );
   const agents = states.map((state) => agentFacts(cluster, state, hostIndex));
   const isAllDown = down === "all" || (up.length === 0 && states.length > 0);
-  const [apps, ofAgents, ofMembers, ofStore, pendingRestore] = await Promise.all([
+  const [apps, backupFacts, memberFacts, storeFacts, pendingRestore] = await Promise.all([
     appsIn(cluster, up),
     backupAt(up),
     membershipFacts(cluster, up, fleet.global),
     down !== undefined || up.length < states.length ? askStore(fleet, cluster, isAllDown) : undefined,
     up[0] && pendingRestoreAt(up[0].api),
   ]);
-  const { ageMs: storedAgeMs, isUnread, ...stored } = ofStore ?? {};
+  const { ageMs: storedAgeMs, isUnread, ...stored } = storeFacts ?? {};
   const reportedTexts = agents.flatMap(({ reported = [] }) => reported.map(({ text }) => text));
   const figures: ClusterFigures = {
     cluster,
     agents: states.length,
     ready: agentsWithReadiness(true).length,
     apps,
-    checkpoint_age_ms: storedAgeMs ?? ofAgents.backup?.ageMs ?? null,
-    checkpoint_waiting_ms: ofAgents.backup?.waitingMs ?? null,
+    checkpoint_age_ms: storedAgeMs ?? backupFacts.backup?.ageMs ?? null,
+    checkpoint_waiting_ms: backupFacts.backup?.waitingMs ?? null,
     ...(isUnread === true && { checkpoint_unknown: true }),
-    ...(ofAgents.refusal !== undefined && { refused: true }),
+    ...(backupFacts.refusal !== undefined && { refused: true }),
   };
   // `isAllAsked` says that this command has probed every agent itself, so that `agents` is complete.
-  const facts = { cluster, agents, isAllAsked: true, ...ofAgents, ...ofMembers, ...stored, pendingRestore };
+  const facts = { cluster, agents, isAllAsked: true, ...backupFacts, ...memberFacts, ...stored, pendingRestore };
   return { figures, facts: { ...facts, ownEnding: ownCertificateWarning(fleet, cluster, reportedTexts) }, up };
 }
 

@@ -41,33 +41,33 @@ export async function gatherFleetStatus(
       ? gatherClusterStatus(fleet, cluster, states)
       : gatherStatusIndirectly(fleet, cluster, states, indirectReports);
   };
-  const routers = gather([GLOBAL_CLUSTER, fleet.global]);
-  const answering = bestQueryTargets(fleet);
+  const globalStatus = gather([GLOBAL_CLUSTER, fleet.global]);
+  const queryTargets = bestQueryTargets(fleet);
   // The routers know every app. In a standalone fleet, the workers do.
-  const fleetWideAgents = answering.then(async ({ kind, agents }) =>
-    kind === "standalone" ? agents : (await routers).up,
+  const fleetWideAgents = queryTargets.then(async ({ kind, agents }) =>
+    kind === "standalone" ? agents : (await globalStatus).up,
   );
-  const [regions, hurt] = await Promise.all([
+  const [regions, appHealth] = await Promise.all([
     Promise.all(Object.entries(fleet.regions).map(gather)),
     // The smallest page is enough, because each page also summarises the whole fleet.
     fleetWideAgents.then(async (agents) =>
       firstResponse(agents, async (it) => it.call(API.listAppHealth, { query: { limit: 1 } })),
     ),
   ]);
-  const unheard = await overdueHeartbeats((await routers).up, regions);
+  const overdueMsByRegion = await overdueHeartbeats((await globalStatus).up, regions);
   const completed = regions.map(async (it): Promise<ClusterStatus> => {
     // Keep a heartbeat age that an entry agent has already reported.
-    const { cluster, unheardMs = unheard.get(cluster) } = it.facts;
-    return { ...it, facts: { ...it.facts, unheardMs, ...(hurt === undefined && (await ownAppsOf(it))) } };
+    const { cluster, unheardMs = overdueMsByRegion.get(cluster) } = it.facts;
+    return { ...it, facts: { ...it.facts, unheardMs, ...(appHealth === undefined && (await ownAppsOf(it))) } };
   });
-  const [{ kind, partialViewError }, { figures, facts, up }] = await Promise.all([answering, routers]);
+  const [{ kind, partialViewError }, { figures, facts, up }] = await Promise.all([queryTargets, globalStatus]);
   const global: ClusterStatus = {
-    figures: kind === "standalone" ? { ...figures, apps: hurt?.total ?? null, standalone: true } : figures,
+    figures: kind === "standalone" ? { ...figures, apps: appHealth?.total ?? null, standalone: true } : figures,
     // If no router responds, `partialView` says why some regions may be missing from the result.
     facts: { ...facts, partialView: up.length === 0 ? partialViewError?.message : undefined },
     up,
   };
-  return { seen: [...(await Promise.all(completed)), global], hurt: hurt?.hurt };
+  return { seen: [...(await Promise.all(completed)), global], hurt: appHealth?.hurt };
 }
 
 /** Without a router, each region still knows which apps are unhealthy there, and which have just lost their last endpoint. */
@@ -107,9 +107,9 @@ async function firstResponse<T>(
  */
 async function overdueHeartbeats(
   routers: readonly FleetAgent[],
-  seen: readonly ClusterStatus[],
+  regionStatuses: readonly ClusterStatus[],
 ): Promise<Map<string, number>> {
-  const running = new Set(seen.flatMap(({ figures }) => (figures.ready > 0 ? figures.cluster : [])));
+  const running = new Set(regionStatuses.flatMap(({ figures }) => (figures.ready > 0 ? figures.cluster : [])));
   const ask = async ({ api }: FleetAgent): Promise<Regions> =>
     new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.listRegions);
   for (let poll = 1; ; poll++) {

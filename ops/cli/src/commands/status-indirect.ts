@@ -41,7 +41,9 @@ export async function gatherStatusIndirectly(
   indirectReports: Promise<ReadonlyMap<string, IndirectReport>>,
 ): Promise<ClusterStatus> {
   // An entry agent (`through`) counts even without a response, because its silence does show that it is down.
-  const reached = states.filter(({ of, readiness }) => readiness !== undefined || of.through !== undefined);
+  const reached = states.filter(
+    ({ of: fleetAgent, readiness }) => readiness !== undefined || fleetAgent.through !== undefined,
+  );
   const unreached = states.length - reached.length;
   if (unreached === 0) return gatherClusterStatus(fleet, cluster, states);
   const indirect = (await indirectReports).get(cluster);

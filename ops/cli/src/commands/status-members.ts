@@ -33,10 +33,12 @@ export async function membershipFacts(
     const revoked = await revokedIn(cluster, client, answer);
     const others = answer.members.filter((member) => !revoked.includes(member));
     // A responding agent counts as revoked only if no valid member has taken over its address.
-    const running = up.filter(({ api }) => revoked.some(isAt(api)) && ![answer.self, ...others].some(isAt(api)));
+    const revokedButRunning = up.filter(
+      ({ api }) => revoked.some(isAt(api)) && ![answer.self, ...others].some(isAt(api)),
+    );
     const names = runningButDeclaredDead([answer.self, ...others], up);
     return {
-      revoked: running.map(({ name }) => name),
+      revoked: revokedButRunning.map(({ name }) => name),
       unheard: await unheardIn(cluster, agent, answer),
       cut: names.length === 0 ? undefined : { by: agent.name, names },
       routerHosts: routerHostsAmong(
@@ -75,12 +77,12 @@ async function revokedIn(cluster: string, client: PatinaClient, { members }: Mem
  */
 async function unheardIn(
   cluster: string,
-  asked: FleetAgent,
+  respondingAgent: FleetAgent,
   { unheard = [] }: Members,
 ): Promise<NonNullable<Facts["unheard"]>> {
   if (unheard.length === 0) return [];
   const where = cluster === GLOBAL_CLUSTER ? "--global" : `--region ${cluster}`;
-  const hostIndex = await WorkerHostIndex.at([asked]);
+  const hostIndex = await WorkerHostIndex.at([respondingAgent]);
   return unheard.map(({ nodeId, worker }) => {
     const name = worker ?? nodeId.slice(0, 8);
     const removal = hostIndex.removalCommand(nodeId, cluster) ?? `patina workers remove ${name} ${where}`;

@@ -44,18 +44,18 @@ export function addStatus(program: Command): void {
 }
 
 async function status(options: StatusFlags): Promise<void> {
-  const { seen, hurt } = await gatherFleetStatus(await fleetToRead(options));
-  const findings = judgeFleet({ clusters: seen.map(({ facts }) => facts), hurt });
+  const { seen: statuses, hurt } = await gatherFleetStatus(await fleetToRead(options));
+  const findings = judgeFleet({ clusters: statuses.map(({ facts }) => facts), hurt });
   // A finding holds the further findings that it causes. This list has both.
-  const all = withEffects(findings);
+  const findingsWithEffects = withEffects(findings);
   // Scripts treat any entry of `warnings` as something to fix, and scaling an app to zero must not fail them.
-  const listed = all.filter(({ name }) => name !== "emptied-apps");
-  const clusters = seen.map(({ figures }) => {
-    const isOwn = ({ cluster }: Finding): boolean => cluster === figures.cluster;
-    const clusterFindings = listed.filter(isOwn);
+  const listed = findingsWithEffects.filter(({ name }) => name !== "emptied-apps");
+  const clusters = statuses.map(({ figures }) => {
+    const isInCluster = ({ cluster }: Finding): boolean => cluster === figures.cluster;
+    const clusterFindings = listed.filter(isInCluster);
     const problems = clusterFindings.filter(({ severity }) => severity === "problem").map(({ text }) => text);
     const warnings = clusterFindings.filter(({ severity }) => severity !== "problem").map(({ text }) => text);
-    return { ...figures, problems, warnings, findings: findings.filter(isOwn) };
+    return { ...figures, problems, warnings, findings: findings.filter(isInCluster) };
   });
   print(options.output, clusters, () => {
     const appFindings = findings.filter(({ subject }) => subject === APPS);
@@ -68,10 +68,10 @@ async function status(options: StatusFlags): Promise<void> {
     const healthy = findings.length === 0 ? `${pc.green("The fleet is healthy.")}\n` : "";
     // Collect the regions that could not be checked for apps that recently lost their last endpoint. `hurt` is the
     // router's report on apps, which lacks this check in older releases.
-    const ofRouter = hurt === undefined ? [] : (hurt.emptied?.unchecked ?? [OLD_ROUTER]);
+    const uncheckedByRouter = hurt === undefined ? [] : (hurt.emptied?.unchecked ?? [OLD_ROUTER]);
     // An unreachable region is left out here, because it is already reported as a finding.
-    const unchecked = [...ofRouter, ...seen.flatMap(({ facts }) => facts.emptied?.unchecked ?? [])].filter(
-      ({ region }) => !all.some(({ name, cluster }) => name === "lost-region" && cluster === region),
+    const unchecked = [...uncheckedByRouter, ...statuses.flatMap(({ facts }) => facts.emptied?.unchecked ?? [])].filter(
+      ({ region }) => !findingsWithEffects.some(({ name, cluster }) => name === "lost-region" && cluster === region),
     );
     const limits = unchecked.length === 0 ? "" : `${pc.dim(`${uncheckedText(unchecked)}.`)}\n`;
     return [linesOf(appFindings), table, linesOf(otherFindings), healthy + limits]
@@ -79,7 +79,7 @@ async function status(options: StatusFlags): Promise<void> {
       .join("\n");
   });
   // `SEVERITIES` starts with the most severe.
-  if (all.some(({ severity }) => SEVERITIES.indexOf(severity) <= SEVERITIES.indexOf(options.failOn)))
+  if (findingsWithEffects.some(({ severity }) => SEVERITIES.indexOf(severity) <= SEVERITIES.indexOf(options.failOn)))
     process.exitCode = EXIT.findings;
 }
 

@@ -14,12 +14,12 @@ import { counted, print } from "../output.js";
 import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
 
 const TIMEOUT_MS = 5000;
-const OF_EVERY_AGENT = ["/readyz", "/metrics"];
+const BASIC_PATHS = ["/readyz", "/metrics"];
 /** The detailed responses grow with the cluster, so they are fetched from only this many agents per cluster. */
 const DETAILED_AGENTS_MAX = 20;
-const DETAILS = ["/v1/members", "/v1/digest", "/v1/schema", "/v1/fleet", "/v1/checkpoint-notes"];
-const OF_REGIONS = ["/v1/border", "/v1/workers"];
-const OF_ROUTERS = ["/v1/regions", "/v1/switches", "/v1/index"];
+const DETAIL_PATHS = ["/v1/members", "/v1/digest", "/v1/schema", "/v1/fleet", "/v1/checkpoint-notes"];
+const WORKER_PATHS = ["/v1/border", "/v1/workers"];
+const ROUTER_PATHS = ["/v1/regions", "/v1/switches", "/v1/index"];
 
 export function addSupport(program: Command): void {
   withCommon(
@@ -35,13 +35,13 @@ export function addSupport(program: Command): void {
 async function support(options: CommonOptions & { readonly region?: string; readonly out: string }): Promise<void> {
   const fleet = await fleetToRead(options);
   const regions = options.region === undefined ? Object.keys(fleet.regions) : [options.region];
-  const asked = [...regions, GLOBAL_CLUSTER].flatMap((cluster) => {
-    const details = [...DETAILS, ...(cluster === GLOBAL_CLUSTER ? OF_ROUTERS : OF_REGIONS)];
+  const targets = [...regions, GLOBAL_CLUSTER].flatMap((cluster) => {
+    const details = [...DETAIL_PATHS, ...(cluster === GLOBAL_CLUSTER ? ROUTER_PATHS : WORKER_PATHS)];
     return agentsOfCluster(fleet, cluster).map(({ name, api }, at) => {
-      return { cluster, name, api, paths: [...OF_EVERY_AGENT, ...(at < DETAILED_AGENTS_MAX ? details : [])] };
+      return { cluster, name, api, paths: [...BASIC_PATHS, ...(at < DETAILED_AGENTS_MAX ? details : [])] };
     });
   });
-  const agents = await mapLimited(asked, async ({ paths, ...agent }) => ({
+  const agents = await mapLimited(targets, async ({ paths, ...agent }) => ({
     ...agent,
     answers: await answersOf(agent, paths),
   }));

@@ -44,9 +44,9 @@ async function list(options: CommonOptions): Promise<void> {
 async function setSwitch(state: "on" | "off", kind: Kind, name: string, options: CommonOptions): Promise<void> {
   const answers = await askEach(routersOf(await fleetOf(options)), async (client) => {
     // Each list holds the names that are switched off, and a request replaces all the lists.
-    const now = await client.call(API.getSwitches);
-    const others = now[KINDS[kind]].filter((each) => each !== name);
-    const body = { ...now, [KINDS[kind]]: state === "off" ? [...others, name] : others };
+    const current = await client.call(API.getSwitches);
+    const others = current[KINDS[kind]].filter((each) => each !== name);
+    const body = { ...current, [KINDS[kind]]: state === "off" ? [...others, name] : others };
     return client.call(API.setSwitches, { body, timeoutMs: SET_TIMEOUT_MS });
   });
   show(options, answers);

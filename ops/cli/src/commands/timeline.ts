@@ -66,16 +66,16 @@ async function fleetTimeline(fleet: Fleet, flags: Flags): Promise<Timeline> {
       ? { gaps: lacks }
       : { missing: lacks };
   };
-  const whole = await askJournals(
+  const fleetWide = await askJournals(
     fleet,
     async (agent) => agentTimeline(agent, flags),
     ({ gaps }) => gaps.length === 0,
   ).catch((thrown: unknown) => missing(GLOBAL_CLUSTER, thrown));
   // The result has no `entries` if the request failed, and only then are the regions asked.
-  const regions = (whole.entries === undefined ? Object.keys(fleet.regions) : []).map(async (region) =>
+  const regions = (fleetWide.entries === undefined ? Object.keys(fleet.regions) : []).map(async (region) =>
     clusterTimeline(fleet, region, flags).catch((thrown: unknown) => missing(region, thrown)),
   );
-  return mergeTimelines([whole, ...(await Promise.all(regions))], flags.limit);
+  return mergeTimelines([fleetWide, ...(await Promise.all(regions))], flags.limit);
 }
 
 async function clusterTimeline(fleet: Fleet, cluster: string, flags: Flags): Promise<Timeline> {

@@ -162,11 +162,11 @@ async function issue({ ca, out, role, node, nodeDir, days, host: hosts, renew }:
     throw new AppError("bad-request", "--renew keeps the node that the certificate names");
   }
   if (node !== undefined && !isNodeId(node)) throw new AppError("bad-request", `--node ${node}: not 32 hex digits`);
-  const known = node ?? (nodeDir === undefined ? undefined : nodeIn(nodeDir));
+  const existingNode = node ?? (nodeDir === undefined ? undefined : nodeIn(nodeDir));
   const member =
     renew === true
       ? await renewMember(out, authority, { days: daysOf(days), hosts })
-      : await issueMember(out, authority, { role, node: known, days: daysOf(days), hosts: hosts ?? [] });
+      : await issueMember(out, authority, { role, node: existingNode, days: daysOf(days), hosts: hosts ?? [] });
   const paths = memberPathsIn(out);
   note(`${out} is ${pc.bold(memberUri(member))}`);
   // The default lifetime is expected to end with the CA's, so only a shortened explicit --days is worth a note.

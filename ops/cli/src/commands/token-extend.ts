@@ -39,11 +39,11 @@ export async function extendToken(
       hint: `\`patina token list ${clusterFlag(cluster)}\` shows its tokens. A revoked one cannot be extended.`,
     });
   }
-  const pair = certificateFor(fleet, cluster, process.env);
-  const at = Math.floor(systemNow().wallMs);
+  const operatorKeys = certificateFor(fleet, cluster, process.env);
+  const nowMs = Math.floor(systemNow().wallMs);
   const body = {
     expires_in_seconds: seconds,
-    ...(pair && { signed: signGrant(pair, extensionOf(id, at + seconds * 1000), at) }),
+    ...(operatorKeys && { signed: signGrant(operatorKeys, extensionOf(id, nowMs + seconds * 1000), nowMs) }),
   };
   return new PatinaClient(holder.api).call(API.extendToken, { path: { id }, body });
 }

@@ -79,8 +79,10 @@ async function create(options: CreateOptions): Promise<void> {
   const body = { right, name, ...(apps && { apps }), expires_in_seconds: secondsIn(options.expires) };
   const fleet = await fleetOf(options);
   const client = await agentOf(fleet, options);
-  const pair = right === "operate" ? certificateFor(fleet, clusterOf(options), process.env) : undefined;
-  const made = await (pair === undefined ? client.call(API.createToken, { body }) : createSigned(client, body, pair));
+  const operatorKeys = right === "operate" ? certificateFor(fleet, clusterOf(options), process.env) : undefined;
+  const made = await (operatorKeys === undefined
+    ? client.call(API.createToken, { body })
+    : createSigned(client, body, operatorKeys));
   print(output, made, () => `${made.token}\n`);
   if (output === "table")
     note(pc.dim(`${made.id} may ${right} until ${made.expires}. This is the only time it is shown.`));
@@ -93,20 +95,20 @@ async function create(options: CreateOptions): Promise<void> {
 async function createSigned(
   client: PatinaClient,
   wanted: Arguments<typeof API.createToken>["body"],
-  pair: KeyPair,
+  operatorKeys: KeyPair,
 ): Promise<TokenDocument> {
   const { id, token } = newTokenText(newBytes);
   const hash = hashOf(token);
-  const at = Math.floor(systemNow().wallMs);
-  const grant = signGrant(pair, { id, hash, expiresMs: at + wanted.expires_in_seconds * 1000 }, at);
+  const nowMs = Math.floor(systemNow().wallMs);
+  const grant = signGrant(operatorKeys, { id, hash, expiresMs: nowMs + wanted.expires_in_seconds * 1000 }, nowMs);
   const body = { ...wanted, signed: { id, hash, ...grant } };
   return { ...(await client.call(API.createToken, { body })), token };
 }
 
 async function list(options: ClusterOptions): Promise<void> {
   const client = await agentOf(await fleetOf(options), options);
-  const { tokens: ofApi, join_tokens: joins = [] } = await client.call(API.listTokens);
-  const tokens = [...ofApi, ...joins];
+  const { tokens: apiTokens, join_tokens: joins = [] } = await client.call(API.listTokens);
+  const tokens = [...apiTokens, ...joins];
   print(options.output, tokens, () => {
     const rows = tokens.map(
       ({ id, name, right, expires, apps = ["all"], created = "-", by = "-", problem = "-", networks = [] }) => {
@@ -130,11 +132,11 @@ export async function revokeToken(
 ): Promise<void> {
   const id = idInToken(given) ?? idInJoinToken(given) ?? given;
   const cluster = clusterOf(options);
-  const asked = { path: { id }, query: { issued: options.keepIssued === true ? "keep" : undefined } };
+  const request = { path: { id }, query: { issued: options.keepIssued === true ? "keep" : undefined } };
   const fleet = await fleetOf(options);
   const agents = agentsOfCluster(fleet, cluster);
   if (!(await confirmPlan(options, await tokenPlan(fleet, cluster, id, options)))) return;
-  const answer = await revokeAtEach(agents, cluster, async (client) => client.call(API.revokeToken, asked));
+  const answer = await revokeAtEach(agents, cluster, async (client) => client.call(API.revokeToken, request));
   print(options.output, answer, () => revokedText(id, answer));
 }
 

@@ -124,7 +124,7 @@ class Tour {
   }
 
   /** Resolves the app as a step called `what`, and waits for a live answer from every region except `lostRegion`. */
-  async #resolve(fleet: LocalFleet, app: string, what: string, gone?: string): Promise<Placement> {
+  async #resolve(fleet: LocalFleet, app: string, what: string, lostRegion?: string): Promise<Placement> {
     const router = await findRouter(fleet.layout.fleet);
     const ask = async (): Promise<Placement> =>
       router.call(API.getPlacement, { path: { app }, query: { near: REGION } });
@@ -133,7 +133,7 @@ class Tour {
       // On a busy computer a region may answer late, or from an agent that is still catching up.
       await until(`every region of ${app} answers`, async () => {
         last = await ask();
-        return last.regions.every(({ region, grade }) => grade === "live" || region === gone);
+        return last.regions.every(({ region, grade }) => grade === "live" || region === lostRegion);
       });
       return must(last, "a placement");
     });

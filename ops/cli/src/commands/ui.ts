@@ -44,17 +44,17 @@ async function ui(options: CommonOptions & { readonly port: string }): Promise<v
   const app = new Hono().onError((thrown) => problemResponse(thrown));
   app.get("*", async (c) => {
     // Browsers share cookies between ports, so the cookie's name includes the port.
-    const cookie = `patina-${server.port}`;
-    const given = c.req.query("key");
-    if (!(await timingSafeEqual(given ?? getCookie(c, cookie) ?? "", key))) {
+    const cookieName = `patina-${server.port}`;
+    const keyInUrl = c.req.query("key");
+    if (!(await timingSafeEqual(keyInUrl ?? getCookie(c, cookieName) ?? "", key))) {
       throw new AppError("credential-missing", "the key is missing", {
         hint: "Open the whole address that `patina ui` has printed.",
       });
     }
     const { pathname, search } = new URL(c.req.url);
     // On the first visit, move the key into a cookie, and redirect so that it leaves the address bar.
-    if (given !== undefined) setCookie(c, cookie, key, { httpOnly: true, sameSite: "Strict" });
-    if (given !== undefined || pathname === "/") return c.redirect("/ui/");
+    if (keyInUrl !== undefined) setCookie(c, cookieName, key, { httpOnly: true, sameSite: "Strict" });
+    if (keyInUrl !== undefined || pathname === "/") return c.redirect("/ui/");
     if (!DASHBOARD_PATHS.test(pathname)) return c.notFound();
     const ask = async (): Promise<Response> =>
       authorizedFetch(agent.url + pathname + search, { signal: AbortSignal.timeout(TIMEOUT_MS) });

@@ -176,9 +176,9 @@ async function check(cluster: string, agents: readonly FleetAgent[], options: Ve
   // A host that an operator has removed is not expected to respond, and is left out of the result.
   const hostIndex = answering.length === agents.length ? new WorkerHostIndex() : await WorkerHostIndex.at(answering);
   const isExpected = agents.map((it) => answering.includes(it) || !hostIndex.isRemoved(it.api));
-  const expected = <T>(all: readonly T[]): T[] => all.filter((_, i) => isExpected[i]);
-  const equal = answers.length === expected(agents).length && differences === undefined;
-  return { cluster, equal, agents: expected(digests), differences, scrubs: scrubs && expected(scrubs) };
+  const onlyExpected = <T>(perAgent: readonly T[]): T[] => perAgent.filter((_, i) => isExpected[i]);
+  const equal = answers.length === onlyExpected(agents).length && differences === undefined;
+  return { cluster, equal, agents: onlyExpected(digests), differences, scrubs: scrubs && onlyExpected(scrubs) };
 }
 
 /**
@@ -243,9 +243,11 @@ function differenceTexts({ cluster, differences }: ClusterCheck): string[] {
   const lag = differences.sameHoldings
     ? []
     : [`${cluster}: ${pc.yellow("not all versions are everywhere yet")}: this may only be replication lag\n`];
-  const odd = differences.sameHoldings ? agentsDifferingFromMajority(differences) : [];
+  const outliers = differences.sameHoldings ? agentsDifferingFromMajority(differences) : [];
   const remedy =
-    odd.length === 0 ? [] : [`${cluster}: ${pc.yellow(`different from the majority: ${odd.join(", ")}`)}: ${REMEDY}\n`];
+    outliers.length === 0
+      ? []
+      : [`${cluster}: ${pc.yellow(`different from the majority: ${outliers.join(", ")}`)}: ${REMEDY}\n`];
   return [...shown, ...more(differences.buckets.length), ...lag, ...remedy];
 }
 

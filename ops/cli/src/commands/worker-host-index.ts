@@ -68,9 +68,9 @@ export class WorkerHostIndex {
 
   /** Returns `name`, followed by the node id and address if another host has used the same worker name. */
   label(name: string, node: string | undefined): string {
-    const own = this.#nodes.find((it) => it.node === node);
-    const isShared = this.#nodes.some((it) => it.worker === own?.worker && it !== own);
-    return own !== undefined && isShared ? `${name} (${describeNode(own)})` : name;
+    const entry = this.#nodes.find((it) => it.node === node);
+    const isShared = this.#nodes.some((it) => it.worker === entry?.worker && it !== entry);
+    return entry !== undefined && isShared ? `${name} (${describeNode(entry)})` : name;
   }
 
   /** Describes another running host that has this node's worker name. Returns undefined if there is none. */

@@ -107,17 +107,17 @@ async function list(options: Flags & { readonly all?: boolean }): Promise<void> 
       const { worker, agent, out, machines, registrars } = state;
       const hosts = hostsText(state);
       const why = out ?? undefined;
-      const yes = state.avoided === undefined ? pc.green("yes") : pc.yellow(`avoided: ${state.avoided}`);
-      const sources = Object.entries(registrars).map(([name, is]) =>
-        is === "running" ? name : pc.red(`${name} (${is})`),
+      const trafficText = state.avoided === undefined ? pc.green("yes") : pc.yellow(`avoided: ${state.avoided}`);
+      const leases = Object.entries(registrars).map(([name, leaseState]) =>
+        leaseState === "running" ? name : pc.red(`${name} (${leaseState})`),
       );
       return [
         region,
         worker,
         hosts === "" ? agent : `${agent} (${hosts})`,
-        why === undefined ? yes : pc.yellow(`no: ${why}`),
+        why === undefined ? trafficText : pc.yellow(`no: ${why}`),
         machines,
-        sources.join(" "),
+        leases.join(" "),
       ];
     }),
   );
@@ -142,17 +142,21 @@ async function drain(name: string | undefined, options: DrainFlags): Promise<voi
 }
 
 async function drainSelf(options: DrainFlags): Promise<void> {
-  const own = await ownAgent(options);
+  const localClient = await ownAgent(options);
   // The effect is checked only for a person. A host that is shutting down has no time to spare, and nobody is there to
   // cancel.
   if (options.dryRun === true || isOnTerminal()) {
-    const { self: name = "" } = await own.call(API.listWorkers);
-    const { region, worker, apps = [] } = await own.call(API.getWorker, { path: { name }, query: { apps: true } });
-    const effect = await effectOf(async () => own, apps, { region, worker });
+    const { self: name = "" } = await localClient.call(API.listWorkers);
+    const {
+      region,
+      worker,
+      apps = [],
+    } = await localClient.call(API.getWorker, { path: { name }, query: { apps: true } });
+    const effect = await effectOf(async () => localClient, apps, { region, worker });
     if (options.dryRun === true) return printEffect(options, { region, worker }, effect);
     await warnOfLosses(options, { region, worker }, effect);
   }
-  const state = await drainWith(async (how) => own.call(API.drainHost, how), options);
+  const state = await drainWith(async (how) => localClient.call(API.drainHost, how), options);
   print(options.output, state, () => `${printable(state.worker)} is drained for its shutdown\n`);
 }
 

@@ -57,7 +57,7 @@ export async function discoverFleet(url: string): Promise<Fleet> {
   // Load the user's credentials before the first request.
   useCaller(remembered ?? { regions: {}, global: [] }, process.env);
   const timeoutMs = remembered === undefined ? ONLY_AGENT_TIMEOUT_MS : TIMEOUT_MS;
-  const first = await clusterAtGivenUrl(api, timeoutMs).catch(async (thrown: unknown) => {
+  const entryCluster = await clusterAtGivenUrl(api, timeoutMs).catch(async (thrown: unknown) => {
     if (asAppError(thrown).code === "right-missing") return onlyAgentAt(api);
     if (remembered !== undefined && isUnreachable(thrown)) return regionWithoutRouters(remembered);
     const { code, message, hint } = asAppError(thrown);
@@ -68,12 +68,12 @@ export async function discoverFleet(url: string): Promise<Fleet> {
     );
   });
   // `onlyAgentAt` returns a whole fleet rather than a cluster.
-  if (first !== undefined && "regions" in first) return first;
-  if (first?.isStandalone === true && remembered !== undefined && remembered.global.length > 0)
+  if (entryCluster !== undefined && "regions" in entryCluster) return entryCluster;
+  if (entryCluster?.isStandalone === true && remembered !== undefined && remembered.global.length > 0)
     note(
-      `${first.name} says that it is standalone, but it had routers earlier. If you have set the fleet up anew, delete ${rememberedFileOf(api)}.`,
+      `${entryCluster.name} says that it is standalone, but it had routers earlier. If you have set the fleet up anew, delete ${rememberedFileOf(api)}.`,
     );
-  const fleet = await discoverRemaining(first === undefined ? [] : [first], remembered, timeoutMs);
+  const fleet = await discoverRemaining(entryCluster === undefined ? [] : [entryCluster], remembered, timeoutMs);
   // `successors` depends on which clusters are down right now, so it is not saved.
   const { successors: _, ...toRemember } = fleet;
   if (!isDeepStrictEqual(toRemember, remembered)) rememberFleet(api, toRemember);
@@ -86,12 +86,12 @@ export async function discoverThroughSockets(sockets: readonly string[]): Promis
   const outcomes = await Promise.allSettled(
     sockets.map(async (it) => reachedThrough(await clusterAt(it, ONLY_AGENT_TIMEOUT_MS), it)),
   );
-  const entered = outcomes.flatMap((it) => (it.status === "fulfilled" ? it.value : []));
+  const localClusters = outcomes.flatMap((it) => (it.status === "fulfilled" ? it.value : []));
   const failures = outcomes.flatMap((it) => (it.status === "rejected" ? asAppError(it.reason) : []));
-  if (entered.length === 0) throw must(failures[0], "a socket");
+  if (localClusters.length === 0) throw must(failures[0], "a socket");
   for (const { message } of failures) note(`An agent of this host was left out: ${message}`);
   // The store is left out, since its key and its credentials belong to the agents.
-  const { regions, global } = await discoverRemaining(entered, undefined, ONLY_AGENT_TIMEOUT_MS);
+  const { regions, global } = await discoverRemaining(localClusters, undefined, ONLY_AGENT_TIMEOUT_MS);
   return { regions, global };
 }
 
@@ -106,14 +106,14 @@ async function regionWithoutRouters(remembered: Fleet): Promise<Cluster | undefi
 
 /** Starts from the clusters that have already been queried, and discovers the rest of the fleet. */
 async function discoverRemaining(
-  asked: readonly Cluster[],
+  queriedClusters: readonly Cluster[],
   remembered: Fleet | undefined,
   timeoutMs: number,
 ): Promise<Fleet> {
-  const [first] = asked;
+  const [first] = queriedClusters;
   const find = async (name: string, apis: readonly string[]): Promise<Cluster> =>
     withUnheard(
-      asked.find((it) => it.name === name) ?? (await findCluster(name, apis, remembered)),
+      queriedClusters.find((it) => it.name === name) ?? (await findCluster(name, apis, remembered)),
       apis,
       knownIn(remembered, name),
     );
@@ -123,18 +123,22 @@ async function discoverRemaining(
   });
   // Without an answer from the routers, fall back to the remembered regions. A region that was queried directly is
   // included even if it has published nothing.
-  const named = published ?? new Map(Object.keys(remembered?.regions ?? {}).map((name) => [name, []]));
-  for (const { name } of asked) if (name !== GLOBAL_CLUSTER && !named.has(name)) named.set(name, []);
-  learnPublished(named);
-  const regions = await Promise.all([...named].map(async ([name, apis]) => find(name, apis)));
+  const apisByRegion = published ?? new Map(Object.keys(remembered?.regions ?? {}).map((name) => [name, []]));
+  for (const { name } of queriedClusters)
+    if (name !== GLOBAL_CLUSTER && !apisByRegion.has(name)) apisByRegion.set(name, []);
+  learnPublished(apisByRegion);
+  const regions = await Promise.all([...apisByRegion].map(async ([name, apis]) => find(name, apis)));
   const stores = [global, ...regions].flatMap(({ name, store }) =>
     store === undefined ? [] : [[name, store] as const],
   );
   const checkpoints = first?.store ?? stores[0]?.[1];
   // A host that rejoined as a new node, or in another region, has the same address as its dead predecessor. Only the
   // running agent is listed.
-  const taken = new Set([global, ...regions].flatMap(({ up }) => up.map((agent) => agent.api)));
-  const agentsIn = ({ up, down }: Cluster): FleetAgent[] => [...up, ...down.filter((agent) => !taken.has(agent.api))];
+  const runningApis = new Set([global, ...regions].flatMap(({ up }) => up.map((agent) => agent.api)));
+  const agentsIn = ({ up, down }: Cluster): FleetAgent[] => [
+    ...up,
+    ...down.filter((agent) => !runningApis.has(agent.api)),
+  ];
   return {
     regions: Object.fromEntries(
       regions.map((it) => [it.name, agentsIn(it)] as const).filter(([, agents]) => agents.length > 0),
@@ -171,8 +175,8 @@ function reachedThrough(cluster: Cluster, api: string): Cluster {
   const { meta } = must(cluster.self, "the agent that has answered");
   reachThrough(meta.api, api);
   learnApi(meta.api, cluster.name);
-  const own = cluster.up.filter((it) => it.api === meta.api).map((it) => ({ ...it, through: api }));
-  return { ...cluster, up: [...own, ...cluster.up.filter((it) => it.api !== meta.api)] };
+  const entryAgents = cluster.up.filter((it) => it.api === meta.api).map((it) => ({ ...it, through: api }));
+  return { ...cluster, up: [...entryAgents, ...cluster.up.filter((it) => it.api !== meta.api)] };
 }
 
 /**
@@ -184,18 +188,18 @@ async function clusterBehindTunnel(api: string, timeoutMs: number): Promise<Clus
     asAppError(thrown).code === "credential-refused" || messageOf(thrown).includes("altnames");
   try {
     return await clusterAt(api, timeoutMs);
-  } catch (first) {
-    let last = first;
-    for (const name of mayBeNameMismatch(first) ? await namesBehind(api) : []) {
+  } catch (firstError) {
+    let lastError = firstError;
+    for (const name of mayBeNameMismatch(firstError) ? await namesBehind(api) : []) {
       expectName(api, name);
       try {
         return await clusterAt(api, timeoutMs);
       } catch (thrown) {
         if (!mayBeNameMismatch(thrown)) throw thrown;
-        last = thrown;
+        lastError = thrown;
       }
     }
-    throw last;
+    throw lastError;
   }
 }
 
@@ -273,32 +277,38 @@ async function membersAt(api: string, timeoutMs: number, options: { signal?: Abo
  */
 async function findCluster(name: string, apis: readonly string[], remembered: Fleet | undefined): Promise<Cluster> {
   const known = knownIn(remembered, name);
-  const answered = new AbortController();
-  const asked = [...new Set([...apis, ...known.map(({ api }) => api)])].slice(0, ASKED_MAX).map(async (api) => {
-    const found = await clusterAt(api, TIMEOUT_MS, answered.signal);
+  const remainingRequests = new AbortController();
+  const requests = [...new Set([...apis, ...known.map(({ api }) => api)])].slice(0, ASKED_MAX).map(async (api) => {
+    const found = await clusterAt(api, TIMEOUT_MS, remainingRequests.signal);
     if (found.name === name) return found;
     throw new AppError("agent-unreachable", `${api} now belongs to ${found.name}`);
   });
   try {
-    return await Promise.any(asked);
+    return await Promise.any(requests);
   } catch {
     // If the command needs this cluster, it will hit the same errors and report them.
     const down = known.length > 0 ? known : apis.map((api) => ({ name: new URL(api).host, api }));
     return { name, up: [], down, store: remembered?.checkpoints_by_cluster?.[name], routers: [], answered: undefined };
   } finally {
-    answered.abort();
+    remainingRequests.abort();
   }
 }
 
 async function clusterAt(api: string, timeoutMs: number, signal?: AbortSignal): Promise<Cluster> {
   const client = new PatinaClient(api, { timeoutMs });
   const options = signal === undefined ? {} : { signal };
-  const { cluster, self, members, unheard: enlisted = [], names: ofRouters } = await membersAt(api, timeoutMs, options);
+  const {
+    cluster,
+    self,
+    members,
+    unheard: unheardMembers = [],
+    names: routerNames,
+  } = await membersAt(api, timeoutMs, options);
   const setup = await client.callIfThere(API.getFleet, options);
   const { workers = [] } = (await client.callIfThere(API.listWorkers, options)) ?? {};
   const names = new Map(workers.map(({ node, worker }) => [node, worker]));
-  const nameOf = (node: string): string => names.get(node) ?? ofRouters?.[node] ?? node.slice(0, 8);
-  const unheard = new Map(enlisted.map(({ nodeId }) => [nodeId, nameOf(nodeId)]));
+  const nameOf = (node: string): string => names.get(node) ?? routerNames?.[node] ?? node.slice(0, 8);
+  const unheard = new Map(unheardMembers.map(({ nodeId }) => [nodeId, nameOf(nodeId)]));
   const agentsOf = (some: readonly Member[]): FleetAgent[] =>
     some
       .map(({ nodeId, meta }) => ({ name: nameOf(nodeId), api: meta.api }))

@@ -32,19 +32,21 @@ export async function fleetInFiles(path: string | undefined): Promise<Fleet> {
 export async function storeOfIdentity(identity: string | undefined, fleet: Fleet): Promise<StoreLocation | undefined> {
   if (identity === undefined) return undefined;
   const key = join(identity, "../checkpoint-key.json");
-  const plan = join(identity, "../fleet.json");
+  const planFile = join(identity, "../fleet.json");
   const keyFile = existsSync(key) ? key : undefined;
   // `successors` has an entry for each cluster that is down.
   const isAnyDown = Object.keys(fleet.successors ?? {}).length > 0;
   // The directory is needed only for its key, or to find the store of a cluster that is down.
-  if (!existsSync(plan) || (keyFile === undefined && !isAnyDown)) return undefined;
-  const { checkpoints: store } = Object(readJsonFile(plan, { code: "config-invalid" })) as { checkpoints?: unknown };
+  if (!existsSync(planFile) || (keyFile === undefined && !isAnyDown)) return undefined;
+  const { checkpoints: store } = Object(readJsonFile(planFile, { code: "config-invalid" })) as {
+    checkpoints?: unknown;
+  };
   if (typeof store !== "string") return undefined;
   // The directory belongs to this fleet if it names the same store. A cluster that is down may be remembered with a
   // former store, so matching agents' URLs are then enough.
-  const isOwn =
-    isSameStore(store, fleet.checkpoints) || (isAnyDown && (await directoryOf(fleet, dirname(plan))) !== undefined);
-  return isOwn ? { store, keyFile } : undefined;
+  const isThisFleet =
+    isSameStore(store, fleet.checkpoints) || (isAnyDown && (await directoryOf(fleet, dirname(planFile))) !== undefined);
+  return isThisFleet ? { store, keyFile } : undefined;
 }
 
 /**
@@ -54,8 +56,8 @@ export async function storeOfIdentity(identity: string | undefined, fleet: Fleet
 export function withStoreOf(directory: StoreLocation | undefined, fleet: Fleet, givenKey: string | undefined): Fleet {
   const keyOf = (store: string | undefined): string | undefined =>
     givenKey ?? (isSameStore(store, directory?.store) ? directory?.keyFile : undefined);
-  const successors = Object.entries(fleet.successors ?? {}).map(([cluster, named]) => {
-    const stores = new Set([...named, directory ?? []].flat().map(({ store }) => store));
+  const successors = Object.entries(fleet.successors ?? {}).map(([cluster, locations]) => {
+    const stores = new Set([...locations, directory ?? []].flat().map(({ store }) => store));
     return [cluster, [...stores].map((store) => ({ store, keyFile: keyOf(store) }))] as const;
   });
   return { ...fleet, checkpoint_key_file: keyOf(fleet.checkpoints), successors: Object.fromEntries(successors) };

@@ -31,8 +31,8 @@ export async function namesBehind(url: string): Promise<string[]> {
     if (certificate === undefined || member === undefined) return [];
     // The name that all members share is excluded, because a credential signed for it could be replayed at every
     // member.
-    const own = hostNamesOf(certificate).filter((name) => name !== sharedNameOf(member.cluster));
-    return own.slice(0, NAMES_MAX);
+    const hostNames = hostNamesOf(certificate).filter((name) => name !== sharedNameOf(member.cluster));
+    return hostNames.slice(0, NAMES_MAX);
   } catch {
     return []; // The caller reports its first error.
   } finally {

@@ -123,11 +123,11 @@ export class Supervisor {
     const { name, log } = child.agent;
     const report = this.#report;
     // Note where the log ends, so that only the new process's lines are searched for a restore.
-    const logged = existsSync(log) ? statSync(log).size : 0;
+    const logStart = existsSync(log) ? statSync(log).size : 0;
     this.#spawn(child);
     if (report === undefined) return;
     this.#readyOne(child)
-      .then(() => report(`${name} is ready again${restoreNoteIn(readFileSync(log).subarray(logged).toString())}`))
+      .then(() => report(`${name} is ready again${restoreNoteIn(readFileSync(log).subarray(logStart).toString())}`))
       .catch((thrown: unknown) =>
         child.wanted === "running" && !this.#isStopping ? report(messageOf(thrown)) : undefined,
       );
@@ -149,11 +149,11 @@ export class Supervisor {
   async #terminate(child: Child, signal: "SIGTERM" | "SIGKILL"): Promise<void> {
     const running = child.process;
     if (running === undefined) return;
-    const ended = new Promise<void>((resolve) => running.once("exit", () => resolve()));
+    const exited = new Promise<void>((resolve) => running.once("exit", () => resolve()));
     running.kill(signal);
-    const late = setTimeout(() => running.kill("SIGKILL"), STOP_WITHIN_MS);
-    await ended;
-    clearTimeout(late);
+    const killTimer = setTimeout(() => running.kill("SIGKILL"), STOP_WITHIN_MS);
+    await exited;
+    clearTimeout(killTimer);
     must(child.process === undefined ? true : undefined, `${child.agent.name} has ended`);
   }
 }

@@ -142,11 +142,11 @@ patina tls rotate install authority/keyring.json`;
 /** A command with subcommands shows its own examples, and the first of each subcommand. */
 function examplesOf(command: Command): string[] {
   if (command.parent === null) return FIRST_STEPS.split("\n");
-  const isOf = (line: string, each: Command): boolean => new RegExp(`${pathOf(each)}( |$)`).test(line);
-  const own = EXAMPLES.split("\n").filter(
-    (line) => isOf(line, command) && !command.commands.some((child) => isOf(line, child)),
+  const isExampleOf = (line: string, each: Command): boolean => new RegExp(`${pathOf(each)}( |$)`).test(line);
+  const ownExamples = EXAMPLES.split("\n").filter(
+    (line) => isExampleOf(line, command) && !command.commands.some((child) => isExampleOf(line, child)),
   );
-  return [...own, ...listedIn(command).flatMap((child) => examplesOf(child).slice(0, 1))];
+  return [...ownExamples, ...listedIn(command).flatMap((child) => examplesOf(child).slice(0, 1))];
 }
 
 /**

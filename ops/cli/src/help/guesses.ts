@@ -47,12 +47,15 @@ export function withGuess(command: Command, error: string): string {
   const [word = "", next] = command.args;
   if (pathOf(command) === "patina status" && error.startsWith("error: too many arguments"))
     return `error: status describes the whole fleet, and takes no name\nDid you mean:\n  ${withApp("patina apps explain APP", word)}\n  patina workers list`;
-  const unknown = `error: unknown command '${word}'`;
-  if (!error.startsWith(unknown)) return error;
-  const meant = suggestionsFor(command, word.toLowerCase())
+  const unknownCommandError = `error: unknown command '${word}'`;
+  if (!error.startsWith(unknownCommandError)) return error;
+  const suggestions = suggestionsFor(command, word.toLowerCase())
     .slice(0, SHOWN_MAX)
     .map((it) => withApp(it, next));
-  const message = meant.length === 0 ? error : `${unknown}\nDid you mean:${meant.map((it) => `\n  ${it}`).join("")}`;
+  const message =
+    suggestions.length === 0
+      ? error
+      : `${unknownCommandError}\nDid you mean:${suggestions.map((it) => `\n  ${it}`).join("")}`;
   return `${message}\n\`${pathOf(command)} --help\` lists the commands.`;
 }
 
@@ -66,9 +69,10 @@ function withApp(guess: string, typed = ""): string {
  * there are none is `word` tried as a prefix.
  */
 function suggestionsFor(command: Command, word: string): string[] {
-  const below = (parent: Command): Command[] => listedIn(parent).flatMap((child) => [child, ...below(child)]);
+  const descendantsOf = (parent: Command): Command[] =>
+    listedIn(parent).flatMap((child) => [child, ...descendantsOf(child)]);
   const pathsOf = (isMeant: (name: string) => boolean): string[] =>
-    below(command).flatMap((it) => (isMeant(it.name()) ? pathOf(it) : []));
+    descendantsOf(command).flatMap((it) => (isMeant(it.name()) ? pathOf(it) : []));
   const guessed = Object.entries(GUESSES)
     .flatMap(([real, words]) => (words.split(" ").includes(word) ? `patina ${real}` : []))
     .filter((path) => path.startsWith(`${pathOf(command)} `));

@@ -17,7 +17,7 @@ import { onInterrupt } from "./interruption.js";
 /** Agents truncate longer reasons anyway, and would reject a request with a huge header. */
 const REASON_CHARS_MAX = 300;
 /** Up to this many agents are contacted at once, and the first to respond records the event. */
-const ASKED_MAX = 5;
+const CONTACTED_AGENTS_MAX = 5;
 const TIMEOUT_MS = 3000;
 
 export interface OperationFlags {
@@ -73,14 +73,14 @@ export class ReportedEvent {
    * describes the state that is left behind.
    */
   async begin(ifInterrupted: string): Promise<void> {
-    const found = new AbortController();
-    const asked = this.#apis.slice(0, ASKED_MAX).map(async (api) => {
+    const agentFound = new AbortController();
+    const livenessProbes = this.#apis.slice(0, CONTACTED_AGENTS_MAX).map(async (api) => {
       const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
-      await client.call(API.getLiveness, { signal: found.signal });
+      await client.call(API.getLiveness, { signal: agentFound.signal });
       return client;
     });
-    this.#agent = await Promise.any(asked).catch(() => undefined); // A cluster that is down keeps no record.
-    found.abort();
+    this.#agent = await Promise.any(livenessProbes).catch(() => undefined); // A cluster that is down keeps no record.
+    agentFound.abort();
     await this.#report({});
     onInterrupt(ifInterrupted, async () => this.#report({ outcome: "interrupted" }));
   }

@@ -36,21 +36,21 @@ export async function replay(
   onProgress: (progress: ReplayProgress) => void = () => undefined,
 ): Promise<ReplayResult> {
   const loader = new Loader(fleet);
-  const began = monotonicMs();
+  const startMs = monotonicMs();
   let next = 0;
   while (next < events.length) {
-    const traceNow = ((monotonicMs() - began) / 1000) * speed;
+    const traceNow = ((monotonicMs() - startMs) / 1000) * speed;
     const batch: Job[] = [];
     for (let event = events[next]; event !== undefined && event.atSeconds <= traceNow; event = events[++next]) {
       batch.push(jobOf(event));
     }
     if (batch.length > 0) await loader.write(batch);
     onProgress({ events: next, of: events.length, traceSeconds: traceNow });
-    const tookMs = (monotonicMs() - began) % TICK_MS;
+    const intoTickMs = (monotonicMs() - startMs) % TICK_MS;
     // The timer is unreferenced, so that the replay does not keep the process alive after the fleet has stopped.
-    if (next < events.length) await delay(TICK_MS - tookMs, undefined, { ref: false });
+    if (next < events.length) await delay(TICK_MS - intoTickMs, undefined, { ref: false });
   }
-  const realSeconds = (monotonicMs() - began) / 1000;
+  const realSeconds = (monotonicMs() - startMs) / 1000;
   const traceSeconds = events.at(-1)?.atSeconds ?? 0;
   return { events: events.length, traceSeconds, realSeconds, speed: traceSeconds / realSeconds };
 }

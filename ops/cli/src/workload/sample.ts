@@ -9,13 +9,13 @@ import type { Instance } from "./instance.js";
 
 export const SAMPLE = { apps: 156, machines: 2400, seed: 2025 } as const;
 
-const LARGEST = [0.107, 0.076, 0.039, 0.032];
+const LARGEST_APP_SHARES = [0.107, 0.076, 0.039, 0.032];
 /**
  * Controls how quickly app sizes fall with rank. The median app gets about a sixth of a percent of all machines, and
  * the smallest gets a few.
  */
 const TAIL_EXPONENT = 1.05;
-const CPU_ONLY = 0.69;
+const CPU_ONLY_SHARE = 0.69;
 const WORDS = [
   "rank",
   "recall",
@@ -40,7 +40,7 @@ export function sampleFleet(
   return appSizes(machines, apps).flatMap((size, rank) => {
     const app = `${WORDS[hash32(`word ${rank}`) % WORDS.length]}-${rank}`;
     return Array.from({ length: size }, (_, i): Instance => {
-      const isCpuOnly = rng.chance(CPU_ONLY);
+      const isCpuOnly = rng.chance(CPU_ONLY_SHARE);
       return {
         id: `${app}-${i.toString().padStart(4, "0")}`,
         app,
@@ -55,9 +55,12 @@ export function sampleFleet(
 
 /** Returns the number of machines for each app, largest first. */
 function appSizes(machines: number, apps: number): number[] {
-  const rest = 1 - LARGEST.reduce((sum, share) => sum + share, 0);
-  const weights = Array.from({ length: apps - LARGEST.length }, (_, i) => 1 / (i + LARGEST.length) ** TAIL_EXPONENT);
+  const tailShare = 1 - LARGEST_APP_SHARES.reduce((sum, share) => sum + share, 0);
+  const weights = Array.from(
+    { length: apps - LARGEST_APP_SHARES.length },
+    (_, i) => 1 / (i + LARGEST_APP_SHARES.length) ** TAIL_EXPONENT,
+  );
   const total = weights.reduce((sum, weight) => sum + weight, 0);
-  const shares = [...LARGEST, ...weights.map((weight) => (weight / total) * rest)];
+  const shares = [...LARGEST_APP_SHARES, ...weights.map((weight) => (weight / total) * tailShare)];
   return shares.map((share) => Math.max(1, Math.round(share * machines)));
 }

@@ -83,22 +83,22 @@ async function readRows(path: string): Promise<Row[]> {
   const table = csvTable(await openText(createReadStream(path)), (name) => expected.includes(plainName(name)));
   const names = table.header.fields.map(({ text }) => plainName(text));
   // For each entry of `COLUMNS`, find its position in the file. `plainName` makes this ignore case and separators.
-  const at = expected.map((name) => names.indexOf(name));
-  const absent = COLUMNS.filter((_, i) => at[i] === -1);
-  if (absent.length > 0) {
-    throw new AppError("bad-request", `the file is not a trace: it has no column ${absent.join(", ")}`, {
+  const positions = expected.map((name) => names.indexOf(name));
+  const missingColumns = COLUMNS.filter((_, i) => positions[i] === -1);
+  if (missingColumns.length > 0) {
+    throw new AppError("bad-request", `the file is not a trace: it has no column ${missingColumns.join(", ")}`, {
       hint: `The header names the columns; these are needed: ${COLUMNS.join(", ")}.`,
     });
   }
-  const twice = COLUMNS.find((name, i) => names.lastIndexOf(plainName(name)) !== at[i]);
-  if (twice !== undefined) throw atOffset(table.header, 0, namedTwice(twice));
+  const repeatedColumn = COLUMNS.find((name, i) => names.lastIndexOf(plainName(name)) !== positions[i]);
+  if (repeatedColumn !== undefined) throw atOffset(table.header, 0, namedTwice(repeatedColumn));
   const rows: Row[] = [];
   const totals = new Totals();
   for await (const records of table.rows) {
     for (const record of records) {
       assertReadable(record, table.header);
       const cells = COLUMNS.map((name, i) => {
-        const { text, offset } = must(record.fields[at[i] ?? -1], "a field for each name");
+        const { text, offset } = must(record.fields[positions[i] ?? -1], "a field for each name");
         try {
           return [name, cellOf(name, text.trim(), table.delimiter)];
         } catch (thrown) {

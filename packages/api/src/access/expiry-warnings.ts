@@ -65,10 +65,10 @@ export function expiryWarningText(
   cluster: string,
   nowMs: number,
 ): string {
-  const ends = `${endMs <= nowMs ? "expired" : "expires"} at ${new Date(endMs).toISOString()}`;
+  const expiryText = `${endMs <= nowMs ? "expired" : "expires"} at ${new Date(endMs).toISOString()}`;
   if (kind === "certificate")
-    return `the certificate ${id} ${ends}: issue a new one, as \`patina tls client --help\` shows`;
+    return `the certificate ${id} ${expiryText}: issue a new one, as \`patina tls client --help\` shows`;
   const where = cluster === "global" ? "--global" : `--region ${cluster}`;
   const user = name === "" ? "" : ` of ${JSON.stringify(name)}`;
-  return `the ${kind} ${id}${user} ${ends}: run \`patina token extend ${id} ${where}\`, or revoke it`;
+  return `the ${kind} ${id}${user} ${expiryText}: run \`patina token extend ${id} ${where}\`, or revoke it`;
 }

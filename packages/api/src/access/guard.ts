@@ -114,27 +114,27 @@ export class Guard {
    * `right-missing`. After many failures from one address, it throws `too-many`. Rejected requests that needed
    * `operate` are written to the audit log here.
    */
-  async admit(request: ApiRequest, asked: RequestedAccess): Promise<Lease> {
+  async admit(request: ApiRequest, access: RequestedAccess): Promise<Lease> {
     const { mode } = this.#options;
-    const { right, route } = asked;
+    const { right, route } = access;
     const from = request.from?.replace(MAPPED, "") ?? "this host";
     if (route !== "GET /readyz") this.assertServes();
-    const foreign = this.#foreignRefusal(request, mode === "enforce");
-    if (foreign !== undefined) throw this.#refuse(foreign, request, ANONYMOUS, asked);
+    const originRefusal = this.#foreignRefusal(request, mode === "enforce");
+    if (originRefusal !== undefined) throw this.#refuse(originRefusal, request, ANONYMOUS, access);
     const isCalled = (host: string): boolean => this.#isCalled(host, request);
     const identified = await this.#identifier.identify({ ...request, isCalled });
     const caller = callerOf(identified, request);
-    if (mode === "open") return this.#lease(request, caller, asked);
+    if (mode === "open") return this.#lease(request, caller, access);
     // Under `report`, a client that uses an unknown host name is admitted, but listed, because `enforce` would reject
     // it.
     const unknownHostRefusal = mode === "report" ? this.#foreignRefusal(request, true) : undefined;
-    const refusal = unknownHostRefusal ?? refusalOf(identified, caller, asked);
-    if (refusal === undefined) return this.#lease(request, caller, asked);
-    if (mode === "enforce") throw this.#refuse(refusal, request, caller, asked);
+    const refusal = unknownHostRefusal ?? refusalOf(identified, caller, access);
+    if (refusal === undefined) return this.#lease(request, caller, access);
+    if (mode === "enforce") throw this.#refuse(refusal, request, caller, access);
     const { wallMs } = this.#options.now();
     const isNew = this.unfit.note({ from, name: caller.name, right, problem: refusal.message, route, lastMs: wallMs });
     if (isNew) this.#options.onUnfit({ from, problem: refusal.message });
-    return this.#lease(request, caller, asked);
+    return this.#lease(request, caller, access);
   }
 
   /** Throws `agent-unreachable` if this agent's host has been revoked. */
@@ -167,8 +167,8 @@ export class Guard {
   /** Writes the audit line of a request that needed `operate`. A token that was sent in the path by mistake stays out of the log. */
   operated(request: ApiRequest, caller: Caller, status: number, detail?: string): void {
     const { method, url, from = "this host" } = request;
-    const [whole = "/"] = url.split("?");
-    const path = whole.replaceAll(/(patina_[0-9a-f]{16}_)[\w-]+/g, "$1…").slice(0, PATH_CHARS_MAX);
+    const [fullPath = "/"] = url.split("?");
+    const path = fullPath.replaceAll(/(patina_[0-9a-f]{16}_)[\w-]+/g, "$1…").slice(0, PATH_CHARS_MAX);
     const who = caller.name ?? "anonymous";
     this.#options.onOperated({ who, from, method, path, status, ...(detail === undefined ? {} : { detail }) });
   }
@@ -177,16 +177,16 @@ export class Guard {
    * Creates the lease of an admitted request. It also claims a connection slot, and has the request closed if its
    * credential becomes invalid. Throws `too-many` if there is no slot.
    */
-  #lease({ socket, held, from, operation }: ApiRequest, known: Caller, asked: RequestedAccess): Lease {
-    const isEnforcing = this.isEnforced || asked.isStrict === true;
+  #lease({ socket, held, from, operation }: ApiRequest, identifiedCaller: Caller, access: RequestedAccess): Lease {
+    const isEnforcing = this.isEnforced || access.isStrict === true;
     // A token's restriction to certain apps applies only if access is enforced.
-    const caller = isEnforcing ? known : { ...known, apps: undefined };
+    const caller = isEnforcing ? identifiedCaller : { ...identifiedCaller, apps: undefined };
     const share = shareOf(caller, from);
     // A caller without any permission gets no connection slot. Otherwise anybody could take slots by calling a public
     // route.
-    const isLetIn = !isEnforcing || caller.name !== undefined || caller.level !== undefined;
-    if (isLetIn && socket !== undefined && !noteCaller(socket, share)) throw listenerFullError();
-    if (asked.right !== "public" && held !== undefined)
+    const mayTakeSlot = !isEnforcing || caller.name !== undefined || caller.level !== undefined;
+    if (mayTakeSlot && socket !== undefined && !noteCaller(socket, share)) throw listenerFullError();
+    if (access.right !== "public" && held !== undefined)
       this.#leases.watch(held, socket, isEnforcing ? caller.whyEnded : undefined);
     const mayReadSecrets = !isEnforcing || caller.isMember || caller.level === "operate";
     return leaseOn(held, { caller, share, mayReadSecrets, from: from?.replace(MAPPED, ""), operation });
@@ -266,9 +266,9 @@ export function rightMissing(caller: Caller, need: Need): AppError {
   const details = { right };
   // If the caller has the permission, the cause must be its token's restriction to certain apps.
   if (hasRight(caller, need)) {
-    const asked =
+    const scopeOfRequest =
       app === undefined ? "this route is about all apps" : `this request is about ${app.slice(0, PATH_CHARS_MAX)}`;
-    return new AppError("right-missing", `${name} is limited to ${apps.join(", ")}, and ${asked}`, {
+    return new AppError("right-missing", `${name} is limited to ${apps.join(", ")}, and ${scopeOfRequest}`, {
       hint: "Use the routes of one app or of single rows, or a token without --apps.",
       details,
     });

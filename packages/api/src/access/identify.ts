@@ -106,21 +106,22 @@ export class Identifier {
     const token = authorization.slice("bearer ".length).trim();
     const stored = tokenOf(idInToken(token) ?? "");
     const hash = Buffer.from(hashOf(token));
-    const wanted = Buffer.from(stored?.hash ?? "");
-    if (stored === undefined || wanted.length !== hash.length || !timingSafeEqual(wanted, hash))
+    const storedHash = Buffer.from(stored?.hash ?? "");
+    if (stored === undefined || storedHash.length !== hash.length || !timingSafeEqual(storedHash, hash))
       return { refused: UNKNOWN_TOKEN };
     const { ids, problem } = checkToken(stored, this.#options);
     const { right, apps } = parseScope(stored.right);
-    let last = { stored, problem };
+    let lastCheck = { stored, problem };
     const used = { kind: "token", id: stored.id } as const;
     // Returns why the token is no longer valid, if so, and records its use. The costly `checkToken` is repeated only
     // when `tokenOf` returns a new object.
     const whyEnded = (): string | undefined => {
-      const now = tokenOf(stored.id);
-      if (now?.hash !== stored.hash || now.right !== stored.right) return UNKNOWN_TOKEN;
-      if (now !== last.stored) last = { stored: now, problem: checkToken(now, this.#options).problem };
+      const current = tokenOf(stored.id);
+      if (current?.hash !== stored.hash || current.right !== stored.right) return UNKNOWN_TOKEN;
+      if (current !== lastCheck.stored)
+        lastCheck = { stored: current, problem: checkToken(current, this.#options).problem };
       onUsed?.(used);
-      return last.problem();
+      return lastCheck.problem();
     };
     const name = `token ${stored.id} ${stored.name}`.trim();
     const caller = { name, level: isLevel(right) ? right : undefined, isMember: false, apps, ids, whyEnded };
@@ -196,7 +197,7 @@ function callerOf(owner: CertificateOwner, rules: IdentifierOptions): Caller {
     const isTrusted = rules.authoritiesOf(cluster).some(({ fingerprint256 }) => fingerprint256 === authority);
     return isTrusted ? undefined : `its certificate is not signed by any known CA of ${cluster}`;
   };
-  const isHome = cluster === rules.cluster;
-  const member = { isMember: node !== undefined && isHome, isGuest: node !== undefined && !isHome };
+  const isOwnCluster = cluster === rules.cluster;
+  const member = { isMember: node !== undefined && isOwnCluster, isGuest: node !== undefined && !isOwnCluster };
   return { name, level: isLevel(right) ? right : undefined, ...member, cluster, node, ids: [id], whyEnded };
 }

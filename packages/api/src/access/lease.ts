@@ -33,15 +33,15 @@ export interface Lease {
  * Creates a lease. Its signal is created lazily, because most requests never use it, and creating one takes longer than
  * admitting a request.
  */
-export function leaseOn(held: RequestHandle | undefined, terms: Omit<Lease, "signal">): Lease {
-  let ended: AbortController | undefined;
+export function leaseOn(handle: RequestHandle | undefined, terms: Omit<Lease, "signal">): Lease {
+  let cachedController: AbortController | undefined;
   return {
     ...terms,
     get signal() {
-      if (ended !== undefined) return ended.signal;
-      const controller = (ended = new AbortController());
-      if (held?.destroyed === true) controller.abort();
-      else held?.once("close", () => controller.abort());
+      if (cachedController !== undefined) return cachedController.signal;
+      const controller = (cachedController = new AbortController());
+      if (handle?.destroyed === true) controller.abort();
+      else handle?.once("close", () => controller.abort());
       return controller.signal;
     },
   };
@@ -69,17 +69,17 @@ export class Leases {
     this.#onClosed = onClosed;
   }
 
-  watch(held: RequestHandle, socket: Watched["socket"], whyEnded: Watched["whyEnded"]): void {
-    if (this.#watched.has(held)) return;
-    this.#watched.set(held, { whyEnded, socket, isDue: false });
-    held.once("close", () => this.#watched.delete(held));
+  watch(handle: RequestHandle, socket: Watched["socket"], whyEnded: Watched["whyEnded"]): void {
+    if (this.#watched.has(handle)) return;
+    this.#watched.set(handle, { whyEnded, socket, isDue: false });
+    handle.once("close", () => this.#watched.delete(handle));
     this.#timer ??= setInterval(() => this.#checkAll(), CHECK_EVERY_MS).unref();
   }
 
   #checkAll(): void {
-    for (const [held, watched] of this.#watched) {
-      if (held.destroyed || watched.socket?.destroyed === true) this.#watched.delete(held);
-      else this.#closeIfInvalid(held, watched);
+    for (const [handle, watched] of this.#watched) {
+      if (handle.destroyed || watched.socket?.destroyed === true) this.#watched.delete(handle);
+      else this.#closeIfInvalid(handle, watched);
     }
     if (this.#watched.size > 0) return;
     clearInterval(this.#timer);
@@ -90,12 +90,12 @@ export class Leases {
    * A request is closed only at the second failed check, so that a request which revokes its own token still gets its
    * response.
    */
-  #closeIfInvalid(held: RequestHandle, watched: Watched): void {
+  #closeIfInvalid(handle: RequestHandle, watched: Watched): void {
     const wasDue = watched.isDue;
     watched.isDue = this.#haveAllEnded() || watched.whyEnded?.() !== undefined;
     if (!wasDue || !watched.isDue) return;
-    this.#watched.delete(held);
-    held.destroy();
+    this.#watched.delete(handle);
+    handle.destroy();
     this.#onClosed();
   }
 }

@@ -74,10 +74,10 @@ export function guardRoutes(guard: Guard, tier: Tier, { checkSigned }: TierAcces
  * briefly points the request at the route.
  */
 function appIn(c: Context): string | undefined {
-  const own = c.req.routeIndex;
+  const middlewareIndex = c.req.routeIndex;
   c.req.routeIndex = matchedRoutes(c).findIndex(({ method }) => method !== "ALL");
   const app = c.req.param("app");
-  c.req.routeIndex = own;
+  c.req.routeIndex = middlewareIndex;
   return app;
 }
 

@@ -43,18 +43,18 @@ export function quickRequestOf(
   { rawHeaders, socket }: IncomingMessage,
   anonymous: Level | undefined,
 ): Omit<ApiRequest, "certificate"> {
-  const named: Record<string, string | undefined> = {};
+  const headers: Record<string, string | undefined> = {};
   for (let i = 0; i < rawHeaders.length; i += 2) {
     const name = rawHeaders[i] ?? "";
     // These are the lengths of `host`, `origin`, `user-agent` and `authorization`.
     if (name.length === 4 || name.length === 6 || name.length === 10 || name.length === 13) {
-      named[name.toLowerCase()] = rawHeaders[i + 1];
+      headers[name.toLowerCase()] = rawHeaders[i + 1];
     }
   }
-  const { host, origin, authorization } = named;
+  const { host, origin, authorization } = headers;
   const from = socket.remoteAddress;
   const to = socket.localAddress;
-  const userAgent = named["user-agent"];
+  const userAgent = headers["user-agent"];
   return { method: "GET", url: "", host, origin, userAgent, authorization, from, to, anonymous, socket };
 }
 

@@ -21,13 +21,13 @@ export function foreignProblem(
   isOurs: (name: string) => boolean,
   isStrict: boolean,
 ): string | undefined {
-  const called = nameIn(host);
+  const hostName = nameIn(host);
   const isOfBrowser = origin !== undefined || userAgent.startsWith("Mozilla/");
-  if ((isStrict || isOfBrowser) && called !== undefined && !isOurs(called))
-    return `${called} is not a known host name of this agent`;
+  if ((isStrict || isOfBrowser) && hostName !== undefined && !isOurs(hostName))
+    return `${hostName} is not a known host name of this agent`;
   if (origin === undefined) return undefined;
-  const from = /^https?:\/\/(.+)$/.exec(origin)?.[1];
-  return from !== undefined && from === host ? undefined : `a page of ${origin} may not use this agent`;
+  const originHost = /^https?:\/\/(.+)$/.exec(origin)?.[1];
+  return originHost !== undefined && originHost === host ? undefined : `a page of ${origin} may not use this agent`;
 }
 
 /** True for names that an attacker cannot point at this host through DNS. */

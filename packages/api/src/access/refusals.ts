@@ -22,14 +22,14 @@ export class FailureLimiter {
 
   /** Counts a failure. Returns how long the address has to wait, in ms, if it had too many. */
   count(address: string, nowMs: number): number | undefined {
-    const before = this.#counts.get(address);
-    const isRecent = before !== undefined && nowMs - before.sinceMs < WINDOW_MS;
-    const now = isRecent ? { ...before, failures: before.failures + 1 } : { sinceMs: nowMs, failures: 1 };
+    const previous = this.#counts.get(address);
+    const isRecent = previous !== undefined && nowMs - previous.sinceMs < WINDOW_MS;
+    const updated = isRecent ? { ...previous, failures: previous.failures + 1 } : { sinceMs: nowMs, failures: 1 };
     this.#counts.delete(address); // Keeps the map ordered by the last failure.
-    this.#counts.set(address, now);
+    this.#counts.set(address, updated);
     const [oldest] = this.#counts.keys();
     if (this.#counts.size > ADDRESSES_MAX && oldest !== undefined) this.#counts.delete(oldest);
-    return now.failures > FAILURES_MAX ? now.sinceMs + WINDOW_MS - nowMs : undefined;
+    return updated.failures > FAILURES_MAX ? updated.sinceMs + WINDOW_MS - nowMs : undefined;
   }
 }
 
@@ -56,13 +56,13 @@ export class UnfitCallers {
   note(caller: Omit<UnfitCaller, "requests">): boolean {
     const { from, name = "", right, problem } = caller;
     const key = [from, name, right, problem].join("\0");
-    const before = this.#callers.get(key);
-    if (before === undefined && this.#callers.size >= LISTED_MAX) {
+    const previous = this.#callers.get(key);
+    if (previous === undefined && this.#callers.size >= LISTED_MAX) {
       this.leftOut++;
       return false;
     }
-    this.#callers.set(key, { ...caller, requests: (before?.requests ?? 0) + 1 });
-    return before === undefined;
+    this.#callers.set(key, { ...caller, requests: (previous?.requests ?? 0) + 1 });
+    return previous === undefined;
   }
 
   /** Lists the callers, most recent request first. */

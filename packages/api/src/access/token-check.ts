@@ -73,12 +73,12 @@ export interface CheckedToken {
 export function checkToken(stored: StoredToken, rules: TokenRules): CheckedToken {
   const { cluster, authoritiesOf, isRevoked, wallMs } = rules;
   const { grant, issuers = [] } = stored.origin ?? {};
-  const isNeeded = needsGrant(stored, rules);
+  const isGrantNeeded = needsGrant(stored, rules);
   const signer = grant === undefined ? { refused: "it has none" } : grantedBy(grant, stored, cluster, authoritiesOf);
   const takeover = takeoverTermOf(stored, rules);
   // An operator who has taken the token over replaces the original signer, whose revocation then no longer affects it.
   const signers = takeover?.signers ?? ("refused" in signer ? [] : [signer.id]);
-  const term = termOf(stored.id, takeover?.endMs ?? stored.expiresMs, stored.extension, isNeeded, rules);
+  const term = termOf(stored.id, takeover?.endMs ?? stored.expiresMs, stored.extension, isGrantNeeded, rules);
   const { endMs } = term;
   // The signers count as issuers too, because a member could falsify the row's list of issuers, but not a signature.
   const ids = [...new Set([tokenId(stored.id), ...signers, ...term.signers, ...issuers])];
@@ -86,7 +86,7 @@ export function checkToken(stored: StoredToken, rules: TokenRules): CheckedToken
     const revoked = ids.find(isRevoked);
     if (revoked !== undefined)
       return revoked === ids[0] ? "the token was revoked" : `the token's issuer ${revoked} was revoked`;
-    return isNeeded && "refused" in signer
+    return isGrantNeeded && "refused" in signer
       ? `the token needs an operator's signature, and ${signer.refused}`
       : undefined;
   };

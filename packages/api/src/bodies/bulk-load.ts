@@ -163,7 +163,7 @@ export class BulkLoad {
     });
     for (const [i, row] of rows.entries()) {
       const outcome = outcomes[i];
-      if (outcome?.ok === true) this.#count([row], outcome);
+      if (outcome?.ok === true) this.#recordProgress([row], outcome);
       else if (outcome !== undefined && LINE_ERRORS.has(outcome.error.code)) {
         this.#reject(atLine(row.line, outcome.error, row.write));
       } else {
@@ -203,14 +203,14 @@ export class BulkLoad {
     const rows = slice.map((it) => it.write);
     for (let retries = 0; ; retries++) {
       const outcome = await turns(async () => write({ kind: "rows", rows }).catch(failedOutcome));
-      if (outcome.ok) return this.#count(slice, outcome);
+      if (outcome.ok) return this.#recordProgress(slice, outcome);
       if (!TRANSIENT_ERRORS.has(outcome.error.code) || retries >= limits.retriesMax) return outcome.error;
       await new Promise((resolve) => setTimeout(resolve, limits.retryAfterMs));
     }
   }
 
   /** Adds a committed transaction to the progress. `change` is undefined if the transaction changed no rows. */
-  #count(written: readonly SlicedRow[], { change, rows }: Extract<WriteOutcome, { ok: true }>): undefined {
+  #recordProgress(written: readonly SlicedRow[], { change, rows }: Extract<WriteOutcome, { ok: true }>): undefined {
     const { progress } = this;
     progress.committedLines = written.at(-1)?.line ?? progress.committedLines;
     progress.rowsRead += written.length;

@@ -51,14 +51,14 @@ type ListRoute<Item> = Omit<Route, "body"> & { readonly body: () => z.ZodType<It
 export function checkedItems<Item>(route: ListRoute<Item>, value: unknown): Item[] {
   const schema = route.body();
   const parts = Array.isArray(value) && value.length > 0 ? inParts(value) : [value];
-  return parts.flatMap((part, n) => {
+  return parts.flatMap((part, partIndex) => {
     const parsed = schema.safeParse(part);
     if (parsed.success) return parsed.data;
     const wrongAt = Array.isArray(part) ? part.findIndex((item) => !schema.safeParse([item]).success) : -1;
     // The value is not a list, or no single item is at fault.
     if (wrongAt === -1) throw mismatch(route, parsed.error);
     // Validate again from the start of the whole list, so that the error has the item's real index.
-    const upToWrong = (value as unknown[]).slice(0, n * CHECKED_AT_ONCE + wrongAt + 1);
+    const upToWrong = (value as unknown[]).slice(0, partIndex * CHECKED_AT_ONCE + wrongAt + 1);
     throw mismatch(route, must(schema.safeParse(upToWrong).error, "the mistake of an item"));
   });
 }

@@ -131,20 +131,20 @@ function tooManyParts(what: string, limit = PARTS_MAX): AppError {
  */
 function markNumbers(text: string, suspect: RegExp, needsMark: (number: string) => boolean): string | undefined {
   const pieces: string[] = [];
-  let from = 0;
+  let copiedUpTo = 0;
   for (let at = 0; at < text.length;) {
     const quote = text.indexOf('"', at);
     const end = quote === -1 ? text.length : quote;
-    const between = text.slice(at, end);
-    for (const { 0: number, index } of suspect.test(between) ? between.matchAll(NUMBERS) : []) {
+    const unquotedText = text.slice(at, end);
+    for (const { 0: number, index } of suspect.test(unquotedText) ? unquotedText.matchAll(NUMBERS) : []) {
       if (!needsMark(number)) continue;
-      pieces.push(`${text.slice(from, at + index)}"${MARK}${number}"`);
+      pieces.push(`${text.slice(copiedUpTo, at + index)}"${MARK}${number}"`);
       if (pieces.length > PARTS_MAX) throw tooManyParts("numbers that have to be kept as they are written");
-      from = at + index + number.length;
+      copiedUpTo = at + index + number.length;
     }
     at = quote === -1 ? end : endOfString(text, quote);
   }
-  return pieces.length === 0 ? undefined : pieces.join("") + text.slice(from);
+  return pieces.length === 0 ? undefined : pieces.join("") + text.slice(copiedUpTo);
 }
 
 function isRounded(text: string): boolean {
@@ -166,9 +166,9 @@ function endOfString(text: string, quote: number): number {
   for (let end = text.indexOf('"', quote + 1); ; end = text.indexOf('"', end + 1)) {
     if (end === -1) return text.length;
     // A quote is escaped if an odd number of backslashes precedes it.
-    let escapes = end;
-    while (text.charAt(escapes - 1) === "\\") escapes--;
-    if ((end - escapes) % 2 === 0) return end + 1;
+    let backslashesStart = end;
+    while (text.charAt(backslashesStart - 1) === "\\") backslashesStart--;
+    if ((end - backslashesStart) % 2 === 0) return end + 1;
   }
 }
 

@@ -50,14 +50,14 @@ function statementAt(item: unknown, at: number): Body<typeof API.query> {
 function toStatement(item: Body<typeof API.query>, parametersMax: number): Statement {
   if (typeof item === "string") return { sql: item, params: [] };
   const sql = Array.isArray(item) ? item[0] : item.query;
-  const given = Array.isArray(item) ? (item[1] ?? []) : (item.params ?? item.named_params ?? []);
-  const count = Array.isArray(given) ? given.length : Object.keys(given).length;
+  const parameters = Array.isArray(item) ? (item[1] ?? []) : (item.params ?? item.named_params ?? []);
+  const count = Array.isArray(parameters) ? parameters.length : Object.keys(parameters).length;
   if (count > parametersMax) {
     const message = `the statement has ${count} parameters; at most ${parametersMax} are allowed`;
     throw new AppError("bad-request", message, { hint: "Send several statements." });
   }
-  if (Array.isArray(given)) return { sql, params: given.map(toParameter) };
-  const named = Object.entries(given).map(([name, value]) => [name.replace(/^[:@$]/, ""), toParameter(value)]);
+  if (Array.isArray(parameters)) return { sql, params: parameters.map(toParameter) };
+  const named = Object.entries(parameters).map(([name, value]) => [name.replace(/^[:@$]/, ""), toParameter(value)]);
   return { sql, params: Object.fromEntries(named) as Record<string, SqlValue> };
 }
 

@@ -86,14 +86,14 @@ export function addAccessRoutes(app: Hono, access: AccessPort, events: EventsPor
   serve(app, API.revoke, async (c) => {
     const { id, keep } = await bodyOf(c, API.revoke);
     audit(c, keep === undefined ? id : `${id}, keeping ${keep.length} of its tokens`);
-    const ended = await access.revoke(id, leaseOf(c).caller, keep);
+    const revokedTokens = await access.revoke(id, leaseOf(c).caller, keep);
     const kept = keep?.length ? `kept the tokens ${keep.map((it) => it.id).join(", ")}` : undefined;
     // The credential itself is the event's subject, so the detail names only the other tokens.
-    const detail = [revokedTokensText(ended.filter((it) => `token:${it.id}` !== id)), kept]
+    const detail = [revokedTokensText(revokedTokens.filter((it) => `token:${it.id}` !== id)), kept]
       .filter((it) => it !== undefined)
       .join("; ");
     await events.done(leaseOf(c), { action: "revoke", subject: id }, detail || undefined);
-    return { revoked: id, tokens: ended.map((it) => documentOf(it, access.tokens.check(it))) };
+    return { revoked: id, tokens: revokedTokens.map((it) => documentOf(it, access.tokens.check(it))) };
   });
   serve(app, API.listCallers, () => {
     const callers = access.unfit.list().map(({ lastMs, name, ...rest }) => {
@@ -121,16 +121,16 @@ function addTokenRoutes(app: Hono, { tokens, joinTokens }: AccessPort, events: E
   });
   serve(app, API.revokeToken, async (c) => {
     // The path may contain either a token's id or its full text.
-    const given = c.req.param("id");
-    const id = idInToken(given) ?? given;
-    const ended = await tokens.revoke(id, leaseOf(c).caller, c.req.query("issued") === "keep");
-    if (ended === undefined) throw unknownTokenError(id);
-    await events.done(leaseOf(c), { action: "revoke", subject: `token:${id}` }, revokedTokensText(ended));
-    return { revoked: id, tokens: ended.map(shown) };
+    const idOrToken = c.req.param("id");
+    const id = idInToken(idOrToken) ?? idOrToken;
+    const revokedTokens = await tokens.revoke(id, leaseOf(c).caller, c.req.query("issued") === "keep");
+    if (revokedTokens === undefined) throw unknownTokenError(id);
+    await events.done(leaseOf(c), { action: "revoke", subject: `token:${id}` }, revokedTokensText(revokedTokens));
+    return { revoked: id, tokens: revokedTokens.map(shown) };
   });
   serve(app, API.extendToken, async (c) => {
-    const given = c.req.param("id");
-    const id = idInToken(given) ?? given;
+    const idOrToken = c.req.param("id");
+    const id = idInToken(idOrToken) ?? idOrToken;
     const wanted = await bodyOf(c, API.extendToken);
     // The id belongs either to an API token or to a join token.
     const token = await tokens.extend(id, wanted);
@@ -158,8 +158,10 @@ function addTokenRoutes(app: Hono, { tokens, joinTokens }: AccessPort, events: E
   });
 }
 
-function revokedTokensText(ended: readonly StoredToken[]): string | undefined {
-  return ended.length === 0 ? undefined : `ended the tokens ${ended.map(({ id, name }) => name || id).join(", ")}`;
+function revokedTokensText(revokedTokens: readonly StoredToken[]): string | undefined {
+  return revokedTokens.length === 0
+    ? undefined
+    : `ended the tokens ${revokedTokens.map(({ id, name }) => name || id).join(", ")}`;
 }
 
 function unknownTokenError(id: string): AppError {
@@ -170,8 +172,8 @@ type TokenDocument = GivenAnswer<typeof API.createToken>;
 
 function documentOf({ id, name, right, origin }: StoredToken, { ids, endMs }: CheckedToken): TokenDocument {
   // `ids` starts with the token's own id, which is followed by those of its issuers.
-  const made = origin && { created: new Date(origin.at).toISOString(), by: origin.by, issuers: ids.slice(1) };
-  return { id, name, ...parseScope(right), expires: new Date(endMs).toISOString(), ...made };
+  const creationFields = origin && { created: new Date(origin.at).toISOString(), by: origin.by, issuers: ids.slice(1) };
+  return { id, name, ...parseScope(right), expires: new Date(endMs).toISOString(), ...creationFields };
 }
 
 function joinDocumentOf({ id, networks, createdMs, endMs, signers, problem }: ListedJoinToken): TokenDocument {

@@ -121,14 +121,14 @@ function addDocumentRoute(app: Hono, tier: Tier): void {
 
 function addSqlRoutes(app: Hono, { agent, monotonicMs }: AgentRoutes, limits: ApiLimits): void {
   serve(app, API.transact, async (c) => {
-    const began = monotonicMs();
+    const startedMs = monotonicMs();
     const statements = parseTransaction(await jsonBody(c, STATEMENT_LIST), limits.parametersMax);
     const outcome = await agent.write({ kind: "statements", statements }, leaseOf(c));
-    return transactionAnswer(outcome, agent.origin, (monotonicMs() - began) / 1000);
+    return transactionAnswer(outcome, agent.origin, (monotonicMs() - startedMs) / 1000);
   });
 
   serve(app, API.query, async (c) => {
-    const began = monotonicMs();
+    const startedMs = monotonicMs();
     // At a router, the tier's own route handles a query with `scope`, so such a query gets here only at a worker.
     if (c.req.query("scope") !== undefined)
       throw new AppError("bad-request", "a worker cannot query other regions", {
@@ -142,7 +142,7 @@ function addSqlRoutes(app: Hono, { agent, monotonicMs }: AgentRoutes, limits: Ap
       await out.write(`${JSON.stringify({ columns })}\n`);
       try {
         for await (const lines of batches) await out.write(lines);
-        await out.write(`${JSON.stringify({ eoq: { time: (monotonicMs() - began) / 1000 } })}\n`);
+        await out.write(`${JSON.stringify({ eoq: { time: (monotonicMs() - startedMs) / 1000 } })}\n`);
       } catch (thrown) {
         // The status has already been sent, so the error becomes the stream's last line instead of `eoq` (end of
         // query).

@@ -26,9 +26,9 @@ export function addHandoffRoutes(
     const outcome = await agent.write({ kind: "handoffs", handoffs });
     if (!outcome.ok) throw outcome.error;
     // A handoff without `to` is a claim. Only claims are recorded in the event log.
-    const claimed = handoffs.find(({ to }) => to === undefined);
-    if (claimed !== undefined && outcome.rows.length > 0)
-      await agent.events.count(leaseOf(c), { action: "claim", subject: claimed.table }, outcome.rows.length);
+    const firstClaim = handoffs.find(({ to }) => to === undefined);
+    if (firstClaim !== undefined && outcome.rows.length > 0)
+      await agent.events.count(leaseOf(c), { action: "claim", subject: firstClaim.table }, outcome.rows.length);
     const rows = outcome.rows.map(({ table, key: at }) => {
       const { owner = null, epoch = null } = owners.ownership(table, at) ?? {};
       return { table, key: at.map(valueToJson), owner, epoch };

@@ -34,8 +34,8 @@ export function addIntegrityRoutes(app: Hono, integrity: IntegrityPort, events: 
   serve(app, API.scrub, async () => ({ findings: await integrity.scrub() }));
   serve(app, API.getBucket, async (c) => {
     // The path's parameters have the same constraints as the body of a repair, so that route's schema validates them.
-    const asked = { table: c.req.param("table"), bucket: Number(c.req.param("bucket")) };
-    const { table, bucket } = checked(API.repairBucket, asked);
+    const pathParameters = { table: c.req.param("table"), bucket: Number(c.req.param("bucket")) };
+    const { table, bucket } = checked(API.repairBucket, pathParameters);
     return await integrity.bucket(table, bucket);
   });
   serve(app, API.repairBucket, async (c) => {

@@ -14,10 +14,10 @@ import { serve } from "../serve.js";
 export function addMemberRoutes(app: Hono, agent: AgentPort): void {
   serve(app, API.listMembers, () => {
     const members = agent.members();
-    const known = new Set([agent.nodeId, ...members.map(({ nodeId }) => nodeId)]);
+    const gossipedNodes = new Set([agent.nodeId, ...members.map(({ nodeId }) => nodeId)]);
     // These nodes are on the roster but unknown to gossip, which forgets a member after two days, and never learns of
     // members from before a restore. The cluster still waits for them.
-    const unheard = agent.enlisted().filter(({ nodeId }) => !known.has(nodeId));
+    const unheard = agent.enlisted().filter(({ nodeId }) => !gossipedNodes.has(nodeId));
     // These members are dead or have left, and are no longer on the roster. `eviction` only prepares a write, and
     // returns undefined for a node that is not on the roster.
     const evicted = members
@@ -32,12 +32,12 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
 
   serve(app, API.getFleet, async () => {
     const { role, globalApis, isStandalone, store } = agent.fleet;
-    const used = { checkpoints: store?.location.store ?? null, checkpoint_keys: (await store?.keyIds()) ?? [] };
+    const storeFields = { checkpoints: store?.location.store ?? null, checkpoint_keys: (await store?.keyIds()) ?? [] };
     const gone = agent.members().filter(({ state }) => !isUpFor("presence", state));
     // The cluster waits for these members until they are evicted.
     const down = gone.map(({ nodeId }) => nodeId).filter((node) => agent.eviction(node) !== undefined);
     const standalone = isStandalone?.() === true ? { standalone: true } : {};
-    return { cluster: agent.cluster.name, role, global: globalApis(), ...standalone, ...used, down };
+    return { cluster: agent.cluster.name, role, global: globalApis(), ...standalone, ...storeFields, down };
   });
 
   serve(app, API.stepStoreMove, async (c) => {

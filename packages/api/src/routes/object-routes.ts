@@ -120,7 +120,7 @@ class Loads {
   /** Makes the loads take turns, so that only one of them is writing at a time. */
   readonly #turns = pLimit(1);
   /** One entry for each running load: the key that identifies its caller (`share`). */
-  readonly #running: string[] = [];
+  readonly #runningCallers: string[] = [];
 
   constructor(agent: ObjectsPort, limits: BulkLimits) {
     this.#agent = agent;
@@ -134,10 +134,10 @@ class Loads {
     const onError = onErrorOf(c);
     const { share } = leaseOf(c);
     // A caller's first load may exceed the limit, so that one caller's loads cannot lock out all other callers.
-    const callerHasLoad = this.#running.includes(share);
+    const callerHasLoad = this.#runningCallers.includes(share);
     const loadsMax = callerHasLoad ? limits.loadsMax : 2 * limits.loadsMax;
-    if (this.#running.length >= loadsMax) {
-      throw new AppError("too-many", `${this.#running.length} loads are under way on this agent`, {
+    if (this.#runningCallers.length >= loadsMax) {
+      throw new AppError("too-many", `${this.#runningCallers.length} loads are under way on this agent`, {
         hint: "Wait for one of them, or ask another agent.",
       });
     }
@@ -151,18 +151,18 @@ class Loads {
       onError,
     });
     const summary = (): Written => ({ ...report(load, onError), actor_id: this.#agent.origin });
-    this.#running.push(share);
+    this.#runningCallers.push(share);
     try {
       await load.run(chunksOf(c, limits.idleMs));
       return summary();
     } catch (thrown) {
       const error = asAppError(thrown);
       const line = error.details["line"];
-      const at = line === undefined ? error.message : `line ${String(line)}: ${error.message}`;
+      const messageWithLine = line === undefined ? error.message : `line ${String(line)}: ${error.message}`;
       // Earlier transactions of the load stay committed, so the error also reports how far the load got.
-      return problemResponse(error, { detail: at, ...summary() });
+      return problemResponse(error, { detail: messageWithLine, ...summary() });
     } finally {
-      this.#running.splice(this.#running.indexOf(share), 1);
+      this.#runningCallers.splice(this.#runningCallers.indexOf(share), 1);
     }
   }
 }
@@ -185,7 +185,7 @@ async function* chunksOf(c: Context, idleMs: number): AsyncGenerator<Uint8Array,
   // The reader is only released, because cancelling it would close the connection before the response is sent.
   try {
     for (;;) {
-      const next = reader === undefined ? undefined : await within(reader.read(), idleMs);
+      const next = reader === undefined ? undefined : await withIdleTimeout(reader.read(), idleMs);
       if (next === undefined || next.done) return;
       yield next.value;
     }
@@ -194,16 +194,16 @@ async function* chunksOf(c: Context, idleMs: number): AsyncGenerator<Uint8Array,
   }
 }
 
-async function within<T>(reading: Promise<T>, idleMs: number): Promise<T> {
+async function withIdleTimeout<T>(reading: Promise<T>, idleMs: number): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<never>((_, reject) => {
+  const timeout = new Promise<never>((_, reject) => {
     const error = new AppError("load-cut-off", `the client sent nothing for ${idleMs / 1000} s`, {
       hint: CUT_OFF_HINT,
     });
     timer = setTimeout(() => reject(error), idleMs);
   });
   try {
-    return await Promise.race([reading, late]);
+    return await Promise.race([reading, timeout]);
   } catch (cause) {
     if (cause instanceof AppError) throw cause;
     throw new AppError("load-cut-off", "the client closed the connection", { cause, hint: CUT_OFF_HINT });

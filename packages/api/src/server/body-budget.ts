@@ -49,10 +49,10 @@ export class BodyBudget {
       const retry = (): void => {
         if (!this.#tryReserve(share, bytes)) return;
         this.#waiting.delete(retry);
-        clearTimeout(late);
+        clearTimeout(timeoutTimer);
         resolve();
       };
-      const late = setTimeout(() => {
+      const timeoutTimer = setTimeout(() => {
         this.#waiting.delete(retry);
         const hint = "Send fewer large bodies at a time, or stream objects as application/x-ndjson.";
         reject(new AppError("too-many", "too many large bodies are arriving at this agent", { hint }));
@@ -69,9 +69,9 @@ export class BodyBudget {
   }
 
   #add(share: string, bytes: number): void {
-    const own = (this.#byShare.get(share) ?? 0) + bytes;
-    if (own === 0) this.#byShare.delete(share);
-    else this.#byShare.set(share, own);
+    const callerBytes = (this.#byShare.get(share) ?? 0) + bytes;
+    if (callerBytes === 0) this.#byShare.delete(share);
+    else this.#byShare.set(share, callerBytes);
     this.#total += bytes;
   }
 }

@@ -38,11 +38,11 @@ export function limitBodies(
     if (c.req.header("transfer-encoding") !== undefined) {
       // A chunked body has no declared length. It reserves the maximum while it is arriving, and its real size
       // afterwards.
-      const arrived = await inBudget(c, bytesMax, async () => {
+      const sizeOrRejection = await inBudget(c, bytesMax, async () => {
         const refused = await limitChunked(c, async () => undefined);
         return refused ?? (await c.req.arrayBuffer()).byteLength;
       });
-      return typeof arrived === "number" ? inBudget(c, arrived, next) : arrived;
+      return typeof sizeOrRejection === "number" ? inBudget(c, sizeOrRejection, next) : sizeOrRejection;
     }
     // Without either header there is no body (RFC 9112, 6.3).
     const bytes = Number(c.req.header("content-length") ?? 0);
@@ -55,10 +55,10 @@ async function withArrivalDeadline<T>(c: Context, work: () => Promise<T>): Promi
   const incoming = (c.env as { readonly incoming?: IncomingMessage } | undefined)?.incoming;
   // The client may have disconnected while it waited for the budget, and reading its body would then never finish.
   if (incoming?.socket.destroyed === true) throw new AppError("bad-request", "the client closed the connection");
-  const late = setTimeout(() => void (incoming?.complete === false && incoming.destroy()), ARRIVES_WITHIN_MS);
+  const deadlineTimer = setTimeout(() => void (incoming?.complete === false && incoming.destroy()), ARRIVES_WITHIN_MS);
   try {
     return await work();
   } finally {
-    clearTimeout(late);
+    clearTimeout(deadlineTimer);
   }
 }

@@ -93,10 +93,10 @@ export async function openPort(
   if (slots === undefined) server.maxConnections = connectionsMax;
   const close = async (): Promise<void> => {
     const closed = new Promise((resolve) => server.close(resolve));
-    const late = setTimeout(() => sockets.forEach((socket) => socket.destroy()), protocol.lastAnswersMs);
+    const destroyTimer = setTimeout(() => sockets.forEach((socket) => socket.destroy()), protocol.lastAnswersMs);
     protocol.close?.();
     await closed;
-    clearTimeout(late);
+    clearTimeout(destroyTimer);
   };
   try {
     await bind(server, at);

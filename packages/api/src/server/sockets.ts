@@ -64,13 +64,13 @@ export function serveSockets(
   const closeWaiting = takeUpgrades(server, upgradeWaitMs, async (request, stream, head) => {
     const [path = "/"] = (request.url ?? "/").split("?");
     const handler = handlers.get(path);
-    const served = servers.get(path);
-    if (handler === undefined || served === undefined || !isWebSocketUpgrade(request))
+    const pathServer = servers.get(path);
+    if (handler === undefined || pathServer === undefined || !isWebSocketUpgrade(request))
       return answerWithoutUpgrade(server, request, stream);
     try {
       const lease = await admit(request, path, handler.need ?? { right: "read" });
-      if (!takeSlot(served.places, stream, lease?.share ?? "")) throw tooMany(socketsMax);
-      served.sockets.handleUpgrade(request, stream, head, (socket) =>
+      if (!takeSlot(pathServer.places, stream, lease?.share ?? "")) throw tooMany(socketsMax);
+      pathServer.sockets.handleUpgrade(request, stream, head, (socket) =>
         destroyOnError(stream, () => handler(apiSocketOf(socket, stream), lease?.caller, lease?.share ?? "")),
       );
     } catch (thrown) {

@@ -55,20 +55,20 @@ export class UnreadBytes {
   #closeStalled(): void {
     const { bytesMax, patienceMs, hardBytesMax, lookEveryMs } = this.#limits;
     const nowMs = (this.#clockMs += lookEveryMs);
-    let bytes = 0;
+    let stalledBytes = 0;
     for (const socket of this.#sockets) {
       // `sent` is undefined for a small backlog, which is ignored. A client that has made progress since the last check
       // moves to the end of `#backlogs`.
       const sent = socket.writableLength < BYTES_MIN ? undefined : socket.bytesWritten - socket.writableLength;
       const isStalled = sent !== undefined && sent === this.#backlogs.get(socket)?.sent;
-      if (isStalled) bytes += socket.writableLength;
+      if (isStalled) stalledBytes += socket.writableLength;
       else this.#backlogs.delete(socket);
       if (!isStalled && sent !== undefined) this.#backlogs.set(socket, { sent, sinceMs: nowMs });
     }
     for (const [socket, { sinceMs }] of this.#backlogs) {
       const limit = nowMs - sinceMs >= patienceMs ? bytesMax : hardBytesMax;
-      if (bytes <= limit) break;
-      bytes -= socket.writableLength;
+      if (stalledBytes <= limit) break;
+      stalledBytes -= socket.writableLength;
       socket.destroy();
     }
     if (this.#sockets.size > 0) return;

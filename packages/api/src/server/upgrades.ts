@@ -16,7 +16,7 @@ type OnUpgrade = (request: IncomingMessage, stream: Socket, head: Buffer) => Pro
 export function takeUpgrades(server: Server, waitMs: number, onUpgrade: OnUpgrade): () => void {
   const lastAnswers = new WeakMap<Socket, ServerResponse>();
   const taken = new Set<Socket>();
-  const inTurn: OnUpgrade = async (request, stream, head) => {
+  const upgradeAfterEarlierResponses: OnUpgrade = async (request, stream, head) => {
     const earlier = lastAnswers.get(stream);
     if (earlier?.destroyed === false) await once(earlier, "close", { signal: AbortSignal.timeout(waitMs) });
     if (stream.writable) await onUpgrade(request, stream, head);
@@ -27,7 +27,7 @@ export function takeUpgrades(server: Server, waitMs: number, onUpgrade: OnUpgrad
     taken.add(stream);
     stream.once("close", () => taken.delete(stream));
     stream.on("error", () => stream.destroy()); // The client may be gone before it reads the answer.
-    inTurn(request, stream, head).catch(() => stream.destroy());
+    upgradeAfterEarlierResponses(request, stream, head).catch(() => stream.destroy());
   });
   return () => {
     for (const stream of taken) stream.destroy();

@@ -17,29 +17,29 @@ export interface DrillRequest extends Omit<Drill, "objects" | "monotonicMs"> {
 }
 
 export class DrillRunner {
-  readonly #about: Omit<DrillRequest, "which" | keyof StoreLocation>;
+  readonly #settings: Omit<DrillRequest, "which" | keyof StoreLocation>;
   /**
    * The store's URL and key file. The object is updated when the fleet moves to another store, so it is read for each
    * run.
    */
   readonly #location: StoreLocation;
   readonly #worker = new OneShotProcess<DrillRequest>(new URL("./drill.worker.js", import.meta.url), "drilling", {
-    cleanUp: async () => removeLeftovers(this.#about.nodeDir),
+    cleanUp: async () => removeLeftovers(this.#settings.nodeDir),
   });
 
-  constructor(about: Omit<DrillRequest, "which" | keyof StoreLocation>, location: StoreLocation) {
+  constructor(settings: Omit<DrillRequest, "which" | keyof StoreLocation>, location: StoreLocation) {
     this.#location = location;
-    this.#about = about;
+    this.#settings = settings;
   }
 
   /** Throws `too-many` when the queue is full, and the error of a failed restore. */
   async run(which: string): Promise<Proof> {
-    return (await this.#worker.run({ ...this.#about, ...this.#location, which })) as Proof;
+    return (await this.#worker.run({ ...this.#settings, ...this.#location, which })) as Proof;
   }
 
   async close(): Promise<void> {
     await this.#worker.close();
-    await removeLeftovers(this.#about.nodeDir);
+    await removeLeftovers(this.#settings.nodeDir);
   }
 }
 
@@ -48,8 +48,8 @@ export class DrillRunner {
  * while no test restore is running.
  */
 export async function removeLeftovers(nodeDir: string): Promise<void> {
-  const start = `${basename(nodeDir)}.drill-`;
+  const namePrefix = `${basename(nodeDir)}.drill-`;
   for (const name of await readdir(dirname(nodeDir))) {
-    if (name.startsWith(start)) await rm(join(dirname(nodeDir), name), { recursive: true, force: true });
+    if (name.startsWith(namePrefix)) await rm(join(dirname(nodeDir), name), { recursive: true, force: true });
   }
 }

@@ -42,11 +42,11 @@ const SAMPLE_PER_TABLE = 200;
  * `checkpoint-damaged` if the restored data is wrong. In that case it marks every damaged object, so that quick checks
  * report the damage too.
  */
-export async function drill(what: Drill): Promise<Proof> {
+export async function drill(options: Drill): Promise<Proof> {
   try {
-    return await perform(what);
+    return await perform(options);
   } catch (thrown) {
-    if (isDamage(thrown)) await recordDamage(what, thrown);
+    if (isDamage(thrown)) await recordDamage(options, thrown);
     throw thrown;
   }
 }
@@ -55,32 +55,32 @@ export async function drill(what: Drill): Promise<Proof> {
  * Marks the damaged objects, or the whole checkpoint if its objects are intact. If marking fails, the error still
  * includes the original damage.
  */
-async function recordDamage({ objects, cluster, which }: Drill, why: AppError): Promise<void> {
+async function recordDamage({ objects, cluster, which }: Drill, damage: AppError): Promise<void> {
   try {
     const { findings, spared } = await verifyCheckpoint(objects, cluster, which, { data: true });
     // `spared` lists the damaged objects that have an intact copy.
     await markDamaged(objects, cluster, [...findings, ...spared]);
-    const checkpoint = damagedCheckpoint(why);
+    const checkpoint = damagedCheckpoint(damage);
     // If neither the verification nor the error names a damaged object, intact objects have restored the wrong rows.
-    if (findings.length === 0 && checkpoint !== undefined && why.details["object"] === undefined)
+    if (findings.length === 0 && checkpoint !== undefined && damage.details["object"] === undefined)
       await markUnrestorable(objects, cluster, checkpoint);
   } catch (thrown) {
     throw new AppError(
-      why.code,
-      `${why.message}; the checkpoint could not be marked as damaged: ${messageOf(thrown)}`,
+      damage.code,
+      `${damage.message}; the checkpoint could not be marked as damaged: ${messageOf(thrown)}`,
       {
-        ...(why.hint === undefined ? {} : { hint: why.hint }),
-        details: why.details,
+        ...(damage.hint === undefined ? {} : { hint: damage.hint }),
+        details: damage.details,
         cause: thrown,
       },
     );
   }
 }
 
-async function perform(what: Drill): Promise<Proof> {
-  const { objects, cluster, nodeDir, nodeId, livePath, monotonicMs } = what;
+async function perform(options: Drill): Promise<Proof> {
+  const { objects, cluster, nodeDir, nodeId, livePath, monotonicMs } = options;
   const beganMs = monotonicMs();
-  const chain = await readChain(objects, cluster, what.which);
+  const chain = await readChain(objects, cluster, options.which);
   const { tookMs, sampled } = await restoreAside(
     { objects, chain, prefix: `${nodeDir}.drill-`, isInWorker: true, isTest: true },
     (database) => ({ tookMs: Math.round(monotonicMs() - beganMs), sampled: compare(database, livePath, chain) }),
@@ -101,8 +101,8 @@ function factsOf(chain: readonly Manifest[]): Pick<Proof, "fmt" | "base" | "chec
 }
 
 /** Compares a sample of rows in two database files. Returns the number of compared rows, or throws if any differ. */
-function compare(restored: string, live: string, chain: readonly Manifest[]): number {
-  const { compared, differing } = compareSample(restored, live, SAMPLE_PER_TABLE);
+function compare(restoredPath: string, livePath: string, chain: readonly Manifest[]): number {
+  const { compared, differing } = compareSample(restoredPath, livePath, SAMPLE_PER_TABLE);
   if (differing.length === 0) return compared;
   const id = must(chain.at(-1), "a checkpoint").id;
   throw new AppError(

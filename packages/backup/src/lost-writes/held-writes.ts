@@ -7,14 +7,14 @@ import { heldVersions } from "@patina/base";
 import { includes, type Manifest } from "@patina/checkpoint";
 import type { ReplicatedDatabase } from "@patina/database";
 
-type Held = Pick<Manifest, "holdings">;
+type WithHoldings = Pick<Manifest, "holdings">;
 
 /** Returns the database's version vector in the text form that manifests use. */
-export function heldBy(database: Pick<ReplicatedDatabase, "holdings">): Held {
+export function heldBy(database: Pick<ReplicatedDatabase, "holdings">): WithHoldings {
   const held = [...database.holdings()].map(([origin, holding]) => [origin, heldVersions(holding).toString()] as const);
   return { holdings: Object.fromEntries(held) };
 }
 
-export function holdsWrites(database: Pick<ReplicatedDatabase, "holdings">, writes: Held): boolean {
+export function holdsWrites(database: Pick<ReplicatedDatabase, "holdings">, writes: WithHoldings): boolean {
   return includes(heldBy(database), writes);
 }

@@ -6,7 +6,7 @@
 import { Ranges } from "@patina/base";
 import { includes, type Manifest, type ObjectStore, readNewestManifests } from "@patina/checkpoint";
 
-type Held = Pick<Manifest, "holdings">;
+type WithHoldings = Pick<Manifest, "holdings">;
 
 /**
  * Each step goes back by up to 64 checkpoints (ten minutes in a busy region) or an hour. A longer branch is assumed to
@@ -24,32 +24,32 @@ const STEPS_MAX = 36;
 export async function isIdleBranch(
   objects: ObjectStore,
   tip: Manifest,
-  own: Held,
-  idle: ReadonlySet<string>,
+  ownVersions: WithHoldings,
+  idleIds: ReadonlySet<string>,
 ): Promise<boolean> {
   const cluster = { name: tip.cluster, generation: tip.generation };
-  const shared = sharedBy(tip, own);
-  const seen = new Set([tip.id]);
+  const shared = sharedBy(tip, ownVersions);
+  const visitedIds = new Set([tip.id]);
   let untilMs = tip.takenAtMs;
   for (let step = 0; step < STEPS_MAX; step++) {
-    const read = await readNewestManifests(objects, { cluster, sinceMs: 0, nowMs: untilMs, known: seen });
-    const earlier = read.filter(({ id }) => !seen.has(id));
+    const manifests = await readNewestManifests(objects, { cluster, sinceMs: 0, nowMs: untilMs, known: visitedIds });
+    const earlier = manifests.filter(({ id }) => !visitedIds.has(id));
     if (earlier.length === 0) return false;
     for (const manifest of earlier) {
-      seen.add(manifest.id);
+      visitedIds.add(manifest.id);
       untilMs = Math.min(untilMs, manifest.takenAtMs);
       if (!includes(tip, manifest)) continue; // This checkpoint belongs to another branch.
       if (manifest.digest !== tip.digest) return false;
       // Stop at a checkpoint that is known to be idle, or whose writes this agent has. `includes(a, b)` means that `a`
       // has every version of `b`.
-      if (idle.has(manifest.id) || includes(own, manifest)) return includes(manifest, shared);
+      if (idleIds.has(manifest.id) || includes(ownVersions, manifest)) return includes(manifest, shared);
     }
   }
   return false;
 }
 
 /** Returns the versions that both sides have. */
-function sharedBy(one: Held, other: Held): Held {
+function sharedBy(one: WithHoldings, other: WithHoldings): WithHoldings {
   const shared = Object.entries(one.holdings).map(([origin, text]) => {
     const versions = Ranges.parse(text);
     const unshared = versions.subtract(Ranges.parse(other.holdings[origin] ?? ""));

@@ -116,8 +116,10 @@ export class LostWritesWatch {
       ...this.#notes.filter((note) => !holdsWrites(database, note) && !awaited.some((tip) => includes(tip, note))),
       ...this.#branchesThatAre("lost").map(({ id, by }) => ({ id, cause: "ahead" as const, by: by.node })),
     ];
-    const [first] = lost;
-    return first && lostFinding(database.cluster.name, first, revokedNodesIn(database).includes(first.by ?? ""));
+    const [firstLost] = lost;
+    return (
+      firstLost && lostFinding(database.cluster.name, firstLost, revokedNodesIn(database).includes(firstLost.by ?? ""))
+    );
   }
 
   /**
@@ -140,7 +142,7 @@ export class LostWritesWatch {
   async doWhatIsDue(): Promise<void> {
     const { database, clock, isEntitled, onFailed } = this.#options;
     try {
-      if (this.#checked !== undefined) this.#learn(database.checkpoints.list().map(({ manifest }) => manifest));
+      if (this.#checked !== undefined) this.#markKnown(database.checkpoints.list().map(({ manifest }) => manifest));
       if (!isEntitled()) return;
       if (this.#isDue(clock.estimateMs())) await this.#checks.run();
       if (this.#hasFailed) return;
@@ -174,16 +176,16 @@ export class LostWritesWatch {
     // Search from shortly before the previous check, but not before the newest checkpoint that was known at startup.
     const startMs = newestAnnouncedMs(this.#atStart.notes, cluster.generation, nowMs);
     const sinceMs = Math.max(startMs, Math.min(this.#checked?.lastMs ?? 0, nowMs) - OVERLAP_MS);
-    const read = await readNewestManifests(objects, { cluster, sinceMs, nowMs, known: this.#known });
+    const manifests = await readNewestManifests(objects, { cluster, sinceMs, nowMs, known: this.#known });
     // Check the known tips again. The first check gets them from the file that the previous process left.
-    const before = [...this.#branches, ...(this.#checked === undefined ? await this.#readAwaited() : [])];
-    const lacked = await this.#withMissingWrites([...read, ...before], nowMs);
+    const earlierTips = [...this.#branches, ...(this.#checked === undefined ? await this.#readAwaited() : [])];
+    const withMissingWrites = await this.#withMissingWrites([...manifests, ...earlierTips], nowMs);
     const isIdle = (tip: Manifest): boolean => this.#hasChanges.get(tip.id) === false;
-    this.#branches = tipsOf(lacked)
+    this.#branches = tipsOf(withMissingWrites)
       .filter((tip) => !isIdle(tip))
       .slice(0, BRANCHES_MAX);
     await this.#readNotes();
-    this.#learn(read.map(({ id }) => id));
+    this.#markKnown(manifests.map(({ id }) => id));
     this.#checked = { firstMs: this.#checked?.firstMs ?? nowMs, lastMs: nowMs };
     this.#hasFailed = false;
     try {
@@ -209,8 +211,8 @@ export class LostWritesWatch {
   async #readAwaited(): Promise<Manifest[]> {
     const { objects, database, nodeDir } = this.#options;
     const ids = readAwaited(nodeDir).slice(0, BRANCHES_MAX);
-    const read = await Promise.all(ids.map(async (id) => tryReadManifest(objects, database.cluster.name, id)));
-    return read.flatMap((manifest) => (manifest?.generation === database.cluster.generation ? manifest : []));
+    const manifests = await Promise.all(ids.map(async (id) => tryReadManifest(objects, database.cluster.name, id)));
+    return manifests.flatMap((manifest) => (manifest?.generation === database.cluster.generation ? manifest : []));
   }
 
   /**
@@ -219,8 +221,8 @@ export class LostWritesWatch {
    */
   async #withMissingWrites(manifests: readonly Manifest[], nowMs: number): Promise<Manifest[]> {
     const { objects, database } = this.#options;
-    const lacked = manifests.filter((manifest) => !holdsWrites(database, manifest));
-    if (lacked.length === 0) return [];
+    const withMissingWrites = manifests.filter((manifest) => !holdsWrites(database, manifest));
+    if (withMissingWrites.length === 0) return [];
     const refusalOf = rejectionCheck({
       clock: { nowMs, behindMs: 0 },
       hasMembers: false,
@@ -229,10 +231,10 @@ export class LostWritesWatch {
     });
     // The first check also accepts the digest from startup, because the agent may have changed rows since then.
     const ownDigests = [database.digest(), ...(this.#checked === undefined ? [this.#atStart.digest] : [])];
-    const admitted = lacked.filter((manifest) => refusalOf(manifest) === undefined);
-    const equal = admitted.filter(({ digest }) => ownDigests.includes(digest));
+    const admitted = withMissingWrites.filter((manifest) => refusalOf(manifest) === undefined);
+    const withSameRows = admitted.filter(({ digest }) => ownDigests.includes(digest));
     // A checkpoint with the same rows as this agent adds nothing, and neither does any checkpoint that it includes.
-    return admitted.filter((manifest) => !equal.some((later) => includes(later, manifest)));
+    return admitted.filter((manifest) => !withSameRows.some((later) => includes(later, manifest)));
   }
 
   /**
@@ -255,9 +257,12 @@ export class LostWritesWatch {
    */
   async #findChanges(): Promise<void> {
     const { objects, database } = this.#options;
-    const due = this.#branches.filter((tip) => !this.#hasChanges.has(tip.id) && this.#statusOf(tip) !== "awaited");
-    const idle = new Set([...this.#hasChanges].flatMap(([id, hasChanges]) => (hasChanges ? [] : id)));
-    for (const tip of due) this.#hasChanges.set(tip.id, !(await isIdleBranch(objects, tip, heldBy(database), idle)));
+    const tipsToExamine = this.#branches.filter(
+      (tip) => !this.#hasChanges.has(tip.id) && this.#statusOf(tip) !== "awaited",
+    );
+    const idleIds = new Set([...this.#hasChanges].flatMap(([id, hasChanges]) => (hasChanges ? [] : id)));
+    for (const tip of tipsToExamine)
+      this.#hasChanges.set(tip.id, !(await isIdleBranch(objects, tip, heldBy(database), idleIds)));
     this.#hasChanges = new Map([...this.#hasChanges].slice(-BRANCHES_MAX));
   }
 
@@ -281,7 +286,7 @@ export class LostWritesWatch {
     return classifyMissingWrites({ takenAtMs, lookedAtMs, takerEndedAtMs });
   }
 
-  #learn(ids: readonly string[]): void {
+  #markKnown(ids: readonly string[]): void {
     for (const id of ids) this.#known.add(id);
     for (const id of this.#known) {
       if (this.#known.size <= KNOWN_MAX) return;

@@ -25,10 +25,11 @@ type Database = Pick<ReplicatedDatabase, "cluster" | "origin" | "held" | "checkp
  * again. Never throws.
  */
 export async function checkForOldDisk(database: Database, objects: ObjectStore, whyUnread?: string): Promise<void> {
-  const issued = database.held.get(database.origin)?.head ?? 0;
+  const lastOwnVersion = database.held.get(database.origin)?.head ?? 0;
   // A database that has never written anything is not checked.
-  if (issued === 0) return;
-  const asking = whyUnread === undefined ? hasLaterVersions(database, objects, issued) : Promise.resolve(undefined);
+  if (lastOwnVersion === 0) return;
+  const asking =
+    whyUnread === undefined ? hasLaterVersions(database, objects, lastOwnVersion) : Promise.resolve(undefined);
   // Undefined means that the store failed, was too slow, or could not settle the question.
   const hasLater = await answerWithin(asking, ANSWER_WITHIN_MS, objects).catch(() => undefined);
   if (hasLater !== false) database.lineage.storeDoubt = hasLater === true ? "old-copy" : "unconfirmed";
@@ -41,18 +42,22 @@ export async function checkForOldDisk(database: Database, objects: ObjectStore, 
 async function hasLaterVersions(
   database: Database,
   objects: ObjectStore,
-  issued: number,
+  lastOwnVersion: number,
 ): Promise<boolean | undefined> {
   const { cluster, origin } = database;
-  const notes = database.checkpoints.list();
+  const announcements = database.checkpoints.list();
   const readNewest = async (nowMs: number) =>
-    readNewestManifests(objects, { cluster, nowMs, sinceMs: newestAnnouncedMs(notes, cluster.generation, nowMs) });
+    readNewestManifests(objects, {
+      cluster,
+      nowMs,
+      sinceMs: newestAnnouncedMs(announcements, cluster.generation, nowMs),
+    });
   const [manifests, lostWrites] = await Promise.all([
     objects.now().then(readNewest),
     readLostWrites(objects, cluster.name, cluster.generation),
   ]);
-  if (manifests.length === 0 && notes.length > 0) return undefined;
-  const ownVersions = Ranges.of(1, issued);
+  if (manifests.length === 0 && announcements.length > 0) return undefined;
+  const ownVersions = Ranges.of(1, lastOwnVersion);
   return [...manifests, ...lostWrites].some(
     ({ holdings }) => !Ranges.parse(holdings[origin] ?? "").subtract(ownVersions).isEmpty,
   );

@@ -56,10 +56,10 @@ export function latestStampMs({ clock, hasMembers }: Admission, takenAtMs: numbe
  * itself.
  */
 export function revokedSince(revoked: readonly RevokedHost[]): Map<string, number> {
-  const since = new Map<string, number>();
+  const revokedAtMs = new Map<string, number>();
   for (const { node, atMs, by } of revoked.toSorted((a, b) => a.atMs - b.atMs))
-    if (!since.has(node) && !since.has(by)) since.set(node, atMs);
-  return since;
+    if (!revokedAtMs.has(node) && !revokedAtMs.has(by)) revokedAtMs.set(node, atMs);
+  return revokedAtMs;
 }
 
 /**
@@ -68,10 +68,10 @@ export function revokedSince(revoked: readonly RevokedHost[]): Map<string, numbe
  */
 export function rejectionCheck(admission: Admission): (manifest: Manifest) => string | undefined {
   const { revoked, ended: replacedAtMs } = admission;
-  const since = revokedSince(revoked);
+  const revokedAtMs = revokedSince(revoked);
   return ({ generation, by, takenAtMs, hlc }) => {
     if (generation === INITIAL_CHECKPOINT_GENERATION) return undefined;
-    if (takenAtMs > (since.get(by.node) ?? Infinity)) return `node ${by.node} took it after its revocation`;
+    if (takenAtMs > (revokedAtMs.get(by.node) ?? Infinity)) return `node ${by.node} took it after its revocation`;
     if (takenAtMs > (replacedAtMs.get(by.authority ?? "") ?? Infinity))
       return `node ${by.node} took it after its CA was replaced`;
     return isAhead(BigInt(hlc), latestStampMs(admission, takenAtMs)) ? "it has timestamps from the future" : undefined;

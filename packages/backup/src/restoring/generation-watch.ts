@@ -64,8 +64,8 @@ export class GenerationWatch {
   /** Why the store has not been read since the agent started. It is undefined once a read has succeeded. */
   #whyUnread: string | undefined;
   #remedy = TEST_THE_STORE;
-  #retry: NodeJS.Timeout | undefined;
-  #asking: Promise<Pending> | undefined;
+  #retryTimer: NodeJS.Timeout | undefined;
+  #pendingRequest: Promise<Pending> | undefined;
   #isClosed = false;
 
   constructor(options: GenerationWatchOptions) {
@@ -88,10 +88,10 @@ export class GenerationWatch {
   async check(): Promise<number> {
     const { objects, cluster, onSuperseded } = this.#options;
     if ((await this.#options.checkOwnership()) === "foreign") throw foreignStore(objects, cluster.name);
-    const present = await generationAfter(objects, cluster.name, cluster.generation);
+    const newerGeneration = await generationAfter(objects, cluster.name, cluster.generation);
     this.#whyUnread = undefined;
-    if (present === undefined) return cluster.generation;
-    const { generation, opened } = present;
+    if (newerGeneration === undefined) return cluster.generation;
+    const { generation, opened } = newerGeneration;
     const { by, reason } = opened ?? UNKNOWN;
     try {
       writeGenerationOverMarker(this.#options.nodeDir);
@@ -115,22 +115,22 @@ export class GenerationWatch {
    * store request, and get its errors.
    */
   async pending(): Promise<Pending> {
-    return (this.#asking ??= this.#askPending().finally(() => (this.#asking = undefined)));
+    return (this.#pendingRequest ??= this.#askPending().finally(() => (this.#pendingRequest = undefined)));
   }
 
   async #askPending(): Promise<Pending> {
     const { objects, cluster, checkOwnership } = this.#options;
-    const present = await generationAfter(objects, cluster.name, cluster.generation);
-    if (present === undefined || (await checkOwnership()) === "foreign") return null;
-    const { by, reason } = present.opened ?? UNKNOWN;
-    const at = present.opened === undefined ? null : new Date(present.opened.atMs).toISOString();
-    return { generation: present.generation, by, reason, at };
+    const newerGeneration = await generationAfter(objects, cluster.name, cluster.generation);
+    if (newerGeneration === undefined || (await checkOwnership()) === "foreign") return null;
+    const { by, reason } = newerGeneration.opened ?? UNKNOWN;
+    const at = newerGeneration.opened === undefined ? null : new Date(newerGeneration.opened.atMs).toISOString();
+    return { generation: newerGeneration.generation, by, reason, at };
   }
 
   close(): void {
     this.#isClosed = true;
     clearInterval(this.#timer);
-    clearTimeout(this.#retry);
+    clearTimeout(this.#retryTimer);
   }
 
   #retryAfter(pauseMs: number): void {
@@ -143,7 +143,7 @@ export class GenerationWatch {
       this.#whyUnread = code === "store-foreign" ? undefined : message;
       this.#retryAfter(Math.min(2 * pauseMs, UNREAD_PAUSE_MAX_MS));
     };
-    this.#retry = setTimeout(() => void this.check().catch(onFailed), pauseMs);
+    this.#retryTimer = setTimeout(() => void this.check().catch(onFailed), pauseMs);
   }
 
   async #onTick(): Promise<void> {
@@ -153,12 +153,12 @@ export class GenerationWatch {
     const tick = this.#ticks++;
     const others = this.#options.others();
     const ticksPerCheck = Math.max(1, Math.ceil(others / CHECKS_PER_TICK_MAX));
-    const turn = tick / ticksPerCheck;
-    if (!Number.isInteger(turn)) return;
+    const checkNumber = tick / ticksPerCheck;
+    if (!Number.isInteger(checkNumber)) return;
     try {
-      const isListing = turn % LISTING_EVERY === 0 || others === 0;
-      const next = generationKey(cluster.name, cluster.generation + 1);
-      if (isListing || (await objects.get(next)) !== undefined) await this.check();
+      const isListing = checkNumber % LISTING_EVERY === 0 || others === 0;
+      const nextRecordKey = generationKey(cluster.name, cluster.generation + 1);
+      if (isListing || (await objects.get(nextRecordKey)) !== undefined) await this.check();
     } catch (thrown) {
       this.#options.onFailed(thrown);
     }

@@ -69,30 +69,31 @@ export class GuardedSearch {
   /** Returns the chains to try next, or undefined if there are none left. */
   async next(): Promise<Branches | undefined> {
     const { findMembers, hasOpening = false, say } = this.#options;
-    const all = await this.#search.next();
+    const allBranches = await this.#search.next();
     if (findMembers !== undefined) {
       // The rules are stricter while members are running. If every branch passes those, there is no need to ask.
-      const failsStrictRules = all?.map(tipOf).some(rejectionCheck({ ...this.#options, hasMembers: true })) === true;
+      const failsStrictRules =
+        allBranches?.map(tipOf).some(rejectionCheck({ ...this.#options, hasMembers: true })) === true;
       if (failsStrictRules) this.#options = { ...this.#options, hasMembers: await findMembers() };
     }
-    const refusalOf = rejectionCheck(this.#options);
+    const rejectionReasonOf = rejectionCheck(this.#options);
     // Besides testing a checkpoint, this remembers the node that took a rejected one.
     const isRefused = (manifest: Manifest): boolean => {
-      if (refusalOf(manifest) === undefined) return false;
+      if (rejectionReasonOf(manifest) === undefined) return false;
       this.#takers.add(manifest.by.node);
       return true;
     };
-    const refused = (all ?? []).filter((chain) => isRefused(tipOf(chain)));
+    const refused = (allBranches ?? []).filter((chain) => isRefused(tipOf(chain)));
     this.#refused = [];
-    if (refused.length === 0) return all;
+    if (refused.length === 0) return allBranches;
     const admitted = await this.#search.without(isRefused);
     // If there is no other source of data, a rejected checkpoint is better than an empty cluster.
     const isWaived = admitted === undefined && !this.hasMembers && !hasOpening;
     const verdict = isWaived ? "is restored for lack of another checkpoint, although" : "is left out, because";
-    for (const tip of refused.map(tipOf)) say(`${tip.id} ${verdict} ${refusalOf(tip)}`);
+    for (const tip of refused.map(tipOf)) say(`${tip.id} ${verdict} ${rejectionReasonOf(tip)}`);
     // Remember the rejected tips that will be restored anyway, so that `confirm` accepts them.
     for (const { id } of (admitted ?? refused).map(tipOf).filter(isRefused)) this.#excepted.add(id);
-    if (isWaived) return all;
+    if (isWaived) return allBranches;
     this.#refused = refused;
     return admitted;
   }
@@ -109,8 +110,8 @@ export class GuardedSearch {
 
   /** Throws if the revocations learned since `next` rule out one of the branches. Pass that error to `reject`. */
   confirm(branches: Branches): void {
-    const refusalOf = rejectionCheck(this.#options);
-    const isRefused = (tip: Manifest): boolean => !this.#excepted.has(tip.id) && refusalOf(tip) !== undefined;
+    const rejectionReasonOf = rejectionCheck(this.#options);
+    const isRefused = (tip: Manifest): boolean => !this.#excepted.has(tip.id) && rejectionReasonOf(tip) !== undefined;
     if (branches.map(tipOf).some(isRefused))
       throw new TakerRevoked("checkpoint-conflict", "a revoked host took this checkpoint");
   }

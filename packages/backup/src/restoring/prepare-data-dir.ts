@@ -135,31 +135,31 @@ export async function prepareDataDir(start: StartOptions): Promise<number> {
   }
   DataDir.assertUnused(nodeDir);
   // `localGeneration` is undefined if the node has no data.
-  const present = generationIn(start.databasePath ?? join(nodeDir, DATABASE_FILE));
+  const localGeneration = generationIn(start.databasePath ?? join(nodeDir, DATABASE_FILE));
   // Whether the node has to restore from the store, and so must wait while the store fails.
-  let needsStore = present === undefined && bootstrap;
+  let needsStore = localGeneration === undefined && bootstrap;
   let generationInStore = FIRST_GENERATION;
-  const lookWithinMs = present === undefined ? undefined : start.lookWithinMs;
+  const lookWithinMs = localGeneration === undefined ? undefined : start.lookWithinMs;
   // The previous process leaves this marker if it exits because the cluster was restored.
-  const isEnded = takeGenerationOverMarker(nodeDir);
+  const isGenerationOver = takeGenerationOverMarker(nodeDir);
   for (let pauseMs = RETRY_MIN_MS; ; pauseMs = Math.min(2 * pauseMs, RETRY_MAX_MS)) {
     try {
       // Only a node that will ask the store again may time out. Any other node would miss a restore just because the
       // store is slow.
       const isFirstAttempt = pauseMs === RETRY_MIN_MS;
       const mayTurnToSeeds = needsStore && isFirstAttempt && start.generationAtSeeds !== undefined;
-      const usualTimeoutMs = isEnded || needsStore ? undefined : lookWithinMs;
-      const withinMs = mayTurnToSeeds ? ASK_SEEDS_AFTER_MS : usualTimeoutMs;
-      const current = await answerWithin(generationToBegin(start, objects, present), withinMs, objects);
-      if (current === undefined) return present ?? FIRST_GENERATION;
-      const beyond =
+      const usualTimeoutMs = isGenerationOver || needsStore ? undefined : lookWithinMs;
+      const timeoutMs = mayTurnToSeeds ? ASK_SEEDS_AFTER_MS : usualTimeoutMs;
+      const current = await answerWithin(generationToBegin(start, objects, localGeneration), timeoutMs, objects);
+      if (current === undefined) return localGeneration ?? FIRST_GENERATION;
+      const laterSeedGeneration =
         current.generation === FIRST_GENERATION ? await seedGenerationIfStoreEmpty(start, objects) : undefined;
-      if (beyond !== undefined) return beyond;
+      if (laterSeedGeneration !== undefined) return laterSeedGeneration;
       needsStore = true;
       generationInStore = current.generation;
-      await (present === undefined
+      await (localGeneration === undefined
         ? beginFromCheckpoint(start, objects, current)
-        : replaceOldGeneration(start, objects, current, present));
+        : replaceOldGeneration(start, objects, current, localGeneration));
       return current.generation;
     } catch (thrown) {
       const { code, message: reason } = asAppError(thrown);
@@ -169,16 +169,16 @@ export async function prepareDataDir(start: StartOptions): Promise<number> {
       const details = { code, reason };
       // A seed may have missed a rollback. The store corrects that once it responds, but a store that has moved never
       // will.
-      const mayAsk = present === undefined && (code !== "object-store-moved" || !needsStore);
-      const atSeeds = mayAsk ? await start.generationAtSeeds?.() : undefined;
+      const mayAskSeeds = localGeneration === undefined && (code !== "object-store-moved" || !needsStore);
+      const seedGeneration = mayAskSeeds ? await start.generationAtSeeds?.() : undefined;
       // Never follow the seeds into an older generation than the store has already reported.
-      if (atSeeds !== undefined && atSeeds >= generationInStore)
-        return beginWithoutStore(start, atSeeds, "empty", details);
+      if (seedGeneration !== undefined && seedGeneration >= generationInStore)
+        return beginWithoutStore(start, seedGeneration, "empty", details);
       if (!needsStore)
         return beginWithoutStore(
           start,
-          present ?? FIRST_GENERATION,
-          present === undefined ? "empty" : "as it is",
+          localGeneration ?? FIRST_GENERATION,
+          localGeneration === undefined ? "empty" : "as it is",
           details,
         );
       const hint = hintWhileWaiting(asAppError(thrown));
@@ -196,15 +196,15 @@ export async function prepareDataDir(start: StartOptions): Promise<number> {
 async function generationToBegin(
   { cluster, claimant }: StartOptions,
   objects: ObjectStore,
-  present: number | undefined,
+  localGeneration: number | undefined,
 ): Promise<CurrentGeneration | undefined> {
-  const now = await generationOf(objects, cluster, present ?? FIRST_GENERATION);
-  if (present !== undefined && now === undefined) return undefined;
+  const newerGeneration = await generationOf(objects, cluster, localGeneration ?? FIRST_GENERATION);
+  if (localGeneration !== undefined && newerGeneration === undefined) return undefined;
   if (claimant && (await checkOwnership(objects, cluster, claimant)) === "foreign") {
-    if (present === undefined) throw foreignStore(objects, cluster);
+    if (localGeneration === undefined) throw foreignStore(objects, cluster);
     return undefined; // Another fleet's restore does not concern this node.
   }
-  return now ?? { generation: FIRST_GENERATION, opened: undefined };
+  return newerGeneration ?? { generation: FIRST_GENERATION, opened: undefined };
 }
 
 /**
@@ -288,17 +288,17 @@ async function beginFromIntact(
 ): Promise<boolean> {
   const { cluster, bootstrap, onDamaged, seeds = [] } = start;
   const nowMs = await objects.now();
-  const own = await listCheckpoints(objects, cluster, { generation: current.generation });
+  const checkpoints = await listCheckpoints(objects, cluster, { generation: current.generation });
   // Ids sort by time, so stopping at `newestId` leaves out the checkpoints that are dated in the future.
-  const newestId = newestAt(own, nowMs)?.id ?? "";
-  const search = new ChainSearch(objects, cluster, own.filter(({ id }) => id <= newestId).reverse());
+  const newestId = newestAt(checkpoints, nowMs)?.id ?? "";
+  const search = new ChainSearch(objects, cluster, checkpoints.filter(({ id }) => id <= newestId).reverse());
   await search.findVanished(current.generation); // This adds bases that have disappeared to `search.damaged`.
   // Trust a running seed only once this generation has a checkpoint. Until then, the seed may still be in the previous
   // one.
-  const hasMembers = own.length > 0 || search.damaged.length > 0;
-  if (!bootstrap && hasMembers) return false;
+  const mayCopyFromSeeds = checkpoints.length > 0 || search.damaged.length > 0;
+  if (!bootstrap && mayCopyFromSeeds) return false;
   const copyOrThrow = async (thrown: unknown): Promise<false> => {
-    if (!isDamage(thrown) || !hasMembers || !(await isAnyRunning(seeds))) throw thrown;
+    if (!isDamage(thrown) || !mayCopyFromSeeds || !(await isAnyRunning(seeds))) throw thrown;
     onDamaged?.(thrown.message);
     return false;
   };
@@ -407,12 +407,12 @@ async function replaceOldGeneration(
   start: StartOptions,
   objects: ObjectStore,
   current: CurrentGeneration,
-  present: number,
+  localGeneration: number,
 ): Promise<void> {
   const { cluster, nodeDir, say } = start;
   const { generation, opened } = current;
   say("this node's data belongs to a generation that has ended", {
-    present,
+    present: localGeneration,
     now: generation,
     reason: opened?.reason ?? "",
   });

@@ -49,13 +49,13 @@ export interface RestoreAside {
  */
 export async function restoreAside<T>(restore: RestoreAside, use: (database: string) => T | Promise<T>): Promise<T> {
   const { objects, chain, prefix, isInWorker = false, onProgress = () => undefined } = restore;
-  const aside = await mkdtemp(prefix);
-  const restored = join(aside, "node");
+  const tempDir = await mkdtemp(prefix);
+  const restoredDir = join(tempDir, "node");
   try {
     await restoreDataDir({
       objects,
       chain,
-      dataDir: restored,
+      dataDir: restoredDir,
       replace: false,
       onProgress: (progress) => {
         // Hide these phases. Here they only rename a temporary directory, but they would suggest that an agent's data
@@ -66,10 +66,10 @@ export async function restoreAside<T>(restore: RestoreAside, use: (database: str
       prepare: async (image, deltas) => adoptChain(image, chain, deltas, undefined, restore.isTest),
       ...(isInWorker ? { unpack: unpackInCallingThread } : {}),
     });
-    return await use(join(restored, DATABASE_FILE));
+    return await use(join(restoredDir, DATABASE_FILE));
   } finally {
-    await removeGently(join(restored, DATABASE_FILE));
-    await rm(aside, { recursive: true, force: true });
+    await removeGently(join(restoredDir, DATABASE_FILE));
+    await rm(tempDir, { recursive: true, force: true });
   }
 }
 

@@ -16,10 +16,10 @@ const NO_SEED_HINT =
 export async function answerWithin<T>(answer: Promise<T>, ms: number | undefined, { url }: ObjectStore): Promise<T> {
   if (ms === undefined) return answer;
   const answered = new AbortController();
-  const late = delay(ms, undefined, { signal: answered.signal }).then(() => {
+  const timeout = delay(ms, undefined, { signal: answered.signal }).then(() => {
     throw new AppError("object-store-timeout", `${url} has not answered within ${ms} ms`);
   });
-  return Promise.race([answer, late]).finally(() => answered.abort());
+  return Promise.race([answer, timeout]).finally(() => answered.abort());
 }
 
 /**

@@ -58,7 +58,7 @@ class ChangeWatch {
   readonly #start: StartOptions;
   readonly #objects: ObjectStore;
   /** The generation and whether any seed was running at the last poll, as one text for comparison. */
-  #seen: string | undefined;
+  #lastObservation: string | undefined;
   /** The last period in which this agent tried to write its note to the store. */
   #notedPeriod: number | undefined;
   /** The last failed attempt. The next poll fills in `triedAtMs`, which is the attempt's start by the store's clock. */
@@ -79,10 +79,10 @@ class ChangeWatch {
    */
   async hasChanged(): Promise<boolean> {
     const { cluster, seeds = [], say } = this.#start;
-    const before = this.#seen;
+    const before = this.#lastObservation;
     try {
-      this.#seen = `${await recordedGeneration(this.#objects, cluster)} ${await isAnyRunning(seeds)}`;
-      if (before !== undefined && before !== this.#seen) return true;
+      this.#lastObservation = `${await recordedGeneration(this.#objects, cluster)} ${await isAnyRunning(seeds)}`;
+      if (before !== undefined && before !== this.#lastObservation) return true;
       const nowMs = Math.floor(await this.#objects.now());
       const triedAtMs = (this.#failure.triedAtMs ??= Math.max(0, Math.floor(nowMs - this.#failure.tookMs)));
       const period = Math.floor(nowMs / WAITING_PERIOD_MS);

@@ -34,18 +34,18 @@ export async function rewriteAt(agent: Agent, hasSynced: boolean, batch: Rewrite
     ...(batch.stand_in && table.ownerColumn !== undefined ? { claim: true } : {}),
   }));
   if (writes.length === 0) return { left: [] };
-  const together = await agent.write({ kind: "rows", rows: writes });
-  if (together.ok && together.rows.length === writes.length) return { left: [] };
-  if (!together.ok && !ROW_ERRORS.includes(together.error.code)) throw together.error;
+  const batchOutcome = await agent.write({ kind: "rows", rows: writes });
+  if (batchOutcome.ok && batchOutcome.rows.length === writes.length) return { left: [] };
+  if (!batchOutcome.ok && !ROW_ERRORS.includes(batchOutcome.error.code)) throw batchOutcome.error;
   // Some rows were not written. If the batch succeeded, it skipped them, so each row only has to be compared with its
   // wanted state. If the batch failed, each row is first retried on its own.
-  const each = writes.map(async (write, row): Promise<RewriteAnswer["left"]> => {
-    const outcome = together.ok ? together : await agent.write({ kind: "rows", rows: [write] });
+  const skippedPerRow = writes.map(async (write, row): Promise<RewriteAnswer["left"]> => {
+    const outcome = batchOutcome.ok ? batchOutcome : await agent.write({ kind: "rows", rows: [write] });
     if (outcome.ok) return hasState(agent, table, write) ? [] : [{ row, why: "newer" }];
     if (!ROW_ERRORS.includes(outcome.error.code)) throw outcome.error;
     return [{ row, why: "refused", detail: outcome.error.message }];
   });
-  return { left: (await Promise.all(each)).flat() };
+  return { left: (await Promise.all(skippedPerRow)).flat() };
 }
 
 /**
@@ -78,6 +78,6 @@ function valuesOf(columns: readonly string[], base64: string): Record<string, Sq
 /** Whether the row already has the wanted values, for example because an earlier attempt wrote them. */
 function hasState(agent: Agent, table: TableSchema, { values, deleted }: RowWrite): boolean {
   const found = agent.object(table.name, Object.fromEntries(table.key.map((name) => [name, values[name] ?? null])));
-  const present = found && Object.keys(values).map((name) => found.values[name] ?? null);
-  return isSameRow(deleted === true ? undefined : Object.values(values), present);
+  const currentValues = found && Object.keys(values).map((name) => found.values[name] ?? null);
+  return isSameRow(deleted === true ? undefined : Object.values(values), currentValues);
 }

@@ -51,9 +51,9 @@ export class SalvageFiles implements SalvagePort {
    * back.
    */
   get reminder(): string | undefined {
-    const all = [...new Set(this.#pending().flatMap(({ rollback }) => rollback ?? []))].sort((a, b) => a - b);
-    if (all.length === 0) return undefined;
-    return `rows were reverted when generation ${all.join(" and ")} began: ${this.#remedy(all.map((it) => ` --rollback ${it}`).join(""))}`;
+    const generations = [...new Set(this.#pending().flatMap(({ rollback }) => rollback ?? []))].sort((a, b) => a - b);
+    if (generations.length === 0) return undefined;
+    return `rows were reverted when generation ${generations.join(" and ")} began: ${this.#remedy(generations.map((it) => ` --rollback ${it}`).join(""))}`;
   }
 
   async list(): Promise<SalvageFile[]> {
@@ -101,14 +101,16 @@ export class SalvageFiles implements SalvagePort {
 
   /** Lists the files that have not been dismissed. It runs every second, so it does not read their content. */
   #pending(): Found[] {
-    const home = dirname(this.#nodeDir);
+    const parentDir = dirname(this.#nodeDir);
     const prefix = basename(this.#nodeDir) + REPLACED;
-    const replaced = (unlessUnreadable(() => readdirSync(home)) ?? []).filter((name) => name.startsWith(prefix));
+    const replacedDirs = (unlessUnreadable(() => readdirSync(parentDir)) ?? []).filter((name) =>
+      name.startsWith(prefix),
+    );
     return [
       ...pendingIn(this.#nodeDir, null),
-      ...replaced.flatMap((name) =>
+      ...replacedDirs.flatMap((name) =>
         // The number after the prefix is the generation that replaced this directory.
-        pendingIn(join(home, name), Number.parseInt(name.slice(prefix.length), 10) || null),
+        pendingIn(join(parentDir, name), Number.parseInt(name.slice(prefix.length), 10) || null),
       ),
     ];
   }

@@ -13,11 +13,11 @@ const SKIPPED_SECONDS_MAX = 60;
 export function startAlarm(expression: string, ring: () => void, repeat = everySeconds): () => Promise<void> {
   const pattern = createTask(expression, ring, { timezone: "UTC" });
   const matches = (second: number): boolean => pattern.match(new Date(second * 1000));
-  let last = Math.floor(systemNow().wallMs / 1000);
+  let lastSecond = Math.floor(systemNow().wallMs / 1000);
   const stop = repeat(1, () => {
-    const before = last;
-    last = Math.floor(systemNow().wallMs / 1000);
-    if (isDue(before, last, matches)) ring();
+    const before = lastSecond;
+    lastSecond = Math.floor(systemNow().wallMs / 1000);
+    if (isDue(before, lastSecond, matches)) ring();
   });
   return async () => {
     stop();

@@ -16,16 +16,16 @@ export interface AnnouncedCheckpoints {
 
 /** Checkpoints that are dated in the future do not count. */
 export function announcedIn(notes: readonly CheckpointNote[], generation: number, nowMs: number): AnnouncedCheckpoints {
-  const own = notes.filter(({ manifest }) => {
+  const currentNotes = notes.filter(({ manifest }) => {
     const parts = partsOfId(manifest);
     return parts?.generation === generation && !isFutureDated(parts.takenAtMs, nowMs);
   });
   // A note of the level `verified` announces a test restore rather than a new checkpoint.
-  const taken = own.flatMap(({ level, manifest }) => (level === "verified" ? [] : manifest));
+  const checkpointIds = currentNotes.flatMap(({ level, manifest }) => (level === "verified" ? [] : manifest));
   return {
-    newest: taken.sort().at(-1),
-    base: own.find(({ level }) => level === "base")?.manifest,
-    verified: own.find(({ level }) => level === "verified"),
+    newest: checkpointIds.sort().at(-1),
+    base: currentNotes.find(({ level }) => level === "base")?.manifest,
+    verified: currentNotes.find(({ level }) => level === "verified"),
   };
 }
 

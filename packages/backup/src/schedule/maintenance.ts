@@ -89,8 +89,8 @@ export class CheckpointMaintenance {
   async #drill(base: string, turn: Turn): Promise<void> {
     const { drill, self, others, notes, cluster } = this.#options;
     if (this.#settled.get("drill") === turn.period) return;
-    const isOurs = (await this.#takerOf(base, turn.period)) === self;
-    if ((isOurs && others().length > 0) || !(await this.#tryClaim(turn))) return;
+    const isOwnBase = (await this.#takerOf(base, turn.period)) === self;
+    if ((isOwnBase && others().length > 0) || !(await this.#tryClaim(turn))) return;
     // Prefer the announced id, because resolving `latest` has to list all checkpoints.
     await drill(announcedIn(notes(), cluster.generation, turn.nowMs).newest ?? "latest");
   }
@@ -108,13 +108,13 @@ export class CheckpointMaintenance {
   async #prune(policy: RetentionName, turn: Turn): Promise<void> {
     const { objects, cluster, self, notes, onPruned } = this.#options;
     if (!(await this.#tryClaim(turn))) return;
-    const noted = notes().map(({ manifest }) => manifest);
+    const announcedIds = notes().map(({ manifest }) => manifest);
     onPruned(
       await prune({
         objects,
         cluster: cluster.name,
         policy,
-        noted,
+        noted: announcedIds,
         by: self.slice(0, 8),
         isDryRun: false,
         force: false,

@@ -87,8 +87,8 @@ interface Damage {
 
 export class Upkeep {
   readonly #options: UpkeepOptions;
-  readonly #checkAgain = new Backoff(CHECK_AGAIN_MS);
-  readonly #workAgain = new Backoff(WORK_AGAIN_MS);
+  readonly #checkBackoff = new Backoff(CHECK_AGAIN_MS);
+  readonly #workBackoff = new Backoff(WORK_AGAIN_MS);
   readonly #turns: CheckTurns;
   /** The damage that is being repaired. It is cleared once a replacement base has passed a test restore. */
   #damage: Damage | undefined;
@@ -140,19 +140,19 @@ export class Upkeep {
   async doWhatIsDue(clock: Pick<StoreClock, "estimateMs">): Promise<void> {
     const { cluster, notes, isEntitled, onFailed } = this.#options;
     const nowMs = clock.estimateMs();
-    const noted = (): AnnouncedCheckpoints => announcedIn(notes(), cluster.generation, clock.estimateMs());
-    if (!isEntitled() || noted().newest === undefined || !this.#isDue(nowMs)) return;
+    const announced = (): AnnouncedCheckpoints => announcedIn(notes(), cluster.generation, clock.estimateMs());
+    if (!isEntitled() || announced().newest === undefined || !this.#isDue(nowMs)) return;
     try {
-      await this.#checkAndRepair(noted, nowMs);
+      await this.#checkAndRepair(announced, nowMs);
       this.#failedCheck = undefined;
     } catch (thrown) {
       // An outage says nothing about the store's content, and `failing-checkpoints` reports it if it lasts.
       if (!isOutage(thrown)) this.#failedCheck = asAppError(thrown).message;
       onFailed("check", thrown);
     }
-    if (this.fault !== undefined) return this.#checkAgain.holdOff(nowMs);
-    this.#checkAgain.reset();
-    this.#workAgain.reset();
+    if (this.fault !== undefined) return this.#checkBackoff.holdOff(nowMs);
+    this.#checkBackoff.reset();
+    this.#workBackoff.reset();
   }
 
   /** A text that changes whenever any member announces a successful test restore. */
@@ -161,18 +161,18 @@ export class Upkeep {
   }
 
   #isDue(nowMs: number): boolean {
-    if (this.fault !== undefined || this.#damageAtStart !== undefined) return this.#checkAgain.isOver(nowMs);
+    if (this.fault !== undefined || this.#damageAtStart !== undefined) return this.#checkBackoff.isOver(nowMs);
     return this.#turns.take(nowMs);
   }
 
-  async #checkAndRepair(noted: () => AnnouncedCheckpoints, nowMs: number): Promise<void> {
-    if (this.#damageAtStart !== undefined) this.#damage = { reason: this.#damageAtStart, base: noted().base };
+  async #checkAndRepair(announced: () => AnnouncedCheckpoints, nowMs: number): Promise<void> {
+    if (this.#damageAtStart !== undefined) this.#damage = { reason: this.#damageAtStart, base: announced().base };
     this.#damageAtStart = undefined;
     const { objects, cluster, revoked, onRecords } = this.#options;
-    if (await this.#checkNewest(noted(), nowMs)) await this.#testRestore(noted(), nowMs);
+    if (await this.#checkNewest(announced(), nowMs)) await this.#testRestore(announced(), nowMs);
     // A replacement base is checked and tested straight away.
-    const isReplaced = await this.#replace(noted(), nowMs);
-    if (isReplaced && (await this.#checkNewest(noted(), nowMs))) await this.#testRestore(noted(), nowMs);
+    const isReplaced = await this.#replace(announced(), nowMs);
+    if (isReplaced && (await this.#checkNewest(announced(), nowMs))) await this.#testRestore(announced(), nowMs);
     const kept = await keepRecords(objects, cluster.name, revoked());
     if (kept.putBack.length + kept.damaged.length > 0) onRecords(kept);
   }
@@ -191,8 +191,8 @@ export class Upkeep {
     });
     const waiting = await readWaiting(objects, cluster.name, { generation: cluster.generation, nowMs });
     // Ignore a report from before the newest base. A waiting agent keeps repeating it until its next restore attempt.
-    const isUnanswered = waiting !== undefined && waiting.triedAtMs > (partsOfId(base ?? "")?.takenAtMs ?? 0);
-    const reason = damage ?? (isUnanswered ? waiting.reason : undefined);
+    const isReportCurrent = waiting !== undefined && waiting.triedAtMs > (partsOfId(base ?? "")?.takenAtMs ?? 0);
+    const reason = damage ?? (isReportCurrent ? waiting.reason : undefined);
     if (reason !== undefined) this.#recordDamage(reason, base, nowMs);
     return reason === undefined;
   }
@@ -201,9 +201,9 @@ export class Upkeep {
     const { openAfresh, cluster } = this.#options;
     const objects = await openAfresh();
     if ((await objects.head(manifestKey(cluster.name, id))) === undefined) return `${id} is missing`;
-    const how = { data: false, readsUpToBytes: READ_UP_TO_BYTES };
-    const [first] = (await verifyCheckpoint(objects, cluster.name, id, how)).findings;
-    return first && `${first.object} is ${first.problem}`;
+    const quickCheck = { data: false, readsUpToBytes: READ_UP_TO_BYTES };
+    const [firstFinding] = (await verifyCheckpoint(objects, cluster.name, id, quickCheck)).findings;
+    return firstFinding && `${firstFinding.object} is ${firstFinding.problem}`;
   }
 
   /**
@@ -211,11 +211,11 @@ export class Upkeep {
    * appeared is ignored too, because the newest delta may still build on the previous base.
    */
   #recordDamage(reason: string, base: string | undefined, nowMs: number): void {
-    const known = this.#damage;
-    if (known !== undefined) {
-      if (known.base === base) return;
-      known.replacedAtMs ??= nowMs;
-      if (nowMs - known.replacedAtMs < FOLLOWED_WITHIN_MS) return;
+    const knownDamage = this.#damage;
+    if (knownDamage !== undefined) {
+      if (knownDamage.base === base) return;
+      knownDamage.replacedAtMs ??= nowMs;
+      if (nowMs - knownDamage.replacedAtMs < FOLLOWED_WITHIN_MS) return;
     }
     this.#damage = { reason, base };
   }
@@ -231,14 +231,14 @@ export class Upkeep {
     if (this.#damage !== undefined && this.#damage.replacedAtMs === undefined) {
       this.#damage.replacedAtMs = nowMs;
       // Test it at once. An operator may have taken this base while our own attempts were backing off.
-      this.#workAgain.reset();
+      this.#workBackoff.reset();
     }
-    const isVerified = base !== undefined && verified?.manifest === base;
-    const isProven = isVerified && (await readProofs(objects, cluster.name, base)).size > 0;
-    if (isProven) this.#damage = undefined;
+    const isAnnouncedAsVerified = base !== undefined && verified?.manifest === base;
+    const hasProofInStore = isAnnouncedAsVerified && (await readProofs(objects, cluster.name, base)).size > 0;
+    if (hasProofInStore) this.#damage = undefined;
     const hasFailed = this.#failedDrill?.verified === this.#lastVerification;
-    const isWanted = hasFailed || this.#damage !== undefined || (isVerified && !isProven);
-    if (!isWanted || !this.#workAgain.isOver(nowMs)) return;
+    const isWanted = hasFailed || this.#damage !== undefined || (isAnnouncedAsVerified && !hasProofInStore);
+    if (!isWanted || !this.#workBackoff.isOver(nowMs)) return;
     try {
       await this.drill(newest);
       this.#damage = undefined;
@@ -248,7 +248,7 @@ export class Upkeep {
       // A full disk is detected before anything is downloaded, so retrying is cheap and needs no backoff.
       if (asAppError(thrown).code === "disk-full") return;
       // Do not back off if the current base has just proved to be damaged, so that it is replaced immediately.
-      if (this.#damage === undefined || this.#damage.base !== base) this.#workAgain.holdOff(nowMs);
+      if (this.#damage === undefined || this.#damage.base !== base) this.#workBackoff.holdOff(nowMs);
     }
   }
 
@@ -256,7 +256,7 @@ export class Upkeep {
   async #replace({ base, verified }: AnnouncedCheckpoints, nowMs: number): Promise<boolean> {
     const { objects, cluster, self: by, takeBase, onFailed } = this.#options;
     const damage = this.#damage;
-    if (damage === undefined || damage.base !== base || !this.#workAgain.isOver(nowMs)) return false;
+    if (damage === undefined || damage.base !== base || !this.#workBackoff.isOver(nowMs)) return false;
     // If an earlier claim has already produced the current base, and that base is not verified, the claim lasts longer.
     const isReplacement = (claimedAtMs: number): boolean => (partsOfId(base ?? "")?.takenAtMs ?? 0) >= claimedAtMs;
     const ttlMs = (claimedAtMs: number): number =>
@@ -269,7 +269,7 @@ export class Upkeep {
       await takeBase();
       return true;
     } catch (thrown) {
-      this.#workAgain.holdOff(nowMs);
+      this.#workBackoff.holdOff(nowMs);
       onFailed("take", thrown);
       return false;
     }

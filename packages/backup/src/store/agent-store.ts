@@ -41,14 +41,17 @@ export class AgentStore implements CheckpointStorePort {
   readonly #config: Config;
   readonly #log: Logger;
   /** Serialises the calls of `#reopen`, so that a slow call cannot switch back to the old store. */
-  #following: Promise<void> = Promise.resolve();
+  #reopenQueue: Promise<void> = Promise.resolve();
 
   private constructor(config: Config, location: StoreLocation, first: CheckpointStore, log: Logger) {
     this.#config = config;
     this.#log = log;
     this.location = { ...location };
     this.objects = this.#switching = new SwitchingStore(first, () => this.watch.checkSoon());
-    this.watch = new StoreWatch({ keepKey: async () => this.#follow().then(async () => this.objects.keepKey()) }, log);
+    this.watch = new StoreWatch(
+      { keepKey: async () => this.#queueReopen().then(async () => this.objects.keepKey()) },
+      log,
+    );
     this.createOnly = new CreateOnlyWatch(this.objects, log);
   }
 
@@ -59,9 +62,9 @@ export class AgentStore implements CheckpointStorePort {
     );
     const location = await storeLocationOf(config);
     // The callback runs only during a write, by which time `agentStore` exists.
-    const first = await openAt(location, () => opened.watch.checkSoon());
-    const opened: AgentStore = new AgentStore(config, location, first, log);
-    return opened;
+    const first = await openAt(location, () => agentStore.watch.checkSoon());
+    const agentStore: AgentStore = new AgentStore(config, location, first, log);
+    return agentStore;
   }
 
   /** Starts the periodic checks of the store. `others` returns the node ids of the other running members. */
@@ -95,7 +98,7 @@ export class AgentStore implements CheckpointStorePort {
    * file.
    */
   async keyIds(): Promise<string[]> {
-    await this.#follow().catch((err: unknown) => this.#log.warn({ err }, "cannot open the store of a move"));
+    await this.#queueReopen().catch((err: unknown) => this.#log.warn({ err }, "cannot open the store of a move"));
     const { keyFile } = this.location;
     const ring = keyFile === undefined ? undefined : await readKeyRing(keyFile).catch(() => undefined);
     return ring?.keys.map(({ id }) => id) ?? [];
@@ -149,14 +152,14 @@ export class AgentStore implements CheckpointStorePort {
     if (arrival.state !== "done") throw unfinishedMove({ url: store }, arrival);
     await this.#probe(store, ring);
     await noteMove(this.#config, store, ring);
-    await this.#follow();
+    await this.#queueReopen();
     this.#log.info({ former, store }, "this agent has switched to another checkpoint store");
     await this.watch.check();
   }
 
-  async #follow(): Promise<void> {
-    this.#following = this.#following.catch(() => undefined).then(async () => this.#reopen());
-    return this.#following;
+  async #queueReopen(): Promise<void> {
+    this.#reopenQueue = this.#reopenQueue.catch(() => undefined).then(async () => this.#reopen());
+    return this.#reopenQueue;
   }
 
   /**

@@ -37,12 +37,12 @@ export class CreateOnlyWatch {
    * first write from doing so.
    */
   async doWhatIsDue({ self, others }: Members, nowMs: number): Promise<void> {
-    const last = this.#period;
+    const lastPeriod = this.#period;
     const period = Math.floor(nowMs / CREATE_ONLY_TEST_EVERY_MS);
-    if (period === last) return;
+    if (period === lastPeriod) return;
     this.#period = period;
     const members = [self, ...others()].toSorted();
-    if (last !== undefined && members[period % members.length] !== self) return;
+    if (lastPeriod !== undefined && members[period % members.length] !== self) return;
     // Failed requests are only logged here, because other checks report outages and denied access.
     await this.#objects.createOnly
       ?.run()

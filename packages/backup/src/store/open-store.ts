@@ -74,8 +74,8 @@ export async function openStore(
 
 /** Opens a store that the operator has named as a source of data. If it is marked as moved, `say` gets a warning. */
 export async function openSource(source: KeyedStore, say: (message: string) => void): Promise<CheckpointStore> {
-  const records = openObjectStore(source.store);
-  const mark = await readMoveMarker(records);
-  if (mark !== undefined) say(`${movedError(records, mark).message}.`);
+  const bareStore = openObjectStore(source.store);
+  const moveMarker = await readMoveMarker(bareStore);
+  if (moveMarker !== undefined) say(`${movedError(bareStore, moveMarker).message}.`);
   return openStore(source, { mayBeFormer: true });
 }

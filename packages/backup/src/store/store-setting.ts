@@ -61,22 +61,24 @@ export async function storeLocationOf(config: StoreConfig): Promise<StoreLocatio
     return { store, keyFile };
   // Prefer the configured URL if it names the new store, because the operator may have changed a parameter since the
   // move.
-  const present = isConfigUpToDate ? store : note.store;
-  if (note.key === null) return { store: present, keyFile: isConfigUpToDate ? keyFile : undefined };
+  const currentUrl = isConfigUpToDate ? store : note.store;
+  if (note.key === null) return { store: currentUrl, keyFile: isConfigUpToDate ? keyFile : undefined };
   // Use the note's own copy of the key file only if the operator has delivered none, because a key rotation does not
   // update that copy.
   const keyring = config.gossip?.keyring;
   for (const path of [keyFile, keyring && join(dirname(keyring), note.key)]) {
     const ring = path === undefined ? undefined : await readKeyRing(path).catch(() => undefined);
-    if (ring !== undefined && keyFileNameOf(ring) === note.key) return { store: present, keyFile: path };
+    if (ring !== undefined && keyFileNameOf(ring) === note.key) return { store: currentUrl, keyFile: path };
   }
-  return { store: present, keyFile: beside(config, note.key) };
+  return { store: currentUrl, keyFile: beside(config, note.key) };
 }
 
 /** Records a move. The note is written after the key file, so an interruption has no effect. */
 export async function noteMove(config: StoreConfig, store: string, ring: KeyRing | undefined): Promise<void> {
-  const before = await readNote(config);
-  const replaces = [...new Set([config.checkpoint.store, before?.store ?? [], before?.replaces ?? []].flat())];
+  const previousNote = await readNote(config);
+  const replaces = [
+    ...new Set([config.checkpoint.store, previousNote?.store ?? [], previousNote?.replaces ?? []].flat()),
+  ];
   const key = ring === undefined ? null : keyFileNameOf(ring);
   if (ring !== undefined) writeSecret(beside(config, keyFileNameOf(ring)), textOfKeyRing(ring));
   const note: Note = { store, key, replaces: replaces.slice(0, REPLACED_MAX) };

@@ -53,7 +53,7 @@ export class StoreWatch {
   async check(): Promise<void> {
     this.#checkedAtMs = systemNow().wallMs;
     this.#shortPauseMs = Infinity;
-    const check = ++this.#checks;
+    const checkNumber = ++this.#checks;
     try {
       const { written, damaged, isRepair } = (await this.#objects.keepKey()) ?? {};
       this.#fault = undefined;
@@ -61,7 +61,7 @@ export class StoreWatch {
         this.#log.warn({ written, damaged }, "the store had too few intact records of its key, and has got new ones");
     } catch (thrown) {
       // A newer check has started, perhaps of another store, so this result is obsolete.
-      if (check !== this.#checks) return;
+      if (checkNumber !== this.#checks) return;
       const { message, hint = "" } = asAppError(thrown);
       const isFault = isWrongStore(thrown) || isDamage(thrown);
       if (isFault) this.#fault = `this agent cannot reopen the checkpoint store: ${message}. ${hint}`;

@@ -6,7 +6,7 @@ import { AppError } from "@patina/base";
 import { type CheckpointStore, CONTENT_NAMED, manifestIdOf, type ObjectStore } from "@patina/checkpoint";
 
 export class SwitchingStore implements CheckpointStore {
-  #present: CheckpointStore;
+  #currentStore: CheckpointStore;
   /** The URL of the store that received the last data chunk. */
   #uploadedTo: string | undefined;
   readonly #writes = new Set<Promise<unknown>>();
@@ -17,20 +17,20 @@ export class SwitchingStore implements CheckpointStore {
    * first sign of it.
    */
   constructor(first: CheckpointStore, onMissing: () => void) {
-    this.#present = first;
+    this.#currentStore = first;
     this.#onMissing = onMissing;
   }
 
   get url(): string {
-    return this.#present.url;
+    return this.#currentStore.url;
   }
 
   get createOnly(): CheckpointStore["createOnly"] {
-    return this.#present.createOnly;
+    return this.#currentStore.createOnly;
   }
 
   switchTo(next: CheckpointStore): void {
-    this.#present = next;
+    this.#currentStore = next;
   }
 
   /** Resolves when all writes that are in progress have finished. */
@@ -42,39 +42,39 @@ export class SwitchingStore implements CheckpointStore {
     // `CONTENT_NAMED` matches the keys of data chunks, which a checkpoint uploads before its manifest.
     if (CONTENT_NAMED.test(key)) this.#uploadedTo = this.url;
     else if (manifestIdOf(key) !== undefined) this.#refuseSplitCheckpoint();
-    const write = this.#present.putIfAbsent(key, bytes);
+    const write = this.#currentStore.putIfAbsent(key, bytes);
     this.#writes.add(write);
     return write.finally(() => this.#writes.delete(write));
   }
 
   async get(key: string): ReturnType<ObjectStore["get"]> {
-    return this.#present.get(key);
+    return this.#currentStore.get(key);
   }
 
   async head(key: string): ReturnType<ObjectStore["head"]> {
-    const found = await this.#present.head(key);
+    const found = await this.#currentStore.head(key);
     if (found === undefined && manifestIdOf(key) !== undefined) this.#onMissing();
     return found;
   }
 
   async list(...request: Parameters<ObjectStore["list"]>): ReturnType<ObjectStore["list"]> {
-    return this.#present.list(...request);
+    return this.#currentStore.list(...request);
   }
 
   async delete(key: string): Promise<void> {
-    return this.#present.delete(key);
+    return this.#currentStore.delete(key);
   }
 
   async now(): Promise<number> {
-    return this.#present.now();
+    return this.#currentStore.now();
   }
 
   contentName(sha256: string): string {
-    return this.#present.contentName(sha256);
+    return this.#currentStore.contentName(sha256);
   }
 
   async keepKey(): ReturnType<CheckpointStore["keepKey"]> {
-    return this.#present.keepKey();
+    return this.#currentStore.keepKey();
   }
 
   /**

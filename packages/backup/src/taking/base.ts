@@ -59,16 +59,16 @@ export async function takeBase(objects: ObjectStore, request: BaseRequest): Prom
  */
 async function pacedImage({ databasePath, imagePath, roomBytes }: BaseRequest, pace: Pace): Promise<ImageFacts> {
   // Nothing ever notifies this cell, so `Atomics.wait` on it is a synchronous sleep.
-  const resting = new Int32Array(new SharedArrayBuffer(4));
-  let image: number | undefined;
+  const sleepCell = new Int32Array(new SharedArrayBuffer(4));
+  let imageFd: number | undefined;
   const flushAndRest = (bytes: number): void => {
-    image ??= openSync(imagePath, "r");
-    fdatasyncSync(image);
-    Atomics.wait(resting, 0, 0, pace.restMs(bytes));
+    imageFd ??= openSync(imagePath, "r");
+    fdatasyncSync(imageFd);
+    Atomics.wait(sleepCell, 0, 0, pace.restMs(bytes));
   };
   try {
     return await takeImage(databasePath, imagePath, flushAndRest, roomBytes);
   } finally {
-    if (image !== undefined) closeSync(image);
+    if (imageFd !== undefined) closeSync(imageFd);
   }
 }

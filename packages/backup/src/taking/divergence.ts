@@ -15,7 +15,7 @@ export class Divergence {
   /** The peers whose rows currently differ from this agent's. */
   readonly #peers = new Set<NodeId>();
   /** When a divergence last began or ended, or a merge last changed rows. */
-  #lastMs = -Infinity;
+  #lastDivergenceMs = -Infinity;
 
   /** `nowMs` is the object store's time. */
   constructor(nowMs: () => number) {
@@ -32,7 +32,7 @@ export class Divergence {
       (isGone && this.#peers.delete(event.member.nodeId));
     // These merges change rows without a new transaction, so no delta would contain the change.
     const isMerged = event.kind === "restituted" || (event.kind === "merge" && event.reason === "differing");
-    if (event.kind === "divergence" || isOver || isMerged) this.#lastMs = this.#nowMs();
+    if (event.kind === "divergence" || isOver || isMerged) this.#lastDivergenceMs = this.#nowMs();
   }
 
   /** Throws `divergence` while a live peer has different rows. */
@@ -52,8 +52,8 @@ export class Divergence {
   /** Whether a delta may build on a base of this time. After a divergence, the cluster needs a new base. */
   isSound(baseTakenAtMs: number): boolean {
     // If the clock was set back, move the divergence to the present. Otherwise no new base would count as later.
-    if (isFutureDated(this.#lastMs, this.#nowMs())) this.#lastMs = this.#nowMs();
-    return baseTakenAtMs > this.#lastMs;
+    if (isFutureDated(this.#lastDivergenceMs, this.#nowMs())) this.#lastDivergenceMs = this.#nowMs();
+    return baseTakenAtMs > this.#lastDivergenceMs;
   }
 }
 

@@ -81,9 +81,9 @@ export class DueCheckpoints {
     const isMine = due.level === "d0" || (await this.#claim(due, CLAIM_TTL_MS));
     const baseMs = this.#newestBaseMs();
     // The result is a manifest, or a text that says why no delta was taken. "base" means that a new base is needed.
-    const taken = await this.#options.taking.delta(isMine ? due.level : "d0");
-    this.#unusableBaseMs = taken === "base" ? baseMs : undefined;
-    if (typeof taken !== "string") await this.#options.onTaken(taken);
+    const manifestOrReason = await this.#options.taking.delta(isMine ? due.level : "d0");
+    this.#unusableBaseMs = manifestOrReason === "base" ? baseMs : undefined;
+    if (typeof manifestOrReason !== "string") await this.#options.onTaken(manifestOrReason);
   }
 
   /** Takes a base if one is due. Throws store errors, and `not-ready` while this replica is incomplete. */
@@ -92,14 +92,14 @@ export class DueCheckpoints {
     const due = await this.#dueBase();
     // If this member is already taking a base at an operator's request, that base will do.
     if (due === undefined || taking.isTakingBase || !(await this.#isFirstTry("base"))) return;
-    const isNeeded = this.#isBaseNeeded;
-    if (!isNeeded && !(await this.#waitForTurn(due))) return;
+    const isUrgent = this.#isBaseUrgent;
+    if (!isUrgent && !(await this.#waitForTurn(due))) return;
     if (!isSame(due, await this.#dueBase()) || this.#closing.signal.aborted) return;
-    if (await this.#claim(due, isNeeded ? NEEDED_CLAIM_TTL_MS : CLAIM_TTL_MS)) await onTaken(await taking.base());
+    if (await this.#claim(due, isUrgent ? NEEDED_CLAIM_TTL_MS : CLAIM_TTL_MS)) await onTaken(await taking.base());
   }
 
   /** Whether no delta could be built on the newest base. Members then take a base without waiting for their turns. */
-  get #isBaseNeeded(): boolean {
+  get #isBaseUrgent(): boolean {
     return this.#unusableBaseMs === this.#newestBaseMs();
   }
 
@@ -123,7 +123,7 @@ export class DueCheckpoints {
     const due = await this.#due();
     if (due?.level === "base") return due;
     // An urgent base is claimed for a five-minute period, separately from the day's regular base.
-    return this.#isBaseNeeded ? { level: "base", period: await this.#periodOf("d1") } : undefined;
+    return this.#isBaseUrgent ? { level: "base", period: await this.#periodOf("d1") } : undefined;
   }
 
   async #due(levels?: readonly Level[]): Promise<Due | undefined> {

@@ -37,8 +37,8 @@ export class SkippedBase {
   /** Whether the checkpoint's chain starts with `base` or a later base. The result is false for a damaged chain. */
   async #buildsOn(base: string, { cluster, id }: Manifest): Promise<boolean> {
     try {
-      const [first] = await readChain(this.#objects, cluster, id);
-      return first !== undefined && first.takenAtMs >= (partsOfId(base)?.takenAtMs ?? 0);
+      const [chainBase] = await readChain(this.#objects, cluster, id);
+      return chainBase !== undefined && chainBase.takenAtMs >= (partsOfId(base)?.takenAtMs ?? 0);
     } catch (thrown) {
       if (isDamage(thrown)) return false;
       throw thrown;

@@ -125,8 +125,8 @@ export class CheckpointWriter {
       // builds on the newest checkpoint instead. An hourly delta needs a new base, or chains would grow to thousands of
       // short deltas.
       if (delta.kind !== "delta") return level === "d1" ? this.#takeShortDeltaInstead(path, nowMs) : "base";
-      const isEqual = delta.facts.digest === parent.digest;
-      if (isEqual && level === "d0" && nowMs - parent.takenAtMs < heartbeatMs) return "unchanged";
+      const hasSameRows = delta.facts.digest === parent.digest;
+      if (hasSameRows && level === "d0" && nowMs - parent.takenAtMs < heartbeatMs) return "unchanged";
       return (await this.#existsInStore(parent)) ? this.#take(path, delta.facts, level, parent) : "base";
     });
   }
@@ -194,10 +194,10 @@ export class CheckpointWriter {
   async #parentOf(level: Level, nowMs: number): Promise<Manifest | undefined> {
     const { objects, database, divergence, onVanished } = this.#options;
     const { name, generation } = database.cluster;
-    const noted = this.#announcedParents(level, nowMs);
-    if (!divergence.isSound(noted.findLast((note) => note.level === "base")?.atMs ?? 0)) return undefined;
+    const announced = this.#announcedParents(level, nowMs);
+    if (!divergence.isSound(announced.findLast((note) => note.level === "base")?.atMs ?? 0)) return undefined;
     const id =
-      noted.at(-1)?.manifest ??
+      announced.at(-1)?.manifest ??
       (await listCheckpoints(objects, name, { generation, takenAtMs: nowMs - PARENT_WITHIN_MS })).findLast((it) =>
         this.#canBeParent(it.id, level, nowMs),
       )?.id;

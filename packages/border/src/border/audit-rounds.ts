@@ -24,7 +24,7 @@ export class AuditRounds {
   /**
    * The router's row count at the last audit. It keeps the parts small even if the publisher suddenly sees few apps.
    */
-  #indexed = 0;
+  #indexedRowCount = 0;
   /** The number of audits that have compared the whole index. */
   finished = 0;
 
@@ -47,9 +47,9 @@ export class AuditRounds {
   request(to: number, summary: Summary): AuditRequest {
     const [parts] = this.#rounds;
     if (parts !== undefined) return (this.#underWay = { kind: "read-index", to, parts });
-    const wanted = Math.max(1, summary.appCount, this.#indexed) / this.#config.rowsPerPart;
+    const idealPartCount = Math.max(1, summary.appCount, this.#indexedRowCount) / this.#config.rowsPerPart;
     // The number of parts must be a power of two.
-    const count = Math.min(INDEX_PARTS_MAX, 2 ** Math.max(0, Math.ceil(Math.log2(wanted))));
+    const count = Math.min(INDEX_PARTS_MAX, 2 ** Math.max(0, Math.ceil(Math.log2(idealPartCount))));
     this.#sums = summary.sums(count);
     return (this.#underWay = { kind: "read-sums", to, count });
   }
@@ -58,22 +58,22 @@ export class AuditRounds {
    * Handles the router's checksums. Returns the parts that differ, or undefined if the checksums have to be requested
    * again.
    */
-  onSums(theirs: IndexSums, summary: Summary): IndexParts | undefined {
-    const before = this.#sums;
+  onSums(routerSums: IndexSums, summary: Summary): IndexParts | undefined {
+    const sumsAtRequest = this.#sums;
     const count = this.#sums.length;
     this.#underWay = undefined;
     this.#sums = [];
-    this.#indexed = theirs.rows;
+    this.#indexedRowCount = routerSums.rows;
     const { rowsPerRound } = this.#config;
     // The parts are far too large to read, so the next request asks for more of them.
-    if (theirs.rows / count > rowsPerRound && count < INDEX_PARTS_MAX) return undefined;
+    if (routerSums.rows / count > rowsPerRound && count < INDEX_PARTS_MAX) return undefined;
     // Accept the old checksum too, because a row that was published meanwhile may not have reached the router in time.
     const wanted = summary.sums(count).flatMap((sum, part) => {
-      return theirs.sums[part] === sum || theirs.sums[part] === before[part] ? [] : part;
+      return routerSums.sums[part] === sum || routerSums.sums[part] === sumsAtRequest[part] ? [] : part;
     });
-    const perRound = Math.ceil((rowsPerRound * count) / Math.max(1, theirs.rows, summary.appCount));
-    for (let at = 0; at < wanted.length; at += perRound) {
-      this.#rounds.push({ count, wanted: wanted.slice(at, at + perRound) });
+    const partsPerRound = Math.ceil((rowsPerRound * count) / Math.max(1, routerSums.rows, summary.appCount));
+    for (let at = 0; at < wanted.length; at += partsPerRound) {
+      this.#rounds.push({ count, wanted: wanted.slice(at, at + partsPerRound) });
     }
     if (wanted.length === 0) this.finished++;
     return { count, wanted };

@@ -56,7 +56,7 @@ export class Border {
   #wasFirst = false;
   /** True until this new publisher has examined all apps. Before that, it would remove apps that it has not seen. */
   #isCatchingUp = false;
-  #reviewedMs = -Infinity;
+  #roleReviewedMs = -Infinity;
   #auditedMs = -Infinity;
   /** An audit or its next round was due, and waits for an answer or for the outbox. */
   #isAuditWaiting = false;
@@ -118,7 +118,7 @@ export class Border {
   }
 
   handle(input: BorderInput, now: Now): BorderEffect[] {
-    this.#take(input, now);
+    this.#dispatch(input, now);
     this.#forward(this.#outbox.flush());
     if (this.#isAuditWaiting) this.#audit(now);
     const effects = this.#effects;
@@ -126,11 +126,11 @@ export class Border {
     return effects;
   }
 
-  #take(input: BorderInput, now: Now): void {
+  #dispatch(input: BorderInput, now: Now): void {
     const { gatherMs, restingGatherMs, roleMs } = this.#config;
     switch (input.kind) {
       case "start":
-        this.#reviewedMs = now.monotonicMs;
+        this.#roleReviewedMs = now.monotonicMs;
         this.#keepSummary(this.#isAmongFirst(), now);
         this.#examineApps(now);
         return this.#arm("role", roleMs, now);
@@ -141,7 +141,7 @@ export class Border {
       case "look":
         return this.#examineApps(now);
       case "region-changed":
-        return this.#arm("role", Math.max(gatherMs, this.#reviewedMs + roleMs - now.monotonicMs), now);
+        return this.#arm("role", Math.max(gatherMs, this.#roleReviewedMs + roleMs - now.monotonicMs), now);
       case "wake":
         return this.#onWake(input.timer, now);
       case "sent":
@@ -166,7 +166,7 @@ export class Border {
       case "doubts":
         return this.#onWrongRows(input.apps, now);
       case "confirm-withdrawals":
-        return this.#step(input, now);
+        return this.#stepSummary(input, now);
       default:
         return unreachable(input);
     }
@@ -194,7 +194,7 @@ export class Border {
       case "retry":
         return this.#forward(this.#outbox.onRetry());
       case "summary":
-        return this.#step({ kind: "wake", timer: timer.timer }, now);
+        return this.#stepSummary({ kind: "wake", timer: timer.timer }, now);
     }
   }
 
@@ -206,7 +206,8 @@ export class Border {
       // An absent app is always passed on, because it may still be among the apps beyond the region's limit.
       const hasChanged = cls === undefined || cls !== summary.classOf(app);
       if (cls === "unreadable") this.#effects.push({ kind: "unreadable", app });
-      else if (hasChanged) this.#step({ kind: "observed", app, class: cls, highWater: this.#view.highWater(app) }, now);
+      else if (hasChanged)
+        this.#stepSummary({ kind: "observed", app, class: cls, highWater: this.#view.highWater(app) }, now);
     }
     if (pending.waiting > 0) return this.#arm("look", this.#config.lookAgainMs, now);
     if (this.#isCatchingUp) this.#reviewRole(now);
@@ -237,7 +238,7 @@ export class Border {
    */
   #reviewRole(now: Now): void {
     const { hasSynced, definition } = this.#view;
-    this.#reviewedMs = now.monotonicMs;
+    this.#roleReviewedMs = now.monotonicMs;
     const isAble = hasSynced && definition !== undefined;
     const isItsTurn = isAble && this.#isItsTurn(now);
     if (!isAble) this.#failover.reset();
@@ -264,7 +265,7 @@ export class Border {
   #takeRole(publishing: boolean, now: Now): void {
     this.#isPublishing = publishing;
     this.#effects.push({ kind: "role", publishing });
-    this.#step({ kind: "role", publishing }, now);
+    this.#stepSummary({ kind: "role", publishing }, now);
     this.#state?.indexAudit.begin();
     this.#rounds.forget();
     this.#deadlines.cancel("heartbeat");
@@ -296,9 +297,9 @@ export class Border {
    */
   #isItsTurn(now: Now): boolean {
     const view = this.#view;
-    const there = this.#running();
-    const place = rendezvous("border", there).indexOf(view.nodeId);
-    const reachesHalf = seesHalf(view.voters(), new Set(there));
+    const runningNodes = this.#running();
+    const place = rendezvous("border", runningNodes).indexOf(view.nodeId);
+    const reachesHalf = seesHalf(view.voters(), new Set(runningNodes));
     if (!this.#hasGlobals || (place === 0 && reachesHalf)) {
       this.#failover.reset();
       this.#wasFirst = place === 0;
@@ -320,8 +321,8 @@ export class Border {
     if (!this.#isPublishing || !this.#hasGlobals || this.#state === undefined) return;
     const { appCount, overflow } = this.#state.summary;
     const alive = this.#view.members().filter(({ state }) => isUpFor("work", state));
-    const all = [this.#view.api, ...alive.map(({ api }) => api)];
-    const apis = all.flatMap((api) => usableApi(api) ?? []).slice(0, this.#config.apisMax);
+    const agentUrls = [this.#view.api, ...alive.map(({ api }) => api)];
+    const apis = agentUrls.flatMap((api) => usableApi(api) ?? []).slice(0, this.#config.apisMax);
     const highWater = this.#view.regionHighWater();
     const beat = { highWater, apis, agents: alive.length + 1, apps: appCount + overflow.size };
     this.#effects.push({ kind: "heartbeat", to: this.#outbox.preferred, beat });
@@ -354,20 +355,23 @@ export class Border {
   }
 
   #onIndex(rows: readonly IndexedRow[], now: Now): void {
-    const asked = this.#rounds.underWay;
+    const request = this.#rounds.underWay;
     // `onRows` completes the round, and returns false if the publisher has changed since the request.
-    if (asked?.kind !== "read-index" || !this.#rounds.onRows() || this.#state === undefined) return;
+    if (request?.kind !== "read-index" || !this.#rounds.onRows() || this.#state === undefined) return;
     const { pending, summary, indexAudit } = this.#state;
-    const unseen = pending.unreadable.filter((app) => summary.advertised(app) === undefined);
-    const round = { parts: asked.parts, isLast: !this.#rounds.hasRounds };
-    this.#step({ kind: "index", rows: indexAudit.compare(rows, unseen, now, round), parts: asked.parts }, now);
+    const neverReadableApps = pending.unreadable.filter((app) => summary.advertised(app) === undefined);
+    const round = { parts: request.parts, isLast: !this.#rounds.hasRounds };
+    this.#stepSummary(
+      { kind: "index", rows: indexAudit.compare(rows, neverReadableApps, now, round), parts: request.parts },
+      now,
+    );
     if (!round.isLast) this.#audit(now);
   }
 
   /** Retries at the next router, because this one may still be loading its map. */
   #onAuditFailed(now: Now): void {
-    const asked = this.#rounds.underWay;
-    if (asked !== undefined) this.#outbox.onUnanswered(asked.to);
+    const request = this.#rounds.underWay;
+    if (request !== undefined) this.#outbox.onUnanswered(request.to);
     this.#rounds.onFailed();
     this.#arm("audit", this.#config.retryMaxMs, now);
   }
@@ -382,7 +386,7 @@ export class Border {
   }
 
   /** Passes an input to the summary, and queues the rows that it publishes or withdraws. */
-  #step(input: SummaryInput, now: Now): void {
+  #stepSummary(input: SummaryInput, now: Now): void {
     if (this.#state === undefined) return;
     const { summary, indexAudit } = this.#state;
     for (const effect of summary.handle(input, now)) {

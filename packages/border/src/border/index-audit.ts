@@ -90,11 +90,11 @@ export class IndexAudit {
   compare(rows: readonly IndexedRow[], unseen: readonly string[], now: Now, { parts, isLast } = WHOLE): IndexRow[] {
     const { summary, config } = this.#parts;
     const isWanted = amongParts(parts);
-    const isRead = (app: string): boolean => isWanted(partOf(app));
-    const unjudged = new Set([...this.#justPublished, ...unseen]);
+    const isInRound = (app: string): boolean => isWanted(partOf(app));
+    const skippedApps = new Set([...this.#justPublished, ...unseen]);
     // Keep the newer rows of other parts. `#compareRow` adds those of this round.
-    const newer = new Map([...this.#newer].filter(([app]) => !isRead(app)));
-    const judged = rows.filter(({ app }) => isRead(app) && !unjudged.has(app));
+    const newer = new Map([...this.#newer].filter(([app]) => !isInRound(app)));
+    const judged = rows.filter(({ app }) => isInRound(app) && !skippedApps.has(app));
     const compared = judged.map((row) => this.#compareRow(row, newer, now));
     this.#newer = newer;
     const isGhost = (row: IndexRow): boolean => row.class !== undefined && summary.advertised(row.app) === undefined;
@@ -104,7 +104,7 @@ export class IndexAudit {
       ...compared.filter((row) => !isGhost(row)),
       ...(isLast ? ghosts : []),
       // Skipped apps are reported with the class that the summary expects, so that it does not repair them.
-      ...[...unjudged].map((app) => ({ app, class: summary.advertised(app) })),
+      ...[...skippedApps].map((app) => ({ app, class: summary.advertised(app) })),
     ];
   }
 
@@ -115,22 +115,22 @@ export class IndexAudit {
   #compareRow(row: IndexedRow, newer: Map<string, NewerRow>, now: Now): IndexRow {
     const { view, summary, generation } = this.#parts;
     const { app, class: cls } = row;
-    const isOfEarlier = row.generation < generation;
-    const here = summary.classOf(app);
+    const isOfEarlierGeneration = row.generation < generation;
+    const localClass = summary.classOf(app);
     // Nearly all rows are correct. A row from before a restore is still published once more, because an agent of the
     // old generation could otherwise overwrite it.
-    if (cls === here) return { app, class: cls, isOutdated: isOfEarlier };
+    if (cls === localClass) return { app, class: cls, isOutdated: isOfEarlierGeneration };
     const detailHighWater = view.highWater(app);
     // A row of an earlier generation contains nothing that this agent could have missed.
-    const highWater = isOfEarlier ? 0n : row.highWater;
+    const highWater = isOfEarlierGeneration ? 0n : row.highWater;
     if (highWater < detailHighWater) return { app, class: cls, highWater, detailHighWater };
     // Give the correction a later timestamp than the row, so that it wins in the index and in the summary.
     const corrected = { app, class: cls, highWater, detailHighWater: highWater + 1n };
     if (highWater - detailHighWater <= CORRECTIONS_MAX) return corrected;
     const before = this.#newer.get(app);
-    const since = before?.highWater === highWater ? before : { highWater, sinceMs: now.monotonicMs };
-    newer.set(app, since);
-    const isWrong = this.#isWrong(since, rankOf(here) > rankOf(cls), now);
+    const newerRow = before?.highWater === highWater ? before : { highWater, sinceMs: now.monotonicMs };
+    newer.set(app, newerRow);
+    const isWrong = this.#isWrong(newerRow, rankOf(localClass) > rankOf(cls), now);
     return isWrong ? corrected : { app, class: cls, highWater, detailHighWater };
   }
 

@@ -28,7 +28,7 @@ export class PublisherFailover {
   readonly #config: BorderConfig;
   readonly #api: string;
   #isNeeded = false;
-  #wasOld = false;
+  #wasHeartbeatOld = false;
   /** Whether the last heartbeat that was due was replaced by a check. */
   #isListening = false;
   #nextCheckMs = Infinity;
@@ -46,7 +46,7 @@ export class PublisherFailover {
 
   /** True from the first old heartbeat on: this agent may soon have to publish. */
   get isAlarmed(): boolean {
-    return this.#isNeeded || this.#wasOld;
+    return this.#isNeeded || this.#wasHeartbeatOld;
   }
 
   /** When the next check is due; Infinity without one. */
@@ -57,7 +57,7 @@ export class PublisherFailover {
   /** Stops the checks, because this agent may not publish, or is first in the order anyway. */
   reset(): void {
     this.#isNeeded = false;
-    this.#wasOld = false;
+    this.#wasHeartbeatOld = false;
     this.#nextCheckMs = Infinity;
   }
 
@@ -94,8 +94,8 @@ export class PublisherFailover {
     if (this.#nextCheckMs === Infinity) return; // The answer belongs to an earlier check.
     const isOld = heartbeat === undefined || heartbeat.ageMs > this.#config.standInAfterMs;
     // Take over after two old heartbeats in a row, and stop at a recent heartbeat from another agent.
-    if (!this.#isNeeded) this.#isNeeded = isOld && this.#wasOld;
+    if (!this.#isNeeded) this.#isNeeded = isOld && this.#wasHeartbeatOld;
     else if (!isOld && heartbeat.by !== this.#api) this.#isNeeded = false;
-    this.#wasOld = isOld;
+    this.#wasHeartbeatOld = isOld;
   }
 }

@@ -7,15 +7,15 @@ import type { NodeId } from "@patina/base";
 
 /** Whether at least half of the voters are among `seen`. After an even split, both halves qualify and may publish. */
 export function seesHalf(voters: readonly NodeId[], seen: ReadonlySet<NodeId>): boolean {
-  return unseen(voters, seen) * 2 <= voters.length;
+  return countUnseen(voters, seen) * 2 <= voters.length;
 }
 
 /** Whether more than half of the voters are among `seen`, which only one side of a partition can claim. */
 export function seesMost(voters: readonly NodeId[], seen: ReadonlySet<NodeId>): boolean {
-  const missing = unseen(voters, seen);
+  const missing = countUnseen(voters, seen);
   return missing === 0 || missing * 2 < voters.length;
 }
 
-function unseen(voters: readonly NodeId[], seen: ReadonlySet<NodeId>): number {
+function countUnseen(voters: readonly NodeId[], seen: ReadonlySet<NodeId>): number {
   return voters.filter((node) => !seen.has(node)).length;
 }

@@ -19,14 +19,14 @@ const TRY_FIRST =
 
 /** Runs all S3 tests. `key` is an unused key for a test upload. */
 export async function examineBucket(store: S3ObjectStore, key: string): Promise<Probe[]> {
-  const proxy = ignoredProxy(store.url);
+  const proxyWarning = ignoredProxy(store.url);
   const { prefix } = store.place;
   const oldVersions = async (): Promise<Omit<Probe, "question">> =>
     (await versioningOf(store)) === undefined
       ? good("the bucket keeps none")
       : judgeOldVersions(await lifecycleRules(store), prefix);
   return [
-    ...(proxy === undefined ? [] : [{ question: "proxy", ...advice(proxy) }]),
+    ...(proxyWarning === undefined ? [] : [{ question: "proxy", ...advice(proxyWarning) }]),
     await probeUploadChecksum(store, key),
     await probeSetting("versioning", () => versioning(store)),
     await probeSetting("old versions", oldVersions),
@@ -40,9 +40,9 @@ export async function examineBucket(store: S3ObjectStore, key: string): Promise<
  * Checks one bucket setting. Credentials for writing may lack permission to read settings, so a failure is only advice.
  */
 async function probeSetting(question: string, ask: () => Promise<Omit<Probe, "question">>): Promise<Probe> {
-  const unread = (error: unknown): Omit<Probe, "question"> =>
+  const adviseManualCheck = (error: unknown): Omit<Probe, "question"> =>
     advice(`this setting of the bucket cannot be read (${codeOf(error)}), so check it yourself`);
-  return { question, ...(await ask().catch(unread)) };
+  return { question, ...(await ask().catch(adviseManualCheck)) };
 }
 
 /** Uploads an object with a deliberately wrong MD5 digest, which the server must reject. */
@@ -96,10 +96,10 @@ async function objectLock(store: S3ObjectStore): Promise<Omit<Probe, "question">
     const isRisky = mayVersioningBreakCreateOnly(store) && (await versioningOf(store)) !== "Enabled";
     return advice(`off: ${risk}${isRisky ? ". Object lock turns versioning on, so see that advice first" : ""}`);
   }
-  const kept = retentionIn(rule?.DefaultRetention);
-  return kept === undefined
+  const retentionText = retentionIn(rule?.DefaultRetention);
+  return retentionText === undefined
     ? advice(`on, but the bucket has no default retention, so nothing is locked: ${risk}`)
-    : good(`on: each version is locked for ${kept}`);
+    : good(`on: each version is locked for ${retentionText}`);
 }
 
 async function lockOf({ client, place }: S3ObjectStore): Promise<ObjectLockConfiguration> {

@@ -28,12 +28,12 @@ export async function examineStore(objects: ObjectStore, { wallMs, nonce }: Exam
   const folder = `doctor/${nonce}/`;
   const probes = [await probeClock(objects, wallMs)];
   try {
-    const created = await probeCreateOnly(objects, `${folder}race`);
-    probes.push(created.probe);
-    if (created.level !== "unusable") probes.push(...(await probeBasicOperations(objects, folder)));
+    const createOnlyResult = await probeCreateOnly(objects, `${folder}race`);
+    probes.push(createOnlyResult.probe);
+    if (createOnlyResult.level !== "unusable") probes.push(...(await probeBasicOperations(objects, folder)));
     if (objects instanceof S3ObjectStore) probes.push(...(await examineBucket(objects, `${folder}md5`)));
     const isBad = probes.some(({ verdict }) => verdict === "bad");
-    return { store: objects.url, level: isBad ? "unusable" : created.level, probes };
+    return { store: objects.url, level: isBad ? "unusable" : createOnlyResult.level, probes };
   } finally {
     await removeAll(objects, folder);
   }
@@ -52,11 +52,11 @@ async function probeClock(objects: ObjectStore, wallMs: () => number): Promise<P
 async function probeCreateOnly(objects: ObjectStore, key: string): Promise<{ probe: Probe; level: StoreUsability }> {
   const question = "create-only writes";
   try {
-    const writers = Array.from({ length: CONCURRENT_WRITERS }, (_, i) => Buffer.from(`writer ${i}`));
-    const answers = await Promise.all(writers.map((bytes) => objects.putIfAbsent(key, bytes)));
-    const winners = writers.filter((_, i) => answers[i] === "created");
-    const kept = Buffer.from((await objects.get(key)) ?? []);
-    if (winners[0]?.equals(kept) !== true && winners.length === 1) {
+    const payloads = Array.from({ length: CONCURRENT_WRITERS }, (_, i) => Buffer.from(`writer ${i}`));
+    const answers = await Promise.all(payloads.map((bytes) => objects.putIfAbsent(key, bytes)));
+    const winners = payloads.filter((_, i) => answers[i] === "created");
+    const storedBytes = Buffer.from((await objects.get(key)) ?? []);
+    if (winners[0]?.equals(storedBytes) !== true && winners.length === 1) {
       return { level: "unusable", probe: { question, ...bad("the store acknowledged one write, but kept another") } };
     }
     // Without conditional writes, several winners are expected, and do not make the store unusable.
@@ -66,8 +66,11 @@ async function probeCreateOnly(objects: ObjectStore, key: string): Promise<{ pro
       return { level: "rendezvous-only", probe: { question, ...advice(found) } };
     }
     const found = `${winners.length} of ${CONCURRENT_WRITERS} concurrent writers created the same object`;
-    const isOne = winners.length === 1;
-    return { level: isOne ? "create-only" : "unusable", probe: { question, ...(isOne ? good(found) : bad(found)) } };
+    const hasOneWinner = winners.length === 1;
+    return {
+      level: hasOneWinner ? "create-only" : "unusable",
+      probe: { question, ...(hasOneWinner ? good(found) : bad(found)) },
+    };
   } catch (error) {
     if (!(error instanceof AppError)) throw error;
     return { level: "unusable", probe: { question, ...bad(`${error.message}. ${error.hint ?? ""}`) } };

@@ -23,17 +23,17 @@ export async function findSettings(
   { wallMs, nonce }: ExamineStore,
 ): Promise<Examination | undefined> {
   if (!/^s3:/i.test(url)) return undefined;
-  const { searchParams: given } = new URL(url);
+  const { searchParams: urlSettings } = new URL(url);
   // A URL without an endpoint means Amazon, which supports conditional writes. A failure there has another cause, which
   // these settings would only hide.
-  if (!given.has("endpoint")) return undefined;
+  if (!urlSettings.has("endpoint")) return undefined;
   // Skip settings that are already in effect. With an endpoint, `checksums=required` is the default.
-  const present = new Map([["checksums", "required"], ...given]);
+  const currentSettings = new Map([["checksums", "required"], ...urlSettings]);
   for (const [n, settings] of SETTINGS.entries()) {
-    if (Object.entries(settings).some(([name, value]) => present.get(name) === value)) continue;
+    if (Object.entries(settings).some(([name, value]) => currentSettings.get(name) === value)) continue;
     try {
-      const found = await examineStore(open(withSettings(url, settings)), { wallMs, nonce: `${nonce}${n}` });
-      if (found.level !== "unusable") return found;
+      const examination = await examineStore(open(withSettings(url, settings)), { wallMs, nonce: `${nonce}${n}` });
+      if (examination.level !== "unusable") return examination;
     } catch (thrown) {
       // A store error only means that these settings do not work either.
       if (!(thrown instanceof AppError)) throw thrown;

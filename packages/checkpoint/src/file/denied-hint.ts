@@ -30,17 +30,17 @@ function hintFor({ name, isRoot, groups }: User, root: string, directory: Owners
     return `The file system treats root as another user, as NFS does with root_squash. Run this as a member of the store's group: see ${GUIDE}.`;
   if (directory === undefined)
     return `Create the directory, and let ${name} enter the directories above it. \`namei -l ${quoted(root)}\` shows their permissions. See ${GUIDE}.`;
-  const share = (group: string | number): string =>
+  const shareCommand = (group: string | number): string =>
     `patina checkpoint share ${quoted(pathToFileURL(root).href)} --group ${group}`;
-  const join = (group: string | number, id: number): string =>
+  const joinGroupCommand = (group: string | number, id: number): string =>
     `(getent group ${group} || groupadd --gid ${id} ${GROUP.name}) && usermod --append --groups ${group} ${quoted(name)}`;
   const restart = "A new group takes effect when an agent restarts, or when a person logs in again";
   const { gid } = directory;
   if (!isShared(directory))
-    return `Share the directory through a group. As root, run \`${join(GROUP.name, GROUP.id)} && ${share(GROUP.name)}\`. ${restart}. Every host's agent needs that group, with the same id: see ${GUIDE}.`;
+    return `Share the directory through a group. As root, run \`${joinGroupCommand(GROUP.name, GROUP.id)} && ${shareCommand(GROUP.name)}\`. ${restart}. Every host's agent needs that group, with the same id: see ${GUIDE}.`;
   if (!groups.includes(gid))
-    return `The directory is shared through the group ${gid}, which this process lacks. As root, run \`${join(gid, gid)}\`. ${restart}.`;
-  return `Some files in the directory are not shared with its group. As root, run \`${share(gid)}\`.`;
+    return `The directory is shared through the group ${gid}, which this process lacks. As root, run \`${joinGroupCommand(gid, gid)}\`. ${restart}.`;
+  return `Some files in the directory are not shared with its group. As root, run \`${shareCommand(gid)}\`.`;
 }
 
 function userName(): string {

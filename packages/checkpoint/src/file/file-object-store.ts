@@ -60,7 +60,7 @@ export class FileObjectStore implements ObjectStore {
   readonly url: string;
   readonly #root: string;
   readonly #wallMs: (() => number) | undefined;
-  #written = 0;
+  #nextFileNumber = 0;
   /** Whether `.tmp` has been cleaned up, which only the first write does. */
   #isTidied = false;
 
@@ -223,7 +223,7 @@ export class FileObjectStore implements ObjectStore {
    */
   async #createFile(folder: string, prefix: string): Promise<{ path: string; handle: FileHandle }> {
     for (;;) {
-      const path = join(folder, `${prefix}${process.pid}-${this.#written++}`);
+      const path = join(folder, `${prefix}${process.pid}-${this.#nextFileNumber++}`);
       const handle = await openNew(path);
       if (handle !== undefined) return { path, handle };
     }

@@ -107,14 +107,14 @@ async function openFolder(path: string, name: string, flags: number): Promise<Fo
 /** Opens a subfolder. Root follows a symbolic link only if no other user could have put it there. */
 async function enter(parent: Folder, name: string): Promise<Folder> {
   const path = join(parent.path, name);
-  const shown = join(parent.name, name);
+  const displayPath = join(parent.name, name);
   if (parent.handle === undefined) return folderAt(path);
-  if (isWritableOnlyByRoot(parent.stats)) return openFolder(path, shown, OPEN_FOLDER);
+  if (isWritableOnlyByRoot(parent.stats)) return openFolder(path, displayPath, OPEN_FOLDER);
   try {
-    return await openFolder(path, shown, OPEN_FOLDER | constants.O_NOFOLLOW);
+    return await openFolder(path, displayPath, OPEN_FOLDER | constants.O_NOFOLLOW);
   } catch (cause) {
     if (!isErrno(cause, "ELOOP", "ENOTDIR") || !(await lstat(path)).isSymbolicLink()) throw cause;
-    const message = `${shown} is a symbolic link, which root does not follow in a store that other users can change`;
+    const message = `${displayPath} is a symbolic link, which root does not follow in a store that other users can change`;
     throw Object.assign(new Error(message, { cause }), { code: "ELOOP" });
   }
 }

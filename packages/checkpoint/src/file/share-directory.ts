@@ -38,23 +38,23 @@ export async function shareDirectory(root: string, gid: number): Promise<ShareRe
       hint: "Run this command on a Linux host that has the directory.",
     });
   }
-  const sharing: ShareReport = { changed: 0, skipped: [] };
+  const report: ShareReport = { changed: 0, skipped: [] };
   try {
     const handle = await open(root, constants.O_RDONLY | constants.O_DIRECTORY);
     try {
       refuseOtherContent(root, await readdir(`${DESCRIPTORS}/${handle.fd}`));
-      await shareTree(handle, root, gid, sharing);
+      await shareTree(handle, root, gid, report);
     } finally {
       await handle.close();
     }
   } catch (cause) {
     throw cause instanceof AppError ? cause : failure(root, cause);
   }
-  return sharing;
+  return report;
 }
 
 /** False for hidden entries and `lost+found`, which are left alone. The store's own `.tmp` is the exception. */
-function isOfStore(name: string): boolean {
+function shouldShare(name: string): boolean {
   return name === TMP || !(name.startsWith(".") || name === LOST_AND_FOUND);
 }
 
@@ -63,7 +63,7 @@ function isOfStore(name: string): boolean {
  * group.
  */
 function refuseOtherContent(root: string, names: readonly string[]): void {
-  const others = names.filter((name) => isOfStore(name) && !TOP_FOLDERS.includes(name));
+  const others = names.filter((name) => shouldShare(name) && !TOP_FOLDERS.includes(name));
   if (others.length === 0) return;
   const listed = others.toSorted().slice(0, NAMED_MAX).join(", ");
   throw new AppError("bad-request", `${root} has entries that are not part of a store, such as ${listed}`, {
@@ -72,26 +72,26 @@ function refuseOtherContent(root: string, names: readonly string[]): void {
 }
 
 /** A folder is changed before it is listed, so that entries which agents add meanwhile are shared too. */
-async function shareTree(handle: FileHandle, name: string, gid: number, sharing: ShareReport): Promise<void> {
+async function shareTree(handle: FileHandle, name: string, gid: number, report: ShareReport): Promise<void> {
   const stats = await handle.stat();
   const reason = whySkipped(stats);
   if (reason !== undefined) {
-    sharing.skipped.push({ path: name, reason });
+    report.skipped.push({ path: name, reason });
     return;
   }
   const mode = stats.isDirectory() ? MODES.shared.folder : MODES.shared.file;
   if (stats.gid !== gid || (stats.mode & MODE_BITS) !== mode) {
     await handle.chown(-1, gid);
     await handle.chmod(mode);
-    sharing.changed++;
+    report.changed++;
   }
   if (!stats.isDirectory()) return;
   const path = `${DESCRIPTORS}/${handle.fd}`;
   for (const entry of await readdir(path, { withFileTypes: true })) {
-    if (!isOfStore(entry.name)) continue;
+    if (!shouldShare(entry.name)) continue;
     const childName = join(name, entry.name);
     if (!entry.isFile() && !entry.isDirectory()) {
-      sharing.skipped.push({ path: childName, reason: entry.isSymbolicLink() ? "a symbolic link" : SPECIAL });
+      report.skipped.push({ path: childName, reason: entry.isSymbolicLink() ? "a symbolic link" : SPECIAL });
       continue;
     }
     // An agent may have deleted the entry since it was listed, in which case it is skipped.
@@ -100,7 +100,7 @@ async function shareTree(handle: FileHandle, name: string, gid: number, sharing:
     });
     if (child === undefined) continue;
     try {
-      await shareTree(child, childName, gid, sharing);
+      await shareTree(child, childName, gid, report);
     } finally {
       await child.close();
     }

@@ -42,34 +42,34 @@ export async function readInventory(objects: ObjectStore, cluster: string): Prom
   // `listProofs` includes damaged proofs, whereas `proofs` has only the intact ones.
   for (const base of (await listProofs(objects, cluster)).keys())
     if (!proofs.has(base)) pinned.set(base, "the record of its test restore is damaged");
-  const listed = await listCheckpoints(objects, cluster);
+  const checkpoints = await listCheckpoints(objects, cluster);
   // Keep the checkpoint that the last restore started from. If its record is damaged, keep every checkpoint that a
   // restore has prepared; their ids have a special generation number.
-  const opened = await orDamage(latestGeneration(objects, cluster));
-  if (opened instanceof Error) {
-    for (const { id } of listed.filter(({ generation }) => generation === INITIAL_CHECKPOINT_GENERATION))
+  const generationRecord = await orDamage(latestGeneration(objects, cluster));
+  if (generationRecord instanceof Error) {
+    for (const { id } of checkpoints.filter(({ generation }) => generation === INITIAL_CHECKPOINT_GENERATION))
       pinned.set(id, "the record of the newest generation is damaged, and may name it");
-  } else if (opened !== undefined && opened.manifestId !== null) {
-    pinned.set(opened.manifestId, `generation ${opened.generation} began with it`);
+  } else if (generationRecord !== undefined && generationRecord.manifestId !== null) {
+    pinned.set(generationRecord.manifestId, `generation ${generationRecord.generation} began with it`);
   }
-  for (const id of await checkpointsWithMissingWrites(objects, cluster, listed.at(-1)?.id))
+  for (const id of await checkpointsWithMissingWrites(objects, cluster, checkpoints.at(-1)?.id))
     pinned.set(id, "it has writes that the newest checkpoint lacks");
   const stored: StoredCheckpoint[] = [];
   const chunks = new Map<string, readonly string[]>();
   const unreadable: { readonly id: string; readonly takenAtMs: number; readonly error: AppError }[] = [];
-  await forEachConcurrent(listed, READS_AT_ONCE, async ({ id, ...parts }) => {
-    const found = await orDamage(manifestOf(objects, cluster, id));
-    if (found === undefined) return; // Another run has deleted it meanwhile.
-    if (found instanceof Error) unreadable.push({ id, takenAtMs: parts.takenAtMs, error: found });
-    const manifest = found instanceof Error ? undefined : found;
+  await forEachConcurrent(checkpoints, READS_AT_ONCE, async ({ id, ...parts }) => {
+    const manifestOrDamage = await orDamage(manifestOf(objects, cluster, id));
+    if (manifestOrDamage === undefined) return; // Another run has deleted it meanwhile.
+    if (manifestOrDamage instanceof Error) unreadable.push({ id, takenAtMs: parts.takenAtMs, error: manifestOrDamage });
+    const manifest = manifestOrDamage instanceof Error ? undefined : manifestOrDamage;
     stored.push({ id, ...parts, parent: manifest?.parent ?? null });
     chunks.set(id, manifest?.content.chunks.map((chunk) => chunkKeyOf(objects, cluster, chunk)) ?? []);
   });
   const verified = new Set(proofs.keys());
   for (const { id } of unreadable) verified.delete(id);
   // This is -Infinity if no base is verified, so that any unreadable manifest blocks pruning.
-  const verifiedMs = Math.max(...stored.flatMap(({ id, takenAtMs }) => (verified.has(id) ? takenAtMs : [])));
-  const blocking = unreadable.find(({ takenAtMs }) => takenAtMs >= verifiedMs);
+  const newestVerifiedMs = Math.max(...stored.flatMap(({ id, takenAtMs }) => (verified.has(id) ? takenAtMs : [])));
+  const blocking = unreadable.find(({ takenAtMs }) => takenAtMs >= newestVerifiedMs);
   if (blocking !== undefined) throw blocking.error;
   return { nowMs, trashLists, pinned, proofs, verified, stored, chunks };
 }

@@ -22,16 +22,16 @@ export async function mark(
   // If an object was written after the list, it is a new object under a reused name, and the list does not apply to it.
   const isMarked = ({ key, modifiedAtMs }: StoredObject): boolean =>
     activeLists.some((list) => list.objects.has(key) && modifiedAtMs <= list.markedAtMs);
-  const needed = new Set(retention.keep.flatMap(({ id }) => chunks.get(id) ?? []));
-  const unneeded = (await objects.list(chunkPrefix(cluster))).filter(
-    (it) => !needed.has(it.key) && nowMs - it.modifiedAtMs >= GRACE_MS && !isMarked(it),
+  const neededChunks = new Set(retention.keep.flatMap(({ id }) => chunks.get(id) ?? []));
+  const chunksToMark = (await objects.list(chunkPrefix(cluster))).filter(
+    (it) => !neededChunks.has(it.key) && nowMs - it.modifiedAtMs >= GRACE_MS && !isMarked(it),
   );
-  const expired = retention.go.map(({ id }) => id);
+  const expiredCheckpointIds = retention.go.map(({ id }) => id);
   const marked = {
-    manifests: expired.filter((id) => !activeLists.some(({ manifests }) => manifests.has(id))),
-    objects: unneeded.map(({ key }) => key).slice(0, MARKED_MAX),
+    manifests: expiredCheckpointIds.filter((id) => !activeLists.some(({ manifests }) => manifests.has(id))),
+    objects: chunksToMark.map(({ key }) => key).slice(0, MARKED_MAX),
   };
-  const isAny = marked.manifests.length + marked.objects.length > 0;
-  if (isAny) await writeTrashList(objects, cluster, marked, { atMs: nowMs, by });
+  const hasAnythingToMark = marked.manifests.length + marked.objects.length > 0;
+  if (hasAnythingToMark) await writeTrashList(objects, cluster, marked, { atMs: nowMs, by });
   return marked;
 }

@@ -57,9 +57,9 @@ export async function readPins(objects: ObjectStore, cluster: string, nowMs: num
 async function putPin(objects: ObjectStore, cluster: string, id: string): Promise<string | undefined> {
   return ignoringStoreErrors(async () => {
     // Objects cannot be overwritten, so continue after the highest pin number, and skip any that others take meanwhile.
-    const last = (await objects.list(`${pinPrefix(cluster)}${id}/`)).at(-1)?.key;
-    const first = last === undefined ? 0 : Number(/(\d+)\.json$/.exec(last)?.[1]) + 1;
-    for (let n = first; n < PINS_MAX; n++) {
+    const lastPinKey = (await objects.list(`${pinPrefix(cluster)}${id}/`)).at(-1)?.key;
+    const firstFreeNumber = lastPinKey === undefined ? 0 : Number(/(\d+)\.json$/.exec(lastPinKey)?.[1]) + 1;
+    for (let n = firstFreeNumber; n < PINS_MAX; n++) {
       const key = pinKey(cluster, id, n);
       if ((await objects.putIfAbsent(key, canonicalBytes({ fmt: 1 }))) === "created") return key;
     }
@@ -71,11 +71,13 @@ async function putPin(objects: ObjectStore, cluster: string, id: string): Promis
 async function assertNotBeingDeleted(objects: ObjectStore, cluster: string, id: string): Promise<void> {
   const nowMs = await objects.now();
   // A sweep may start `GRACE_MS` after marking. One pin lifetime is subtracted as a safety margin.
-  const isOld = (atMs: number): boolean => nowMs - atMs >= GRACE_MS - PIN_FOR_MS;
+  const isNearlyPastGrace = (atMs: number): boolean => nowMs - atMs >= GRACE_MS - PIN_FOR_MS;
   // Trash lists are large, so do not read them for a checkpoint that is too young to be on a list that is due.
-  if (!isOld(partsOfId(id)?.takenAtMs ?? 0)) return;
-  const isSwept = (await readTrashLists(objects, cluster)).some((it) => it.manifests.has(id) && isOld(it.markedAtMs));
-  if (!isSwept) return;
+  if (!isNearlyPastGrace(partsOfId(id)?.takenAtMs ?? 0)) return;
+  const isDueForSweep = (await readTrashLists(objects, cluster)).some(
+    (it) => it.manifests.has(id) && isNearlyPastGrace(it.markedAtMs),
+  );
+  if (!isDueForSweep) return;
   throw new AppError("checkpoint-unknown", `${id} of ${cluster} is being deleted from ${objects.url}`, {
     hint: "Restore another: `patina checkpoint list`.",
   });

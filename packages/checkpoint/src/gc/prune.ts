@@ -50,8 +50,8 @@ export async function prune(run: PruneOptions): Promise<PruneReport> {
   const policy = RETENTION_POLICIES[run.policy];
   const inventory = await readInventory(objects, cluster);
   const alreadyMarked = new Set(inventory.trashLists.flatMap(({ manifests }) => [...manifests]));
-  const decided = decideRetention(inventory, policy);
-  const retention = force ? decided : limitDeletedBases(decided, inventory.stored, alreadyMarked);
+  const retentionByPolicy = decideRetention(inventory, policy);
+  const retention = force ? retentionByPolicy : limitDeletedBases(retentionByPolicy, inventory.stored, alreadyMarked);
   const objections = safetyObjections(retention, policy, { stored: inventory.stored, noted });
   const report = { cluster, ...retention, objections, isDryRun };
   if (isDryRun) return { ...report, marked: NOTHING, swept: NOTHING };

@@ -30,29 +30,36 @@ export async function sweep(
 ): Promise<Swept> {
   const { nowMs, trashLists } = inventory;
   const age = (atMs: number): number => nowMs - atMs;
-  const due = trashLists.filter(({ markedAtMs: at }) => age(at) >= GRACE_MS && age(at) < SWEEP_UNTIL_MS);
+  const dueLists = trashLists.filter(({ markedAtMs: at }) => age(at) >= GRACE_MS && age(at) < SWEEP_UNTIL_MS);
   const remove = remover(objects, nowMs);
   // A marked checkpoint is deleted only if the retention policy still wants it gone (`go`, which is newest first).
-  const gone = retention.go.filter(({ id }) => due.some(({ manifests }) => manifests.has(id)));
-  for (const { id } of gone) await remove(manifestKey(cluster, id));
-  const data = due.length === 0 ? [] : await unneeded(objects, cluster, inventory, new Set(gone.map(({ id }) => id)));
+  const deletedCheckpoints = retention.go.filter(({ id }) => dueLists.some(({ manifests }) => manifests.has(id)));
+  for (const { id } of deletedCheckpoints) await remove(manifestKey(cluster, id));
+  const unreferencedChunks =
+    dueLists.length === 0
+      ? []
+      : await listUnreferencedChunks(objects, cluster, inventory, new Set(deletedCheckpoints.map(({ id }) => id)));
   // A chunk that was written after the list is a new object under a reused name, and must stay.
   const isDue = (key: string, modifiedAtMs: number): boolean =>
-    due.some((list) => list.objects.has(key) && modifiedAtMs <= list.markedAtMs);
-  const swept = data.filter(({ key, modifiedAtMs }) => isDue(key, modifiedAtMs));
-  for (const { key } of swept) await remove(key);
+    dueLists.some((list) => list.objects.has(key) && modifiedAtMs <= list.markedAtMs);
+  const deletedChunks = unreferencedChunks.filter(({ key, modifiedAtMs }) => isDue(key, modifiedAtMs));
+  for (const { key } of deletedChunks) await remove(key);
   await removeAged(objects, cluster, inventory, remove);
-  return { manifests: gone.length, objects: swept.length, bytes: swept.reduce((sum, { bytes }) => sum + bytes, 0) };
+  return {
+    manifests: deletedCheckpoints.length,
+    objects: deletedChunks.length,
+    bytes: deletedChunks.reduce((sum, { bytes }) => sum + bytes, 0),
+  };
 }
 
 /** Chunks that no remaining manifest refers to. */
-async function unneeded(
+async function listUnreferencedChunks(
   objects: ObjectStore,
   cluster: string,
   { chunks }: Inventory,
-  gone: ReadonlySet<string>,
+  deletedIds: ReadonlySet<string>,
 ): ReturnType<ObjectStore["list"]> {
-  const needed = new Set([...chunks].flatMap(([id, keys]) => (gone.has(id) ? [] : keys)));
+  const needed = new Set([...chunks].flatMap(([id, keys]) => (deletedIds.has(id) ? [] : keys)));
   return (await objects.list(chunkPrefix(cluster))).filter(({ key }) => !needed.has(key));
 }
 
@@ -66,15 +73,15 @@ async function removeAged(
   { nowMs, trashLists, stored }: Inventory,
   remove: (key: string) => Promise<void>,
 ): Promise<void> {
-  const aged = async (prefix: string, forMs: number): Promise<string[]> =>
+  const keysOlderThan = async (prefix: string, forMs: number): Promise<string[]> =>
     (await objects.list(prefix)).flatMap(({ key, modifiedAtMs }) => (nowMs - modifiedAtMs > forMs ? [key] : []));
-  const isStored = new Set(stored.map(({ id }) => id));
-  const proofs = (await aged(proofPrefix(cluster), GRACE_MS)).filter(
-    (key) => !isStored.has(checkpointOfKey(key) ?? ""),
+  const storedIds = new Set(stored.map(({ id }) => id));
+  const proofs = (await keysOlderThan(proofPrefix(cluster), GRACE_MS)).filter(
+    (key) => !storedIds.has(checkpointOfKey(key) ?? ""),
   );
   const lists = trashLists.flatMap(({ key, markedAtMs }) => (nowMs - markedAtMs > TRASH_FOR_MS ? [key] : []));
-  const claims = await aged(claimPrefix(cluster), CLAIMS_FOR_MS);
-  const pins = await aged(pinPrefix(cluster), PIN_FOR_MS);
+  const claims = await keysOlderThan(claimPrefix(cluster), CLAIMS_FOR_MS);
+  const pins = await keysOlderThan(pinPrefix(cluster), PIN_FOR_MS);
   const obsolete = [...(await obsoleteDamageMarks(objects, cluster)), ...(await obsoleteSpares(objects, cluster))];
   for (const key of [...claims, ...pins, ...proofs, ...lists, ...obsolete]) await remove(key);
 }

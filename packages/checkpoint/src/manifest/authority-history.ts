@@ -20,12 +20,12 @@ export type OwnerRecord = z.infer<typeof ownerRecordSchema>;
 
 /** Returns, for each replaced CA, the time since which members have rejected its certificates. */
 export function replacementTimes(oldestFirst: readonly OwnerRecord[]): Map<string, number> {
-  const since = new Map<string, number>();
+  const replacedAtMs = new Map<string, number>();
   for (const { authorities, ended = {}, adopted } of oldestFirst) {
-    for (const [authority, atMs] of Object.entries(ended)) since.set(authority, atMs);
-    if (adopted === true) for (const authority of authorities) since.delete(authority);
+    for (const [authority, atMs] of Object.entries(ended)) replacedAtMs.set(authority, atMs);
+    if (adopted === true) for (const authority of authorities) replacedAtMs.delete(authority);
   }
-  return since;
+  return replacedAtMs;
 }
 
 /**
@@ -36,9 +36,9 @@ export function replacementTimes(oldestFirst: readonly OwnerRecord[]): Map<strin
  */
 export function replacedBy(trusted: readonly string[], oldestFirst: readonly OwnerRecord[]): string[] {
   // The candidates are the CAs in the first record that has a trusted CA. Those that appear earlier are older.
-  const first = oldestFirst.findIndex(({ authorities }) => authorities.some((it) => trusted.includes(it)));
-  const ended = replacementTimes(oldestFirst);
+  const firstTrustedAt = oldestFirst.findIndex(({ authorities }) => authorities.some((it) => trusted.includes(it)));
+  const alreadyReplaced = replacementTimes(oldestFirst);
   const isOlder = (authority: string): boolean =>
-    oldestFirst.slice(0, first).some((it) => it.authorities.includes(authority));
-  return (oldestFirst[first]?.authorities ?? []).filter((it) => isOlder(it) && !ended.has(it));
+    oldestFirst.slice(0, firstTrustedAt).some((it) => it.authorities.includes(authority));
+  return (oldestFirst[firstTrustedAt]?.authorities ?? []).filter((it) => isOlder(it) && !alreadyReplaced.has(it));
 }

@@ -42,8 +42,8 @@ const READS_AT_ONCE = 16;
 /** Whether `whole` holds every version of `part`. */
 export function includes(whole: WithHoldings, part: WithHoldings): boolean {
   return Object.entries(part.holdings).every(([origin, versions]) => {
-    const held = whole.holdings[origin] ?? "";
-    return held === versions || Ranges.parse(versions).subtract(Ranges.parse(held)).isEmpty;
+    const versionsInWhole = whole.holdings[origin] ?? "";
+    return versionsInWhole === versions || Ranges.parse(versions).subtract(Ranges.parse(versionsInWhole)).isEmpty;
   });
 }
 
@@ -84,13 +84,13 @@ export async function findTips(
   const initialId = generation > 1 ? await initialCheckpointOf(objects, cluster, generation) : undefined;
   if (initialId !== undefined && (await isUsable(initialId))) ids.push(initialId);
   if (ids.length <= 1) return ids;
-  const read = new Map<string, Manifest | undefined>();
+  const manifestsById = new Map<string, Manifest | undefined>();
   await forEachConcurrent(
     ids,
     READS_AT_ONCE,
-    async (id) => void read.set(id, await tryReadManifest(objects, cluster, id)),
+    async (id) => void manifestsById.set(id, await tryReadManifest(objects, cluster, id)),
   );
-  const manifests = ids.flatMap((id) => read.get(id) ?? []);
+  const manifests = ids.flatMap((id) => manifestsById.get(id) ?? []);
   const isNewestReadable = manifests[0]?.id === ids[0];
   return isNewestReadable ? tipsOf(manifests).map(({ id }) => id) : ids.slice(0, 1);
 }
@@ -109,12 +109,12 @@ async function selectForComparison(
   // thousand newer checkpoints before an operator reacts to the warning.
   const notes =
     sameGeneration[0] === undefined ? [] : await readLostWrites(objects, cluster, sameGeneration[0].generation);
-  const noted = new Set(notes.flatMap(({ id, cause }) => (cause === "ahead" ? id : [])));
+  const idsWithMissingWrites = new Set(notes.flatMap(({ id, cause }) => (cause === "ahead" ? id : [])));
   let bytes = 0;
   return sameGeneration.filter((entry, at) => {
     const isRecent = at < COMPARED_MAX && bytes <= COMPARED_BYTES_MAX;
     bytes += entry.manifestBytes;
-    return isRecent || beforeBases.has(entry) || noted.has(entry.id);
+    return isRecent || beforeBases.has(entry) || idsWithMissingWrites.has(entry.id);
   });
 }
 

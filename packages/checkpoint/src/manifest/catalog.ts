@@ -94,8 +94,8 @@ export async function newestByDate(
 ): Promise<{ readonly newest: string; readonly listed: readonly CatalogEntry[] }> {
   const atMs = await timeOf(objects, which);
   if (which !== "latest" && atMs === undefined) return { newest: which, listed: [] };
-  const all = await listCheckpoints(objects, cluster);
-  const listed = atMs === undefined ? all : await withoutLaterWrites(objects, cluster, all, atMs);
+  const allCheckpoints = await listCheckpoints(objects, cluster);
+  const listed = atMs === undefined ? allCheckpoints : await withoutLaterWrites(objects, cluster, allCheckpoints, atMs);
   const newest = await newestCheckpointAt(objects, cluster, listed, atMs);
   if (newest === undefined) throw await unknownCheckpointError(objects, cluster, which);
   return { newest, listed };
@@ -121,17 +121,19 @@ async function newestCheckpointAt(
   atMs: number | undefined,
 ): Promise<string | undefined> {
   if (listed.length === 0) return undefined;
-  const taken = listed.filter(({ generation }) => generation !== INITIAL_CHECKPOINT_GENERATION);
-  const found =
-    atMs === undefined ? newestAt(taken, await objects.now()) : taken.findLast(({ takenAtMs }) => takenAtMs <= atMs);
+  const regularCheckpoints = listed.filter(({ generation }) => generation !== INITIAL_CHECKPOINT_GENERATION);
+  const candidate =
+    atMs === undefined
+      ? newestAt(regularCheckpoints, await objects.now())
+      : regularCheckpoints.findLast(({ takenAtMs }) => takenAtMs <= atMs);
   // The candidate stands, unless a restore had started a later generation by that time.
-  if ((await recordedOrSpareGeneration(objects, cluster)) <= (found?.generation ?? 0)) return found?.id;
-  const opened = await latestGeneration(objects, cluster);
-  if (opened === undefined || opened.atMs > (atMs ?? Infinity)) return found?.id;
-  if (opened.manifestId !== null) return opened.manifestId;
+  if ((await recordedOrSpareGeneration(objects, cluster)) <= (candidate?.generation ?? 0)) return candidate?.id;
+  const generationRecord = await latestGeneration(objects, cluster);
+  if (generationRecord === undefined || generationRecord.atMs > (atMs ?? Infinity)) return candidate?.id;
+  if (generationRecord.manifestId !== null) return generationRecord.manifestId;
   throw new AppError(
     "checkpoint-unknown",
-    `generation ${opened.generation} of ${cluster} began empty and has no checkpoint yet`,
+    `generation ${generationRecord.generation} of ${cluster} began empty and has no checkpoint yet`,
     {
       hint: "Take one: `patina checkpoint create`. Or name one of an earlier generation by its id.",
     },
@@ -146,8 +148,9 @@ export async function readChain(objects: ObjectStore, cluster: string, which: st
   const chain = [await readManifest(objects, cluster, which)];
   // Keep prepending the parent of the chain's first manifest until that is a base, which has no parent.
   for (let first = chain[0]; first !== undefined && first.parent !== null; first = chain[0]) {
-    const before = partsOfId(first.parent);
-    const isEarlier = before !== undefined && before.takenAtMs <= first.takenAtMs && first.parent !== first.id;
+    const parentParts = partsOfId(first.parent);
+    const isEarlier =
+      parentParts !== undefined && parentParts.takenAtMs <= first.takenAtMs && first.parent !== first.id;
     if (!isEarlier || chain.length > CHAIN_MAX) {
       const key = manifestKey(cluster, first.id);
       throw damageIn(first.id, damageError(damaged(key, "an earlier parent", first.parent)));
@@ -164,17 +167,17 @@ export async function readChain(objects: ObjectStore, cluster: string, which: st
 async function withoutLaterWrites(
   objects: ObjectStore,
   cluster: string,
-  all: CatalogEntry[],
+  allCheckpoints: CatalogEntry[],
   atMs: number,
 ): Promise<CatalogEntry[]> {
-  const later = new Set<string>();
-  for (const { id } of all.filter(({ takenAtMs }) => takenAtMs === atMs - (atMs % 1000))) {
+  const idsWithLaterWrites = new Set<string>();
+  for (const { id } of allCheckpoints.filter(({ takenAtMs }) => takenAtMs === atMs - (atMs % 1000))) {
     const manifest = await readManifest(objects, cluster, id).catch((thrown: unknown) => {
       if (!isUnreadable(thrown)) throw thrown; // A restore reports the damage.
     });
-    if (manifest !== undefined && hlcToMs(BigInt(manifest.hlc)) > atMs) later.add(id);
+    if (manifest !== undefined && hlcToMs(BigInt(manifest.hlc)) > atMs) idsWithLaterWrites.add(id);
   }
-  return all.filter(({ id }) => !later.has(id));
+  return allCheckpoints.filter(({ id }) => !idsWithLaterWrites.has(id));
 }
 
 async function readParent(objects: ObjectStore, cluster: string, id: string, child: string): Promise<Manifest> {

@@ -114,21 +114,22 @@ export class ChainSearch {
   async lossesOf(restored: readonly Chain[]): Promise<Damaged[]> {
     // A checkpoint contains all writes of its parent, so it is enough to compare the last one of each excluded branch.
     const parents = new Set([...this.#leftOut].map((id) => this.#parents.get(id)));
-    const last = [...this.#leftOut].filter((id) => !parents.has(id));
-    const lost = new Set<string>();
+    const excludedTips = [...this.#leftOut].filter((id) => !parents.has(id));
+    const lostIds = new Set<string>();
     this.lostTips = [];
-    await forEachConcurrent(last, DEFAULT_LIMITS.concurrency, async (id) => {
+    await forEachConcurrent(excludedTips, DEFAULT_LIMITS.concurrency, async (id) => {
       const manifest = await tryReadManifest(this.#objects, this.#cluster, id);
       const state = manifest ?? partsOfId(id);
       // Nothing is lost if a restored chain has this checkpoint's writes, or has superseded it.
       if (state !== undefined && isSuperseded(state, restored)) return;
       if (manifest !== undefined) this.lostTips.push(manifest);
       // Collect the checkpoint and its ancestors, among which is the damaged one that caused the loss.
-      for (let at: string | null = id; at !== null && !lost.has(at); at = this.#parents.get(at) ?? null) lost.add(at);
+      for (let at: string | null = id; at !== null && !lostIds.has(at); at = this.#parents.get(at) ?? null)
+        lostIds.add(at);
     });
-    const causes = this.damaged.filter(({ checkpoint }) => lost.has(checkpoint));
+    const causes = this.damaged.filter(({ checkpoint }) => lostIds.has(checkpoint));
     // If writes are lost but their cause could not be traced, report all damaged checkpoints.
-    return causes.length === 0 && lost.size > 0 ? [...this.damaged] : causes;
+    return causes.length === 0 && lostIds.size > 0 ? [...this.damaged] : causes;
   }
 
   /** Returns the chains to try next, or undefined if there are no candidates or attempts left. */
@@ -215,9 +216,11 @@ export class ChainSearch {
   get exhausted(): AppError {
     const [first = { checkpoint: "", reason: "it does not exist" }] = this.damaged;
     const candidates = this.#candidates;
-    const isOne = typeof candidates === "string";
-    const what = isOne ? `${candidates} cannot be restored` : `no checkpoint of ${this.#cluster} can be restored`;
-    const hint = isOne
+    const isSingleCheckpoint = typeof candidates === "string";
+    const what = isSingleCheckpoint
+      ? `${candidates} cannot be restored`
+      : `no checkpoint of ${this.#cluster} can be restored`;
+    const hint = isSingleCheckpoint
       ? "Use --from latest: it takes the newest checkpoint that can be restored."
       : "Look for an older copy of the object store: see ops/runbooks/lost-bucket.md.";
     return new AppError(
@@ -267,18 +270,22 @@ async function historyUpTo(
   newestFirst: readonly CatalogEntry[],
   first: string,
 ): Promise<CatalogEntry[]> {
-  let found: CatalogEntry[] = [];
+  let history: CatalogEntry[] = [];
   // Each step must reach an earlier generation, so that a wrong record cannot cause an endless loop.
-  for (let id = first, before = Infinity; ; id = (await initialCheckpointOf(objects, cluster, before)) ?? "") {
+  for (
+    let id = first, lastGeneration = Infinity;
+    ;
+    id = (await initialCheckpointOf(objects, cluster, lastGeneration)) ?? ""
+  ) {
     // An initial checkpoint, which a restore has prepared, has no real generation. Follow its parents to one that has.
     while (partsOfId(id)?.generation === INITIAL_CHECKPOINT_GENERATION) {
-      found = found.concat(newestFirst.filter((it) => it.id === id));
+      history = history.concat(newestFirst.filter((it) => it.id === id));
       id = (await tryReadManifest(objects, cluster, id))?.parent ?? "";
     }
     // An empty id means that there is no predecessor. Its generation counts as Infinity, which ends the search.
     const { generation = Infinity, takenAtMs = 0 } = partsOfId(id) ?? {};
-    if (generation >= before) return found;
-    found = found.concat(newestFirst.filter((it) => it.generation === generation && it.takenAtMs <= takenAtMs));
-    before = generation;
+    if (generation >= lastGeneration) return history;
+    history = history.concat(newestFirst.filter((it) => it.generation === generation && it.takenAtMs <= takenAtMs));
+    lastGeneration = generation;
   }
 }

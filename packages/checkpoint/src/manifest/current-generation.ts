@@ -38,9 +38,13 @@ export async function newestGeneration(objects: ObjectStore, cluster: string): P
  * in ascending order, so the function keeps asking for the first checkpoints of a later generation until there are
  * none.
  */
-async function highestCheckpointGeneration(objects: ObjectStore, cluster: string, known: number): Promise<number> {
-  const next = (await listCheckpoints(objects, cluster, { generation: known + 1 }, KEYS_PER_LISTING)).at(-1);
-  return next === undefined ? known : highestCheckpointGeneration(objects, cluster, next.generation);
+async function highestCheckpointGeneration(
+  objects: ObjectStore,
+  cluster: string,
+  knownGeneration: number,
+): Promise<number> {
+  const next = (await listCheckpoints(objects, cluster, { generation: knownGeneration + 1 }, KEYS_PER_LISTING)).at(-1);
+  return next === undefined ? knownGeneration : highestCheckpointGeneration(objects, cluster, next.generation);
 }
 
 /**
@@ -51,11 +55,11 @@ async function highestCheckpointGeneration(objects: ObjectStore, cluster: string
 export async function generationAfter(
   objects: ObjectStore,
   cluster: string,
-  known: number,
+  knownGeneration: number,
 ): Promise<CurrentGeneration | undefined> {
   const recorded = await recordedGeneration(objects, cluster);
-  const generation = await highestCheckpointGeneration(objects, cluster, Math.max(known, recorded));
-  if (generation <= known) return undefined;
+  const generation = await highestCheckpointGeneration(objects, cluster, Math.max(knownGeneration, recorded));
+  if (generation <= knownGeneration) return undefined;
   const opened = generation === recorded ? await latestRecordUnlessDamaged(objects, cluster) : undefined;
   if (opened !== undefined) return { generation, opened };
   // The record is missing or damaged, so a checkpoint has to confirm that the generation exists.

@@ -28,9 +28,9 @@ export function damaged(object: string, expected: string, got: string): Finding 
  */
 export function findingOf(error: unknown, object: string): Finding {
   if (!isDamage(error)) throw error;
-  const { object: named = object, problem, expected = "the whole object", got = error.message } = error.details;
-  if (problem === "missing") return missing(String(named), String(expected));
-  return damaged(String(named), String(expected), String(got));
+  const { object: objectKey = object, problem, expected = "the whole object", got = error.message } = error.details;
+  if (problem === "missing") return missing(String(objectKey), String(expected));
+  return damaged(String(objectKey), String(expected), String(got));
 }
 
 /**

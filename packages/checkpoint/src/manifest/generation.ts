@@ -132,16 +132,16 @@ async function readGeneration(objects: ObjectStore, cluster: string, generation:
  * fails authentication in a signed or encrypted store, and has no copy.
  */
 async function textOfRecord(objects: ObjectStore, cluster: string, key: string): Promise<string | undefined> {
-  const found = await objects.get(key).catch((thrown: unknown) => {
+  const bytesOrError = await objects.get(key).catch((thrown: unknown) => {
     if (isUnreadable(thrown)) return thrown;
     throw thrown;
   });
-  const stored = found instanceof Uint8Array ? Buffer.from(found).toString("utf8") : undefined;
+  const stored = bytesOrError instanceof Uint8Array ? Buffer.from(bytesOrError).toString("utf8") : undefined;
   if (stored !== undefined && checksumOf(stored) === "right") return stored;
   // `textsOf` returns the valid versions of the record, newest last. If there is none, the damaged text is returned, so
   // that the caller can report the damage.
   const text = textsOf(key, stored, (await readSpare(objects, cluster)).copies).at(-1) ?? stored;
-  if (text === undefined && found instanceof AppError) throw found;
+  if (text === undefined && bytesOrError instanceof AppError) throw bytesOrError;
   return text;
 }
 

@@ -42,28 +42,33 @@ export async function keepRecords(
   const copiedKeysAt = (prefix: string): string[] =>
     spare.copies.flatMap(({ key }) => (key.startsWith(prefix) ? key : []));
   const generation = Math.max(await recordedGeneration(objects, cluster), generationInSpare(spare));
-  const owners = [...new Set([...copiedKeysAt(ownerPrefix(cluster)), ...(await keysAt(ownerPrefix(cluster)))])].sort();
+  const ownerKeys = [
+    ...new Set([...copiedKeysAt(ownerPrefix(cluster)), ...(await keysAt(ownerPrefix(cluster)))]),
+  ].sort();
   const copies: Copy[] = [];
-  const present = new Set(await keysAt(noticePrefix(cluster)));
+  const keysInStore = new Set(await keysAt(noticePrefix(cluster)));
   const damaged: string[] = [];
   // Generation 0 means that the cluster was never restored, and so has no generation record.
   const generationKeys = generation === 0 ? [] : [generationKey(cluster, generation)];
-  for (const key of [...generationKeys, ...owners]) {
+  for (const key of [...generationKeys, ...ownerKeys]) {
     const stored = await textAt(objects, key);
-    const texts = textsOf(key, stored, spare.copies);
-    copies.push(...texts.map((text) => ({ key, text })));
-    if (stored !== undefined) present.add(key);
-    if (stored !== undefined && !texts.includes(stored)) damaged.push(key);
+    const validTexts = textsOf(key, stored, spare.copies);
+    copies.push(...validTexts.map((text) => ({ key, text })));
+    if (stored !== undefined) keysInStore.add(key);
+    if (stored !== undefined && !validTexts.includes(stored)) damaged.push(key);
   }
   // All notices have the same text, so they can be copied without being read.
-  const notices = new Set([...copiedKeysAt(noticePrefix(cluster)), ...revoked.map((node) => noticeKey(cluster, node))]);
-  copies.push(...[...notices].slice(-NOTICES_MAX).map((key) => ({ key, text: NOTICE })));
+  const noticeKeys = new Set([
+    ...copiedKeysAt(noticePrefix(cluster)),
+    ...revoked.map((node) => noticeKey(cluster, node)),
+  ]);
+  copies.push(...[...noticeKeys].slice(-NOTICES_MAX).map((key) => ({ key, text: NOTICE })));
 
   const isOld = (await objects.now()) - (spare.writtenAtMs ?? -Infinity) >= RENEW_AFTER_MS;
   const isChanged = JSON.stringify(copies) !== JSON.stringify(spare.copies);
   if (copies.length > 0 && (isOld || isChanged)) await writeSpare(objects, cluster, { ...spare, copies });
   // If a missing record has several copies, the map keeps the last one, which is the newest.
-  const missing = new Map(copies.flatMap(({ key, text }) => (present.has(key) ? [] : [[key, text] as const])));
+  const missing = new Map(copies.flatMap(({ key, text }) => (keysInStore.has(key) ? [] : [[key, text] as const])));
   for (const [key, text] of missing) await objects.putIfAbsent(key, Buffer.from(text));
   return { putBack: [...missing.keys()], damaged };
 }

@@ -12,23 +12,23 @@ const CACHE_BYTES_MAX = 64 * 2 ** 20;
 
 /** Checkpoints that are taken after the first complete listing do not appear in the wrapper's listings. */
 export function withManifestCache(objects: ObjectStore, cluster: string): ObjectStore {
-  const manifests = manifestPrefix(cluster);
+  const manifestsPrefix = manifestPrefix(cluster);
   const cached = new Map<string, Uint8Array>();
   let cachedBytes = 0;
-  let listed: readonly StoredObject[] | undefined;
+  let completeListing: readonly StoredObject[] | undefined;
   return {
     // With a guard that permits everything, this simply forwards the remaining methods.
     ...guardWrites(objects, async () => undefined),
     list: async (prefix, range = {}) => {
       const { after = "", most } = range;
-      if (prefix !== manifests) return objects.list(prefix, range);
+      if (prefix !== manifestsPrefix) return objects.list(prefix, range);
       // Only a request for the complete listing fills the cache. Until then, requests for a range go to the store.
-      if (after === "" && most === undefined) listed ??= await objects.list(prefix);
-      return listed?.filter(({ key }) => key > after).slice(0, most) ?? objects.list(prefix, range);
+      if (after === "" && most === undefined) completeListing ??= await objects.list(prefix);
+      return completeListing?.filter(({ key }) => key > after).slice(0, most) ?? objects.list(prefix, range);
     },
     get: async (key) => {
       const bytes = cached.get(key) ?? (await objects.get(key));
-      if (bytes !== undefined && key.startsWith(manifests) && !cached.has(key) && cachedBytes < CACHE_BYTES_MAX) {
+      if (bytes !== undefined && key.startsWith(manifestsPrefix) && !cached.has(key) && cachedBytes < CACHE_BYTES_MAX) {
         cached.set(key, bytes);
         cachedBytes += bytes.length;
       }

@@ -169,14 +169,14 @@ export function chunkKeyOf(
 
 /** The versions that the restored state holds, in the form that gossip uses. */
 export function manifestHoldings(manifest: Manifest): Map<OriginId, Holding> {
-  return new Map(Object.entries(manifest.holdings).map(([key, written]) => [key, readHolding(written)]));
+  return new Map(Object.entries(manifest.holdings).map(([key, writtenText]) => [key, readHolding(writtenText)]));
 }
 
 /** Parses the JSON of a manifest, and throws unless its hash matches `id`. */
 function verifiedContent(key: string, id: string, bytes: Uint8Array): Readonly<Record<string, Json>> {
   const content = parseObject(key, bytes);
-  const { id: written, ...rest } = content;
-  if (written !== id) throw damageError(damaged(key, `id ${id}`, `id ${JSON.stringify(written)}`));
+  const { id: writtenText, ...rest } = content;
+  if (writtenText !== id) throw damageError(damaged(key, `id ${id}`, `id ${JSON.stringify(writtenText)}`));
   const { takenAtMs, generation, level } = rest;
   const computed = idOf(rest, {
     takenAtMs: Number(takenAtMs),
@@ -211,13 +211,13 @@ function writtenHoldings(holdings: Holdings): Record<OriginId, string> {
 }
 
 /** Converts a text such as `1-4,7` to the highest version (7) and the gaps below it (5-6). */
-function readHolding(written: string): Holding {
-  const held = Ranges.from(
-    written.split(",").flatMap((span) => {
+function readHolding(writtenText: string): Holding {
+  const versions = Ranges.from(
+    writtenText.split(",").flatMap((span) => {
       const [low = "", high = low] = span.split("-");
       return low === "" ? [] : [[Number(low), Number(high)] as const];
     }),
   );
-  const head = held.spans.at(-1)?.[1] ?? 0;
-  return { head, gaps: Ranges.of(1, head).subtract(held) };
+  const head = versions.spans.at(-1)?.[1] ?? 0;
+  return { head, gaps: Ranges.of(1, head).subtract(versions) };
 }

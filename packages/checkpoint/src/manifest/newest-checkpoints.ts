@@ -41,22 +41,22 @@ const READ_BYTES_MAX = 8 * 2 ** 20;
 const READS_AT_ONCE = 16;
 
 /** Returns the manifests newest first. It skips those that are unreadable or dated in the future. */
-export async function readNewestManifests(objects: ObjectStore, wanted: NewestManifestsQuery): Promise<Manifest[]> {
-  let bytes = 0;
-  const entries = (await listNewest(objects, wanted))
-    .filter(({ id }, at) => at === 0 || wanted.known?.has(id) !== true)
+export async function readNewestManifests(objects: ObjectStore, query: NewestManifestsQuery): Promise<Manifest[]> {
+  let bytesSoFar = 0;
+  const entries = (await listNewest(objects, query))
+    .filter(({ id }, at) => at === 0 || query.known?.has(id) !== true)
     .filter(({ manifestBytes }, at) => {
       if (at >= READ_MAX) return false;
       // The size is added after the check, so that the newest manifest is read however large it is.
-      const isWithinLimit = bytes <= READ_BYTES_MAX;
-      bytes += manifestBytes;
+      const isWithinLimit = bytesSoFar <= READ_BYTES_MAX;
+      bytesSoFar += manifestBytes;
       return isWithinLimit;
     });
-  const read = new Map<string, Manifest | undefined>();
+  const manifestsById = new Map<string, Manifest | undefined>();
   await forEachConcurrent(entries, READS_AT_ONCE, async ({ id }) => {
-    read.set(id, await tryReadManifest(objects, wanted.cluster.name, id));
+    manifestsById.set(id, await tryReadManifest(objects, query.cluster.name, id));
   });
-  return entries.flatMap(({ id }) => read.get(id) ?? []);
+  return entries.flatMap(({ id }) => manifestsById.get(id) ?? []);
 }
 
 /**
@@ -72,7 +72,7 @@ async function listNewest(
   let earliestMs = sinceMs;
   let latestMs = nowMs;
   let fromMs = Math.max(sinceMs, nowMs - PAGE_MS);
-  let found: CatalogEntry[] = [];
+  let newestPage: CatalogEntry[] = [];
   for (let lists = 0; lists < LISTS_MAX; lists++) {
     const listed = await listCheckpoints(objects, name, { generation, takenAtMs: fromMs }, PAGE);
     const page = listed.filter((it) => it.generation === generation && !isFutureDated(it.takenAtMs, nowMs));
@@ -82,14 +82,14 @@ async function listNewest(
       if (fromMs === earliestMs) break;
       latestMs = fromMs;
     } else {
-      found = page;
+      newestPage = page;
       earliestMs = last.takenAtMs;
       // A page that is not full ends with the newest checkpoint.
       if (page.length < PAGE) break;
     }
     // Halving the range is pointless if the range may have no checkpoint at all, or if it fits in one page.
-    const listsFromEarliest = found.length === 0 || latestMs - earliestMs <= PAGE_MS;
+    const listsFromEarliest = newestPage.length === 0 || latestMs - earliestMs <= PAGE_MS;
     fromMs = listsFromEarliest ? earliestMs : (earliestMs + latestMs) / 2;
   }
-  return found.toReversed();
+  return newestPage.toReversed();
 }

@@ -82,14 +82,15 @@ export async function claimStore(
     const owners = await ownersFor(objects, cluster, claimant, isForced);
     const verdict = isForced ? "own" : await judge(objects, cluster, claimant, owners);
     // Only an agent, which is a claimant with an `issuer`, may declare that a CA has been replaced.
-    const replaced = claimant.issuer === undefined ? [] : replacedBy(authorities, owners.records);
+    const replacedAuthorities = claimant.issuer === undefined ? [] : replacedBy(authorities, owners.records);
     // A forced claim makes the claimant's CAs valid again, even if an earlier record says that they were replaced.
     const adopted = isForced && authorities.some((it) => replacementTimes(owners.records).has(it));
-    const needsRecord = adopted || replaced.length > 0 || authorities.some((it) => !owners.authorities.has(it));
+    const needsRecord =
+      adopted || replacedAuthorities.length > 0 || authorities.some((it) => !owners.authorities.has(it));
     if (verdict !== "own" || !needsRecord) return verdict;
     const nowMs = Math.floor(await objects.now());
-    const ended = Object.fromEntries(replaced.map((it) => [it, nowMs]));
-    const record = withChecksum({ fmt: 1, authorities: [...authorities], ended, adopted });
+    const replacedAtMs = Object.fromEntries(replacedAuthorities.map((it) => [it, nowMs]));
+    const record = withChecksum({ fmt: 1, authorities: [...authorities], ended: replacedAtMs, adopted });
     if ((await objects.putIfAbsent(ownerKey(cluster, owners.next), record)) === "created") return verdict;
   }
   throw new AppError(
@@ -135,10 +136,11 @@ async function ownersFor(
 ): Promise<Owners> {
   const stored = await readOwners(objects, cluster);
   const owners = ownersIn(cluster, stored, []);
-  const isKnown = authorities.length > 0 && authorities.every((it) => owners.authorities.has(it));
+  const areAuthoritiesRecorded = authorities.length > 0 && authorities.every((it) => owners.authorities.has(it));
   // Records are numbered consecutively from 1, so a lower count means that one is missing or damaged.
-  const isWhole = owners.records.length === owners.next - 1;
-  if (isKnown && isWhole && !isForced && replacedBy(authorities, owners.records).length === 0) return owners;
+  const hasAllRecords = owners.records.length === owners.next - 1;
+  if (areAuthoritiesRecorded && hasAllRecords && !isForced && replacedBy(authorities, owners.records).length === 0)
+    return owners;
   return ownersIn(cluster, stored, (await readSpare(objects, cluster)).copies);
 }
 
@@ -159,8 +161,8 @@ function ownersIn(cluster: string, stored: ReadonlyMap<string, string | undefine
   const records = keys
     .flatMap((key) => textsOf(key, stored.get(key), copies))
     .flatMap((text) => ownerRecordSchema.safeParse(jsonOf(text)).data ?? []);
-  const last = Math.max(0, ...keys.map((key) => Number(/(\d+)\.json$/.exec(key)?.[1] ?? 0)));
-  return { records, authorities: new Set(records.flatMap((it) => it.authorities)), next: last + 1 };
+  const lastNumber = Math.max(0, ...keys.map((key) => Number(/(\d+)\.json$/.exec(key)?.[1] ?? 0)));
+  return { records, authorities: new Set(records.flatMap((it) => it.authorities)), next: lastNumber + 1 };
 }
 
 export function foreignStore({ url }: Pick<ObjectStore, "url">, cluster: string): AppError {

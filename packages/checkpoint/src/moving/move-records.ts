@@ -37,13 +37,13 @@ export async function readMoveMarker(
   listed?: readonly StoredObject[],
 ): Promise<MoveMarker | undefined> {
   const keys = new Set((listed ?? (await store.list(SEALING))).map(({ key }) => key));
-  const marks = MARKER_KEYS.filter((key) => keys.has(key));
-  for (const key of marks) {
+  const markerKeys = MARKER_KEYS.filter((key) => keys.has(key));
+  for (const key of markerKeys) {
     const to = await storeNamedIn(store, key);
     if (to !== undefined) return { to };
   }
   // If markers exist but are all damaged, the store has still moved, to an unknown destination.
-  return marks.length === 0 ? undefined : { to: undefined };
+  return markerKeys.length === 0 ? undefined : { to: undefined };
 }
 
 /**

@@ -62,16 +62,16 @@ export class StoreCopy {
     this.#chunks.clear(); // An agent may have rewritten a chunk that was missing in the previous pass.
     const present = new Set((await this.#to.list("v1/")).map(({ key }) => key));
     // Chunks (`CONTENT_NAMED`) are left out here, because they are copied together with their manifests.
-    const wanted = (await this.#from.list("v1/"))
+    const keysToCopy = (await this.#from.list("v1/"))
       .map(({ key }) => key)
       .filter((key) => !present.has(key) && !CONTENT_NAMED.test(key) && !LEFT_BEHIND.test(key));
     let done = 0;
     // Copy the manifests first, because the other records refer to checkpoints.
     for (const areManifests of [true, false]) {
-      const keys = wanted.filter((key) => (manifestIdOf(key) !== undefined) === areManifests);
+      const keys = keysToCopy.filter((key) => (manifestIdOf(key) !== undefined) === areManifests);
       await forEachConcurrent(keys, RECORDS_AT_ONCE, async (key) => {
         await this.#copyRecord(key);
-        onProgress(++done, wanted.length);
+        onProgress(++done, keysToCopy.length);
       });
     }
   }
@@ -88,9 +88,9 @@ export class StoreCopy {
     const cluster = clusterOfKey(key) ?? "";
     if (id !== undefined && bytes !== UNREADABLE) {
       await forEachConcurrent(this.#chunksIn(cluster, id, bytes, key), CHUNKS_AT_ONCE, async (chunk) => {
-        const name = chunkKeyOf(this.#to, cluster, chunk);
-        if (!this.#chunks.has(name)) this.#chunks.set(name, this.#copyChunk(cluster, chunk));
-        await this.#chunks.get(name);
+        const targetKey = chunkKeyOf(this.#to, cluster, chunk);
+        if (!this.#chunks.has(targetKey)) this.#chunks.set(targetKey, this.#copyChunk(cluster, chunk));
+        await this.#chunks.get(targetKey);
       });
       this.#copied.checkpoints++;
     }
@@ -109,11 +109,11 @@ export class StoreCopy {
 
   async #copyChunk(cluster: string, chunk: ChunkDescription): Promise<void> {
     // The keys can differ, because an encrypted store derives its object names from its encryption key.
-    const source = chunkKeyOf(this.#from, cluster, chunk);
-    const name = chunkKeyOf(this.#to, cluster, chunk);
-    if ((await intactAt(this.#to, name, chunk)) !== undefined) return; // An interrupted run has written it.
-    const stored = await intactAt(this.#from, source, chunk);
-    if (stored !== undefined) return this.#write(name, stored);
+    const sourceKey = chunkKeyOf(this.#from, cluster, chunk);
+    const targetKey = chunkKeyOf(this.#to, cluster, chunk);
+    if ((await intactAt(this.#to, targetKey, chunk)) !== undefined) return; // An interrupted run has written it.
+    const stored = await intactAt(this.#from, sourceKey, chunk);
+    if (stored !== undefined) return this.#write(targetKey, stored);
     const { plain, finding } = await readChunk(this.#from, cluster, chunk);
     if (plain === undefined) {
       if (finding !== undefined) this.#copied.findings.push(finding);
@@ -123,16 +123,16 @@ export class StoreCopy {
     // that do not match the manifest. Readers accept such bytes only as a fallback copy, so they then go under another
     // key.
     const packed = (await packInCallingThread(plain)).stored;
-    const isSame = (await decodeChunk(name, chunk, packed)) instanceof Uint8Array;
-    const spare = chunkKeyOf(this.#to, cluster, { ...chunk, copy: (chunk.copy ?? 0) + 1 });
-    if (isSame) await this.#write(name, packed);
-    else await this.#to.putIfAbsent(spare, packed);
+    const matchesManifest = (await decodeChunk(targetKey, chunk, packed)) instanceof Uint8Array;
+    const fallbackKey = chunkKeyOf(this.#to, cluster, { ...chunk, copy: (chunk.copy ?? 0) + 1 });
+    if (matchesManifest) await this.#write(targetKey, packed);
+    else await this.#to.putIfAbsent(fallbackKey, packed);
   }
 
   async #write(key: string, bytes: Uint8Array): Promise<void> {
     await this.#to.putIfAbsent(key, bytes);
-    const back = await this.#to.get(key);
-    if (back === undefined || Buffer.compare(back, bytes) !== 0)
+    const readBack = await this.#to.get(key);
+    if (readBack === undefined || Buffer.compare(readBack, bytes) !== 0)
       throw damageError(damaged(`${key} in ${this.#to.url}`, "the bytes that were copied", "others"));
     this.#copied.bytes += bytes.length;
   }

@@ -45,9 +45,13 @@ export async function recordProof(objects: ObjectStore, proof: Proof): Promise<v
 }
 
 /** Returns the newest intact proof of each verified base, by the base's id. `onlyBase` limits this to one base. */
-export async function readProofs(objects: ObjectStore, cluster: string, only?: string): Promise<Map<string, Proof>> {
+export async function readProofs(
+  objects: ObjectStore,
+  cluster: string,
+  onlyBase?: string,
+): Promise<Map<string, Proof>> {
   const proofs = new Map<string, Proof>();
-  for (const [base, keys] of await listProofs(objects, cluster, only)) {
+  for (const [base, keys] of await listProofs(objects, cluster, onlyBase)) {
     const schema = proofSchema.extend({ base: z.literal(base) });
     for (const key of keys.slice(-TRIED_MAX).reverse()) {
       const proof = schema.safeParse(jsonOf((await textAt(objects, key)) ?? "")).data;
@@ -60,8 +64,12 @@ export async function readProofs(objects: ObjectStore, cluster: string, only?: s
 }
 
 /** The keys of the proofs by their base, oldest first, whether they are intact or not. */
-export async function listProofs(objects: ObjectStore, cluster: string, only?: string): Promise<Map<string, string[]>> {
-  const listed = await objects.list(proofPrefix(cluster) + (only === undefined ? "" : `${only}/`));
+export async function listProofs(
+  objects: ObjectStore,
+  cluster: string,
+  onlyBase?: string,
+): Promise<Map<string, string[]>> {
+  const listed = await objects.list(proofPrefix(cluster) + (onlyBase === undefined ? "" : `${onlyBase}/`));
   const keys = new Map<string, string[]>();
   for (const { key } of listed) {
     const base = checkpointOfKey(key);

@@ -19,10 +19,14 @@ export async function assertDiskSpace(directory: string, bytes: number): Promise
   if (!(await exists(directory))) return assertDiskSpace(dirname(directory), bytes);
   const free = freeBytes(await statfs(directory));
   if (free >= bytes + RESERVE_BYTES) return free - RESERVE_BYTES;
-  const [needed, there] = [bytes + RESERVE_BYTES, free].map((it) => Math.ceil(it / 2 ** 20));
-  throw new AppError("disk-full", `a copy needs ${needed} MiB on the disk of ${directory}, and ${there} MiB are free`, {
-    hint: "Free space there, or take and verify checkpoints on a member with more space.",
-  });
+  const [neededMib, freeMib] = [bytes + RESERVE_BYTES, free].map((it) => Math.ceil(it / 2 ** 20));
+  throw new AppError(
+    "disk-full",
+    `a copy needs ${neededMib} MiB on the disk of ${directory}, and ${freeMib} MiB are free`,
+    {
+      hint: "Free space there, or take and verify checkpoints on a member with more space.",
+    },
+  );
 }
 
 /** The file system type of FUSE, which virtiofs and Docker Desktop's shared folders report. */

@@ -18,12 +18,12 @@ export async function syncPath(path: string): Promise<void> {
 /** Creates a directory and its parents, and syncs the entry of each new one. */
 export async function makeDirectory(path: string): Promise<void> {
   // `mkdir` returns the outermost directory that it created, or undefined if the whole path already existed.
-  const first = await mkdir(path, { recursive: true });
-  if (first === undefined) return;
-  const above = dirname(first);
-  for (let parent = dirname(path); parent.length >= above.length; parent = dirname(parent)) {
+  const firstCreated = await mkdir(path, { recursive: true });
+  if (firstCreated === undefined) return;
+  const existingAncestor = dirname(firstCreated);
+  for (let parent = dirname(path); parent.length >= existingAncestor.length; parent = dirname(parent)) {
     await syncPath(parent);
-    if (parent === above) return;
+    if (parent === existingAncestor) return;
   }
 }
 

@@ -37,9 +37,9 @@ export async function fetchContent(
   const file = await open(toPath, constants.O_RDWR | constants.O_CREAT, 0o600);
   try {
     let done = 0;
-    const present = (await file.stat()).size;
+    const bytesOnDisk = (await file.stat()).size;
     await forEachConcurrent(withPositions(content.chunks), DEFAULT_LIMITS.concurrency, async ({ chunk, position }) => {
-      if (position + chunk.bytes > present || !(await isAlreadyDownloaded(file, chunk, position))) {
+      if (position + chunk.bytes > bytesOnDisk || !(await isAlreadyDownloaded(file, chunk, position))) {
         await writeAll(file, await fetchChunk(objects, cluster, chunk, unpack), position);
         // Sync each chunk. Otherwise the kernel would flush the whole file at once later, and delay other processes'
         // writes.
@@ -54,9 +54,11 @@ export async function fetchContent(
     await file.close();
   }
   onProgress({ phase: "check", done: total, total });
-  const got = await hashFile(toPath);
-  if (got === content.sha256) return;
-  throw damageError(damaged(manifestKey(cluster, manifest.id), `content of sha256 ${content.sha256}`, `sha256 ${got}`));
+  const actualSha256 = await hashFile(toPath);
+  if (actualSha256 === content.sha256) return;
+  throw damageError(
+    damaged(manifestKey(cluster, manifest.id), `content of sha256 ${content.sha256}`, `sha256 ${actualSha256}`),
+  );
 }
 
 async function isAlreadyDownloaded(

@@ -95,8 +95,8 @@ async function restoreWhole(restore: RestoreDataDir): Promise<Restored> {
     onProgress({ phase, done: total, total });
 
   // An interrupted restore may only have lacked its last rename. If it restored the same checkpoint, the work is done.
-  const completed = await completeRestore(dataDir);
-  if (completed === manifest.id && isDone(join(dataDir, DATABASE_FILE)))
+  const completedId = await completeRestore(dataDir);
+  if (completedId === manifest.id && isDone(join(dataDir, DATABASE_FILE)))
     return { quarantine: await pathIfThere(quarantine) };
   await assertReplaceable(dataDir, quarantine, replace);
   const building = `${dataDir}${BUILDING}${manifest.id}`;
@@ -123,11 +123,11 @@ async function restoreWhole(restore: RestoreDataDir): Promise<Restored> {
  * Returns the id of the checkpoint that it moved into place, if any.
  */
 export async function completeRestore(dataDir: string): Promise<string | undefined> {
-  const place = resolve(dataDir);
-  if ((await namesIn(place)).length > 0) return undefined;
-  const id = (await leftovers(place, READY)).at(-1);
-  if (id !== undefined) await move(`${place}${READY}${id}`, place);
-  else if (await exists(place + ANEW)) await move(place + ANEW, place);
+  const dataPath = resolve(dataDir);
+  if ((await namesIn(dataPath)).length > 0) return undefined;
+  const id = (await leftovers(dataPath, READY)).at(-1);
+  if (id !== undefined) await move(`${dataPath}${READY}${id}`, dataPath);
+  else if (await exists(dataPath + ANEW)) await move(dataPath + ANEW, dataPath);
   return id;
 }
 
@@ -140,15 +140,15 @@ export async function quarantineDataDir(
   quarantineName: string,
   keep: readonly string[],
 ): Promise<string> {
-  const place = resolve(dataDir);
-  const quarantine = `${place}.${quarantineName}`;
-  await assertReplaceable(place, quarantine, true);
-  await removeTree(place + ANEW); // An interrupted call left it.
-  await makeDirectory(place + ANEW);
-  for (const name of keep) await unlessAbsent(copyFile(join(place, name), join(place + ANEW, name)));
-  await syncTree(place + ANEW);
-  await move(place, quarantine);
-  await move(place + ANEW, place);
+  const dataPath = resolve(dataDir);
+  const quarantine = `${dataPath}.${quarantineName}`;
+  await assertReplaceable(dataPath, quarantine, true);
+  await removeTree(dataPath + ANEW); // An interrupted call left it.
+  await makeDirectory(dataPath + ANEW);
+  for (const name of keep) await unlessAbsent(copyFile(join(dataPath, name), join(dataPath + ANEW, name)));
+  await syncTree(dataPath + ANEW);
+  await move(dataPath, quarantine);
+  await move(dataPath + ANEW, dataPath);
   return quarantine;
 }
 
@@ -209,10 +209,10 @@ async function fetchChain(restore: RestoreDataDir, building: string): Promise<Fe
   const { objects, chain, unpack, onProgress: report = ignoreProgress } = restore;
   const total = chainBytes(chain);
   const deltas: FetchedDelta[] = [];
-  let before = 0;
+  let fetchedBytes = 0;
   for (const [index, manifest] of chain.entries()) {
     const path = join(building, index === 0 ? DATABASE_FILE : `delta-${index}`);
-    const done = before;
+    const done = fetchedBytes;
     const onProgress: OnProgress = (at) => report({ phase: at.phase, done: done + at.done, total });
     try {
       await fetchContent(objects, manifest, path, { onProgress, unpack });
@@ -220,7 +220,7 @@ async function fetchChain(restore: RestoreDataDir, building: string): Promise<Fe
       throw damageIn(manifest.id, thrown);
     }
     if (index > 0) deltas.push({ path, manifest });
-    before += manifest.content.bytes;
+    fetchedBytes += manifest.content.bytes;
   }
   return deltas;
 }

@@ -59,12 +59,12 @@ export async function verifyCheckpoint(
   const spared: Finding[] = [];
   // A quick check cannot see damage inside an object, so it consults the markers that test restores have left.
   const listed = data ? [] : await objects.list(damagedPrefix(cluster), { most: MARKS_MAX });
-  const marks = new Set<string | undefined>(listed.map(({ key }) => key));
-  for (const { id } of chain.filter((it) => marks.has(unrestorableKey(cluster, it.id))))
+  const damageMarkers = new Set<string | undefined>(listed.map(({ key }) => key));
+  for (const { id } of chain.filter((it) => damageMarkers.has(unrestorableKey(cluster, it.id))))
     findings.push(damaged(manifestKey(cluster, id), "a checkpoint that can be restored", "a failed test restore"));
   let done = 0;
   await forEachConcurrent(chunks.values(), concurrency, async (chunk) => {
-    const isSuspect = marks.has(damagedKey(cluster, chunkKeyOf(objects, cluster, chunk)));
+    const isSuspect = damageMarkers.has(damagedKey(cluster, chunkKeyOf(objects, cluster, chunk)));
     const { plain, finding } =
       data || isSuspect || chunk.stored <= readsUpToBytes
         ? await readChunk(objects, cluster, chunk)

@@ -18,17 +18,19 @@ export function limitDeletedBases(
   stored: readonly StoredCheckpoint[],
   alreadyMarked: ReadonlySet<string>,
 ): Retention {
-  const bases = stored.filter(({ level }) => level === "base").length;
-  const basesMax = Math.max(1, Math.floor(bases * BASES_SHARE_MAX));
-  const unmarked = retention.go.filter(({ id }) => partsOfId(id)?.level === "base" && !alreadyMarked.has(id)); // Newest first.
-  const postponed = new Set(unmarked.slice(0, Math.max(0, unmarked.length - basesMax)).map(({ id }) => id));
+  const baseCount = stored.filter(({ level }) => level === "base").length;
+  const basesMax = Math.max(1, Math.floor(baseCount * BASES_SHARE_MAX));
+  const newlyExpiredBases = retention.go.filter(({ id }) => partsOfId(id)?.level === "base" && !alreadyMarked.has(id)); // Newest first.
+  const postponed = new Set(
+    newlyExpiredBases.slice(0, Math.max(0, newlyExpiredBases.length - basesMax)).map(({ id }) => id),
+  );
   return {
     ...retention,
     keep: [
       ...retention.keep,
       ...[...postponed].map((id) => ({
         id,
-        why: `deletion postponed: one run deletes at most ${basesMax} of ${bases} bases`,
+        why: `deletion postponed: one run deletes at most ${basesMax} of ${baseCount} bases`,
       })),
     ],
     go: retention.go.filter(({ id }) => !postponed.has(id)),

@@ -48,9 +48,9 @@ const FIRST_MONDAY_MS = 4 * DAY_MS;
 type Keep = (id: string | undefined, why: string) => void;
 
 export function decideRetention(facts: RetentionFacts, policy: RetentionPolicy): Retention {
-  const all = facts.stored.toSorted(byAge).reverse();
-  const futureDated = all.filter(({ takenAtMs }) => isFutureDated(takenAtMs, facts.nowMs));
-  const newestFirst = all.filter((it) => !futureDated.includes(it));
+  const allNewestFirst = facts.stored.toSorted(byAge).reverse();
+  const futureDated = allNewestFirst.filter(({ takenAtMs }) => isFutureDated(takenAtMs, facts.nowMs));
+  const newestFirst = allNewestFirst.filter((it) => !futureDated.includes(it));
   // `isFutureDated` tolerates small clock differences, but ages must never be measured from a time after now.
   const asOfMs = Math.max(0, ...newestFirst.map((it) => it.takenAtMs).filter((at) => at <= facts.nowMs));
   const whyById = new Map<string, string>();
@@ -67,7 +67,11 @@ export function decideRetention(facts: RetentionFacts, policy: RetentionPolicy):
   }
   keepAncestors(facts.stored, whyById);
   // `why` is set only for kept checkpoints. For the others, `gone` is the reason for their deletion.
-  const verdicts = all.map(({ id, level }) => ({ id, why: whyById.get(id), gone: whyGone(level, facts, id) }));
+  const verdicts = allNewestFirst.map(({ id, level }) => ({
+    id,
+    why: whyById.get(id),
+    gone: whyGone(level, facts, id),
+  }));
   return {
     asOfMs,
     keep: verdicts.flatMap(({ id, why }) => (why === undefined ? [] : [{ id, why }])),
@@ -94,9 +98,9 @@ function keepBases(
 ): void {
   const bases = newestFirst.filter(({ level }) => level === "base");
   const verified = bases.filter(({ id }) => verifiedIds.has(id));
-  const [newest] = verified;
-  keep(newest?.id, "the newest verified base");
-  for (const { id } of bases.slice(0, newest === undefined ? bases.length : bases.indexOf(newest)))
+  const [newestVerified] = verified;
+  keep(newestVerified?.id, "the newest verified base");
+  for (const { id } of bases.slice(0, newestVerified === undefined ? bases.length : bases.indexOf(newestVerified)))
     keep(id, "newer than any verified base");
   keepNewestPerPeriod(verified, policy.daily, dayOf, "daily", keep);
   keepNewestPerPeriod(verified, policy.weekly, weekOf, "weekly", keep);
@@ -104,7 +108,7 @@ function keepBases(
   for (const { id } of verified.slice(0, policy.verifiedMin)) keep(id, `one of ${policy.verifiedMin} verified bases`);
   // The newest verified bases may all date from one day, so keep one from another day as well.
   keep(
-    verified.find((it) => newest !== undefined && dayOf(it) !== dayOf(newest))?.id,
+    verified.find((it) => newestVerified !== undefined && dayOf(it) !== dayOf(newestVerified))?.id,
     "a verified base of another day",
   );
   if (verified.length >= policy.verifiedMin) return;
@@ -118,11 +122,11 @@ function keepNewestPerPeriod(
   why: string,
   keep: Keep,
 ): void {
-  const seen = new Set<number>();
+  const coveredPeriods = new Set<number>();
   for (const it of newestFirst) {
-    if (seen.size >= periods) return;
-    if (seen.has(periodOf(it))) continue;
-    seen.add(periodOf(it));
+    if (coveredPeriods.size >= periods) return;
+    if (coveredPeriods.has(periodOf(it))) continue;
+    coveredPeriods.add(periodOf(it));
     keep(it.id, why);
   }
 }

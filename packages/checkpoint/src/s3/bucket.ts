@@ -124,30 +124,30 @@ export class S3Bucket {
    * are precise.
    */
   async head(key: string, send: Send): Promise<ObjectFacts | undefined> {
-    const first = await send(async (signal) =>
+    const firstOutcome = await send(async (signal) =>
       this.#headObject(key, signal).catch((error: unknown) => {
         if (![400, 403, 404].includes(statusOf(error) ?? 0)) throw error;
         return statusOf(error) === 404 ? "missing" : "refused";
       }),
     );
-    if (typeof first !== "string") return first;
+    if (typeof firstOutcome !== "string") return firstOutcome;
     const listed = await this.#findByListing(key, send);
     if (listed === undefined) return undefined;
     // The object exists. Either another writer has just created it, or access really is denied, and a second HEAD fails
     // too.
-    if (first === "refused") return send(async (signal) => this.#headObject(key, signal));
+    if (firstOutcome === "refused") return send(async (signal) => this.#headObject(key, signal));
     return { bytes: listed.bytes, modifiedAtMs: listed.modifiedAtMs };
   }
 
   async list(prefix: string, { from, after, most }: PageRange, abortSignal: AbortSignal): Promise<Page> {
-    const { bucket, prefix: own } = this.#place;
+    const { bucket, prefix: storePrefix } = this.#place;
     const page = await this.#client.send(
       new this.#sdk.ListObjectsV2Command({
         Bucket: bucket,
-        Prefix: own + prefix,
+        Prefix: storePrefix + prefix,
         MaxKeys: most,
         ContinuationToken: from,
-        StartAfter: after === undefined || from !== undefined ? undefined : own + after,
+        StartAfter: after === undefined || from !== undefined ? undefined : storePrefix + after,
       }),
       { abortSignal },
     );
@@ -155,7 +155,7 @@ export class S3Bucket {
     const next = page.IsTruncated === true ? (page.NextContinuationToken ?? "") : undefined;
     // Without a new token, the listing would request the same page forever.
     if (next === "" || (next !== undefined && next === from)) throw new NotS3Error("the list cannot be continued");
-    return { objects: objectsIn(page, own.length), next };
+    return { objects: objectsIn(page, storePrefix.length), next };
   }
 
   async delete(key: string, abortSignal: AbortSignal): Promise<void> {
@@ -178,13 +178,13 @@ export class S3Bucket {
    * object may have been created in between.
    */
   async #find(key: string, send: Send): Promise<ReadObject | undefined> {
-    const first = await send(async (signal) =>
+    const firstOutcome = await send(async (signal) =>
       this.#read(key, signal).catch((error: unknown) => {
         if (nameOf(error) !== "AccessDenied") throw error;
         return "denied" as const;
       }),
     );
-    if (first !== "denied") return first;
+    if (firstOutcome !== "denied") return firstOutcome;
     if ((await this.#findByListing(key, send)) === undefined) return undefined;
     return send(async (signal) => this.#read(key, signal));
   }
@@ -234,17 +234,17 @@ export class S3Bucket {
     }
     const bytes = Buffer.allocUnsafeSlow(length);
     const hash = createHash("md5");
-    let got = 0;
+    let receivedBytes = 0;
     try {
       for await (const part of body as AsyncIterable<Buffer>) {
-        got += part.copy(bytes, got);
+        receivedBytes += part.copy(bytes, receivedBytes);
         hash.update(part);
       }
     } catch (error) {
       if (signal.aborted || nameOf(error) === "TimeoutError") throw error;
-      throw new TruncatedError(`${got} of ${length} bytes arrived`, { cause: error });
+      throw new TruncatedError(`${receivedBytes} of ${length} bytes arrived`, { cause: error });
     }
-    if (got !== length) throw new TruncatedError(`${got} of ${length} bytes arrived`);
+    if (receivedBytes !== length) throw new TruncatedError(`${receivedBytes} of ${length} bytes arrived`);
     checkDigest(ETag, ServerSideEncryption, hash.digest("hex"));
     return bytes;
   }
@@ -268,9 +268,14 @@ function objectsIn(page: ListObjectsV2CommandOutput, prefixLength: number): Stor
  */
 function checkDigest(tag: string | undefined, encryption: string | undefined, expected: string): void {
   if (tag === undefined) throw new NotS3Error("the reply has no ETag");
-  const got = tag.replaceAll('"', "");
-  if (encryption?.startsWith("aws:kms") === true || !/^[0-9a-f]{32}$/.test(got) || got === expected) return;
-  throw new CorruptError(`MD5 ${expected} became ${got}`);
+  const reportedDigest = tag.replaceAll('"', "");
+  if (
+    encryption?.startsWith("aws:kms") === true ||
+    !/^[0-9a-f]{32}$/.test(reportedDigest) ||
+    reportedDigest === expected
+  )
+    return;
+  throw new CorruptError(`MD5 ${expected} became ${reportedDigest}`);
 }
 
 /** HEAD reports whole seconds and LIST milliseconds, so both are rounded down. */

@@ -33,16 +33,16 @@ export class CredentialRefresher {
 
   /** Runs a request. If the store rejects the credentials, and reloading gives different ones, it retries once. */
   async use<T>(request: () => Promise<T>): Promise<T> {
-    let used = await this.#current();
+    let usedKeys = await this.#current();
     // Reload even while the old key works, because operators delete a replaced key only after they see that it is
     // unused.
-    if (this.#reloadDue.aborted && used.expiration === undefined) used = await this.#readAgain(used);
+    if (this.#reloadDue.aborted && usedKeys.expiration === undefined) usedKeys = await this.#readAgain(usedKeys);
     try {
       return await request();
     } catch (thrown) {
       if (!isCredentialError(thrown)) throw thrown;
-      const reloadedKeys = await this.#readAgain(used);
-      if (textOf(reloadedKeys) === textOf(used)) throw thrown;
+      const reloadedKeys = await this.#readAgain(usedKeys);
+      if (textOf(reloadedKeys) === textOf(usedKeys)) throw thrown;
       // The client shares `#source`, so it signs the retry with the reloaded credentials.
       return request();
     }

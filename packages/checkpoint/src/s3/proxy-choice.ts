@@ -23,13 +23,15 @@ export function whyIgnored({ protocol, hostname, port }: URL, settings: HostSett
   const isHttps = protocol === "https:";
   const host = hostname.replace(/^\[|\]$/g, "");
   const forProtocol = variable(isHttps ? "https_proxy" : "http_proxy", settings);
-  const named = forProtocol ?? variable("all_proxy", settings);
-  if (named === undefined || bypassesProxy(host, Number(port || (isHttps ? 443 : 80)), settings)) return undefined;
-  const read = forProtocol === undefined ? "only HTTPS_PROXY is read. Set that" : readProxy(forProtocol.value);
-  const why = isHttps ? read : "an http:// endpoint never uses a proxy. Use https:// and HTTPS_PROXY";
+  const proxyVariable = forProtocol ?? variable("all_proxy", settings);
+  if (proxyVariable === undefined || bypassesProxy(host, Number(port || (isHttps ? 443 : 80)), settings))
+    return undefined;
+  const proxyOrProblem =
+    forProtocol === undefined ? "only HTTPS_PROXY is read. Set that" : readProxy(forProtocol.value);
+  const why = isHttps ? proxyOrProblem : "an http:// endpoint never uses a proxy. Use https:// and HTTPS_PROXY";
   // A URL instead of a text means that the proxy is usable, and so is not ignored.
   if (typeof why !== "string") return undefined;
-  return `${named.name} is ignored, and the store is dialled directly: ${why}, or add ${host} to NO_PROXY if it needs no proxy`;
+  return `${proxyVariable.name} is ignored, and the store is dialled directly: ${why}, or add ${host} to NO_PROXY if it needs no proxy`;
 }
 
 /** Reads an environment variable. The lower-case name takes precedence over the upper-case one. */
@@ -85,19 +87,19 @@ function covers(entry: string, host: string, port: number): boolean {
   const [, bracketed, plain, onlyPort] = /^(?:\[(.+)\]|([^:]+))(?::(\d+))?$/.exec(entry) ?? [];
   if (onlyPort !== undefined && Number(onlyPort) !== port) return false;
   // An IPv6 address without brackets does not match the pattern, and is taken whole.
-  const place = bracketed ?? plain ?? entry;
-  if (isIP(host) !== 0) return isInNetwork(host, place);
-  const domain = place.replace(/^\*?\./, "").replace(/\.$/, "");
+  const domainOrNetwork = bracketed ?? plain ?? entry;
+  if (isIP(host) !== 0) return isInNetwork(host, domainOrNetwork);
+  const domain = domainOrNetwork.replace(/^\*?\./, "").replace(/\.$/, "");
   return domain !== "" && (host === domain || host.endsWith(`.${domain}`));
 }
 
 function isInNetwork(ip: string, network: string): boolean {
-  const [, first = "", bits] = /^([^/]+)(?:\/(\d+))?$/.exec(network) ?? [];
-  if (isIP(first) !== isIP(ip)) return false;
+  const [, networkAddress = "", bits] = /^([^/]+)(?:\/(\d+))?$/.exec(network) ?? [];
+  if (isIP(networkAddress) !== isIP(ip)) return false;
   const [family, bitsMax] = isIP(ip) === 4 ? (["ipv4", 32] as const) : (["ipv6", 128] as const);
   const prefix = Number(bits ?? bitsMax);
   if (prefix > bitsMax) return false;
   const list = new BlockList();
-  list.addSubnet(first, prefix, family);
+  list.addSubnet(networkAddress, prefix, family);
   return list.check(ip, family);
 }

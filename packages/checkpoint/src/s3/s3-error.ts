@@ -262,8 +262,10 @@ export function s3Error(
   const { Endpoint: host } = (thrown ?? {}) as { Endpoint?: unknown };
   const elsewhere = typeof host === "string" ? `; the store names ${host}` : "";
   const suffix = skew === undefined ? elsewhere : `, by ${(skew / 1000).toFixed(0)} s`;
-  const isUnreached = ignoredProxy !== undefined && (remedy === UNREACHABLE || remedy === TIMEOUT);
-  const hint = isUnreached ? `${ignoredProxy}.` : (remedy?.hint ?? "Run `patina checkpoint doctor` on the store.");
+  const mayNeedIgnoredProxy = ignoredProxy !== undefined && (remedy === UNREACHABLE || remedy === TIMEOUT);
+  const hint = mayNeedIgnoredProxy
+    ? `${ignoredProxy}.`
+    : (remedy?.hint ?? "Run `patina checkpoint doctor` on the store.");
   // Only repeated reads can prove that a stored object is damaged, so the earlier error counts only for a read.
   const failure = remedy?.failure ?? failureBehind(thrown, remedy, verb === "read" ? earlier : undefined);
   return new AppError(
@@ -300,8 +302,8 @@ export function isOneOffFailure(thrown: unknown): boolean {
   // After a clock error, the SDK signs the next request with the store's time. AWS returns 409 to one of two concurrent
   // writes.
   const { $metadata: metadata } = (thrown ?? {}) as { $metadata?: { clockSkewCorrected?: boolean } };
-  const isClock = metadata?.clockSkewCorrected === true || remedy?.code === "object-store-clock";
-  return isClock || status === 409 || remedy === CORRUPT;
+  const isClockError = metadata?.clockSkewCorrected === true || remedy?.code === "object-store-clock";
+  return isClockError || status === 409 || remedy === CORRUPT;
 }
 
 export function isClosedConnection(thrown: unknown): boolean {

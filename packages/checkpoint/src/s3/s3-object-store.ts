@@ -92,8 +92,8 @@ export class S3ObjectStore implements ObjectStore {
     const isLarge = bytes.length >= LARGE_BYTES;
     const bucket = isLarge ? (this.#largeUploads ??= this.#withoutIdleLimit()) : this.#bucket;
     const attemptMs = isLarge ? idleMs + Math.ceil((bytes.length / uploadBytesPerSecondMin) * 1000) : undefined;
-    const drawn = this.#options.entropy?.(WRITE_ID_BYTES);
-    const writeId = drawn && Buffer.from(drawn).toString("hex");
+    const randomId = this.#options.entropy?.(WRITE_ID_BYTES);
+    const writeId = randomId && Buffer.from(randomId).toString("hex");
     return bucket.put(key, bytes, async (request) => this.#request("write", key, request, attemptMs), writeId);
   }
 
@@ -110,14 +110,14 @@ export class S3ObjectStore implements ObjectStore {
   async list(prefix: string, { after, most = Infinity }: ListRange = {}): Promise<StoredObject[]> {
     checkPrefix(prefix);
     const found: StoredObject[] = [];
-    let from: string | undefined;
+    let continuationToken: string | undefined;
     do {
-      const range = { from, after, most: Math.min(most, PAGE_KEYS_MAX) };
+      const range = { from: continuationToken, after, most: Math.min(most, PAGE_KEYS_MAX) };
       const page = await this.#request("list", prefix, (signal) => this.#bucket.list(prefix, range, signal));
       // Filter again, so that the result is correct even if the server ignores `start-after`.
       found.push(...page.objects.filter(({ key }) => isKey(key) && key > (after ?? "")));
-      from = page.next;
-    } while (from !== undefined && found.length < most);
+      continuationToken = page.next;
+    } while (continuationToken !== undefined && found.length < most);
     return found.sort((a, b) => (a.key < b.key ? -1 : 1)).slice(0, most);
   }
 

@@ -84,20 +84,21 @@ export function withSettings(url: string, settings: Readonly<Record<string, stri
  * hint says where any existing checkpoints are (`place`).
  */
 function refuseIgnoredParts(url: URL, place: string): void {
-  const used = new URL(url);
-  used.port = "";
-  used.hash = "";
+  const effectiveUrl = new URL(url);
+  effectiveUrl.port = "";
+  effectiveUrl.hash = "";
   const names = [...url.searchParams.keys()];
   const repeated = names.find((name, at) => names.indexOf(name) !== at);
-  if (repeated !== undefined) used.search = new URLSearchParams(Object.fromEntries(url.searchParams)).toString();
+  if (repeated !== undefined)
+    effectiveUrl.search = new URLSearchParams(Object.fromEntries(url.searchParams)).toString();
   const refuse = (what: string, remedy: string): never => {
     throw new AppError("object-store", `${url.href} ${what}`, {
-      hint: `${remedy} Checkpoints taken with this URL so far are in ${place}; to go on there, write ${used.href}`,
+      hint: `${remedy} Checkpoints taken with this URL so far are in ${place}; to go on there, write ${effectiveUrl.href}`,
     });
   };
   if (url.port !== "") {
-    const meant = `s3://${url.pathname.slice(1) || "BUCKET"}?endpoint=https://${url.host}`;
-    refuse("has a server where the bucket belongs", `For your own server, write ${meant} (or http://).`);
+    const intendedUrl = `s3://${url.pathname.slice(1) || "BUCKET"}?endpoint=https://${url.host}`;
+    refuse("has a server where the bucket belongs", `For your own server, write ${intendedUrl} (or http://).`);
   }
   if (url.href.includes("#")) refuse('has a "#", which ends a URL', "Leave it out.");
   if (repeated !== undefined) refuse(`has ${repeated} twice`, "Keep one.");
@@ -112,10 +113,10 @@ function parseUrl(text: string): URL {
 }
 
 function refuseCredentials(url: URL): void {
-  const isSecret = [...url.searchParams.keys()].some((name) =>
+  const hasSecretParameter = [...url.searchParams.keys()].some((name) =>
     /access.?key|secret|token|password|credential/i.test(name),
   );
-  if (url.username === "" && url.password === "" && !isSecret) return;
+  if (url.username === "" && url.password === "" && !hasSecretParameter) return;
   throw new AppError("object-store", "the URL of an object store holds a credential", {
     hint: "Remove it; use AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, a profile of ~/.aws/credentials, or a role.",
   });

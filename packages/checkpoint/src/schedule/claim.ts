@@ -28,13 +28,13 @@ export async function claimPeriod(objects: ObjectStore, cluster: string, claim: 
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     const key = claimKey(cluster, claim, attempt);
     if ((await objects.putIfAbsent(key, bytes)) === "created") return true;
-    const found = await objects.head(key);
-    if (found === undefined) return false; // The claim was garbage-collected meanwhile, so the period is long over.
+    const existingClaim = await objects.head(key);
+    if (existingClaim === undefined) return false; // The claim was garbage-collected meanwhile, so the period is long over.
     const nowMs = await objects.now();
-    const ttlMs = typeof claim.ttlMs === "number" ? claim.ttlMs : claim.ttlMs(found.modifiedAtMs);
+    const ttlMs = typeof claim.ttlMs === "number" ? claim.ttlMs : claim.ttlMs(existingClaim.modifiedAtMs);
     // A claim dated in the future counts as expired. Otherwise, setting the clock back by a day would block the work
     // for a day.
-    if (nowMs - found.modifiedAtMs <= ttlMs && !isFutureDated(found.modifiedAtMs, nowMs)) return false;
+    if (nowMs - existingClaim.modifiedAtMs <= ttlMs && !isFutureDated(existingClaim.modifiedAtMs, nowMs)) return false;
   }
   return false;
 }

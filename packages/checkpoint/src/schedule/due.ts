@@ -43,11 +43,11 @@ export interface Due {
  */
 export function dueAt(
   nowMs: number,
-  noted: Newest,
+  announced: Newest,
   { periodMs }: ScheduleConfig,
   levels: readonly Level[] = LEVELS,
 ): Due | undefined {
-  const newest = new Map([...noted].filter(([, atMs]) => !isFutureDated(atMs, nowMs)));
+  const newest = new Map([...announced].filter(([, atMs]) => !isFutureDated(atMs, nowMs)));
   if (!newest.has("base") && levels.includes("base"))
     return { level: "base", period: Math.floor(nowMs / periodMs.base) };
   for (const level of levels) {

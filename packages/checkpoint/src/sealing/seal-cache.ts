@@ -106,9 +106,9 @@ export class SealCache {
     const ring = await this.#ring();
     const { found, failed } = await searchStoreKey(this.#store, ring);
     if (found === undefined && hasOtherKeys(failed)) throw noUsableRecordError(this.#store, failed, ring);
-    const present = found ?? (await this.#recordAgain(cached, ring, failed));
-    this.#cache(present);
-    const kept = await keepKeyCopies(this.#store, ring, this.#sealing.entropy, present.key);
+    const storeKey = found ?? (await this.#recordAgain(cached, ring, failed));
+    this.#cache(storeKey);
+    const kept = await keepKeyCopies(this.#store, ring, this.#sealing.entropy, storeKey.key);
     const isRepair = kept.isRepair || this.#hasRecordedAgain;
     this.#hasRecordedAgain = false;
     return { ...kept, isRepair };
@@ -142,15 +142,15 @@ export class SealCache {
    * Until the store has been opened, any file is accepted, because an operator may have just replaced a wrong one.
    */
   async #ring(): Promise<KeyRing> {
-    const present = await this.#sealing.rereadRing?.().catch((thrown: unknown) => {
+    const ringInFile = await this.#sealing.rereadRing?.().catch((thrown: unknown) => {
       if (this.#lastRing === undefined) throw thrown;
       return undefined;
     });
-    if (present === undefined) return this.ring;
-    if (this.#cached === undefined) this.#lastRing = present;
+    if (ringInFile === undefined) return this.ring;
+    if (this.#cached === undefined) this.#lastRing = ringInFile;
     // A rotation changes neither the secret `names` nor the mode, so these identify the store.
-    const isForSameStore = present.names === this.ring.names && present.mode === this.ring.mode;
-    return isForSameStore ? present : this.ring;
+    const isForSameStore = ringInFile.names === this.ring.names && ringInFile.mode === this.ring.mode;
+    return isForSameStore ? ringInFile : this.ring;
   }
 
   #cache(found: StoreKey): Seal {

@@ -21,28 +21,28 @@ import { type KeptKey, SEALING } from "./store-key.js";
 export class SealedObjectStore implements ObjectStore {
   readonly url: string;
   readonly #inner: ObjectStore;
-  readonly #seal: SealCache;
+  readonly #sealCache: SealCache;
 
   constructor(inner: ObjectStore, sealing: SealingOptions) {
     this.url = inner.url;
     this.#inner = inner;
-    this.#seal = new SealCache(inner, sealing);
+    this.#sealCache = new SealCache(inner, sealing);
   }
 
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
     this.#refuseReserved(key);
-    const seal = await this.#seal.forWriting();
+    const seal = await this.#sealCache.forWriting();
     return this.#inner.putIfAbsent(key, this.#isStoredPlain(key) ? bytes : await seal.close(key, bytes));
   }
 
   async get(key: string): Promise<Uint8Array | undefined> {
     this.#refuseReserved(key);
-    const seal = await this.#seal.forReading();
+    const seal = await this.#sealCache.forReading();
     // There is no seal while the store is empty, in which case the object cannot exist.
     const stored = seal === undefined ? undefined : await this.#inner.get(key);
     if (seal === undefined || stored === undefined || this.#isStoredPlain(key)) return stored;
     // If authentication fails, the store may have a new key, so reload the key and try once more.
-    const bytes = (await seal.open(key, stored)) ?? (await (await this.#seal.reload())?.open(key, stored));
+    const bytes = (await seal.open(key, stored)) ?? (await (await this.#sealCache.reload())?.open(key, stored));
     if (bytes !== undefined) return bytes;
     // A chunk is requested by a hash from an authentic manifest, so a failure counts as damage. A record may be a
     // forgery.
@@ -55,7 +55,7 @@ export class SealedObjectStore implements ObjectStore {
 
   async head(key: string): Promise<ObjectFacts | undefined> {
     this.#refuseReserved(key);
-    const seal = await this.#seal.forReading();
+    const seal = await this.#sealCache.forReading();
     const found = await this.#inner.head(key);
     return seal === undefined || found === undefined
       ? found
@@ -63,7 +63,7 @@ export class SealedObjectStore implements ObjectStore {
   }
 
   async list(prefix: string, range?: ListRange): Promise<StoredObject[]> {
-    const seal = await this.#seal.forReading();
+    const seal = await this.#sealCache.forReading();
     const found = (await this.#inner.list(prefix, range)).filter(({ key }) => !key.startsWith(SEALING));
     if (seal === undefined) return found;
     return found.map((object) => ({ ...object, bytes: object.bytes - this.#overheadOf(object.key, seal) }));
@@ -79,18 +79,18 @@ export class SealedObjectStore implements ObjectStore {
   }
 
   contentName(sha256: string): string {
-    const { mode, names } = this.#seal.ring;
+    const { mode, names } = this.#sealCache.ring;
     if (mode === "signed") return this.#inner.contentName(sha256);
     return createHmac("sha256", Buffer.from(names, "hex")).update(sha256).digest("hex");
   }
 
   async keepKey(): Promise<KeptKey | undefined> {
-    return this.#seal.maintainRecords();
+    return this.#sealCache.maintainRecords();
   }
 
   /** A signed store leaves chunks unchanged, because the hashes in the signed manifest already authenticate them. */
   #isStoredPlain(key: string): boolean {
-    return this.#seal.ring.mode === "signed" && CONTENT_NAMED.test(key);
+    return this.#sealCache.ring.mode === "signed" && CONTENT_NAMED.test(key);
   }
 
   /** The bytes that sealing added to an object. Reported sizes exclude them, so that they match what `get` returns. */

@@ -60,12 +60,13 @@ export function encryption(storeKey: Uint8Array, entropy: Entropy): Seal {
     },
     open: async (name, stored) => {
       if (stored.length < overhead || !MAGIC.equals(stored.subarray(0, MAGIC.length))) return undefined;
-      const head = MAGIC.length + NONCE_BYTES;
-      const end = stored.length - TAG_BYTES;
-      const decipher = createDecipheriv("aes-256-gcm", key, stored.subarray(MAGIC.length, head));
-      decipher.setAAD(Buffer.from(name)).setAuthTag(stored.subarray(end));
+      const ciphertextStart = MAGIC.length + NONCE_BYTES;
+      const ciphertextEnd = stored.length - TAG_BYTES;
+      const decipher = createDecipheriv("aes-256-gcm", key, stored.subarray(MAGIC.length, ciphertextStart));
+      decipher.setAAD(Buffer.from(name)).setAuthTag(stored.subarray(ciphertextEnd));
       const opened: Uint8Array[] = [];
-      for await (const slice of yieldingSlices(stored.subarray(head, end))) opened.push(decipher.update(slice));
+      for await (const slice of yieldingSlices(stored.subarray(ciphertextStart, ciphertextEnd)))
+        opened.push(decipher.update(slice));
       return isAuthentic(decipher) ? Buffer.concat(opened) : undefined;
     },
   };

@@ -83,8 +83,8 @@ export async function findStoreKey(store: ObjectStore, ring: KeyRing): Promise<S
   const listed = await store.list("v1/");
   if (listed.length === 0) return undefined;
   // Another process may have begun to fill the store since its records were listed.
-  const late = (await searchStoreKey(store, ring)).found;
-  if (late !== undefined) return late;
+  const keyCreatedMeanwhile = (await searchStoreKey(store, ring)).found;
+  if (keyCreatedMeanwhile !== undefined) return keyCreatedMeanwhile;
   // The store has objects but no key record. Either it was never sealed, or it has lost its records.
   if (!(await samplesOf(store, listed)).some(({ stored }) => looksSealed(stored))) throw unsealedStore(store);
   throw new AppError(
@@ -132,12 +132,15 @@ export async function recordStoreKey(
   failed: KeySearch["failed"],
 ): Promise<StoreKey> {
   // `failed` is sorted newest first. All processes compete for the next number, and only the winner adds the copies.
-  const after = numberOf(failed[0]?.object);
-  if ((await store.putIfAbsent(recordName(after + 1), wrapKey(key, ring, entropy))) === "created")
-    await addRecords(store, after + 1, KEY_COPIES - 1, () => wrapKey(key, ring, entropy));
-  const made = await findStoreKey(store, ring);
-  if (made !== undefined) return made;
-  throw new AppError("object-store", `${store.url} does not list ${recordName(after + 1)}, which was just written`);
+  const lastNumber = numberOf(failed[0]?.object);
+  if ((await store.putIfAbsent(recordName(lastNumber + 1), wrapKey(key, ring, entropy))) === "created")
+    await addRecords(store, lastNumber + 1, KEY_COPIES - 1, () => wrapKey(key, ring, entropy));
+  const recordedKey = await findStoreKey(store, ring);
+  if (recordedKey !== undefined) return recordedKey;
+  throw new AppError(
+    "object-store",
+    `${store.url} does not list ${recordName(lastNumber + 1)}, which was just written`,
+  );
 }
 
 /** The state of the newest records for a ring's current key. */
@@ -184,13 +187,13 @@ export async function keepKeyCopies(
 ): Promise<KeptKey> {
   const { intactAtMs, damaged, newest } = await keyCopiesIn(store, ring);
   const nowMs = await store.now();
-  const young = intactAtMs.filter((atMs) => nowMs - atMs < RENEWED_AFTER_MS).length;
-  const written = await addRecords(store, newest, young < KEY_COPIES ? KEY_COPIES : 0, () =>
+  const recentCount = intactAtMs.filter((atMs) => nowMs - atMs < RENEWED_AFTER_MS).length;
+  const written = await addRecords(store, newest, recentCount < KEY_COPIES ? KEY_COPIES : 0, () =>
     wrapKey(key, ring, entropy),
   );
   // Records are written in pairs, so a single recent record means that its twin is lost.
-  const isShort = intactAtMs.length < KEY_COPIES || young > 0;
-  return { written, damaged, isRepair: written.length > 0 && (damaged.length > 0 || isShort) };
+  const isCopyMissing = intactAtMs.length < KEY_COPIES || recentCount > 0;
+  return { written, damaged, isRepair: written.length > 0 && (damaged.length > 0 || isCopyMissing) };
 }
 
 /** Wraps the store's key with the ring's current key as well. Does nothing if that was done before. */
@@ -229,10 +232,15 @@ function isCurrent(reading: UnwrapResult, ring: KeyRing): boolean {
 }
 
 /** Writes up to `count` records. If a number is taken, another process is doing the same work, so this one stops. */
-async function addRecords(store: ObjectStore, after: number, count: number, make: () => Uint8Array): Promise<string[]> {
+async function addRecords(
+  store: ObjectStore,
+  lastNumber: number,
+  count: number,
+  make: () => Uint8Array,
+): Promise<string[]> {
   const written: string[] = [];
   while (written.length < count) {
-    const name = recordName(after + written.length + 1);
+    const name = recordName(lastNumber + written.length + 1);
     if ((await store.putIfAbsent(name, make())) === "exists") break;
     written.push(name);
   }
@@ -266,18 +274,18 @@ export function noUsableRecordError(store: ObjectStore, failed: KeySearch["faile
     ...new Set(failed.flatMap(({ reading }) => (reading.kind === kind ? reading.by : []))),
   ];
   // `other` means that the key file lacks a record's wrapping key, and `refused` that decryption with that key failed.
-  const others = idsOf("other");
-  const refused = idsOf("refused");
-  const held = ring.keys.map(({ id }) => id);
-  const details = { store: store.url, needed: [...others, ...refused], held };
-  if (others.length > 0) {
-    const message = `${store.url} opens with key ${others.join(" or ")}; the key file has ${held.join(", ")}`;
+  const missingKeyIds = idsOf("other");
+  const refusedKeyIds = idsOf("refused");
+  const ringKeyIds = ring.keys.map(({ id }) => id);
+  const details = { store: store.url, needed: [...missingKeyIds, ...refusedKeyIds], held: ringKeyIds };
+  if (missingKeyIds.length > 0) {
+    const message = `${store.url} opens with key ${missingKeyIds.join(" or ")}; the key file has ${ringKeyIds.join(", ")}`;
     const hint = "Use the key file of this store; after a rotation, the newer one.";
     return new AppError("sealing-key-wrong", message, { hint, details });
   }
   const object = (failed.find(({ reading }) => reading.kind === "refused") ?? failed[0])?.object ?? SEALING;
-  if (refused.length > 0) {
-    const message = `${object} in ${store.url} does not fit key ${refused.join(" or ")}: the record or the key file is damaged`;
+  if (refusedKeyIds.length > 0) {
+    const message = `${object} in ${store.url} does not fit key ${refusedKeyIds.join(" or ")}: the record or the key file is damaged`;
     return new AppError("sealing-key-wrong", message, {
       hint: `Try a backup of the key file. ${RECORD_LOST}`,
       details,

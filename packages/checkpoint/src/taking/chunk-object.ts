@@ -25,13 +25,13 @@ export async function readChunk(
   unpack?: Unpack,
 ): Promise<ChunkRead> {
   const key = chunkKeyOf(objects, cluster, chunk);
-  const own = await readObject(objects, key, chunk, unpack);
-  if (own instanceof Uint8Array) return { plain: own };
+  const contentOrFinding = await readObject(objects, key, chunk, unpack);
+  if (contentOrFinding instanceof Uint8Array) return { plain: contentOrFinding };
   for (const copy of await copiesOf(objects, cluster, chunk)) {
     const plain = copy === key ? undefined : (await intactObject(objects, copy, chunk, unpack))?.plain;
-    if (plain !== undefined) return { plain, finding: own };
+    if (plain !== undefined) return { plain, finding: contentOrFinding };
   }
-  return { finding: own };
+  return { finding: contentOrFinding };
 }
 
 /** Compares sizes only. Undefined if the object that the manifest names, or a copy of it, has the right size. */
@@ -93,6 +93,6 @@ async function bytesOf(objects: ObjectStore, key: string, chunk: ChunkDescriptio
 
 /** Lists the keys of all objects with this chunk's content. They all start with the key that has no copy number. */
 async function copiesOf(objects: ObjectStore, cluster: string, { id }: ChunkDescription): Promise<string[]> {
-  const first = chunkKey(cluster, objects.contentName(id));
-  return (await objects.list(first)).map(({ key }) => key);
+  const keyPrefix = chunkKey(cluster, objects.contentName(id));
+  return (await objects.list(keyPrefix)).map(({ key }) => key);
 }

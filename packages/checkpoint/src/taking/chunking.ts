@@ -47,23 +47,23 @@ const compress = promisify(brotliCompress);
 const decompress = promisify(brotliDecompress);
 
 export function readChunks(path: string, chunkBytes: number, pack = packInPool): ChunkReader {
-  const whole = createHash("sha256");
-  const chunks = eachChunk(path, chunkBytes, whole, pack);
-  return { [Symbol.asyncIterator]: () => chunks, sha256: () => whole.digest("hex") };
+  const fileHash = createHash("sha256");
+  const chunks = eachChunk(path, chunkBytes, fileHash, pack);
+  return { [Symbol.asyncIterator]: () => chunks, sha256: () => fileHash.digest("hex") };
 }
 
-async function* eachChunk(path: string, chunkBytes: number, whole: Hash, pack: Pack): AsyncGenerator<Chunk> {
+async function* eachChunk(path: string, chunkBytes: number, fileHash: Hash, pack: Pack): AsyncGenerator<Chunk> {
   const file = await open(path, "r");
   try {
     const { size } = await file.stat();
     for (let index = 0; ; index++) {
       const at = index * chunkBytes;
-      const own = createHash("sha256");
+      const chunkHash = createHash("sha256");
       // Most deltas are small, so the buffer is no larger than the file, plus one byte that shows whether the file has grown.
       const buffer = Buffer.allocUnsafeSlow(Math.min(chunkBytes, Math.max(0, size - at) + 1));
-      const length = await fill(file, buffer, at, [own, whole]);
+      const length = await fill(file, buffer, at, [chunkHash, fileHash]);
       const plain = buffer.subarray(0, length);
-      if (length > 0) yield { index, id: own.digest("hex"), bytes: length, pack: async () => pack(plain) };
+      if (length > 0) yield { index, id: chunkHash.digest("hex"), bytes: length, pack: async () => pack(plain) };
       if (length < chunkBytes) return;
     }
   } finally {

@@ -68,15 +68,15 @@ async function putChunk(
   { stored, codec }: PackedChunk,
 ): Promise<ChunkDescription> {
   // `GRACE_MS` is one day, so each day has its own range of copy numbers.
-  const first = Math.floor(beganMs / GRACE_MS) * COPIES_A_DAY;
-  for (let copy = first; copy < first + COPIES_A_DAY; copy++) {
+  const firstCopyOfDay = Math.floor(beganMs / GRACE_MS) * COPIES_A_DAY;
+  for (let copy = firstCopyOfDay; copy < firstCopyOfDay + COPIES_A_DAY; copy++) {
     const key = chunkKey(cluster, objects.contentName(id), copy);
     const described = { id, bytes, stored: stored.length, codec, ...(copy === 0 ? {} : { copy }) };
     const mayBeNew = stored.length <= UNCHECKED_PUT_BYTES_MAX || (await objects.head(key)) === undefined;
     if (mayBeNew && (await objects.putIfAbsent(key, stored)) === "created") return described;
     if ((await objects.head(key))?.isArchived === true) continue; // A new checkpoint must be restorable at once.
-    const whole = await intactObject(objects, key, described);
-    if (whole !== undefined) return whole.described;
+    const intactCopy = await intactObject(objects, key, described);
+    if (intactCopy !== undefined) return intactCopy.described;
   }
   throw new AppError("object-store", `${objects.url} has damaged ${COPIES_A_DAY} copies of one chunk today`, {
     hint: "Do not rely on this store: `patina checkpoint doctor` tests it.",

@@ -81,10 +81,10 @@ const handoffs = lazy(() => {
   const value = z.union([z.string(), z.number(), z.bigint(), z.boolean()]);
   // A primary key is a single value, a list of values, or values by column name.
   const key = z.union([value.transform((one) => [one]), z.array(value).min(1), z.record(z.string(), value)]);
-  const ofRow = { table: z.string().min(1), key };
+  const rowFields = { table: z.string().min(1), key };
   const handoff = z.union([
-    z.strictObject({ ...ofRow, to: z.string().min(1, "name a worker") }),
-    z.strictObject({ ...ofRow, claim: z.literal(true) }),
+    z.strictObject({ ...rowFields, to: z.string().min(1, "name a worker") }),
+    z.strictObject({ ...rowFields, claim: z.literal(true) }),
   ]);
   return z.union([handoff.transform((one) => [one]), z.array(handoff).min(1, "send at least one")]);
 });
@@ -240,8 +240,8 @@ export const dataRoutes = declare({
     query: { plan: flag("Reports what would change, without changing anything.") },
     body: lazy(() => {
       const sql = z.string().min(1, "the schema is empty");
-      const alone = sql.transform((given) => ({ sql: given, ignore: [] as string[] }));
-      return z.union([alone, z.strictObject({ sql, ignore: strings().default([]) })]);
+      const bareSql = sql.transform((given) => ({ sql: given, ignore: [] as string[] }));
+      return z.union([bareSql, z.strictObject({ sql, ignore: strings().default([]) })]);
     }),
     hint: 'Send the SQL text as a JSON string, or {"sql": "…", "ignore": ["table.column"]}.',
     answer: schemaChange,

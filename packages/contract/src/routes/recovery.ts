@@ -217,9 +217,9 @@ export const recoveryRoutes = declare({
     body: rewriteBatch,
     hint: "Use `patina region undo --region REGION --to TIME` or `patina salvage replay --region REGION`.",
     answer: named("Rewritten", () => {
-      const left = z.object({ row: z.int(), why: z.enum(["newer", "refused"]), detail: z.string().optional() });
+      const skippedRow = z.object({ row: z.int(), why: z.enum(["newer", "refused"]), detail: z.string().optional() });
       return z.object({
-        left: z.array(left).describe("The rows that were not reverted, by their position in the batch."),
+        left: z.array(skippedRow).describe("The rows that were not reverted, by their position in the batch."),
       });
     }),
   },

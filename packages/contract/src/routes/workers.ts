@@ -31,7 +31,7 @@ const DRAINING = {
 } as const;
 
 /** The fields that say how far a drain has spread to other agents. */
-const progress = () => ({
+const drainProgressFields = () => ({
   listing: strings().optional().describe("With `wait_ms`: agents that still list machines."),
   unasked: strings().optional().describe("Agents that cannot be asked, each with the reason."),
   unconfirmed: z
@@ -79,7 +79,7 @@ const workerState = named("Worker", () =>
   z.object({
     ...workerFields(),
     apps: strings().optional().describe("The worker's apps, if the request has `apps`."),
-    ...progress(),
+    ...drainProgressFields(),
   }),
 );
 
@@ -89,7 +89,7 @@ const regionState = named("Region", () =>
   z.object({
     ...regionFields(),
     cut_off: z.boolean().optional().describe("Only for GET: true if this agent may be missing changes of its region."),
-    ...progress(),
+    ...drainProgressFields(),
   }),
 );
 
@@ -111,9 +111,9 @@ const leased = named("Leased", () => z.object({ worker: z.string() }));
  * that the command last read.
  */
 const moveStep = lazy(() => {
-  const place = { id: z.string().min(1), table: z.string().min(1).default(MOVED_TABLE) };
-  const noted = {
-    ...place,
+  const machineFields = { id: z.string().min(1), table: z.string().min(1).default(MOVED_TABLE) };
+  const noteStepFields = {
+    ...machineFields,
     note: z.strictObject(moveNoteFields()),
     seen: z.string().nullable(),
     // The app to record in the note, and the row as the command last read it. Earlier releases send neither.
@@ -121,13 +121,13 @@ const moveStep = lazy(() => {
     read: z.strictObject({ app: z.string(), written_at: z.number().optional() }).nullable().optional(),
   };
   return z.discriminatedUnion("kind", [
-    z.strictObject({ ...noted, kind: z.enum(["leave", "stay"]) }).describe("Changes the note only."),
+    z.strictObject({ ...noteStepFields, kind: z.enum(["leave", "stay"]) }).describe("Changes the note only."),
     z
-      .strictObject({ ...noted, kind: z.literal("arrive"), row: row() })
+      .strictObject({ ...noteStepFields, kind: z.literal("arrive"), row: row() })
       .describe("Writes the row for this agent's worker."),
-    z.strictObject({ ...noted, kind: z.literal("depart") }).describe("Deletes the row."),
+    z.strictObject({ ...noteStepFields, kind: z.literal("depart") }).describe("Deletes the row."),
     z
-      .strictObject({ ...place, kind: z.literal("take"), set: row().default({}) })
+      .strictObject({ ...machineFields, kind: z.literal("take"), set: row().default({}) })
       .describe("Gives a machine of this region to this agent's worker."),
   ]);
 });

@@ -65,7 +65,7 @@ export class Access implements AccessPort {
   readonly revocations: Revocations;
   readonly guard: Guard;
   /** The credential id under which this agent's own host would be revoked. */
-  readonly #host: string;
+  readonly #ownHostId: string;
   readonly #stops: Stop[] = [];
   readonly #parts: AccessParts;
   readonly #authorities: AuthoritiesWatch;
@@ -90,8 +90,8 @@ export class Access implements AccessPort {
       isRevoked: (id) => revocations.has(id),
       wallMs: () => systemNow().wallMs,
     };
-    this.#host = hostId(cluster, parts.node);
-    const host = { id: this.#host, name: parts.node.slice(0, 8) };
+    this.#ownHostId = hostId(cluster, parts.node);
+    const host = { id: this.#ownHostId, name: parts.node.slice(0, 8) };
     const table = { database, rules, commit: async (rows: readonly RowWrite[]) => this.#commit(rows) };
     const joinTokens = (this.joinTokens = new JoinTokens(table));
     const isJoinToken = (id: string): boolean => joinTokens.list().some((it) => it.id === id);
@@ -146,7 +146,7 @@ export class Access implements AccessPort {
 
   /** The error with which requests are rejected once this agent has learned that its own host was revoked. */
   get revoked(): AppError | undefined {
-    if (!this.revocations.has(this.#host)) return undefined;
+    if (!this.revocations.has(this.#ownHostId)) return undefined;
     const { node, config } = this.#parts;
     // This error code makes commands and routers fail over to another agent.
     return new AppError(
@@ -185,8 +185,8 @@ export class Access implements AccessPort {
   identifyRequests(): void {
     const { security } = this.#parts;
     if (security === undefined) return;
-    const others = (): string => this.#authorities.texts;
-    this.#releaseIdentity = useIdentity(new MemberIdentity(() => security.credentials, others));
+    const otherClustersCas = (): string => this.#authorities.texts;
+    this.#releaseIdentity = useIdentity(new MemberIdentity(() => security.credentials, otherClustersCas));
   }
 
   close(): void {
@@ -213,7 +213,7 @@ export class Access implements AccessPort {
     const writeMissing = async (): Promise<void> => {
       const missing = [
         ...revocations.findMissingRows(),
-        ...revocations.rowsToRevoke(driver.isShutOut ? [this.#host] : [], "a peer"),
+        ...revocations.rowsToRevoke(driver.isShutOut ? [this.#ownHostId] : [], "a peer"),
       ];
       if (missing.length > 0) await this.#commit(missing);
     };

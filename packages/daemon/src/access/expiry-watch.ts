@@ -57,12 +57,12 @@ export class ExpiryWatch {
   readonly #parts: ExpiryWatchParts;
   readonly #rng = new Rng(newSeed());
   /** The credentials that requests have used since the last round, by id. */
-  readonly #seen = new Map<string, UsedCredential>();
+  readonly #recentlyUsed = new Map<string, UsedCredential>();
   /** The stored use records, keyed by `CREDENTIAL_ID:EXPIRY_MS`. */
   #uses: ReadonlyMap<string, UseRecord> = new Map();
   #obsoleteRecordDeletions: readonly RowWrite[] = [];
   #expiring: readonly ExpiringCredential[] = [];
-  #readMs = -Infinity;
+  #lastReloadMs = -Infinity;
 
   constructor(parts: ExpiryWatchParts) {
     this.#parts = parts;
@@ -70,12 +70,12 @@ export class ExpiryWatch {
 
   /** Notes that a request has used this credential. */
   note(used: UsedCredential): void {
-    if (this.#seen.size < SEEN_MAX) this.#seen.set(used.id, used);
+    if (this.#recentlyUsed.size < SEEN_MAX) this.#recentlyUsed.set(used.id, used);
   }
 
   /** Makes the next `update` read the records again. Call it when the table of tokens has changed. */
   invalidate(): void {
-    this.#readMs = -Infinity;
+    this.#lastReloadMs = -Infinity;
   }
 
   /** Returns a warning about the credentials of these kinds that expire soon, or undefined if there are none. */
@@ -95,7 +95,7 @@ export class ExpiryWatch {
   async update(): Promise<void> {
     const { rules, members, commit } = this.#parts;
     const nowMs = Math.floor(rules.wallMs());
-    if (Math.abs(nowMs - this.#readMs) >= FRESH_MS) this.#read(nowMs);
+    if (Math.abs(nowMs - this.#lastReloadMs) >= FRESH_MS) this.#reload(nowMs);
     // Continue with a probability of `WRITERS` divided by the number of members.
     if (this.#rng.float() * members() > WRITERS) return;
     const rows = [...this.#newUses(nowMs), ...this.#obsoleteRecordDeletions.slice(0, ROWS_AT_ONCE_MAX)];
@@ -104,17 +104,17 @@ export class ExpiryWatch {
   }
 
   /** Reads the records, and works out which credentials need a warning and which records are obsolete. */
-  #read(nowMs: number): void {
+  #reload(nowMs: number): void {
     const { database, rules, tokens, joinTokens } = this.#parts;
-    this.#readMs = nowMs;
+    this.#lastReloadMs = nowMs;
     this.#uses = recordsById(database, USE);
     const uses = [...this.#uses.values()];
     // `countsAsUse` is true for a request that came late enough in the credential's lifetime to justify a warning.
-    const near = uses.filter((use) => countsAsUse(use, use.at) && isNearExpiry(use, nowMs));
-    const joins = joinTokens.list().filter((it) => it.defect === undefined && isNearExpiry(it, nowMs));
+    const expiringUses = uses.filter((use) => countsAsUse(use, use.at) && isNearExpiry(use, nowMs));
+    const expiringJoinTokens = joinTokens.list().filter((it) => it.defect === undefined && isNearExpiry(it, nowMs));
     this.#expiring = [
-      ...joins.map(({ id, fromMs, endMs }) => ({ kind: "join token" as const, id, fromMs, endMs })),
-      ...near.flatMap((use): ExpiringCredential[] => {
+      ...expiringJoinTokens.map(({ id, fromMs, endMs }) => ({ kind: "join token" as const, id, fromMs, endMs })),
+      ...expiringUses.flatMap((use): ExpiringCredential[] => {
         // A token that was extended or revoked since the record was written needs no warning.
         if (use.kind === "token") return this.#validityOf(use.id)?.endMs === use.endMs ? [use] : [];
         // A certificate needs no warning if it was revoked, or if a later one with the same name is in use.
@@ -123,13 +123,13 @@ export class ExpiryWatch {
       }),
     ];
     // Warnings continue for up to `WARN_BEFORE_MS` after an expiry, so records are kept for that long.
-    const pastMs = safeWallMsOf(systemNow()) - WARN_BEFORE_MS;
+    const obsoleteBeforeMs = safeWallMsOf(systemNow()) - WARN_BEFORE_MS;
     // Replication may deliver an extension before its token, so an extension without a token is deleted only after it
     // has expired.
     const isOrphaned = ([id = ""]: readonly string[], endMs = Infinity): boolean =>
-      endMs < pastMs && tokens.find(id) === undefined;
+      endMs < obsoleteBeforeMs && tokens.find(id) === undefined;
     this.#obsoleteRecordDeletions = [
-      ...[...this.#uses].flatMap(([key, { endMs }]) => (endMs < pastMs ? recordDeletion(USE, [key]) : [])),
+      ...[...this.#uses].flatMap(([key, { endMs }]) => (endMs < obsoleteBeforeMs ? recordDeletion(USE, [key]) : [])),
       ...readRecords(database, EXTENSION).flatMap(({ parts, details }) =>
         isOrphaned(parts, details?.expiresMs) ? recordDeletion(EXTENSION, parts) : [],
       ),
@@ -142,20 +142,20 @@ export class ExpiryWatch {
    */
   #newUses(nowMs: number): RowWrite[] {
     const rows: RowWrite[] = [];
-    for (const [id, used] of this.#seen) {
+    for (const [id, used] of this.#recentlyUsed) {
       if (rows.length >= ROWS_AT_ONCE_MAX) break;
-      this.#seen.delete(id);
-      const span = used.kind === "token" ? this.#validityOf(id) : used;
-      if (span === undefined) continue;
-      const use = { ...span, kind: used.kind, id, at: nowMs };
+      this.#recentlyUsed.delete(id);
+      const validity = used.kind === "token" ? this.#validityOf(id) : used;
+      if (validity === undefined) continue;
+      const use = { ...validity, kind: used.kind, id, at: nowMs };
       const key = `${id}:${use.endMs}`;
-      const known = this.#uses.get(key);
-      const isRecordedLate = known !== undefined && countsAsUse(known, known.at);
-      const isLate = countsAsUse(use, nowMs) && !isRecordedLate;
-      const replaces =
-        known === undefined &&
+      const storedUse = this.#uses.get(key);
+      const isRecordedLate = storedUse !== undefined && countsAsUse(storedUse, storedUse.at);
+      const isFirstLateUse = countsAsUse(use, nowMs) && !isRecordedLate;
+      const replacesCertificate =
+        storedUse === undefined &&
         [...this.#uses.values()].some((it) => haveSameCertificateName(it, use) && it.endMs < use.endMs);
-      if (isLate || replaces) rows.push(recordRow(USE, [key], use));
+      if (isFirstLateUse || replacesCertificate) rows.push(recordRow(USE, [key], use));
     }
     return rows;
   }

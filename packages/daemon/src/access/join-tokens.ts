@@ -43,7 +43,7 @@ export class JoinTokens implements JoinTokensPort {
     const { isRevoked } = this.#parts.rules;
     const authorities = this.#authorities();
     return [...this.#records()]
-      .flatMap(([id, details]) => (isRevoked(tokenId(id)) ? [] : this.#listed(id, details, authorities)))
+      .flatMap(([id, details]) => (isRevoked(tokenId(id)) ? [] : this.#listEntryOf(id, details, authorities)))
       .toSorted((a, b) => b.endMs - a.endMs);
   }
 
@@ -67,7 +67,7 @@ export class JoinTokens implements JoinTokensPort {
     const details = records.get(id) ?? { expiresMs, networks, authority, at: Math.floor(rules.wallMs()) };
     if (!records.has(id))
       await commit([...this.#deletionsToMakeRoom([...records.keys()]), recordRow(JOIN, [id], details)]);
-    return this.#listed(id, details, this.#authorities());
+    return this.#listEntryOf(id, details, this.#authorities());
   }
 
   /** Extends a join token. Returns undefined if there is no record of it. */
@@ -76,9 +76,13 @@ export class JoinTokens implements JoinTokensPort {
     const details = this.#records().get(id);
     if (details === undefined) return undefined;
     const authorities = this.#authorities();
-    const extension = extensionFor({ ...this.#listed(id, details, authorities), needsSignature: true }, wanted, rules);
+    const extension = extensionFor(
+      { ...this.#listEntryOf(id, details, authorities), needsSignature: true },
+      wanted,
+      rules,
+    );
     await commit(extensionRows(database, id, extension));
-    return this.#listed(id, details, authorities);
+    return this.#listEntryOf(id, details, authorities);
   }
 
   #records(): Map<string, JoinRecord> {
@@ -93,13 +97,13 @@ export class JoinTokens implements JoinTokensPort {
 
   #deletionsToMakeRoom(ids: readonly string[]): RowWrite[] {
     if (ids.length < RECORDS_MAX) return [];
-    const staying = new Set(
+    const keptIds = new Set(
       this.list()
         .slice(0, RECORDS_MAX - 1)
         .map(({ id }) => id),
     );
     return ids.flatMap((id) =>
-      staying.has(id) ? [] : [recordDeletion(JOIN, [id]), ...extensionDeletions(this.#parts.database, id)],
+      keptIds.has(id) ? [] : [recordDeletion(JOIN, [id]), ...extensionDeletions(this.#parts.database, id)],
     );
   }
 
@@ -114,14 +118,14 @@ export class JoinTokens implements JoinTokensPort {
     const { database, rules } = this.#parts;
     const extension = readExtension(database, id);
     const term = termOf(id, expiresMs, extension, true, rules);
-    const holds = term.signers.length > 0 && !term.signers.some(rules.isRevoked);
-    return holds ? { ...term, at: extension?.at } : { endMs: expiresMs, signers: [] };
+    const isValidlySigned = term.signers.length > 0 && !term.signers.some(rules.isRevoked);
+    return isValidlySigned ? { ...term, at: extension?.at } : { endMs: expiresMs, signers: [] };
   }
 
   /**
    * Builds a token's entry in the list. `problem` is any reason why it is invalid, and `defect` one other than expiry.
    */
-  #listed(
+  #listEntryOf(
     id: string,
     { expiresMs, networks, authority, at }: JoinRecord,
     authorities: ReadonlySet<string>,
@@ -129,8 +133,8 @@ export class JoinTokens implements JoinTokensPort {
     const { isRevoked, wallMs } = this.#parts.rules;
     // The validity period starts at the extension if there is one, and otherwise at the token's creation.
     const { endMs, signers, at: fromMs = at } = this.#termOf(id, expiresMs);
-    const replaced = authorities.has(authority) ? undefined : "the token's CA was replaced";
-    const defect = isRevoked(tokenId(id)) ? "the token was revoked" : replaced;
+    const caDefect = authorities.has(authority) ? undefined : "the token's CA was replaced";
+    const defect = isRevoked(tokenId(id)) ? "the token was revoked" : caDefect;
     const problem = wallMs() >= endMs ? `the token has expired at ${new Date(endMs).toISOString()}` : defect;
     return { id, networks, createdMs: at, fromMs, endMs, signers, defect, problem };
   }

@@ -20,29 +20,29 @@ interface Signed {
 
 export class MemberIdentity implements Identity {
   readonly #credentials: () => Credentials;
-  readonly #others: () => string;
-  readonly #signed = new Map<string, Signed>();
+  readonly #otherClustersCas: () => string;
+  readonly #headersByOrigin = new Map<string, Signed>();
 
   /** `others` returns the CA certificates of other clusters, as PEM. */
   constructor(credentials: () => Credentials, others: () => string) {
     this.#credentials = credentials;
-    this.#others = others;
+    this.#otherClustersCas = others;
   }
 
   async authorize(url: string): Promise<string> {
-    const called = new URL(url);
+    const target = new URL(url);
     const { monotonicMs, wallMs } = systemNow();
     const credentials = this.#credentials();
     const { certificate } = credentials;
-    const before = this.#signed.get(called.origin);
-    if (before?.certificate === certificate && monotonicMs - before.atMs < SIGN_EVERY_MS) return before.header;
-    if (this.#signed.size >= HOSTS_MAX) this.#signed.clear();
-    const header = signIdentity(credentials, called.hostname, wallMs, portOfUrl(called));
-    this.#signed.set(called.origin, { header, certificate, atMs: monotonicMs });
+    const cached = this.#headersByOrigin.get(target.origin);
+    if (cached?.certificate === certificate && monotonicMs - cached.atMs < SIGN_EVERY_MS) return cached.header;
+    if (this.#headersByOrigin.size >= HOSTS_MAX) this.#headersByOrigin.clear();
+    const header = signIdentity(credentials, target.hostname, wallMs, portOfUrl(target));
+    this.#headersByOrigin.set(target.origin, { header, certificate, atMs: monotonicMs });
     return header;
   }
 
   authorities(): string {
-    return this.#credentials().ca + this.#others();
+    return this.#credentials().ca + this.#otherClustersCas();
   }
 }

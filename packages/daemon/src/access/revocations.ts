@@ -53,8 +53,8 @@ export class Revocations {
    * Returns the rows to commit in order to revoke these credentials, skipping those already revoked. Throws `too-many`.
    */
   rowsToRevoke(ids: readonly string[], by: string): RowWrite[] {
-    const fresh = [...new Set(ids)].filter((id) => !this.#byId.has(id));
-    if (fresh.length > 0 && this.#byId.size + fresh.length > REVOCATIONS_MAX) {
+    const newIds = [...new Set(ids)].filter((id) => !this.#byId.has(id));
+    if (newIds.length > 0 && this.#byId.size + newIds.length > REVOCATIONS_MAX) {
       throw new AppError(
         "too-many",
         `this cluster has ${this.#byId.size} revocations, and can keep ${REVOCATIONS_MAX}`,
@@ -63,7 +63,7 @@ export class Revocations {
         },
       );
     }
-    return fresh.map((id) => revocationRow({ id, by, atMs: systemNow().wallMs }));
+    return newIds.map((id) => revocationRow({ id, by, atMs: systemNow().wallMs }));
   }
 
   /**

@@ -42,24 +42,24 @@ export function countRevocations(database: ReadableDatabase): number {
   return Number(database.read(`SELECT count(*) FROM ${TOKENS.rows} WHERE ${REVOCATION.key.sql}`)[0]?.[0]);
 }
 
-export function tokenRows({ id, name, right, hash, expiresMs, origin: made }: StoredToken): RowWrite[] {
+export function tokenRows({ id, name, right, hash, expiresMs, origin: tokenOrigin }: StoredToken): RowWrite[] {
   const values = { id, name, scope: right, hash, expires: BigInt(Math.floor(expiresMs)) };
-  return [{ table: TOKENS.table, values }, ...(made === undefined ? [] : [originRow(id, made)])];
+  return [{ table: TOKENS.table, values }, ...(tokenOrigin === undefined ? [] : [originRow(id, tokenOrigin)])];
 }
 
-export function originRow(id: string, made: TokenOrigin): RowWrite {
-  return recordRow(ORIGIN, [id], made);
+export function originRow(id: string, tokenOrigin: TokenOrigin): RowWrite {
+  return recordRow(ORIGIN, [id], tokenOrigin);
 }
 
-export function tokenDeletions(database: ReadableDatabase, { id, origin: made }: StoredToken): RowWrite[] {
-  const kinds = made === undefined ? [TOKEN] : [TOKEN, ORIGIN];
+export function tokenDeletions(database: ReadableDatabase, { id, origin: tokenOrigin }: StoredToken): RowWrite[] {
+  const kinds = tokenOrigin === undefined ? [TOKEN] : [TOKEN, ORIGIN];
   return [...kinds.map((kind) => recordDeletion(kind, [id])), ...extensionDeletions(database, id)];
 }
 
 /** Returns the token's extension with the latest expiry. There can be several if two agents extended it at once. */
 export function readExtension(database: ReadableDatabase, id: string): Extension | undefined {
-  const all = readRecords(database, EXTENSION, id).flatMap(({ details }) => details ?? []);
-  return all.toSorted((a, b) => b.expiresMs - a.expiresMs)[0];
+  const extensions = readRecords(database, EXTENSION, id).flatMap(({ details }) => details ?? []);
+  return extensions.toSorted((a, b) => b.expiresMs - a.expiresMs)[0];
 }
 
 /** Returns the rows that store a new extension, and delete the token's other extensions that this agent knows. */

@@ -56,8 +56,8 @@ export class Tokens implements TokensPort {
 
   find(id: string): StoredToken | undefined {
     if (monotonicMs() - this.#cachedSinceMs > CACHE_FOR_MS) this.invalidate();
-    const known = this.#cache.get(id);
-    if (known !== undefined) return known;
+    const cached = this.#cache.get(id);
+    if (cached !== undefined) return cached;
     const found = readToken(this.#parts.database, id);
     if (found !== undefined) this.#cache.set(id, found);
     return found;
@@ -136,16 +136,18 @@ export class Tokens implements TokensPort {
     const { database, revocations, commit } = this.#parts;
     const keptById = new Map(kept.map((it) => [it.id, it]));
     // `ids` has a token's own id and those of its issuers. The revoked token itself can never be kept.
-    const issued = this.list().filter((token) => this.check(token).ids.includes(id));
-    const ended = issued.filter((token) => !keptById.has(token.id) || tokenId(token.id) === id);
+    const affectedTokens = this.list().filter((token) => this.check(token).ids.includes(id));
+    const revokedTokens = affectedTokens.filter((token) => !keptById.has(token.id) || tokenId(token.id) === id);
     // If the credential was already revoked, nothing is transferred, because that would make its tokens valid again.
-    const taken = revocations.has(id) ? [] : issued.filter((token) => !ended.includes(token));
+    const transferredTokens = revocations.has(id)
+      ? []
+      : affectedTokens.filter((token) => !revokedTokens.includes(token));
     await commit([
-      ...taken.map((token) => this.#transferRow(token, id, caller, keptById.get(token.id)?.signed)),
+      ...transferredTokens.map((token) => this.#transferRow(token, id, caller, keptById.get(token.id)?.signed)),
       ...revocations.rowsToRevoke([id], caller.name ?? "anonymous"),
-      ...ended.flatMap((token) => tokenDeletions(database, token)),
+      ...revokedTokens.flatMap((token) => tokenDeletions(database, token)),
     ]);
-    return ended;
+    return revokedTokens;
   }
 
   /**
@@ -162,10 +164,15 @@ export class Tokens implements TokensPort {
       at: signed.at,
       expiresMs: signed.expires_ms,
     };
-    const others = [...new Set([...issuers.filter((it) => it !== from), ...ids])];
+    const newIssuers = [...new Set([...issuers.filter((it) => it !== from), ...ids])];
     // `keeper` is the new operator's signature, and `grant` is the original one. Earlier releases ignore `keeper`, and
     // reject a token whose `grant` comes from a revoked certificate, so both are omitted unless they are required.
-    const origin = { by, at, issuers: limitIssuers(others), ...(needsGrant(token, rules) ? { grant, keeper } : {}) };
+    const origin = {
+      by,
+      at,
+      issuers: limitIssuers(newIssuers),
+      ...(needsGrant(token, rules) ? { grant, keeper } : {}),
+    };
     const before = this.check(token);
     const after = this.check({ ...token, origin });
     const survivesRevocation =

@@ -35,20 +35,20 @@ export function loadConfig<T>(
   let checked = schema.safeParse(tree);
   if (checked.success) return checked.data;
   // Environment variables have no quotes, so a value that looks like a number may be meant as text.
-  const asText = checked.error.issues.flatMap((issue) => {
+  const textOverrides = checked.error.issues.flatMap((issue) => {
     const isForText = issue.code === "invalid_type" && issue.expected === "string";
     return isForText ? overrides.filter(({ keys }) => keys.join(".") === issue.path.join(".")) : [];
   });
-  for (const { keys, text: value } of asText) set(tree, keys, value);
-  if (asText.length > 0) checked = schema.safeParse(tree);
+  for (const { keys, text: value } of textOverrides) set(tree, keys, value);
+  if (textOverrides.length > 0) checked = schema.safeParse(tree);
   if (checked.success) return checked.data;
   const problems = checked.error.issues.map((issue) => {
     const { path: keys, message } = issue;
     // For an unknown key, zod's path ends at the enclosing section, so the key itself is appended.
-    const faulty = issue.code === "unrecognized_keys" ? [...keys, ...issue.keys.slice(0, 1)] : keys;
+    const faultyPath = issue.code === "unrecognized_keys" ? [...keys, ...issue.keys.slice(0, 1)] : keys;
     // Name the local file if it sets the faulty key, or if it is the only file with that key's section.
-    const isLocalSection = !has(main.tree, faulty.slice(0, 1)) && has(local?.tree, faulty.slice(0, 1));
-    const file = local !== undefined && (has(local.tree, faulty) || isLocalSection) ? local : main;
+    const isLocalSection = !has(main.tree, faultyPath.slice(0, 1)) && has(local?.tree, faultyPath.slice(0, 1));
+    const file = local !== undefined && (has(local.tree, faultyPath) || isLocalSection) ? local : main;
     const line = lineOf(file.text, keys.map(String));
     return `${file.path}${line === undefined ? "" : `:${line}`}: ${keys.join(".") || "(top level)"}: ${message}`;
   });
@@ -105,13 +105,13 @@ function keysOf(name: string): string[] {
  * section.
  */
 function set(tree: Tree, keys: readonly string[], value: unknown): void {
-  let at = tree;
+  let section = tree;
   for (const key of keys.slice(0, -1)) {
-    const below = at[key];
-    at = isTree(below) ? below : (at[key] = {});
+    const below = section[key];
+    section = isTree(below) ? below : (section[key] = {});
   }
   const last = keys.at(-1) ?? "";
-  at[last] = value;
+  section[last] = value;
 }
 
 function isTree(value: unknown): value is Tree {
@@ -132,13 +132,13 @@ function lineOf(text: string, keys: readonly string[]): number | undefined {
   // Only two levels are searched: a path of one part is a top-level key, and a longer path starts with section and key.
   const key = keys.find((part, i) => i === Math.min(1, keys.length - 1) && part !== "");
   const section = keys.length > 1 ? keys[0] : undefined;
-  let current: string | undefined;
+  let currentSection: string | undefined;
   let sectionLine: number | undefined;
   for (const [i, line] of text.split("\n").entries()) {
     const header = /^\s*\[\s*([^\]\s]+)\s*\]/.exec(line)?.[1];
-    if (header !== undefined) current = header;
+    if (header !== undefined) currentSection = header;
     if (header !== undefined && header === section) sectionLine = i + 1;
-    if (current === section && new RegExp(`^\\s*${key}\\s*=`).test(line)) return i + 1;
+    if (currentSection === section && new RegExp(`^\\s*${key}\\s*=`).test(line)) return i + 1;
   }
   return sectionLine;
 }

@@ -12,7 +12,7 @@ export const addressSchema = z.string().regex(/^(\[[^\]]+\]|[^:]+):\d{1,5}$/, "m
 /** Addresses that mean "all interfaces": other hosts cannot dial them. */
 const WILDCARD = /^([0.]+|\[[0:.]+\]|\*):/;
 /** An address that other members can dial. */
-const reachable = addressSchema.refine(isAddress, {
+const reachableAddress = addressSchema.refine(isAddress, {
   error:
     "must be host:port as others can reach it: a name, an IPv4 address or an IPv6 address in brackets, and a port from 1 to 65535",
 });
@@ -27,11 +27,11 @@ const file = z.string().min(1);
 
 const gossipKeys = z.strictObject({
   address: addressSchema.describe("Listens for members at this `HOST:PORT`, with UDP and TCP."),
-  advertise: reachable
+  advertise: reachableAddress
     .optional()
     .describe("The `HOST:PORT` that other members dial. Default: `gossip.address`, unless that is a wildcard."),
   seeds: z
-    .array(reachable)
+    .array(reachableAddress)
     .default([])
     .describe("Members to join through, as `HOST:PORT`. Three are enough, and this agent may be among them."),
   tls: z
@@ -62,19 +62,19 @@ const gossipKeys = z.strictObject({
 });
 
 const gossip = gossipKeys.superRefine(({ address: listening, advertise, tls, keyring, insecure }, context) => {
-  const complain = (key: string, message: string): void => {
+  const addIssue = (key: string, message: string): void => {
     context.addIssue({ code: "custom", path: [key], message });
   };
   const advertisesListenAddress = advertise === undefined && !WILDCARD.test(listening);
   if (advertisesListenAddress && !isAddress(listening))
-    complain("advertise", `must be set: others cannot reach ${listening}`);
-  if (advertise === undefined && WILDCARD.test(listening)) complain("advertise", TO_ADVERTISE);
+    addIssue("advertise", `must be set: others cannot reach ${listening}`);
+  if (advertise === undefined && WILDCARD.test(listening)) addIssue("advertise", TO_ADVERTISE);
   if (tls !== undefined && keyring === undefined)
-    complain("keyring", "must be set with gossip.tls, or else streams are secured and datagrams are not");
+    addIssue("keyring", "must be set with gossip.tls, or else streams are secured and datagrams are not");
   if (tls === undefined && keyring !== undefined)
-    complain("tls", "must be set with gossip.keyring, or else datagrams are secured and streams are not");
+    addIssue("tls", "must be set with gossip.keyring, or else datagrams are secured and streams are not");
   if (insecure && (tls ?? keyring) !== undefined)
-    complain("insecure", "cannot be combined with gossip.tls or gossip.keyring");
+    addIssue("insecure", "cannot be combined with gossip.tls or gossip.keyring");
 });
 
 const LOOPBACK = /^(127\.[\d.]+|\[::1\]|localhost):\d{1,5}$/;

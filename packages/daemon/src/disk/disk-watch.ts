@@ -32,9 +32,9 @@ export class DiskWatch {
   readonly #options: DiskWatchOptions;
   readonly #stopChecking: Stop;
   /** The error of the last probe. */
-  #reason: string | undefined;
+  #probeError: string | undefined;
   #passedProbes = 0;
-  #seconds = 0;
+  #healthySeconds = 0;
   #isClosed = false;
 
   constructor(options: DiskWatchOptions) {
@@ -47,7 +47,7 @@ export class DiskWatch {
     const { dataDir, database } = this.#options;
     const { trouble, failure } = database.disk;
     // `trouble` is undefined while the database can write. Another file in the directory may still have failed to save.
-    const reason = this.#reason ?? (trouble === undefined ? dataDir.whyUnsaved : failure?.message);
+    const reason = this.#probeError ?? (trouble === undefined ? dataDir.whyUnsaved : failure?.message);
     if (reason === undefined) return undefined;
     const effect =
       trouble === undefined
@@ -65,13 +65,13 @@ export class DiskWatch {
     const { dataDir, database, onFatal } = this.#options;
     // A disk without a known fault gets only an occasional cheap check. The test write follows if that check fails.
     if (this.fault === undefined) {
-      if (++this.#seconds % CHECK_SPACE_EVERY_SECONDS !== 0 || (await looksWritable(dataDir.path))) return;
+      if (++this.#healthySeconds % CHECK_SPACE_EVERY_SECONDS !== 0 || (await looksWritable(dataDir.path))) return;
     }
-    this.#reason = await whyUnwritable(dataDir.path);
+    this.#probeError = await whyUnwritable(dataDir.path);
     if (this.#isClosed) return;
-    const isRestartDue = this.#reason === undefined && database.disk.trouble === "doubtful";
+    const isRestartDue = this.#probeError === undefined && database.disk.trouble === "doubtful";
     this.#passedProbes = isRestartDue ? this.#passedProbes + 1 : 0;
-    if (this.#reason !== undefined) return;
+    if (this.#probeError !== undefined) return;
     // The probe has succeeded, so retry any unsaved files, and resume writes if the disk was merely full.
     dataDir.saveAgain();
     database.resume();

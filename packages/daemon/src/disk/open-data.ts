@@ -33,8 +33,8 @@ export async function openData(
   closing.add(async () => copy?.remove());
   const { store = "", keyFile } = agentStore?.location ?? {};
   // Restore from the store that the agent uses now, which may differ from the one in its configuration.
-  const present = { ...config, checkpoint: checkpoint && { ...checkpoint, store, key_file: keyFile } };
-  const { generation, ...atStart } = await restoreIfNecessary(present, credentials, log, {
+  const effectiveConfig = { ...config, checkpoint: checkpoint && { ...checkpoint, store, key_file: keyFile } };
+  const { generation, ...atStart } = await restoreIfNecessary(effectiveConfig, credentials, log, {
     databasePath: copy?.databasePath,
     generationAtSeeds: async () => askGeneration(config.gossip.seeds, config.cluster.name, credentials),
   });

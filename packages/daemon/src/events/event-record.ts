@@ -98,16 +98,22 @@ export class EventRecord implements EventsPort {
   /** Adds rows to the caller's running total for this action, and updates the total's event. */
   async count(actor: Actor, recorded: RecordedAction, rows: number): Promise<void> {
     const { monotonicMs: nowMs } = systemNow();
-    const name = JSON.stringify([actor.caller?.name, actor.from, actor.operation, recorded.action, recorded.subject]);
+    const totalKey = JSON.stringify([
+      actor.caller?.name,
+      actor.from,
+      actor.operation,
+      recorded.action,
+      recorded.subject,
+    ]);
     // Drop expired totals, and also the oldest one if the map is full.
     for (const [other, { sinceMs }] of this.#counts)
       if (nowMs - sinceMs > COUNTED_FOR_MS || this.#counts.size >= COUNTS_MAX) this.#counts.delete(other);
-    const count = this.#counts.get(name) ?? {
+    const count = this.#counts.get(totalKey) ?? {
       start: { ...this.#startOf(actor, recorded), key: newDbId() },
       sinceMs: nowMs,
       rows: 0,
     };
-    this.#counts.set(name, count);
+    this.#counts.set(totalKey, count);
     count.rows += rows;
     await this.#tryWrite(count.start, { outcome: "done", detail: `${count.rows} rows` }, true);
   }
@@ -150,11 +156,11 @@ export class EventRecord implements EventsPort {
 
   /** Writes the event's start unless it is already stored, and its outcome if `end` is given. */
   async #write(start: EventStart, end: ActionOutcome | undefined, replacesEnd = false): Promise<void> {
-    const known = readEvent(this.#read, start.key);
+    const storedEvent = readEvent(this.#read, start.key);
     // `surplusEvents` returns the deletions that make room in the log for a new event.
-    const rows: RowWrite[] = known === undefined ? [...surplusEvents(this.#read), eventStartRow(start)] : [];
+    const rows: RowWrite[] = storedEvent === undefined ? [...surplusEvents(this.#read), eventStartRow(start)] : [];
     // A failure can be replaced by the outcome of a retry. A success is final, unless a running total is updated.
-    if (end !== undefined && (replacesEnd || known?.end?.outcome !== "done"))
+    if (end !== undefined && (replacesEnd || storedEvent?.end?.outcome !== "done"))
       rows.push(eventEndRow(start.key, { ...end, atMs: systemNow().wallMs }));
     const outcome = rows.length === 0 ? undefined : await this.#driver.write({ kind: "rows", rows });
     if (outcome?.ok === false) throw outcome.error;
@@ -169,8 +175,8 @@ function documentOf(event: StoredEvent): ReturnType<EventsPort["list"]>[number] 
   const { key: id, atMs, action, subject, by, user, from, agent, reason, end } = event;
   const ended = end && new Date(end.atMs).toISOString();
   const outcome = end?.outcome ?? ("unfinished" as const);
-  const known = Object.entries({ user, from, agent, reason, ended, detail: end?.detail }).filter(
+  const optionalFields = Object.entries({ user, from, agent, reason, ended, detail: end?.detail }).filter(
     ([, text]) => text !== undefined,
   );
-  return { id, at: new Date(atMs).toISOString(), action, subject, by, outcome, ...Object.fromEntries(known) };
+  return { id, at: new Date(atMs).toISOString(), action, subject, by, outcome, ...Object.fromEntries(optionalFields) };
 }

@@ -30,12 +30,12 @@ export function largeDeletions(
     byTable.set(table, byApp.set(appBefore, (byApp.get(appBefore) ?? 0) + 1));
   }
   return [...byTable].flatMap(([table, byApp]) => {
-    const rows = [...byApp.values()].reduce((sum, some) => sum + some, 0);
-    const isEmptied = ([app, some]: [string | undefined, number]): boolean =>
-      app !== undefined && some >= LAST_ROWS_OF_APP && !hasRows(table, app);
+    const rows = [...byApp.values()].reduce((sum, count) => sum + count, 0);
+    const isEmptied = ([app, count]: [string | undefined, number]): boolean =>
+      app !== undefined && count >= LAST_ROWS_OF_APP && !hasRows(table, app);
     if (rows < LARGE_DELETION_ROWS && ![...byApp].some(isEmptied)) return [];
     const apps = [...byApp.keys()].filter((app) => app !== undefined).sort();
-    const named = apps.length === 0 || apps.length > APPS_NAMED_MAX ? "" : ` of ${apps.join(", ")}`;
-    return [{ subject: table + named, rows }];
+    const appsSuffix = apps.length === 0 || apps.length > APPS_NAMED_MAX ? "" : ` of ${apps.join(", ")}`;
+    return [{ subject: table + appsSuffix, rows }];
   });
 }

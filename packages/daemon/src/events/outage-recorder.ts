@@ -17,7 +17,7 @@ const CHECK_EVERY_SECONDS = 2;
  * the coordinator.
  */
 export function recordOutages(daemon: Daemon, kind: OutageKind, observe: () => OutageObservation | undefined): void {
-  const pace = new OutageRateLimit();
+  const rateLimit = new OutageRateLimit();
   // The stored records are cached until their table changes.
   let records: Outage[] | undefined;
   daemon.onEvent((event) => {
@@ -25,12 +25,12 @@ export function recordOutages(daemon: Daemon, kind: OutageKind, observe: () => O
   });
   const record = async (): Promise<void> => {
     const { monotonicMs, wallMs } = daemon.now();
-    const observed = pace.allows(monotonicMs) ? observe() : undefined;
+    const observed = rateLimit.allows(monotonicMs) ? observe() : undefined;
     if (observed === undefined) return;
     records ??= readOutages((sql, params) => daemon.database.read(sql, params), kind);
     const { written, dropped } = outageWrites(records, observed, Math.floor(wallMs), newDbId);
     if (written.length === 0) return;
-    pace.spend(monotonicMs);
+    rateLimit.spend(monotonicMs);
     const rows = [...dropped.map((key) => outageDeletion(kind, key)), ...written.map((it) => outageRow(kind, it))];
     const outcome = await daemon.write({ kind: "rows", rows });
     records = undefined;

@@ -75,11 +75,11 @@ export function datagramFault(connectivity: Connectivity): string | undefined {
  */
 export function whyCutOff({ self, freshness, members, reachable, now }: Connectivity): string[] {
   if (!freshness.isStuck || reachable.length > 0) return [];
-  const up = members.filter(({ state }) => isUpFor("work", state));
-  const hasLowestId = up.every(({ nodeId }) => nodeId > self);
+  const liveMembers = members.filter(({ state }) => isUpFor("work", state));
+  const hasLowestId = liveMembers.every(({ nodeId }) => nodeId > self);
   if (hasLowestId) return [];
   const seconds = secondsSince(freshness.staleSinceMs ?? now.monotonicMs, now);
-  return [`cut off for ${seconds} s: ${up.length} members are up, and none is connected`];
+  return [`cut off for ${seconds} s: ${liveMembers.length} members are up, and none is connected`];
 }
 
 export interface AgentStart {

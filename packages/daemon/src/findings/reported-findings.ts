@@ -44,14 +44,14 @@ export class ReportedFindings {
   readonly #beganMs: number;
   readonly #stopChecking: Stop;
   readonly #sharedAddress = new SharedAddress();
-  readonly #texts: Map<FindingName, FindingText>;
+  readonly #checks: Map<FindingName, FindingText>;
   #found: ReadonlyMap<FindingName, string> = new Map();
   /** `#found` plus the findings that `checkOne` has added since the last `checkAll`, and that are not logged yet. */
-  #early: ReadonlyMap<FindingName, string> | undefined;
+  #foundWithUnlogged: ReadonlyMap<FindingName, string> | undefined;
 
   constructor(options: ReportedFindingsOptions) {
     this.#options = options;
-    this.#texts = new Map(Object.entries(options.others) as [FindingName, FindingText][]);
+    this.#checks = new Map(Object.entries(options.others) as [FindingName, FindingText][]);
     this.watch("shared-address", () => this.#sharedAddressText());
     this.watch("silent-seeds", () => this.#silentSeedsText());
     this.#monotonicMs = options.monotonicMs ?? ((): number => systemNow().monotonicMs);
@@ -61,7 +61,7 @@ export class ReportedFindings {
 
   /** The messages of the current findings, by name. */
   get found(): ReadonlyMap<FindingName, string> {
-    return this.#early ?? this.#found;
+    return this.#foundWithUnlogged ?? this.#found;
   }
 
   /**
@@ -71,7 +71,7 @@ export class ReportedFindings {
    */
   watch(fault: FindingName, text: FindingText, afterSeconds = 0): void {
     let checksInARow = 0;
-    this.#texts.set(fault, () => {
+    this.#checks.set(fault, () => {
       const found = text();
       checksInARow = found === undefined ? 0 : checksInARow + 1;
       return checksInARow > afterSeconds ? found : undefined;
@@ -82,20 +82,20 @@ export class ReportedFindings {
   checkAll(): void {
     const { log } = this.#options;
     const found = new Map<FindingName, string>();
-    for (const [fault, textOf] of this.#texts) {
+    for (const [fault, textOf] of this.#checks) {
       const text = textOf();
       if (text !== undefined) found.set(fault, text);
     }
     for (const [fault, text] of found) if (!this.#found.has(fault)) log.warn({ fault }, text);
     for (const fault of this.#found.keys()) if (!found.has(fault)) log.info({ fault }, "a finding has cleared");
     this.#found = found;
-    this.#early = undefined;
+    this.#foundWithUnlogged = undefined;
   }
 
   /** Runs one check immediately, for a finding that must be visible without delay. The next `checkAll` logs it. */
   checkOne(fault: FindingName): void {
-    const text = this.#texts.get(fault)?.();
-    if (text !== undefined) this.#early = new Map([...this.found, [fault, text]]);
+    const text = this.#checks.get(fault)?.();
+    if (text !== undefined) this.#foundWithUnlogged = new Map([...this.found, [fault, text]]);
   }
 
   close(): void {

@@ -38,27 +38,27 @@ export class SharedAddress {
    * refutes that, or sends enough signs of life to remain merely suspected.
    */
   check(self: string, members: readonly Member[], nowMs: number): readonly Member[] {
-    const same = members.filter(({ address }) => address === self);
+    const membersAtAddress = members.filter(({ address }) => address === self);
     for (const id of this.#observations.keys())
-      if (!same.some(({ nodeId }) => nodeId === id)) this.#observations.delete(id);
-    return same.filter((member) => this.#isShared(member, nowMs));
+      if (!membersAtAddress.some(({ nodeId }) => nodeId === id)) this.#observations.delete(id);
+    return membersAtAddress.filter((member) => this.#isShared(member, nowMs));
   }
 
   /** Updates the member's observation, and returns whether it is a running agent that was present recently. */
   #isShared({ nodeId, incarnation, boot, state }: Member, nowMs: number): boolean {
-    const known = this.#observations.get(nodeId) ?? {
+    const observation = this.#observations.get(nodeId) ?? {
       incarnation,
       boot,
       presentSinceMs: undefined,
       lastPresentMs: nowMs,
       isRunning: false,
     };
-    this.#observations.set(nodeId, known);
+    this.#observations.set(nodeId, observation);
     const isPresent = isUpFor("presence", state);
-    known.presentSinceMs = isPresent ? (known.presentSinceMs ?? nowMs) : undefined;
-    if (isPresent) known.lastPresentMs = nowMs;
-    const isRefuting = incarnation > known.incarnation || boot > known.boot;
-    if (isRefuting || nowMs - (known.presentSinceMs ?? nowMs) > PRESENT_FOR_MS) known.isRunning = true;
-    return known.isRunning && nowMs - known.lastPresentMs < GONE_AFTER_MS;
+    observation.presentSinceMs = isPresent ? (observation.presentSinceMs ?? nowMs) : undefined;
+    if (isPresent) observation.lastPresentMs = nowMs;
+    const isRefuting = incarnation > observation.incarnation || boot > observation.boot;
+    if (isRefuting || nowMs - (observation.presentSinceMs ?? nowMs) > PRESENT_FOR_MS) observation.isRunning = true;
+    return observation.isRunning && nowMs - observation.lastPresentMs < GONE_AFTER_MS;
   }
 }

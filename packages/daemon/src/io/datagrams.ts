@@ -20,15 +20,15 @@ export class Datagrams {
   readonly #socket: Socket;
   readonly #events: DatagramEvents;
   readonly #sealer: Sealer | undefined;
-  readonly #names: DnsCache;
+  readonly #dnsCache: DnsCache;
   #isClosed = false;
-  #sending = 0;
+  #pendingSends = 0;
   /** Set while `close` is waiting for the pending sends to finish. */
-  #onSent: (() => void) | undefined;
+  #onAllSent: (() => void) | undefined;
 
   private constructor(socket: Socket, names: DnsCache, events: DatagramEvents, sealer: Sealer | undefined) {
     this.#socket = socket;
-    this.#names = names;
+    this.#dnsCache = names;
     this.#events = events;
     this.#sealer = sealer;
     socket.on("message", (bytes, from) => this.#receive(from, bytes));
@@ -57,22 +57,22 @@ export class Datagrams {
     const address = addressIn(to);
     // An invalid address is ignored. To membership, it looks like a member that does not respond.
     if (address === undefined || address.port === 0) return;
-    this.#names.resolve(address.host, (host) => this.#send(host, address.port, bytes));
+    this.#dnsCache.resolve(address.host, (host) => this.#send(host, address.port, bytes));
   }
 
   /** Resolves a member's `HOST:PORT`, and calls `use` with the `IP:PORT` from which its datagrams would arrive. */
   resolve(name: string, use: (from: string) => void): void {
     const address = addressIn(name);
     if (address === undefined) return;
-    this.#names.resolve(address.host, (host) => use(nameOf({ address: host, port: address.port })));
+    this.#dnsCache.resolve(address.host, (host) => use(nameOf({ address: host, port: address.port })));
   }
 
   #send(address: string, port: number, bytes: Uint8Array): void {
     if (this.#isClosed) return; // The DNS answered after the socket was closed.
-    this.#sending++;
+    this.#pendingSends++;
     this.#socket.send(this.#sealer?.seal(bytes) ?? bytes, port, address, () => {
-      this.#sending--; // Counted even after an error: only the end of the send matters here.
-      if (this.#sending === 0) this.#onSent?.();
+      this.#pendingSends--; // Counted even after an error: only the end of the send matters here.
+      if (this.#pendingSends === 0) this.#onAllSent?.();
     });
   }
 
@@ -90,14 +90,14 @@ export class Datagrams {
    */
   async close(): Promise<void> {
     this.#isClosed = true;
-    if (this.#sending > 0) await new Promise<void>((resolve) => (this.#onSent = resolve));
+    if (this.#pendingSends > 0) await new Promise<void>((resolve) => (this.#onAllSent = resolve));
     await new Promise<void>((resolve) => this.#socket.close(resolve));
   }
 
   #receive(from: RemoteInfo, packet: Uint8Array): void {
     const opened = this.#sealer?.open(packet, systemNow().wallMs) ?? { bytes: packet };
     if ("refused" in opened) return this.#events.onRefused(nameOf(from), opened.refused);
-    this.#names.noteHeard(from.address);
+    this.#dnsCache.noteHeard(from.address);
     this.#events.onDatagram(nameOf(from), opened.bytes);
   }
 }

@@ -46,10 +46,10 @@ const WAITING_MAX = 64;
 export class DnsCache {
   readonly #options: DnsCacheOptions;
   readonly #lookup: Lookup;
-  readonly #known = new Map<string, CacheEntry>();
+  readonly #entries = new Map<string, CacheEntry>();
   /** When a datagram last came from these addresses. */
   readonly #heardMs = new Map<string, number>();
-  #lookups = 0;
+  #runningLookups = 0;
 
   constructor(options: DnsCacheOptions) {
     this.#options = options;
@@ -59,12 +59,12 @@ export class DnsCache {
   /** Calls `use` with each address to send to: at once if it is cached, after the lookup otherwise, and never if the lookup fails. */
   resolve(host: string, use: (address: string) => void): void {
     if (isIP(host) !== 0) return use(this.#forSocket(host));
-    const known = this.#entry(host);
-    const ageMs = this.#options.monotonicMs() - known.askedMs;
-    const isDue = ageMs > (known.addresses.length === 0 ? RETRY_MS : FRESH_MS);
-    if (isDue && !known.isAsked && this.#lookups < LOOKUPS_MAX) this.#ask(host, known);
-    if (known.addresses.length > 0) for (const address of this.#chosen(known)) use(address);
-    else if (known.isAsked && known.waiting.length < WAITING_MAX) known.waiting.push(use);
+    const entry = this.#entry(host);
+    const ageMs = this.#options.monotonicMs() - entry.askedMs;
+    const isDue = ageMs > (entry.addresses.length === 0 ? RETRY_MS : FRESH_MS);
+    if (isDue && !entry.isAsked && this.#runningLookups < LOOKUPS_MAX) this.#startLookup(host, entry);
+    if (entry.addresses.length > 0) for (const address of this.#addressesToUse(entry)) use(address);
+    else if (entry.isAsked && entry.waiting.length < WAITING_MAX) entry.waiting.push(use);
   }
 
   /** Notes that a datagram has arrived from `address`, written as the socket reports it (IPv4 as `::ffff:a.b.c.d`). */
@@ -75,7 +75,7 @@ export class DnsCache {
   }
 
   /** Returns the address from which a datagram has arrived recently, or else all the name's addresses. */
-  #chosen({ addresses }: CacheEntry): readonly string[] {
+  #addressesToUse({ addresses }: CacheEntry): readonly string[] {
     if (addresses.length < 2) return addresses;
     const sinceMs = this.#options.monotonicMs() - FRESH_MS;
     const heard = addresses.find((address) => (this.#heardMs.get(address) ?? -Infinity) > sinceMs);
@@ -88,26 +88,26 @@ export class DnsCache {
   }
 
   #entry(host: string): CacheEntry {
-    const found = this.#known.get(host);
+    const found = this.#entries.get(host);
     if (found !== undefined) return found;
-    const [oldest] = this.#known.keys();
-    if (this.#known.size >= NAMES_MAX && oldest !== undefined) this.#known.delete(oldest);
-    const known: CacheEntry = { addresses: [], askedMs: -Infinity, isAsked: false, waiting: [] };
-    this.#known.set(host, known);
-    return known;
+    const [oldest] = this.#entries.keys();
+    if (this.#entries.size >= NAMES_MAX && oldest !== undefined) this.#entries.delete(oldest);
+    const entry: CacheEntry = { addresses: [], askedMs: -Infinity, isAsked: false, waiting: [] };
+    this.#entries.set(host, entry);
+    return entry;
   }
 
-  #ask(host: string, known: CacheEntry): void {
-    this.#lookups++;
-    known.isAsked = true;
+  #startLookup(host: string, entry: CacheEntry): void {
+    this.#runningLookups++;
+    entry.isAsked = true;
     this.#lookup(host, this.#options.family, (...addresses) => {
-      this.#lookups--;
-      known.isAsked = false;
-      known.askedMs = this.#options.monotonicMs();
+      this.#runningLookups--;
+      entry.isAsked = false;
+      entry.askedMs = this.#options.monotonicMs();
       // After a failed lookup, the previous addresses stay in use.
-      if (addresses.length > 0) known.addresses = addresses.map((ip) => this.#forSocket(ip));
-      const waiting = known.waiting.splice(0);
-      for (const address of this.#chosen(known)) for (const use of waiting) use(address);
+      if (addresses.length > 0) entry.addresses = addresses.map((ip) => this.#forSocket(ip));
+      const waiting = entry.waiting.splice(0);
+      for (const address of this.#addressesToUse(entry)) for (const use of waiting) use(address);
     });
   }
 }
@@ -124,8 +124,8 @@ async function addressesFor(host: string, family: Family): Promise<string[]> {
   const routed: string[] = [];
   // Each family is looked up separately, because a combined lookup may return only the name's first line in /etc/hosts.
   // Addresses to which this host has no route are left out.
-  for (const one of [4, 6])
-    for (const ip of await firstAddress(host, { family: one }))
+  for (const ipVersion of [4, 6])
+    for (const ip of await firstAddress(host, { family: ipVersion }))
       if ((await sourceTowards(ip)) !== undefined) routed.push(ip);
   return routed;
 }

@@ -38,13 +38,13 @@ export async function askGeneration(
 ): Promise<number | undefined> {
   const tls = credentials && new MemberTls(credentials);
   const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
-  const asking = addresses.slice(0, ASKED_MAX).map(async (address) => {
+  const responses = addresses.slice(0, ASKED_MAX).map(async (address) => {
     const dial = (): Socket =>
       tls?.dial({ ...parseAddress(address), node: undefined }) ?? connect(parseAddress(address));
     // Errors are ignored here, because the finding `silent-seeds` reports unusable seeds.
     return generationAt({ cluster, dial, signal }).catch(() => undefined);
   });
-  const generations = (await Promise.all(asking)).filter((generation) => generation !== undefined);
+  const generations = (await Promise.all(responses)).filter((generation) => generation !== undefined);
   return generations.length === 0 ? undefined : Math.max(...generations);
 }
 
@@ -57,9 +57,9 @@ async function generationAt(question: Question): Promise<number | undefined> {
 async function headerAt({ dial, signal }: Question): Promise<string | undefined> {
   const socket = dial();
   return new Promise<string | undefined>((resolve, reject) => {
-    const asking = request({ path: GENERATION_PATH, createConnection: () => socket, signal }, ({ headers }) =>
+    const httpRequest = request({ path: GENERATION_PATH, createConnection: () => socket, signal }, ({ headers }) =>
       resolve(headers[GENERATION_HEADER]?.toString()),
     );
-    asking.on("error", reject).end();
+    httpRequest.on("error", reject).end();
   }).finally(() => socket.destroy());
 }

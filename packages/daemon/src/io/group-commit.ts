@@ -16,8 +16,8 @@ export class GroupCommit {
   readonly #inTurn: (step: () => void) => void;
   readonly #queued: TicketedWrite[] = [];
   /** The resolver of each write that has no outcome yet, whether or not it is still queued. */
-  readonly #waiting = new Map<number, (outcome: WriteOutcome) => void>();
-  #tickets = 0;
+  readonly #resolversByTicket = new Map<number, (outcome: WriteOutcome) => void>();
+  #lastTicket = 0;
   #isCommitScheduled = false;
 
   /**
@@ -32,7 +32,7 @@ export class GroupCommit {
 
   /** Rejects with `too-many` when the queue is full. */
   async add(write: Write): Promise<WriteOutcome> {
-    if (this.#waiting.size >= WRITES_QUEUED_MAX) {
+    if (this.#resolversByTicket.size >= WRITES_QUEUED_MAX) {
       throw new AppError("too-many", `${WRITES_QUEUED_MAX} writes are already waiting`, { hint: "Retry more slowly." });
     }
     const { ticket, outcome } = this.newTicket();
@@ -43,21 +43,21 @@ export class GroupCommit {
 
   /** Creates a ticket and the promise of its outcome. It is public for writes that are committed outside a group. */
   newTicket(): { ticket: number; outcome: Promise<WriteOutcome> } {
-    const ticket = ++this.#tickets;
-    return { ticket, outcome: new Promise((resolve) => this.#waiting.set(ticket, resolve)) };
+    const ticket = ++this.#lastTicket;
+    return { ticket, outcome: new Promise((resolve) => this.#resolversByTicket.set(ticket, resolve)) };
   }
 
   settle(ticket: number, outcome: WriteOutcome): void {
-    this.#waiting.get(ticket)?.(outcome);
-    this.#waiting.delete(ticket);
+    this.#resolversByTicket.get(ticket)?.(outcome);
+    this.#resolversByTicket.delete(ticket);
   }
 
   /** Commits the queued writes, and fails those that still have no outcome. */
   close(error: AppError): void {
     while (this.#queued.length > 0) this.#commitQueued();
     // These writes wait for a peer to confirm this database, and were never applied.
-    for (const resolve of this.#waiting.values()) resolve({ ok: false, error });
-    this.#waiting.clear();
+    for (const resolve of this.#resolversByTicket.values()) resolve({ ok: false, error });
+    this.#resolversByTicket.clear();
   }
 
   #scheduleCommit(): void {

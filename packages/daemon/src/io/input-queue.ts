@@ -28,9 +28,9 @@ export class InputQueue {
   /** Set permanently by `drain`. */
   #isDrained = false;
   /** Aborts the exclusive work that is running. Undefined if there is none. */
-  #holder: AbortController | undefined;
+  #exclusiveWork: AbortController | undefined;
   /** The number of unfinished calls of `runExclusively`, including those that are still queued. */
-  #holds = 0;
+  #exclusiveCalls = 0;
 
   constructor(nowMs = monotonicMs) {
     this.#nowMs = nowMs;
@@ -38,13 +38,13 @@ export class InputQueue {
 
   /** Whether a step that is enqueued now would have to wait for work with exclusive access to the database. */
   get isHeld(): boolean {
-    return this.#holds > 0;
+    return this.#exclusiveCalls > 0;
   }
 
   enqueue(run: () => void, bytes = 0): void {
     this.#waiting.push({ run, bytes });
     this.#waitingBytes += bytes;
-    if (this.#isFull) this.#holder?.abort(queueFullError());
+    if (this.#isFull) this.#exclusiveWork?.abort(queueFullError());
     this.#runWaiting();
   }
 
@@ -53,19 +53,19 @@ export class InputQueue {
    * signal `full` aborts if the queue fills up, and the work must then stop without delay.
    */
   async runExclusively<T>(work: (full: AbortSignal) => Promise<T>): Promise<T> {
-    const holder = new AbortController();
-    this.#holds++;
+    const controller = new AbortController();
+    this.#exclusiveCalls++;
     await new Promise<void>((resolve) => {
       this.enqueue(() => {
-        this.#holder = holder;
+        this.#exclusiveWork = controller;
         resolve();
       });
     });
     try {
-      return await work(holder.signal);
+      return await work(controller.signal);
     } finally {
-      this.#holds--;
-      if (this.#holder === holder) this.#holder = undefined;
+      this.#exclusiveCalls--;
+      if (this.#exclusiveWork === controller) this.#exclusiveWork = undefined;
       this.#runWaiting();
     }
   }
@@ -82,7 +82,7 @@ export class InputQueue {
 
   get #mayRun(): boolean {
     if (this.#isDrained) return true;
-    if (this.#holder !== undefined) return false;
+    if (this.#exclusiveWork !== undefined) return false;
     return !this.#isYielding || this.#isFull;
   }
 

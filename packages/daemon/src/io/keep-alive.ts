@@ -24,13 +24,13 @@ type Counts = Pick<Socket, "bytesRead" | "bytesWritten">;
 
 export class KeepAlive {
   readonly #transport: Counts;
-  #last: Counts = { bytesRead: 0, bytesWritten: 0 };
+  #lastCounts: Counts = { bytesRead: 0, bytesWritten: 0 };
   #ticksSinceRead = 0;
   #ticksSinceWrite = 0;
   /** True if something was sent after the last byte was received. */
   #isAwaiting = false;
   /** The ticks without a received byte that count towards closing. The count pauses while a ping is postponed. */
-  #overdue = 0;
+  #overdueTicks = 0;
 
   constructor(transport: Counts) {
     this.#transport = transport;
@@ -42,9 +42,9 @@ export class KeepAlive {
     streams: number,
   ): "ping" | "close" | undefined {
     const { bytesRead, bytesWritten } = this.#transport;
-    const hasRead = bytesRead !== this.#last.bytesRead;
-    const hasWritten = bytesWritten !== this.#last.bytesWritten;
-    this.#last = { bytesRead, bytesWritten };
+    const hasRead = bytesRead !== this.#lastCounts.bytesRead;
+    const hasWritten = bytesWritten !== this.#lastCounts.bytesWritten;
+    this.#lastCounts = { bytesRead, bytesWritten };
     this.#ticksSinceRead = hasRead ? 0 : this.#ticksSinceRead + 1;
     this.#ticksSinceWrite = hasWritten ? 0 : this.#ticksSinceWrite + 1;
     this.#isAwaiting = !hasRead && (this.#isAwaiting || hasWritten);
@@ -52,11 +52,11 @@ export class KeepAlive {
     const mayPostponePing = !this.#isAwaiting && this.#ticksSinceRead < streams / 2 / idlePingsPerUnit;
     // While the ping is postponed, the count stays one tick short of causing it.
     const overdueMax = mayPostponePing ? silentUnits - 1 : Infinity;
-    this.#overdue = hasRead ? 0 : Math.min(this.#overdue + 1, overdueMax);
-    if (this.#overdue >= silentUnits * (unansweredMax + 1)) return "close";
+    this.#overdueTicks = hasRead ? 0 : Math.min(this.#overdueTicks + 1, overdueMax);
+    if (this.#overdueTicks >= silentUnits * (unansweredMax + 1)) return "close";
     // An end that only receives must ping too, because the sender would otherwise hear nothing and close the stream.
     const isOnlyReading = this.#ticksSinceWrite >= silentUnits && this.#ticksSinceRead < silentUnits;
-    const isPingDue = this.#overdue > 0 && this.#overdue % silentUnits === 0;
+    const isPingDue = this.#overdueTicks > 0 && this.#overdueTicks % silentUnits === 0;
     return isOnlyReading || isPingDue ? "ping" : undefined;
   }
 }

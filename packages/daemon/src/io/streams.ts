@@ -86,14 +86,14 @@ export class Streams {
   /** The other ends' certificates. */
   readonly #certificates = new Map<WebSocket, X509Certificate>();
   /** Addresses whose last connection was accepted. Beyond `CONNECTIONS_MAX`, the oldest is forgotten. */
-  readonly #accepting = new Set<string>();
+  readonly #acceptingAddresses = new Set<string>();
   readonly #stopPinging: Stop;
-  #accepted = 0;
+  #incomingCount = 0;
   /** True once a member with a valid certificate has responded that this node is revoked. */
   isShutOut = false;
   /** The factor by which an overloaded host pings less often, and waits longer for the replies. */
   slowdown = 1;
-  #units = 0;
+  #unitsSincePingCheck = 0;
 
   private constructor(
     listener: Server | SecureServer,
@@ -148,36 +148,37 @@ export class Streams {
       const createConnection = () => this.#watch(address, connect(parseAddress(address)));
       return this.#adopt(stream, new WebSocket(`ws://${address}/`, { ...options, createConnection }), () => undefined);
     }
-    let secured: TLSSocket | undefined;
-    const createConnection = () => (secured = this.#watch(address, memberTls.dial({ ...parseAddress(address), node })));
+    let tlsSocket: TLSSocket | undefined;
+    const createConnection = () =>
+      (tlsSocket = this.#watch(address, memberTls.dial({ ...parseAddress(address), node })));
     const socket = new WebSocket(`wss://${address}/`, { ...options, createConnection, generateMask: noMask });
     socket.on("error", (thrown) => {
-      const refused = dialRefusalOf(thrown, secured);
+      const refused = dialRefusalOf(thrown, tlsSocket);
       if (refused !== undefined) this.#events.onRefused(address, refused);
     });
     socket.on("unexpected-response", (_request, { statusCode }) => {
       this.isShutOut ||= statusCode === REVOKED;
       socket.terminate();
     });
-    this.#adopt(stream, socket, () => node ?? memberAt(memberTls, secured));
-    socket.on("open", () => this.#noteCertificate(socket, secured));
+    this.#adopt(stream, socket, () => node ?? memberAt(memberTls, tlsSocket));
+    socket.on("open", () => this.#noteCertificate(socket, tlsSocket));
   }
 
   /**
    * Whether the host accepted the last TCP connection to it. That needs only small packets, and no work by its agent.
    */
   accepts(address: string): boolean {
-    return this.#accepting.has(address);
+    return this.#acceptingAddresses.has(address);
   }
 
   /** Records for `accepts` whether this socket connects, and applies the connect timeout. */
   #watch<T extends Socket>(address: string, socket: T): T {
-    const onFailed = (): boolean => this.#accepting.delete(address);
+    const onFailed = (): boolean => this.#acceptingAddresses.delete(address);
     socket.once("close", onFailed).once("connect", () => {
       socket.off("close", onFailed);
-      this.#accepting.add(address);
-      const [oldest = ""] = this.#accepting;
-      if (this.#accepting.size > CONNECTIONS_MAX) this.#accepting.delete(oldest);
+      this.#acceptingAddresses.add(address);
+      const [oldest = ""] = this.#acceptingAddresses;
+      if (this.#acceptingAddresses.size > CONNECTIONS_MAX) this.#acceptingAddresses.delete(oldest);
     });
     return limitConnecting(socket);
   }
@@ -233,7 +234,7 @@ export class Streams {
       return;
     }
     this.#upgrades.handleUpgrade(request, socket, head, (accepted) => {
-      const stream = `in-${++this.#accepted}`;
+      const stream = `in-${++this.#incomingCount}`;
       this.#keepAlives.set(accepted, new KeepAlive(request.socket));
       this.#adopt(stream, accepted, () => admitted.node);
       this.#noteCertificate(accepted, socket);
@@ -244,16 +245,16 @@ export class Streams {
   /**
    * Remembers the peer's certificate, so that the stream can be closed if its member is revoked or its CA is removed.
    */
-  #noteCertificate(socket: WebSocket, secured: Duplex | undefined): void {
-    const certificate = secured instanceof TLSSocket ? secured.getPeerX509Certificate() : undefined;
+  #noteCertificate(socket: WebSocket, tlsSocket: Duplex | undefined): void {
+    const certificate = tlsSocket instanceof TLSSocket ? tlsSocket.getPeerX509Certificate() : undefined;
     if (certificate === undefined) return;
     this.#certificates.set(socket, certificate);
     if (this.#memberTls?.isRevoked(certificate)) socket.terminate(); // The revocation arrived after the handshake.
   }
 
   #pingSilent(limits: KeepAliveLimits): void {
-    if (++this.#units < this.slowdown) return;
-    this.#units = 0;
+    if (++this.#unitsSincePingCheck < this.slowdown) return;
+    this.#unitsSincePingCheck = 0;
     for (const [socket, keepAlive] of this.#keepAlives) {
       if (socket.readyState !== WebSocket.OPEN) continue;
       const due = keepAlive.tick(limits, this.#keepAlives.size);

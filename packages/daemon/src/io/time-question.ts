@@ -33,10 +33,10 @@ export async function askTime(address: string, tls: MemberTls | undefined, signa
   // The round trip is measured from the end of the handshake.
   socket.once(tls === undefined ? "connect" : "secureConnect", () => (sentMs = monotonicMs()));
   return new Promise<TimeAnswer>((resolve) => {
-    const asking = request({ path: "/time", createConnection: () => socket, signal }, ({ headers }) =>
+    const httpRequest = request({ path: "/time", createConnection: () => socket, signal }, ({ headers }) =>
       resolve(answerIn(headers[TIME_HEADER], sentMs)),
     );
-    asking.on("error", () => resolve(undefined)).end();
+    httpRequest.on("error", () => resolve(undefined)).end();
   }).finally(() => socket.destroy());
 }
 

@@ -98,17 +98,17 @@ export class ListenerAuth {
   }
 
   /** Checks a request's credential and permission. Throws like `Guard.admit`. */
-  async admit(request: Omit<ApiRequest, "anonymous">, asked: RequestedAccess): Promise<Lease> {
-    const { right } = asked;
+  async admit(request: Omit<ApiRequest, "anonymous">, requestedAccess: RequestedAccess): Promise<Lease> {
+    const { right } = requestedAccess;
     // The guard does not know the listener's token, so its holder is passed on as an anonymous caller that may write.
     const presented = this.#hasToken(request.authorization)
       ? { authorization: undefined, anonymous: "write" as const }
       : { anonymous: this.anonymous };
     const isStrict = this.#tokenHash !== undefined;
-    const lease = await this.#parts.guard.admit({ ...request, ...presented }, { ...asked, isStrict });
+    const lease = await this.#parts.guard.admit({ ...request, ...presented }, { ...requestedAccess, isStrict });
     // `level` is the caller's permission, if it has one. `name` is undefined unless it presented a valid credential.
     const { level, name } = lease.caller;
-    if (!isStrict || (level !== undefined && mayCall(lease.caller, asked))) return lease;
+    if (!isStrict || (level !== undefined && mayCall(lease.caller, requestedAccess))) return lease;
     // The guard admits everybody unless `api.access` is enforced, so a listener with a token rejects the caller itself.
     const unidentifiedCode = request.authorization === undefined ? "credential-missing" : "credential-refused";
     const code = name === undefined ? unidentifiedCode : "right-missing";

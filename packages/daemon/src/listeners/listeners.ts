@@ -42,12 +42,12 @@ export class Listeners {
   async listen(listener: Listener): Promise<void> {
     const { config, guard, metrics, security, log, closing } = this.#parts;
     const { name, address } = listener;
-    const at = address.startsWith("/") ? { path: address } : parseAddress(address);
+    const listenAt = address.startsWith("/") ? { path: address } : parseAddress(address);
     const auth = new ListenerAuth(
       { api: config.api, guard, onRefused: (code) => metrics.onApiRefused(code) },
       listener,
     );
-    const port = await openPort(at, listener.protocol(auth), {
+    const port = await openPort(listenAt, listener.protocol(auth), {
       isShared: listener.hasNoCallers !== true,
       certificate: security && certificateOf(security.credentials),
       onError: ({ message }) => log.warn({ key: name, error: message }, "a listener could not accept a connection"),

@@ -64,9 +64,9 @@ export class Integrity implements IntegrityPort {
   async repair(table: string, bucket: number): Promise<RepairReport> {
     // Throws `table-unknown` for a wrong name, which would otherwise be reported as a failure of every peer.
     this.#driver.database.bucketDigests(table);
-    const { from, rows: theirs } = await this.#fetch(table, bucket);
-    const mine = await this.#maintenance.readBucket(table, bucket);
-    const { rows, unresolved } = this.#driver.repair(table, mine.rows, theirs);
+    const { from, rows: peerRows } = await this.#fetch(table, bucket);
+    const localBucket = await this.#maintenance.readBucket(table, bucket);
+    const { rows, unresolved } = this.#driver.repair(table, localBucket.rows, peerRows);
     const sound = unresolved === 0 && (await this.#settleDigest(table, bucket));
     return { repaired: rows.length, unresolved, from, sound };
   }
@@ -77,29 +77,29 @@ export class Integrity implements IntegrityPort {
    */
   async #settleDigest(table: string, bucket: number): Promise<boolean> {
     for (let tries = 0; tries < REBASES_MAX; tries++) {
-      const after = await this.#maintenance.readBucket(table, bucket);
+      const reading = await this.#maintenance.readBucket(table, bucket);
       // `expected` is the stored digest, and `found` is computed from the rows. `rebase` replaces the stored digest.
-      if (after.expected === after.found) return true;
-      if (this.#driver.database.repairs.rebase(table, bucket, after)) return true;
+      if (reading.expected === reading.found) return true;
+      if (this.#driver.database.repairs.rebase(table, bucket, reading)) return true;
     }
     return false;
   }
 
   /** Fetches the bucket's rows from the first peer that responds. */
   async #fetch(table: string, bucket: number): Promise<{ from: string; rows: BucketRow[] }> {
-    const tried: string[] = [];
+    const failures: string[] = [];
     for (const { state, meta, nodeId } of this.#driver.members()) {
       if (!isUpFor("work", state)) continue;
       try {
         const client = new PatinaClient(meta.api, { timeoutMs: BUCKET_TIMEOUT_MS });
         return { from: nodeId, rows: rowsOf(await client.call(API.getBucket, { path: { table, bucket } })) };
       } catch (thrown) {
-        tried.push(`${meta.api}: ${messageOf(thrown)}`);
+        failures.push(`${meta.api}: ${messageOf(thrown)}`);
       }
     }
     throw new AppError(
       "region-unreachable",
-      ["no other agent could supply the rows for the repair", ...tried].join("\n  "),
+      ["no other agent could supply the rows for the repair", ...failures].join("\n  "),
       {
         hint: "A repair needs another agent of the cluster. If none is left, restore a checkpoint.",
       },

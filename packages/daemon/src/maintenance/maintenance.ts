@@ -43,8 +43,8 @@ export interface MaintenanceOptions {
 export class Maintenance {
   readonly #thread: RpcWorker<MaintenanceRequest>;
   /** A second thread for requests that read whole tables, so that the first thread can keep the log short meanwhile. */
-  #checks: RpcWorker<MaintenanceRequest> | undefined;
-  readonly #startChecks: () => RpcWorker<MaintenanceRequest>;
+  #checkThread: RpcWorker<MaintenanceRequest> | undefined;
+  readonly #startCheckThread: () => RpcWorker<MaintenanceRequest>;
   readonly #holdWrites: NonNullable<MaintenanceOptions["holdWrites"]>;
   readonly #isPaused: () => boolean;
   readonly #path: string;
@@ -56,7 +56,7 @@ export class Maintenance {
    */
   #db: Database | undefined;
   #pageBytes: number | undefined;
-  #pagesBefore = 0;
+  #pagesAtLastTick = 0;
   /** For how many ticks in a row the log's length has not changed. */
   #quietSeconds = 0;
   #isClosed = false;
@@ -67,7 +67,7 @@ export class Maintenance {
     const start = (what: string): RpcWorker<MaintenanceRequest> => new RpcWorker(program, data, what);
     this.#holdWrites = holdWrites ?? (async (during) => during());
     this.#thread = start("maintenance");
-    this.#startChecks = () => start("checking");
+    this.#startCheckThread = () => start("checking");
     this.#isPaused = isPaused ?? (() => false);
     this.#path = path;
     this.#walLongBytes = walLongBytes;
@@ -99,21 +99,21 @@ export class Maintenance {
     this.#isClosed = true;
     this.#stopTicking();
     this.#db?.close();
-    await Promise.all([this.#thread.close(), this.#checks?.close()]);
+    await Promise.all([this.#thread.close(), this.#checkThread?.close()]);
   }
 
   async #check(request: MaintenanceRequest): Promise<unknown> {
     if (this.#isClosed) return this.#thread.ask(request); // The closed thread returns the error.
-    return (this.#checks ??= this.#startChecks()).ask(request);
+    return (this.#checkThread ??= this.#startCheckThread()).ask(request);
   }
 
   async #shortenLogIfDue(): Promise<void> {
     const isDue = this.#isDue();
-    const shouldShrink = this.#quietSeconds >= SHRINK.afterSeconds && this.#fileBytes() > SHRINK.fromBytes;
+    const shouldShrink = this.#quietSeconds >= SHRINK.afterSeconds && this.#logFileBytes() > SHRINK.fromBytes;
     if (!isDue && !shouldShrink) return;
     if (shouldShrink) this.#quietSeconds = 0;
     const { mustStartOver } = (await this.#thread.ask({ kind: "write-back" })) as WrittenBack;
-    const truncates = shouldShrink || this.#fileBytes() > this.#walLongBytes;
+    const truncates = shouldShrink || this.#logFileBytes() > this.#walLongBytes;
     // Check `isPaused` again, because a sync may have failed while this call waited for writes to pause.
     const startOver = async (): Promise<unknown> =>
       this.#isPaused() || this.#thread.ask({ kind: "start-over", truncates });
@@ -126,16 +126,16 @@ export class Maintenance {
     // `NOOP` only reports how many pages the log has, and how many of them have been written back.
     const [state] = this.#db.pragma("wal_checkpoint(NOOP)") as { log: number; checkpointed: number }[];
     const { log: pages = 0, checkpointed = 0 } = state ?? {};
-    const isQuiet = pages === this.#pagesBefore;
-    this.#pagesBefore = pages;
+    const isQuiet = pages === this.#pagesAtLastTick;
+    this.#pagesAtLastTick = pages;
     this.#quietSeconds = isQuiet ? this.#quietSeconds + 1 : 0;
-    if (this.#fileBytes() > this.#walLongBytes) return true;
+    if (this.#logFileBytes() > this.#walLongBytes) return true;
     const pageBytes = (this.#pageBytes ??= this.#db.pragma("page_size", { simple: true }) as number);
     if (isQuiet) return (pages - checkpointed) * pageBytes >= QUIET_FROM_BYTES;
     return pages * pageBytes > this.#walLongBytes * START_OVER_AT_SHARE;
   }
 
-  #fileBytes(): number {
+  #logFileBytes(): number {
     return statSync(`${this.#path}-wal`, { throwIfNoEntry: false })?.size ?? 0;
   }
 }

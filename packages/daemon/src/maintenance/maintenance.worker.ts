@@ -36,9 +36,9 @@ function writeBack(): WrittenBack {
   let mustStartOver = false;
   try {
     let pages = pass().log;
-    for (let passes = 1, found = pages; passes < PASSES_MAX && found > FEW_PAGES; passes++) {
-      found = pass().log - pages;
-      pages += found;
+    for (let passes = 1, newPages = pages; passes < PASSES_MAX && newPages > FEW_PAGES; passes++) {
+      newPages = pass().log - pages;
+      pages += newPages;
     }
     // While a reader still needs old pages, the log cannot start over, so blocking writers would be useless.
     mustStartOver = writeBackUpTo(pages);

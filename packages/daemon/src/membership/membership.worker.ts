@@ -39,8 +39,8 @@ const silentSeeds = new SilentSeeds({
   resolve: (seed, use) => datagrams?.resolve(seed, use),
   onOwn: (seed) => postToMain({ kind: "inputs", inputs: [{ kind: "own-seed", seed }] }),
 });
-let received = 0;
-let isWatching = true;
+let receivedCount = 0;
+let isWatchdogActive = true;
 let postedStatus = "";
 
 function postToMain(message: FromMembership): void {
@@ -84,8 +84,8 @@ function perform(effects: readonly MembershipEffect[]): void {
  */
 function whenSocketEmpty(work: () => void, turns = DRAIN_TURNS_MAX): void {
   // The socket is empty if no datagram arrives during one iteration of the event loop.
-  const before = received;
-  setImmediate(() => (received === before || turns === 0 ? work() : whenSocketEmpty(work, turns - 1)));
+  const before = receivedCount;
+  setImmediate(() => (receivedCount === before || turns === 0 ? work() : whenSocketEmpty(work, turns - 1)));
 }
 
 function postStatusIfChanged(): void {
@@ -106,7 +106,7 @@ function postStatusIfChanged(): void {
 /** The `reconnect` timer fires every second, so the watchdog uses it too, and needs no wake-up of its own. */
 function onTimer(timer: MembershipTimer): void {
   step({ kind: "wake", timer });
-  if (timer.kind === "reconnect" && isWatching) checkMainThread();
+  if (timer.kind === "reconnect" && isWatchdogActive) checkMainThread();
 }
 
 function checkMainThread(): void {
@@ -114,12 +114,12 @@ function checkMainThread(): void {
   step({ kind: "lag", lagMs });
   postStatusIfChanged();
   if (!isWedged) return;
-  isWatching = false;
+  isWatchdogActive = false;
   void recordWedge(data.recordDir, lagMs, blackBox.read()).finally(() => process.kill(process.pid, "SIGABRT"));
 }
 
 async function leave(): Promise<void> {
-  isWatching = false;
+  isWatchdogActive = false;
   step({ kind: "leave" });
   await datagrams?.close();
   postToMain({ kind: "left" });
@@ -136,13 +136,13 @@ port.on("message", (message: ToMembership) => {
 
 try {
   const onDatagram = (from: string, bytes: Uint8Array): void => {
-    received++;
+    receivedCount++;
     noticeBoard.addTraffic(0, bytes.length);
     silentSeeds.onHeard(from);
     step({ kind: "datagram", from, bytes });
   };
   const onRefused = (from: string, reason: string): void => {
-    received++; // Rejected datagrams count too, because `whenSocketEmpty` uses this counter.
+    receivedCount++; // Rejected datagrams count too, because `whenSocketEmpty` uses this counter.
     refusals.note(from, reason);
   };
   datagrams = await Datagrams.open(data.address, { onDatagram, onRefused }, data.seal);

@@ -22,7 +22,7 @@ export class NoticeBoard {
   readonly #count: Uint32Array;
   readonly #ring: Buffer;
   /** The number of notes that had been written at the last `takeHeard`. */
-  #taken = 0;
+  #takenCount = 0;
 
   constructor(memory = new SharedArrayBuffer(RING_AT + NOTES_MAX * NODE_ID_LENGTH)) {
     this.memory = memory;
@@ -55,8 +55,8 @@ export class NoticeBoard {
   takeHeard(): NodeId[] {
     const count = Atomics.load(this.#count, 0);
     // `>>> 0` keeps the arithmetic correct after the 32-bit counter has wrapped around.
-    const length = Math.min((count - this.#taken) >>> 0, NOTES_MAX);
-    this.#taken = count;
+    const length = Math.min((count - this.#takenCount) >>> 0, NOTES_MAX);
+    this.#takenCount = count;
     return Array.from({ length }, (_, n) => {
       const at = (((count - length + n) >>> 0) % NOTES_MAX) * NODE_ID_LENGTH;
       return this.#ring.toString("latin1", at, at + NODE_ID_LENGTH);

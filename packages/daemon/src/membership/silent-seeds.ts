@@ -36,12 +36,12 @@ export class SilentSeeds {
     const { self, resolve, onOwn } = this.#options;
     for (const seed of this.#silent) {
       // `resolve` calls back once per address. The new list replaces the old one only when an address arrives.
-      const found: string[] = [];
+      const seedAddresses: string[] = [];
       resolve(seed, (address) => {
-        found.push(address);
-        this.#addresses.set(seed, found);
-        resolve(self, (own) => {
-          if (own !== address) return;
+        seedAddresses.push(address);
+        this.#addresses.set(seed, seedAddresses);
+        resolve(self, (ownAddress) => {
+          if (ownAddress !== address) return;
           this.#silent.delete(seed);
           onOwn(seed);
         });

@@ -76,8 +76,8 @@ export class MembershipThread {
    * Tells the thread that a member's host has refused a connection, or asks it to contact an address that a router has
    * named.
    */
-  tell(sign: Extract<ToMembership, { kind: "unreachable" | "call" }>): void {
-    this.#post(sign);
+  tell(message: Extract<ToMembership, { kind: "unreachable" | "call" }>): void {
+    this.#post(message);
   }
 
   replaceKeys(keyring: Keyring): void {

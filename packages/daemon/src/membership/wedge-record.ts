@@ -24,26 +24,27 @@ interface CallFrame {
 }
 
 /** Writes `wedged-TIME.json` into `dir`, prints its path to standard error, and returns it. */
-export async function recordWedge(dir: string, wedgedMs: number, act: LastActivity): Promise<string> {
+export async function recordWedge(dir: string, wedgedMs: number, activity: LastActivity): Promise<string> {
   const record = {
     at: new Date(systemNow().wallMs).toISOString(),
     wedgedMs: Math.round(wedgedMs),
     stack: await stackOfMain(),
-    step: act.step,
-    input: describeInput(act.input),
-    inputHex: Buffer.from(act.input).toString("hex"),
-    row: act.table === "" ? null : { table: act.table, key: describeKey(act.key) },
+    step: activity.step,
+    input: describeInput(activity.input),
+    inputHex: Buffer.from(activity.input).toString("hex"),
+    row: activity.table === "" ? null : { table: activity.table, key: describeKey(activity.key) },
   };
   mkdirSync(dir, { recursive: true });
-  const old = readdirSync(dir).filter((name) => /^wedged-.*\.json$/.test(name));
+  const oldRecords = readdirSync(dir).filter((name) => /^wedged-.*\.json$/.test(name));
   // The names sort by time. Delete the oldest records, leaving room for the new one.
-  for (const name of old.sort().slice(0, Math.max(0, old.length - RECORDS_KEPT + 1))) rmSync(join(dir, name));
+  for (const name of oldRecords.sort().slice(0, Math.max(0, oldRecords.length - RECORDS_KEPT + 1)))
+    rmSync(join(dir, name));
   const path = join(dir, `wedged-${record.at.replaceAll(":", "-")}.json`);
   writeFileSync(path, `${JSON.stringify(record, undefined, 2)}\n`);
   // Write directly to the file descriptor, because a worker's `process.stderr` goes through the blocked main thread.
   writeSync(
     2,
-    `the main thread was blocked for ${record.wedgedMs} ms at "${act.step}", so the agent is exiting; the record is ${path}\n`,
+    `the main thread was blocked for ${record.wedgedMs} ms at "${activity.step}", so the agent is exiting; the record is ${path}\n`,
   );
   return path;
 }

@@ -19,7 +19,7 @@ const JOINING =
  */
 export function readinessOf(
   driver: Pick<AgentDriver, "agent" | "doubled">,
-  store: {
+  database: {
     readonly cluster: { readonly name: string };
     readonly owners: { readonly self: { readonly worker: string } };
     readonly schemas: Pick<ReplicatedDatabase["schemas"], "unadopted">;
@@ -38,13 +38,14 @@ export function readinessOf(
   }
   const unsynced = driver.agent.hasSynced ? [] : ["not caught up with any peer since the start"];
   const joining = driver.agent.isJoining ? [JOINING] : [];
-  const { unadopted } = store.schemas;
-  const behind = unadopted === undefined ? [] : [`this agent cannot apply the cluster's schema: ${unadopted.message}`];
+  const { unadopted } = database.schemas;
+  const schemaReasons =
+    unadopted === undefined ? [] : [`this agent cannot apply the cluster's schema: ${unadopted.message}`];
   const expired =
     certificateEnded === undefined
       ? []
       : [`its certificate has expired at ${certificateEnded}, so other agents and HTTPS clients refuse it`];
-  const reasons = [...expired, ...unsynced, ...joining, ...behind, ...otherReasons];
+  const reasons = [...expired, ...unsynced, ...joining, ...schemaReasons, ...otherReasons];
   // The database is unconfirmed if no peer has checked since the start that its disk was not reset to an older state.
   const isUnconfirmed = driver.agent.isUnconfirmed;
   const findings = [...reported.found].map(([name, text]) => {
@@ -52,7 +53,7 @@ export function readinessOf(
       name,
       severity: severityOf(name),
       text,
-      ...adviceOf(name, store.cluster.name, store.owners.self.worker),
+      ...adviceOf(name, database.cluster.name, database.owners.self.worker),
       ...runbookIn(text),
     };
   });

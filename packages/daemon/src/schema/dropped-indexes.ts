@@ -20,8 +20,8 @@ export function withoutDroppedIndexes(sql: string): string {
   const created = new Set(
     tokens.flatMap((_, at) => (isAt(at, "CREATE", "INDEX") ? [nameAt(at + (isAt(at + 2, "IF") ? 5 : 2))] : [])),
   );
-  let kept = "";
-  let from = 0;
+  let keptSql = "";
+  let copiedUpTo = 0;
   for (const [at, { start }] of tokens.entries()) {
     // Match only a whole statement: four keywords, the name at `at + 4`, and then a semicolon or the end of the text.
     if (!isAt(at, "DROP", "INDEX", "IF", "EXISTS") || !isStatementBoundary(at - 1) || !isStatementBoundary(at + 5))
@@ -35,8 +35,8 @@ export function withoutDroppedIndexes(sql: string): string {
       });
     }
     const end = (tokens[at + 5] ?? tokens[at + 4])?.end ?? start;
-    kept += sql.slice(from, start) + sql.slice(start, end).replace(/[^\n]/g, "");
-    from = end;
+    keptSql += sql.slice(copiedUpTo, start) + sql.slice(start, end).replace(/[^\n]/g, "");
+    copiedUpTo = end;
   }
-  return kept + sql.slice(from);
+  return keptSql + sql.slice(copiedUpTo);
 }

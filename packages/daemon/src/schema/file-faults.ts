@@ -38,36 +38,36 @@ export function fileFaults({ paths, sql, error }: FilesNow, inUse: SchemaInUse):
   const isBuiltIn = paths.length === 0;
   // A host without schema files is expected to follow the schema that was applied to its cluster.
   if (isBuiltIn && version !== undefined) return {};
-  const files = isBuiltIn ? "Patina's built-in schema" : `the schema in ${paths.join(", ")}`;
+  const filesLabel = isBuiltIn ? "Patina's built-in schema" : `the schema in ${paths.join(", ")}`;
   if (sql === undefined) {
     return {
-      differs: `${files} cannot be read, so this agent uses the schema of its database: ${error ?? ""}. Correct the files, since a new host cannot start with them`,
+      differs: `${filesLabel} cannot be read, so this agent uses the schema of its database: ${error ?? ""}. Correct the files, since a new host cannot start with them`,
     };
   }
   if (sql === inUse.sql || normalise(sql) === normalise(inUse.sql)) return unplacedFault(inUse);
 
   const difference = compareFiles(parseSchema(inUse.sql), parseSchema(sql));
-  const other = version === undefined ? "this agent's database" : `version ${version} of the cluster's schema`;
-  const unused = `${files} is not in use, since it differs from ${other}`;
+  const inUseLabel = version === undefined ? "this agent's database" : `version ${version} of the cluster's schema`;
+  const notInUseText = `${filesLabel} is not in use, since it differs from ${inUseLabel}`;
   const details = differenceText(difference);
-  const cause = details === "" ? unused : `${unused}: its files ${details}`;
-  const show = remedyIn(cluster, "patina schema show CLUSTER --sql");
-  const apply = (what: string): string => remedyIn(cluster, `patina schema apply CLUSTER ${what}`);
-  const keep = isBuiltIn
-    ? `To keep the schema in use for the whole cluster, run \`${show} > schema.sql && ${apply("schema.sql")}\``
-    : `To keep the schema in use, replace the files with the output of \`${show}\``;
+  const cause = details === "" ? notInUseText : `${notInUseText}: its files ${details}`;
+  const showCommand = remedyIn(cluster, "patina schema show CLUSTER --sql");
+  const applyCommand = (what: string): string => remedyIn(cluster, `patina schema apply CLUSTER ${what}`);
+  const keepAdvice = isBuiltIn
+    ? `To keep the schema in use for the whole cluster, run \`${showCommand} > schema.sql && ${applyCommand("schema.sql")}\``
+    : `To keep the schema in use, replace the files with the output of \`${showCommand}\``;
   // Applying the files is not suggested if they conflict with the schema in use, or with the existing rows.
-  if (difference.conflicts.length > 0) return { differs: unused, conflicts: `${cause}. ${keep}` };
+  if (difference.conflicts.length > 0) return { differs: notInUseText, conflicts: `${cause}. ${keepAdvice}` };
   if (version === undefined && refused?.sql === sql) {
-    return { differs: unused, conflicts: `${cause}, but ${refused.reason}. ${keep}` };
+    return { differs: notInUseText, conflicts: `${cause}, but ${refused.reason}. ${keepAdvice}` };
   }
-  if (isBuiltIn) return { differs: `${cause}. ${keep}` };
+  if (isBuiltIn) return { differs: `${cause}. ${keepAdvice}` };
   // `lacks` names the parts of the schema in use that the files do not define.
   const { lacks } = difference;
   const ignore = lacks.length === 0 || lacks.length > IGNORED_MAX ? [] : ["--ignore", lacks.join(",")];
-  const command = apply([...paths, ...ignore].map(shellWord).join(" "));
+  const command = applyCommand([...paths, ...ignore].map(shellWord).join(" "));
   const hiding = lacks.length === 0 ? "" : " and hide what they lack";
-  return { differs: `${cause}. ${keep}. To use the files everywhere${hiding}, run \`${command}\`` };
+  return { differs: `${cause}. ${keepAdvice}. To use the files everywhere${hiding}, run \`${command}\`` };
 }
 
 /**
@@ -77,9 +77,9 @@ export function fileFaults({ paths, sql, error }: FilesNow, inUse: SchemaInUse):
 function unplacedFault({ cluster, version, unplaced }: SchemaInUse): FileFaults {
   if (version !== undefined || unplaced.length === 0) return {};
   const tables = someOf(unplaced.slice(0, TABLES_NAMED_MAX), unplaced.length);
-  const apply = remedyIn(cluster, "patina schema apply CLUSTER FILE");
+  const applyCommand = remedyIn(cluster, "patina schema apply CLUSTER FILE");
   return {
-    differs: `other agents have written rows or columns of ${tables} that this agent's schema lacks. It keeps them, but cannot show them. Give this host their schema files and restart its agent, or apply those files with \`${apply}\``,
+    differs: `other agents have written rows or columns of ${tables} that this agent's schema lacks. It keeps them, but cannot show them. Give this host their schema files and restart its agent, or apply those files with \`${applyCommand}\``,
   };
 }
 

@@ -16,9 +16,9 @@ export class SchemaWatch {
   readonly #database: ReplicatedDatabase;
   readonly #log: Logger;
   readonly #files: SchemaFiles;
-  #readMs = -Infinity;
+  #filesReadMs = -Infinity;
   /** The inputs of the last comparison, as JSON. The comparison is repeated only when they or the schema change. */
-  #compared: string | undefined;
+  #comparedInputs: string | undefined;
   #faults: FileFaults = {};
   /** The newest version of the cluster's schema. Undefined until a schema has been applied to the cluster. */
   #latest: SchemaVersion | undefined;
@@ -33,16 +33,21 @@ export class SchemaWatch {
   onChanged(rows: readonly ChangedRow[]): void {
     if (!rows.some(({ table }) => table === SCHEMAS_TABLE_NAME)) return;
     // Make the next call of `faults` read and compare the files again.
-    this.#compared = undefined;
-    this.#readMs = -Infinity;
-    const before = this.#latest;
+    this.#comparedInputs = undefined;
+    this.#filesReadMs = -Infinity;
+    const previous = this.#latest;
     const { history, hash } = this.#database.schemas.current();
-    const same = history.find(({ version }) => version === before?.version);
+    const sameVersion = history.find(({ version }) => version === previous?.version);
     this.#latest = history[0];
     const self = originNode(this.#database.origin);
     // This agent wrote the previous version, but the history now has different SQL under that version's number.
-    if (before !== undefined && before.author === self && same !== undefined && same.sql !== before.sql) {
-      const fields = { version: before.version, by: same.author };
+    if (
+      previous !== undefined &&
+      previous.author === self &&
+      sameVersion !== undefined &&
+      sameVersion.sql !== previous.sql
+    ) {
+      const fields = { version: previous.version, by: sameVersion.author };
       this.#log.warn(
         fields,
         "another agent applied a schema with the same version, and it replaced this one: update the file and apply it again",
@@ -54,18 +59,18 @@ export class SchemaWatch {
   /** Returns the findings about the schema files. The result is empty while the files match the schema in use. */
   faults(): FileFaults {
     const { monotonicMs } = systemNow();
-    if (monotonicMs - this.#readMs < READ_FILES_EVERY_MS) return this.#faults;
-    this.#readMs = monotonicMs;
+    if (monotonicMs - this.#filesReadMs < READ_FILES_EVERY_MS) return this.#faults;
+    this.#filesReadMs = monotonicMs;
     const { cluster, schemas } = this.#database;
     const version = this.#latest?.version;
     const files = this.#files.now();
     // These are the tables for which peers have sent rows or columns that this agent's schema does not define.
     const unplaced = version === undefined ? schemas.unplacedTables() : [];
     const compared = JSON.stringify([files, unplaced]);
-    if (compared !== this.#compared) {
+    if (compared !== this.#comparedInputs) {
       const inUse = { cluster: cluster.name, sql: schemas.sql, version, refused: schemas.refusedFiles, unplaced };
       this.#faults = fileFaults(files, inUse);
-      this.#compared = compared;
+      this.#comparedInputs = compared;
     }
     return this.#faults;
   }

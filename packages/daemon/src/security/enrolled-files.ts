@@ -44,20 +44,20 @@ export function storeIssued(dir: string, issued: Issued, key: string): void {
   authoritiesIn({ ca: routers });
   const storeKeyFile = storeKey === undefined ? "" : keyFileNameIn(storeKey);
   const paths = enrolledPaths(dir);
-  const update = (write: typeof writePublic, path: string, text: string): void => {
+  const writeIfChanged = (write: typeof writePublic, path: string, text: string): void => {
     if (!existsSync(path) || readFileSync(path, "utf8") !== text) write(path, text);
   };
   // While the certificate is being replaced, ca.crt has both the old and the new CAs. An agent that stops between two
   // writes then still finds its certificate's CA, even if it has missed a round of a CA rotation.
-  const before = existsSync(paths.ca) ? readFileSync(paths.ca, "utf8") : ca;
-  if (before !== ca) writePublic(paths.ca, ca + before);
-  update(writePublic, paths.cert, certificate);
-  update(writePublic, paths.ca, ca);
-  update(writePublic, join(paths.routers, "global.crt"), routers);
-  update(writePublic, paths.signers, `${JSON.stringify(signers)}\n`);
-  if (storeKey !== undefined) update(writeSecret, join(dir, storeKeyFile), storeKey);
+  const previousCa = existsSync(paths.ca) ? readFileSync(paths.ca, "utf8") : ca;
+  if (previousCa !== ca) writePublic(paths.ca, ca + previousCa);
+  writeIfChanged(writePublic, paths.cert, certificate);
+  writeIfChanged(writePublic, paths.ca, ca);
+  writeIfChanged(writePublic, join(paths.routers, "global.crt"), routers);
+  writeIfChanged(writePublic, paths.signers, `${JSON.stringify(signers)}\n`);
+  if (storeKey !== undefined) writeIfChanged(writeSecret, join(dir, storeKeyFile), storeKey);
   // The keyring comes last, because a rotation takes the keyring's epoch as proof that all files have arrived.
-  update(writeSecret, paths.keyring, keyring);
+  writeIfChanged(writeSecret, paths.keyring, keyring);
 }
 
 /** Throws if the file is missing or damaged. */

@@ -162,11 +162,11 @@ export class SecurityWatch {
     const { node, log, now, onReplaced } = this.#options;
     const { credentials, keyring } = security;
     const { wallMs } = now();
-    const stale = validityProblem(credentials, wallMs);
-    if (stale !== undefined && validityProblem(this.#security.credentials, wallMs) === undefined) {
+    const whyInvalid = validityProblem(credentials, wallMs);
+    if (whyInvalid !== undefined && validityProblem(this.#security.credentials, wallMs) === undefined) {
       throw new AppError(
         "config-invalid",
-        `the new certificate was not loaded, because the current one is still valid: ${stale}`,
+        `the new certificate was not loaded, because the current one is still valid: ${whyInvalid}`,
       );
     }
     if (credentials.self.node !== node) {
@@ -197,8 +197,8 @@ export class SecurityWatch {
   #warn(what: string, stage: Stage, atMs: number): void {
     const { log, now } = this.#options;
     const { monotonicMs } = now();
-    const before = this.#lastWarnings.get(what);
-    if (stage === before?.stage && monotonicMs < before.atMs + WARN_EVERY_MS) return;
+    const lastWarning = this.#lastWarnings.get(what);
+    if (stage === lastWarning?.stage && monotonicMs < lastWarning.atMs + WARN_EVERY_MS) return;
     this.#lastWarnings.set(what, { stage, atMs: monotonicMs });
     const at = new Date(atMs).toISOString();
     if (stage === "soon")

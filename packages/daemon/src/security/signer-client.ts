@@ -65,9 +65,9 @@ async function exchange(
     rejectUnauthorized: false, // `check` verifies the certificate instead.
     ...(identity === undefined ? {} : { cert: identity.certificate, key: identity.key }),
   });
-  const end = (): void => void socket.destroy(new Error(`no answer within ${TIMEOUT_MS / 1000} s`));
-  const timer = setTimeout(end, TIMEOUT_MS);
-  signal?.addEventListener("abort", end);
+  const abort = (): void => void socket.destroy(new Error(`no answer within ${TIMEOUT_MS / 1000} s`));
+  const timer = setTimeout(abort, TIMEOUT_MS);
+  signal?.addEventListener("abort", abort);
   try {
     socket.on("error", () => undefined); // Each step below notices a socket error itself.
     await once(socket, "secureConnect");
@@ -83,7 +83,7 @@ async function exchange(
     });
   } finally {
     clearTimeout(timer);
-    signal?.removeEventListener("abort", end);
+    signal?.removeEventListener("abort", abort);
     socket.destroy();
   }
 }
@@ -96,14 +96,14 @@ function verifySigner(
   const refuse = (why: string, hint: string, details?: Record<string, string>): AppError =>
     new AppError("signer-untrusted", `${url} ${why}, so nothing was sent to it`, { hint, ...(details && { details }) });
   const name = leaf && memberNameOf(leaf);
-  const elsewhere = `Name a signer of ${region}: \`patina fleet list\` shows them.`;
-  if (leaf === undefined || name?.cluster !== region) throw refuse(`is not an agent of ${region}`, elsewhere);
-  if (!hasSignerUri(leaf)) throw refuse("is not a signer", elsewhere);
+  const otherSignerHint = `Name a signer of ${region}: \`patina fleet list\` shows them.`;
+  if (leaf === undefined || name?.cluster !== region) throw refuse(`is not an agent of ${region}`, otherSignerHint);
+  if (!hasSignerUri(leaf)) throw refuse("is not a signer", otherSignerHint);
   if (!authorityKeys.some((key) => leaf.verify(key))) {
     const hint = `Check the URL. After \`patina fleet rotate --region ${region}\`, join with a new token.`;
     throw refuse("has a certificate from another CA", hint);
   }
-  if (isRevoked?.(name.node) === true) throw refuse("was revoked", elsewhere);
+  if (isRevoked?.(name.node) === true) throw refuse("was revoked", otherSignerHint);
   const { wallMs } = systemNow();
   const isEarly = wallMs < Date.parse(leaf.validFrom);
   if (!isEarly && wallMs < expiryOf(leaf)) return leaf;
@@ -118,8 +118,8 @@ function verifySigner(
 async function post(socket: TLSSocket, host: string, { url, path }: SignerCall, body: string): Promise<unknown> {
   if (socket.destroyed) throw new Error("it has closed the connection");
   const headers = { host, "content-type": "application/jose", "content-length": Buffer.byteLength(body) };
-  const sent = request({ createConnection: () => socket, method: "POST", path, headers });
-  const [response] = (await once(sent.on("error", () => undefined).end(body), "response")) as [IncomingMessage];
+  const httpRequest = request({ createConnection: () => socket, method: "POST", path, headers });
+  const [response] = (await once(httpRequest.on("error", () => undefined).end(body), "response")) as [IncomingMessage];
   const pieces: Buffer[] = [];
   let bytes = 0;
   for await (const piece of response as AsyncIterable<Buffer>) {

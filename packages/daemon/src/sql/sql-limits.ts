@@ -26,8 +26,8 @@ export interface SqlLimits {
 }
 
 export function sqlLimits(query: DaemonConfig["query"], machineBytes = machineMemory()): SqlLimits {
-  const mibMax = (usual: number): number =>
-    query.memory_mib ?? Math.floor(Math.min(usual, machineBytes * MEMORY_SHARE) / 2 ** 20);
+  const mibMax = (defaultBytes: number): number =>
+    query.memory_mib ?? Math.floor(Math.min(defaultBytes, machineBytes * MEMORY_SHARE) / 2 ** 20);
   const memoryBytesMax = mibMax(defaultReaderPoolConfig.memoryBytesMax) * 2 ** 20;
   const readers = { ...defaultReaderPoolConfig, workers: query.readers, deadlineMs: query.deadline_ms, memoryBytesMax };
   // The deadline includes the time in the queue, so it must let a write wait behind another that uses all its time.

@@ -34,7 +34,7 @@ export class UserWrites {
    * The previous transaction, for which the next one waits. The pool's queue is not enough, because a killed process
    * frees its place in the pool immediately, but releases SQLite's write lock a moment later.
    */
-  #last: Promise<unknown> = Promise.resolve();
+  #previousTransaction: Promise<unknown> = Promise.resolve();
 
   /** `writer` is a pool with a single process. `runMs` is how long a transaction may keep all other writes waiting. */
   constructor(driver: AgentDriver, writer: ReaderPool, runMs: number) {
@@ -55,8 +55,8 @@ export class UserWrites {
     if (driver.agent.defersWrites) await driver.earlierWrites();
     try {
       return await this.#writer.rehearsing(async (rehearse) => {
-        const outcome = this.#last.then(async () => this.#writeAlone(statements, rehearse));
-        this.#last = outcome.catch(() => undefined);
+        const outcome = this.#previousTransaction.then(async () => this.#writeAlone(statements, rehearse));
+        this.#previousTransaction = outcome.catch(() => undefined);
         return outcome;
       }, asker);
     } catch (thrown) {

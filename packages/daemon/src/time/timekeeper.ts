@@ -40,11 +40,11 @@ export class Timekeeper {
    * A random id that is sent with each response. It reveals when an agent has asked itself, or has asked one member at
    * two addresses.
    */
-  readonly #process = newNodeId();
+  readonly #processId = newNodeId();
   readonly #rng = new Rng(newSeed());
-  readonly #known: readonly string[];
+  readonly #knownAddresses: readonly string[];
   readonly #stops: Stop[];
-  #askedMs = -Infinity;
+  #lastRoundMs = -Infinity;
   /** The pause between rounds while the time is uncertain. Setting it to 0 makes such a round due immediately. */
   #pauseMs: number = PAUSE_MS.min;
   #isAsking = false;
@@ -52,12 +52,12 @@ export class Timekeeper {
    * While a host is paused, both its wall clock and its monotonic clock stop, so only other members can tell the time.
    */
   #mayHaveBeenPaused = false;
-  #incarnation: number | undefined;
+  #lastIncarnation: number | undefined;
   #lastFault: ClockFault["kind"] | undefined;
 
   /** `known` are the gossip addresses of seeds and former members. */
   private constructor(known: readonly string[]) {
-    this.#known = [...new Set(known)];
+    this.#knownAddresses = [...new Set(known)];
     this.#stops = [useClock(this.#clock)];
   }
 
@@ -68,7 +68,7 @@ export class Timekeeper {
   }
 
   /** Returns the header value with which this agent responds when a member asks for the time. */
-  readonly header = (): string => timeHeaderOf(this.#process, this.#clock.report(hostNow()));
+  readonly header = (): string => timeHeaderOf(this.#processId, this.#clock.report(hostNow()));
 
   /** Marks the time as confirmed. Call it when the other tier and this agent have agreed on the time of a signature. */
   confirm(): void {
@@ -116,11 +116,11 @@ export class Timekeeper {
   faultText(...kinds: readonly ClockFault["kind"][]): string | undefined {
     const fault = this.#clock.fault(hostNow());
     if (fault === undefined || !kinds.includes(fault.kind)) return undefined;
-    const off = `this host's clock is ${Math.abs(Math.round(fault.aheadMs / 1000))} s ${fault.aheadMs > 0 ? "ahead of" : "behind"}`;
+    const offsetText = `this host's clock is ${Math.abs(Math.round(fault.aheadMs / 1000))} s ${fault.aheadMs > 0 ? "ahead of" : "behind"}`;
     return {
-      wrong: `${off} its cluster's time, which the agent uses instead. Correct the clock`,
-      disputed: `${off} another member's, and no majority says which is right. Check the clocks of this cluster`,
-      unconfirmed: `${off} where it was before a jump, and no other agent confirms the new time. Correct the clock, or if it is right, restart the agent`,
+      wrong: `${offsetText} its cluster's time, which the agent uses instead. Correct the clock`,
+      disputed: `${offsetText} another member's, and no majority says which is right. Check the clocks of this cluster`,
+      unconfirmed: `${offsetText} where it was before a jump, and no other agent confirms the new time. Correct the clock, or if it is right, restart the agent`,
     }[fault.kind];
   }
 
@@ -131,8 +131,8 @@ export class Timekeeper {
   #askIfDue({ driver, dataDir, credentials, onFatal }: RunningParts): void {
     const host = hostNow();
     // Members reject a start number from the future. Once the time is confirmed, restart to get a correct number.
-    const isAhead = dataDir.identity.boot > systemNow().wallMs + defaultMembershipConfig.bootAheadMs;
-    if (isAhead && this.#clock.isConfirmed) return onFatal(resetStartNumber(dataDir));
+    const isStartNumberAhead = dataDir.identity.boot > systemNow().wallMs + defaultMembershipConfig.bootAheadMs;
+    if (isStartNumberAhead && this.#clock.isConfirmed) return onFatal(resetStartNumber(dataDir));
     // Nobody could confirm the clock of a cluster's only member, so remove the limit on its timestamps.
     if (!driver.agent.isJoining && !hasOthers(driver.database)) this.#clock.limitTo(undefined, host);
     const fault = this.#clock.fault(host)?.kind;
@@ -142,22 +142,24 @@ export class Timekeeper {
     }
     // A member raises its incarnation number when it learns that the others had lost contact with it.
     const { incarnation } = driver.membership.self;
-    if (this.#incarnation !== undefined && incarnation !== this.#incarnation) {
+    if (this.#lastIncarnation !== undefined && incarnation !== this.#lastIncarnation) {
       this.#mayHaveBeenPaused = true;
       this.#pauseMs = 0;
     }
-    this.#incarnation = incarnation;
+    this.#lastIncarnation = incarnation;
     const isSettled = this.#clock.isConfirmed && fault === undefined && !this.#mayHaveBeenPaused;
-    if (this.#isAsking || host.monotonicMs - this.#askedMs < (isSettled ? PAUSE_MS.settled : this.#pauseMs)) return;
+    if (this.#isAsking || host.monotonicMs - this.#lastRoundMs < (isSettled ? PAUSE_MS.settled : this.#pauseMs)) return;
     this.#pauseMs = Math.min(PAUSE_MS.max, Math.max(PAUSE_MS.min, 2 * this.#pauseMs));
-    const alive = driver.members().flatMap(({ state, address }) => (isUpFor("work", state) ? address : []));
+    const liveAddresses = driver.members().flatMap(({ state, address }) => (isUpFor("work", state) ? address : []));
     this.#isAsking = true;
-    void this.#ask(alive, credentials(), ANSWER_WITHIN_MS).finally(() => (this.#isAsking = false));
+    void this.#ask(liveAddresses, credentials(), ANSWER_WITHIN_MS).finally(() => (this.#isAsking = false));
   }
 
   /** Runs one round. It asks some live members for the time or, if there are none, some seeds and former members. */
-  async #ask(alive: readonly string[], credentials: Credentials | undefined, withinMs: number): Promise<void> {
-    const addresses = this.#rng.shuffle([...(alive.length > 0 ? alive : this.#known)]).slice(0, PEERS_ASKED_MAX);
+  async #ask(liveAddresses: readonly string[], credentials: Credentials | undefined, withinMs: number): Promise<void> {
+    const addresses = this.#rng
+      .shuffle([...(liveAddresses.length > 0 ? liveAddresses : this.#knownAddresses)])
+      .slice(0, PEERS_ASKED_MAX);
     const tls = credentials && new MemberTls(credentials);
     const signal = AbortSignal.timeout(withinMs);
     // Errors are ignored here, because the finding `silent-seeds` reports unusable seeds.
@@ -165,13 +167,13 @@ export class Timekeeper {
       addresses.map(async (address) => askTime(address, tls, signal).catch(() => undefined)),
     );
     const peerTimes = new Map(answers.flatMap((it) => (it === undefined ? [] : [[it.process, it] as const])));
-    peerTimes.delete(this.#process);
+    peerTimes.delete(this.#processId);
     const host = hostNow();
-    this.#askedMs = host.monotonicMs;
+    this.#lastRoundMs = host.monotonicMs;
     if (peerTimes.size > 0) this.#mayHaveBeenPaused = false;
     // The host's clock is accepted only if there is nobody to ask. If live members cannot be asked, the clock may be
     // wrong, because TLS uses it to check their certificates.
-    if (peerTimes.size === 0 && alive.length === 0) this.#clock.followHost(host);
+    if (peerTimes.size === 0 && liveAddresses.length === 0) this.#clock.followHost(host);
     else this.#clock.onReports([...peerTimes.values()], host);
   }
 }

@@ -23,7 +23,7 @@ const SLICE_CHANGES = 4;
 export class QuarantineSweep {
   readonly #parts: QuarantineSweepParts;
   /** Where the current pass continues; undefined between passes. */
-  #after: QuarantineCursor | undefined;
+  #cursor: QuarantineCursor | undefined;
   /**
    * The change counter of the version vector when the last pass began. Until the database holds new versions, no row
    * can have been overwritten, so no new pass is needed.
@@ -37,18 +37,18 @@ export class QuarantineSweep {
   /** Whether a pass is unfinished, or new versions have arrived since the last pass began. */
   get isDue(): boolean {
     const { quarantine, origins } = this.#parts;
-    return quarantine.count > 0 && (this.#after !== undefined || this.#counterAtLastPass !== origins.held.revision);
+    return quarantine.count > 0 && (this.#cursor !== undefined || this.#counterAtLastPass !== origins.held.revision);
   }
 
   /** Checks the next few changes. Call it inside a transaction of its connection. */
   sweep(): void {
     const { quarantine, origins, db } = this.#parts;
-    if (this.#after === undefined) this.#counterAtLastPass = origins.held.revision;
-    const changes = quarantine.next(this.#after, SLICE_CHANGES);
+    if (this.#cursor === undefined) this.#counterAtLastPass = origins.held.revision;
+    const changes = quarantine.next(this.#cursor, SLICE_CHANGES);
     for (const change of changes) {
       const hasNoRowsLeft = this.#parts.supersededRows.removeFrom(change) === undefined;
       if (hasNoRowsLeft) quarantine.drop(origins.indexOf(change.origin, db), change.version);
     }
-    this.#after = changes.length < SLICE_CHANGES ? undefined : changes.at(-1);
+    this.#cursor = changes.length < SLICE_CHANGES ? undefined : changes.at(-1);
   }
 }

@@ -85,15 +85,15 @@ export class RemoteApplier {
       const effects: Effects = { rows: [], conflicts: [] };
       const quarantined: { change: Change; reason: string }[] = [];
       const forked: Change[] = [];
-      const stopped = new Set<OriginId>();
+      const deferredOrigins = new Set<OriginId>();
       let applied = 0;
       for (const change of changes) {
         if (holds(origins.holding(change.origin), change.version)) continue;
-        if (stopped.has(change.origin)) continue;
+        if (deferredOrigins.has(change.origin)) continue;
         const refusal = this.#tryApply(change, effects);
         if (refusal !== undefined) quarantined.push({ change, reason: refusal.reason });
         if (refusal?.isDeferred === true) {
-          stopped.add(change.origin);
+          deferredOrigins.add(change.origin);
           continue;
         }
         // The change is now either applied or in quarantine. In both cases, its version counts as held.
@@ -159,17 +159,17 @@ export class RemoteApplier {
    */
   #continuesChain(change: Change): boolean {
     const { origins } = this.#parts;
-    const before = origins.link(change.origin);
-    const isNext = before !== undefined && before.version === change.version - 1;
+    const previousLink = origins.link(change.origin);
+    const isNextVersion = previousLink !== undefined && previousLink.version === change.version - 1;
     const { chain } = change;
-    if (before !== undefined && before.version >= change.version) return true; // An older version is filling a gap.
+    if (previousLink !== undefined && previousLink.version >= change.version) return true; // An older version is filling a gap.
     origins.setLink(change.origin, chain === undefined ? undefined : { version: change.version, chain });
     // The chain can be checked only if the change directly follows the known link, and carries a hash itself.
-    return !isNext || chain === undefined || nextLink(before, change).chain === chain;
+    return !isNextVersion || chain === undefined || nextLink(previousLink, change).chain === chain;
   }
 
   /** Applies one change atomically. Returns undefined on success, or the reason why the change was rejected. */
-  #tryApply(change: Change, out: Effects, mode: ApplyMode = "whole"): Refusal | undefined {
+  #tryApply(change: Change, batchEffects: Effects, mode: ApplyMode = "whole"): Refusal | undefined {
     const { db, digest, origins, clock, transactions, fence, log } = this.#parts;
     // The origin's index is assigned outside the savepoint, so that rolling the change back does not undo it.
     const origin = origins.indexOf(change.origin, db);
@@ -185,8 +185,8 @@ export class RemoteApplier {
         clock.observe(observed);
         digest.add(table, key, difference);
       }
-      for (const row of effects.rows) out.rows.push(row);
-      for (const conflict of effects.conflicts) out.conflicts.push(conflict);
+      for (const row of effects.rows) batchEffects.rows.push(row);
+      for (const conflict of effects.conflicts) batchEffects.conflicts.push(conflict);
       return undefined;
     } catch (thrown) {
       if (transactions.isAbortedBy(thrown)) throw thrown;
@@ -198,10 +198,13 @@ export class RemoteApplier {
   #refuse(change: Change, origin: number, reason: string, mode: ApplyMode): Refusal {
     const { quarantine, limits } = this.#parts;
     if (mode === "part") return { reason, isDeferred: false };
-    const most = limits.quarantineBytesMax;
+    const bytesMax = limits.quarantineBytesMax;
     // The size limit does not apply to a retried change, which was already in the quarantine.
-    if (mode === "whole" && quarantine.bytes + change.body.length > most) {
-      return { reason: `${reason}; it was dropped, because the quarantine is full (${most} bytes)`, isDeferred: true };
+    if (mode === "whole" && quarantine.bytes + change.body.length > bytesMax) {
+      return {
+        reason: `${reason}; it was dropped, because the quarantine is full (${bytesMax} bytes)`,
+        isDeferred: true,
+      };
     }
     quarantine.put(origin, change, reason);
     return { reason, isDeferred: false };

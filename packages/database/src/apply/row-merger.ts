@@ -112,16 +112,16 @@ export class RowMerger {
   #decode({ origin, version }: Change, originIndex: number, row: RowChange): IncomingRow | undefined {
     const { dropped, limits } = this.#parts;
     const key = decodeKey(row.key, limits.rowBytesMax);
-    const named = this.#parts.rows.get(row.table);
-    const rows = named?.table.key.length === key.length ? named : undefined;
+    const tableOfSameName = this.#parts.rows.get(row.table);
+    const rows = tableOfSameName?.table.key.length === key.length ? tableOfSameName : undefined;
     assertKeyForm(rows, key, row.key);
     // The state is decoded even if it will lose, so that every replica rejects a malformed change, whatever rows it
     // has.
     const shape = rows?.table ?? NO_TABLE;
-    const sent = row.state && decodeState(shape, row.state, limits.rowBytesMax);
+    const receivedState = row.state && decodeState(shape, row.state, limits.rowBytesMax);
     if (dropped.isRowDropped(row.table, row.hlc)) return undefined;
     const stamp = { epoch: row.epoch, hlc: row.hlc, origin, version };
-    return { row, stamp, originIndex, key, rows, ...dropped.strip(row, shape, sent) };
+    return { row, stamp, originIndex, key, rows, ...dropped.strip(row, shape, receivedState) };
   }
 
   #readLocal({ row: { table, key: keyBytes }, key, rows }: IncomingRow): LocalRow {
@@ -205,8 +205,8 @@ export class RowMerger {
     // An `ownerIndex` of -1 means that the table has no owners. A claim or a hand-over would change the epoch.
     if (table.ownerIndex === -1 || before?.epoch !== after.epoch || before.origin === after.origin) return false;
     const { origins, owners } = this.#parts;
-    const isOwn = ({ origin }: Clock): boolean => origins.originOf(origin).startsWith(owners.self.node);
-    return isOwn(before) && !isOwn(after);
+    const isWrittenByThisNode = ({ origin }: Clock): boolean => origins.originOf(origin).startsWith(owners.self.node);
+    return isWrittenByThisNode(before) && !isWrittenByThisNode(after);
   }
 
   /**

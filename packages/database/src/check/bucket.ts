@@ -32,15 +32,15 @@ export interface Bucket {
 /** Scans the whole table, so it must not run on the main thread. A missing table counts as empty. */
 export function readBucket(db: Database, table: string, bucket: number): Bucket {
   return db.transaction(() => {
-    const found = tablesOf(db, parseSchema(readMeta(db, "schema") ?? "")).find(({ name }) => name === table);
+    const definition = tablesOf(db, parseSchema(readMeta(db, "schema") ?? "")).find(({ name }) => name === table);
     // Rows store their writer (origin) as a local index, but their hashes cover the writer's full id.
     const origins = new Map(db.prepare("SELECT idx, origin FROM _patina_origins").raw().all() as [number, string][]);
     const sums = new BigUint64Array(BUCKETS);
     const rows: BucketRow[] = [];
     const unknownColumns = new UnknownColumns(db);
-    for (const row of found === undefined ? [] : eachRow(db, found, unknownColumns)) {
-      if (found === undefined || bucketOf(row.keyBytes) !== bucket) continue;
-      const state = encodeState(found, row.values, row.unknownColumns);
+    for (const row of definition === undefined ? [] : eachRow(db, definition, unknownColumns)) {
+      if (definition === undefined || bucketOf(row.keyBytes) !== bucket) continue;
+      const state = encodeState(definition, row.values, row.unknownColumns);
       const stamp = row.clock && stampOf(row.clock, origins.get(row.clock.origin) ?? "");
       const hash = rowHash(table, row.keyBytes, stamp ?? UNSTAMPED, state);
       addHash(sums, row.keyBytes, hash);

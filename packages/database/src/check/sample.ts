@@ -16,7 +16,7 @@ export interface Sample {
   readonly differing: readonly string[];
 }
 
-type Found = [origin: string, version: bigint, hash: bigint, ...key: unknown[]];
+type SampledRow = [origin: string, version: bigint, hash: bigint, ...key: unknown[]];
 
 /**
  * Compares up to `perTable` rows of each table, in the order of their hashes, which is random. Opens both files
@@ -28,10 +28,10 @@ export function compareSample(restoredPath: string, livePath: string, perTable: 
   try {
     let compared = 0;
     const differing: string[] = [];
-    const inLive = new Set(parseSchema(readMeta(live, "schema") ?? "").tables.map(({ name }) => name));
-    for (const name of erasedSince(restored, live)) inLive.delete(name);
+    const comparableTables = new Set(parseSchema(readMeta(live, "schema") ?? "").tables.map(({ name }) => name));
+    for (const name of erasedSince(restored, live)) comparableTables.delete(name);
     for (const table of parseSchema(readMeta(restored, "schema") ?? "").tables) {
-      if (!inLive.has(table.name)) continue;
+      if (!comparableTables.has(table.name)) continue;
       const results = compareTable(restored, live, table, perTable);
       compared += results.length;
       if (results.includes(false)) differing.push(table.name);
@@ -44,14 +44,14 @@ export function compareSample(restoredPath: string, livePath: string, perTable: 
 }
 
 /** Returns one entry for each sampled row that has the same version in both databases: true if the hashes match. */
-function compareTable(restored: Database, live: Database, table: TableSchema, rows: number): boolean[] {
+function compareTable(restored: Database, live: Database, table: TableSchema, rowsMax: number): boolean[] {
   const key = table.key.map(quoteName);
   const select = `SELECT o.origin, _patina_version, _patina_hash, ${key.join(", ")} FROM ${quoteName(rowsTable(table.name))}
     JOIN _patina_origins o ON o.idx = _patina_origin`;
-  const sample = restored.prepare(`${select} ORDER BY _patina_hash LIMIT ?`).raw().all(rows) as Found[];
-  const find = live.prepare(`${select} WHERE ${key.map((column) => `${column} IS ?`).join(" AND ")}`).raw();
+  const sample = restored.prepare(`${select} ORDER BY _patina_hash LIMIT ?`).raw().all(rowsMax) as SampledRow[];
+  const readLiveRow = live.prepare(`${select} WHERE ${key.map((column) => `${column} IS ?`).join(" AND ")}`).raw();
   return sample.flatMap(([origin, version, hash, ...keyValues]) => {
-    const liveRow = find.get(...keyValues) as Found | undefined;
+    const liveRow = readLiveRow.get(...keyValues) as SampledRow | undefined;
     if (liveRow === undefined) return [];
     const [liveOrigin, liveVersion, liveHash] = liveRow;
     return liveOrigin === origin && liveVersion === version ? [liveHash === hash] : [];

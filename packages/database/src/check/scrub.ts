@@ -59,9 +59,9 @@ export function storedHashesAddUp(db: Database, digest: Digest): boolean {
   const tables = tablesIn(db);
   return digest.tables().every(([name, expected]) => {
     const table = tables.find((it) => it.name === name);
-    const known = table === undefined ? 0n : sum("_patina_hash", quoteName(table.rowsTable));
+    const tableSum = table === undefined ? 0n : sum("_patina_hash", quoteName(table.rowsTable));
     // The digest also covers the rows that the schema has no place for, which are kept in `_patina_aside`.
-    return sumText(known + sum("hash", "_patina_aside WHERE tbl = ?", name)) === expected;
+    return sumText(tableSum + sum("hash", "_patina_aside WHERE tbl = ?", name)) === expected;
   });
 }
 
@@ -70,20 +70,20 @@ function scrubTable(db: Database, name: string): ScrubFinding[] {
   const originOf = (index: number): string => origins.get(index) ?? "";
   // The table may have been dropped or created again since the names were read.
   const table = tablesIn(db).find((it) => it.name === name);
-  const total =
+  const bucketSums =
     table === undefined ? new BigUint64Array(BUCKETS) : sumRows(db, table, new UnknownColumns(db), originOf);
   // Rows that the schema has no place for are stored separately, but count towards the same digest.
   for (const { key, row } of new UnknownRows(db).rows(db, name)) {
-    addHash(total, key, rowHash(name, key, { ...row.clock, origin: originOf(row.clock.origin) }, row.state));
+    addHash(bucketSums, key, rowHash(name, key, { ...row.clock, origin: originOf(row.clock.origin) }, row.state));
   }
-  return differing(name, new Digest(db).buckets(name), Array.from(total, sumText));
+  return differingBuckets(name, new Digest(db).buckets(name), Array.from(bucketSums, sumText));
 }
 
 function tablesIn(db: Database): Table[] {
   return tablesOf(db, parseSchema(readMeta(db, "schema") ?? ""));
 }
 
-function differing(table: string, expected: readonly string[], found: readonly string[]): ScrubFinding[] {
+function differingBuckets(table: string, expected: readonly string[], found: readonly string[]): ScrubFinding[] {
   return expected.flatMap((sum, bucket) => {
     const actual = found[bucket] ?? "";
     return sum === actual ? [] : [{ table, bucket, expected: sum, found: actual }];
@@ -97,12 +97,12 @@ function sumRows(
   originOf: (index: number) => string,
 ): BigUint64Array {
   const sums = new BigUint64Array(BUCKETS);
-  for (const { keyBytes, values, clock, unknownColumns: own } of eachRow(db, table, unknownColumns)) {
+  for (const { keyBytes, values, clock, unknownColumns: unknownValues } of eachRow(db, table, unknownColumns)) {
     const stamp: Stamp | undefined = clock && { ...clock, origin: originOf(clock.origin) };
     // A row without a timestamp was inserted directly into the file. The digest lacks its hash, so the sums will
     // differ.
-    const known = stamp ?? { epoch: 0, hlc: 0n, origin: "", version: 0 };
-    addHash(sums, keyBytes, rowHash(table.name, keyBytes, known, encodeState(table, values, own)));
+    const stampToHash = stamp ?? { epoch: 0, hlc: 0n, origin: "", version: 0 };
+    addHash(sums, keyBytes, rowHash(table.name, keyBytes, stampToHash, encodeState(table, values, unknownValues)));
   }
   return sums;
 }

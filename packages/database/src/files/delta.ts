@@ -84,19 +84,21 @@ export function takeDelta(path: string, since: Holdings, deltaPath: string, limi
     if (problem !== undefined) return { kind: problem };
     const writer = new DeltaWriter(deltaPath);
     try {
-      const horizon = horizonOf(db);
+      const latestPurgedHlc = horizonOf(db);
       const { extractor } = extractorOf(db, origins);
       for (const [origin, holding] of origins.holdings()) {
-        let wanted = heldVersions(holding).subtract(heldVersions(since.get(origin) ?? NO_HOLDING));
-        while (!wanted.isEmpty) {
+        let remainingVersions = heldVersions(holding).subtract(heldVersions(since.get(origin) ?? NO_HOLDING));
+        while (!remainingVersions.isEmpty) {
           // Each round writes one part. The last argument says that no original changes are cached here.
-          const { changes, empty } = extractor.extract(origin, wanted, PART_BYTES, () => undefined);
+          const { changes, empty } = extractor.extract(origin, remainingVersions, PART_BYTES, () => undefined);
           // This write may be older than a tombstone that was purged here, but that the earlier checkpoint still has.
           // The write would then lose during a restore, and the restored rows would differ from this database's.
-          if (changes.some(({ hlc }) => hlc <= horizon)) return { kind: "collected" };
+          if (changes.some(({ hlc }) => hlc <= latestPurgedHlc)) return { kind: "collected" };
           writer.part(changes, empty.isEmpty ? undefined : { origin, versions: empty });
           if (writer.changes > limits.changesMax) return { kind: "too-long" };
-          wanted = wanted.subtract(empty).subtract(Ranges.from(changes.map(({ version }) => [version, version])));
+          remainingVersions = remainingVersions
+            .subtract(empty)
+            .subtract(Ranges.from(changes.map(({ version }) => [version, version])));
         }
       }
       return { kind: "delta", facts: readFacts(db), changes: writer.changes, bytes: writer.bytes };
@@ -121,11 +123,11 @@ function obstacleTo(db: Database, origins: Origins, since: Holdings): "behind" |
     origin: number;
     version: number;
   }[];
-  const isForgotten = collected.some(({ origin, version }) => {
-    const before = since.get(origins.originOf(origin)) ?? NO_HOLDING;
-    return before.head < version || !Ranges.of(1, version).intersect(before.gaps).isEmpty;
+  const needsPurgedTombstone = collected.some(({ origin, version }) => {
+    const checkpointHolding = since.get(origins.originOf(origin)) ?? NO_HOLDING;
+    return checkpointHolding.head < version || !Ranges.of(1, version).intersect(checkpointHolding.gaps).isEmpty;
   });
-  return isForgotten ? "collected" : undefined;
+  return needsPurgedTombstone ? "collected" : undefined;
 }
 
 /** An extractor for a read-only connection, and the tables by name. */
@@ -232,10 +234,10 @@ function readAll(file: number, length: number): Buffer | undefined {
   const bytes = Buffer.alloc(length);
   let at = 0;
   while (at < length) {
-    const read = readSync(file, bytes, at, length - at, null);
-    if (read === 0 && at === 0) return undefined;
-    if (read === 0) throw new MalformedError("it ends within a part");
-    at += read;
+    const bytesRead = readSync(file, bytes, at, length - at, null);
+    if (bytesRead === 0 && at === 0) return undefined;
+    if (bytesRead === 0) throw new MalformedError("it ends within a part");
+    at += bytesRead;
   }
   return bytes;
 }

@@ -43,11 +43,11 @@ export function checkCluster(db: Database, cluster: ClusterId, path: string): nu
 
 /** Returns the file's database id. A file that is new, restored or taken from another node is first given a new id. */
 export function adoptDbId(db: Database, node: NodeId, newDbId: () => DbId): DbId {
-  const known = readMeta(db, "db");
-  if (known !== undefined && readMeta(db, "node") === node) return known;
-  const fresh = newDbId();
-  db.transaction(() => nameDatabase(db, node, fresh))();
-  return fresh;
+  const storedId = readMeta(db, "db");
+  if (storedId !== undefined && readMeta(db, "node") === node) return storedId;
+  const newId = newDbId();
+  db.transaction(() => nameDatabase(db, node, newId))();
+  return newId;
 }
 
 /** Sets a database id that has no versions yet. Call it inside a transaction. */

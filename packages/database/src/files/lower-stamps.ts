@@ -30,12 +30,14 @@ type Lowered = (hlc: Hlc) => Hlc;
  * whether a value predates a dropped column or a change of owner.
  */
 export function lowerStamps(db: Database, now: Hlc): void {
-  const places = [
+  const timestampColumns = [
     ...STAMPED_TABLES.map((name) => [RESERVED_PREFIX + name, "hlc"] as const),
     ...tablesIn(db).map(({ rowsTable }) => [quoteName(rowsTable), "_patina_hlc"] as const),
   ];
-  const meta = STAMPED_META.map((key) => [key, BigInt(readMeta(db, key) ?? 0)] as const).filter(([, hlc]) => hlc > now);
-  const found = places.flatMap(
+  const futureMetaEntries = STAMPED_META.map((key) => [key, BigInt(readMeta(db, key) ?? 0)] as const).filter(
+    ([, hlc]) => hlc > now,
+  );
+  const futureTimestamps = timestampColumns.flatMap(
     ([table, column]) =>
       db
         .prepare(`SELECT DISTINCT ${column} FROM ${table} WHERE ${column} > ?`)
@@ -43,16 +45,18 @@ export function lowerStamps(db: Database, now: Hlc): void {
         .safeIntegers(true)
         .all(now) as Hlc[],
   );
-  const inOrder = [...new Set([...found, ...meta.map(([, hlc]) => hlc)])].sort((a, b) => Number(a - b));
-  const ticks = new Map(inOrder.map((hlc, at) => [hlc, now + BigInt(at + 1)]));
-  const lowered: Lowered = (hlc) => must(ticks.get(hlc), "a stamp from the future");
+  const inOrder = [...new Set([...futureTimestamps, ...futureMetaEntries.map(([, hlc]) => hlc)])].sort((a, b) =>
+    Number(a - b),
+  );
+  const replacements = new Map(inOrder.map((hlc, at) => [hlc, now + BigInt(at + 1)]));
+  const lowered: Lowered = (hlc) => must(replacements.get(hlc), "a stamp from the future");
   db.function("lowered", { safeIntegers: true }, (hlc) => lowered(hlc as Hlc));
   db.transaction(() => {
     // Rehashing must come first, because it finds the rows by their future timestamps.
     rehash(db, now, lowered);
-    for (const [table, column] of places)
+    for (const [table, column] of timestampColumns)
       db.prepare(`UPDATE ${table} SET ${column} = lowered(${column}) WHERE ${column} > ?`).run(now);
-    for (const [key, hlc] of meta) writeMeta(db, key, String(lowered(hlc)));
+    for (const [key, hlc] of futureMetaEntries) writeMeta(db, key, String(lowered(hlc)));
   })();
 }
 
@@ -60,7 +64,7 @@ export function lowerStamps(db: Database, now: Hlc): void {
 function rehash(db: Database, now: Hlc, lowered: Lowered): void {
   const origins = new Origins(db);
   const digest = new Digest(db);
-  const unknown = new UnknownRows(db);
+  const unknownRows = new UnknownRows(db);
   // Replaces the row's old hash in the digest, and returns the new hash for the caller to store.
   const replaceHash = (table: string, key: Uint8Array, clock: Omit<Clock, "hash">, state: Uint8Array): bigint => {
     const stamp = { ...clock, origin: origins.originOf(clock.origin) };
@@ -69,10 +73,10 @@ function rehash(db: Database, now: Hlc, lowered: Lowered): void {
     return hash;
   };
   for (const table of tablesIn(db)) {
-    const isRow = table.key.map((name) => `${quoteName(name)} = ?`).join(" AND ");
-    const update = db.prepare(`UPDATE ${quoteName(table.rowsTable)} SET _patina_hash = ? WHERE ${isRow}`);
+    const keyCondition = table.key.map((name) => `${quoteName(name)} = ?`).join(" AND ");
+    const update = db.prepare(`UPDATE ${quoteName(table.rowsTable)} SET _patina_hash = ? WHERE ${keyCondition}`);
     // Collect all updates first, because the connection cannot write while it iterates over rows.
-    const hashes = Array.from(rowsAfter(db, table, now), ({ key, keyBytes, clock, values, unknownColumns }) => [
+    const hashes = Array.from(rowsFromFuture(db, table, now), ({ key, keyBytes, clock, values, unknownColumns }) => [
       replaceHash(table.name, keyBytes, clock, encodeState(table, values, unknownColumns)),
       ...key,
     ]);
@@ -80,8 +84,8 @@ function rehash(db: Database, now: Hlc, lowered: Lowered): void {
   }
   // Do the same for the rows of tables that the schema lacks.
   const update = db.prepare("UPDATE _patina_aside SET hash = ? WHERE tbl = ? AND key = ?");
-  for (const table of unknown.tables()) {
-    for (const { key, row } of Array.from(unknown.rows(db, table)))
+  for (const table of unknownRows.tables()) {
+    for (const { key, row } of Array.from(unknownRows.rows(db, table)))
       if (row.clock.hlc > now) update.run(replaceHash(table, key, row.clock, row.state), table, key);
   }
   digest.flush(db);
@@ -100,12 +104,12 @@ export function beatenDeletions(db: Database, sound: Database, now: Hlc): RowWri
     .safeIntegers(true);
   const deletions: RowWrite[] = [];
   for (const table of tablesIn(db).filter(({ name, isHidden }) => !isHidden && !name.startsWith(RESERVED_PREFIX))) {
-    for (const { key, keyBytes, clock } of rowsAfter(db, table, now)) {
-      const deleted = readTombstone(sound, table.name, keyBytes);
+    for (const { key, keyBytes, clock } of rowsFromFuture(db, table, now)) {
+      const tombstone = readTombstone(sound, table.name, keyBytes);
       // Skip rows that were not deleted, or whose epochs differ: a change of owner decides regardless of the time.
-      if (deleted?.epoch !== clock.epoch) continue;
+      if (tombstone?.epoch !== clock.epoch) continue;
       const correctUntil = lastCorrectTimestamp.get(originNode(origins.originOf(clock.origin))) as Hlc | null;
-      if (correctUntil === null || deleted.hlc <= correctUntil) continue;
+      if (correctUntil === null || tombstone.hlc <= correctUntil) continue;
       const values = Object.fromEntries(table.key.map((name, at) => [name, key[at] ?? null]));
       deletions.push({ table: table.name, values, deleted: true, asOwner: true });
     }
@@ -113,7 +117,7 @@ export function beatenDeletions(db: Database, sound: Database, now: Hlc): RowWri
   return deletions;
 }
 
-function* rowsAfter(db: Database, table: Table, now: Hlc) {
+function* rowsFromFuture(db: Database, table: Table, now: Hlc) {
   for (const { clock, ...row } of eachRow(db, table, new UnknownColumns(db)))
     if (clock !== undefined && clock.hlc > now) yield { ...row, clock };
 }

@@ -79,21 +79,21 @@ export function salvage(path: string, since: Holdings, toPath: string, options: 
 
 /** Writes the lost rows and deletions to `file`, closes it, and returns their number. */
 function writeBeyond(path: string, since: Holdings, file: number, { restored, except = [] }: SalvageOptions): number {
-  let successor: Database | undefined;
+  let restoredDb: Database | undefined;
   try {
-    successor = restored === undefined ? undefined : new Database(restored, { readonly: true, fileMustExist: true });
+    restoredDb = restored === undefined ? undefined : new Database(restored, { readonly: true, fileMustExist: true });
     let rows = 0;
-    const take = (all: readonly SalvagedRow[]): void => {
-      const lines = all.filter(({ table }) => !except.includes(table));
+    const writeLines = (candidates: readonly SalvagedRow[]): void => {
+      const lines = candidates.filter(({ table }) => !except.includes(table));
       if (lines.length > 0) writeWhole(file, `${lines.map((line) => JSON.stringify(line)).join("\n")}\n`);
       rows += lines.length;
     };
-    forEachBeyond(path, since, take, successor && isMissingIn(successor));
-    if (restored !== undefined) forEachPurgedDeletion(path, restored, take);
+    forEachBeyond(path, since, writeLines, restoredDb && isMissingIn(restoredDb));
+    if (restored !== undefined) forEachPurgedDeletion(path, restored, writeLines);
     fsyncSync(file);
     return rows;
   } finally {
-    successor?.close();
+    restoredDb?.close();
     closeSync(file);
   }
 }
@@ -137,11 +137,13 @@ function forEachBeyond(
     const origins = new Origins(db);
     const { extractor, tables } = extractorOf(db, origins);
     for (const [origin, holding] of origins.holdings()) {
-      let wanted = heldVersions(holding).subtract(heldVersions(since.get(origin) ?? NO_HOLDING));
-      while (!wanted.isEmpty) {
-        const { changes, empty } = extractor.extract(origin, wanted, PART_BYTES, () => undefined);
+      let remainingVersions = heldVersions(holding).subtract(heldVersions(since.get(origin) ?? NO_HOLDING));
+      while (!remainingVersions.isEmpty) {
+        const { changes, empty } = extractor.extract(origin, remainingVersions, PART_BYTES, () => undefined);
         take(changes.flatMap((change) => linesOf(change, tables, isLost)));
-        wanted = wanted.subtract(empty).subtract(Ranges.from(changes.map(({ version }) => [version, version])));
+        remainingVersions = remainingVersions
+          .subtract(empty)
+          .subtract(Ranges.from(changes.map(({ version }) => [version, version])));
       }
     }
   } finally {
@@ -164,7 +166,7 @@ function forEachPurgedDeletion(path: string, restored: string, take: (lines: rea
     const quarantine = new Quarantine(db, origins);
     const at = new Date(hlcToMs(horizon)).toISOString();
     db.prepare("ATTACH ? AS restored").run(restored);
-    const isAside = db.prepare("SELECT 1 FROM main._patina_aside WHERE tbl = ? AND key = ?");
+    const findUnknownRow = db.prepare("SELECT 1 FROM main._patina_aside WHERE tbl = ? AND key = ?");
     for (const { name, rowsTable, key: columns, isHidden } of tables.values()) {
       const restoredColumns = db.prepare("SELECT name FROM pragma_table_info(?, 'restored')").pluck().all(rowsTable);
       if (isHidden || name.startsWith(RESERVED_PREFIX) || !columns.every((it) => restoredColumns.includes(it)))
@@ -183,7 +185,8 @@ function forEachPurgedDeletion(path: string, restored: string, take: (lines: rea
         // If the row's version was never applied here, its absence does not prove a deletion.
         if (!holds(origins.holding(origin), version) || quarantine.versions(origin).has(version)) continue;
         // Nothing was purged if the tombstone is still there, or if the row is stored outside its table.
-        if (readTombstone(db, name, keyBytes) !== undefined || isAside.get(name, keyBytes) !== undefined) continue;
+        if (readTombstone(db, name, keyBytes) !== undefined || findUnknownRow.get(name, keyBytes) !== undefined)
+          continue;
         const values = Object.fromEntries(columns.map((column, i) => [column, valueToJson(key[i] ?? null)]));
         take([{ table: name, values, deleted: true, origin, version, at, epoch: Number(epoch), forgotten: true }]);
       }

@@ -37,8 +37,8 @@ export class ChangeLog {
   readonly #db: Database;
   readonly #origins: Origins;
   readonly #reader: LogReader;
-  readonly #next: PreparedStatement;
-  readonly #drop: PreparedStatement;
+  readonly #readEntriesAfter: PreparedStatement;
+  readonly #deleteRange: PreparedStatement;
   readonly #lastPart: PreparedStatement;
   /** The number of keys in the log, both live and dead. */
   #keyCount: number;
@@ -54,13 +54,13 @@ export class ChangeLog {
     this.#origins = origins;
     this.#db = db;
     this.#reader = reader;
-    this.#next = db
+    this.#readEntriesAfter = db
       .prepare(
         `SELECT origin, version, part, count, keys FROM _patina_log
          WHERE (origin, version, part) > (?, ?, ?) ORDER BY origin, version, part`,
       )
       .raw();
-    this.#drop = db.prepare(
+    this.#deleteRange = db.prepare(
       `DELETE FROM _patina_log
        WHERE (origin, version, part) > (?, ?, ?) AND (origin, version, part) <= (?, ?, ?)`,
     );
@@ -128,38 +128,38 @@ export class ChangeLog {
   sweep(keysMax: number): void {
     const { after, kept } = this.#sweepProgress ?? { after: [-1, 0, 0], kept: 0 };
     const entries = this.#entriesAfter(after, keysMax);
-    const living = entries.map(([origin, version, , , bytes]) => {
+    const liveKeysByEntry = entries.map(([origin, version, , , bytes]) => {
       // `unheld` needs all keys of a version that is not held yet, even the dead ones.
       if (version > this.#origins.holding(this.#origins.originOf(origin)).head) return decodeKeys(bytes);
       return decodeKeys(bytes).filter((key) => this.#reader.isCurrent(origin, version, key));
     });
-    const checked = entries.reduce((total, [, , , count]) => total + count, 0);
-    const alive = living.reduce((total, { length }) => total + length, 0);
+    const checkedCount = entries.reduce((total, [, , , count]) => total + count, 0);
+    const liveCount = liveKeysByEntry.reduce((total, { length }) => total + length, 0);
     const [origin, version, part] = entries.at(-1) ?? after;
-    if (alive < checked) {
-      this.#drop.run(...after, origin, version, part);
-      entries.forEach((entry, i) => this.#putBack(entry, living[i] ?? []));
+    if (liveCount < checkedCount) {
+      this.#deleteRange.run(...after, origin, version, part);
+      entries.forEach((entry, i) => this.#putBack(entry, liveKeysByEntry[i] ?? []));
     }
-    this.#keyCount -= checked - alive;
-    this.#sweepProgress = { after: [origin, version, part], kept: kept + alive };
+    this.#keyCount -= checkedCount - liveCount;
+    this.#sweepProgress = { after: [origin, version, part], kept: kept + liveCount };
     // A batch that is not full has reached the end of the log.
-    if (checked < keysMax) this.#endSweep(this.#sweepProgress.kept);
+    if (checkedCount < keysMax) this.#endSweep(this.#sweepProgress.kept);
   }
 
   #putBack([origin, version, part]: Entry, keys: readonly LoggedKey[]): void {
     if (keys.length > 0) APPEND.on(this.#db).run(origin, version, part, keys.length, encodeKeys(keys));
   }
 
-  #endSweep(alive: number): void {
-    this.#liveKeyCount = alive;
-    this.#keyCount = alive;
+  #endSweep(liveCount: number): void {
+    this.#liveKeyCount = liveCount;
+    this.#keyCount = liveCount;
     this.#sweepProgress = undefined;
   }
 
   #entriesAfter(after: LogPosition, keysMax: number): Entry[] {
     const entries: Entry[] = [];
     let keys = 0;
-    for (const entry of this.#next.iterate(...after) as Iterable<Entry>) {
+    for (const entry of this.#readEntriesAfter.iterate(...after) as Iterable<Entry>) {
       entries.push(entry);
       const [, , , keyCount] = entry;
       keys += keyCount;

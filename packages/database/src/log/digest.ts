@@ -69,8 +69,8 @@ export class Digest {
 
   /** The sum over each table's buckets as 16 hex digits, sorted by name; tables without rows are left out. */
   tables(): [table: string, sum: string][] {
-    const all = [...this.#sums.keys()].map((table): [string, string] => [table, this.#totalOf(table)]);
-    return all.filter(([, sum]) => sum !== "").sort((a, b) => (a[0] < b[0] ? -1 : 1));
+    const totals = [...this.#sums.keys()].map((table): [string, string] => [table, this.#totalOf(table)]);
+    return totals.filter(([, sum]) => sum !== "").sort((a, b) => (a[0] < b[0] ? -1 : 1));
   }
 
   /** The sums of a table's buckets, 16 hex digits each. Comparing them shows where two tables differ. */
@@ -94,8 +94,8 @@ export class Digest {
 
   #totalOf(table: string): string {
     const isTouched = this.#touched.has(table);
-    const known = isTouched ? undefined : this.#totals.get(table);
-    if (known !== undefined) return known;
+    const cachedTotal = isTouched ? undefined : this.#totals.get(table);
+    if (cachedTotal !== undefined) return cachedTotal;
     const sums = this.#sumsOf(table);
     const total = sums.some((sum) => sum !== 0n) ? sumText(sums.reduce((all, sum) => all + sum, 0n)) : "";
     if (!isTouched) this.#totals.set(table, total);

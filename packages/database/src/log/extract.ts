@@ -67,52 +67,56 @@ export class Extractor {
     recent: Recent,
     lookups: LookupBudget = { left: Infinity },
   ): Extract {
-    const held = wanted.intersect(heldVersions(this.#origins.holding(origin)));
+    const availableVersions = wanted.intersect(heldVersions(this.#origins.holding(origin)));
     const changes: Change[] = [];
     let bytes = 0;
     let lastIncluded = Number.MAX_SAFE_INTEGER;
-    for (const read of this.#rebuildVersions(origin, held, recent)) {
-      if (read.change !== undefined) changes.push(read.change);
-      bytes += read.change?.body.length ?? 0;
-      lookups.left -= read.lookups;
+    for (const rebuilt of this.#rebuildVersions(origin, availableVersions, recent)) {
+      if (rebuilt.change !== undefined) changes.push(rebuilt.change);
+      bytes += rebuilt.change?.body.length ?? 0;
+      lookups.left -= rebuilt.lookups;
       if (bytes < bytesMax && lookups.left > 0) continue;
-      lastIncluded = read.version; // The rest is for the next request.
+      lastIncluded = rebuilt.version; // The rest is for the next request.
       break;
     }
     const sent = Ranges.from(changes.map(({ version }): Range => [version, version]));
     // Every version up to the stopping point that produced no change has been overwritten completely.
-    return { changes, empty: held.intersect(Ranges.of(1, lastIncluded)).subtract(sent) };
+    return { changes, empty: availableVersions.intersect(Ranges.of(1, lastIncluded)).subtract(sent) };
   }
 
   /** Yields versions in order. Versions without keys in the log are skipped, except for the last one of each range. */
-  *#rebuildVersions(origin: OriginId, held: Ranges, recent: Recent): Generator<RebuiltVersion, void, void> {
-    const index = this.#origins.knownIndex(origin);
-    if (index === undefined) return;
+  *#rebuildVersions(
+    origin: OriginId,
+    availableVersions: Ranges,
+    recent: Recent,
+  ): Generator<RebuiltVersion, void, void> {
+    const originIndex = this.#origins.knownIndex(origin);
+    if (originIndex === undefined) return;
     const quarantined = this.#quarantine.count > 0 ? this.#quarantine.versions(origin) : Ranges.empty;
-    for (const [first, last] of held.spans) {
+    for (const [first, last] of availableVersions.spans) {
       // Walk through the range, alternating between the log and the quarantine. `low` is the next version to read.
       let low = first;
       for (const [from, to] of quarantined.isEmpty ? [] : quarantined.intersect(Ranges.of(first, last)).spans) {
-        yield* this.#fromLog(origin, index, [low, from - 1], recent);
+        yield* this.#fromLog(origin, originIndex, [low, from - 1], recent);
         // The log may list some rows of a quarantined version, if a snapshot brought them. Each version is sent only
         // once, so the quarantined change is sent instead of those rows.
-        for (low = from; low <= to; low++) yield this.#fromQuarantine(origin, index, low);
+        for (low = from; low <= to; low++) yield this.#fromQuarantine(origin, originIndex, low);
       }
-      yield* this.#fromLog(origin, index, [low, last], recent);
+      yield* this.#fromLog(origin, originIndex, [low, last], recent);
       yield { version: last, change: undefined, lookups: 1 }; // Even an empty range costs a lookup.
     }
   }
 
   *#fromLog(
     origin: OriginId,
-    index: number,
+    originIndex: number,
     [low, high]: Range,
     recent: Recent,
   ): Generator<RebuiltVersion, void, void> {
-    for (const { version, keys } of this.#log.versions(index, low, high)) {
-      const rows = keys.flatMap((key) => this.#log.readIfCurrent(index, version, key) ?? []);
+    for (const { version, keys } of this.#log.versions(originIndex, low, high)) {
+      const rows = keys.flatMap((key) => this.#log.readIfCurrent(originIndex, version, key) ?? []);
       const rebuild = (): Change => {
-        const hlc = this.#fence.stampOf(index, rows);
+        const hlc = this.#fence.stampOf(originIndex, rows);
         return { origin, version, hlc, body: encodeBody(rows, hlc) };
       };
       // If the original has as many rows as are still current, none of its rows has been overwritten.
@@ -127,8 +131,8 @@ export class Extractor {
   }
 
   /** A quarantined change may be malformed, so its cost is estimated from its size instead of its number of rows. */
-  #fromQuarantine(origin: OriginId, index: number, version: number): RebuiltVersion {
-    const change = this.#quarantine.read(origin, index, version);
+  #fromQuarantine(origin: OriginId, originIndex: number, version: number): RebuiltVersion {
+    const change = this.#quarantine.read(origin, originIndex, version);
     const lookups = 1 + (change?.body.length ?? 0) / ROW_BYTES_USUAL;
     return { version, change: change && this.#supersededRows.removeFrom(change), lookups };
   }

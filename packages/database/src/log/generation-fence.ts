@@ -16,31 +16,31 @@ export class GenerationFence {
   readonly floor: Hlc;
   readonly #origins: Origins;
   /** The last version of each closed origin, keyed by the origin's local index. */
-  readonly #heads: ReadonlyMap<number, number>;
+  readonly #closedHeads: ReadonlyMap<number, number>;
 
   constructor(db: Database, origins: Origins) {
     this.floor = BigInt(readMeta(db, "floor") ?? 0);
     this.#origins = origins;
     const rows = db.prepare("SELECT origin, head FROM _patina_closed").all() as { origin: number; head: number }[];
-    this.#heads = new Map(rows.map(({ origin, head }) => [origin, head]));
+    this.#closedHeads = new Map(rows.map(({ origin, head }) => [origin, head]));
   }
 
   /**
    * Returns the timestamp for a change that is rebuilt from its rows. Rows can carry explicit timestamps below the
    * floor, so a change of this generation is raised above the floor. A peer's fence would otherwise reject it.
    */
-  stampOf(index: number, rows: readonly { readonly hlc: Hlc }[]): Hlc {
+  stampOf(originIndex: number, rows: readonly { readonly hlc: Hlc }[]): Hlc {
     const latest = rows.reduce<Hlc>((highest, { hlc }) => (hlc > highest ? hlc : highest), 0n);
     // The floor does not apply to closed origins, which are checked by version instead.
-    const passesFloor = this.#heads.has(index) || this.floor === 0n || latest > this.floor;
+    const passesFloor = this.#closedHeads.has(originIndex) || this.floor === 0n || latest > this.floor;
     return passesFloor ? latest : this.floor + 1n;
   }
 
   /** Why the change belongs to the old generation; undefined if it may be merged. */
   refusal({ origin, version, hlc }: Change): string | undefined {
     if (this.floor === 0n) return undefined;
-    const index = this.#origins.knownIndex(origin);
-    const head = index === undefined ? undefined : this.#heads.get(index);
+    const originIndex = this.#origins.knownIndex(origin);
+    const head = originIndex === undefined ? undefined : this.#closedHeads.get(originIndex);
     if (head !== undefined) {
       return version > head ? `its origin ended at version ${head}, when this generation began` : undefined;
     }

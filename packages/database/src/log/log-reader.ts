@@ -66,10 +66,10 @@ export class LogReader {
   /** Whether `readIfCurrent` would find the row. */
   isCurrent(origin: number, version: number, logged: LoggedKey): boolean {
     const rows = this.#rows.get(logged.table);
-    const columns = decodeKey(logged.key, logged.key.length);
+    const keyValues = decodeKey(logged.key, logged.key.length);
     // Try a fast query first. It gives undefined if the row is not in its table, for example because it was deleted.
     const isWrittenByVersion =
-      rows?.table.key.length === columns.length ? rows.isWrittenBy(columns, origin, version) : undefined;
+      rows?.table.key.length === keyValues.length ? rows.isWrittenBy(keyValues, origin, version) : undefined;
     return isWrittenByVersion ?? this.#readRow(origin, version, logged) !== undefined;
   }
 
@@ -77,9 +77,9 @@ export class LogReader {
   #readRow(origin: number, version: number, { table, key }: LoggedKey): RowChange | undefined {
     const isOfVersion = (clock: Clock): boolean => clock.origin === origin && clock.version === version;
     const rows = this.#rows.get(table);
-    const columns = decodeKey(key, key.length);
+    const keyValues = decodeKey(key, key.length);
     // A key with a different number of columns belongs to another definition of the table.
-    const row = rows?.table.key.length === columns.length ? rows.read(columns, key) : undefined;
+    const row = rows?.table.key.length === keyValues.length ? rows.read(keyValues, key) : undefined;
     if (rows !== undefined && row?.clock !== undefined) {
       if (!isOfVersion(row.clock)) return undefined;
       const { epoch, hlc } = row.clock;

@@ -77,15 +77,15 @@ export class Origins {
 
   /** Reloads the origins that a rolled-back transaction may have changed. */
   reload(): void {
-    const suspects = new Set([...this.#flushed, ...this.#changed]);
+    const staleStates = new Set([...this.#flushed, ...this.#changed]);
     this.#changed.clear();
     this.#flushed = [];
-    for (const known of suspects) {
-      this.#byOrigin.delete(known.origin);
-      this.#byIndex.delete(known.index);
-      this.#incomplete.delete(known);
+    for (const state of staleStates) {
+      this.#byOrigin.delete(state.origin);
+      this.#byIndex.delete(state.index);
+      this.#incomplete.delete(state);
     }
-    for (const { origin } of suspects) {
+    for (const { origin } of staleStates) {
       const row = READ.on(this.#db).get(origin) as Stored | undefined;
       if (row === undefined) this.#held.set(origin, NO_HOLDING);
       else this.#remember(originStateOf(row));
@@ -115,8 +115,8 @@ export class Origins {
 
   /** Returns the origin's local index, and assigns one on first use. Call it inside a transaction. */
   indexOf(origin: OriginId, db: Database): number {
-    const known = this.#byOrigin.get(origin);
-    if (known !== undefined) return known.index;
+    const state = this.#byOrigin.get(origin);
+    if (state !== undefined) return state.index;
     const { lastInsertRowid } = INSERT.on(db).run(origin);
     const fresh = { origin, holding: NO_HOLDING, dependsOn: 0, hlc: 0n, link: FIRST_LINK };
     const added = this.#remember({ index: Number(lastInsertRowid), ...fresh });
@@ -142,42 +142,42 @@ export class Origins {
   /** Marks versions as held. The next `flush` of the same transaction writes it to disk. */
   hold(origin: OriginId, versions: Ranges, hlc: Hlc, db: Database): void {
     this.indexOf(origin, db); // Registers the origin if it is new.
-    const known = must(this.#byOrigin.get(origin), "an origin just numbered");
-    known.holding = withVersions(known.holding, versions);
-    if (hlc > known.hlc) known.hlc = hlc;
-    this.#changed.add(known);
-    this.#updateDerivedState(known);
+    const state = must(this.#byOrigin.get(origin), "an origin just numbered");
+    state.holding = withVersions(state.holding, versions);
+    if (hlc > state.hlc) state.hlc = hlc;
+    this.#changed.add(state);
+    this.#updateDerivedState(state);
   }
 
   /** Records the timestamp of a row that was merged from a snapshot, without marking its version as held. */
   noteStamp(origin: OriginId, hlc: Hlc): void {
-    const known = must(this.#byOrigin.get(origin), "an origin with a merged row");
-    if (hlc <= known.hlc) return;
-    known.hlc = hlc;
-    this.#changed.add(known);
+    const state = must(this.#byOrigin.get(origin), "an origin with a merged row");
+    if (hlc <= state.hlc) return;
+    state.hlc = hlc;
+    this.#changed.add(state);
   }
 
   /** The end of the origin's hash chain; undefined if it is not known. */
   link(origin: OriginId): Link | undefined {
-    const known = this.#byOrigin.get(origin);
-    return known === undefined ? FIRST_LINK : known.link;
+    const state = this.#byOrigin.get(origin);
+    return state === undefined ? FIRST_LINK : state.link;
   }
 
   /** Records the hash chain's link for the version just applied. Pass undefined if the version arrived without one. */
   setLink(origin: OriginId, link: Link | undefined): void {
-    const known = must(this.#byOrigin.get(origin), "an origin that is held");
-    known.link = link;
-    this.#changed.add(known);
+    const state = must(this.#byOrigin.get(origin), "an origin that is held");
+    state.link = link;
+    this.#changed.add(state);
   }
 
   /** Records that the replica is incomplete until it holds the origin's versions up to `head`. */
   dependOn(origin: OriginId, head: number, db: Database): void {
     this.indexOf(origin, db); // Registers the origin if it is new.
-    const known = must(this.#byOrigin.get(origin), "an origin just numbered");
-    if (head <= known.dependsOn || holdsUpTo(known.holding, head)) return;
-    known.dependsOn = head;
-    this.#changed.add(known);
-    this.#updateDerivedState(known);
+    const state = must(this.#byOrigin.get(origin), "an origin just numbered");
+    if (head <= state.dependsOn || holdsUpTo(state.holding, head)) return;
+    state.dependsOn = head;
+    this.#changed.add(state);
+    this.#updateDerivedState(state);
   }
 
   /** Whether the database holds every version that its rows depend on. */
@@ -187,10 +187,10 @@ export class Origins {
 
   /** Stops waiting for the origin's missing versions, for example because their writer is permanently lost. */
   dropDependency(origin: OriginId): void {
-    const known = must(this.#byOrigin.get(origin), "an origin with a dependency");
-    known.dependsOn = 0;
-    this.#changed.add(known);
-    this.#updateDerivedState(known);
+    const state = must(this.#byOrigin.get(origin), "an origin with a dependency");
+    state.dependsOn = 0;
+    this.#changed.add(state);
+    this.#updateDerivedState(state);
   }
 
   /** Returns each origin's latest version that the database either holds or depends on. */
@@ -209,17 +209,17 @@ export class Origins {
     this.#changed.clear();
   }
 
-  #updateDerivedState(known: OriginState): void {
-    this.#held.set(known.origin, known.holding);
-    if (holdsUpTo(known.holding, known.dependsOn)) this.#incomplete.delete(known);
-    else this.#incomplete.add(known);
+  #updateDerivedState(state: OriginState): void {
+    this.#held.set(state.origin, state.holding);
+    if (holdsUpTo(state.holding, state.dependsOn)) this.#incomplete.delete(state);
+    else this.#incomplete.add(state);
   }
 
-  #remember(known: OriginState): OriginState {
-    this.#byOrigin.set(known.origin, known);
-    this.#byIndex.set(known.index, known);
-    this.#updateDerivedState(known);
-    return known;
+  #remember(state: OriginState): OriginState {
+    this.#byOrigin.set(state.origin, state);
+    this.#byIndex.set(state.index, state);
+    this.#updateDerivedState(state);
+    return state;
   }
 }
 

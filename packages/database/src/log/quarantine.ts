@@ -49,14 +49,14 @@ export class Quarantine implements Mirror {
   constructor(db: Database, origins: Origins) {
     this.#origins = origins;
     const raw = (sql: string): PreparedStatement => db.prepare(sql).raw().safeIntegers(true);
-    const after = "FROM _patina_quarantine WHERE (origin, version) > (?, ?) ORDER BY origin, version LIMIT ?";
+    const pageClause = "FROM _patina_quarantine WHERE (origin, version) > (?, ?) ORDER BY origin, version LIMIT ?";
     this.#put = db.prepare("INSERT INTO _patina_quarantine VALUES (?, ?, ?, ?, ?)");
     this.#drop = db.prepare("DELETE FROM _patina_quarantine WHERE origin = ? AND version = ?");
     this.#read = raw("SELECT hlc, body FROM _patina_quarantine WHERE origin = ? AND version = ?");
     this.#list = raw(
-      `SELECT origin, version, hlc, reason, length(body), coalesce(substr(body, 1, ${SEARCHED_BYTES_MAX}), x'') ${after}`,
+      `SELECT origin, version, hlc, reason, length(body), coalesce(substr(body, 1, ${SEARCHED_BYTES_MAX}), x'') ${pageClause}`,
     );
-    this.#next = raw(`SELECT origin, version, hlc, body ${after}`);
+    this.#next = raw(`SELECT origin, version, hlc, body ${pageClause}`);
     this.#versions = db.prepare("SELECT version FROM _patina_quarantine WHERE origin = ?").pluck();
     this.#measure = db.prepare(
       "SELECT count(*) AS count, coalesce(sum(length(body)), 0) AS bytes FROM _patina_quarantine",
@@ -76,10 +76,10 @@ export class Quarantine implements Mirror {
   /** Removes a change, given its origin's local index. Returns false if the change is not in quarantine. */
   drop(origin: number, version: number): boolean {
     const { count, bytes } = this.#measured();
-    const gone = count === 0 ? undefined : (this.#bytesOf.get(origin, version) as number | undefined);
-    if (gone === undefined) return false;
+    const removedBytes = count === 0 ? undefined : (this.#bytesOf.get(origin, version) as number | undefined);
+    if (removedBytes === undefined) return false;
     this.#drop.run(origin, version);
-    this.#size = { count: count - 1, bytes: bytes - gone };
+    this.#size = { count: count - 1, bytes: bytes - removedBytes };
     return true;
   }
 

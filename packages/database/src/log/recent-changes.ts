@@ -19,17 +19,17 @@ const BYTES_AT_FIRST = 64 << 10;
 
 export class RecentChanges {
   readonly #bytesMax: number;
-  #bytes: Uint8Array;
+  #buffer: Uint8Array;
   readonly #byOrigin = new Map<OriginId, Map<number, Recent>>();
   /** The changes in the order of arrival. Entries before `#first` are gone. */
   #order: (Recent | undefined)[] = [];
   #first = 0;
   /** Where the next change's bytes go. */
-  #next = 0;
+  #writeOffset = 0;
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
-    this.#bytes = new Uint8Array(Math.min(BYTES_AT_FIRST, bytesMax));
+    this.#buffer = new Uint8Array(Math.min(BYTES_AT_FIRST, bytesMax));
   }
 
   /** Adds a change. A version that is here already keeps its bytes. */
@@ -39,7 +39,7 @@ export class RecentChanges {
     const room = changeBytes(change);
     if (room > this.#bytesMax || this.#byOrigin.get(origin)?.has(version) === true) return;
     const start = this.#makeRoom(room);
-    this.#bytes.set(body, start);
+    this.#buffer.set(body, start);
     const recent = { origin, version, hlc, start, length: body.length, ...(chain === undefined ? {} : { chain }) };
     const changes = this.#byOrigin.get(origin);
     if (changes === undefined) this.#byOrigin.set(origin, new Map([[version, recent]]));
@@ -49,22 +49,22 @@ export class RecentChanges {
 
   /** Reserves `room` bytes and returns their offset. The oldest changes are evicted if they are in the way. */
   #makeRoom(room: number): number {
-    while (this.#next + room > this.#bytes.length && this.#bytes.length < this.#bytesMax) this.#grow();
+    while (this.#writeOffset + room > this.#buffer.length && this.#buffer.length < this.#bytesMax) this.#grow();
     // A change is never split. If it does not fit at the end, give up the rest of the buffer and wrap around.
-    if (this.#next + room > this.#bytes.length) {
-      this.#dropWithin(this.#next, this.#bytes.length);
-      this.#next = 0;
+    if (this.#writeOffset + room > this.#buffer.length) {
+      this.#dropWithin(this.#writeOffset, this.#buffer.length);
+      this.#writeOffset = 0;
     }
-    const start = this.#next;
-    this.#next += room;
-    this.#dropWithin(start, this.#next);
+    const start = this.#writeOffset;
+    this.#writeOffset += room;
+    this.#dropWithin(start, this.#writeOffset);
     return start;
   }
 
   #grow(): void {
-    const before = this.#bytes;
-    this.#bytes = new Uint8Array(Math.min(2 * before.length, this.#bytesMax));
-    this.#bytes.set(before);
+    const before = this.#buffer;
+    this.#buffer = new Uint8Array(Math.min(2 * before.length, this.#bytesMax));
+    this.#buffer.set(before);
   }
 
   /** Evicts the oldest changes for as long as they start within this range of the buffer. */
@@ -96,7 +96,7 @@ export class RecentChanges {
     const recent = this.#byOrigin.get(origin)?.get(version);
     if (recent === undefined) return undefined;
     const { hlc, start, length, chain } = recent;
-    const body = this.#bytes.slice(start, start + length);
+    const body = this.#buffer.slice(start, start + length);
     return { origin, version, hlc, body, ...(chain === undefined ? {} : { chain }) };
   }
 }

@@ -76,27 +76,27 @@ export class SnapshotReader {
   /** Reads about `bytesMax` bytes of rows, starting after the cursor or at the beginning. */
   piece(after: Uint8Array | undefined, bytesMax: number): SnapshotPiece {
     let cursor = after === undefined ? START : this.#decode(after);
-    const groups = new Map<string, { origin: OriginId; index: number; version: number; rows: RowChange[] }>();
+    const rowsByVersion = new Map<string, { origin: OriginId; index: number; version: number; rows: RowChange[] }>();
     let bytes = 0;
     while (cursor.phase < END && bytes < bytesMax) {
       // This stays undefined if the rest of the table fits into the piece.
-      let next: Cursor | undefined;
+      let stoppedAt: Cursor | undefined;
       for (const { row, clock } of this.#read(cursor)) {
         if (clock === undefined) continue;
         const id = `${clock.origin}:${clock.version}`;
         const origin = this.#parts.origins.originOf(clock.origin);
-        const group = groups.get(id) ?? { origin, index: clock.origin, version: clock.version, rows: [] };
+        const group = rowsByVersion.get(id) ?? { origin, index: clock.origin, version: clock.version, rows: [] };
         group.rows.push(row);
-        groups.set(id, group);
+        rowsByVersion.set(id, group);
         bytes += row.key.length + (row.state?.length ?? 0) + row.table.length;
         if (bytes < bytesMax) continue;
         // The size is checked after every row, because a single row can be a megabyte long.
-        next = { phase: cursor.phase, table: row.table, key: row.key };
+        stoppedAt = { phase: cursor.phase, table: row.table, key: row.key };
         break;
       }
-      cursor = next ?? this.#afterTable(cursor);
+      cursor = stoppedAt ?? this.#afterTable(cursor);
     }
-    const changes = [...groups.values()].map(({ origin, index, version, rows }): Change => {
+    const changes = [...rowsByVersion.values()].map(({ origin, index, version, rows }): Change => {
       // The change gets the latest timestamp of its rows, raised if a peer would take it for a write from before a
       // restore.
       const hlc = this.#parts.fence.stampOf(index, rows);
@@ -120,12 +120,12 @@ export class SnapshotReader {
   *#read(cursor: Cursor): Generator<SnapshotRow, void, void> {
     const { rows, marks, db } = this.#parts;
     const table = rows.get(cursor.table)?.table;
-    let read: Iterable<SnapshotRow>;
+    let source: Iterable<SnapshotRow>;
     // The start cursor names no table, so it yields nothing, and `#afterTable` then moves on to the first table.
-    if (cursor.phase === TABLES) read = table === undefined ? [] : this.#knownRows(table, cursor.key);
-    else if (cursor.phase === UNKNOWN_ROWS) read = this.#unknownRows(cursor);
-    else read = this.#tombstones(cursor);
-    for (const { row, clock } of read) {
+    if (cursor.phase === TABLES) source = table === undefined ? [] : this.#knownRows(table, cursor.key);
+    else if (cursor.phase === UNKNOWN_ROWS) source = this.#unknownRows(cursor);
+    else source = this.#tombstones(cursor);
+    for (const { row, clock } of source) {
       // The ownership mark (the hand-over timestamp and the last owner) is replicated together with the row.
       const mark = marks.read(db, row.table, row.key, row.epoch);
       yield { row: mark === undefined ? row : { ...row, ...mark }, clock };
@@ -138,9 +138,9 @@ export class SnapshotReader {
     const columns = [key, ...table.values.map(({ column }) => quoteName(column)), ...CLOCK_COLUMNS].join(", ");
     const from = after.length === 0 ? "" : `WHERE (${key}) > (${table.key.map(() => "?").join(", ")})`;
     const sql = `SELECT ${columns} FROM ${quoteName(table.rowsTable)} ${from} ORDER BY ${key}`;
-    for (const each of this.#each(sql, after.length === 0 ? [] : decodeKey(after, CURSOR_BYTES_MAX))) {
-      const keyBytes = encodeKey(each.slice(0, table.key.length));
-      const values = each.slice(table.key.length);
+    for (const cells of this.#iterate(sql, after.length === 0 ? [] : decodeKey(after, CURSOR_BYTES_MAX))) {
+      const keyBytes = encodeKey(cells.slice(0, table.key.length));
+      const values = cells.slice(table.key.length);
       const clock = clockOf(values, table.values.length);
       const state = encodeState(table, values, unknownData.columns.read(db, table.name, keyBytes));
       const { epoch, hlc } = clock ?? { epoch: 0, hlc: 0n };
@@ -165,7 +165,7 @@ export class SnapshotReader {
   /** Reads unknown rows or tombstones. Their queries differ only in the final column, which is returned as `last`. */
   *#engineRows(select: string, table: string, key: Uint8Array) {
     const sql = `${select} WHERE (tbl, key) > (?, ?) ORDER BY tbl, key`;
-    for (const [tbl, keyBytes, epoch, hlc, origin, version, last] of this.#each(sql, [table, key])) {
+    for (const [tbl, keyBytes, epoch, hlc, origin, version, last] of this.#iterate(sql, [table, key])) {
       const clock = { epoch: Number(epoch), hlc: hlc as bigint, origin: Number(origin), version: Number(version) };
       yield {
         row: { table: tbl as string, key: keyBytes as Uint8Array, epoch: clock.epoch, hlc: clock.hlc },
@@ -175,7 +175,7 @@ export class SnapshotReader {
     }
   }
 
-  #each(sql: string, params: readonly SqlValue[]): Iterable<SqlValue[]> {
+  #iterate(sql: string, params: readonly SqlValue[]): Iterable<SqlValue[]> {
     let statement = this.#statements.get(sql);
     if (statement === undefined) {
       statement = this.#parts.db.prepare(sql).raw().safeIntegers(true);

@@ -32,10 +32,10 @@ export class SupersededRows {
   removeFrom(change: Change): Change | undefined {
     const rows = this.#rowsOf(change);
     // A snapshot may already have brought some of the change's own rows. Those compare as equal, and are kept.
-    const left = rows?.filter((row) => this.#compare(change, row) >= 0);
-    if (left === undefined || left.length === rows?.length) return change;
+    const remainingRows = rows?.filter((row) => this.#compare(change, row) >= 0);
+    if (remainingRows === undefined || remainingRows.length === rows?.length) return change;
     const { origin, version, hlc } = change;
-    return left.length === 0 ? undefined : { origin, version, hlc, body: encodeBody(left, hlc) };
+    return remainingRows.length === 0 ? undefined : { origin, version, hlc, body: encodeBody(remainingRows, hlc) };
   }
 
   #rowsOf({ body, hlc }: Change): readonly RowChange[] | undefined {
@@ -50,9 +50,9 @@ export class SupersededRows {
   /** Negative if the local state wins, 0 if it is this very row, positive if the row would win. */
   #compare({ origin, version }: Change, { table, key, epoch, hlc }: RowChange): number {
     if (this.#parts.dropped.isRowDropped(table, hlc)) return -1;
-    const here = this.#clockOf(table, key);
-    if (here === undefined) return 1;
-    const localStamp = { ...here, origin: this.#parts.origins.originOf(here.origin) };
+    const localClock = this.#clockOf(table, key);
+    if (localClock === undefined) return 1;
+    const localStamp = { ...localClock, origin: this.#parts.origins.originOf(localClock.origin) };
     return compareStamps({ epoch, hlc, origin, version }, localStamp);
   }
 

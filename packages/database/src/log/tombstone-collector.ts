@@ -74,9 +74,9 @@ type Row = [
 
 export class TombstoneCollector {
   readonly #db: Database;
-  readonly #next: PreparedStatement;
+  readonly #readBatch: PreparedStatement;
   readonly #noteCollected: PreparedStatement;
-  readonly #beyond: PreparedStatement;
+  readonly #readAtOffset: PreparedStatement;
   /** The latest stable version of each origin, keyed by the origin's local index. */
   #stable: ReadonlyMap<number, number> = new Map();
   #held: Held = { heads: new Map(), unheld: new Set() };
@@ -91,7 +91,7 @@ export class TombstoneCollector {
   /** The number of tombstones that are never purged, as counted by the last pass. */
   #keptForEver = 0;
   /** Where the current pass continues; undefined between passes. */
-  #after: readonly [tbl: string, key: Uint8Array] | undefined;
+  #cursor: readonly [tbl: string, key: Uint8Array] | undefined;
   /** The latest timestamp among the tombstones that the current batch has purged. */
   #latestPurged: Hlc = 0n;
   /** Increases whenever more may have been purged, so that callers can invalidate their caches. */
@@ -106,7 +106,7 @@ export class TombstoneCollector {
     // Every purged version should be among the settled ones. If it is not, an earlier release did the purging.
     if (!coversHeads(this.settled(), purged)) db.exec(BACKFILL_SETTLED);
     // The last column tells whether the row has changed its owner, in which case its mark has a hand-over timestamp.
-    this.#next = db
+    this.#readBatch = db
       .prepare(
         `SELECT tbl, key, hlc, origin, version, app, EXISTS (
            SELECT 1 FROM _patina_marks AS mark
@@ -116,7 +116,7 @@ export class TombstoneCollector {
       )
       .raw()
       .safeIntegers(true);
-    this.#beyond = db.prepare("SELECT 1 FROM _patina_tombstones LIMIT 1 OFFSET CAST(? AS INTEGER)");
+    this.#readAtOffset = db.prepare("SELECT 1 FROM _patina_tombstones LIMIT 1 OFFSET CAST(? AS INTEGER)");
     this.#noteCollected = db.prepare(
       "INSERT INTO _patina_collected VALUES (?, ?) ON CONFLICT DO UPDATE SET version = max(version, excluded.version)",
     );
@@ -124,12 +124,12 @@ export class TombstoneCollector {
 
   /** Whether a pass is running and is not paused. */
   get isDue(): boolean {
-    return this.#after !== undefined && this.#stable.size > 0;
+    return this.#cursor !== undefined && this.#stable.size > 0;
   }
 
   /** Whether there are more than `keptMax / 2` tombstones, not counting those that are never purged. */
   get isHalfFull(): boolean {
-    return this.#beyond.get(this.#keptForEver + Math.floor(this.#keptMax / 2)) !== undefined;
+    return this.#readAtOffset.get(this.#keptForEver + Math.floor(this.#keptMax / 2)) !== undefined;
   }
 
   /** Suspends the current pass until the next call of `begin`. */
@@ -146,13 +146,13 @@ export class TombstoneCollector {
     this.#stable = stable;
     this.#before = before;
     this.#beforeIfMany = beforeIfMany;
-    this.#after ??= ["", new Uint8Array()];
+    this.#cursor ??= ["", new Uint8Array()];
   }
 
   /** Checks up to `rowsMax` tombstones, and purges those that qualify. Call it inside a transaction. */
   sweep(rowsMax: number): void {
-    if (this.#after === undefined) return;
-    const rows = this.#next.all(...this.#after, rowsMax) as Row[];
+    if (this.#cursor === undefined) return;
+    const rows = this.#readBatch.all(...this.#cursor, rowsMax) as Row[];
     this.#latestPurged = 0n;
     for (const row of rows) {
       const isUnneeded = this.#isUnneeded(row);
@@ -161,8 +161,8 @@ export class TombstoneCollector {
     }
     if (this.#latestPurged > 0n) this.raiseHorizon(this.#latestPurged, this.#held.heads);
     const last = rows.at(-1);
-    this.#after = last === undefined || rows.length < rowsMax ? undefined : [last[0], last[1]];
-    if (this.#after === undefined) this.#updateRetention();
+    this.#cursor = last === undefined || rows.length < rowsMax ? undefined : [last[0], last[1]];
+    if (this.#cursor === undefined) this.#updateRetention();
   }
 
   /**
@@ -196,9 +196,12 @@ export class TombstoneCollector {
     const { count, unneeded, oldest, forEver } = this.#kept;
     this.#keptForEver = forEver;
     this.#kept = noneKept();
-    const left = Math.max(0, this.#keptMax - (count - unneeded));
+    const roomForUnneeded = Math.max(0, this.#keptMax - (count - unneeded));
     // If only half of the unneeded tombstones fit, for example, keep the newer half of the period that they span.
-    this.#retention = unneeded <= left ? undefined : ((this.#beforeIfMany - oldest) * BigInt(left)) / BigInt(unneeded);
+    this.#retention =
+      unneeded <= roomForUnneeded
+        ? undefined
+        : ((this.#beforeIfMany - oldest) * BigInt(roomForUnneeded)) / BigInt(unneeded);
   }
 
   /** Records that a tombstone of this version has been purged. Call it inside a transaction. */
@@ -220,9 +223,9 @@ export class TombstoneCollector {
   /** Advances the horizon and the settled versions after a purge. Call it inside a transaction. */
   raiseHorizon(horizon: Hlc, settled: Heads): void {
     this.revision++;
-    const before = this.settled();
-    if (!coversHeads(before, settled))
-      writeMeta(this.#db, SETTLED, JSON.stringify(Object.fromEntries(greatestHeads(before, settled))));
+    const settledSoFar = this.settled();
+    if (!coversHeads(settledSoFar, settled))
+      writeMeta(this.#db, SETTLED, JSON.stringify(Object.fromEntries(greatestHeads(settledSoFar, settled))));
     if (horizon > this.horizon) writeMeta(this.#db, HORIZON, String(horizon));
   }
 

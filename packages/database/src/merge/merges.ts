@@ -93,18 +93,18 @@ export class Merges {
    * Ends the merge in one transaction, and records the peer's versions as held (received). If `purgeRecord` is given,
    * this replica also adopts the peer's record of purged tombstones.
    */
-  finish(held: ReadonlyMap<OriginId, Ranges>, forgetting: PurgeRecord | undefined): void {
+  finish(peerVersions: ReadonlyMap<OriginId, Ranges>, purgeRecord: PurgeRecord | undefined): void {
     const { origins, plain, clock } = this.#context;
     this.#write("NORMAL", () => {
-      for (const [origin, versions] of held)
+      for (const [origin, versions] of peerVersions)
         this.#hold(origin, versions.subtract(heldVersions(origins.holding(origin))));
-      if (forgetting === undefined) return;
-      for (const [origin, version] of forgetting.heads)
+      if (purgeRecord === undefined) return;
+      for (const [origin, version] of purgeRecord.heads)
         this.#collector.recordPurged(origins.indexOf(origin, plain), version);
-      this.#collector.raiseHorizon(forgetting.horizon, forgetting.settled);
-      for (const [origin, versions] of held) this.#releaseQuarantined(origin, versions);
+      this.#collector.raiseHorizon(purgeRecord.horizon, purgeRecord.settled);
+      for (const [origin, versions] of peerVersions) this.#releaseQuarantined(origin, versions);
     });
-    clock.observe(forgetting?.horizon ?? 0n); // A recreated row must get a later timestamp than its deletion.
+    clock.observe(purgeRecord?.horizon ?? 0n); // A recreated row must get a later timestamp than its deletion.
   }
 
   /**

@@ -25,7 +25,7 @@ export class RowSweep {
   /** The tables that remain to be scanned. Undefined stands for the rows of unknown tables. */
   readonly #remainingTables: (string | undefined)[];
   /** The key of the last row scanned in the current table. It is empty at the start of a table. */
-  #after: readonly SqlValue[] = [];
+  #lastKey: readonly SqlValue[] = [];
 
   constructor(context: DatabaseContext) {
     this.#context = context;
@@ -46,37 +46,38 @@ export class RowSweep {
     // `table` is undefined for the rows of unknown tables. Those are in `_patina_aside`, keyed by table name and
     // encoded key. Both queries return the key columns, followed by the row's clock (its timestamp and hash).
     const table = this.engine.rows.get(this.#remainingTables[0] ?? "")?.table;
-    const key = table?.key.map(quoteName) ?? ["tbl", "key"];
+    const keyColumns = table?.key.map(quoteName) ?? ["tbl", "key"];
     const from =
       table === undefined
         ? "epoch, hlc, origin, version, hash FROM _patina_aside"
         : `${CLOCK_COLUMNS.join()} FROM ${quoteName(table.rowsTable)}`;
-    const where = this.#after.length === 0 ? "" : `WHERE (${key.join()}) > (${key.map(() => "?").join()})`;
-    const sql = `SELECT ${key.join()}, ${from} ${where} ORDER BY ${key.join()} LIMIT ${rowsMax}`;
-    const read = guard.read(
+    const where =
+      this.#lastKey.length === 0 ? "" : `WHERE (${keyColumns.join()}) > (${keyColumns.map(() => "?").join()})`;
+    const sql = `SELECT ${keyColumns.join()}, ${from} ${where} ORDER BY ${keyColumns.join()} LIMIT ${rowsMax}`;
+    const batch = guard.read(
       () =>
         plain
           .prepare(sql)
           .raw()
           .safeIntegers(true)
-          .all(...this.#after) as SqlValue[][],
+          .all(...this.#lastKey) as SqlValue[][],
     );
     const deleted: LiveRow[] = [];
-    for (const values of read) {
-      const clock = clockOf(values, key.length);
+    for (const values of batch) {
+      const clock = clockOf(values, keyColumns.length);
       // A row without a clock was inserted directly into the file, so no peer can have deleted it.
       if (clock === undefined) continue;
       const row =
         table === undefined
           ? { table: values[0] as string, key: values[1] as Uint8Array, clock }
-          : { table: table.name, key: encodeKey(values.slice(0, key.length)), clock };
+          : { table: table.name, key: encodeKey(values.slice(0, keyColumns.length)), clock };
       if (isDeleted(row)) deleted.push(row);
     }
     const remove = (): ChangedRow[] => deleted.flatMap((row) => this.#remove(row, table !== undefined));
     const changed = deleted.length === 0 ? [] : guard.write(() => this.engine.transactions.run("NORMAL", remove));
     // A batch that is not full was the table's last.
-    this.#after = read[rowsMax - 1]?.slice(0, key.length) ?? [];
-    if (this.#after.length === 0) this.#remainingTables.shift();
+    this.#lastKey = batch[rowsMax - 1]?.slice(0, keyColumns.length) ?? [];
+    if (this.#lastKey.length === 0) this.#remainingTables.shift();
     return changed;
   }
 

@@ -60,24 +60,24 @@ export class Adoption {
    * keeps its stored schema. Throws if there is no stored schema to fall back on, and for fatal errors.
    */
   open(readFiles: () => Schema): Schema {
-    const here = readMeta(this.#db, "schema");
-    const own = here === undefined ? undefined : parseSchema(here);
+    const storedSql = readMeta(this.#db, "schema");
+    const storedSchema = storedSql === undefined ? undefined : parseSchema(storedSql);
     const [latest] = schemaHistory(this.#db);
-    if (latest !== undefined) return this.#tryMigrate(() => parseSchema(latest.sql), own);
-    const first = own ?? readFiles();
-    if (own === undefined) assertUsable(first);
+    if (latest !== undefined) return this.#tryMigrate(() => parseSchema(latest.sql), storedSchema);
+    const initialSchema = storedSchema ?? readFiles();
+    if (storedSchema === undefined) assertUsable(initialSchema);
     // An existing database is migrated to its stored schema too, because that creates any missing system tables.
-    migrate(this.#db, first, this.#unknownData);
-    return own === undefined ? first : this.#extend(own, readFiles);
+    migrate(this.#db, initialSchema, this.#unknownData);
+    return storedSchema === undefined ? initialSchema : this.#extend(storedSchema, readFiles);
   }
 
   /** Adopts the schema files if they neither remove nor redefine a table or column. Returns the schema now in use. */
-  #extend(own: Schema, readFiles: () => Schema): Schema {
+  #extend(storedSchema: Schema, readFiles: () => Schema): Schema {
     let files: Schema | undefined;
     try {
       files = readFiles();
       // `parseSchema` caches its results, so unchanged files normally give the very same object.
-      if (files === own || !compareFiles(own, files).fits) return own;
+      if (files === storedSchema || !compareFiles(storedSchema, files).fits) return storedSchema;
       migrate(this.#db, files, this.#unknownData);
       return files;
     } catch (thrown) {
@@ -85,7 +85,7 @@ export class Adoption {
       if (isFatal(thrown) || code === "store-busy") throw thrown;
       // `files` is still undefined if they could not even be read or parsed.
       this.#refusedFiles = files && { sql: files.sql, reason: message };
-      return own;
+      return storedSchema;
     }
   }
 

@@ -45,30 +45,34 @@ function recordsOf(db: Database, current: Schema, row: RowWrite): RowWrite[] {
     return { table: SCHEMAS_TABLE_NAME, values };
   };
   // Maps each dropped name in the previous version to whether its drop already has a record.
-  const before = listedNames(db);
-  const given = text("dropped")
+  const previouslyListed = listedNames(db);
+  const givenNames = text("dropped")
     .split(",")
     .filter((name) => name !== "");
-  const listed = [...new Set(given)];
+  const distinctNames = [...new Set(givenNames)];
   // A name is being dropped now if the previous version did not list it, or if the caller lists it a second time.
-  const drops = listed.filter((name) => !before.has(name) || given.indexOf(name) < given.lastIndexOf(name));
+  const newDrops = distinctNames.filter(
+    (name) => !previouslyListed.has(name) || givenNames.indexOf(name) < givenNames.lastIndexOf(name),
+  );
   // The stored version lists a name twice if its drop has a record. Releases without records read that as one drop.
-  const onRecord = listed.filter((name) => before.get(name) === true || drops.includes(name));
+  const namesWithRecord = distinctNames.filter(
+    (name) => previouslyListed.get(name) === true || newDrops.includes(name),
+  );
   // Before the first version nothing can have been dropped.
   const additions = schemaHistory(db).length === 0 ? [] : addedColumns(current, text("sql"));
   return [
-    { ...row, values: { ...row.values, dropped: [...listed, ...onRecord].join(",") } },
-    ...drops.map((name) => record("dropped", name, name)),
+    { ...row, values: { ...row.values, dropped: [...distinctNames, ...namesWithRecord].join(",") } },
+    ...newDrops.map((name) => record("dropped", name, name)),
     ...additions.map((name) => record("added", name, `${name} ${version} ${author}`)),
   ];
 }
 
 /** Each `table.column` that a schema adds to the existing tables. */
 function addedColumns(current: Schema, sql: string): string[] {
-  const shown = namesIn(current);
+  const currentNames = namesIn(current);
   return [...namesIn(parseIfReadable(sql) ?? current)].filter((name) => {
     const [table, column] = splitName(name);
-    return column !== undefined && shown.has(table) && !shown.has(name);
+    return column !== undefined && currentNames.has(table) && !currentNames.has(name);
   });
 }
 

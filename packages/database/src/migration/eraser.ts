@@ -45,9 +45,9 @@ function erasedIn(db: Database): string[] {
  * the same version of a row can differ between the two databases.
  */
 export function erasedSince(earlier: Database, later: Database): string[] {
-  const done = erasedIn(earlier);
+  const finishedIds = erasedIn(earlier);
   return readDrops(later).names.flatMap((drop) => {
-    if (done.includes(dropId(drop))) return [];
+    if (finishedIds.includes(dropId(drop))) return [];
     const [table] = splitName(drop.name);
     return table;
   });
@@ -79,7 +79,7 @@ export class Eraser {
   /** The schema here still shows a dropped name, because this member could not adopt the schema that hides it. */
   readonly #isHeldUp: boolean;
   /** The last key that the previous batch handled. It is undefined at the start of each phase. */
-  #after: Uint8Array | undefined;
+  #lastKey: Uint8Array | undefined;
   /** Set once the first pending drop has finished with the table's regular rows, and has moved on to unknown rows. */
   #isAtUnknownRows = false;
   /** Set after a table was dropped. The caller must then rebuild all prepared statements, and this object too. */
@@ -87,15 +87,15 @@ export class Eraser {
 
   constructor(parts: EraserParts, drops: Drops) {
     this.#parts = parts;
-    const done = erasedIn(parts.db);
-    const left = drops.names.filter((it) => !done.includes(dropId(it)));
+    const finishedIds = erasedIn(parts.db);
+    const unfinishedDrops = drops.names.filter((it) => !finishedIds.includes(dropId(it)));
     // If this member has the latest schema, a visible name has been reused, and its old data can be erased. Otherwise
     // the name still refers to the old data, so the drop has to wait.
-    this.#pending = left.filter(({ name }) => drops.isAdopted || !isShown(parts.rows, name));
-    this.#isHeldUp = this.#pending.length < left.length;
+    this.#pending = unfinishedDrops.filter(({ name }) => drops.isAdopted || !isShown(parts.rows, name));
+    this.#isHeldUp = this.#pending.length < unfinishedDrops.length;
     // Forget finished drops that the history no longer lists, for example because the name was dropped again.
-    const known = done.filter((id) => drops.names.some((it) => dropId(it) === id));
-    if (known.length < done.length) writeMeta(parts.db, ERASED, known.join(","));
+    const stillListedIds = finishedIds.filter((id) => drops.names.some((it) => dropId(it) === id));
+    if (stillListedIds.length < finishedIds.length) writeMeta(parts.db, ERASED, stillListedIds.join(","));
   }
 
   get isDue(): boolean {
@@ -114,10 +114,10 @@ export class Eraser {
     const [tableName] = splitName(drop.name);
     const rows = this.#parts.rows.get(tableName);
     const keys = this.#isAtUnknownRows ? this.#sweepUnknownRows(drop, rowsMax) : this.#sweepRows(rows, drop, rowsMax);
-    this.#after = keys.at(-1);
+    this.#lastKey = keys.at(-1);
     if (keys.length === rowsMax) return;
     // A batch that is not full ends the phase. Regular rows are followed by unknown rows, and those by the next drop.
-    this.#after = undefined;
+    this.#lastKey = undefined;
     if (this.#isAtUnknownRows) this.#finish(drop, rows);
     this.#isAtUnknownRows = !this.#isAtUnknownRows;
   }
@@ -125,7 +125,7 @@ export class Eraser {
   #sweepRows(rows: TableRows | undefined, { name, before }: Drop, rowsMax: number): Uint8Array[] {
     if (rows === undefined) return [];
     const [, column] = splitName(name);
-    const keys = this.#next(rows, before, rowsMax);
+    const keys = this.#nextKeys(rows, before, rowsMax);
     for (const key of keys) {
       if (column === undefined) this.#eraseRow(rows, key);
       else this.#eraseValue(rows, key, column);
@@ -137,7 +137,7 @@ export class Eraser {
     const [table, column] = splitName(name);
     const { db, digest, origins } = this.#parts;
     const { rows: unknownRows } = this.#parts.unknownData;
-    const page = unknownRows.page(db, table, { after: this.#after, before, rowsMax });
+    const page = unknownRows.page(db, table, { after: this.#lastKey, before, rowsMax });
     for (const { key, row } of page) {
       if (column === undefined) {
         unknownRows.drop(db, table, key);
@@ -154,12 +154,12 @@ export class Eraser {
   }
 
   /** Returns the keys of the next rows whose timestamp (`CLOCK_COLUMNS[1]`) is older than the drop's, `before`. */
-  #next({ table }: TableRows, before: Hlc, rowsMax: number): Uint8Array[] {
+  #nextKeys({ table }: TableRows, before: Hlc, rowsMax: number): Uint8Array[] {
     const key = table.key.map(quoteName).join(", ");
-    const after = this.#after && decodeKey(this.#after, this.#after.length);
+    const after = this.#lastKey && decodeKey(this.#lastKey, this.#lastKey.length);
     const placeholders = table.key.map(() => "?").join(", ");
-    const further = after === undefined ? "" : `AND (${key}) > (${placeholders})`;
-    const where = `WHERE ${CLOCK_COLUMNS[1]} < ? ${further}`;
+    const afterLastKey = after === undefined ? "" : `AND (${key}) > (${placeholders})`;
+    const where = `WHERE ${CLOCK_COLUMNS[1]} < ? ${afterLastKey}`;
     const sql = `SELECT ${key} FROM ${quoteName(table.rowsTable)} ${where} ORDER BY ${key} LIMIT ?`;
     const keys = this.#parts.db.prepare(sql).raw().safeIntegers(true);
     return (keys.all(before, ...(after ?? []), rowsMax) as SqlValue[][]).map(encodeKey);
@@ -202,8 +202,8 @@ export class Eraser {
     if (column === undefined && drop.isDropped) {
       // Rows that are left belong to a later table of the same name, so they are kept as unknown rows.
       if (rows !== undefined) moveTableOut(db, rows.table, unknownData);
-      for (const of of ROW_DATA)
-        db.prepare(`DELETE FROM ${of} WHERE tbl = @table AND key NOT IN (${REMAINING_KEYS})`).run({ table });
+      for (const sideTable of ROW_DATA)
+        db.prepare(`DELETE FROM ${sideTable} WHERE tbl = @table AND key NOT IN (${REMAINING_KEYS})`).run({ table });
       db.prepare("DELETE FROM _patina_hidden WHERE tbl = ?").run(table);
       this.hasErasedTable = true;
     }

@@ -32,9 +32,9 @@ import { isWord, nameOf, quoteName, type Token, tokenize } from "../sql/tokens.j
  * dropped before, since a renamed column would break them.
  */
 export function migrate(db: Database, schema: Schema, unknownData: UnknownData): void {
-  const missing = SYSTEM_TABLES.filter((table) => !tableExists(db, table));
-  for (const table of missing) createTable(db, table);
-  const before = readMeta(db, "schema");
+  const missingSystemTables = SYSTEM_TABLES.filter((table) => !tableExists(db, table));
+  for (const table of missingSystemTables) createTable(db, table);
+  const storedSql = readMeta(db, "schema");
   const drops = readDrops(db);
   const dropsFingerprint = drops.names
     .map(({ name, before: drop, shownFrom }) => `${name}@${drop}@${shownFrom}`)
@@ -42,8 +42,8 @@ export function migrate(db: Database, schema: Schema, unknownData: UnknownData):
   // Nothing is left to do if the schema is unchanged, and so are the drops, whose fingerprint is stored as "past". A
   // newly created system table still needs the migration, because a member with a later release may already have sent
   // rows for it.
-  if (missing.length === 0 && before === schema.sql && dropsFingerprint === readMeta(db, "past")) return;
-  const old = before === undefined ? undefined : parseSchema(before);
+  if (missingSystemTables.length === 0 && storedSql === schema.sql && dropsFingerprint === readMeta(db, "past")) return;
+  const old = storedSql === undefined ? undefined : parseSchema(storedSql);
   const change = db.transaction(() => {
     for (const { name } of old?.views ?? []) db.exec(`DROP VIEW IF EXISTS ${quoteName(name)}`);
     changeTables(db, old ?? { tables: [], indexes: [] }, schema, unknownData);
@@ -118,22 +118,28 @@ function migrateTable(
     for (const { name } of hidden) unhide(db, before.name, name);
     return createTable(db, wanted);
   }
-  const isKept = (column: Column | undefined, known: Column): boolean => column?.signature === known.signature;
-  const known = [...before.columns, ...hidden];
-  const wantedOf = ({ name }: Column): Column | undefined => wanted.columns.find((column) => column.name === name);
-  const removed = before.columns.filter((column) => wantedOf(column) === undefined && !column.isGenerated);
-  const redefined = known.filter((it) => wantedOf(it) !== undefined && !it.isGenerated && !isKept(wantedOf(it), it));
+  const hasSameDefinition = (column: Column | undefined, known: Column): boolean =>
+    column?.signature === known.signature;
+  const existingColumns = [...before.columns, ...hidden];
+  const newDefinitionOf = ({ name }: Column): Column | undefined =>
+    wanted.columns.find((column) => column.name === name);
+  const removed = before.columns.filter((column) => newDefinitionOf(column) === undefined && !column.isGenerated);
+  const redefined = existingColumns.filter(
+    (it) => newDefinitionOf(it) !== undefined && !it.isGenerated && !hasSameDefinition(newDefinitionOf(it), it),
+  );
   // SQLite cannot drop a column from which a generated column is computed. Virtual generated columns store nothing, so
   // they are dropped and recreated whenever another column is redefined.
-  const unchanged = known.filter((it) => isKept(wantedOf(it), it) && !(isVirtual(it) && redefined.length > 0));
-  const generated = before.columns.filter((it) => it.isGenerated && !unchanged.includes(it));
+  const unchanged = existingColumns.filter(
+    (it) => hasSameDefinition(newDefinitionOf(it), it) && !(isVirtual(it) && redefined.length > 0),
+  );
+  const generatedToDrop = before.columns.filter((it) => it.isGenerated && !unchanged.includes(it));
   // Columns are dropped before any are renamed, while the names in `before` are still valid. A column that will be
   // added again may still be indexed, so the table's indexes are dropped first; `changeTables` recreates them.
-  if ([...redefined, ...generated].some((it) => wantedOf(it) !== undefined)) {
+  if ([...redefined, ...generatedToDrop].some((it) => newDefinitionOf(it) !== undefined)) {
     for (const { name, table } of indexes)
       if (table === wanted.name) db.exec(`DROP INDEX IF EXISTS ${quoteName(name)}`);
   }
-  for (const { name } of generated.toReversed()) alter(db, wanted, `DROP COLUMN ${quoteName(name)}`);
+  for (const { name } of generatedToDrop.toReversed()) alter(db, wanted, `DROP COLUMN ${quoteName(name)}`);
   // A removed column with a CHECK is moved out of the table. If it were only hidden, its CHECK could still reject the
   // writes of members that no longer have the column.
   const movedOut = [...redefined, ...removed.filter(hasCheck)];
@@ -191,8 +197,8 @@ function alter(db: Database, table: TableSchema, change: string): void {
 function addColumn(db: Database, table: TableSchema, column: Column): void {
   alter(db, table, `ADD COLUMN ${column.definition}`);
   if (column.isGenerated) return;
-  const one = db.prepare(`SELECT ${quoteName(column.name)} FROM ${quoteName(rowsTable(table.name))} LIMIT 1`);
-  const value = one.pluck().safeIntegers(true).get() as SqlValue | undefined;
+  const readFirstRow = db.prepare(`SELECT ${quoteName(column.name)} FROM ${quoteName(rowsTable(table.name))} LIMIT 1`);
+  const value = readFirstRow.pluck().safeIntegers(true).get() as SqlValue | undefined;
   if (value === undefined || isSameValue(value, column.defaultValue)) return;
   throw new AppError("schema-invalid", `${table.name}.${column.name} has a default that is not of the column's type`, {
     hint: "Write a text in 'single quotes', and a number as SQLite shows it.",
@@ -209,8 +215,8 @@ function renaming(from: string, to: string): string {
  */
 function createTable(db: Database, { name, createSql: sql }: TableSchema): void {
   const rows = quoteName(rowsTable(name));
-  const all = tokenize(sql);
-  const tokens = all.slice(all.findIndex(({ text }) => text === "("));
+  const allTokens = tokenize(sql);
+  const tokens = allTokens.slice(allTokens.findIndex(({ text }) => text === "("));
   // The column definitions end before the first table constraint, or else at the closing parenthesis.
   const afterColumns = tokens.findIndex(({ text, depth }, i) => {
     const isConstraint = isWord(tokens[i + 1], "CONSTRAINT", "CHECK", "PRIMARY", "UNIQUE", "FOREIGN");
@@ -244,8 +250,10 @@ function indexOnRows(sql: string, table: string): string {
   }
   const isTable = (token: Token): boolean => nameOf(token)?.toLowerCase() === table.toLowerCase();
   // Replace the name after ON, and in qualified columns. Working from the right keeps the offsets valid.
-  const named = tokens.filter((token, i) => i === on + 1 || (i > on && isTable(token) && tokens[i + 1]?.text === "."));
-  return named.reduceRight(
+  const tableReferences = tokens.filter(
+    (token, i) => i === on + 1 || (i > on && isTable(token) && tokens[i + 1]?.text === "."),
+  );
+  return tableReferences.reduceRight(
     (text, { start, end }) => text.slice(0, start) + quoteName(rowsTable(table)) + text.slice(end),
     sql,
   );

@@ -23,9 +23,9 @@ export function moveTableOut(
   table: Table,
   { columns: unknownColumns, rows: unknownRows }: UnknownData,
 ): void {
-  for (const { keyBytes, values, clock, unknownColumns: own } of [...eachRow(db, table, unknownColumns)]) {
-    const known = must(clock, "the clock of a row that the engine wrote");
-    unknownRows.put(db, table.name, keyBytes, { clock: known, state: encodeState(table, values, own) });
+  for (const { keyBytes, values, clock, unknownColumns: unknownValues } of [...eachRow(db, table, unknownColumns)]) {
+    const rowClock = must(clock, "the clock of a row that the engine wrote");
+    unknownRows.put(db, table.name, keyBytes, { clock: rowClock, state: encodeState(table, values, unknownValues) });
     unknownColumns.put(db, table.name, keyBytes, []);
   }
   db.exec(`DROP TABLE ${quoteName(table.rowsTable)}`);
@@ -41,10 +41,12 @@ export function moveColumnOut(
   const index = table.values.findIndex((column) => column.name === name);
   // If `table.values` lacks the column, there are no values to move, and the column is only dropped.
   const { column, defaultValue } = table.values[index] ?? { column: name, defaultValue: null };
-  for (const { keyBytes, values, unknownColumns: own } of index === -1 ? [] : [...eachRow(db, table, unknownColumns)]) {
+  for (const { keyBytes, values, unknownColumns: unknownValues } of index === -1
+    ? []
+    : [...eachRow(db, table, unknownColumns)]) {
     const value = values[index] ?? null;
     if (!isSameValue(value, defaultValue))
-      unknownColumns.put(db, table.name, keyBytes, withUnknownColumn(own, [name, value]));
+      unknownColumns.put(db, table.name, keyBytes, withUnknownColumn(unknownValues, [name, value]));
   }
   db.exec(`ALTER TABLE ${quoteName(table.rowsTable)} DROP COLUMN ${quoteName(column)}`);
 }
@@ -90,17 +92,17 @@ function moveValuesOut(
 ): void {
   const column = table.values.find((it) => it.name === name && !it.isHidden);
   if (column === undefined) return;
-  const cells = prepareColumnStatements(db, table, column);
+  const statements = prepareColumnStatements(db, table, column);
   for (const key of keysBefore(db, table, before, column)) {
     const keyBytes = encodeKey(key);
-    const value = cells.read.get(...key) as SqlValue;
+    const value = statements.read.get(...key) as SqlValue;
     unknownColumns.put(
       db,
       table.name,
       keyBytes,
       withUnknownColumn(unknownColumns.read(db, table.name, keyBytes), [name, value]),
     );
-    cells.write.run(column.defaultValue, ...key);
+    statements.write.run(column.defaultValue, ...key);
   }
 }
 
@@ -108,12 +110,12 @@ function moveValuesOut(
 function keysBefore(db: Database, table: Table, hlc: Hlc, column?: ValueColumn): SqlValue[][] {
   const key = table.key.map(quoteName).join(", ");
   // `CLOCK_COLUMNS[1]` is the column with the row's timestamp.
-  const old = `SELECT ${key} FROM ${quoteName(table.rowsTable)} WHERE ${CLOCK_COLUMNS[1]} < ?`;
-  if (column === undefined) return db.prepare(old).raw().safeIntegers(true).all(hlc) as SqlValue[][];
+  const selectOldRows = `SELECT ${key} FROM ${quoteName(table.rowsTable)} WHERE ${CLOCK_COLUMNS[1]} < ?`;
+  if (column === undefined) return db.prepare(selectOldRows).raw().safeIntegers(true).all(hlc) as SqlValue[][];
   const name = quoteName(column.column);
   const value = column.defaultValue;
   // The types are compared too, because SQLite treats 1 and 1.0 as equal, although they give different row hashes.
-  const written = db.prepare(`${old} AND (${name} IS NOT ? OR typeof(${name}) <> typeof(?))`);
+  const written = db.prepare(`${selectOldRows} AND (${name} IS NOT ? OR typeof(${name}) <> typeof(?))`);
   return written.raw().safeIntegers(true).all(hlc, value, value) as SqlValue[][];
 }
 
@@ -131,18 +133,18 @@ export function moveDataIn(
   }
   for (const rows of tables.values()) {
     const { name } = rows.table;
-    const all = unknownColumns.all(db, name);
-    if (all.length === 0) continue;
+    const rowsWithUnknownValues = unknownColumns.all(db, name);
+    if (rowsWithUnknownValues.length === 0) continue;
     const columns = new Map(rows.table.values.map((it) => [it.name, prepareColumnStatements(db, rows.table, it)]));
-    for (const { key, unknownColumns: values } of all) {
+    for (const { key, unknownColumns: values } of rowsWithUnknownValues) {
       const keyValues = decodeKey(key, key.length);
       const hlc = rows.read(keyValues, key)?.clock?.hlc ?? 0n;
-      const left = values.filter(([column, value]) => {
+      const unmovedValues = values.filter(([column, value]) => {
         if (dropped.isStale(name, column, hlc)) return true;
         const wasMoved = moveValueIn(db, columns.get(column), keyValues, value);
         return !wasMoved;
       });
-      if (left.length < values.length) unknownColumns.put(db, name, key, left);
+      if (unmovedValues.length < values.length) unknownColumns.put(db, name, key, unmovedValues);
     }
   }
 }
@@ -150,13 +152,13 @@ export function moveDataIn(
 function moveRowsIn(db: Database, rows: TableRows, unknownRows: UnknownRows, dropped: DroppedNames): void {
   const { table } = rows;
   for (const { key, row } of unknownRows.rows(db, table.name)) {
-    const columns = decodeKey(key, key.length);
-    if (columns.length !== table.key.length) continue; // The row belongs to a table of this name with another key.
+    const keyValues = decodeKey(key, key.length);
+    if (keyValues.length !== table.key.length) continue; // The row belongs to a table of this name with another key.
     if (dropped.isRowDropped(table.name, row.clock.hlc)) continue; // The row will be erased.
     db.exec("SAVEPOINT take_in");
     try {
       // `putState` also removes the row from the side table.
-      rows.putState(columns, key, decodeState(table, row.state, row.state.length), row.clock);
+      rows.putState(keyValues, key, decodeState(table, row.state, row.state.length), row.clock);
     } catch (thrown) {
       if (!db.inTransaction || isFatal(thrown)) throw thrown;
       db.exec("ROLLBACK TO take_in"); // A CHECK or a type refuses the row.
@@ -192,21 +194,21 @@ function prepareColumnStatements(db: Database, table: Table, { column, defaultVa
  */
 function moveValueIn(
   db: Database,
-  cells: ColumnStatements | undefined,
+  statements: ColumnStatements | undefined,
   key: readonly SqlValue[],
   value: SqlValue,
 ): boolean {
-  if (cells === undefined || isSameValue(value, cells.defaultValue)) return false;
-  const before = cells.read.get(...key);
+  if (statements === undefined || isSameValue(value, statements.defaultValue)) return false;
+  const before = statements.read.get(...key);
   try {
-    cells.write.run(value, ...key);
+    statements.write.run(value, ...key);
   } catch (thrown) {
     if (!db.inTransaction || isFatal(thrown)) throw thrown;
     return false; // A CHECK or a type refuses the value.
   }
-  if (isSameValue(cells.read.get(...key) as SqlValue, value)) return true;
+  if (isSameValue(statements.read.get(...key) as SqlValue, value)) return true;
   // SQLite has converted the value to the column's type, so undo the write.
-  cells.write.run(before, ...key);
+  statements.write.run(before, ...key);
   return false;
 }
 

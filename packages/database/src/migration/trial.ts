@@ -74,16 +74,20 @@ function touchedTables(current: Schema, wanted: Schema): Map<string, boolean> {
   const indexes = byName(current.indexes);
   for (const { name, createSql, columns } of wanted.tables) {
     if (tables.get(name)?.createSql === createSql) continue;
-    const known = byName(tables.get(name)?.columns ?? []);
-    const added = columns.flatMap((column) => (known.has(column.name) ? [] : tokenize(column.definition)));
+    const existingColumns = byName(tables.get(name)?.columns ?? []);
+    const tokensOfNewColumns = columns.flatMap((column) =>
+      existingColumns.has(column.name) ? [] : tokenize(column.definition),
+    );
     // AS introduces the expression of a generated column.
-    const hasExpression = added.some((token) => isWord(token, "CHECK", "AS"));
+    const hasExpression = tokensOfNewColumns.some((token) => isWord(token, "CHECK", "AS"));
     touch(name, hasExpression);
   }
-  const generating = byName(wanted.tables.filter(({ columns }) => columns.some(({ isGenerated }) => isGenerated)));
+  const tablesWithGeneratedColumns = byName(
+    wanted.tables.filter(({ columns }) => columns.some(({ isGenerated }) => isGenerated)),
+  );
   for (const { name, sql, table } of wanted.indexes) {
     // The pattern matches an index that ends with a list of names, and so has no expression and no WHERE clause.
-    const hasOnlyPlainColumns = /^[^(]*\([\w\s,"]*\)$/.test(sql) && !generating.has(table);
+    const hasOnlyPlainColumns = /^[^(]*\([\w\s,"]*\)$/.test(sql) && !tablesWithGeneratedColumns.has(table);
     if (indexes.get(name)?.sql !== sql) touch(table, !hasOnlyPlainColumns);
   }
   return touched;

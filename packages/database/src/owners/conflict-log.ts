@@ -55,11 +55,14 @@ export class ConflictLog {
 
   /** Records a contested row. Returns false if the same two claims in the same epoch were already on record. */
   recordContested(db: Database, key: Uint8Array, { table, epoch, owner, other }: ContestedRow): boolean {
-    const known = READ_CONTESTED.on(db).get(table, key) as StoredContestedRow | undefined;
-    const pair = [owner ?? null, other ?? null];
-    const isNew = known?.epoch !== epoch || !pair.includes(known.owner) || !pair.includes(known.other);
+    const existingRecord = READ_CONTESTED.on(db).get(table, key) as StoredContestedRow | undefined;
+    const claimants = [owner ?? null, other ?? null];
+    const isNew =
+      existingRecord?.epoch !== epoch ||
+      !claimants.includes(existingRecord.owner) ||
+      !claimants.includes(existingRecord.other);
     this.#mayHaveContestedRows = true;
-    INSERT_CONTESTED.on(db).run(table, key, epoch, ...pair);
+    INSERT_CONTESTED.on(db).run(table, key, epoch, ...claimants);
     if (isNew) TRIM_CONTESTED.on(db).run(this.#recordsMax);
     return isNew;
   }

@@ -75,13 +75,13 @@ export class Owners {
     if (row.hlc !== undefined) throw explicitTimestampError(table.name);
     const exists = row.before !== undefined;
     const tombstone = row.hasTombstone ? row.rows.tombstone(row.keyBytes) : undefined;
-    const last = row.before ?? tombstone;
-    const mark = last && this.marks.read(db, table.name, row.keyBytes, last.epoch);
+    const lastClock = row.before ?? tombstone;
+    const mark = lastClock && this.marks.read(db, table.name, row.keyBytes, lastClock.epoch);
     // A deleted row has no owner column, so its last owner comes from the mark.
     const owner = exists ? row.ownerBefore : mark?.owner;
     // A deletion (an undefined `state`) leaves the owner as it is, unless it is also a claim.
-    const claimant = row.isClaim === true ? this.self.worker : owner;
-    const nextOwner = row.state === undefined ? claimant : row.rows.ownerOf(row.values);
+    const ownerIfDeleted = row.isClaim === true ? this.self.worker : owner;
+    const nextOwner = row.state === undefined ? ownerIfDeleted : row.rows.ownerOf(row.values);
     // Patina itself may delete a row on its owner's behalf, for example when it removes the worker.
     if (row.asOwner === true && exists && row.state === undefined) return withMark(row, mark);
     if (exists) this.#assertMayWrite(row, owner);
@@ -90,11 +90,11 @@ export class Owners {
     if (nextOwner !== undefined && nextOwner !== this.self.worker && !isOwnRow)
       throw notOwner(row, nextOwner, "would be");
     // A key without any history starts in the first epoch, and needs no mark.
-    if (last === undefined) return row;
-    if (nextOwner === owner && row.isClaim !== true) return withMark({ ...row, epoch: last.epoch }, mark);
+    if (lastClock === undefined) return row;
+    if (nextOwner === owner && row.isClaim !== true) return withMark({ ...row, epoch: lastClock.epoch }, mark);
     // The owner changes, or the row is claimed, so a new epoch begins after the last known state.
-    const cut = { hlc: last.hlc, origin: this.#origins.originOf(last.origin), version: last.version };
-    return withMark({ ...row, epoch: last.epoch + 1, beginsEpoch: true }, { cut, owner: undefined });
+    const cut = { hlc: lastClock.hlc, origin: this.#origins.originOf(lastClock.origin), version: lastClock.version };
+    return withMark({ ...row, epoch: lastClock.epoch + 1, beginsEpoch: true }, { cut, owner: undefined });
   }
 
   /** Stores the ownership mark of a local write. After a new epoch or a deletion, the row is no longer contested. */
@@ -112,8 +112,8 @@ export class Owners {
   }
 
   /** Records a conflict between two states of a row, and returns what is new about it for callers to report. */
-  record(db: Database, place: RowAddress, conflict: StateConflict): OwnershipConflict[] {
-    const { table, key, keyBytes } = place;
+  record(db: Database, address: RowAddress, conflict: StateConflict): OwnershipConflict[] {
+    const { table, key, keyBytes } = address;
     const { winner, loser, isFenced, isContested } = conflict;
     const { owner } = winner;
     const { epoch } = winner.stamp;

@@ -17,17 +17,17 @@ function json<T>(schema: z.ZodType<T>): Details<T> {
 /** A signature that authorises a token, with the signer's certificate. */
 const grant = z.object({ certificate: z.string(), signature: z.string(), at: timeMs });
 /** The fields that all these kinds share. `present` means that a restore keeps the record's current value. */
-const ofTokens = (form: string) => ({
+const inTokenTable = (form: string) => ({
   table: RECORD_TABLES.tokens,
   key: new KeyForm("id", form, ":"),
   restore: "present" as const,
 });
 
 export const ACCESS_RECORDS = {
-  token: { ...ofTokens("<token>"), lifetime: "until it is revoked, or has long expired" },
+  token: { ...inTokenTable("<token>"), lifetime: "until it is revoked, or has long expired" },
   /** Records who created a token. `keeper` is the signature of an operator who later took the token over. */
   origin: {
-    ...ofTokens("origin:<token>"),
+    ...inTokenTable("origin:<token>"),
     details: json(
       z.object({
         by: z.string(),
@@ -41,19 +41,19 @@ export const ACCESS_RECORDS = {
   },
   /** `in-any-copy` means that a restore keeps a revocation if any replica has it. */
   revocation: {
-    ...ofTokens("revoked:<credential...>"),
+    ...inTokenTable("revoked:<credential...>"),
     details: json(z.object({ by: z.string(), at: timeMs })),
     lifetime: "for ever",
     restore: "in-any-copy",
   },
   /** Postpones a token's expiry. The latest expiry wins, so the order in which extensions arrive does not matter. */
   extension: {
-    ...ofTokens("extended:<token>:<end>"),
+    ...inTokenTable("extended:<token>:<end>"),
     details: json(z.object({ expiresMs: timeMs, at: timeMs, grant: grant.optional() })),
     lifetime: "until the next one, or with its token",
   },
   joinToken: {
-    ...ofTokens("join:<token>"),
+    ...inTokenTable("join:<token>"),
     details: json(
       z.object({ expiresMs: timeMs, networks: z.array(z.string()).readonly(), authority: z.string(), at: timeMs }),
     ),
@@ -61,7 +61,7 @@ export const ACCESS_RECORDS = {
   },
   /** Records that a credential, which is valid from `fromMs` to `endMs`, was in use at the time `at`. */
   use: {
-    ...ofTokens("used:<credential and end...>"),
+    ...inTokenTable("used:<credential and end...>"),
     details: json(
       z.object({
         kind: z.enum(["token", "certificate"]),
@@ -76,7 +76,7 @@ export const ACCESS_RECORDS = {
   },
   /** The URL of a worker that issues certificates to enrolling hosts. */
   signer: {
-    ...ofTokens("signer:<node>"),
+    ...inTokenTable("signer:<node>"),
     details: json(z.object({ url: z.url({ protocol: /^https$/ }) })),
     lifetime: "until its host is evicted, and another signer writes its own",
   },

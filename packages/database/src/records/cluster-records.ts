@@ -116,10 +116,10 @@ export function eventField(name: string): string {
   return `iif(json_valid(db), db ->> '$.${name}', NULL)`;
 }
 
-const ofMembers = (form: string) => ({ table: RECORD_TABLES.members, key: new KeyForm("node", form) });
-const ofWorkers = (form: string) => ({ table: RECORD_TABLES.workers, key: new KeyForm("node", form) });
+const inMembersTable = (form: string) => ({ table: RECORD_TABLES.members, key: new KeyForm("node", form) });
+const inWorkersTable = (form: string) => ({ table: RECORD_TABLES.workers, key: new KeyForm("node", form) });
 /** A cancelled order keeps its row, which is marked as inactive. */
-const ofOrders = (form: string) => ({
+const inOrdersTable = (form: string) => ({
   table: RECORD_TABLES.orders,
   key: new KeyForm("kind", form),
   restore: "present" as const,
@@ -132,9 +132,9 @@ const inOwnTable = (table: string, column: string) => ({ table, key: new KeyForm
  * digest.
  */
 export const MEMBER_RECORDS = {
-  event: { ...ofMembers("event/<key>"), details: event, lifetime: "the latest 2,000", restore: "in-same-store" },
+  event: { ...inMembersTable("event/<key>"), details: event, lifetime: "the latest 2,000", restore: "in-same-store" },
   eventEnd: {
-    ...ofMembers("event/<key>/<outcome>"),
+    ...inMembersTable("event/<key>/<outcome>"),
     details: event,
     lifetime: "with its event",
     restore: "in-same-store",
@@ -144,40 +144,44 @@ export const MEMBER_RECORDS = {
    * preserves them in a restore, and does not list a key with this many parts as an event.
    */
   outage: {
-    ...ofMembers("event/outage/<kind>/<key>"),
+    ...inMembersTable("event/outage/<kind>/<key>"),
     details: outage,
     lifetime: "the latest 500",
     restore: "in-same-store",
   },
-  member: { ...ofMembers("<node>"), lifetime: "for ever", restore: "if-running" },
-  departure: { ...ofMembers("<node>/gone"), details: departure, lifetime: "for ever", restore: "deleted" },
+  member: { ...inMembersTable("<node>"), lifetime: "for ever", restore: "if-running" },
+  departure: { ...inMembersTable("<node>/gone"), details: departure, lifetime: "for ever", restore: "deleted" },
   /** The node was running when the restored checkpoint was taken, but not during the restore. */
-  absentAtRestore: { ...ofMembers("<node>/dropped"), lifetime: "one generation", restore: "deleted" },
+  absentAtRestore: { ...inMembersTable("<node>/dropped"), lifetime: "one generation", restore: "deleted" },
 } as const satisfies Record<string, RecordKind>;
 
 /** Each node's worker names. Earlier releases treat a former name as an evicted agent whose worker is down. */
 export const NAME_RECORDS = {
-  name: { ...ofWorkers("<node>"), lifetime: "for ever", restore: "as-checkpointed" },
-  formerName: { ...ofWorkers("<node>/<name...>"), lifetime: "for ever", restore: "as-checkpointed" },
+  name: { ...inWorkersTable("<node>"), lifetime: "for ever", restore: "as-checkpointed" },
+  formerName: { ...inWorkersTable("<node>/<name...>"), lifetime: "for ever", restore: "as-checkpointed" },
 } as const satisfies Record<string, RecordKind>;
 
 /** Administrative state, with its details in the column `detail`. `OrderDetails` explains what each kind means. */
 export const ORDER_RECORDS = {
-  drain: { ...ofOrders("drain"), details: nothing, lifetime: "until a resume or a removal" },
-  shutdown: { ...ofOrders("shutdown"), details: text, lifetime: "until its host boots, or a successor runs" },
-  removal: { ...ofOrders("removal"), details: nodes, lifetime: "until a resume" },
-  transfer: { ...ofOrders("transfer"), details: nodes, lifetime: "counts for an hour" },
-  autoRemove: { ...ofOrders("auto-remove"), details: seconds, lifetime: "until it is set to `never`" },
-  tenure: { ...ofOrders("tenure/<node>"), details: times, lifetime: "for ever" },
-  absence: { ...ofOrders("absence/<node>"), details: absence, lifetime: "until its host returns" },
-  clearing: { ...ofOrders("clearing/<node>"), details: nothing, lifetime: "until its host has obeyed, or a resume" },
+  drain: { ...inOrdersTable("drain"), details: nothing, lifetime: "until a resume or a removal" },
+  shutdown: { ...inOrdersTable("shutdown"), details: text, lifetime: "until its host boots, or a successor runs" },
+  removal: { ...inOrdersTable("removal"), details: nodes, lifetime: "until a resume" },
+  transfer: { ...inOrdersTable("transfer"), details: nodes, lifetime: "counts for an hour" },
+  autoRemove: { ...inOrdersTable("auto-remove"), details: seconds, lifetime: "until it is set to `never`" },
+  tenure: { ...inOrdersTable("tenure/<node>"), details: times, lifetime: "for ever" },
+  absence: { ...inOrdersTable("absence/<node>"), details: absence, lifetime: "until its host returns" },
+  clearing: {
+    ...inOrdersTable("clearing/<node>"),
+    details: nothing,
+    lifetime: "until its host has obeyed, or a resume",
+  },
   adoption: {
-    ...ofOrders("adoption/<node>"),
+    ...inOrdersTable("adoption/<node>"),
     details: nothing,
     lifetime: "until its host has obeyed; counts for an hour",
   },
   /** This record is always written as inactive, so agents do not keep it in memory. */
-  drop: { ...ofOrders("dropped/<write...>"), details: drop, lifetime: "for ever", restore: "as-checkpointed" },
+  drop: { ...inOrdersTable("dropped/<write...>"), details: drop, lifetime: "for ever", restore: "as-checkpointed" },
 } as const satisfies Record<string, RecordKind>;
 
 /** The kinds of records that each have a table of their own. */

@@ -51,16 +51,19 @@ export class KeyForm {
   readonly #pattern: RegExp;
 
   constructor(column: string, form: string, separator: "/" | ":" = "/") {
-    const parts = form.match(/<[^>]+>/g) ?? [];
-    const isOpen = (part: string | undefined): boolean => part?.endsWith("...>") === true;
+    const placeholders = form.match(/<[^>]+>/g) ?? [];
+    const matchesSeparator = (part: string | undefined): boolean => part?.endsWith("...>") === true;
     this.column = column;
     this.#fixed = form.split(/<[^>]+>/);
-    const groups = parts.map((part) => (isOpen(part) ? "(.*)" : `([^${separator}]*)`));
+    const groups = placeholders.map((part) => (matchesSeparator(part) ? "(.*)" : `([^${separator}]*)`));
     this.#pattern = new RegExp(`^${this.#joined(groups)}$`, "s");
-    const glob = this.#joined(parts.map(() => "*"));
+    const glob = this.#joined(placeholders.map(() => "*"));
     // GLOB's `*` also matches the separator, so keys with additional parts have to be excluded explicitly.
-    const further = parts.length === 0 || parts.some(isOpen) ? "" : ` AND ${column} NOT GLOB '${glob}${separator}*'`;
-    this.sql = `${column} GLOB '${glob}'${further}`;
+    const excludeLongerKeys =
+      placeholders.length === 0 || placeholders.some(matchesSeparator)
+        ? ""
+        : ` AND ${column} NOT GLOB '${glob}${separator}*'`;
+    this.sql = `${column} GLOB '${glob}'${excludeLongerKeys}`;
   }
 
   /** Builds a key by filling in the placeholders. */

@@ -57,9 +57,9 @@ export class Apps {
   }
 
   /** The column that names a row's worker: the owner column, or else `fallbackColumn` if the table has it. */
-  worker(table: string, usual: string): string | undefined {
+  worker(table: string, fallbackColumn: string): string | undefined {
     const { values, ownerIndex = -1, writable } = this.#context.engine.tables.get(table) ?? {};
-    return values?.[ownerIndex]?.name ?? (writable?.has(usual) === true ? usual : undefined);
+    return values?.[ownerIndex]?.name ?? (writable?.has(fallbackColumn) === true ? fallbackColumn : undefined);
   }
 
   /** The columns of a table's primary key. */

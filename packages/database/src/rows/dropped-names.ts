@@ -56,17 +56,23 @@ export class DroppedNames {
     // A row without a previous state counts as old, because SQL may have moved it here from another key with its
     // values.
     const isGone = (name: string): boolean => this.isStale(table.name, name, before?.hlc ?? 0n);
-    const kept = table.values.map(({ name, isHidden, defaultValue }, i) => {
+    const keptValues = table.values.map(({ name, isHidden, defaultValue }, i) => {
       return isHidden && isGone(name) ? defaultValue : (values[i] ?? null);
     });
     const unknownColumns = row.unknownColumns.filter(([name]) => !isGone(name));
-    const erased = changedColumns(values.slice(0, kept.length), kept);
-    if (erased.length === 0 && unknownColumns.length === row.unknownColumns.length) return row;
+    const erasedColumns = changedColumns(values.slice(0, keptValues.length), keptValues);
+    if (erasedColumns.length === 0 && unknownColumns.length === row.unknownColumns.length) return row;
     // `todo` says what must still be written to the table. An insert writes all columns anyway, but any other write
     // must now also update the erased columns.
-    const update = [...new Set([...(typeof todo === "object" ? todo.update : []), ...erased])];
-    const rest = todo === "insert" ? todo : { update };
-    return { ...row, values: kept, unknownColumns, state: encodeState(table, kept, unknownColumns), todo: rest };
+    const update = [...new Set([...(typeof todo === "object" ? todo.update : []), ...erasedColumns])];
+    const newTodo = todo === "insert" ? todo : { update };
+    return {
+      ...row,
+      values: keptValues,
+      unknownColumns,
+      state: encodeState(table, keptValues, unknownColumns),
+      todo: newTodo,
+    };
   }
 
   /**
@@ -77,15 +83,15 @@ export class DroppedNames {
     if (decoded === undefined || !this.#columns.has(table)) return { decoded, state };
     const values = [...decoded.values];
     // First take all stale values out of their columns, and then discard those from before the drop.
-    const past: UnknownColumn[] = [];
+    const staleValues: UnknownColumn[] = [];
     shape.values.forEach(({ name, defaultValue }, i) => {
       const value = values[i] ?? null;
       if (!this.isStale(table, name, hlc) || isSameValue(value, defaultValue)) return;
-      past.push([name, value]);
+      staleValues.push([name, value]);
       values[i] = defaultValue;
     });
-    const all = [...decoded.unknownColumns, ...past].sort((a, b) => (a[0] < b[0] ? -1 : 1));
-    const unknownColumns = all.filter(([name]) => !this.isValueDropped(table, name, hlc));
+    const valuesOutsideTable = [...decoded.unknownColumns, ...staleValues].sort((a, b) => (a[0] < b[0] ? -1 : 1));
+    const unknownColumns = valuesOutsideTable.filter(([name]) => !this.isValueDropped(table, name, hlc));
     return { decoded: { values, unknownColumns }, state: encodeState(shape, values, unknownColumns) };
   }
 }

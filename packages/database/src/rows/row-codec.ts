@@ -98,9 +98,9 @@ export function encodeState(
 function writeState(table: Shape, values: readonly SqlValue[], unknownColumns: readonly UnknownColumn[]): Uint8Array {
   if (unknownColumns.length > 0) return writeMerged(table, values, unknownColumns);
   scratch.reset();
-  let written = 0;
-  for (let i = 0; i < table.values.length; i++) if (!isDefault(table, i, values[i] ?? null)) written++;
-  scratch.varint(written);
+  let nonDefaultCount = 0;
+  for (let i = 0; i < table.values.length; i++) if (!isDefault(table, i, values[i] ?? null)) nonDefaultCount++;
+  scratch.varint(nonDefaultCount);
   for (let i = 0; i < table.values.length; i++) {
     const value = values[i] ?? null;
     if (isDefault(table, i, value)) continue;
@@ -112,13 +112,13 @@ function writeState(table: Shape, values: readonly SqlValue[], unknownColumns: r
 
 /** The slower path of `writeState`, which has to sort the known and the unknown columns together. */
 function writeMerged(table: Shape, values: readonly SqlValue[], unknownColumns: readonly UnknownColumn[]): Uint8Array {
-  const all = new Map<string, SqlValue>();
+  const valuesByName = new Map<string, SqlValue>();
   table.values.forEach(({ name }, i) => {
-    if (!isDefault(table, i, values[i] ?? null)) all.set(name, values[i] ?? null);
+    if (!isDefault(table, i, values[i] ?? null)) valuesByName.set(name, values[i] ?? null);
   });
-  for (const [name, value] of unknownColumns) all.set(name, value);
-  scratch.reset().varint(all.size);
-  const sorted = [...all].sort((a, b) => (a[0] < b[0] ? -1 : 1));
+  for (const [name, value] of unknownColumns) valuesByName.set(name, value);
+  scratch.reset().varint(valuesByName.size);
+  const sorted = [...valuesByName].sort((a, b) => (a[0] < b[0] ? -1 : 1));
   for (const [name, value] of sorted) writeValue(scratch.text(name), value);
   return scratch.view();
 }
@@ -141,15 +141,15 @@ export function decodeState(table: Shape, state: Uint8Array, bytesMax: number): 
   const columns = table.values;
   const values = columns.map(({ defaultValue }) => defaultValue);
   const unknownColumns: UnknownColumn[] = [];
-  let next = 0; // Columns are sorted by name, so one pass finds them all.
+  let searchFrom = 0; // Columns are sorted by name, so one pass finds them all.
   const reader = new ByteReader(state);
   for (let left = reader.count(STATE_COLUMNS_MAX); left > 0; left--) {
     const name = reader.bytes(NAME_BYTES_MAX);
-    let at = next;
+    let at = searchFrom;
     while (at < columns.length && Buffer.compare(must(columns[at], "a column").nameBytes, name) !== 0) at++;
     const value = readValue(reader, bytesMax);
     const isKnownColumn = at < columns.length;
-    if (isKnownColumn) next = at + 1;
+    if (isKnownColumn) searchFrom = at + 1;
     if (isKnownColumn && !isDefault(table, at, value)) values[at] = value;
     else unknownColumns.push([Buffer.from(name).toString(), value]);
   }
@@ -165,14 +165,14 @@ const STATE_COLUMNS_MAX = 2000;
 export function encodeBody(rows: readonly RowChange[], changeHlc: Hlc): Uint8Array {
   const writer = scratch.reset().varint(rows.length);
   for (const row of rows) {
-    const ownHlc = row.hlc !== changeHlc;
+    const hasOwnHlc = row.hlc !== changeHlc;
     const app = row.state === undefined ? row.app : undefined;
     const owner = row.state === undefined ? row.owner : undefined;
     const kind = (row.state === undefined ? TOMBSTONE : 0) | (app === undefined ? 0 : APP);
     const ownership = (owner === undefined ? 0 : OWNER) | (row.cut === undefined ? 0 : CUT);
-    writer.u8(kind | (ownHlc ? OWN_HLC : 0) | ownership);
+    writer.u8(kind | (hasOwnHlc ? OWN_HLC : 0) | ownership);
     writer.varint(row.epoch);
-    if (ownHlc) writer.u64(row.hlc);
+    if (hasOwnHlc) writer.u64(row.hlc);
     writer.text(row.table).bytes(row.key);
     if (row.state !== undefined) writer.bytes(row.state);
     if (app !== undefined) writer.text(app);
@@ -234,8 +234,8 @@ export function tablesNamed(start: Uint8Array): string[] {
  * detects accidents, not attacks: an attacker who could forge it could also write the row.
  */
 export function rowHash(table: string, key: Uint8Array, stamp: Stamp, state: Uint8Array): bigint {
-  hashed.reset().text(table).bytes(key).varint(stamp.epoch).u64(stamp.hlc).hex(stamp.origin).varint(stamp.version);
-  return BigInt.asIntN(64, hashOf(hashed.raw(state).view()));
+  hashInput.reset().text(table).bytes(key).varint(stamp.epoch).u64(stamp.hlc).hex(stamp.origin).varint(stamp.version);
+  return BigInt.asIntN(64, hashOf(hashInput.raw(state).view()));
 }
 
 /** XXH64, unsigned. */
@@ -244,7 +244,7 @@ export function hashOf(bytes: Uint8Array): bigint {
 }
 
 const xxh = await xxhash();
-const hashed = new ByteWriter(4096);
+const hashInput = new ByteWriter(4096);
 
 function isDefault(table: Shape, index: number, value: SqlValue): boolean {
   const byDefault = table.values[index]?.defaultValue ?? null;

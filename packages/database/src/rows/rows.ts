@@ -71,7 +71,7 @@ export class TableRows {
     const values = table.values.map(({ column }) => quoteName(column));
     const key = table.key.map(quoteName);
     const where = key.map((name) => `${name} = ?`).join(" AND ");
-    const all = [...key, ...values, ...CLOCK_COLUMNS];
+    const allColumns = [...key, ...values, ...CLOCK_COLUMNS];
     const updates = [...values, ...CLOCK_COLUMNS].map((name) => `${name} = excluded.${name}`).join(", ");
     const raw = (statement: PreparedStatement): PreparedStatement => statement.raw().safeIntegers(true);
     this.#read = new SharedStatement(
@@ -84,7 +84,7 @@ export class TableRows {
       (statement) => statement.pluck(),
     );
     this.#upsert = new SharedStatement(
-      `INSERT INTO ${rows} (${all.join(", ")}) VALUES (${all.map(() => "?").join(", ")})
+      `INSERT INTO ${rows} (${allColumns.join(", ")}) VALUES (${allColumns.map(() => "?").join(", ")})
        ON CONFLICT (${key.join(", ")}) DO UPDATE SET ${updates}`,
     );
     this.#stamp = new SharedStatement(
@@ -151,11 +151,13 @@ export class TableRows {
     }
     // Some values may have been converted. Read the row back, reset each converted column to its default, and keep the
     // original value as an unknown column.
-    const kept = must(this.read(key, keyBytes), "a row just written").values;
-    const changed = changedColumns(kept, values);
-    const fitting = values.map((value, i) => (changed.includes(i) ? must(columns[i], "a column").defaultValue : value));
-    if (changed.length > 0) this.update(key, changed, fitting, clock);
-    const unfit = changed.map((i): UnknownColumn => [must(columns[i], "a column").name, values[i] ?? null]);
+    const storedValues = must(this.read(key, keyBytes), "a row just written").values;
+    const convertedColumns = changedColumns(storedValues, values);
+    const fitting = values.map((value, i) =>
+      convertedColumns.includes(i) ? must(columns[i], "a column").defaultValue : value,
+    );
+    if (convertedColumns.length > 0) this.update(key, convertedColumns, fitting, clock);
+    const unfit = convertedColumns.map((i): UnknownColumn => [must(columns[i], "a column").name, values[i] ?? null]);
     this.clearUnknown(
       keyBytes,
       [...unknownColumns, ...unfit].sort((a, b) => (a[0] < b[0] ? -1 : 1)),
@@ -180,8 +182,8 @@ export class TableRows {
   }
 
   #updateOf(changed: readonly number[]): PreparedStatement {
-    const mask = changed.join(",");
-    const cached = this.#updates.get(mask);
+    const cacheKey = changed.join(",");
+    const cached = this.#updates.get(cacheKey);
     if (cached !== undefined) return cached;
     const { values, key, rowsTable } = this.table;
     const columns = changed.map((column) => quoteName(must(values[column], "a column").column)).concat(CLOCK_COLUMNS);
@@ -191,7 +193,7 @@ export class TableRows {
     );
     const [oldest] = this.#updates.keys();
     if (this.#updates.size >= UPDATES_CACHED_MAX && oldest !== undefined) this.#updates.delete(oldest);
-    this.#updates.set(mask, statement);
+    this.#updates.set(cacheKey, statement);
     return statement;
   }
 

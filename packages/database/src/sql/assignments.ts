@@ -26,8 +26,8 @@ export function assignmentsOf(tokens: Tokens, columnsOf: (table: string) => read
     if (token.depth > 0) return [];
     if (isWord(token, "INTO")) columns = insertedColumns(tokens, i + 1, columnsOf);
     if (isWord(token, "VALUES")) return listAt(tokens, i + 1).flatMap((row) => paired(columns, listAt(row, 1)));
-    if (isWord(token, "SET")) return listAt(tokens, i + 1).flatMap(setOf);
-    return isWord(token, "SELECT") ? paired(columns, selected(tokens, i + 1)) : [];
+    if (isWord(token, "SET")) return listAt(tokens, i + 1).flatMap(parseSetItem);
+    return isWord(token, "SELECT") ? paired(columns, resultExpressions(tokens, i + 1)) : [];
   });
 }
 
@@ -38,12 +38,14 @@ function insertedColumns(
   columnsOf: (table: string) => readonly string[],
 ): readonly string[] {
   const nameAt = tokens[at + 1]?.text === "." ? at + 2 : at;
-  const after = nameAt + (isWord(tokens[nameAt + 1], "AS") ? 3 : 1);
-  return tokens[after]?.text === "(" ? namesAt(tokens, after + 1) : columnsOf(nameOf(tokens[nameAt]) ?? "");
+  const columnListAt = nameAt + (isWord(tokens[nameAt + 1], "AS") ? 3 : 1);
+  return tokens[columnListAt]?.text === "("
+    ? namesAt(tokens, columnListAt + 1)
+    : columnsOf(nameOf(tokens[nameAt]) ?? "");
 }
 
 /** Parses one item of a SET clause, such as `a = 1` or `(a, b) = (1, 2)`. */
-function setOf(item: Tokens): Assignment[] {
+function parseSetItem(item: Tokens): Assignment[] {
   const equals = item.findIndex(({ text }) => text === "=");
   // SQLite also accepts `==`, which is two tokens.
   const value = item.slice(equals + (item[equals + 1]?.text === "=" ? 2 : 1));
@@ -51,14 +53,14 @@ function setOf(item: Tokens): Assignment[] {
   if (columns.length === 1) return paired(columns, [value]);
   // With several columns, `value[0]` is an opening parenthesis, followed by a subquery or a list of expressions.
   if (isWord(value[1], "WITH", "VALUES")) return [];
-  return paired(columns, isWord(value[1], "SELECT") ? selected(value, 2) : listAt(value, 1));
+  return paired(columns, isWord(value[1], "SELECT") ? resultExpressions(value, 2) : listAt(value, 1));
 }
 
 /**
  * Returns the result expressions of a SELECT. An expression that ends in a name is returned empty, because the name
  * could be an alias without AS.
  */
-function selected(tokens: Tokens, at: number): Tokens[] {
+function resultExpressions(tokens: Tokens, at: number): Tokens[] {
   return listAt(tokens, isWord(tokens[at], "DISTINCT", "ALL") ? at + 1 : at).map((item) => {
     if (isWord(item.at(-2), "AS")) return item.slice(0, -2);
     return item.length === 1 || nameOf(item.at(-1)) === undefined ? item : [];

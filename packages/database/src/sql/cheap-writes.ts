@@ -65,8 +65,8 @@ export class CheapWrites {
   }
 
   #copiesByText(sql: string): number {
-    const known = this.#copies.get(sql);
-    if (known !== undefined) return known;
+    const cachedCopies = this.#copies.get(sql);
+    if (cachedCopies !== undefined) return cachedCopies;
     this.#rememberedChars += sql.length;
     if (this.#rememberedChars > REMEMBERED_CHARS_MAX) {
       this.#copies.clear();
@@ -108,25 +108,27 @@ function textsOf(tokens: Tokens, { params }: Statement): TextOf {
 
 function copiesOfWrite(tokens: Tokens, find: FindTarget, textOf: TextOf): number {
   if (isWord(tokens[0], "WITH")) return Infinity;
-  const rest = tokens.slice(targetOf(tokens, find).nameAt + 1);
+  const afterTableName = tokens.slice(targetOf(tokens, find).nameAt + 1);
   // A subquery or a FROM clause has no bounded cost. The FROM in `a IS DISTINCT FROM b` is only an operator.
-  const readsMore = (token: Token, at: number): boolean =>
-    isWord(token, "SELECT") || (isWord(token, "FROM") && !isWord(rest[at - 1], "DISTINCT"));
-  if (rest.some(readsMore)) return Infinity;
-  const bounded = (part: Tokens): number => {
+  const readsOtherRows = (token: Token, at: number): boolean =>
+    isWord(token, "SELECT") || (isWord(token, "FROM") && !isWord(afterTableName[at - 1], "DISTINCT"));
+  if (afterTableName.some(readsOtherRows)) return Infinity;
+  const copiesWithinLimit = (part: Tokens): number => {
     const copies = copiesOf(part, textOf);
     return copies > COPIES_MAX ? Infinity : copies;
   };
   if (!isWord(tokens[0], "INSERT", "REPLACE")) {
-    const copies = bounded(rest); // This must run before `seeksOf`, because it also limits the nesting depth.
-    return copies === Infinity || seeksOf(rest.slice(indexOfWord(rest, "WHERE"))) > SEEKS_MAX ? Infinity : copies;
+    const copies = copiesWithinLimit(afterTableName); // This must run before `seeksOf`, because it also limits the nesting depth.
+    return copies === Infinity || seeksOf(afterTableName.slice(indexOfWord(afterTableName, "WHERE"))) > SEEKS_MAX
+      ? Infinity
+      : copies;
   }
-  const body = rest.slice(indexOfWord(rest, "VALUES") + 1);
+  const body = afterTableName.slice(indexOfWord(afterTableName, "VALUES") + 1);
   const upsertAt = indexOfWord(body, "ON");
   const upsert = body.slice(upsertAt);
   if (upsert.filter((token) => isWord(token, "UPDATE")).length > UPSERTS_MAX) return Infinity;
   // The ON CONFLICT clause can copy each inserted value again, so the two numbers multiply.
-  return bounded(body.slice(0, upsertAt)) * bounded(upsert);
+  return copiesWithinLimit(body.slice(0, upsertAt)) * copiesWithinLimit(upsert);
 }
 
 /**

@@ -43,12 +43,12 @@ export function conjunctsOf(condition: Tokens): Tokens[] {
   const tokens = withoutParentheses(condition);
   if (tokens.some((token) => token.depth === tokens[0]?.depth && isWord(token, "OR", "CASE"))) return [tokens];
   // The AND in `x BETWEEN a AND b` does not separate conditions.
-  let betweens = 0;
+  let openBetweens = 0;
   const pieces = splitAt(tokens, (token) => {
-    if (isWord(token, "BETWEEN")) betweens++;
+    if (isWord(token, "BETWEEN")) openBetweens++;
     if (!isWord(token, "AND")) return false;
-    if (betweens === 0) return true;
-    betweens--;
+    if (openBetweens === 0) return true;
+    openBetweens--;
     return false;
   });
   return pieces.length === 1 ? pieces : pieces.flatMap(conjunctsOf);

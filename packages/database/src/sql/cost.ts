@@ -48,7 +48,7 @@ export function copiesOf(tokens: Tokens, textOf: TextOf = literalText): number {
   const copies = new Map<string, number>();
   // This stack has the combined growth factor of the enclosing function calls, for each open parenthesis.
   const weights = [1];
-  let most = 1;
+  let mostCopies = 1;
   for (const [at, token] of tokens.entries()) {
     if (isUnbounded(tokens, at, textOf)) return Infinity;
     let weight = weights.at(-1) ?? 1;
@@ -62,9 +62,9 @@ export function copiesOf(tokens: Tokens, textOf: TextOf = literalText): number {
       weight += copies.get(name) ?? 0;
       copies.set(name, weight);
     }
-    most = Math.max(most, weight);
+    mostCopies = Math.max(mostCopies, weight);
   }
-  return most;
+  return mostCopies;
 }
 
 export function literalText(token: Token | undefined): string | undefined {

@@ -18,10 +18,10 @@ export function refuseReserved(tokens: readonly Token[]): void {
   const positions = new ValuePositions();
   tokens.forEach((token, at) => {
     positions.advance(token, tokens[at - 1]);
-    const named = token.kind === "word" ? token.text : token.value;
-    if (token.kind === "punctuation" || token.kind === "blob" || !isReserved(named)) return;
+    const name = token.kind === "word" ? token.text : token.value;
+    if (token.kind === "punctuation" || token.kind === "blob" || !isReserved(name)) return;
     if (token.kind === "string" && positions.isValue(tokens[at - 1], tokens[at + 1])) return;
-    throw new AppError("sql-not-allowed", `${named} belongs to the engine and cannot be written`, {
+    throw new AppError("sql-not-allowed", `${name} belongs to the engine and cannot be written`, {
       hint: `Names that begin with ${RESERVED_PREFIX} or sqlite_ are reserved; write your own tables only. Pass such text as a parameter.`,
     });
   });
@@ -33,16 +33,16 @@ export function refuseReserved(tokens: readonly Token[]): void {
  */
 class ValuePositions {
   /** For each open parenthesis, whether it holds a row of VALUES. */
-  readonly #open: boolean[] = [];
+  readonly #openParentheses: boolean[] = [];
   /** The last closed parenthesis held a row of VALUES, and at most a comma has followed. */
   #isAfterRow = false;
 
   /** Call it for every token in order, so that the parentheses are tracked. */
   advance(token: Token, before: Token | undefined): void {
     if (token.text === "(") {
-      this.#open.push(isWord(before, "VALUES") || (this.#isAfterRow && before?.text === ","));
+      this.#openParentheses.push(isWord(before, "VALUES") || (this.#isAfterRow && before?.text === ","));
       this.#isAfterRow = false;
-    } else if (token.text === ")") this.#isAfterRow = this.#open.pop() === true;
+    } else if (token.text === ")") this.#isAfterRow = this.#openParentheses.pop() === true;
     else if (token.text !== ",") this.#isAfterRow = false;
   }
 
@@ -51,6 +51,6 @@ class ValuePositions {
     // In `a = 't'.b`, the string is a table's name.
     if (before?.text === "=") return after?.text !== ".";
     const isAlone = (before?.text === "(" || before?.text === ",") && (after?.text === "," || after?.text === ")");
-    return isAlone && this.#open.at(-1) === true;
+    return isAlone && this.#openParentheses.at(-1) === true;
   }
 }

@@ -19,10 +19,10 @@ const MAYBE_SECRET = new RegExp(RESERVED_PREFIX, "i");
  */
 export function refuseSecrets(sql: string): void {
   if (!MAYBE_SECRET.test(sql)) return;
-  let before: Token | undefined;
+  let previousToken: Token | undefined;
   for (const token of eachToken(sql)) {
-    if (token.kind !== "string" || before?.text !== "=") refuseSecretTable(nameOf(token) ?? "");
-    before = token;
+    if (token.kind !== "string" || previousToken?.text !== "=") refuseSecretTable(nameOf(token) ?? "");
+    previousToken = token;
   }
 }
 

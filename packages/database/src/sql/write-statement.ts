@@ -125,10 +125,10 @@ function splice(sql: string, tokens: readonly Token[], { verb, targetAt, nameAt,
   const hasAlias = isWord(tokens[nameAt + 1], "AS");
   const alias = hasAlias ? "" : ` AS ${quoteName(target.name)}`;
   const afterAt = nameAt + (hasAlias ? 3 : 1);
-  const after = tokens[afterAt];
+  const tokenAfterTarget = tokens[afterAt];
   const inserts = isWord(verb, "INSERT", "REPLACE");
   // `INSERT … DEFAULT VALUES` takes no column list.
-  const needsColumns = inserts && after?.text !== "(" && !isWord(after, "DEFAULT");
+  const needsColumns = inserts && tokenAfterTarget?.text !== "(" && !isWord(tokenAfterTarget, "DEFAULT");
   const columns = needsColumns ? ` (${target.insertColumns.map(quoteName).join(", ")}) ` : "";
   const columnsAt = hasAlias ? (tokens[nameAt + 2]?.end ?? end) : end;
   return `${sql.slice(0, start)}${quoteName(target.rowsTable)}${alias}${sql.slice(end, columnsAt)}${columns}${sql.slice(columnsAt)}`;

@@ -45,9 +45,9 @@ function openDatabase(path: string, { pagesMax }: DatabaseLimits, walAutocheckpo
 function restrictFileModes(path: string): void {
   for (const file of [path, `${path}-wal`, `${path}-shm`]) {
     const stats = statSync(file, { throwIfNoEntry: false });
-    const isOpen = stats !== undefined && (stats.mode & 0o007) !== 0;
+    const isAccessibleToOthers = stats !== undefined && (stats.mode & 0o007) !== 0;
     // Only a file's owner may change its mode.
-    if (isOpen && stats.uid === process.geteuid?.()) chmodSync(file, stats.mode & 0o770);
+    if (isAccessibleToOthers && stats.uid === process.geteuid?.()) chmodSync(file, stats.mode & 0o770);
   }
 }
 

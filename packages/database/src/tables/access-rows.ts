@@ -41,9 +41,9 @@ export function readRecords<T>(
 
 /** Returns all valid records of a kind whose key has a single part, keyed by that part. */
 export function recordsById<T>(database: Reader, kind: AccessKind<T>): Map<string, T> {
-  const all = readRecords(database, kind);
+  const records = readRecords(database, kind);
   return new Map(
-    all.flatMap(({ parts: [id = ""], details }) => (details === undefined ? [] : [[id, details] as const])),
+    records.flatMap(({ parts: [id = ""], details }) => (details === undefined ? [] : [[id, details] as const])),
   );
 }
 

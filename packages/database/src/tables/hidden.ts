@@ -28,8 +28,8 @@ export function hide(
   column: string,
   { definition, isAside = false }: { readonly definition: string; readonly isAside?: boolean },
 ): void {
-  const kept = isAside ? ASIDE : definition;
-  db.prepare("INSERT OR REPLACE INTO _patina_hidden VALUES (?, ?, ?)").run(table, column, kept);
+  const storedDefinition = isAside ? ASIDE : definition;
+  db.prepare("INSERT OR REPLACE INTO _patina_hidden VALUES (?, ?, ?)").run(table, column, storedDefinition);
 }
 
 export function unhide(db: Database, table: string, column: string): void {
@@ -41,13 +41,13 @@ const ASIDE = "";
 
 /** A hidden table with its last definition. */
 export function hiddenTable(db: Database, name: string): TableSchema | undefined {
-  const row = hiddenOf(db, name).find((it) => it.name === "");
+  const row = hiddenEntriesOf(db, name).find((it) => it.name === "");
   return row && parseTable(row.definition);
 }
 
 /** The hidden columns that are still in the table. */
 export function hiddenColumns(db: Database, { name: table, options }: TableSchema): Column[] {
-  return hiddenOf(db, table)
+  return hiddenEntriesOf(db, table)
     .filter(({ name, definition }) => name !== "" && definition !== ASIDE)
     .map(({ name, definition }) => {
       // Only whole tables can be parsed, so the definition becomes the second column of a dummy table.
@@ -64,14 +64,14 @@ export interface HiddenName {
 }
 
 export function hiddenNames(db: Database): HiddenName[] {
-  return hiddenIn(db).map(({ tbl, name }) => {
+  return allHiddenEntries(db).map(({ tbl, name }) => {
     return { name: name === "" ? tbl : `${tbl}.${name}`, isDroppable: !/[.,]/.test(`${tbl}${name}`) };
   });
 }
 
 /** Returns all replicated tables in the file: the system tables, the schema's tables, and hidden tables. */
 export function tablesOf(db: Database, schema: Schema): Table[] {
-  const hidden = hiddenIn(db).filter(({ name }) => name === "");
+  const hidden = allHiddenEntries(db).filter(({ name }) => name === "");
   return [
     ...SYSTEM_TABLES.map((table) => tableOf(table)),
     ...schema.tables.map((table) => tableOf(table, hiddenColumns(db, table))),
@@ -86,12 +86,12 @@ function parseTable(definition: string): TableSchema {
   return must(parseSchema(definition).tables[0], "a hidden table");
 }
 
-function hiddenIn(db: Database): Hidden[] {
+function allHiddenEntries(db: Database): Hidden[] {
   return db.prepare("SELECT tbl, name, definition FROM _patina_hidden ORDER BY tbl, name").all() as Hidden[];
 }
 
 const OF_TABLE = new SharedStatement("SELECT tbl, name, definition FROM _patina_hidden WHERE tbl = ? ORDER BY name");
 
-function hiddenOf(db: Database, table: string): Hidden[] {
+function hiddenEntriesOf(db: Database, table: string): Hidden[] {
   return OF_TABLE.on(db).all(table) as Hidden[];
 }

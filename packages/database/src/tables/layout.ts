@@ -163,9 +163,11 @@ export interface Table {
 /** `hidden` are columns that the file has and the schema lacks. */
 export function tableOf(schema: TableSchema, hidden: readonly Column[] = []): Table {
   // Generated columns are left out, because they are neither written nor replicated.
-  const stored = schema.columns.filter(({ isGenerated }) => !isGenerated);
-  const kept = hidden.filter(({ isGenerated }) => !isGenerated);
-  const values = [...stored.filter(({ isKey }) => !isKey), ...kept].sort((a, b) => (a.name < b.name ? -1 : 1));
+  const visibleColumns = schema.columns.filter(({ isGenerated }) => !isGenerated);
+  const hiddenColumns = hidden.filter(({ isGenerated }) => !isGenerated);
+  const values = [...visibleColumns.filter(({ isKey }) => !isKey), ...hiddenColumns].sort((a, b) =>
+    a.name < b.name ? -1 : 1,
+  );
   return {
     name: schema.name,
     isHidden: false,
@@ -180,13 +182,13 @@ export function tableOf(schema: TableSchema, hidden: readonly Column[] = []): Ta
         ).affinity,
     ),
     values: values.map(({ name, affinity, defaultValue }) => {
-      const isHidden = kept.some((column) => column.name === name);
+      const isHidden = hiddenColumns.some((column) => column.name === name);
       const column = isHidden ? hiddenName(name) : name;
       return { name, column, nameBytes: Buffer.from(name), affinity, defaultValue, isHidden };
     }),
-    insertColumns: stored.map(({ name }) => name),
-    writable: new Set(stored.map(({ name }) => name)),
-    typed: new Map(stored.map((it) => [foldName(it.name), { name: it.name, kind: kindOf(it) }])),
+    insertColumns: visibleColumns.map(({ name }) => name),
+    writable: new Set(visibleColumns.map(({ name }) => name)),
+    typed: new Map(visibleColumns.map((it) => [foldName(it.name), { name: it.name, kind: kindOf(it) }])),
     generated: schema.columns.filter(({ isGenerated }) => isGenerated).map(({ name }) => name),
     appColumn: schema.appColumn,
     appIndex: values.findIndex(({ name }) => name === schema.appColumn),

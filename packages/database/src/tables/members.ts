@@ -81,9 +81,9 @@ export class Members {
   }
 
   #put({ node, db, evicted, hlc }: Row): void {
-    const known = { db, isEvicted: evicted !== 0n, hlc };
-    this.#byNode.set(node, known);
-    if (!known.isEvicted) this.#enlisted.set(node, known);
+    const entry = { db, isEvicted: evicted !== 0n, hlc };
+    this.#byNode.set(node, entry);
+    if (!entry.isEvicted) this.#enlisted.set(node, entry);
   }
 
   get #current(): Lists {
@@ -107,8 +107,8 @@ export class Members {
   /** Whether the others evicted this database. */
   get isSelfEvicted(): boolean {
     const { node, db } = this.#self;
-    const known = this.#byNode.get(node);
-    return known?.isEvicted === true && known.db === db;
+    const entry = this.#byNode.get(node);
+    return entry?.isEvicted === true && entry.db === db;
   }
 
   /** The enlisted nodes without a recorded departure. Majorities are counted among these. */
@@ -153,16 +153,16 @@ export class Members {
 
   /** Undefined unless the node is evicted. */
   evictedAtMs(node: NodeId): number | undefined {
-    const known = this.#byNode.get(node);
-    return known?.isEvicted === true ? hlcToMs(known.hlc) : undefined;
+    const entry = this.#byNode.get(node);
+    return entry?.isEvicted === true ? hlcToMs(entry.hlc) : undefined;
   }
 
   /** Returns how long the node had been dead when it was evicted, or undefined unless it is both dead and evicted. */
   deadBeforeEvictionMs(node: NodeId): number | undefined {
-    const known = this.#byNode.get(node);
+    const entry = this.#byNode.get(node);
     const departure = this.departure(node);
-    if (known?.isEvicted !== true || departure?.how !== "dead") return undefined;
-    return hlcToMs(known.hlc) - hlcToMs(departure.hlc);
+    if (entry?.isEvicted !== true || departure?.how !== "dead") return undefined;
+    return hlcToMs(entry.hlc) - hlcToMs(departure.hlc);
   }
 
   /**
@@ -176,9 +176,9 @@ export class Members {
 
   /** The write that evicts a node; undefined if the node is unknown or evicted already. */
   eviction(node: NodeId): RowWrite | undefined {
-    const known = this.#byNode.get(node);
-    if (known === undefined || known.isEvicted) return undefined;
-    return { table: MEMBERS_TABLE.name, values: { node, db: known.db, evicted: 1n } };
+    const entry = this.#byNode.get(node);
+    if (entry === undefined || entry.isEvicted) return undefined;
+    return { table: MEMBERS_TABLE.name, values: { node, db: entry.db, evicted: 1n } };
   }
 
   /** The write that records that a node was not running during a restore (see `wasDropped`). */

@@ -51,29 +51,29 @@ export class MoveNotes {
    * region writes thousands of notes.
    */
   reload(keys: readonly (readonly SqlValue[])[]): void {
-    const named = new Map(keys.map(([table, id]) => [nameOf(String(table), String(id)), [table, id]]));
-    const rows = [...named.values()].flatMap((key) => this.#read.all(...key) as NoteRow[]);
-    const outdated = new Set([...named.keys()].flatMap((name) => this.#byName.get(name) ?? []));
-    for (const name of named.keys()) this.#byName.delete(name);
+    const keysByName = new Map(keys.map(([table, id]) => [nameOf(String(table), String(id)), [table, id]]));
+    const rows = [...keysByName.values()].flatMap((key) => this.#read.all(...key) as NoteRow[]);
+    const outdated = new Set([...keysByName.keys()].flatMap((name) => this.#byName.get(name) ?? []));
+    for (const name of keysByName.keys()) this.#byName.delete(name);
     this.#put(outdated, rows);
   }
 
   /** Rebuilds the list of each affected app, without the `outdated` notes and with those in `rows`. */
   #put(outdated: ReadonlySet<StoredMove>, rows: readonly NoteRow[]): void {
-    const lists = new Map<string, StoredMove[]>();
-    const listOf = (app: string): StoredMove[] => {
-      const list = lists.get(app) ?? this.of(app).filter((move) => !outdated.has(move));
-      lists.set(app, list);
+    const newLists = new Map<string, StoredMove[]>();
+    const ensureNewList = (app: string): StoredMove[] => {
+      const list = newLists.get(app) ?? this.of(app).filter((move) => !outdated.has(move));
+      newLists.set(app, list);
       return list;
     };
     // An app that only loses notes needs a new list too.
-    for (const { app } of outdated) listOf(app);
+    for (const { app } of outdated) ensureNewList(app);
     for (const [table, id, app, atMs, text] of rows) {
       const move = { table, id, app, atMs, note: JSON.parse(text) as MoveNote };
-      listOf(app).push(move);
+      ensureNewList(app).push(move);
       this.#byName.set(nameOf(table, id), move);
     }
-    for (const [app, list] of lists) {
+    for (const [app, list] of newLists) {
       if (list.length === 0) this.#byApp.delete(app);
       else this.#byApp.set(app, list.sort(oldestFirst));
     }
@@ -110,8 +110,8 @@ export class MoveNotes {
     // Notes identify a machine by a single key column, so they never apply to a table with a composite key.
     if (move === undefined || key.length > 1 || !blocksNewRow(move, app, nowMs)) return;
     const { state, region } = move.note;
-    const has = state === "gone" ? "has moved" : "is moving";
-    throw new AppError("not-owner", `${table} (${move.id}) ${has} to region ${region}`, {
+    const verb = state === "gone" ? "has moved" : "is moving";
+    throw new AppError("not-owner", `${table} (${move.id}) ${verb} to region ${region}`, {
       hint: `Stop the machine here, or run \`patina move ${move.id} --to WORKER\` with a worker of this region. That brings it back, or frees its id for a new machine if it has ended. A rollback of this region can make that necessary again.`,
       details: { table, key: move.id, region },
     });

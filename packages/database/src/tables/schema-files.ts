@@ -23,8 +23,8 @@ export interface FileDifference {
   readonly fits: boolean;
 }
 
-export function compareFiles(own: Schema, files: Schema): FileDifference {
-  const { adds, removes, conflicts } = planSchema(own, files);
+export function compareFiles(databaseSchema: Schema, files: Schema): FileDifference {
+  const { adds, removes, conflicts } = planSchema(databaseSchema, files);
   return { adds, lacks: removes, conflicts, fits: conflicts.length === 0 && removes.every(isAnnotation) };
 }
 

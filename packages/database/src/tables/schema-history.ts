@@ -109,17 +109,17 @@ export function readDrops(db: Database): Drops {
   const versions = stored.filter(({ version }) => version > 0);
   const latest = versions.at(-1);
   const events = [...stored.filter(({ version }) => version < 0).map(readRecord), ...eventsIn(versions)];
-  const before = new Map<string, Hlc>();
+  const latestDropTimes = new Map<string, Hlc>();
   for (const { kind, name, hlc } of events) {
-    if (kind === "dropped" && hlc > (before.get(name) ?? 0n)) before.set(name, hlc);
+    if (kind === "dropped" && hlc > (latestDropTimes.get(name) ?? 0n)) latestDropTimes.set(name, hlc);
   }
-  const names = [...before].map(([name, drop]): Drop => {
-    const laterAdditions = events.filter((it) => it.kind === "added" && it.name === name && it.hlc > drop);
+  const names = [...latestDropTimes].map(([name, droppedAt]): Drop => {
+    const laterAdditions = events.filter((it) => it.kind === "added" && it.name === name && it.hlc > droppedAt);
     const shownFrom = laterAdditions.reduce(
       (first, { hlc }) => (hlc < first ? hlc : first),
-      laterAdditions[0]?.hlc ?? drop,
+      laterAdditions[0]?.hlc ?? droppedAt,
     );
-    return { name, before: drop, shownFrom, isDropped: latest?.listed.has(name) === true };
+    return { name, before: droppedAt, shownFrom, isDropped: latest?.listed.has(name) === true };
   });
   return { names, isAdopted: readMeta(db, "schema") === latest?.sql };
 }
@@ -162,9 +162,12 @@ function eventsIn(versions: readonly StoredVersion[]): Event[] {
       events.push({ kind: hasRecord ? "added" : "dropped", name, hlc });
       dropped.delete(name);
     }
-    for (const [name, isTwice] of listed) {
-      const known = dropped.get(name);
-      dropped.set(name, { since: known?.since ?? hlc, hasRecord: isTwice || known?.hasRecord === true });
+    for (const [name, isListedWithRecord] of listed) {
+      const earlierEntry = dropped.get(name);
+      dropped.set(name, {
+        since: earlierEntry?.since ?? hlc,
+        hasRecord: isListedWithRecord || earlierEntry?.hasRecord === true,
+      });
     }
   }
   for (const [name, { since, hasRecord }] of dropped) {

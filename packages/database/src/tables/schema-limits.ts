@@ -51,16 +51,16 @@ export function assertChangeSize({ adds, removes }: SchemaPlan, { tables }: Sche
   // A plan lists a new column as "column table.name", and a removed one as "table.name".
   const added = adds.filter((what) => what.startsWith("column "));
   const removed = removes.filter((name) => name.includes(".") && !isAnnotation(name));
-  const most = Math.floor(schemaLimits.columnChangesTimesTablesMax / tables.length);
+  const limit = Math.floor(schemaLimits.columnChangesTimesTablesMax / tables.length);
   refuseBeyond(
     added.length + removed.length,
-    most,
+    limit,
     `changed columns among ${tables.length} tables`,
     "Apply it in several steps.",
   );
 }
 
-function refuseBeyond(count: number, most: number, what: string, hint: string): void {
-  if (count <= most) return;
-  throw new AppError("schema-too-large", `the schema has ${count} ${what}; at most ${most} are allowed`, { hint });
+function refuseBeyond(count: number, limit: number, what: string, hint: string): void {
+  if (count <= limit) return;
+  throw new AppError("schema-too-large", `the schema has ${count} ${what}; at most ${limit} are allowed`, { hint });
 }

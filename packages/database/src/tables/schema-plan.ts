@@ -38,17 +38,17 @@ export function planSchema(current: Schema, wanted: Schema): SchemaPlan {
   const before = byName(current.tables);
   const after = byName(wanted.tables);
   for (const table of wanted.tables) {
-    const known = before.get(table.name);
-    if (known === undefined) adds.push(`table ${table.name}`);
-    else planTable(known, table, { adds, removes, conflicts });
+    const currentTable = before.get(table.name);
+    if (currentTable === undefined) adds.push(`table ${table.name}`);
+    else planTable(currentTable, table, { adds, removes, conflicts });
   }
   for (const { name } of current.tables) if (!after.has(name)) removes.push(name);
-  adds.push(...changed(current.indexes, wanted.indexes).map((name) => `index ${name}`));
-  adds.push(...changed(current.views, wanted.views).map((name) => `view ${name}`));
+  adds.push(...newOrChangedNames(current.indexes, wanted.indexes).map((name) => `index ${name}`));
+  adds.push(...newOrChangedNames(current.views, wanted.views).map((name) => `view ${name}`));
   const apps = wanted.tables.flatMap(({ name, appColumn }) => (appColumn === undefined ? [] : [name]));
   const warnings = wanted.tables.flatMap(({ name, columns }) => {
-    const known = byName(before.get(name)?.columns ?? []);
-    return columns.flatMap((column) => (known.has(column.name) ? [] : (typeWarning(name, column) ?? [])));
+    const currentColumns = byName(before.get(name)?.columns ?? []);
+    return columns.flatMap((column) => (currentColumns.has(column.name) ? [] : (typeWarning(name, column) ?? [])));
   });
   const machines = machineTablesOf(wanted);
   for (const name of machineTablesOf(current))
@@ -61,9 +61,9 @@ export function planSchema(current: Schema, wanted: Schema): SchemaPlan {
 
 /** Returns the app tables that hold machines: those marked `-- @machines`, or all of them if none is marked. */
 export function machineTablesOf({ tables }: Schema): string[] {
-  const ofApps = tables.filter(({ appColumn }) => appColumn !== undefined);
-  const marked = ofApps.filter(({ isOfMachines }) => isOfMachines);
-  return (marked.length > 0 ? marked : ofApps).map(({ name }) => name);
+  const appTables = tables.filter(({ appColumn }) => appColumn !== undefined);
+  const marked = appTables.filter(({ isOfMachines }) => isOfMachines);
+  return (marked.length > 0 ? marked : appTables).map(({ name }) => name);
 }
 
 /**
@@ -77,21 +77,25 @@ export function assertAdditive({ removes, conflicts }: SchemaPlan, ignored: read
       hint: "Add a new column or table instead; old peers still write the one that is there.",
     });
   }
-  const unnamed = removes.filter((name) => !ignored.includes(name));
-  const comments = unnamed.filter(isAnnotation);
+  const unconfirmedRemovals = removes.filter((name) => !ignored.includes(name));
+  const comments = unconfirmedRemovals.filter(isAnnotation);
   if (comments.length > 0) {
     throw new AppError("schema-destructive", `the schema no longer has the comments ${comments.join(", ")}`, {
       hint: `Comments before CREATE TABLE say whose rows these are: put \`-- @app COLUMN\`, \`-- @owner COLUMN\` or \`-- @machines\` back, or name what is gone with --ignore ${comments.join(",")}.`,
     });
   }
-  if (unnamed.length > 0) {
-    throw new AppError("schema-destructive", `the schema no longer has ${unnamed.join(", ")}, which may hold data`, {
-      hint: `Put it back, or hide it with --ignore ${unnamed.join(",")} and drop it once every agent has that schema.`,
-    });
+  if (unconfirmedRemovals.length > 0) {
+    throw new AppError(
+      "schema-destructive",
+      `the schema no longer has ${unconfirmedRemovals.join(", ")}, which may hold data`,
+      {
+        hint: `Put it back, or hide it with --ignore ${unconfirmedRemovals.join(",")} and drop it once every agent has that schema.`,
+      },
+    );
   }
-  const [stray] = ignored.filter((name) => !removes.includes(name));
-  if (stray !== undefined) {
-    throw new AppError("bad-request", `${stray} is not removed by this schema`, {
+  const [needlesslyIgnored] = ignored.filter((name) => !removes.includes(name));
+  if (needlesslyIgnored !== undefined) {
+    throw new AppError("bad-request", `${needlesslyIgnored} is not removed by this schema`, {
       hint: "Name only tables and columns (as table.column) that are in the current schema, but not in the new one.",
     });
   }
@@ -128,26 +132,27 @@ function refuseLongName(name: string): void {
 
 /** Compares two definitions of one table, and appends the differences to the given lists. */
 function planTable(
-  known: TableSchema,
+  current: TableSchema,
   wanted: TableSchema,
   { adds, removes, conflicts }: Record<"adds" | "removes" | "conflicts", string[]>,
 ): void {
   const { name } = wanted;
-  if (known.key.join() !== wanted.key.join() || known.options !== wanted.options) conflicts.push(`the key of ${name}`);
-  if (known.checks !== wanted.checks) conflicts.push(`the checks of ${name}`);
+  if (current.key.join() !== wanted.key.join() || current.options !== wanted.options)
+    conflicts.push(`the key of ${name}`);
+  if (current.checks !== wanted.checks) conflicts.push(`the checks of ${name}`);
   for (const column of wanted.columns) {
-    const before = known.columns.find((it) => it.name === column.name);
+    const before = current.columns.find((it) => it.name === column.name);
     if (before === undefined) adds.push(`column ${name}.${column.name}`);
     else if (before.signature !== column.signature) conflicts.push(`${name}.${column.name}`);
   }
-  for (const column of known.columns) {
+  for (const column of current.columns) {
     if (!wanted.columns.some((it) => it.name === column.name)) removes.push(`${name}.${column.name}`);
   }
   // An absent annotation is undefined. One that names a different column counts as both removed and added.
   for (const [annotation, before, after] of [
-    ["@app", known.appColumn, wanted.appColumn],
-    ["@owner", known.ownerColumn, wanted.ownerColumn],
-    ["@machines", known.isOfMachines || undefined, wanted.isOfMachines || undefined],
+    ["@app", current.appColumn, wanted.appColumn],
+    ["@owner", current.ownerColumn, wanted.ownerColumn],
+    ["@machines", current.isOfMachines || undefined, wanted.isOfMachines || undefined],
   ] as const) {
     if (before === after) continue;
     if (before !== undefined) removes.push(`${name}.${annotation}`);
@@ -155,7 +160,7 @@ function planTable(
   }
 }
 
-function changed(current: readonly NamedStatement[], wanted: readonly NamedStatement[]): string[] {
-  const known = new Map(current.map(({ name, sql }) => [name, sql]));
-  return wanted.filter(({ name, sql }) => known.get(name) !== sql).map(({ name }) => name);
+function newOrChangedNames(current: readonly NamedStatement[], wanted: readonly NamedStatement[]): string[] {
+  const currentSqlByName = new Map(current.map(({ name, sql }) => [name, sql]));
+  return wanted.filter(({ name, sql }) => currentSqlByName.get(name) !== sql).map(({ name }) => name);
 }

@@ -78,13 +78,13 @@ export interface Schema {
  * reserved names of the engine's own tables.
  */
 export function parseSchema(sql: string, isInternal = false): Schema {
-  const name = `${isInternal}:${sql}`;
-  const known = compiled.get(name);
-  if (known !== undefined) return known;
+  const cacheKey = `${isInternal}:${sql}`;
+  const cached = compiled.get(cacheKey);
+  if (cached !== undefined) return cached;
   const schema = compileSchema(sql, isInternal);
   const [oldest] = compiled.keys();
   if (compiled.size >= COMPILED_MAX && oldest !== undefined) compiled.delete(oldest);
-  compiled.set(name, schema);
+  compiled.set(cacheKey, schema);
   return schema;
 }
 
@@ -247,8 +247,9 @@ function annotatedColumn(
   if (wanted === undefined) return undefined;
   const column = columns.find(({ name }) => name === wanted);
   // An owner column must be writable, and must store any text, such as the sample "name", unchanged.
-  const mayOwn = column !== undefined && !column.isGenerated && !column.isKey && isStoredAsIs("name", column.affinity);
-  if (column !== undefined && (what === "app" || mayOwn)) return wanted;
+  const canHoldOwner =
+    column !== undefined && !column.isGenerated && !column.isKey && isStoredAsIs("name", column.affinity);
+  if (column !== undefined && (what === "app" || canHoldOwner)) return wanted;
   const kind = what === "app" ? "column of the table" : "writable text column outside the primary key";
   throw invalid(`table ${statement.name}: @${what} names ${wanted}, which is not a ${kind}`, "Name such a column.");
 }
@@ -327,8 +328,8 @@ function evaluateDefault(
   // SQLite takes a default in double quotes for text, and existing schemas rely on that.
   const dflt = written.startsWith('"') ? `'${written.slice(1, -1).replaceAll("'", "''")}'` : written;
   const tokens = tokenize(dflt);
-  const now = tokens.some((token) => isWord(token, "CURRENT_TIMESTAMP", "CURRENT_DATE", "CURRENT_TIME"));
-  if (now || tokens.some(({ text }) => text === "(")) {
+  const usesCurrentTime = tokens.some((token) => isWord(token, "CURRENT_TIMESTAMP", "CURRENT_DATE", "CURRENT_TIME"));
+  if (usesCurrentTime || tokens.some(({ text }) => text === "(")) {
     throw invalid(`${table}.${name} has a default that is not a constant`, "Peers would fill in different values.");
   }
   const isName = tokens.length === 1 && (tokens[0]?.kind === "quoted" || tokens[0]?.kind === "word");
@@ -337,8 +338,8 @@ function evaluateDefault(
   }
   // Let SQLite apply the column's type to the default, by inserting a row into a temporary table.
   const probe = `CREATE TEMP TABLE _patina_probe (k INTEGER, v ${type} DEFAULT (${dflt})) ${strict ? "STRICT" : ""}`;
-  const known = defaults.get(probe);
-  if (known !== undefined) return known;
+  const cached = defaults.get(probe);
+  if (cached !== undefined) return cached;
   execute(scratch, `${probe}; INSERT INTO _patina_probe (k) VALUES (1)`);
   const value = scratch.prepare("SELECT v FROM _patina_probe").safeIntegers(true).pluck().get() as SqlValue;
   execute(scratch, "DROP TABLE _patina_probe");
@@ -359,8 +360,8 @@ function partsOf(statement: Statement, sql: string): TableParts {
   const open = statement.tokens.findIndex(({ text }) => text === "(");
   let part: Token[] = [];
   for (const token of statement.tokens.slice(open + 1)) {
-    const ends = (token.depth === 1 && token.text === ",") || (token.depth === 0 && token.text === ")");
-    if (!ends) {
+    const endsPart = (token.depth === 1 && token.text === ",") || (token.depth === 0 && token.text === ")");
+    if (!endsPart) {
       part.push(token);
       continue;
     }

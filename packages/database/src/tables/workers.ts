@@ -38,11 +38,11 @@ export class Workers {
   /** Refreshes the cache. Call it after the row with this key has changed. */
   reload(key: string): void {
     const worker = this.#read.get(key) as string | undefined;
-    const before = this.#currentNames.get(key);
-    if (before !== undefined)
+    const previousName = this.#currentNames.get(key);
+    if (previousName !== undefined)
       this.#nodesByName.set(
-        before,
-        this.nodesNamed(before).filter((node) => node !== key),
+        previousName,
+        this.nodesNamed(previousName).filter((node) => node !== key),
       );
     this.#currentNames.delete(key);
     this.#former.delete(key);
@@ -66,9 +66,12 @@ export class Workers {
 
   /** Returns the writes that set a node's worker name and record its former name. There are none if it is unchanged. */
   naming(node: NodeId, worker: string): RowWrite[] {
-    const before = this.all().get(node);
-    if (before === worker) return [];
-    const former = before === undefined ? [] : [{ node: NAME_RECORDS.formerName.key.of(node, before), worker: before }];
+    const previousName = this.all().get(node);
+    if (previousName === worker) return [];
+    const former =
+      previousName === undefined
+        ? []
+        : [{ node: NAME_RECORDS.formerName.key.of(node, previousName), worker: previousName }];
     return [{ node, worker }, ...former].map((values) => ({ table: WORKERS_TABLE.name, values }));
   }
 

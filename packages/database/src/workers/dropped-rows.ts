@@ -81,13 +81,13 @@ export class DroppedRows {
    */
   nextRewrites(rowsMax: number): { readonly rewrites: RowRewrite[]; readonly hasMore: boolean } {
     const { plain, guard } = this.#context;
-    const all = guard.read(() => keptRows(plain, this.#afterId, rowsMax));
+    const savedRows = guard.read(() => keptRows(plain, this.#afterId, rowsMax));
     // A batch that is not full was the last, so the cursor returns to the start.
-    this.#afterId = all[rowsMax - 1]?.id ?? "";
-    const oldest = all.reduce((least, { hlc }) => (hlc < least ? hlc : least), all[0]?.hlc ?? 0n);
+    this.#afterId = savedRows[rowsMax - 1]?.id ?? "";
+    const oldest = savedRows.reduce((least, { hlc }) => (hlc < least ? hlc : least), savedRows[0]?.hlc ?? 0n);
     // A drop can have exactly the same time as the write that it replaces, because ties are broken by origin.
-    const records = all.length === 0 ? [] : this.#records("_patina_hlc >= ?", oldest);
-    const decisions = all.map((kept) => ({ kept, write: this.#decide(kept, records) }));
+    const records = savedRows.length === 0 ? [] : this.#records("_patina_hlc >= ?", oldest);
+    const decisions = savedRows.map((kept) => ({ kept, write: this.#decide(kept, records) }));
     this.forget(decisions.flatMap(({ kept, write }) => (write === "forget" ? kept : [])));
     const rewrites = decisions.flatMap(({ kept, write }) => (typeof write === "string" ? [] : { kept, write }));
     return { rewrites, hasMore: this.#afterId !== "" };
@@ -104,8 +104,9 @@ export class DroppedRows {
     if (records.length === 0) return;
     for (const { table, workerColumn } of engine.rows.values()) {
       const columns = [...table.key, ...table.values.map(({ name }) => name)];
-      const known = former.prepare("SELECT name FROM pragma_table_xinfo(?)").pluck().all(table.rowsTable);
-      if (workerColumn === undefined || ![workerColumn, ...table.key].every((it) => known.includes(it))) continue;
+      const formerColumns = former.prepare("SELECT name FROM pragma_table_xinfo(?)").pluck().all(table.rowsTable);
+      if (workerColumn === undefined || ![workerColumn, ...table.key].every((it) => formerColumns.includes(it)))
+        continue;
       // Columns that the former database lacks are selected as their default values.
       const defaults = new Map(
         plain.prepare("SELECT name, dflt_value FROM pragma_table_xinfo(?)").raw().all(table.rowsTable) as [
@@ -113,7 +114,9 @@ export class DroppedRows {
           string | null,
         ][],
       );
-      const cells = columns.map((name) => (known.includes(name) ? quoteName(name) : (defaults.get(name) ?? "NULL")));
+      const cells = columns.map((name) =>
+        formerColumns.includes(name) ? quoteName(name) : (defaults.get(name) ?? "NULL"),
+      );
       const sql = `SELECT _patina_hlc, ${cells.join()} FROM ${quoteName(table.rowsTable)} WHERE ${quoteName(workerColumn)} = ?`;
       const formerRows = former.prepare(sql).raw().safeIntegers(true).all(worker) as [Hlc, ...SqlValue[]][];
       for (const [hlc, ...values] of formerRows) {
@@ -151,17 +154,17 @@ export class DroppedRows {
     const tombstone = rows.tombstone(kept.key);
     const hash = hashKey(kept.table, kept.key);
     const { hlc: keptHlc, origin } = kept;
-    const isOwn = origin !== null && this.#workerRows.isOwn({ hlc: keptHlc, origin });
-    const present = rows.read(key, kept.key);
-    const last = present?.clock ?? tombstone;
+    const isFromThisHost = origin !== null && this.#workerRows.isOwn({ hlc: keptHlc, origin });
+    const currentRow = rows.read(key, kept.key);
+    const lastWrite = currentRow?.clock ?? tombstone;
     // Claim the row back if a removed host has replaced it. `unlessAfter` skips the write if the row changes again.
-    if (isOwn && last !== undefined && this.#isLateWriteOfRemovedHost(kept, rows, last))
-      return { table: kept.table, values: valuesOf(rows, kept), claim: true, unlessAfter: last.hlc };
-    if (present !== undefined) return "forget";
+    if (isFromThisHost && lastWrite !== undefined && this.#isLateWriteOfRemovedHost(kept, rows, lastWrite))
+      return { table: kept.table, values: valuesOf(rows, kept), claim: true, unlessAfter: lastWrite.hlc };
+    if (currentRow !== undefined) return "forget";
     // The record need not name this host: during a network partition, a member may drop a key without knowing that it
     // now belongs to this host. But if the tombstone has a later epoch, another worker had claimed the row, and it was
     // that worker's row that was dropped.
-    const isUnclaimed = isOwn && (tombstone?.epoch ?? 0) <= kept.epoch;
+    const isUnclaimed = isFromThisHost && (tombstone?.epoch ?? 0) <= kept.epoch;
     const concernsThisHost = ({ nodes }: DropRecord): boolean => isUnclaimed || nodes.includes(owners.self.node);
     // A drop and its tombstones share one timestamp. Without a tombstone, any drop since the saved write may be the
     // cause.
@@ -176,16 +179,16 @@ export class DroppedRows {
   }
 
   /** Whether the row was replaced by a late write from a host that had already lost the key through its removal. */
-  #isLateWriteOfRemovedHost(kept: KeptRow, rows: TableRows, last: Clock): boolean {
+  #isLateWriteOfRemovedHost(kept: KeptRow, rows: TableRows, lastWrite: Clock): boolean {
     const { plain, origins, owners } = this.#context;
-    const node = originNode(origins.originOf(last.origin));
+    const node = originNode(origins.originOf(lastWrite.origin));
     const worker = this.#names.all().get(node);
     // Only another known worker's write to a table with an owner column can qualify.
     if (worker === undefined || node === owners.self.node || rows.table.ownerIndex === -1) return false;
-    const removal = plain
+    const removalByOperator = plain
       .prepare(REMOVED_BETWEEN)
-      .get({ worker, node, clearing: CLEARING.key.of(node), kept: kept.hlc, written: last.hlc });
-    if (removal !== undefined) return true;
+      .get({ worker, node, clearing: CLEARING.key.of(node), kept: kept.hlc, written: lastWrite.hlc });
+    if (removalByOperator !== undefined) return true;
     // If an older host with this worker's name returns, it rightly regains its machines together with the name.
     if (worker === owners.self.worker || rows.tombstone(kept.key) !== undefined) return false;
     // Otherwise, look for an automatic removal that took this key from the writer before this host wrote the row.

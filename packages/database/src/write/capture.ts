@@ -112,13 +112,13 @@ export class Capture {
   /** The SQL function that every trigger calls. It only collects the event, which `take` evaluates later. */
   #onTrigger(event: SqlValue[]): null {
     if (this.#events === undefined) return null;
-    const [what, index, key] = event;
-    if (what === EVENT.inserting) {
+    const [kind, index, key] = event;
+    if (kind === EVENT.inserting) {
       this.#isWithoutKey = key === NO_KEY;
       return null;
     }
     // If the key was -1 before the insert and is something else afterwards, SQLite has generated it.
-    if (what === EVENT.inserted && this.#isWithoutKey && key !== NO_KEY) {
+    if (kind === EVENT.inserted && this.#isWithoutKey && key !== NO_KEY) {
       throw keyGenerated(must(this.#tables[Number(index)], "a captured table"));
     }
     if (this.#events.length >= this.#eventsMax) {
@@ -136,28 +136,28 @@ export class Capture {
    */
   #applyEvent(event: readonly SqlValue[], touched: Map<string, TouchedRow>): void {
     const table = must(this.#tables[Number(event[1])], "a captured table");
-    const [what] = event;
-    const rest = 2 + table.key.length;
-    const row = touch(touched, table, event.slice(2, rest));
+    const [kind] = event;
+    const afterKey = 2 + table.key.length;
+    const row = touch(touched, table, event.slice(2, afterKey));
     // Each field keeps its first value (`??=`), which describes the row as it was before the transaction.
-    if (what === EVENT.gone) {
-      const appAt = rest + CLOCK_COLUMNS.length;
+    if (kind === EVENT.gone) {
+      const appAt = afterKey + CLOCK_COLUMNS.length;
       const ownerAt = appAt + 1;
       // A row that was moved here has the clock and the hidden columns of another key.
       if (!row.isMovedHere) {
-        row.gone ??= clockOf(event, rest);
+        row.gone ??= clockOf(event, afterKey);
         row.hiddenWas ??= hiddenIn(event, ownerAt + 1);
       }
       row.appBefore ??= { app: appOf(event[appAt]) };
       row.ownerWas ??= { owner: ownerName(event[ownerAt]) };
-    } else if (what === EVENT.movedHere) {
+    } else if (kind === EVENT.movedHere) {
       row.isMovedHere = true;
       row.appBefore ??= { app: undefined };
       row.ownerWas ??= { owner: undefined };
-    } else if (what === EVENT.appChanged) {
-      row.appBefore ??= { app: appOf(event[rest]) };
-    } else if (what === EVENT.ownerChanged) {
-      row.ownerWas ??= { owner: ownerName(event[rest]) };
+    } else if (kind === EVENT.appChanged) {
+      row.appBefore ??= { app: appOf(event[afterKey]) };
+    } else if (kind === EVENT.ownerChanged) {
+      row.ownerWas ??= { owner: ownerName(event[afterKey]) };
     }
   }
 }
@@ -215,23 +215,23 @@ function createTriggers(db: Database, table: Table, index: number): void {
   // `#applyEvent` reads these arguments by position.
   const goneArgs = [keyOf("OLD"), ...clock, app, owner, ...hidden].join(", ");
   const isMoved = table.key.map((name) => `OLD.${quoteName(name)} IS NOT NEW.${quoteName(name)}`).join(" OR ");
-  const moving = `AFTER UPDATE OF ${listOf([...table.key, ...rowids])}`;
-  const trigger = (name: string, event: string, when: string, what: bigint, args: string): void => {
+  const onKeyUpdate = `AFTER UPDATE OF ${listOf([...table.key, ...rowids])}`;
+  const trigger = (name: string, event: string, when: string, kind: bigint, args: string): void => {
     db.exec(`CREATE TEMP TRIGGER ${quoteName(`_patina_${name}_${table.name}`)} ${event} ON main.${rows}
-      ${when === "" ? "" : `WHEN ${when}`} BEGIN SELECT ${TOUCH}(${what}, ${index}, ${args}); END`);
+      ${when === "" ? "" : `WHEN ${when}`} BEGIN SELECT ${TOUCH}(${kind}, ${index}, ${args}); END`);
   };
   if (table.isRowidKey) trigger("inserting", "BEFORE INSERT", "", EVENT.inserting, keyOf("NEW"));
   trigger("insert", "AFTER INSERT", "", table.isRowidKey ? EVENT.inserted : EVENT.written, keyOf("NEW"));
   trigger("delete", "AFTER DELETE", "", EVENT.gone, goneArgs);
   trigger("update", `AFTER UPDATE OF ${listOf([...table.insertColumns, ...rowids])}`, "", EVENT.written, keyOf("NEW"));
   // An UPDATE of the key is reported twice: the row leaves its old key, and arrives at the new one.
-  trigger("leave", moving, isMoved, EVENT.gone, goneArgs);
-  trigger("arrive", moving, isMoved, EVENT.movedHere, keyOf("NEW"));
-  const onChange = (name: string, column: string | undefined, what: bigint): void => {
+  trigger("leave", onKeyUpdate, isMoved, EVENT.gone, goneArgs);
+  trigger("arrive", onKeyUpdate, isMoved, EVENT.movedHere, keyOf("NEW"));
+  const onChange = (name: string, column: string | undefined, kind: bigint): void => {
     if (column === undefined) return;
     const quoted = quoteName(column);
     const isChanged = `OLD.${quoted} IS NOT NEW.${quoted}`;
-    trigger(name, `AFTER UPDATE OF ${quoted}`, isChanged, what, `${keyOf("OLD")}, OLD.${quoted}`);
+    trigger(name, `AFTER UPDATE OF ${quoted}`, isChanged, kind, `${keyOf("OLD")}, OLD.${quoted}`);
   };
   onChange("app", table.appColumn, EVENT.appChanged);
   onChange("owner", ownerColumn, EVENT.ownerChanged);

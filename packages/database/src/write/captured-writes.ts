@@ -121,8 +121,13 @@ export class CapturedWrites {
     // The row was created and deleted again within the transaction.
     if (row === undefined && before === undefined) return undefined;
     const after = row && this.#encodeResult(row, rows, key);
-    const isSame = row && after && before && isUnchanged(this.#origins, table, keyBytes, before, after.state);
-    if (isSame === true && row && before && !this.#needsStamp(rows, key, { values: row.values, clock: before })) {
+    const hasSameValues = row && after && before && isUnchanged(this.#origins, table, keyBytes, before, after.state);
+    if (
+      hasSameValues === true &&
+      row &&
+      before &&
+      !this.#needsStamp(rows, key, { values: row.values, clock: before })
+    ) {
       // The values are unchanged. Restore the old clock if a REPLACE cleared it, or if the row came from another key.
       if (row.clock?.hash !== before.hash) rows.stamp(key, before);
       return undefined;
@@ -161,8 +166,10 @@ function withHidden(rows: TableRows, touched: TouchedRow, row: StoredRow | undef
   const { key, hiddenWas, isMovedHere } = touched;
   if (row === undefined || hiddenWas === undefined || isMovedHere) return row;
   // `hiddenWas` has one value for each hidden column, in the order of `table.values`.
-  const kept = [...hiddenWas];
-  const values = rows.table.values.map(({ isHidden }, i) => (isHidden ? kept.shift() : row.values[i]) ?? null);
+  const remainingHiddenValues = [...hiddenWas];
+  const values = rows.table.values.map(
+    ({ isHidden }, i) => (isHidden ? remainingHiddenValues.shift() : row.values[i]) ?? null,
+  );
   const changed = changedColumns(row.values.slice(0, values.length), values);
   if (changed.length > 0) rows.update(key, changed, values, row.clock ?? UNSTAMPED);
   return { ...row, values };

@@ -24,16 +24,16 @@ export class HandoffWrites {
    * owners or an invalid key.
    */
   *pending(db: Database, handoffs: readonly Handoff[], tables: ReadonlyMap<string, TableRows>): Generator<PendingRow> {
-    const pending = new Set<string>();
+    const changedRowIds = new Set<string>();
     for (const handoff of handoffs) {
       const rows = rowsOf(handoff, tables);
       const key = rows.storedKey(keyOf(handoff, rows.table.key));
       const keyBytes = encodeKey(key);
       const id = rowId(handoff.table, keyBytes);
-      if (pending.has(id)) throw new AppError("bad-request", `${handoff.table} lists one row twice`);
+      if (changedRowIds.has(id)) throw new AppError("bad-request", `${handoff.table} lists one row twice`);
       const row = this.#pendingRow(db, handoff, rows, { key, keyBytes });
       if (row === undefined) continue;
-      pending.add(id);
+      changedRowIds.add(id);
       yield row;
     }
   }
@@ -92,12 +92,12 @@ function rowsOf({ table: name }: Handoff, tables: ReadonlyMap<string, TableRows>
 
 /** Returns the key's values in key order. The request may give them as a list or by column name. */
 function keyOf({ table, key }: Handoff, columns: readonly string[]): SqlValue[] {
-  const given = Array.isArray(key) ? (key as readonly SqlValue[]) : undefined;
-  const named = key as Readonly<Record<string, SqlValue>>;
-  const size = given?.length ?? Object.keys(named).length;
+  const keyAsList = Array.isArray(key) ? (key as readonly SqlValue[]) : undefined;
+  const keyByColumn = key as Readonly<Record<string, SqlValue>>;
+  const size = keyAsList?.length ?? Object.keys(keyByColumn).length;
   const values = columns.map((column, i) => {
-    if (given !== undefined) return given[i] ?? null;
-    return Object.hasOwn(named, column) ? (named[column] ?? null) : null;
+    if (keyAsList !== undefined) return keyAsList[i] ?? null;
+    return Object.hasOwn(keyByColumn, column) ? (keyByColumn[column] ?? null) : null;
   });
   if (size !== columns.length || values.includes(null)) {
     throw new AppError("bad-request", `the key of ${table} is (${columns.join(", ")})`, {

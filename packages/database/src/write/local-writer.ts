@@ -112,10 +112,11 @@ export class LocalWriter {
     if (write.apps !== undefined) checkApps(pending, write.apps);
     const outcome = this.#createVersion(db, pending, [pending.length], wallMs);
     // A write of exactly one object also returns the object's version tag, for later conditional writes.
-    const [only, more] = write.rows;
-    if (!outcome.ok || only === undefined || more !== undefined || only.deleted === true) return outcome;
+    const [firstRow, secondRow] = write.rows;
+    if (!outcome.ok || firstRow === undefined || secondRow !== undefined || firstRow.deleted === true) return outcome;
     const { change } = outcome;
-    const tag = change === undefined ? objects.tagOf(only, connection.rows) : versionTag(change.origin, change.version);
+    const tag =
+      change === undefined ? objects.tagOf(firstRow, connection.rows) : versionTag(change.origin, change.version);
     return tag === undefined ? outcome : { ...outcome, tag };
   }
 
@@ -124,12 +125,16 @@ export class LocalWriter {
     const { owners, moves, dropped } = this.#parts;
     const { worker } = owners.self;
     const pending = wanted.map((row) => {
-      const isForOther = row.isClaim === true && (row.rows.ownerOf(row.values) ?? worker) !== worker;
+      const isClaimForOtherWorker = row.isClaim === true && (row.rows.ownerOf(row.values) ?? worker) !== worker;
       // A machine that has moved to another region must not be recreated here, unless this worker claims it for itself.
-      const isCreated = row.before === undefined && row.state !== undefined && (row.isClaim !== true || isForOther);
-      if (isCreated) moves.assertHere(row.rows.table.name, row.key, row.rows.appOf(row.key, row.values) ?? "", wallMs);
-      const kept = dropped.removeFrom(row);
-      return isForOther ? claimForOther(owners, db, kept) : owners.authorize(db, kept);
+      const needsMoveCheck =
+        row.before === undefined && row.state !== undefined && (row.isClaim !== true || isClaimForOtherWorker);
+      if (needsMoveCheck)
+        moves.assertHere(row.rows.table.name, row.key, row.rows.appOf(row.key, row.values) ?? "", wallMs);
+      const withoutDroppedColumns = dropped.removeFrom(row);
+      return isClaimForOtherWorker
+        ? claimForOther(owners, db, withoutDroppedColumns)
+        : owners.authorize(db, withoutDroppedColumns);
     });
     if (pending.length === 0) return { ok: true, rowsAffected, change: undefined, rows: [] };
     checkLimits(pending, this.#parts.limits);
@@ -144,13 +149,13 @@ export class LocalWriter {
     // From here on, only the commit itself can fail, so it is safe to update the in-memory state.
     this.#updateDigestAndRowCount(pending, hashes);
     origins.hold(self, Ranges.of(version, version), hlc, db);
-    const changes = pending.map(({ rows, keyBytes, epoch, hlc: own, state, appBefore: app, mark }) => {
-      return { table: rows.table.name, key: keyBytes, epoch, hlc: own ?? hlc, state, app, ...mark };
+    const changes = pending.map(({ rows, keyBytes, epoch, hlc: explicitHlc, state, appBefore: app, mark }) => {
+      return { table: rows.table.name, key: keyBytes, epoch, hlc: explicitHlc ?? hlc, state, app, ...mark };
     });
     const body = encodeBody(changes, hlc);
     // Extend this origin's hash chain, by which peers detect a cloned database. There is no link if its end is unknown.
-    const before = origins.link(self);
-    const link = before && nextLink(before, { version, hlc, body });
+    const previousLink = origins.link(self);
+    const link = previousLink && nextLink(previousLink, { version, hlc, body });
     origins.setLink(self, link);
     if (link !== undefined) noteLink(db, link);
     const change: Change = { origin: self, version, hlc, body, ...(link && { chain: link.chain }) };
@@ -186,16 +191,16 @@ export class LocalWriter {
     pending.forEach(({ rows, keyBytes, before, state }, i) => {
       // This is 1 for a new row, -1 for a deleted one, and otherwise 0.
       log.noteGrowth(Number(state !== undefined) - Number(before !== undefined));
-      const hash = (hashes[i] ?? 0n) - (before?.hash ?? 0n);
-      digest.add(rows.table.name, keyBytes, hash);
+      const hashDifference = (hashes[i] ?? 0n) - (before?.hash ?? 0n);
+      digest.add(rows.table.name, keyBytes, hashDifference);
     });
   }
 }
 
 /** Claims a row and hands it over to another worker in one write, so that no reader sees it as this worker's. */
 function claimForOther(owners: Owners, db: Database, row: PendingRow): PendingRow {
-  const asOwn = row.values?.with(row.rows.table.ownerIndex, owners.self.worker);
-  return { ...owners.authorize(db, { ...row, values: asOwn }), values: row.values };
+  const valuesWithThisOwner = row.values?.with(row.rows.table.ownerIndex, owners.self.worker);
+  return { ...owners.authorize(db, { ...row, values: valuesWithThisOwner }), values: row.values };
 }
 
 /**
@@ -210,9 +215,9 @@ function hardlyEverFails(write: Write, { transactionRowsMax }: DatabaseLimits): 
 /** Enforces a token's restriction to certain apps. Each row must match both before and after the write. */
 function checkApps(pending: readonly PendingRow[], patterns: readonly string[]): void {
   for (const { rows, key, values, before, appBefore } of pending) {
-    const wasOwn = before === undefined || matchesApp(patterns, appBefore);
-    const isOwn = values === undefined || matchesApp(patterns, rows.appOf(key, values));
-    if (wasOwn && isOwn) continue;
+    const isAllowedBefore = before === undefined || matchesApp(patterns, appBefore);
+    const isAllowedAfter = values === undefined || matchesApp(patterns, rows.appOf(key, values));
+    if (isAllowedBefore && isAllowedAfter) continue;
     throw new AppError("right-missing", `a row of ${rows.table.name} does not belong to ${patterns.join(", ")}`, {
       hint: "Nothing was written. Use a token whose --apps include the row's app.",
       details: { right: "write" },

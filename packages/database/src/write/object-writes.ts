@@ -65,10 +65,10 @@ export class ObjectWrites {
     // `before` is the timestamp of the existing row, even if it is stored outside its table. `lastStamp` also covers a
     // deletion.
     const before = current?.clock ?? unknownRow?.clock;
-    const last = before ?? tombstone;
-    if (last !== undefined && losesTo(write, last)) return undefined;
+    const lastStamp = before ?? tombstone;
+    if (lastStamp !== undefined && losesTo(write, lastStamp)) return undefined;
     // A write that repeats the row's timestamp with other values is a repair. One extra tick makes it win everywhere.
-    const isRepeated = stamp !== undefined && last !== undefined && isSame(stamp, last);
+    const isRepeated = stamp !== undefined && lastStamp !== undefined && isSame(stamp, lastStamp);
     const hlc = isRepeated ? stamp.hlc + 1n : stamp?.hlc;
     // A later write without an explicit timestamp must still win against this one.
     if (hlc !== undefined) this.#clock.observe(hlc);
@@ -92,7 +92,7 @@ export class ObjectWrites {
       unknownColumns,
       todo,
       hlc,
-      epoch: stamp?.epoch ?? last?.epoch ?? 0,
+      epoch: stamp?.epoch ?? lastStamp?.epoch ?? 0,
       hasTombstone: tombstone !== undefined,
       appBefore: rows.appOf(key, current?.values),
       ownerBefore: unknownRow === undefined ? rows.ownerOf(current?.values) : rows.ownerOfUnknown(unknownRow),
@@ -120,7 +120,7 @@ export class ObjectWrites {
   ): NewState | undefined {
     const { table } = rows;
     const given = write.values;
-    const next: SqlValue[] = [];
+    const newValues: SqlValue[] = [];
     let needsNoConversion = true;
     for (let i = 0; i < table.values.length; i++) {
       const { name, defaultValue, affinity, isHidden } = must(table.values[i], "a column");
@@ -128,20 +128,25 @@ export class ObjectWrites {
       const value = isHidden ? (current?.values[i] ?? defaultValue) : valueIn(given, name, defaultValue);
       if (typeof value === "string" && !value.isWellFormed()) throw notUnicode(`${table.name}.${name}`, name);
       needsNoConversion &&= isStoredAsIs(value, affinity);
-      next.push(value);
+      newValues.push(value);
     }
     if (needsNoConversion) {
       if (current === undefined)
-        return { state: encodeState(table, next), values: next, unknownColumns: [], todo: "insert" };
-      const update = changedColumns(current.values, next);
+        return { state: encodeState(table, newValues), values: newValues, unknownColumns: [], todo: "insert" };
+      const update = changedColumns(current.values, newValues);
       if (update.length === 0 && !needsNewTimestamp) return undefined;
-      const unknownColumns = unknownColumnsLeft(table, next, current.unknownColumns);
-      return { state: encodeState(table, next, unknownColumns), values: next, unknownColumns, todo: { update } };
+      const unknownColumns = unknownColumnsLeft(table, newValues, current.unknownColumns);
+      return {
+        state: encodeState(table, newValues, unknownColumns),
+        values: newValues,
+        unknownColumns,
+        todo: { update },
+      };
     }
     // The columns may convert these values, so the row must be written and read back.
-    rows.upsert(key, next, before ?? UNSTAMPED);
-    const { values, unknownColumns: there } = must(rows.read(key, keyBytes), "a row just written");
-    const unknownColumns = unknownColumnsLeft(table, values, there);
+    rows.upsert(key, newValues, before ?? UNSTAMPED);
+    const { values, unknownColumns: storedUnknownColumns } = must(rows.read(key, keyBytes), "a row just written");
+    const unknownColumns = unknownColumnsLeft(table, values, storedUnknownColumns);
     const state = encodeState(table, values, unknownColumns);
     const isSame = before !== undefined && isUnchanged(this.#origins, rows.table, keyBytes, before, state);
     return isSame && !needsNewTimestamp ? undefined : { state, values, unknownColumns, todo: "stamp" };
@@ -160,7 +165,7 @@ function deletionOf(current: StoredRow | undefined): NewState {
 function targetsOf(writes: readonly RowWrite[], tables: ReadonlyMap<string, TableRows>): Iterable<Target> {
   if (writes.length === 1) return writes.map((write) => targetOf(write, tables));
   const targets = new Map<string, Target>();
-  const repeated = new Map<string, RowWrite[]>();
+  const writesByRow = new Map<string, RowWrite[]>();
   for (const write of writes) {
     const target = targetOf(write, tables);
     const id = rowId(write.table, target.keyBytes);
@@ -169,8 +174,8 @@ function targetsOf(writes: readonly RowWrite[], tables: ReadonlyMap<string, Tabl
       targets.set(id, target);
       continue;
     }
-    const all = repeated.get(id) ?? [earlier.write];
-    repeated.set(id, all);
+    const all = writesByRow.get(id) ?? [earlier.write];
+    writesByRow.set(id, all);
     all.push(write);
     const { stamp } = earlier.write;
     const isBeaten = stamp !== undefined && write.stamp !== undefined && isOlder(write.stamp, stamp);
@@ -207,8 +212,10 @@ function valueIn<T>(values: RowWrite["values"], column: string, absent: T): SqlV
 type RowStamp = { readonly epoch: number; readonly hlc: Hlc };
 
 /** Whether the write is skipped, because the row has changed after its explicit timestamp or after `unlessAfter`. */
-function losesTo({ stamp, unlessAfter }: RowWrite, last: RowStamp): boolean {
-  return (stamp !== undefined && isOlder(stamp, last)) || (unlessAfter !== undefined && last.hlc > unlessAfter);
+function losesTo({ stamp, unlessAfter }: RowWrite, lastStamp: RowStamp): boolean {
+  return (
+    (stamp !== undefined && isOlder(stamp, lastStamp)) || (unlessAfter !== undefined && lastStamp.hlc > unlessAfter)
+  );
 }
 
 function isOlder(stamp: RowStamp, than: RowStamp): boolean {

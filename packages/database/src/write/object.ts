@@ -63,11 +63,11 @@ export function readObject(
   given: Readonly<Record<string, SqlValue>>,
 ): StoredObject | undefined {
   const { table } = rows;
-  const other = Object.keys(given).find((column) => !table.key.includes(column));
-  if (other !== undefined) {
-    throw new AppError("bad-request", `${other} is not in the key of ${table.name}`, {
+  const nonKeyColumn = Object.keys(given).find((column) => !table.key.includes(column));
+  if (nonKeyColumn !== undefined) {
+    throw new AppError("bad-request", `${nonKeyColumn} is not in the key of ${table.name}`, {
       hint: `An object is read by its whole key: ${table.key.join(", ")}. To search, send SQL to /v1/queries.`,
-      details: { field: other },
+      details: { field: nonKeyColumn },
     });
   }
   const key = table.key.map((column) => {
@@ -76,16 +76,16 @@ export function readObject(
     return value;
   });
   assertKeyText(key);
-  const stored = rows.storedKey(key);
-  const row = rows.read(stored, encodeKey(stored));
+  const storedKey = rows.storedKey(key);
+  const row = rows.read(storedKey, encodeKey(storedKey));
   if (row === undefined) return undefined;
   const byName = new Map<string, SqlValue>();
-  table.key.forEach((name, i) => byName.set(name, must(stored[i], "a key value")));
+  table.key.forEach((name, i) => byName.set(name, must(storedKey[i], "a key value")));
   table.values.forEach(({ name }, i) => byName.set(name, row.values[i] ?? null));
   return {
     values: Object.fromEntries(table.insertColumns.map((name) => [name, byName.get(name) ?? null])),
     tag: tagAt(row.clock, origins),
-    app: rows.appOf(stored, row.values),
+    app: rows.appOf(storedKey, row.values),
   };
 }
 
@@ -97,9 +97,9 @@ export function tableNamed(name: string, tables: ReadonlyMap<string, TableRows>)
 }
 
 export function tableUnknown(name: string, tables: ReadonlyMap<string, TableRows>): AppError {
-  const known = [...tables.values()].filter(({ table }) => !table.isHidden && !isReserved(table.name));
+  const userTables = [...tables.values()].filter(({ table }) => !table.isHidden && !isReserved(table.name));
   return new AppError("table-unknown", `no such table: ${name}`, {
-    hint: `The tables are ${known.map(({ table }) => table.name).join(", ")}. Views cannot be written.`,
+    hint: `The tables are ${userTables.map(({ table }) => table.name).join(", ")}. Views cannot be written.`,
   });
 }
 

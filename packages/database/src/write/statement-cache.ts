@@ -80,16 +80,16 @@ export class StatementCache {
     try {
       // `rewriteWrite` returns only the SQL, so the target table is captured from its lookup.
       let found: Table | undefined;
-      const plain = rewriteWrite(sql, (name) => (found = this.#find(name)));
+      const redirectedSql = rewriteWrite(sql, (name) => (found = this.#find(name)));
       const table = must(found, "the table of a write");
       try {
-        const counted = counter?.rewrite(plain, table);
-        const text = counted?.sql ?? plain;
+        const counted = counter?.rewrite(redirectedSql, table);
+        const text = counted?.sql ?? redirectedSql;
         const compiled = this.#db.prepare<unknown[]>(isTyped ? this.#typed.rewrite(text, table) : text);
         return { compiled, table, isTyped, checkPlan: counted?.checkPlan };
       } catch (thrown) {
         // If the user's own SQL is invalid, this throws an error that quotes it without our additions.
-        this.#db.prepare(plain);
+        this.#db.prepare(redirectedSql);
         // The SQL itself is valid, so the added terms may have exceeded one of SQLite's limits.
         throw counter === undefined ? thrown : tooCostly("cannot be counted");
       }

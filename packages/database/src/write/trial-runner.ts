@@ -121,8 +121,8 @@ export class TrialRunner {
 /** Builds the statement that gives one row the state that the trial left. Undefined `values` mean a deletion. */
 function writeByKey({ rows: { table }, key, values }: PendingRow): Statement {
   if (values === undefined) return { sql: deletionOf(table), params: key };
-  const shown = table.values.flatMap(({ isHidden }, i) => (isHidden ? [] : [values[i] ?? null]));
-  return { sql: upsertOf(table), params: [...key, ...shown] };
+  const visibleValues = table.values.flatMap(({ isHidden }, i) => (isHidden ? [] : [values[i] ?? null]));
+  return { sql: upsertOf(table), params: [...key, ...visibleValues] };
 }
 
 function deletionOf({ name, key }: Table): string {
@@ -130,9 +130,12 @@ function deletionOf({ name, key }: Table): string {
 }
 
 function upsertOf({ name, key, values }: Table): string {
-  const shown = values.filter(({ isHidden }) => !isHidden).map(({ column }) => quoteName(column));
-  const all = [...key.map(quoteName), ...shown];
-  const action = shown.length === 0 ? "NOTHING" : `UPDATE SET ${shown.map((it) => `${it} = excluded.${it}`).join()}`;
+  const visibleColumns = values.filter(({ isHidden }) => !isHidden).map(({ column }) => quoteName(column));
+  const allColumns = [...key.map(quoteName), ...visibleColumns];
+  const action =
+    visibleColumns.length === 0
+      ? "NOTHING"
+      : `UPDATE SET ${visibleColumns.map((it) => `${it} = excluded.${it}`).join()}`;
   // Without the alias, `excluded` would be ambiguous in a table that is itself called "excluded".
-  return `INSERT INTO ${quoteName(name)} AS stored (${all.join()}) VALUES (${all.map(() => "?").join()}) ON CONFLICT DO ${action}`;
+  return `INSERT INTO ${quoteName(name)} AS stored (${allColumns.join()}) VALUES (${allColumns.map(() => "?").join()}) ON CONFLICT DO ${action}`;
 }

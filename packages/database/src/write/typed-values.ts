@@ -61,18 +61,18 @@ export class TypedStatements {
   /** Returns the statement with a check around each expression that needs one. */
   rewrite(sql: string, table: Table): string {
     let rewritten = "";
-    let from = 0;
+    let copiedUpTo = 0;
     for (const { column: name, expression } of assignmentsOf(tokenize(sql), () => table.insertColumns)) {
       const column = table.typed.get(foldName(name));
       const check = column && checkOf(column, expression);
       if (column === undefined || check === undefined) continue;
       if (!this.#columns.includes(column)) this.#columns.push(column);
-      const start = expression[0]?.start ?? from;
-      const end = expression.at(-1)?.end ?? from;
-      rewritten += `${sql.slice(from, start)} ${check}(${this.#columns.indexOf(column)}, ${sql.slice(start, end)})`;
-      from = end;
+      const start = expression[0]?.start ?? copiedUpTo;
+      const end = expression.at(-1)?.end ?? copiedUpTo;
+      rewritten += `${sql.slice(copiedUpTo, start)} ${check}(${this.#columns.indexOf(column)}, ${sql.slice(start, end)})`;
+      copiedUpTo = end;
     }
-    return rewritten + sql.slice(from);
+    return rewritten + sql.slice(copiedUpTo);
   }
 }
 
@@ -80,6 +80,6 @@ export class TypedStatements {
 function checkOf({ kind }: TypedColumn, expression: readonly Token[]): string | undefined {
   if (kind === "any" || kind === "blob") return undefined;
   if (expression.length === 1 && expression[0]?.kind === "parameter") return VALUE;
-  const isGiven = expression.some((token) => token.kind === "parameter" || token.kind === "string");
-  return isGiven && kind !== "text" ? RESULT : undefined;
+  const hasUserValue = expression.some((token) => token.kind === "parameter" || token.kind === "string");
+  return hasUserValue && kind !== "text" ? RESULT : undefined;
 }

@@ -95,16 +95,16 @@ export class WriteCounter {
     if (!isWord(tokens[0], "UPDATE", "DELETE")) return { sql: counted, checkPlan: () => undefined };
     // SQLite may choose a new plan for other parameter values. With OR, that plan could use several indexes, so it is
     // checked before every run.
-    const mayChange = tokens.some((token) => isWord(token, "OR"));
-    let plan: PreparedStatement<unknown[], { detail: string }> | undefined;
+    const mayPlanChange = tokens.some((token) => isWord(token, "OR"));
+    let cachedExplain: PreparedStatement<unknown[], { detail: string }> | undefined;
     let isPlanVerified = false;
     const checkPlan = (values: readonly unknown[]): void => {
       if (isPlanVerified) return;
-      const steps = plan ?? this.#db.prepare<unknown[], { detail: string }>(`EXPLAIN QUERY PLAN ${counted}`);
-      if (mayChange) plan = steps;
-      if (!steps.all(...values).every(({ detail }) => COUNTED_STEP.test(detail)))
+      const explain = cachedExplain ?? this.#db.prepare<unknown[], { detail: string }>(`EXPLAIN QUERY PLAN ${counted}`);
+      if (mayPlanChange) cachedExplain = explain;
+      if (!explain.all(...values).every(({ detail }) => COUNTED_STEP.test(detail)))
         throw tooCostly("has a plan that cannot be counted");
-      isPlanVerified = !mayChange;
+      isPlanVerified = !mayPlanChange;
     };
     return { sql: counted, checkPlan };
   }
@@ -112,14 +112,14 @@ export class WriteCounter {
 
 /** Adds a counting WHERE clause to every UPDATE and DELETE, including the DO UPDATE of an upsert. */
 function withCounts(sql: string, tokens: readonly Token[], table: Table): string {
-  const outer = tokens.filter(({ depth }) => depth === 0);
+  const topLevelTokens = tokens.filter(({ depth }) => depth === 0);
   const { named, others } = lengthsOf(tokens, table);
   let rewritten = "";
-  let from = 0;
-  for (const [at, verb] of outer.entries()) {
+  let copiedUpTo = 0;
+  for (const [at, verb] of topLevelTokens.entries()) {
     if (!isWord(verb, "UPDATE", "DELETE")) continue;
-    const next = outer.findIndex((token, i) => i > at && isWord(token, "ON", "ORDER", "LIMIT"));
-    const clause = outer.slice(at, next === -1 ? undefined : next);
+    const nextClauseAt = topLevelTokens.findIndex((token, i) => i > at && isWord(token, "ON", "ORDER", "LIMIT"));
+    const clause = topLevelTokens.slice(at, nextClauseAt === -1 ? undefined : nextClauseAt);
     const end = clause.at(-1)?.end ?? verb.end;
     // An upsert's rows are listed in its text, so they need not be counted. Each row copies only its own values, unless
     // the DO UPDATE clause has parameters or literals, which are then copied for every row.
@@ -134,10 +134,10 @@ function withCounts(sql: string, tokens: readonly Token[], table: Table): string
       // An UPDATE writes the whole row again, also the columns that it does not name.
       ...(isWord(verb, "UPDATE") ? [`${REWRITE}(${others.join()})`] : []),
     ];
-    rewritten += `${sql.slice(from, where?.start ?? end)} WHERE ${terms.join(" AND ")} `;
-    from = end;
+    rewritten += `${sql.slice(copiedUpTo, where?.start ?? end)} WHERE ${terms.join(" AND ")} `;
+    copiedUpTo = end;
   }
-  return rewritten + sql.slice(from);
+  return rewritten + sql.slice(copiedUpTo);
 }
 
 /**

@@ -125,12 +125,12 @@ export class Answers {
    */
   async after(question: Question, index: number, waitMs: number, waiter: Waiter): Promise<Answer> {
     let answer = this.#current(question);
-    const first = answer.index;
-    if (index < first) return answer;
-    await this.#waitFor(waitMs, waiter, async (over) => {
-      while (answer.index === first && !over.aborted) {
+    const initialIndex = answer.index;
+    if (index < initialIndex) return answer;
+    await this.#waitFor(waitMs, waiter, async (waitEnded) => {
+      while (answer.index === initialIndex && !waitEnded.aborted) {
         // A rejection only means that the wait has ended, which the loop's condition detects.
-        await this.#untilOutdated(question, answer, over).catch(() => undefined);
+        await this.#untilOutdated(question, answer, waitEnded).catch(() => undefined);
         answer = this.#current(question);
       }
     });
@@ -139,7 +139,7 @@ export class Answers {
 
   /** Waits until the timeout, for a blocking query whose response never changes. */
   async waitOut(waitMs: number, waiter: Waiter): Promise<void> {
-    await this.#waitFor(waitMs, waiter, async (over) => once(over, "abort"));
+    await this.#waitFor(waitMs, waiter, async (waitEnded) => once(waitEnded, "abort"));
   }
 
   /**
@@ -149,25 +149,25 @@ export class Answers {
   async #waitFor(
     waitMs: number,
     { share, gone }: Waiter,
-    work: (over: AbortSignal) => Promise<unknown>,
+    work: (waitEnded: AbortSignal) => Promise<unknown>,
   ): Promise<void> {
     if (gone.aborted) return;
     if (this.#waiting.size >= defaultConsulLimits.waitingMax) {
-      const loser = this.#waiting.itemToEvictFor(share);
-      if (loser === undefined)
+      const evicted = this.#waiting.itemToEvictFor(share);
+      if (evicted === undefined)
         throw new ConsulError(429, `${this.#waiting.size} queries are waiting: ask another agent`);
-      this.#waiting.delete(loser);
-      loser.abort();
+      this.#waiting.delete(evicted);
+      evicted.abort();
     }
-    const over = new AbortController();
+    const waitEnded = new AbortController();
     // Add up to a sixteenth as jitter, so that clients that started together do not all time out together.
-    const timer = setTimeout(() => over.abort(), waitMs * (1 + (this.#waits++ % 64) / 64 / 16));
-    gone.addEventListener("abort", () => over.abort(), { once: true });
-    this.#waiting.hold(over, share);
+    const timer = setTimeout(() => waitEnded.abort(), waitMs * (1 + (this.#waits++ % 64) / 64 / 16));
+    gone.addEventListener("abort", () => waitEnded.abort(), { once: true });
+    this.#waiting.hold(waitEnded, share);
     try {
-      await work(over.signal);
+      await work(waitEnded.signal);
     } finally {
-      this.#waiting.delete(over);
+      this.#waiting.delete(waitEnded);
       clearTimeout(timer);
     }
   }
@@ -188,25 +188,25 @@ export class Answers {
     const app = this.appOf(question);
     question.check(app);
     const version = this.#catalog.version(app);
-    const before = this.#cache.get(question.key);
-    if (before?.version === version && before.app === app) return before;
+    const cached = this.#cache.get(question.key);
+    if (cached?.version === version && cached.app === app) return cached;
     const beganMs = this.#monotonicMs();
     const leastVersion = app === undefined ? 0 : (this.#leastVersions.peek(app) ?? 0);
     // An outdated response that was slow to compute is reused for a while, unless `expire` has ruled that out.
-    if (before !== undefined && beganMs < before.reuseUntilMs && before.version >= leastVersion) return before;
+    if (cached !== undefined && beganMs < cached.reuseUntilMs && cached.version >= leastVersion) return cached;
     // The documents are computed with a `ModifyIndex` of 0, because the index depends on whether their text has
     // changed.
-    const bare = JSON.stringify(question.compute(app));
+    const textWithoutIndex = JSON.stringify(question.compute(app));
     const withIndex = (index: number): Answer => {
-      const text = bare.replaceAll('"ModifyIndex":0', `"ModifyIndex":${index}`);
+      const text = textWithoutIndex.replaceAll('"ModifyIndex":0', `"ModifyIndex":${index}`);
       return { index, app, text, bytes: Buffer.byteLength(text) };
     };
-    const isSame = before !== undefined && withIndex(before.index).text === before.text;
+    const isSame = cached !== undefined && withIndex(cached.index).text === cached.text;
     // If the name now refers to a differently spelt app, that app's version may be lower than the previous index. Use
     // the whole catalog's version then, so that the index does not go backwards.
     const answer = isSame
-      ? before
-      : withIndex(before === undefined || before.app === app ? version : this.#catalog.version());
+      ? cached
+      : withIndex(cached === undefined || cached.app === app ? version : this.#catalog.version());
     const tookMs = this.#monotonicMs() - beganMs;
     const reuseMs = tookMs < SLOW_MS ? -Infinity : Math.min(REUSE_MAX_MS, tookMs * REUSE_FACTOR);
     const kept = { ...answer, app, version, reuseUntilMs: beganMs + reuseMs };

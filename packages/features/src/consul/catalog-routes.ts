@@ -43,12 +43,12 @@ export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<Ad
     await api.untilLoaded();
     // This waits if newer data for the app is about to arrive.
     await api.follow(question);
-    const { text, index, app: found } = await answers.after(question, query.index, query.waitMs, waiterOf(c));
+    const { text, index, app: resolvedApp } = await answers.after(question, query.index, query.waitMs, waiterOf(c));
     // Check the permission again. While the query was waiting, `web` may have come to mean an app `Web`, which the
     // caller's token does not cover.
     const { caller } = admittedOf(c);
-    if (caller.apps !== undefined && service !== undefined && !matchesApp(caller.apps, found))
-      assertOwnApp(caller, text === "[]" ? appToAuthorise(catalog, service) : found);
+    if (caller.apps !== undefined && service !== undefined && !matchesApp(caller.apps, resolvedApp))
+      assertOwnApp(caller, text === "[]" ? appToAuthorise(catalog, service) : resolvedApp);
     return jsonText(c, text, headersOf(query, index, catalog.ageMs(answers.appOf(question))));
   };
   addIdentityRoutes(app, self);
@@ -56,8 +56,8 @@ export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<Ad
   route(app, "GET", "/v1/catalog/datacenters", (c) => json(c, api.regions()));
   route(app, "GET", "/v1/agent/services", (c) => {
     const query = parseQuery(new URL(c.req.url));
-    const own = select(catalog, query, undefined).filter(({ worker }) => worker === self.node);
-    const services = own.map((it) => ({ ...registered(registrationOf(it)), Datacenter: it.region }));
+    const localInstances = select(catalog, query, undefined).filter(({ worker }) => worker === self.node);
+    const services = localInstances.map((it) => ({ ...registered(registrationOf(it)), Datacenter: it.region }));
     return json(c, byId(filtered(services, query)));
   });
   for (const [path, view] of Object.entries(ALL_APPS_VIEWS)) route(app, "GET", path, async (c) => answer(c, view));

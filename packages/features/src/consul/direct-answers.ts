@@ -29,7 +29,7 @@ export class DirectAnswers {
   readonly #api: CatalogApi;
   readonly #parsedRequests = new LRUCache<string, ParsedRequest>({
     maxSize: defaultConsulLimits.requestsBytesMax,
-    sizeCalculation: (_read, url) => REQUEST_BYTES + url.length * BYTES_PER_CHARACTER,
+    sizeCalculation: (_parsed, url) => REQUEST_BYTES + url.length * BYTES_PER_CHARACTER,
   });
 
   constructor(api: CatalogApi) {
@@ -38,28 +38,28 @@ export class DirectAnswers {
 
   /** Returns undefined if the request needs the normal routes. Throws the same errors as those routes would. */
   answer(url: string): DirectAnswer | undefined {
-    const read = this.#parsedRequests.get(url) ?? this.#parse(url);
+    const parsed = this.#parsedRequests.get(url) ?? this.#parse(url);
     // `follow` returns a promise if the request must wait for newer data, which the fast path cannot do.
-    if (read === undefined || this.#api.follow(read.question) !== undefined) return undefined;
+    if (parsed === undefined || this.#api.follow(parsed.question) !== undefined) return undefined;
     const { answers, catalog } = this.#api;
-    const { text, bytes, index } = answers.now(read.question);
-    const ageMs = catalog.ageMs(answers.appOf(read.question));
-    if (read.head?.index !== index || read.head.ageMs !== ageMs) {
-      const headers = Object.entries({ ...USUAL_HEADERS, ...headersOf(read.query, index, ageMs) }).flat();
-      read.head = { index, ageMs, headers };
+    const { text, bytes, index } = answers.now(parsed.question);
+    const ageMs = catalog.ageMs(answers.appOf(parsed.question));
+    if (parsed.head?.index !== index || parsed.head.ageMs !== ageMs) {
+      const headers = Object.entries({ ...USUAL_HEADERS, ...headersOf(parsed.query, index, ageMs) }).flat();
+      parsed.head = { index, ageMs, headers };
     }
-    return { status: 200, json: text, bytes, headers: read.head.headers };
+    return { status: 200, json: text, bytes, headers: parsed.head.headers };
   }
 
   #parse(url: string): ParsedRequest | undefined {
     const [, path = "", name = ""] = PLAIN.exec(url) ?? [];
     const view = SINGLE_APP_VIEWS[path];
     if (view === undefined) return undefined;
-    const whole = new URL(url, "http://localhost");
-    if (NOT_DIRECT.some((parameter) => whole.searchParams.has(parameter))) return undefined;
-    const query = parseQuery(whole);
-    const read = { query, question: questionOf(this.#api, view, query, name, name) };
-    this.#parsedRequests.set(url, read);
-    return read;
+    const parsedUrl = new URL(url, "http://localhost");
+    if (NOT_DIRECT.some((parameter) => parsedUrl.searchParams.has(parameter))) return undefined;
+    const query = parseQuery(parsedUrl);
+    const parsed = { query, question: questionOf(this.#api, view, query, name, name) };
+    this.#parsedRequests.set(url, parsed);
+    return parsed;
   }
 }

@@ -106,9 +106,10 @@ function failsServiceCheck(
 export function workerCheck(instance: NodeFacts) {
   const { reason } = instance;
   const isUp = reason === undefined || failsServiceCheck(reason);
-  const down = isUp || reason === "worker-down" ? "Agent not live or unreachable" : `Out: ${REASON_TEXTS[reason]}`;
+  const failureText =
+    isUp || reason === "worker-down" ? "Agent not live or unreachable" : `Out: ${REASON_TEXTS[reason]}`;
   const check = checkOf(nodeName(instance), "serfHealth", isUp ? "passing" : "critical");
-  return { ...check, Name: "Serf Health Status", Output: isUp ? "Agent alive and reachable" : down };
+  return { ...check, Name: "Serf Health Status", Output: isUp ? "Agent alive and reachable" : failureText };
 }
 
 /** Builds the service's check, which reports the health of the machine itself. */

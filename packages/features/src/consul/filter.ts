@@ -87,18 +87,18 @@ function parseComparison(tokens: string[]): Filter {
   const isNegated = take(tokens, "not");
   const operator = next(tokens);
   // If a selector yields several values, such as the statuses of all checks, one match is enough.
-  const some = (selector: string, holds: (value: unknown) => boolean, isInverse = isNegated): Filter => {
+  const anyValue = (selector: string, holds: (value: unknown) => boolean, isInverse = isNegated): Filter => {
     const path = [...selector.matchAll(/\["([^"]*)"\]|([^.[]+)/g)].map(([, quoted = "", name]) => name ?? quoted);
     return (item) => select(item, path, "").some((value) => (isInverse ? !holds(value) : holds(value)));
   };
-  if (hasIsKeyword && operator === "empty") return some(left, (found) => Object.keys(found ?? "").length === 0);
+  if (hasIsKeyword && operator === "empty") return anyValue(left, (found) => Object.keys(found ?? "").length === 0);
   // `matches` is left out: a caller's regular expression could block the agent for minutes.
   if (hasIsKeyword || !["in", "contains", ...(isNegated ? [] : ["==", "!="])].includes(operator)) {
     throw invalid(`${operator} is not supported: use ==, !=, in, contains or is empty`);
   }
   const [selector, value] = operator === "in" ? [next(tokens), literal(left)] : [left, literal(next(tokens))];
-  if (operator === "in" || operator === "contains") return some(selector, (found) => contains(found, value));
-  return some(
+  if (operator === "in" || operator === "contains") return anyValue(selector, (found) => contains(found, value));
+  return anyValue(
     selector,
     (found) => (typeof found === "string" ? found : JSON.stringify(found)) === value,
     operator === "!=",
@@ -114,19 +114,19 @@ function contains(whole: unknown, part: string): boolean {
  * Returns the values at `path`, descending into every element of a list. Only maps such as `Meta` may lack a key. Any
  * other unknown field is an error, because a typo would otherwise match nothing and leave a proxy without servers.
  */
-function select(at: unknown, path: readonly string[], parentField: string): unknown[] {
+function select(parent: unknown, path: readonly string[], parentField: string): unknown[] {
   const [name, ...rest] = path;
-  if (name === undefined) return [at];
-  if (Array.isArray(at)) return at.flatMap((each) => select(each, path, parentField));
-  const found = fieldOf(at, name) ?? fieldOf(LEFT_OUT.get(parentField), name);
+  if (name === undefined) return [parent];
+  if (Array.isArray(parent)) return parent.flatMap((each) => select(each, path, parentField));
+  const found = fieldOf(parent, name) ?? fieldOf(LEFT_OUT.get(parentField), name);
   if (found !== undefined) return select(found, rest, name);
   if (/(Meta|TaggedAddresses)$/.test(parentField)) return [undefined];
   throw invalid(`there is no field ${name}`);
 }
 
-function fieldOf(at: unknown, name: string): unknown {
-  const isThere = typeof at === "object" && at !== null && Object.hasOwn(at, name);
-  return isThere ? (at as Record<string, unknown>)[name] : undefined;
+function fieldOf(parent: unknown, name: string): unknown {
+  const isThere = typeof parent === "object" && parent !== null && Object.hasOwn(parent, name);
+  return isThere ? (parent as Record<string, unknown>)[name] : undefined;
 }
 
 function literal(token: string): string {

@@ -15,8 +15,8 @@ const KEY_CHARS_MAX = 200;
 /** Returns a function that calls `warn` for the first key that is read in each top-level folder. */
 export function keyWarner(warn: (key: string) => void): (key: string) => void {
   const folders = new Set<string>();
-  return (whole) => {
-    const key = whole.slice(0, KEY_CHARS_MAX);
+  return (fullKey) => {
+    const key = fullKey.slice(0, KEY_CHARS_MAX);
     const [folder = ""] = key.split("/", 1);
     if (folders.has(folder) || folders.size >= FOLDERS_MAX) return;
     folders.add(folder);

@@ -18,10 +18,13 @@ const SCOPE_HEADERS = Object.values(SCOPES).flatMap(({ header }) => header?.toLo
 const APP_INDEPENDENT_PATHS = /^\/v1\/(status\/\w+|agent\/self|catalog\/datacenters)$/;
 
 export function consulListener(api: CatalogApi, auth: ListenerAuth): Protocol {
-  const prepared = new DirectAnswers(api);
+  const directAnswers = new DirectAnswers(api);
   return httpProtocol(
     catalogRoutes(api, async (c) => admit(api, auth, c)),
-    { direct: (url, request) => (!namesScope(request) && isReader(auth, request) ? prepared.answer(url) : undefined) },
+    {
+      direct: (url, request) =>
+        !namesScope(request) && isReader(auth, request) ? directAnswers.answer(url) : undefined,
+    },
   );
 }
 
@@ -37,10 +40,10 @@ function namesScope(incoming: IncomingMessage): boolean {
   return SCOPE_HEADERS.some((name) => headerOf(incoming, name) !== undefined);
 }
 
-function headerOf({ rawHeaders }: IncomingMessage, lower: string): string | undefined {
+function headerOf({ rawHeaders }: IncomingMessage, lowerCaseName: string): string | undefined {
   // `rawHeaders` alternates between names and values.
   const at = rawHeaders.findIndex(
-    (name, i) => i % 2 === 0 && name.length === lower.length && name.toLowerCase() === lower,
+    (name, i) => i % 2 === 0 && name.length === lowerCaseName.length && name.toLowerCase() === lowerCaseName,
   );
   return at === -1 ? undefined : rawHeaders[at + 1];
 }
@@ -51,12 +54,12 @@ async function admit({ catalog }: CatalogApi, auth: ListenerAuth, c: Context): P
   const request = apiRequestOf(incoming, auth.anonymous, outgoing);
   const token = c.req.header(TOKEN_HEADER) || c.req.query("token");
   const { path } = c.req;
-  const ofOneApp = Object.keys(SINGLE_APP_VIEWS).find((start) => path.startsWith(start));
+  const singleAppPrefix = Object.keys(SINGLE_APP_VIEWS).find((start) => path.startsWith(start));
   // A token that is limited to some apps is admitted if it covers `app`, or if `checksApps` exempts the route.
-  const about = {
-    app: ofOneApp && appToAuthorise(catalog, path.slice(ofOneApp.length)),
+  const appScope = {
+    app: singleAppPrefix && appToAuthorise(catalog, path.slice(singleAppPrefix.length)),
     checksApps: APP_INDEPENDENT_PATHS.test(path),
   };
-  const asked = { right: "discover", route: "Consul's API", ...about } as const;
-  return auth.admit(token ? { ...request, authorization: `Bearer ${token}` } : request, asked);
+  const requiredAccess = { right: "discover", route: "Consul's API", ...appScope } as const;
+  return auth.admit(token ? { ...request, authorization: `Bearer ${token}` } : request, requiredAccess);
 }

@@ -31,9 +31,9 @@ export class OwnRegistrations {
    */
   note(rows: readonly ChangedRow[]): void {
     const prefixes = ["consul", "file"].map((source) => rowPrefix(this.#self.node, source));
-    const own = rows.filter(({ key }) => prefixes.some((prefix) => String(key[0]).startsWith(prefix)));
+    const registrarRows = rows.filter(({ key }) => prefixes.some((prefix) => String(key[0]).startsWith(prefix)));
     // A row that has changed its app affects both the new app and the previous one.
-    for (const app of new Set(own.flatMap((it) => [it.app ?? [], it.appBefore ?? []].flat()))) {
+    for (const app of new Set(registrarRows.flatMap((it) => [it.app ?? [], it.appBefore ?? []].flat()))) {
       const name = app.toLowerCase();
       const arrival = new Promise<void>((resolve) => {
         this.#catalog.whenCurrent(this.#self.datacenter, app, CURRENT_WITHIN_MS, resolve);

@@ -41,7 +41,12 @@ export interface CatalogApi {
  * Builds a route's response body from the selected instances. `name` is the last segment of the path. `ownNodes`
  * contains the agent's own node if the query selects it, and is otherwise empty.
  */
-export type View = (instances: readonly Instance[], query: Query, name: string, own: readonly NodeFacts[]) => unknown;
+export type View = (
+  instances: readonly Instance[],
+  query: Query,
+  name: string,
+  ownNodes: readonly NodeFacts[],
+) => unknown;
 
 export const SINGLE_APP_VIEWS: Readonly<Record<string, View>> = {
   "/v1/catalog/service/": (instances, query) => filtered(instances.map(catalogEntryOf), query),
@@ -52,26 +57,26 @@ export const SINGLE_APP_VIEWS: Readonly<Record<string, View>> = {
 
 export const ALL_APPS_VIEWS: Readonly<Record<string, View>> = {
   "/v1/catalog/services": servicesOf,
-  "/v1/catalog/nodes": (instances, query, _name, own) =>
-    filtered(onePerNode([...instances, ...own]).map(nodeOf), query),
-  "/v1/catalog/node/:name{.+}": (instances, query, name, own) => {
-    const { Node, Services } = nodeServices(instances, query, name, own);
+  "/v1/catalog/nodes": (instances, query, _name, ownNodes) =>
+    filtered(onePerNode([...instances, ...ownNodes]).map(nodeOf), query),
+  "/v1/catalog/node/:name{.+}": (instances, query, name, ownNodes) => {
+    const { Node, Services } = nodeServices(instances, query, name, ownNodes);
     return Node === null ? null : { Node, Services: byId(Services) };
   },
   "/v1/catalog/node-services/:name{.+}": nodeServices,
-  "/v1/health/node/:name{.+}": (instances, query, name, own) =>
-    filtered(checksOf(onNode(instances, name), onNode(own, name)), query),
-  "/v1/health/state/:name": (instances, query, name, own) =>
+  "/v1/health/node/:name{.+}": (instances, query, name, ownNodes) =>
+    filtered(checksOf(onNode(instances, name), onNode(ownNodes, name)), query),
+  "/v1/health/state/:name": (instances, query, name, ownNodes) =>
     filtered(
-      checksOf(instances, own).filter(({ Status }) => name === "any" || Status === name),
+      checksOf(instances, ownNodes).filter(({ Status }) => name === "any" || Status === name),
       query,
     ),
 };
 
 /** `name` is the last segment of the path. Routes about a single app pass the same value as `service`. */
-export function questionOf(api: CatalogApi, view: View, asked: Query, name: string, service?: string): Question {
+export function questionOf(api: CatalogApi, view: View, clientQuery: Query, name: string, service?: string): Question {
   // Naming the agent's own datacenter is the same as naming none.
-  const query = asked.dc === api.self.datacenter ? { ...asked, dc: undefined } : asked;
+  const query = clientQuery.dc === api.self.datacenter ? { ...clientQuery, dc: undefined } : clientQuery;
   return {
     key: query.key,
     service,
@@ -125,12 +130,13 @@ function checkKnown({ catalog, mayHave }: CatalogApi, { dc, filter, key }: Query
   if (app !== undefined && filter !== undefined && key.includes("Meta") && catalog.isShortened(app, dc))
     throw new ConsulError(500, `The rows of ${app} are too large, so their meta is not known: see patina status`);
   if (catalog.regions("known").length === regions.length) return;
-  const isAsked = (region: string): boolean => (dc ?? region) === region && (app === undefined || mayHave(region, app));
+  const isRelevant = (region: string): boolean =>
+    (dc ?? region) === region && (app === undefined || mayHave(region, app));
   // A region that is still loading is no obstacle once the requested app has arrived from it.
-  const loading = catalog.regions("loading").filter((region) => isAsked(region) && !catalog.hasArrived(region, app));
-  const down = catalog.regions("unknown", "lost").filter(isAsked);
+  const loading = catalog.regions("loading").filter((region) => isRelevant(region) && !catalog.hasArrived(region, app));
+  const down = catalog.regions("unknown", "lost").filter(isRelevant);
   const isEmpty = (): boolean =>
-    app === undefined ? !catalog.regions("known").some(isAsked) : catalog.machines(app, dc).length === 0;
+    app === undefined ? !catalog.regions("known").some(isRelevant) : catalog.machines(app, dc).length === 0;
   if (loading.length > 0 || (down.length > 0 && isEmpty())) {
     throw new ConsulError(500, `The machines of ${[...loading, ...down].join(", ")} are not known: try again`);
   }
@@ -176,15 +182,15 @@ function servicesOf(instances: readonly Instance[], { filter }: Query): Record<s
   return Object.fromEntries([...services].map(([name, tags]) => [name, [...tags].sort()]));
 }
 
-function nodeServices(instances: readonly Instance[], query: Query, name: string, own: readonly NodeFacts[]) {
+function nodeServices(instances: readonly Instance[], query: Query, name: string, ownNodes: readonly NodeFacts[]) {
   const services = onNode(instances, name);
-  const node = services[0] ?? onNode(own, name)[0];
+  const node = services[0] ?? onNode(ownNodes, name)[0];
   if (node === undefined) return { Node: null, Services: null };
   return { Node: nodeOf(node), Services: filtered(services.map(serviceOf), query) };
 }
 
-function checksOf(instances: readonly Instance[], own: readonly NodeFacts[]): ReturnType<typeof stateCheck>[] {
-  return [...onePerNode([...instances, ...own]).map(workerCheck), ...instances.map(stateCheck)];
+function checksOf(instances: readonly Instance[], ownNodes: readonly NodeFacts[]): ReturnType<typeof stateCheck>[] {
+  return [...onePerNode([...instances, ...ownNodes]).map(workerCheck), ...instances.map(stateCheck)];
 }
 
 function onNode<T extends NodeFacts>(instances: readonly T[], name: string): T[] {

@@ -109,7 +109,7 @@ async function reloadSchema({ config, agent, log }: Daemon): Promise<readonly st
   const outcome = await agent.write({ kind: "rows", rows: [write] });
   if (!outcome.ok) throw outcome.error;
   log.info({ audit: { who: "the admin socket", version } }, "the schema files were applied");
-  const deed = { action: "schema", subject: `version ${version}` };
-  await agent.events.done({ caller: { name: "the admin socket" } }, deed, changesIn(plan));
+  const operation = { action: "schema", subject: `version ${version}` };
+  await agent.events.done({ caller: { name: "the admin socket" } }, operation, changesIn(plan));
   return plan.adds;
 }

@@ -54,8 +54,8 @@ export class Answers {
     const rotations = seats === undefined ? byRegion : [must(byRegion[this.#drawRegion(seats)], "a region")];
     const ordered = rotations.map((rotation) => rotation.take(this.#recordsMax, turn, this.#rng));
     const selected = select(ordered, this.#recordsMax);
-    const wanted = seats === undefined ? count : (rotations[0]?.size ?? 0);
-    if (selected.length < wanted) this.#onLeftOut(wanted - selected.length);
+    const eligibleCount = seats === undefined ? count : (rotations[0]?.size ?? 0);
+    if (selected.length < eligibleCount) this.#onLeftOut(eligibleCount - selected.length);
     const answers = fitting(selected, room, ({ length }) => length);
     return { code: CODE.NOERROR, answers, isTruncated: answers.length < selected.length };
   }
@@ -81,13 +81,13 @@ export class Answers {
   /** Picks a random capacity slot, and returns the index of the region that it belongs to. */
   #drawRegion(seats: readonly number[]): number {
     let seat = this.#rng.below(seats.reduce((sum, it) => sum + it, 0));
-    return seats.findIndex((own) => (seat -= own) < 0);
+    return seats.findIndex((regionSeats) => (seat -= regionSeats) < 0);
   }
 
   #subsetFor(set: ServiceSet, client: string): readonly Service[] {
     const key = `${set.id} ${client}`;
-    const known = this.#subsets.get(key);
-    if (known !== undefined) return known;
+    const cached = this.#subsets.get(key);
+    if (cached !== undefined) return cached;
     const ordered = set.byRegion.map((services) => stableOrder(services, client));
     const subset = set.isWeighted || set.seats ? this.#weighted(ordered, set.seats) : select(ordered, this.#recordsMax);
     this.#subsets.set(key, subset);
@@ -99,25 +99,25 @@ export class Answers {
    * are interleaved in the result, so that a truncated datagram contains some records of each.
    */
   #weighted(ordered: readonly (readonly Service[])[], seats: readonly number[] | undefined): readonly Service[] {
-    const inTurns = select(ordered, this.#recordsMax);
+    const interleaved = select(ordered, this.#recordsMax);
     // `counts` has the number of records for each region, in the order of `ordered`. Without `seats`, a region gets as
     // many as plain interleaving gives it, and a record's priority is the index of its region.
     const counts =
       seats === undefined
-        ? ordered.map((_, place) => inTurns.filter(({ priority }) => priority === place).length)
+        ? ordered.map((_, place) => interleaved.filter(({ priority }) => priority === place).length)
         : recordsBySeats(
             seats,
             this.#recordsMax,
             ordered.map((services) => new Set(services.map(({ weight }) => weight)).size),
           );
     // A record's share is its fraction of the region's traffic, multiplied by the region's relative share.
-    const parts = ordered.map((services, at) =>
+    const sharesByRegion = ordered.map((services, at) =>
       pickRepresentatives(services, counts[at] ?? 0).map(([service, part]) => ({
         service,
         share: part * (seats?.[at] ?? counts[at] ?? 1),
       })),
     );
-    const chosen = select(parts, this.#recordsMax);
+    const chosen = select(sharesByRegion, this.#recordsMax);
     const weights = srvWeights(chosen.map(({ share }) => share));
     return chosen.map(({ service }, at) => withSrvWeight(service, weights[at] ?? 1));
   }
@@ -128,18 +128,18 @@ export class Answers {
  * all its addresses fit.
  */
 function addressesOfTargets(services: readonly Service[], { offset, room }: ReplyLayout): Bytes[] {
-  let left = services.reduce((bytes, { record }) => bytes - record.length, room);
-  let at = offset;
+  let bytesLeft = services.reduce((bytes, { record }) => bytes - record.length, room);
+  let recordOffset = offset;
   const additionals: Bytes[] = [];
   for (const service of services) {
     const { record, host, addresses } = service;
     const bytes = addresses.reduce((sum, { length }) => sum + POINTER_BYTES + length, 0);
     // Several records may name the same host with different ports. Its addresses are added only for the first.
-    if (bytes <= left && services.find((other) => other.host === host) === service) {
-      left -= bytes;
-      for (const address of addresses) additionals.push(pointerTo(at + SRV_TARGET_AT) + address);
+    if (bytes <= bytesLeft && services.find((other) => other.host === host) === service) {
+      bytesLeft -= bytes;
+      for (const address of addresses) additionals.push(pointerTo(recordOffset + SRV_TARGET_AT) + address);
     }
-    at += record.length;
+    recordOffset += record.length;
   }
   return additionals;
 }

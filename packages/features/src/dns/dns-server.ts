@@ -100,17 +100,17 @@ export class DnsServer {
   /** Reads messages from a TCP connection, where each is preceded by a two-byte length. */
   #onConnection(socket: Socket): void {
     const caller = callerAt(socket);
-    let rest: Buffer = Buffer.alloc(0);
+    let unparsed: Buffer = Buffer.alloc(0);
     socket.on("drain", () => socket.resume());
     socket.on("data", (bytes) => {
-      rest = Buffer.concat([rest, bytes]);
-      while (rest.length >= 2 && rest.length >= 2 + rest.readUInt16BE()) {
-        const length = rest.readUInt16BE();
-        const message = rest.subarray(2, 2 + length);
-        rest = rest.subarray(2 + length);
+      unparsed = Buffer.concat([unparsed, bytes]);
+      while (unparsed.length >= 2 && unparsed.length >= 2 + unparsed.readUInt16BE()) {
+        const length = unparsed.readUInt16BE();
+        const message = unparsed.subarray(2, 2 + length);
+        unparsed = unparsed.subarray(2 + length);
         this.#onMessage(message, caller);
       }
-      if (rest.length > MESSAGE_BYTES_MAX) socket.destroy();
+      if (unparsed.length > MESSAGE_BYTES_MAX) socket.destroy();
     });
   }
 
@@ -132,12 +132,12 @@ export class DnsServer {
   }
 
   /** Replies to a query or holds it. On a retry, `awaited` is the main thread's result, or null if the wait failed. */
-  #answer(asked: PendingQuery, awaited?: NameAnswer): void {
-    const { query, caller, waits } = asked;
+  #answer(pending: PendingQuery, awaited?: NameAnswer): void {
+    const { query, caller, waits } = pending;
     // Send nothing during a stall, because even an error would stop some resolvers from trying their next server.
     if (this.#responder.names.isStalled()) {
       // A query whose wait has failed is dropped. Any other is held until the stall ends.
-      if (awaited !== null) this.#hold(asked);
+      if (awaited !== null) this.#hold(pending);
       return;
     }
     const outcome = this.#responder.respond(query, caller, waits > WAITS_MAX ? null : awaited);
@@ -148,24 +148,24 @@ export class DnsServer {
   }
 
   /** Holds a query and returns its ticket. Fails the query that is `WAITING_MAX` tickets older, if it is still held. */
-  #hold(asked: PendingQuery): number {
+  #hold(pending: PendingQuery): number {
     const ticket = ++this.#lastTicket;
-    this.#waiting.set(ticket, asked);
-    asked.caller.countWaiting?.(1);
+    this.#waiting.set(ticket, pending);
+    pending.caller.countWaiting?.(1);
     this.#retry(ticket - WAITING_MAX, null);
     return ticket;
   }
 
   /** Releases a held query and tries to answer it. Does nothing if the ticket has already been released. */
   #retry(ticket: number, awaited?: NameAnswer): void {
-    const asked = this.#waiting.get(ticket);
+    const pending = this.#waiting.get(ticket);
     this.#waiting.delete(ticket);
     try {
-      if (asked !== undefined && !this.#isClosed) this.#answer(asked, awaited);
+      if (pending !== undefined && !this.#isClosed) this.#answer(pending, awaited);
     } catch (thrown) {
       this.#options.onFault(thrown);
     }
-    asked?.caller.countWaiting?.(-1);
+    pending?.caller.countWaiting?.(-1);
   }
 }
 

@@ -63,8 +63,8 @@ export const dns: Feature<RegionalContext, typeof sections> = {
       },
     });
     if (config.dns === undefined) return;
-    const { address, domain, ttl_seconds: given } = config.dns;
-    const lifetimes = { ttlSeconds: given ?? TTL_SECONDS, consulTtlSeconds: given };
+    const { address, domain, ttl_seconds: configuredTtl } = config.dns;
+    const lifetimes = { ttlSeconds: configuredTtl ?? TTL_SECONDS, consulTtlSeconds: configuredTtl };
     const { address_column: addressColumn = endpointRules.addressColumn, only = endpointRules.only } = config.dns;
     const defersToConsul = config.dns.other_consul_names === "servfail";
     const { startDnsThread } = await import("./dns-thread.js");

@@ -60,7 +60,7 @@ export class KnownNames<Prepared> {
   readonly #questions = new Map<Bytes, ((answer: Answered<Prepared>) => void)[]>();
   /** The pending host name lookups, by id. */
   readonly #lookups = new Map<number, (addresses: readonly string[] | undefined) => void>();
-  #lastLookup = 0;
+  #lastLookupId = 0;
   /** The keys of the names that have been queried since the last report. */
   #inUse: Bytes[] = [];
   /** The time since the last report. Each report creates a new object, whose identity `reportedIn` is compared with. */
@@ -118,7 +118,7 @@ export class KnownNames<Prepared> {
 
   /** Resolves a host name through the main thread, which shares the system resolver fairly between all features. */
   readonly lookup: Lookup = async (host, turn) => {
-    const id = ++this.#lastLookup;
+    const id = ++this.#lastLookupId;
     this.#send({ kind: "lookup", id, host, turn });
     const addresses = await new Promise<readonly string[] | undefined>((resolve) => this.#lookups.set(id, resolve));
     this.#lookups.delete(id);

@@ -75,8 +75,8 @@ export class NamePublisher {
   readonly #options: PublisherOptions;
   readonly #existing: LRUCache<Bytes, PublishedName>;
   readonly #absent: LRUCache<Bytes, PublishedName>;
-  readonly #small: RefreshQueue<PublishedName>;
-  readonly #large: RefreshQueue<PublishedName>;
+  readonly #smallAppQueue: RefreshQueue<PublishedName>;
+  readonly #largeAppQueue: RefreshQueue<PublishedName>;
   /** Names that must be resolved again at a given time, even if nothing changes. */
   readonly #expiring = new Map<PublishedName, number>();
   #nextExpiryMs = Infinity;
@@ -86,9 +86,9 @@ export class NamePublisher {
   /** The answers that the next flush will send: each queried name with its cache key, or with null after a failure. */
   #answers: [Bytes, Bytes | null][] = [];
   #timer: { readonly handle: NodeJS.Timeout; readonly dueMs: number } | undefined;
-  #flushedMs = Infinity;
-  #stalledMs = -Infinity;
-  #waiting = 0;
+  #lastFlushMs = Infinity;
+  #lastStallMs = -Infinity;
+  #waitingQuestions = 0;
   /** True while a flush is scheduled or running, so that `#flushSoon` does not schedule another. */
   #isFlushDue = false;
   #isClosed = false;
@@ -96,8 +96,8 @@ export class NamePublisher {
   constructor(options: PublisherOptions) {
     this.#options = options;
     this.#regions = options.view.regions;
-    this.#small = new RefreshQueue(SMALL_BUDGET, options.nowMs);
-    this.#large = new RefreshQueue(LARGE_BUDGET, options.nowMs);
+    this.#smallAppQueue = new RefreshQueue(SMALL_BUDGET, options.nowMs);
+    this.#largeAppQueue = new RefreshQueue(LARGE_BUDGET, options.nowMs);
     const dispose = (name: PublishedName): void => this.#release(name);
     const sizeCalculation = ({ machines }: PublishedName): number =>
       Math.min(MACHINES_MAX, machines + MACHINES_PER_NAME);
@@ -117,16 +117,16 @@ export class NamePublisher {
     if (this.#isClosed) return;
     let key: Bytes | null = null;
     try {
-      const found = this.#readForQuery(question);
+      const found = this.#resolveForQuery(question);
       // Only a resolved name has a key. Otherwise, `found` names the app to wait for.
       if ("key" in found) key = found.key;
-      else if (waits < WAITS_MAX && this.#waiting < WAITING_MAX) {
+      else if (waits < WAITS_MAX && this.#waitingQuestions < WAITING_MAX) {
         const again = (): void => {
-          this.#waiting--;
+          this.#waitingQuestions--;
           this.answer(question, waits + 1);
         };
         this.#options.view.settled(found.app, again, found.need);
-        this.#waiting++;
+        this.#waitingQuestions++;
         return;
       }
     } catch (thrown) {
@@ -141,7 +141,7 @@ export class NamePublisher {
     const nowMs = this.#options.nowMs();
     for (const name of keys.flatMap((key) => this.#find(key) ?? [])) {
       name.askedMs = nowMs;
-      for (const seen of name.dependencies) seen.noteAsked(nowMs);
+      for (const snapshot of name.dependencies) snapshot.noteAsked(nowMs);
     }
   }
 
@@ -151,12 +151,12 @@ export class NamePublisher {
     this.#isFlushDue = true;
     this.#expire();
     const nowMs = this.#options.nowMs();
-    if (nowMs - this.#flushedMs > STALL.gapMs) this.#stalledMs = nowMs;
-    this.#flushedMs = nowMs;
-    const isAfterStall = nowMs - this.#stalledMs < STALL.rememberedMs;
-    this.#small.step(isAfterStall ? STEP_MS.afterStall : STEP_MS.usual, this.#refresh);
+    if (nowMs - this.#lastFlushMs > STALL.gapMs) this.#lastStallMs = nowMs;
+    this.#lastFlushMs = nowMs;
+    const isAfterStall = nowMs - this.#lastStallMs < STALL.rememberedMs;
+    this.#smallAppQueue.step(isAfterStall ? STEP_MS.afterStall : STEP_MS.usual, this.#refresh);
     // Large apps are normally refreshed only from the timer, but after a stall the timer may not get a turn soon.
-    if (isAfterStall) this.#large.step(STEP_MS.afterStall, this.#refresh);
+    if (isAfterStall) this.#largeAppQueue.step(STEP_MS.afterStall, this.#refresh);
     if (this.#states.size + this.#answers.length > 0) {
       this.#options.send({ kind: "names", states: this.#states, answers: this.#answers });
       this.#states = new Map();
@@ -172,14 +172,14 @@ export class NamePublisher {
   }
 
   #planNextStep(): void {
-    const dueMs = Math.min(this.#small.dueMs, this.#large.dueMs, this.#nextExpiryMs);
+    const dueMs = Math.min(this.#smallAppQueue.dueMs, this.#largeAppQueue.dueMs, this.#nextExpiryMs);
     const afterMs = Math.max(0, dueMs - this.#options.nowMs());
     // No timer is needed for a step more than a second away, because the heartbeat's flush will schedule it in time.
     if (afterMs > 1000 || dueMs >= (this.#timer?.dueMs ?? Infinity)) return;
     clearTimeout(this.#timer?.handle);
     const step = (): void => {
       this.#timer = undefined;
-      this.#large.step(STEP_MS.usual, this.#refresh);
+      this.#largeAppQueue.step(STEP_MS.usual, this.#refresh);
       this.#flushSoon();
     };
     this.#timer = { handle: setTimeout(step, Math.ceil(afterMs)), dueMs };
@@ -190,11 +190,14 @@ export class NamePublisher {
   }
 
   /** Returns the cached name if its apps and the regions are unchanged, and otherwise resolves it again. */
-  #readForQuery(question: NameQuestion): PublishedName | Pending {
+  #resolveForQuery(question: NameQuestion): PublishedName | Pending {
     const nowMs = this.#options.nowMs();
     const known = this.#find(question.lowerName) ?? this.#find(exactKey(question.name));
-    if (known?.regions !== this.#options.view.regions || !known.dependencies.every((seen) => seen.isCurrent(nowMs)))
-      return this.#read(question, known, nowMs);
+    if (
+      known?.regions !== this.#options.view.regions ||
+      !known.dependencies.every((snapshot) => snapshot.isCurrent(nowMs))
+    )
+      return this.#resolve(question, known, nowMs);
     known.askedMs = nowMs;
     this.#confirm(known);
     return known;
@@ -207,12 +210,12 @@ export class NamePublisher {
     if (nowMs() - name.askedMs > defaultViewConfig.idleMs) return this.#drop(name);
     try {
       // `recheck` succeeds if the change concerned only columns that do not affect the name.
-      if (name.regions === view.regions && name.dependencies.every((seen) => seen.recheck(nowMs())))
+      if (name.regions === view.regions && name.dependencies.every((snapshot) => snapshot.recheck(nowMs())))
         return this.#confirm(name);
-      const found = view.inBackground(() => this.#read(name.question, name, name.askedMs));
+      const found = view.inBackground(() => this.#resolve(name.question, name, name.askedMs));
       // If the app's data is still pending (there is no key) and the old entry is still cached, try again shortly.
-      const isKept = this.#existing.peek(name.key) === name || this.#absent.peek(name.key) === name;
-      if (!("key" in found) && isKept) this.#expireAt(name, nowMs() + PENDING_RETRY_MS);
+      const isStillCached = this.#existing.peek(name.key) === name || this.#absent.peek(name.key) === name;
+      if (!("key" in found) && isStillCached) this.#expireAt(name, nowMs() + PENDING_RETRY_MS);
     } catch (thrown) {
       this.#drop(name);
       this.#report(thrown);
@@ -220,7 +223,7 @@ export class NamePublisher {
   };
 
   /** Resolves a name, and caches the result in place of `before`. Throws `too-many` if the view is full. */
-  #read(question: NameQuestion, before: PublishedName | undefined, askedMs: number): PublishedName | Pending {
+  #resolve(question: NameQuestion, before: PublishedName | undefined, askedMs: number): PublishedName | Pending {
     const { meaning, dependencies, dependsOnCase } = new NameResolution(question.labels, this.#options);
     if (meaning.kind === "pending") return meaning;
     // Several interpretations of the name may have been tried. The last app that has any region is the one that
@@ -245,7 +248,7 @@ export class NamePublisher {
     // Also remove any other entry with the new key, which may be in either cache.
     this.#drop(name);
     (meaning.kind === "exists" ? this.#existing : this.#absent).set(name.key, name);
-    for (const seen of dependencies) seen.dependents.add(name.listener);
+    for (const snapshot of dependencies) snapshot.dependents.add(name.listener);
     this.#states.set(name.key, { meaning: JSON.stringify(sent), isCurrent: false });
     this.#confirm(name);
     return name;
@@ -257,7 +260,7 @@ export class NamePublisher {
    */
   #confirm(name: PublishedName): void {
     const nowMs = this.#options.nowMs();
-    if (!name.dependencies.every((seen) => seen.isLatest(nowMs))) return this.#invalidate(name);
+    if (!name.dependencies.every((snapshot) => snapshot.isLatest(nowMs))) return this.#invalidate(name);
     this.#queueOf(name).delete(name);
     this.#expireAt(name, Math.min(...name.dependencies.map(({ expiresAtMs }) => expiresAtMs)));
     this.#setCurrent(name, true);
@@ -302,7 +305,7 @@ export class NamePublisher {
   }
 
   #queueOf({ machines }: PublishedName): Set<PublishedName> {
-    return (machines > SMALL_MACHINES_MAX ? this.#large : this.#small).items;
+    return (machines > SMALL_MACHINES_MAX ? this.#largeAppQueue : this.#smallAppQueue).items;
   }
 
   /** Removes the entry with this name's key. The cache then calls `#release` for it. */
@@ -313,7 +316,7 @@ export class NamePublisher {
 
   /** Cleans up after a name has left its cache, and tells the DNS thread to evict it too. */
   #release(name: PublishedName): void {
-    for (const seen of name.dependencies) seen.dependents.delete(name.listener);
+    for (const snapshot of name.dependencies) snapshot.dependents.delete(name.listener);
     this.#queueOf(name).delete(name);
     this.#expiring.delete(name);
     this.#states.set(name.key, null);

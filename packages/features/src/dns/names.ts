@@ -79,7 +79,7 @@ export class NameResolution {
   constructor({ own, consul }: Labels, options: NameOptions) {
     this.#options = options;
     // An empty label cannot be part of an app's name.
-    const ownMeaning = own && (own.includes("") ? ABSENT : this.#read(own));
+    const ownMeaning = own && (own.includes("") ? ABSENT : this.#readOwnDomain(own));
     // While a region is unreachable, an app called `primary.db` cannot be ruled out. That must not break Consul's
     // interpretation of the same name, as the app `db` with the tag `primary`.
     const isUndecided =
@@ -99,8 +99,8 @@ export class NameResolution {
     // The name may be the parent of `_APP._TAG.service`.
     if (app.startsWith("_") && labels[0] === app && !view.isKnown(app)) return EMPTY;
     // A name without a datacenter has the scope `own`. A router is in no region, so it uses the nearest.
-    const own = ownRegion === undefined ? "nearest" : { region: ownRegion };
-    const meaning = this.#find([app], scope === "own" ? own : scope, tags);
+    const defaultScope = ownRegion === undefined ? "nearest" : { region: ownRegion };
+    const meaning = this.#find([app], scope === "own" ? defaultScope : scope, tags);
     return meaning.kind === "exists" && meaning.places.length === 0 ? ABSENT : meaning;
   }
 
@@ -114,18 +114,19 @@ export class NameResolution {
   /**
    * Resolves a name in the agent's domain: first as `<app>.<region>`, and then as an app whose name has all the labels.
    */
-  #read(labels: readonly string[]): Meaning {
+  #readOwnDomain(labels: readonly string[]): Meaning {
     const scope = this.#scopeOf(labels.at(-1)?.toLowerCase() ?? "");
-    const inScope = scope !== undefined && labels.length > 1 ? this.#find(labels.slice(0, -1), scope) : undefined;
-    if (inScope?.kind === "pending" || (inScope?.kind === "exists" && inScope !== EMPTY)) return inScope;
-    const whole = this.#find(labels, "shared");
-    if (whole.kind === "pending" || whole.kind === "exists") return whole;
+    const asAppInRegion = scope !== undefined && labels.length > 1 ? this.#find(labels.slice(0, -1), scope) : undefined;
+    if (asAppInRegion?.kind === "pending" || (asAppInRegion?.kind === "exists" && asAppInRegion !== EMPTY))
+      return asAppInRegion;
+    const asWholeApp = this.#find(labels, "shared");
+    if (asWholeApp.kind === "pending" || asWholeApp.kind === "exists") return asWholeApp;
     // A resolver may query a region's name before an app's, so that name must not fail while the routers are down.
     if (scope !== undefined && labels.length === 1) return EMPTY;
     // A worker in `iad` knows that `web` is absent there, but without the full index it cannot rule out an app called
     // `web.iad` elsewhere.
-    if (inScope === ABSENT && this.dependencies.some(({ hasPartialMap }) => hasPartialMap)) return UNKNOWN;
-    return inScope ?? whole;
+    if (asAppInRegion === ABSENT && this.dependencies.some(({ hasPartialMap }) => hasPartialMap)) return UNKNOWN;
+    return asAppInRegion ?? asWholeApp;
   }
 
   #scopeOf(label: string): Scope | undefined {
@@ -141,23 +142,23 @@ export class NameResolution {
     const lower = name.toLowerCase();
     if (appNameProblem(lower) !== undefined) return ABSENT;
     // `need` tells the view how much to subscribe to. A name in the worker's own region needs no other regions.
-    const usual = view.needFor(rules);
-    const isOwn = typeof scope !== "string" && scope.region === ownRegion && tags.length === 0;
-    const need = usual === "endpoints" && isOwn ? "own" : usual;
+    const usualNeed = view.needFor(rules);
+    const needsOnlyOwnRegion = typeof scope !== "string" && scope.region === ownRegion && tags.length === 0;
+    const need = usualNeed === "endpoints" && needsOnlyOwnRegion ? "own" : usualNeed;
     // DNS ignores case, but app names do not. The snapshot of the lower-case name also lists the apps that differ from
     // it only in case (`names.others`), and `appNamed` returns undefined until it can choose between them.
     const inLowerCase = view.poll(lower, need);
     const app = view.appNamed(name, need);
     if (app === undefined) return { kind: "pending", app: lower, need };
-    const seen = app === lower ? inLowerCase : view.poll(app, need);
-    this.dependencies.push(...new Set([inLowerCase, seen]));
+    const snapshot = app === lower ? inLowerCase : view.poll(app, need);
+    this.dependencies.push(...new Set([inLowerCase, snapshot]));
     // Count the apps that this name matches in any case. The query's case may matter if that count is not known yet, if
     // several apps match, or if the app was found only under its exact spelling.
     const spellings = (inLowerCase.names?.others?.length ?? 0) + Math.min(1, inLowerCase.placement.regions.length);
     this.dependsOnCase ||= inLowerCase.isPending || spellings > 1 || (spellings === 0 && app !== lower);
-    const list = callerList(seen, { tags, regions: regionsOf(scope) }, { rules, ownRegion, places: view.regions });
+    const list = callerList(snapshot, { tags, regions: regionsOf(scope) }, { rules, ownRegion, places: view.regions });
     const places = placesOf(list, scope);
-    if (seen.isPending && !this.#isDecidedLocally(places, scope, tags)) return { kind: "pending", app, need };
+    if (snapshot.isPending && !this.#isDecidedLocally(places, scope, tags)) return { kind: "pending", app, need };
     if (places.length > 0) return { kind: "exists", places };
     const meaning = withoutEndpoints(list);
     // `isAbove` means that another app's name ends with this name, which must therefore exist.

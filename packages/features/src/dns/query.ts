@@ -39,21 +39,22 @@ export function readQuery(message: Buffer): Query | undefined {
   if (message[nameEnd - 1] !== 0 || nameEnd - HEADER_BYTES > NAME_BYTES_MAX) return undefined;
   let at = nameEnd + QUESTION_TAIL_BYTES;
   let edns: Query["edns"];
-  const records =
+  const recordCount =
     message.readUInt16BE(ANSWERS_AT) + message.readUInt16BE(AUTHORITIES_AT) + message.readUInt16BE(ADDITIONALS_AT);
-  for (let n = 0; n < records; n++) {
+  for (let n = 0; n < recordCount; n++) {
     // Skip the record's name, which must end in either a zero byte or a two-byte pointer.
-    const last = endOfLabels(message, at);
-    const lastByte = message[last] ?? 0;
-    const head = last + (lastByte === 0 ? 1 : 2);
-    if (head + RECORD_HEAD_BYTES > message.length || (lastByte !== 0 && lastByte < POINTER_FROM)) return undefined;
-    if (message.readUInt16BE(head) === TYPE.OPT) {
+    const terminatorAt = endOfLabels(message, at);
+    const terminator = message[terminatorAt] ?? 0;
+    const fieldsAt = terminatorAt + (terminator === 0 ? 1 : 2);
+    if (fieldsAt + RECORD_HEAD_BYTES > message.length || (terminator !== 0 && terminator < POINTER_FROM))
+      return undefined;
+    if (message.readUInt16BE(fieldsAt) === TYPE.OPT) {
       // Only one OPT record is allowed. It has the datagram size in its class field, and the version in the second byte
       // of its TTL.
       if (edns !== undefined) return undefined;
-      edns = { version: message.readUInt8(head + 5), datagramBytes: message.readUInt16BE(head + 2) };
+      edns = { version: message.readUInt8(fieldsAt + 5), datagramBytes: message.readUInt16BE(fieldsAt + 2) };
     }
-    at = head + RECORD_HEAD_BYTES + message.readUInt16BE(head + RECORD_HEAD_BYTES - 2);
+    at = fieldsAt + RECORD_HEAD_BYTES + message.readUInt16BE(fieldsAt + RECORD_HEAD_BYTES - 2);
   }
   if (at > message.length) return undefined;
   const name = message.toString("latin1", HEADER_BYTES, nameEnd);

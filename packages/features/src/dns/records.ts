@@ -71,7 +71,7 @@ export class Records {
   readonly #hostAddresses: Map<string, readonly Bytes[]> | undefined;
   /** The change counter of `#hosts` at the last refresh. */
   #hostsEdition = -1;
-  #hostsCheckMs = -Infinity;
+  #nextHostsCheckMs = -Infinity;
   #lookingUp: Promise<unknown> | undefined;
   #addresses: Partial<Record<"v4" | "v6" | "both", AddressSet>> = {};
   #services: ServiceSet | undefined;
@@ -101,9 +101,9 @@ export class Records {
   refresh(clock: () => number): void {
     if (this.#hostAddresses === undefined) return;
     const nowMs = clock();
-    if (this.#hostsEdition === this.#hosts.edition && nowMs < this.#hostsCheckMs) return;
+    if (this.#hostsEdition === this.#hosts.edition && nowMs < this.#nextHostsCheckMs) return;
     this.#hostsEdition = this.#hosts.edition;
-    this.#hostsCheckMs = nowMs + HOSTS_CHECK_EVERY_MS;
+    this.#nextHostsCheckMs = nowMs + HOSTS_CHECK_EVERY_MS;
     for (const [name, before] of this.#hostAddresses) {
       // This also starts a lookup if one is due. It returns the same array for as long as the addresses are unchanged.
       const addresses = this.#hosts.addressesOf(name, this.#app);

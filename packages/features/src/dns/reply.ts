@@ -56,9 +56,9 @@ export function roomFor(query: Query, transport: Transport): number {
 
 /** Returns the longest prefix of `items` that fits into `room` bytes. */
 export function fitting<T>(items: readonly T[], room: number, bytesOf: (item: T) => number): readonly T[] {
-  let left = room;
-  const tooMany = items.findIndex((item) => (left -= bytesOf(item)) < 0);
-  return tooMany < 0 ? items : items.slice(0, tooMany);
+  let bytesLeft = room;
+  const firstExcessAt = items.findIndex((item) => (bytesLeft -= bytesOf(item)) < 0);
+  return firstExcessAt < 0 ? items : items.slice(0, firstExcessAt);
 }
 
 export function encodeReply(query: Query, reply: Reply): Buffer {

@@ -130,16 +130,16 @@ export class Responder {
     const { lookingUp } = records;
     if (lookingUp !== undefined) return (again) => void lookingUp.then(() => again());
     records.refresh(this.#options.nowMs);
-    const series = transport === "datagram" ? typeAt : ROTATED_TYPES.length + typeAt;
-    const turn = turns[series] ?? this.#answers.firstTurn();
-    turns[series] = turn + 1;
-    const slot = { turn, offset: answersAt(query), room: roomFor(query, transport) };
+    const counterIndex = transport === "datagram" ? typeAt : ROTATED_TYPES.length + typeAt;
+    const turn = turns[counterIndex] ?? this.#answers.firstTurn();
+    turns[counterIndex] = turn + 1;
+    const layout = { turn, offset: answersAt(query), room: roomFor(query, transport) };
     if (query.type === TYPE.SRV) {
       const services = records.services();
-      if (services.count > 0) return this.#answers.services(services, client, slot);
+      if (services.count > 0) return this.#answers.services(services, client, layout);
     } else {
       const addresses = records.addresses(query.type);
-      if (addresses.count > 0) return this.#answers.addresses(addresses, slot);
+      if (addresses.count > 0) return this.#answers.addresses(addresses, layout);
       // The host name lookups have failed. An empty response would wrongly claim that the machines have no address.
       if (records.isUnresolved) return { code: CODE.SERVFAIL };
     }
@@ -155,9 +155,9 @@ export class Responder {
     if (!isAddress || !this.#hosts.has(name)) return { code: CODE.REFUSED };
     const addresses = this.#hosts.addressesOf(name);
     if (addresses.length === 0) return { code: CODE.SERVFAIL, isForeign: true };
-    const all = this.#recordsOf(query, addresses);
-    const answers = fitting(all, roomFor(query, transport), ({ length }) => length);
-    return { code: CODE.NOERROR, answers, isTruncated: answers.length < all.length, isForeign: true };
+    const addressRecords = this.#recordsOf(query, addresses);
+    const answers = fitting(addressRecords, roomFor(query, transport), ({ length }) => length);
+    return { code: CODE.NOERROR, answers, isTruncated: answers.length < addressRecords.length, isForeign: true };
   }
 
   #recordsOf({ type }: Query, addresses: readonly Bytes[], { config } = this.#zone): Bytes[] {

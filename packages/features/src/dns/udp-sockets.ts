@@ -54,14 +54,14 @@ export class UdpSockets {
 
   /** Opens sockets for new addresses, and closes those of addresses that are gone. */
   async #syncSockets(port: number, wildcard: string): Promise<void> {
-    const here = addressesHere(wildcard);
+    const hostAddresses = addressesHere(wildcard);
     for (const [address, socket] of this.#sockets) {
-      if (address === wildcard || here.includes(address)) continue;
+      if (address === wildcard || hostAddresses.includes(address)) continue;
       this.#sockets.delete(address);
       socket.close();
     }
     // A new address may not be usable yet. The wildcard socket serves it until the next check.
-    for (const address of here)
+    for (const address of hostAddresses)
       if (!this.#sockets.has(address)) await this.#open(port, address, true).catch(() => undefined);
   }
 
@@ -89,11 +89,11 @@ export class UdpSockets {
     enlargeBuffer(socket);
     socket.on("error", () => undefined); // A datagram could not be sent; the client asks again.
     this.#sockets.set(address, socket);
-    const own: UdpSocket = {
+    const replySocket: UdpSocket = {
       address: WILDCARDS.includes(address) ? undefined : address,
       send: (reply, clientPort, clientAddress) => socket.send(reply, clientPort, clientAddress),
     };
-    socket.on("message", (message, from) => this.#onQuery(message, from, own));
+    socket.on("message", (message, from) => this.#onQuery(message, from, replySocket));
   }
 }
 
@@ -109,8 +109,8 @@ function enlargeBuffer(socket: Socket): void {
  * Lists the host's addresses under a wildcard, except link-local ones, which need a zone and which no resolver uses.
  */
 function addressesHere(wildcard: string): string[] {
-  const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
-  return all.flatMap(({ address, family }) => {
+  const interfaceAddresses = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
+  return interfaceAddresses.flatMap(({ address, family }) => {
     const isServed = family === "IPv4" || wildcard === "::";
     return isServed && !address.startsWith("fe80:") ? [address] : [];
   });

@@ -29,13 +29,15 @@ export function recordsBySeats(
   recordsMax: number,
   weights: readonly number[] = [],
 ): number[] {
-  const least = sumOf(weights) <= recordsMax ? weights : [];
+  const minimumCounts = sumOf(weights) <= recordsMax ? weights : [];
   // Start each region that has slots at its minimum. With more regions than records, only the nearest get one.
-  const counts = seats.map((own, at) => (own > 0 && at < recordsMax ? (least[at] ?? 1) : 0));
-  const total = Math.min(recordsMax, sumOf(seats.map((own, at) => Math.max(own, counts[at] ?? 0))));
+  const counts = seats.map((regionSeats, at) => (regionSeats > 0 && at < recordsMax ? (minimumCounts[at] ?? 1) : 0));
+  const total = Math.min(recordsMax, sumOf(seats.map((regionSeats, at) => Math.max(regionSeats, counts[at] ?? 0))));
   // Give each remaining record to the most under-represented region (the Sainte-Laguë method).
   for (let given = sumOf(counts); given < total; given++) {
-    const claims = seats.map((own, at) => ((counts[at] ?? 0) < own ? own / ((counts[at] ?? 0) + 0.5) : 0));
+    const claims = seats.map((regionSeats, at) =>
+      (counts[at] ?? 0) < regionSeats ? regionSeats / ((counts[at] ?? 0) + 0.5) : 0,
+    );
     const next = claims.indexOf(Math.max(...claims));
     counts[next] = (counts[next] ?? 0) + 1;
   }
@@ -52,21 +54,24 @@ export function pickRepresentatives<T extends Weighted>(
   count: number,
 ): [machine: T, part: number][] {
   // Group the machines by weight, keeping each group's first machine and total weight.
-  const classes = new Map<number, { readonly first: T; sum: number }>();
+  const groupsByWeight = new Map<number, { readonly first: T; sum: number }>();
   for (const it of ordered) {
-    const known = classes.get(it.weight) ?? { first: it, sum: 0 };
-    known.sum += it.weight;
-    classes.set(it.weight, known);
+    const group = groupsByWeight.get(it.weight) ?? { first: it, sum: 0 };
+    group.sum += it.weight;
+    groupsByWeight.set(it.weight, group);
   }
-  const hasRoom = classes.size <= count;
+  const hasRoom = groupsByWeight.size <= count;
   // If not every weight fits, only the heaviest group is guaranteed a record, and the rest follow the client's
   // pseudo-random order. Otherwise the heaviest machines would get every client's traffic.
-  const firsts = [...classes.values()].sort((a, b) => b.sum - a.sum).slice(0, hasRoom ? undefined : 1);
-  const chosen = [...new Set([...firsts.map(({ first }) => first), ...ordered.slice(0, count)])].slice(0, count);
+  const guaranteedGroups = [...groupsByWeight.values()].sort((a, b) => b.sum - a.sum).slice(0, hasRoom ? undefined : 1);
+  const chosen = [...new Set([...guaranteedGroups.map(({ first }) => first), ...ordered.slice(0, count)])].slice(
+    0,
+    count,
+  );
   // If every group is represented, its total weight is divided between its chosen machines. Otherwise, each machine
   // counts only for itself.
   const loads = chosen.map(({ weight }) =>
-    hasRoom ? (classes.get(weight)?.sum ?? 0) / chosen.filter((it) => it.weight === weight).length : weight,
+    hasRoom ? (groupsByWeight.get(weight)?.sum ?? 0) / chosen.filter((it) => it.weight === weight).length : weight,
   );
   const total = sumOf(loads);
   return chosen.map((it, at) => [it, (loads[at] ?? 0) / total]);

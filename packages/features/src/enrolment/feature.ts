@@ -32,10 +32,10 @@ const sections = {
 export const enrolment: Feature<AgentContext, typeof sections> = {
   sections,
   async start({ daemon, routes }, config) {
-    const running = config.signer && (await (await import("./signer.js")).Signer.open(daemon, config.signer));
+    const localSigner = config.signer && (await (await import("./signer.js")).Signer.open(daemon, config.signer));
     // Returns this agent's signer, or throws. For a renewal request, the error also lists the running signers.
     const signer = async (renewal?: Context): Promise<Signer> => {
-      if (running !== undefined) return running;
+      if (localSigner !== undefined) return localSigner;
       const signers = renewal && (await import("./signer.js")).signersFor(daemon, renewal);
       throw new AppError("switched-off", "this agent's configuration has no [signer]", {
         hint: "Use a signer: `patina fleet list` shows them. If this host has just become a signer, restart its agent.",

@@ -133,16 +133,16 @@ export function checkNotRevoked(node: NodeId, { region, isRevoked }: Trust): voi
  */
 export function checkRenewal(leaf: X509Certificate, trust: Trust): NodeId {
   const { region, authorities, nowMs } = trust;
-  const signers = authorities.filter((each) => isSignersAuthority(each) && nowMs < expiryOf(each));
+  const signerAuthorities = authorities.filter((each) => isSignersAuthority(each) && nowMs < expiryOf(each));
   // Verify an expired certificate as of its last valid moment, so that everything except its expiry is checked.
-  const owner = verifyCertificate(
+  const verification = verifyCertificate(
     leaf,
-    (cluster) => (cluster === region ? signers : []),
+    (cluster) => (cluster === region ? signerAuthorities : []),
     Math.min(nowMs, expiryOf(leaf) - 1),
   );
   const member = memberNameOf(leaf);
-  if ("refused" in owner || member?.role !== "regional") {
-    const why = "refused" in owner ? owner.refused : "its certificate does not belong to a worker";
+  if ("refused" in verification || member?.role !== "regional") {
+    const why = "refused" in verification ? verification.refused : "its certificate does not belong to a worker";
     throw new AppError("credential-refused", `only enrolled hosts of ${region} renew here: ${why}`, {
       hint: "On an enrolled host, run `patina join URL` again. Other hosts get new join bundles from `patina fleet renew`.",
     });

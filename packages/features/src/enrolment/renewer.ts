@@ -100,10 +100,10 @@ export class Renewer {
   /** Tries to renew. Returns undefined on success, and otherwise a description of each signer's failure. */
   async #round(): Promise<string | undefined> {
     const problems: string[] = [];
-    const isRenewedAt = async (urls: Iterable<string>): Promise<boolean> => {
+    const tryRenewingAt = async (urls: Iterable<string>): Promise<boolean> => {
       for (const url of [...urls].slice(0, SIGNERS_MAX)) {
         if (this.#stopped.signal.aborted) break;
-        const problem = await this.#ask(url).then(() => undefined, messageOf);
+        const problem = await this.#renewAt(url).then(() => undefined, messageOf);
         if (problem === undefined) return true;
         problems.push(problem);
       }
@@ -112,9 +112,9 @@ export class Renewer {
     this.#knownSigners = runningSigners(this.#daemon);
     // Try the signers that are known to be running first, and then those that were saved with the certificate.
     const urls = new Set([...this.#rng.shuffle([...this.#knownSigners]), ...this.#rng.shuffle(readSigners(this.#dir))]);
-    if (await isRenewedAt(urls)) return undefined;
+    if (await tryRenewingAt(urls)) return undefined;
     const others = (await this.#signersOfMembers()).filter((url) => !urls.has(url));
-    return (await isRenewedAt(new Set(this.#rng.shuffle(others)))) ? undefined : problems.join("; ");
+    return (await tryRenewingAt(new Set(this.#rng.shuffle(others)))) ? undefined : problems.join("; ");
   }
 
   /**
@@ -124,10 +124,10 @@ export class Renewer {
   async #signersOfMembers(): Promise<string[]> {
     const { credentials } = await this.#files();
     if (systemNow().wallMs < credentials.expiresMs) return [];
-    const known = new Set([...this.#daemon.apisAtLastStop, ...this.#daemon.members().map(({ meta }) => meta.api)]);
-    const apis = [...known].filter((api) => URL.parse(api)?.protocol === "https:");
-    const asked = this.#rng.shuffle(apis).slice(0, MEMBERS_MAX);
-    return (await Promise.all(asked.map(async (api) => askForSigners(this.#callOf(api, credentials))))).flat();
+    const memberUrls = new Set([...this.#daemon.apisAtLastStop, ...this.#daemon.members().map(({ meta }) => meta.api)]);
+    const apis = [...memberUrls].filter((api) => URL.parse(api)?.protocol === "https:");
+    const sampledUrls = this.#rng.shuffle(apis).slice(0, MEMBERS_MAX);
+    return (await Promise.all(sampledUrls.map(async (api) => askForSigners(this.#callOf(api, credentials))))).flat();
   }
 
   async #files(): Promise<Security> {
@@ -150,7 +150,7 @@ export class Renewer {
     };
   }
 
-  async #ask(url: string): Promise<void> {
+  async #renewAt(url: string): Promise<void> {
     const { credentials, keyring } = await this.#files();
     const answer = await callSigner(this.#callOf(url, credentials));
     const issued = API.renew.answer().parse(answer);

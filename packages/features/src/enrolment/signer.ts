@@ -102,13 +102,13 @@ export class Signer {
   static async open(daemon: Daemon, paths: Paths): Promise<Signer> {
     const signer = new Signer(daemon, paths);
     // Read the files once now, so that a wrong configuration is reported at startup.
-    await signer.#read();
+    await signer.#readFiles();
     announceSigner(daemon);
     return signer;
   }
 
   async enrol(c: Context): Promise<Issued & { readonly fleet: Fleet }> {
-    const from = callerOf(c);
+    const from = callerAddressOf(c);
     // The negated comparison also rejects a missing or invalid header, which gives NaN.
     if (!(Number(c.req.header("content-length")) <= BODY_BYTES_MAX))
       throw new AppError("body-too-large", `an application needs a Content-Length of at most ${BODY_BYTES_MAX}`);
@@ -117,7 +117,7 @@ export class Signer {
     const token = await readJoinToken(application.token);
     const trust = this.#trust();
     checkToken(token, from, trust);
-    this.#record(token);
+    this.#recordToken(token);
     // `endOf` takes any extension by an operator into account.
     refuseExpired({ ...token, expiresMs: this.#daemon.access.joinTokens.endOf(token) }, trust.nowMs);
     checkNotRevoked(node, trust);
@@ -125,7 +125,7 @@ export class Signer {
     // Check for a copied disk first. A copy also has the original's --address, which would give a less helpful error.
     await this.#checkNoCopy(node, mayClaimAddress(ips, from, token.networks) ? [from, ...ips] : [from]);
     checkAddress(address, ips, from, token.networks);
-    const { authority, fleet, keys } = await this.#read();
+    const { authority, fleet, keys } = await this.#readFiles();
     this.#reserve(application, fleet);
     const certificate = await certify(authority, node, [address], publicKey);
     this.#daemon.log.info({ audit: { token: token.id, from, node, name, address } }, "a host has enrolled");
@@ -144,9 +144,9 @@ export class Signer {
       throw new AppError("credential-missing", "a renewal needs the host's certificate in its TLS connection");
     const trust = this.#trust();
     const node = checkRenewal(leaf, trust);
-    const { authority, fleet, keys } = await this.#read();
+    const { authority, fleet, keys } = await this.#readFiles();
     const hasExpired = trust.nowMs >= expiryOf(leaf);
-    if (hasExpired) await this.#checkReturn(node, leaf, callerOf(c), fleet);
+    if (hasExpired) await this.#checkReturn(node, leaf, callerAddressOf(c), fleet);
     const isFromCurrentCa = leaf.verify(new X509Certificate(authority.certificate).publicKey);
     if (isFromCurrentCa && !isDue(Date.parse(leaf.validFrom), trust.nowMs))
       return { ...keys, certificate: leaf.toString() };
@@ -166,7 +166,7 @@ export class Signer {
    * Adds a token to the region's list in the background, in case it was created while no signer was reachable. Expired
    * tokens are added too, because an operator can extend only a listed token.
    */
-  #record({ id, expiresMs, networks, authorityKey }: JoinToken): void {
+  #recordToken({ id, expiresMs, networks, authorityKey }: JoinToken): void {
     const { access, log } = this.#daemon;
     access.joinTokens
       .record({ id, expires_ms: expiresMs, networks, authority: nodeOfKey(authorityKey) })
@@ -178,11 +178,11 @@ export class Signer {
    * alone cannot show that, because the agent of a host that has changed address still announces the old one. So the
    * node must actually respond at the announced address.
    */
-  async #checkNoCopy(node: NodeId, own: readonly string[]): Promise<void> {
+  async #checkNoCopy(node: NodeId, applicantIps: readonly string[]): Promise<void> {
     const member = this.#daemon.members().find(({ nodeId }) => nodeId === node);
     const announcedHost = member && isRunning(member) ? hostOf(member.meta.api) : undefined;
     if (member === undefined || announcedHost === undefined) return;
-    if ((await ipsOf(announcedHost)).some((ip) => own.includes(ip))) return;
+    if ((await ipsOf(announcedHost)).some((ip) => applicantIps.includes(ip))) return;
     if ((await nodeAt(member.meta.api)) === node) throw copiedDisk(node, announcedHost);
   }
 
@@ -210,7 +210,7 @@ export class Signer {
     const workers = database.workers.all();
     const members = this.#daemon.members();
     const running = members.filter(isRunning);
-    const gone = new Set(members.filter((member) => !running.includes(member)).map(({ nodeId }) => nodeId));
+    const departedNodes = new Set(members.filter((member) => !running.includes(member)).map(({ nodeId }) => nodeId));
     // The holders are the hosts in the fleet file, the routers, the running members, and the recent enrolments whose
     // agents have not stopped since. Names have to be unique only within this region.
     return [
@@ -220,7 +220,7 @@ export class Signer {
       })),
       ...agent.fleet.globalApis().map((api) => ({ name: undefined, address: hostOf(api) })),
       ...running.map(({ nodeId, meta }) => ({ node: nodeId, name: workers.get(nodeId), address: hostOf(meta.api) })),
-      ...[...this.#starting.values()].filter((each) => each.address !== retried && !gone.has(each.node ?? "")),
+      ...[...this.#starting.values()].filter((each) => each.address !== retried && !departedNodes.has(each.node ?? "")),
     ];
   }
 
@@ -228,7 +228,7 @@ export class Signer {
    * Reads the signer's files in the reverse of the order in which `join` writes them. During a rotation, a host
    * therefore never gets a new keyring together with old CAs.
    */
-  async #read(): Promise<Files> {
+  async #readFiles(): Promise<Files> {
     const { gossip, api, cluster } = this.#daemon.config;
     const hint = "Join this host with the join bundle from `patina fleet add --signer`.";
     if (gossip.tls === undefined || gossip.keyring === undefined || api.authorities === undefined)
@@ -278,7 +278,7 @@ function isRunning({ state }: { readonly state: string }): boolean {
   return isUpFor("presence", state);
 }
 
-function callerOf(c: Context): string {
+function callerAddressOf(c: Context): string {
   return canonicalHost(secureSocketOf(c).remoteAddress ?? "") ?? "";
 }
 

@@ -55,9 +55,9 @@ export async function machinesAt(
     const missing = [{ region, reason: `its history begins at ${coverage.complete_since}` }];
     return { at: iso(atMs), complete: false, machines: [], regions: [], missing, more: false };
   }
-  const all = [...states.values()].flatMap(({ id, state }) => (state === null ? [] : [{ region, id, ...state }]));
-  const more = Math.max(present.length, all.length) > MACHINES_MAX;
-  const machines = all.sort((a, b) => (a.id < b.id ? -1 : 1)).slice(0, MACHINES_MAX);
+  const existing = [...states.values()].flatMap(({ id, state }) => (state === null ? [] : [{ region, id, ...state }]));
+  const more = Math.max(present.length, existing.length) > MACHINES_MAX;
+  const machines = existing.sort((a, b) => (a.id < b.id ? -1 : 1)).slice(0, MACHINES_MAX);
   return {
     at: iso(atMs),
     complete: !more && coverage.gaps.length === 0,

@@ -128,8 +128,8 @@ export class EmptiedAppFinder {
 
   /** Records that changes were skipped. They may have emptied further apps, or given known ones an endpoint again. */
   #skipTo(start: number, sinceMs: number): void {
-    const [oldest] = this.#journal.changesOfAll(sinceMs, start - 1, start - 1);
-    this.#incompleteUntilMs = Math.max(this.#incompleteUntilMs, oldest?.at ?? -Infinity);
+    const [lastSkipped] = this.#journal.changesOfAll(sinceMs, start - 1, start - 1);
+    this.#incompleteUntilMs = Math.max(this.#incompleteUntilMs, lastSkipped?.at ?? -Infinity);
     for (const loss of this.#losses.values()) delete loss.isEmptied;
   }
 

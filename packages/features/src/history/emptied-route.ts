@@ -21,8 +21,9 @@ const nowMs = (): number => Math.floor(safeWallMsOf(systemNow()));
 export function addEmptiedRoute(context: RegionalContext, recorder: Recorder | undefined): void {
   const { daemon, routes, endpointRules, view } = context;
   const options = { startedState: startedStateOf(endpointRules), isInDemand: (app: string) => view.isFollowed(app) };
-  const unrecorded = Object.keys(endpointRules.only).find((column) => column.toLowerCase() !== "state");
-  const limitation = unrecorded && `endpoints.only uses the column ${unrecorded}, which the history does not record`;
+  const unrecordedColumn = Object.keys(endpointRules.only).find((column) => column.toLowerCase() !== "state");
+  const limitation =
+    unrecordedColumn && `endpoints.only uses the column ${unrecordedColumn}, which the history does not record`;
   // A damaged journal is replaced by a new one, which is read from its beginning.
   const finders = new WeakMap<HistoryJournal, EmptiedAppFinder>();
   const finderOf = (journal: HistoryJournal): EmptiedAppFinder => {

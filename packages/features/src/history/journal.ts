@@ -153,20 +153,20 @@ export class HistoryJournal {
   /** Deletes one batch of the changes that exceed the age or count limit. Returns true if more may be left. */
   prune(nowMs: number, keepMs: number, changesMax: number): boolean {
     this.#begin();
-    const oldest = `seq < (SELECT min(seq) FROM changes) + ${PRUNED_MAX}`;
-    const sql = `DELETE FROM changes WHERE ${oldest} AND (at < ? OR seq <= (SELECT max(seq) FROM changes) - ?) RETURNING at`;
-    const times = this.#sql(sql)
+    const inOldestBatch = `seq < (SELECT min(seq) FROM changes) + ${PRUNED_MAX}`;
+    const sql = `DELETE FROM changes WHERE ${inOldestBatch} AND (at < ? OR seq <= (SELECT max(seq) FROM changes) - ?) RETURNING at`;
+    const deletedTimes = this.#sql(sql)
       .pluck()
       .all(nowMs - keepMs, changesMax) as number[];
-    const hasForgotten =
+    const hasDeletedRuns =
       this.#sql("DELETE FROM runs WHERE rowid <= (SELECT max(rowid) FROM runs) - ?").run(RUNS_MAX).changes > 0;
     // The history is now complete only after the last deleted change, and from the oldest remaining run.
-    if (times.length > 0 || hasForgotten) {
+    if (deletedTimes.length > 0 || hasDeletedRuns) {
       this.#sql("UPDATE complete SET since = max(since, ?, (SELECT min(began) FROM runs))").run(
-        Math.max(0, ...times) + 1,
+        Math.max(0, ...deletedTimes) + 1,
       );
     }
-    return times.length === PRUNED_MAX;
+    return deletedTimes.length === PRUNED_MAX;
   }
 
   /** Returns an app's changes from `sinceMs` up to but excluding `end`, newest first. */

@@ -100,8 +100,8 @@ export class Recorder {
       const isStillRestarting = this.#restartingLog === blockingRestart;
       if (isStillRestarting) throw notReady("is waiting for the disk");
     }
-    const hasNews = wasBlocked || this.#journal?.hasUnsaved === true;
-    if (hasNews && this.#scan === undefined && !this.#isClosing) this.#step("and save");
+    const needsSave = wasBlocked || this.#journal?.hasUnsaved === true;
+    if (needsSave && this.#scan === undefined && !this.#isClosing) this.#step("and save");
     return this.askAtOnce(question);
   };
 
@@ -222,7 +222,7 @@ export class Recorder {
 
   /** Closes the journal, deletes it if it is damaged, and schedules a retry. Only the first retry follows quickly. */
   #fail(thrown: unknown): void {
-    const isFirst = this.#failure === undefined;
+    const isFirstFailure = this.#failure === undefined;
     const isDamaged = isDamage(thrown);
     const reason = messageOf(thrown);
     this.#failure = isDamaged ? `was damaged, and begins anew: ${reason}` : `cannot be written: ${reason}`;
@@ -238,7 +238,7 @@ export class Recorder {
     } catch {
       // The next attempt will hit the same error, and log it.
     }
-    this.#scheduleStep(isFirst ? GATHER_MS : RETRY_AFTER_MS);
+    this.#scheduleStep(isFirstFailure ? GATHER_MS : RETRY_AFTER_MS);
   }
 
   #closeJournal(): void {

@@ -21,22 +21,35 @@ export function outageEntries(cluster: string, kind: OutageKind, outage: Outage)
   // `names` went down together, and `away` are those that have not returned. `firstMs` and `downMs` are the first and
   // the latest of the `times` that they went down, and `lastMs` is the latest return.
   const { names, away, isStopped, times, firstMs, downMs, lastMs } = outage;
-  const back = names.filter((name) => !away.includes(name));
-  const entry = (action: string, atMs: number, some: readonly string[], details: readonly string[]): TimelineEntry => {
-    const rest = some.length > NAMED_MAX ? ` and ${some.length - NAMED_MAX} more` : "";
-    const subject = `${kind}${some.length === 1 ? "" : "s"} ${some.slice(0, NAMED_MAX).join(", ")}${rest}`;
-    return { at: iso(atMs), cluster, kind, action, subject, detail: details.filter(Boolean).join("; "), names: some };
+  const returned = names.filter((name) => !away.includes(name));
+  const entry = (
+    action: string,
+    atMs: number,
+    subjects: readonly string[],
+    details: readonly string[],
+  ): TimelineEntry => {
+    const rest = subjects.length > NAMED_MAX ? ` and ${subjects.length - NAMED_MAX} more` : "";
+    const subject = `${kind}${subjects.length === 1 ? "" : "s"} ${subjects.slice(0, NAMED_MAX).join(", ")}${rest}`;
+    return {
+      at: iso(atMs),
+      cluster,
+      kind,
+      action,
+      subject,
+      detail: details.filter(Boolean).join("; "),
+      names: subjects,
+    };
   };
   const cause = kind === "region" ? "lost by the routers" : "no answer";
-  const stillAway = back.length === 0 ? "not back" : `${away.length} not back`;
+  const stillAway = returned.length === 0 ? "not back" : `${away.length} not back`;
   const down = entry("down", downMs, names, [
     isStopped ? "stopped" : cause,
     times > 1 ? `${times} times in ${duration(downMs - firstMs)}` : "",
     away.length === 0 ? "" : stillAway,
   ]);
-  if (back.length === 0) return [down];
-  const after = `${back.length === 1 ? "" : "the last "}after ${duration(lastMs - downMs)}`;
-  return [entry("return", lastMs, back, [after]), down];
+  if (returned.length === 0) return [down];
+  const after = `${returned.length === 1 ? "" : "the last "}after ${duration(lastMs - downMs)}`;
+  return [entry("return", lastMs, returned, [after]), down];
 }
 
 interface Burst {
@@ -48,7 +61,7 @@ interface Burst {
 
 /** Groups changes into bursts. The changes must be added in roughly reverse chronological order. */
 export class AppBursts {
-  readonly #all: Burst[] = [];
+  readonly #bursts: Burst[] = [];
   /** Each app's earliest burst so far, which the next, older change may extend. */
   readonly #earliest = new Map<string, Burst>();
 
@@ -57,7 +70,7 @@ export class AppBursts {
     if (burst === undefined || at < burst.firstMs - DEPLOY_PAUSE_MS || at > burst.lastMs + DEPLOY_PAUSE_MS) {
       burst = { app, firstMs: at, lastMs: at, counts: new Map() };
       this.#earliest.set(app, burst);
-      this.#all.push(burst);
+      this.#bursts.push(burst);
     }
     burst.firstMs = Math.min(burst.firstMs, at);
     burst.lastMs = Math.max(burst.lastMs, at);
@@ -67,7 +80,7 @@ export class AppBursts {
   }
 
   get size(): number {
-    return this.#all.length;
+    return this.#bursts.length;
   }
 
   /**
@@ -75,7 +88,7 @@ export class AppBursts {
    * least".
    */
   entries(cluster: string, limit: number, unreadMs = -Infinity): TimelineEntry[] {
-    const latest = this.#all.toSorted((a, b) => b.lastMs - a.lastMs).slice(0, limit);
+    const latest = this.#bursts.toSorted((a, b) => b.lastMs - a.lastMs).slice(0, limit);
     return latest.map(({ app, firstMs, lastMs, counts }) => {
       const changes = [...counts].sort(([a], [b]) => (a < b ? 1 : -1)).map(([label, count]) => `${count} ${label}`);
       const span = lastMs - firstMs < 1000 ? "" : ` in ${duration(lastMs - firstMs)}`;

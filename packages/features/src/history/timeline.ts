@@ -82,18 +82,18 @@ export async function changedApps(
   const slices = new Slices();
   const bursts = new AppBursts();
   const { first, last } = journal.sequence;
-  const floor = Math.max(first, last - max + 1);
+  const lowestSeq = Math.max(first, last - max + 1);
   let oldestMs: number | undefined;
   // Do not stop at the first old change. Changes carry the time of their write, so a delayed one lies between newer
   // ones.
-  for (let end = last; end >= floor; end -= perStep) {
-    const changes = journal.changesOfAll(sinceMs, Math.max(floor, end - perStep + 1), end);
+  for (let end = last; end >= lowestSeq; end -= perStep) {
+    const changes = journal.changesOfAll(sinceMs, Math.max(lowestSeq, end - perStep + 1), end);
     for (const change of changes) bursts.add(change);
     oldestMs = changes.at(-1)?.at;
     await slices.next();
   }
   // This is set only if the limit ended the scan while its last step was still finding changes in the time range.
-  const unreadMs = floor > first ? oldestMs : undefined;
+  const unreadMs = lowestSeq > first ? oldestMs : undefined;
   const ago = (ms: number): string => `${duration(nowMs - ms)} ago`;
   const gap = journal.gaps().findLast(({ to }) => to >= sinceMs);
   const reasons = [

@@ -32,10 +32,10 @@ export class ClusterReporter {
   readonly #readiness = new Map<string, Answer<typeof API.getReadiness>>();
   /** The number of changed rows in each recent second. */
   readonly #changes = new Map<number, number>();
-  readonly #firstSecond = second();
-  #roundMs = -Infinity;
+  readonly #firstSecond = currentSecond();
+  #lastRoundMs = -Infinity;
   /** The position in the list of running members at which the next round starts. */
-  #turn = 0;
+  #pollOffset = 0;
 
   constructor(daemon: Daemon, differs: (node: string) => boolean, routers?: () => readonly string[]) {
     this.#routers = routers;
@@ -43,7 +43,7 @@ export class ClusterReporter {
     this.#differs = differs;
     daemon.onEvent((event) => {
       if (event.kind !== "changed") return;
-      const now = second();
+      const now = currentSecond();
       // The first change of each second discards the counts that have become too old.
       if (!this.#changes.has(now))
         for (const old of this.#changes.keys()) if (old < now - SECONDS_KEPT) this.#changes.delete(old);
@@ -72,12 +72,12 @@ export class ClusterReporter {
       // The shortest names are the closest matches.
       return { ...summary, tiles: found.sort(([a], [b]) => a.length - b.length).slice(0, FOUND_MAX) };
     }
-    const length = Math.min(SECONDS_KEPT, second() - this.#firstSecond);
+    const length = Math.min(SECONDS_KEPT, currentSecond() - this.#firstSecond);
     return {
       ...summary,
       tiles,
       events: this.events(),
-      changes: Array.from({ length }, (_, at) => this.#changes.get(second() - length + at) ?? 0),
+      changes: Array.from({ length }, (_, at) => this.#changes.get(currentSecond() - length + at) ?? 0),
     };
   }
 
@@ -111,11 +111,11 @@ export class ClusterReporter {
   #pollNextMembers(running: ReadonlyMap<string, string>): void {
     for (const node of this.#readiness.keys()) if (!running.has(node)) this.#readiness.delete(node);
     const { monotonicMs } = systemNow();
-    if (monotonicMs - this.#roundMs < ROUND_EVERY_MS) return;
-    this.#roundMs = monotonicMs;
-    if (this.#turn >= running.size) this.#turn = 0;
-    const batch = [...running].slice(this.#turn, this.#turn + ASKED_PER_ROUND);
-    this.#turn += ASKED_PER_ROUND;
+    if (monotonicMs - this.#lastRoundMs < ROUND_EVERY_MS) return;
+    this.#lastRoundMs = monotonicMs;
+    if (this.#pollOffset >= running.size) this.#pollOffset = 0;
+    const batch = [...running].slice(this.#pollOffset, this.#pollOffset + ASKED_PER_ROUND);
+    this.#pollOffset += ASKED_PER_ROUND;
     for (const [node, api] of batch) {
       // Finding out the version may cost a second request, so only an unsupported one is checked again.
       const { version = "" } = this.#readiness.get(node) ?? {};
@@ -127,6 +127,6 @@ export class ClusterReporter {
   }
 }
 
-function second(): number {
+function currentSecond(): number {
   return Math.floor(systemNow().monotonicMs / 1000);
 }

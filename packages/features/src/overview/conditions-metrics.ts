@@ -25,11 +25,11 @@ export function watchConditions(daemon: Daemon, cluster: string, extraFacts: () 
     collect() {
       this.reset();
       const { hurt, regions = [] } = extraFacts();
-      const own = {
+      const ownCluster = {
         ...ownFacts(daemon, cluster),
         hurt: hurt && { ...tallyOf(cluster, hurt.byCause), isWhole: hurt.isWhole },
       };
-      const findings = withEffects(judgeFleet({ clusters: [own, ...regions] }));
+      const findings = withEffects(judgeFleet({ clusters: [ownCluster, ...regions] }));
       for (const { name, severity, cluster: about, count, effects } of findings) {
         // Skip a finding that summarises several agents. Each agent is also among its effects, and would count twice.
         const isSum = count > 1 && effects.some((it) => it.name === name);

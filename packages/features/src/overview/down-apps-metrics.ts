@@ -34,14 +34,14 @@ export function watchDownApps(daemon: Daemon, count: () => number | undefined): 
 export function countAfterScrapes(source: FleetSource): () => number | undefined {
   const isSilent = async (region: string): Promise<boolean> => source.agents.isLost(region);
   const apps = lazy(async () => new (await import("./fleet-apps.js")).FleetApps({ ...source, isSilent }));
-  const counted = new Latest(async () => {
+  const latestCount = new Latest(async () => {
     const { down, uncounted } = await (await apps()).hurt(RECENT_MS);
     // If some regions could not be counted, zero would wrongly claim that no app is down.
     return down.count === 0 && uncounted.length > 0 ? undefined : down.count;
   }, COUNT_EVERY_MS);
   return () => {
     // This starts a new count if one is due, without waiting for it.
-    if (source.index.isLoaded) void counted.refresh(0);
-    return counted.ageMs < REPORTED_FOR_MS ? counted.last?.value : undefined;
+    if (source.index.isLoaded) void latestCount.refresh(0);
+    return latestCount.ageMs < REPORTED_FOR_MS ? latestCount.last?.value : undefined;
   };
 }

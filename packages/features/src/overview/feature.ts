@@ -23,9 +23,11 @@ export const globalOverview: Feature<GlobalContext, typeof uiSections> = {
   sections: uiSections,
   start(context, config) {
     const { daemon, routes, regions, agents, view } = context;
-    const own = overviewOf(daemon);
-    const source = routerSource(context, own);
-    const data = lazy(async () => new (await import("./overview-data.js")).OverviewData({ ...source, own, view }));
+    const ownOverview = overviewOf(daemon);
+    const source = routerSource(context, ownOverview);
+    const data = lazy(
+      async () => new (await import("./overview-data.js")).OverviewData({ ...source, own: ownOverview, view }),
+    );
     const factsOf = (region: string) => {
       const failure = agents.isLost(region) ? "this router counts it as lost" : null;
       return factsOfRegion({ region, ...source.knownStateOf(region), failure, report: null });
@@ -42,8 +44,8 @@ export const regionalOverview: Feature<RegionalContext, typeof uiSections> = {
   start(context, config) {
     const { daemon, routes, view, knownUnhealthyApps, standalone, routers = () => [] } = context;
     const { name: region } = daemon.database.cluster;
-    const own = overviewOf(daemon, routers);
-    const { reporter, restorePoints } = own;
+    const ownOverview = overviewOf(daemon, routers);
+    const { reporter, restorePoints } = ownOverview;
     watchConditions(daemon, region, () => ({ hurt: knownUnhealthyApps?.() }));
     serve(routes, API.getClusterReport, async (c) =>
       (await reporter()).report(c.req.query("workers") === "true", c.req.query("named")),
@@ -57,7 +59,10 @@ export const regionalOverview: Feature<RegionalContext, typeof uiSections> = {
     });
     const loaded = lazy(async () => {
       const source = (await import("./standalone-source.js")).standaloneSource(daemon, standalone);
-      return { map: source.map, data: new (await import("./overview-data.js")).OverviewData({ ...source, own, view }) };
+      return {
+        map: source.map,
+        data: new (await import("./overview-data.js")).OverviewData({ ...source, own: ownOverview, view }),
+      };
     });
     addFleetRoutes(routes, {
       isPageOn: config.ui.enabled,

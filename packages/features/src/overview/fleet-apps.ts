@@ -59,10 +59,10 @@ const WALK_KEPT_MS = 10_000;
 
 export class FleetApps {
   readonly #parts: FleetAppsParts;
-  readonly #counted = new Latest(async () => this.#count(), COUNT_EVERY_MS);
-  readonly #answers = new LRUCache<string, Latest<RegionUnhealthyApps | undefined>>({ max: REGIONS_MAX });
+  readonly #latestCount = new Latest(async () => this.#count(), COUNT_EVERY_MS);
+  readonly #listByRegion = new LRUCache<string, Latest<RegionUnhealthyApps | undefined>>({ max: REGIONS_MAX });
   /** The last scan of the index, keyed by the set of regions that were unreachable. */
-  readonly #walks = new LRUCache<string, Promise<Map<string, RegionUnhealthyApps>>>({ max: 1, ttl: WALK_KEPT_MS });
+  readonly #indexScans = new LRUCache<string, Promise<Map<string, RegionUnhealthyApps>>>({ max: 1, ttl: WALK_KEPT_MS });
 
   constructor(parts: FleetAppsParts) {
     this.#parts = parts;
@@ -104,8 +104,8 @@ export class FleetApps {
    * finished, every region is reported as uncounted.
    */
   async #recent(patienceMs: number): Promise<HealthCount> {
-    await this.#counted.refresh(this.#counted.ageMs < RECENT_MS ? patienceMs : RECENT_MS);
-    const { last, failure } = this.#counted;
+    await this.#latestCount.refresh(this.#latestCount.ageMs < RECENT_MS ? patienceMs : RECENT_MS);
+    const { last, failure } = this.#latestCount;
     if (last !== undefined && failure === null) return last.value;
     const none = new AppTally().apps;
     return {
@@ -134,19 +134,19 @@ export class FleetApps {
         .slice(0, limit + 1);
     // The list has two parts: the `leading` apps, in order of severity or urgency, and then all other apps by name.
     // With a health filter, there is only the first part.
-    const first = isByName ? [] : matching;
-    const at = first.indexOf(after);
+    const leading = isByName ? [] : matching;
+    const cursorAt = leading.indexOf(after);
     // If the previous page's last app is not in `leading`, it is healthy or has recovered since. Continue by name then.
     let rest: readonly string[] = [];
-    if (after === "" || at >= 0) rest = first.slice(at + 1);
-    else if (health !== undefined) rest = first.filter((app) => app > after);
+    if (after === "" || cursorAt >= 0) rest = leading.slice(cursorAt + 1);
+    else if (health !== undefined) rest = leading.filter((app) => app > after);
     const names = rest.filter(isWanted).slice(0, limit + 1);
     if (health !== undefined) return names;
-    const listed = new Set(first);
+    const listed = new Set(leading);
     // If the previous page ended within the first part, the second part starts at the beginning of the index.
-    for await (const some of this.#indexAfter(at >= 0 ? "" : after)) {
+    for await (const batch of this.#indexAfter(cursorAt >= 0 ? "" : after)) {
       if (names.length > limit) break;
-      names.push(...some.filter((app) => !listed.has(app) && isWanted(app)));
+      names.push(...batch.filter((app) => !listed.has(app) && isWanted(app)));
     }
     return names.slice(0, limit + 1);
   }
@@ -169,24 +169,24 @@ export class FleetApps {
     const causes = new Map<string, Map<string, string>>();
     const names = new Set<string>();
     for (const [region, list] of lists) {
-      const own = new Map<string, string>();
+      const causeByApp = new Map<string, string>();
       for (const [cause, apps] of Object.entries(list?.byCause ?? {})) {
         await forEachInBatches(apps, (app) => {
-          own.set(app, cause);
+          causeByApp.set(app, cause);
           names.add(app);
         });
       }
-      if (own.size > 0) causes.set(region, own);
+      if (causeByApp.size > 0) causes.set(region, causeByApp);
     }
     const newGroup = () => ({ tally: new AppTally(), names: [] as string[] });
     const down = newGroup();
     const degraded = newGroup();
-    const kinds: Partial<Record<AppState, typeof down>> = { down, degraded };
+    const groupByState: Partial<Record<AppState, typeof down>> = { down, degraded };
     await forEachInBatches([...names].sort(), (app) => {
       const places = this.#placesOf(app, causes);
-      const kind = kinds[appStateOf(places, uncounted)];
-      kind?.tally.add(app, places);
-      kind?.names.push(app);
+      const group = groupByState[appStateOf(places, uncounted)];
+      group?.tally.add(app, places);
+      group?.names.push(app);
     });
     const emptied = await this.#parts.emptied?.find(names);
     const hurt = {
@@ -202,22 +202,22 @@ export class FleetApps {
   async #lists(): Promise<Map<string, RegionUnhealthyApps | undefined>> {
     const { mapped, agents, isSilent } = this.#parts;
     const unreachable: string[] = [];
-    const asked = mapped().map(async (region) => {
+    const requests = mapped().map(async (region) => {
       const ask = async () => agents.ask(region, async (client) => client.call(API.listHurtApps));
-      const answer = this.#answers.get(region) ?? new Latest(ask, COUNT_EVERY_MS);
-      this.#answers.set(region, answer);
+      const latestList = this.#listByRegion.get(region) ?? new Latest(ask, COUNT_EVERY_MS);
+      this.#listByRegion.set(region, latestList);
       // Every region is asked, but an unreachable one is not waited for.
-      const answered = answer.refresh(REGION_PATIENCE_MS);
+      const refreshed = latestList.refresh(REGION_PATIENCE_MS);
       if (await isSilent(region)) unreachable.push(region);
-      else await answered;
-      return [region, answer.ageMs < RECENT_MS ? answer.last?.value : undefined] as const;
+      else await refreshed;
+      return [region, latestList.ageMs < RECENT_MS ? latestList.last?.value : undefined] as const;
     });
-    const lists = await Promise.all(asked);
+    const lists = await Promise.all(requests);
     if (unreachable.length === 0) return new Map(lists);
     const key = unreachable.sort().join();
-    const walk = this.#walks.get(key) ?? this.#servedIn(unreachable);
+    const walk = this.#indexScans.get(key) ?? this.#servedIn(unreachable);
     // A scan of a partly loaded index is not cached. The scan's lists replace those of the unreachable regions.
-    if (this.#parts.index.isLoaded) this.#walks.set(key, walk, { noUpdateTTL: true });
+    if (this.#parts.index.isLoaded) this.#indexScans.set(key, walk, { noUpdateTTL: true });
     return new Map([...lists, ...(await walk)]);
   }
 
@@ -248,8 +248,8 @@ export class FleetApps {
     const places = new Map<string, AppPlace>(
       this.#parts.map.lookup(app).map((it) => [it.region, { region: it.region, class: it.class }]),
     );
-    for (const [region, own] of causes) {
-      const cause = own.get(app);
+    for (const [region, causeByApp] of causes) {
+      const cause = causeByApp.get(app);
       if (cause !== undefined) places.set(region, { region, class: places.get(region)?.class ?? "serving", cause });
     }
     return [...places.values()];

@@ -45,14 +45,15 @@ export class FleetEmptied {
 
   /** Resolves when the regions have answered, or have had enough time to. */
   async refresh(): Promise<void> {
-    const asked = this.#parts.mapped().map(async (region) => {
-      const answer = this.#answers.get(region) ?? new Latest<RegionList>(async () => this.#ask(region), COUNT_EVERY_MS);
-      this.#answers.set(region, answer);
+    const requests = this.#parts.mapped().map(async (region) => {
+      const latestList =
+        this.#answers.get(region) ?? new Latest<RegionList>(async () => this.#ask(region), COUNT_EVERY_MS);
+      this.#answers.set(region, latestList);
       // Every region is asked, but an unreachable one is not waited for.
-      const answered = answer.refresh(REGION_PATIENCE_MS);
-      if (!(await this.#parts.isSilent(region))) await answered;
+      const refreshed = latestList.refresh(REGION_PATIENCE_MS);
+      if (!(await this.#parts.isSilent(region))) await refreshed;
     });
-    await Promise.all(asked);
+    await Promise.all(requests);
   }
 
   /** Leaves out the `unhealthy` apps, such as those whose checks fail, because they have a finding of their own. */
@@ -62,16 +63,18 @@ export class FleetEmptied {
     const unchecked: { region: string; reason: string }[] = [];
     let isWhole = true;
     for (const region of mapped()) {
-      const answer = this.#answers.get(region);
-      if (answer?.last === undefined || answer.ageMs >= RECENT_MS || !index.isLoaded) {
-        const reason = index.isLoaded ? (answer?.failure ?? "no answer in time") : "this agent is still catching up";
+      const latestList = this.#answers.get(region);
+      if (latestList?.last === undefined || latestList.ageMs >= RECENT_MS || !index.isLoaded) {
+        const reason = index.isLoaded
+          ? (latestList?.failure ?? "no answer in time")
+          : "this agent is still catching up";
         unchecked.push({ region, reason });
         continue;
       }
-      const { limitation } = answer.last.value;
+      const { limitation } = latestList.last.value;
       if (limitation !== undefined) unchecked.push({ region, reason: limitation });
-      isWhole &&= answer.last.value.isWhole;
-      await forEachInBatches(answer.last.value.apps, (it) => {
+      isWhole &&= latestList.last.value.isWhole;
+      await forEachInBatches(latestList.last.value.apps, (it) => {
         const before = reported.get(it.app);
         const emptied = before === undefined ? it : joinEmptied(before.emptied, it);
         reported.set(it.app, { emptied, regions: [...(before?.regions ?? []), region] });
@@ -91,18 +94,18 @@ export class FleetEmptied {
 
   /** A host that joined a minute ago has not seen an earlier deletion, so further agents are asked, and the longest history wins. */
   async #ask(region: string): Promise<RegionList> {
-    let best: RegionList | undefined;
+    let longestHistory: RegionList | undefined;
     // `ask` tries further agents until one's history (`coveredMs`) spans the whole period. The timer ends the wait
     // shortly after the first response, even if `ask` has not finished.
     const first = await new Promise<RegionList>((resolve, reject) => {
       const request = async (client: PatinaClient): Promise<RegionList> => {
         const list = await client.call(API.listEmptiedApps);
-        if (list.coveredMs > (best?.coveredMs ?? -Infinity)) best = list;
+        if (list.coveredMs > (longestHistory?.coveredMs ?? -Infinity)) longestHistory = list;
         setTimeout(resolve, LONGER_HISTORY_WITHIN_MS, list).unref();
         return list;
       };
       this.#parts.agents.ask(region, request, ({ coveredMs }) => coveredMs >= EMPTIED_SHOWN_MS).then(resolve, reject);
     });
-    return best ?? first;
+    return longestHistory ?? first;
   }
 }

@@ -20,7 +20,7 @@ export class Latest<T> {
   readonly #ask: () => Promise<T>;
   readonly #everyMs: number;
   readonly #nowMs: () => number;
-  #askedMs = -Infinity;
+  #requestStartedMs = -Infinity;
   #failedMs = -Infinity;
   #running: Promise<void> | undefined;
 
@@ -37,14 +37,14 @@ export class Latest<T> {
 
   /** How long the current request has been running, or 0 if there is none. */
   get pendingMs(): number {
-    return this.#running === undefined ? 0 : this.#nowMs() - this.#askedMs;
+    return this.#running === undefined ? 0 : this.#nowMs() - this.#requestStartedMs;
   }
 
   /** Starts a request if one is due, and waits until it finishes or has been running for `patienceMs`. */
   async refresh(patienceMs: number): Promise<void> {
-    if (this.#running === undefined && this.#nowMs() - this.#askedMs >= this.#everyMs) {
-      this.#askedMs = this.#nowMs();
-      if (this.#askedMs - this.#failedMs > FAILURE_KEPT_MS) this.failure = null;
+    if (this.#running === undefined && this.#nowMs() - this.#requestStartedMs >= this.#everyMs) {
+      this.#requestStartedMs = this.#nowMs();
+      if (this.#requestStartedMs - this.#failedMs > FAILURE_KEPT_MS) this.failure = null;
       this.#running = this.#run().finally(() => (this.#running = undefined));
     }
     const leftMs = patienceMs - this.pendingMs;
@@ -56,7 +56,7 @@ export class Latest<T> {
     try {
       const value = await this.#ask();
       const atMs = this.#nowMs();
-      this.last = { value, atMs, tookMs: Math.ceil(atMs - this.#askedMs) };
+      this.last = { value, atMs, tookMs: Math.ceil(atMs - this.#requestStartedMs) };
       this.failure = null;
     } catch (thrown) {
       this.failure = messageOf(thrown);

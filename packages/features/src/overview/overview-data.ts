@@ -49,8 +49,8 @@ export class OverviewData {
   readonly apps: FleetApps;
   readonly #parts: OverviewDataParts;
   readonly #reports = new LRUCache<string, Latest<ClusterReport>>({ max: KEPT_MAX });
-  readonly #waiting = new LRUCache<string, Latest<string | undefined>>({ max: KEPT_MAX });
-  readonly #shared = new LRUCache<string, Promise<object>>({ max: KEPT_MAX, ttl: RESTORE_POINTS_EVERY_MS });
+  readonly #waitingReasons = new LRUCache<string, Latest<string | undefined>>({ max: KEPT_MAX });
+  readonly #storeResults = new LRUCache<string, Promise<object>>({ max: KEPT_MAX, ttl: RESTORE_POINTS_EVERY_MS });
 
   constructor(parts: OverviewDataParts) {
     this.#parts = parts;
@@ -60,11 +60,11 @@ export class OverviewData {
 
   async fleet(): Promise<FleetOverview> {
     const { map, regions: names } = this.#parts;
-    const asked = names()
+    const overviews = names()
       .toSorted()
       .map(async (region) => this.#overview(region, false));
     const [regions, hurt, routers] = await Promise.all([
-      Promise.all(asked),
+      Promise.all(overviews),
       this.apps.hurt(PATIENCE_MS),
       this.#parts.routers(),
     ]);
@@ -85,12 +85,12 @@ export class OverviewData {
    */
   async findWorkers(named: string): Promise<FoundWorkers> {
     const tooLate = delay(SEARCH_WITHIN_MS, undefined, { ref: false });
-    const asked = this.#parts.regions().map(async (region) => {
+    const searches = this.#parts.regions().map(async (region) => {
       const report = this.#ask(region, async (client) => client.call(API.getClusterReport, { query: { named } }));
       // A report's `tiles` are pairs of a worker's name and its state.
       return { region, tiles: (await Promise.race([report.catch(() => undefined), tooLate]))?.tiles };
     });
-    const answers = await Promise.all(asked);
+    const answers = await Promise.all(searches);
     const workers = answers.flatMap(({ region, tiles = [] }) =>
       tiles.map(([worker, state]) => ({ region, worker, state })),
     );
@@ -151,8 +151,8 @@ export class OverviewData {
   async #cached<T extends object>(region: string, id: string, make: () => Promise<T>): Promise<T> {
     this.#checkName(region);
     const key = `${region} ${id}`;
-    const made = this.#shared.get(key) ?? make();
-    this.#shared.set(key, made, { noUpdateTTL: true });
+    const made = this.#storeResults.get(key) ?? make();
+    this.#storeResults.set(key, made, { noUpdateTTL: true });
     return made as Promise<T>;
   }
 
@@ -180,16 +180,16 @@ export class OverviewData {
     const ask = async (): Promise<ClusterReport> =>
       agents.ask(region, async (client) => client.call(API.getClusterReport, { query: { workers: isDetailed } }));
     const key = `${region} ${isDetailed}`;
-    const asked = this.#reports.get(key) ?? new Latest(ask, REPORT_EVERY_MS);
-    this.#reports.set(key, asked);
-    await asked.refresh(PATIENCE_MS);
-    const { last, ageMs, pendingMs } = asked;
+    const latestReport = this.#reports.get(key) ?? new Latest(ask, REPORT_EVERY_MS);
+    this.#reports.set(key, latestReport);
+    await latestReport.refresh(PATIENCE_MS);
+    const { last, ageMs, pendingMs } = latestReport;
     // Without an error, a region still counts as unreachable if the current request is taking too long, or if the
     // router has lost contact with it and the last report is old.
     const isSilent = pendingMs > UNREACHABLE_AFTER_MS || (agents.isLost(region) && ageMs > UNREACHABLE_AFTER_MS);
     return {
       report: last === undefined ? null : { ...last.value, ageMs: Math.round(ageMs), tookMs: last.tookMs },
-      failure: asked.failure ?? (isSilent ? "no agent answers in time" : null),
+      failure: latestReport.failure ?? (isSilent ? "no agent answers in time" : null),
     };
   }
 
@@ -199,8 +199,8 @@ export class OverviewData {
    */
   async #waitingIn(region: string): Promise<string | undefined> {
     const read = async () => (await this.#parts.own.restorePoints()).waiting(region, systemNow().wallMs);
-    const note = this.#waiting.get(region) ?? new Latest(read, WAITING_EVERY_MS);
-    this.#waiting.set(region, note);
+    const note = this.#waitingReasons.get(region) ?? new Latest(read, WAITING_EVERY_MS);
+    this.#waitingReasons.set(region, note);
     await note.refresh(PATIENCE_MS);
     return note.ageMs < 2 * WAITING_EVERY_MS ? note.last?.value : undefined;
   }

@@ -38,21 +38,23 @@ export function overviewOf(daemon: Daemon, routers?: () => readonly string[]): O
  * a difference may be detected long before anybody requests a report.
  */
 function watchDifferences(daemon: Daemon): (node: string) => boolean {
-  const foundMs = new Map<string, number>();
+  const detectedMsByNode = new Map<string, number>();
   const differs = (node: string): boolean =>
-    daemon.now().monotonicMs - (foundMs.get(node) ?? -Infinity) < DIFFERS_FOR_MS;
+    daemon.now().monotonicMs - (detectedMsByNode.get(node) ?? -Infinity) < DIFFERS_FOR_MS;
   daemon.onEvent((event) => {
-    if (event.kind === "divergence") foundMs.set(event.peer, daemon.now().monotonicMs);
-    if (event.kind === "agreed") foundMs.delete(event.peer);
+    if (event.kind === "divergence") detectedMsByNode.set(event.peer, daemon.now().monotonicMs);
+    if (event.kind === "agreed") detectedMsByNode.delete(event.peer);
   });
-  const text = (): string | undefined => {
-    for (const node of foundMs.keys()) if (!differs(node)) foundMs.delete(node);
+  const findingText = (): string | undefined => {
+    for (const node of detectedMsByNode.keys()) if (!differs(node)) detectedMsByNode.delete(node);
     const peer =
-      foundMs.size === 0 ? undefined : daemon.members().find((it) => isUpFor("work", it.state) && differs(it.nodeId));
+      detectedMsByNode.size === 0
+        ? undefined
+        : daemon.members().find((it) => isUpFor("work", it.state) && differs(it.nodeId));
     return (
       peer && `${peer.meta.api} has the same versions as this agent, but different rows, so checkpoints are paused`
     );
   };
-  daemon.watchFinding("differing-copies", text, MERGED_WITHIN_SECONDS);
+  daemon.watchFinding("differing-copies", findingText, MERGED_WITHIN_SECONDS);
   return differs;
 }

@@ -53,7 +53,7 @@ export class RestorePointReader {
   async preview(cluster: string, id: string): Promise<Omit<RestorePreview, "beyond">> {
     const chain = await readChain(this.#open(), cluster, id);
     const sum = (field: "bytes" | "stored"): number =>
-      chain.flatMap(({ content }) => content.chunks).reduce((all, chunk) => all + chunk[field], 0);
+      chain.flatMap(({ content }) => content.chunks).reduce((total, chunk) => total + chunk[field], 0);
     return {
       checkpoint: must(chain.at(-1), "a checkpoint").id,
       checkpoints: chain.length,

@@ -9,7 +9,7 @@ import type { GlobalContext } from "../context.js";
 import type { FleetSource } from "./fleet-source.js";
 import type { Overview } from "./overview.js";
 
-export function routerSource({ rib, regions, agents, index }: GlobalContext, own: Overview): FleetSource {
+export function routerSource({ rib, regions, agents, index }: GlobalContext, ownOverview: Overview): FleetSource {
   return {
     regions,
     agents,
@@ -23,7 +23,7 @@ export function routerSource({ rib, regions, agents, index }: GlobalContext, own
       return { generation, location, grade, heardAgeMs: state === undefined ? null : Math.round(ageMs) };
     },
     async routers() {
-      const reporter = await own.reporter();
+      const reporter = await ownOverview.reporter();
       return { ...reporter.report(false), events: reporter.events() };
     },
   };

@@ -12,9 +12,12 @@ import { RegionMap } from "./region-map.js";
 
 const TIMEOUT_MS = 2000;
 
-export function standaloneSource(daemon: Daemon, own: StandaloneRegion): FleetSource & { readonly map: RegionMap } {
+export function standaloneSource(
+  daemon: Daemon,
+  ownRegion: StandaloneRegion,
+): FleetSource & { readonly map: RegionMap } {
   const { name: region, generation } = daemon.database.cluster;
-  const map = new RegionMap(region, own);
+  const map = new RegionMap(region, ownRegion);
   const self = new PatinaClient(daemon.apiUrl, { timeoutMs: TIMEOUT_MS });
   return {
     map,
@@ -38,7 +41,7 @@ export function standaloneSource(daemon: Daemon, own: StandaloneRegion): FleetSo
     },
     knownStateOf: () => ({
       generation,
-      location: own.location ?? null,
+      location: ownRegion.location ?? null,
       grade: "fresh",
       heardAgeMs: null,
       standalone: true,

@@ -36,11 +36,13 @@ export function* prometheusTargets(catalog: Catalog, query: TargetQuery): Genera
       hint: `It lists ${catalog.regions().join(", ")}.`,
     });
   }
-  const isAsked = (region: string): boolean => regions.length === 0 || regions.includes(region);
+  const isRequestedRegion = (region: string): boolean => regions.length === 0 || regions.includes(region);
   const machines = (apps.length === 0 ? catalog.apps() : [...new Set(apps)]).flatMap((app) =>
     catalog
       .machines(app)
-      .flatMap((machine) => (isAsked(machine.region) && (isAll || isTarget(machine)) ? [{ app, machine }] : [])),
+      .flatMap((machine) =>
+        isRequestedRegion(machine.region) && (isAll || isTarget(machine)) ? [{ app, machine }] : [],
+      ),
   );
   // A long-lost region causes an error only if the list is empty. Otherwise it would keep new machines in other regions
   // from being scraped.
@@ -48,7 +50,7 @@ export function* prometheusTargets(catalog: Catalog, query: TargetQuery): Genera
   // If the query names apps, a region matters only if it may run one of them whose machines have not arrived yet.
   const missing = unknown.filter(
     (region) =>
-      isAsked(region) &&
+      isRequestedRegion(region) &&
       (apps.length === 0 || apps.some((app) => mayHave(region, app) && !catalog.hasArrived(region, app))),
   );
   if (missing.length > 0) {
@@ -74,8 +76,12 @@ function labelsOf(app: string, { id, region, worker = "", health, row }: ListedM
   // Leave out the columns that have labels of their own. All others become `column_` labels.
   const { id: _id, app: _app, worker: _worker, tags: _tags, meta: _meta, state = "", ...columns } = scalarsOf(row);
   // Commas at both ends let a pattern match a whole tag, as in Prometheus' own discovery of Consul.
-  const own = { app, region, id, worker, state, health, tags: `,${tagsOf(row).join(",")},` };
-  const named = (prefix: string, values: Record<string, string>): [string, string][] =>
+  const standardLabels = { app, region, id, worker, state, health, tags: `,${tagsOf(row).join(",")},` };
+  const prefixed = (prefix: string, values: Record<string, string>): [string, string][] =>
     Object.entries(values).map(([name, value]) => [`__meta_patina_${prefix}${name.replaceAll(/\W/g, "_")}`, value]);
-  return Object.fromEntries([...named("", own), ...named("column_", columns), ...named("meta_", metaOf(row))]);
+  return Object.fromEntries([
+    ...prefixed("", standardLabels),
+    ...prefixed("column_", columns),
+    ...prefixed("meta_", metaOf(row)),
+  ]);
 }

@@ -190,10 +190,10 @@ export class Assignments {
    * Picks the first reading whose app exists or is still loading, or else the last, and returns it with that app's
    * state.
    */
-  #read([reading, next, ...more]: Readings): { readonly reading: ConsulName; readonly seen: AppSnapshot } {
+  #chooseReading([reading, next, ...more]: Readings): { readonly reading: ConsulName; readonly seen: AppSnapshot } {
     const seen = this.#parts.view.peek(reading.app, "endpoints");
-    const counts = next === undefined || seen.isPending || seen.placement.regions.length > 0;
-    return counts ? { reading, seen } : this.#read([next, ...more]);
+    const isChosen = next === undefined || seen.isPending || seen.placement.regions.length > 0;
+    return isChosen ? { reading, seen } : this.#chooseReading([next, ...more]);
   }
 
   /** Schedules a rebuild even if the app's state has not changed. */
@@ -237,7 +237,7 @@ export class Assignments {
   #update(entry: AssignmentEntry): void {
     const { view, rules, ownRegion } = this.#parts;
     const { app, near } = entry;
-    const { reading, seen } = this.#read(entry.readings);
+    const { reading, seen } = this.#chooseReading(entry.readings);
     const { placement, isPending } = seen;
     if (isPending || seen === entry.seen) return;
     const hostNames = new Set<string>();

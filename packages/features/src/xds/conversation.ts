@@ -57,18 +57,18 @@ export class Conversation {
   /** The id that the client has given itself. */
   node = "";
   readonly #parts: ConversationParts;
-  #near: string | undefined;
+  #clientRegion: string | undefined;
   /** The names in the client's latest request of each resource type. */
-  readonly #names = new Map<string, ReadonlySet<string>>();
+  readonly #namesByType = new Map<string, ReadonlySet<string>>();
   readonly #subscribed = new Map<string, Subscribed>();
   /** The names whose subscription will be retried, each with whether the client already had a list. */
-  readonly #refused = new Map<string, boolean>();
+  readonly #namesToRetry = new Map<string, boolean>();
   #cancelRetry: Cancel | undefined;
   /** The static resource types that have to be sent. `#dueApps` holds the apps whose lists may have changed. */
   readonly #dueTypes = new Set<string>();
   readonly #dueApps = new Set<string>();
   /** For each type whose last update the client rejected, the version that it is still using. */
-  readonly #kept = new Map<string, string>();
+  readonly #keptVersions = new Map<string, string>();
   #responses = 0;
   readonly #epoch: string;
 
@@ -79,7 +79,7 @@ export class Conversation {
   }
 
   get isRefusing(): boolean {
-    return this.#kept.size > 0;
+    return this.#keptVersions.size > 0;
   }
 
   /** Processes one request from the client. Throws `bad-request` and `too-many`. */
@@ -93,18 +93,18 @@ export class Conversation {
         hint: "Divide them among clients.",
       });
     // The client's identity is taken from the first request of the stream.
-    if (this.#names.size === 0) {
+    if (this.#namesByType.size === 0) {
       this.node = node?.id.slice(0, TEXT_CHARS_MAX) ?? "";
-      this.#near = node?.locality?.region.slice(0, TEXT_CHARS_MAX) || undefined;
+      this.#clientRegion = node?.locality?.region.slice(0, TEXT_CHARS_MAX) || undefined;
     }
     // A rejection lasts until the client reports another version, which shows that it has accepted a later update.
     if (errorDetail !== null) {
-      this.#kept.set(type, versionInfo);
+      this.#keptVersions.set(type, versionInfo);
       this.#parts.onRefusal(type, errorDetail.message.slice(0, TEXT_CHARS_MAX));
-    } else if (this.#kept.get(type) !== versionInfo) this.#kept.delete(type);
-    const previousNames = this.#names.get(type);
+    } else if (this.#keptVersions.get(type) !== versionInfo) this.#keptVersions.delete(type);
+    const previousNames = this.#namesByType.get(type);
     const names = new Set(resourceNames);
-    this.#names.set(type, names);
+    this.#namesByType.set(type, names);
     const added = [...names].filter((name) => previousNames?.has(name) !== true);
     const isFirstOfType = previousNames === undefined;
     // A version in the first request means that the client still has lists from an earlier stream.
@@ -115,7 +115,7 @@ export class Conversation {
   /** Returns the next response, or undefined if the client is up to date. */
   next(): Uint8Array | undefined {
     for (const [type, encode] of STATIC_RESOURCES)
-      if (this.#dueTypes.delete(type)) return this.#response(type, this.#named(type).map(encode));
+      if (this.#dueTypes.delete(type)) return this.#response(type, this.#requestedNames(type).map(encode));
     const lists: Uint8Array[] = [];
     let bytes = 0;
     for (const app of this.#dueApps) {
@@ -139,12 +139,12 @@ export class Conversation {
   }
 
   /** Returns the requested names without the wildcard `*`, because Patina serves resources only by name. */
-  #named(type: string): string[] {
-    return [...(this.#names.get(type) ?? [])].filter((name) => name !== "*");
+  #requestedNames(type: string): string[] {
+    return [...(this.#namesByType.get(type) ?? [])].filter((name) => name !== "*");
   }
 
   #resubscribe(names: ReadonlySet<string>, added: readonly string[], hasList: boolean): void {
-    for (const app of this.#refused.keys()) if (!names.has(app)) this.#refused.delete(app);
+    for (const app of this.#namesToRetry.keys()) if (!names.has(app)) this.#namesToRetry.delete(app);
     for (const [app, { subscription }] of this.#subscribed) {
       if (names.has(app)) continue;
       subscription.end();
@@ -163,20 +163,26 @@ export class Conversation {
    */
   #subscribe(app: string, hasList: boolean): AppError | undefined {
     const { assignments, assertMayAsk, onDue, clock, share } = this.#parts;
-    this.#refused.delete(app);
+    this.#namesToRetry.delete(app);
     try {
       const onChanged = (): void => {
         this.#dueApps.add(app);
         onDue();
       };
-      const subscription = assignments.subscribe(app, this.#near, share, onChanged, allowedReadings(app, assertMayAsk));
+      const subscription = assignments.subscribe(
+        app,
+        this.#clientRegion,
+        share,
+        onChanged,
+        allowedReadings(app, assertMayAsk),
+      );
       this.#subscribed.set(app, { subscription, hasList });
       this.#dueApps.add(app);
       return undefined;
     } catch (thrown) {
       const error = asAppError(thrown);
       if (PERMANENT_CODES.includes(error.code)) return error;
-      this.#refused.set(app, hasList);
+      this.#namesToRetry.set(app, hasList);
       this.#cancelRetry ??= clock.after(RETRY_MS, () => this.#retry());
       return error;
     }
@@ -186,9 +192,9 @@ export class Conversation {
     this.#cancelRetry = undefined;
     let refusals = 0;
     // A name that fails again moves to the end of the map, where this loop would meet it a second time.
-    let triesLeft = this.#refused.size;
-    for (const [app, hasList] of this.#refused) {
-      if (this.#subscribe(app, hasList) !== undefined && this.#refused.has(app)) refusals++;
+    let triesLeft = this.#namesToRetry.size;
+    for (const [app, hasList] of this.#namesToRetry) {
+      if (this.#subscribe(app, hasList) !== undefined && this.#namesToRetry.has(app)) refusals++;
       if (refusals >= RETRY_REFUSALS_MAX || --triesLeft === 0) break;
     }
     this.#parts.onDue();

@@ -156,18 +156,18 @@ function serveStream({ assignments, caller, share, from, meters, log }: Admitted
     wasRefusing = isRefusing;
   };
   const reader = new FrameReader();
-  const read = (chunk: Buffer): void => {
+  const onData = (chunk: Buffer): void => {
     try {
       for (const message of reader.take(chunk)) conversation.take(decodeRequest(message));
       noteRefusing(conversation.isRefusing);
       send();
     } catch (thrown) {
-      refuse(stream.removeListener("data", read), asAppError(thrown));
+      refuse(stream.removeListener("data", onData), asAppError(thrown));
     }
   };
   stream.respond(HEAD, { waitForTrailers: true });
   meters.clients.inc();
-  stream.on("data", read).on("drain", send);
+  stream.on("data", onData).on("drain", send);
   stream.once("end", () => finish(stream, { "grpc-status": "0" }));
   stream.once("close", () => {
     meters.clients.dec();

@@ -54,12 +54,12 @@ export function localitiesOf(
   const list = callerList(known, { near, tags, regions: regionsOf(scope, client) }, client);
   if (list.endpoints === undefined) return undefined;
   const byRegion = new Map<string, Required<Target>[]>();
-  const taken = new Set<string>();
+  const listedAddresses = new Set<string>();
   const add = ({ region, host, port, weight = WEIGHTS.usual }: Endpoint, isHealthy: boolean): void => {
     const ip = port === undefined ? undefined : ipOf(host, addressesOf);
     // gRPC rejects an update with a duplicate address, even if it is in two different regions.
-    if (ip === undefined || port === undefined || taken.has(`${ip} ${port}`)) return;
-    taken.add(`${ip} ${port}`);
+    if (ip === undefined || port === undefined || listedAddresses.has(`${ip} ${port}`)) return;
+    listedAddresses.add(`${ip} ${port}`);
     const targets = byRegion.get(region) ?? [];
     byRegion.set(region, targets);
     targets.push({ ip, port, isHealthy, weight });
@@ -116,9 +116,9 @@ function byShares(regions: Regions, list: CallerList): Locality[] {
   return levels
     .filter((level) => level.length > 0)
     .flatMap((level, priority) =>
-      level.flatMap(([region, all]): Locality[] => {
-        const targets = all.filter(({ isHealthy }) => isHealthy);
-        const unhealthy = all.flatMap((it) => (it.isHealthy ? [] : [{ ...it, weight: 1 }]));
+      level.flatMap(([region, regionTargets]): Locality[] => {
+        const targets = regionTargets.filter(({ isHealthy }) => isHealthy);
+        const unhealthy = regionTargets.flatMap((it) => (it.isHealthy ? [] : [{ ...it, weight: 1 }]));
         if (targets.length === 0) return [{ region, priority, weight: 1, targets }];
         // Divide the region's share between its healthy machines, in proportion to their own weights.
         const perWeight = (WHOLE * (shares.get(region) ?? 1)) / targets.reduce((sum, it) => sum + it.weight, 0);
@@ -128,11 +128,11 @@ function byShares(regions: Regions, list: CallerList): Locality[] {
           groups.set(target.weight, group);
           group.push({ ...target, weight: Math.max(1, Math.round(perWeight * target.weight)) });
         }
-        return [...groups].map(([own, group], at) => ({
+        return [...groups].map(([machineWeight, group], at) => ({
           region,
           // Machines with the default weight get no sub-zone, so clients keep those connections when a canary comes or
           // goes.
-          ...(own !== WEIGHTS.usual && groups.size > 1 && { subZone: `weight-${own}` }),
+          ...(machineWeight !== WEIGHTS.usual && groups.size > 1 && { subZone: `weight-${machineWeight}` }),
           priority,
           weight: group.length * (group[0]?.weight ?? 1),
           // The region's unhealthy machines are listed once, in its first locality.

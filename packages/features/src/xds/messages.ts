@@ -98,10 +98,10 @@ export function encodeCluster(name: string): Uint8Array {
 }
 
 export function encodeAssignment(clusterName: string, localities: readonly Locality[]): Uint8Array {
-  const endpoints = localities.map(({ region, subZone, priority, weight: ofAll, targets }) => ({
+  const endpoints = localities.map(({ region, subZone, priority, weight: localityWeight, targets }) => ({
     locality: { region, subZone },
     priority,
-    loadBalancingWeight: { value: ofAll },
+    loadBalancingWeight: { value: localityWeight },
     lbEndpoints: targets.map(({ ip, port, isHealthy, weight }) => ({
       endpoint: { address: { socketAddress: { address: ip, portValue: port } } },
       healthStatus: isHealthy ? HEALTHY : UNHEALTHY,

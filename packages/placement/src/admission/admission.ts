@@ -78,8 +78,8 @@ export class Admission {
    * Returns why the publication is rejected, or undefined to accept it. `holder` is the region in the sender's
    * certificate, or undefined if no certificate is required.
    */
-  judge(holder: string | undefined, what: Publication, known: KnownRegion, now: Now): Refusal | undefined {
-    const { region, generation, stamps } = what;
+  judge(holder: string | undefined, publication: Publication, known: KnownRegion, now: Now): Refusal | undefined {
+    const { region, generation, stamps } = publication;
     const { aheadMaxMs, generationStepMax, rowsMax } = this.#config;
     if (holder !== undefined && holder !== region) {
       return { code: "region-foreign", reason: `region ${holder} may not write rows of region ${region}` };
@@ -88,7 +88,7 @@ export class Admission {
       const reason = `region ${region} was replaced: generation ${known.generation} is publishing, but this request is from generation ${generation}`;
       return { code: "region-replaced", reason };
     }
-    if (isLate(what, known.heartbeat)) {
+    if (isLate(publication, known.heartbeat)) {
       return { code: "request-late", reason: `region ${region} already sent this heartbeat or a later one` };
     }
     if (generation > known.generation + generationStepMax) {

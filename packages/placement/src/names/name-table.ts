@@ -43,12 +43,12 @@ export class NameTable {
   /** Sets the name's value, or removes the name if `value` is undefined. Returns the previous value. */
   set(name: string, value: Bytes | undefined): Uint8Array | undefined {
     // `appendAfter` is set if the name sorts after all others, and can therefore be appended without a search.
-    const last = this.#last !== undefined && name > this.#last ? this.#last : undefined;
-    const index = last === undefined ? this.#indexOf(name) : this.#pages.length - 1;
+    const appendAfter = this.#last !== undefined && name > this.#last ? this.#last : undefined;
+    const index = appendAfter === undefined ? this.#indexOf(name) : this.#pages.length - 1;
     const page = this.#page(index);
     encodeName(name, key);
-    if (last !== undefined) encodeName(last, lastKey);
-    const isFound = last === undefined ? cursor.seek(page, key) : cursor.toEnd(page, lastKey, key);
+    if (appendAfter !== undefined) encodeName(appendAfter, lastKey);
+    const isFound = appendAfter === undefined ? cursor.seek(page, key) : cursor.toEnd(page, lastKey, key);
     // The name is the table's greatest if it is the last page's last entry, or is being inserted after that entry.
     const isLast =
       index === this.#pages.length - 1 && cursor.end === page.length && (isFound || cursor.at === page.length);

@@ -147,12 +147,12 @@ export class Rib {
     const interruptedApps = this.#applyInterrupted();
     // Only a map that already has apps can contain deleted ones.
     const mayHaveGone = this.fib.size > 0;
-    let checked = "";
+    let lastCheckedApp = "";
     for (let page = rows.placementsPage(undefined, LOAD_APPS); ; page = rows.placementsPage(page.next, LOAD_APPS)) {
       const validated = checkedByApp(page.rows);
-      if (unseen.size > 0) for (const ofApp of validated.values()) ofApp.forEach(see);
+      if (unseen.size > 0) for (const appRows of validated.values()) appRows.forEach(see);
       this.#applyApps([...validated].filter(([app]) => !interruptedApps.has(app)));
-      if (mayHaveGone) checked = yield* this.#reloadingGone(checked, validated, page.next === undefined);
+      if (mayHaveGone) lastCheckedApp = yield* this.#reloadingGone(lastCheckedApp, validated, page.next === undefined);
       if (page.next === undefined) break;
       yield;
     }
@@ -192,22 +192,25 @@ export class Rib {
 
   /** Applies committed rows. */
   onChanged(rows: readonly ChangedRow[]): void {
-    const apps = new Map<string, string[]>();
+    const changedRegionsByApp = new Map<string, string[]>();
     for (const { table, key } of rows) {
       // The key of a placement is its app and region. The key of a heartbeat row is only its region.
       const [name, region] = key.map(String);
       if (table === "placements")
-        apps.set(must(name, "an app"), [...(apps.get(must(name, "an app")) ?? []), must(region, "a region")]);
+        changedRegionsByApp.set(must(name, "an app"), [
+          ...(changedRegionsByApp.get(must(name, "an app")) ?? []),
+          must(region, "a region"),
+        ]);
       else if (table === "regions") this.#reloadRegion(must(name, "a region"));
     }
-    for (const [app, changed] of apps) this.#reloadApp(app, new Set(changed));
+    for (const [app, changed] of changedRegionsByApp) this.#reloadApp(app, new Set(changed));
   }
 
   #reloadApp(app: string, changed: ReadonlySet<string>): void {
     const validated = this.#options.rows.placements(app).map(placementOf);
-    const there = new Set(validated.map(({ region }) => region));
+    const regionsWithRow = new Set(validated.map(({ region }) => region));
     for (const region of changed) {
-      if (!there.has(region)) this.quarantine.release({ table: "placements", app, region });
+      if (!regionsWithRow.has(region)) this.quarantine.release({ table: "placements", app, region });
     }
     this.#applyApp([app, validated], changed);
   }
@@ -226,10 +229,10 @@ export class Rib {
   }
 
   #apply(apps: readonly CheckedApp[], journaled: readonly string[]): void {
-    const taken = apps.map(([app, rows]) => this.#routesOf(app, rows));
+    const routesOfApps = apps.map(([app, rows]) => this.#routesOf(app, rows));
     this.#options.journal.during(journaled, () => {
       apps.forEach(([app], at) => {
-        this.fib.set(app, taken[at] ?? []);
+        this.fib.set(app, routesOfApps[at] ?? []);
         for (const onApp of this.#followers) onApp(app);
       });
     });
@@ -280,18 +283,18 @@ export class Rib {
       return judged.good;
     }
     // The row cannot be used, so the map keeps what it has. A row that is only switched off is not quarantined.
-    const inPlace = inMap() ?? (this.quarantine.lastGood(validated) as T | undefined);
+    const retainedState = inMap() ?? (this.quarantine.lastGood(validated) as T | undefined);
     if (isOff) {
-      if (!isInPlace(judged, inPlace)) this.#noteIgnored(validated);
-      return inPlace;
+      if (!isInPlace(judged, retainedState)) this.#noteIgnored(validated);
+      return retainedState;
     }
     const reason = !isSuspect && "bad" in judged ? judged.bad : "the process exited while applying this row";
     const sinceMs = this.#options.wallMs();
-    const row = { table, app, region, reason, state: stateOf(validated), origin, sinceMs, lastGood: inPlace };
+    const row = { table, app, region, reason, state: stateOf(validated), origin, sinceMs, lastGood: retainedState };
     if (this.quarantine.put(row)) this.#options.onQuarantined(row);
     // A full quarantine does not list the row.
     if (!this.quarantine.has(validated)) this.#noteIgnored(validated);
-    return inPlace;
+    return retainedState;
   }
 
   /**
@@ -304,10 +307,11 @@ export class Rib {
 }
 
 /** Whether the row is a valid placement with the same checksum as the route that is already in the map. */
-function isInPlace(judged: Validated<Route | RegionState>, inPlace: Route | RegionState | undefined): boolean {
+function isInPlace(judged: Validated<Route | RegionState>, retainedState: Route | RegionState | undefined): boolean {
   // Only a route has a `class`, which distinguishes it from a region's state.
-  if ("bad" in judged || !("class" in judged.good) || inPlace === undefined || !("class" in inPlace)) return false;
-  return judged.good.class === inPlace.class && judged.good.generation === inPlace.generation;
+  if ("bad" in judged || !("class" in judged.good) || retainedState === undefined || !("class" in retainedState))
+    return false;
+  return judged.good.class === retainedState.class && judged.good.generation === retainedState.generation;
 }
 
 function placementOf(row: StoredPlacement): CheckedRow<Route> {

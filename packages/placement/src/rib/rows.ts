@@ -39,13 +39,13 @@ export function validatePlacement(row: PlacementRow): Validated<Route> {
   const problem = typeof app === "string" ? appNameProblem(app) : "the app's name is not text";
   if (problem !== undefined) return { bad: problem };
   if (!isRegionName(region)) return { bad: "the region's name is invalid" };
-  const known = CLASSES.find((each) => each === cls);
-  if (known === undefined) return { bad: `class ${String(cls).slice(0, 32)} is not known` };
+  const knownClass = CLASSES.find((each) => each === cls);
+  if (knownClass === undefined) return { bad: `class ${String(cls).slice(0, 32)} is not known` };
   // A placement's timestamp consists of its region's generation (`epoch`) and high-water mark (`hlc`).
   const generation = wholeNumber(epoch);
   if (generation === undefined || generation < 1) return { bad: "the generation is not a positive number" };
   if (typeof hlc !== "bigint" || hlc < 0n || hlc > HLC_MAX) return { bad: "the high-water mark is not a timestamp" };
-  return { good: { region, class: known, generation, highWater: hlc satisfies Hlc } };
+  return { good: { region, class: knownClass, generation, highWater: hlc satisfies Hlc } };
 }
 
 export function validateRegion(row: RegionRow): Validated<RegionState> {

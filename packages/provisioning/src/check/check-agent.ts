@@ -49,9 +49,9 @@ export async function checkAgent(
     }
   };
   const isGlobal = loadSections(z.looseObject({ cluster: shape.cluster }))?.cluster.name === GLOBAL_CLUSTER;
-  const whole = isGlobal ? globalConfigSchema : regionalConfigSchema;
+  const wholeSchema = isGlobal ? globalConfigSchema : regionalConfigSchema;
   const checkWholeFile = async (): Promise<readonly Finding[]> => {
-    loadConfig<unknown>(file, env, whole);
+    loadConfig<unknown>(file, env, wholeSchema);
     return [];
   };
   const findings = [...(await attempt("configuration", checkWholeFile))];
@@ -61,47 +61,48 @@ export async function checkAgent(
 
   const schema = loadSections(z.looseObject({ schema: shape.schema }));
   if (schema !== undefined) await add("schema", async () => checkSchema(schema));
-  const members = loadSections(z.looseObject({ cluster: shape.cluster, gossip: shape.gossip, api: shape.api }));
+  const memberConfig = loadSections(z.looseObject({ cluster: shape.cluster, gossip: shape.gossip, api: shape.api }));
   let credentials: Credentials | undefined;
-  if (members !== undefined) {
-    const { gossip, api } = members;
+  if (memberConfig !== undefined) {
+    const { gossip, api } = memberConfig;
     await add("certificate", async () => {
-      credentials = await readCredentials(members, isGlobal ? "global" : "regional");
-      return credentials === undefined ? [] : checkCertificate(credentials, members);
+      credentials = await readCredentials(memberConfig, isGlobal ? "global" : "regional");
+      return credentials === undefined ? [] : checkCertificate(credentials, memberConfig);
     });
     await add("addresses", async () => checkAddress("gossip.address", gossip.address));
-    await add("addresses", async () => checkOwnName(members));
-    await add("peers", async () => checkSeeds(members));
+    await add("addresses", async () => checkOwnName(memberConfig));
+    await add("peers", async () => checkSeeds(memberConfig));
     // A router may name the directory of other clusters' CA certificates in `borders.authorities` instead.
     const borders = loadSections(z.looseObject({ borders: globalConfigSchema.shape.borders }))?.borders.authorities;
     const dir = api.authorities ?? (isGlobal ? borders : undefined);
     const key = isGlobal ? "borders.authorities" : "api.authorities";
     if (api.access === "enforce") await add("access", async () => checkAuthorities(dir, key, !isGlobal));
   }
-  const listening = loadSections(z.looseObject({ api: shape.api }));
-  if (listening !== undefined) await add("addresses", async () => checkAddress("api.address", listening.api.address));
-  for (const [key, address] of featureAddresses(loadSections<object>(whole) ?? {}))
+  const apiConfig = loadSections(z.looseObject({ api: shape.api }));
+  if (apiConfig !== undefined) await add("addresses", async () => checkAddress("api.address", apiConfig.api.address));
+  for (const [key, address] of featureAddresses(loadSections<object>(wholeSchema) ?? {}))
     await add("addresses", async () => checkAddress(key, address));
-  const data = loadSections(z.looseObject({ node_dir: shape.node_dir }));
-  if (data !== undefined) await add("data directory", async () => checkDataDir(data.node_dir, credentials));
-  const store = loadSections(z.looseObject({ cluster: shape.cluster, checkpoint: shape.checkpoint }));
-  if (purpose === "check") findings.push(...checkSecrets(file, store?.checkpoint?.key_file));
-  if (store !== undefined) {
+  const dataConfig = loadSections(z.looseObject({ node_dir: shape.node_dir }));
+  if (dataConfig !== undefined) await add("data directory", async () => checkDataDir(dataConfig.node_dir, credentials));
+  const storeConfig = loadSections(z.looseObject({ cluster: shape.cluster, checkpoint: shape.checkpoint }));
+  if (purpose === "check") findings.push(...checkSecrets(file, storeConfig?.checkpoint?.key_file));
+  if (storeConfig !== undefined) {
     const release = actAs(credentials);
     // The store's ownership can be checked only if the agent uses no TLS, or its certificate could be read.
-    const isKnown = members !== undefined && (members.gossip.tls === undefined || credentials !== undefined);
-    const seeds = purpose !== "check" && members !== undefined ? otherSeeds(members.gossip) : [];
-    const hasMembers = await isAnyRunning(seeds);
-    const claimant = isKnown ? claimantOf(credentials) : undefined;
-    const hasData = data !== undefined && existsSync(join(data.node_dir, DATABASE_FILE));
+    const isIdentityKnown =
+      memberConfig !== undefined && (memberConfig.gossip.tls === undefined || credentials !== undefined);
+    const seeds = purpose !== "check" && memberConfig !== undefined ? otherSeeds(memberConfig.gossip) : [];
+    const hasRunningSeed = await isAnyRunning(seeds);
+    const claimant = isIdentityKnown ? claimantOf(credentials) : undefined;
+    const hasData = dataConfig !== undefined && existsSync(join(dataConfig.node_dir, DATABASE_FILE));
     // An agent with no database and no running seed can get its data only from the store.
-    const needsStore = !hasMembers && !hasData && store.checkpoint?.bootstrap === true;
-    const accessTest = (): AccessTest => accessTestOf(file, store.cluster.name, purpose, needsStore);
+    const needsStore = !hasRunningSeed && !hasData && storeConfig.checkpoint?.bootstrap === true;
+    const accessTest = (): AccessTest => accessTestOf(file, storeConfig.cluster.name, purpose, needsStore);
     // With a running seed, an outage of the store is not waited out ("none"). Otherwise requests are retried ("long").
     await add("checkpoint store", async () =>
-      hasMembers
-        ? checkStore({ ...store, ...data }, members, claimant, "none", accessTest).catch(noteOutage)
-        : checkStore({ ...store, ...data }, members, claimant, "long", accessTest),
+      hasRunningSeed
+        ? checkStore({ ...storeConfig, ...dataConfig }, memberConfig, claimant, "none", accessTest).catch(noteOutage)
+        : checkStore({ ...storeConfig, ...dataConfig }, memberConfig, claimant, "long", accessTest),
     );
     release();
   }

@@ -53,8 +53,8 @@ export async function checkDirectoryStore(
   });
   const files = new FileObjectStore(directory);
   // First test the directory itself, and then the objects of this cluster.
-  const atStart = await errorOf(asAgent(async () => files.tryWriting()));
-  const error = atStart ?? (await errorOf(asAgent(async () => files.tryObjects(`v1/${cluster}`))));
+  const directoryError = await errorOf(asAgent(async () => files.tryWriting()));
+  const error = directoryError ?? (await errorOf(asAgent(async () => files.tryObjects(`v1/${cluster}`))));
   if (error === undefined) return [...findings, ...checkRunningAgent(directory, { user, fails })];
   const text = `as ${user === undefined ? "this user" : `the user ${user.name}`}, ${error.message}`;
   // Only denied access can be a problem. An agent can restore from a read-only store, and a full or unreachable one may
@@ -62,7 +62,7 @@ export async function checkDirectoryStore(
   const isRefused = errnoOf(error) === "EACCES";
   const isUnmounted = isRefused && mayBeUnmounted(directory);
   // The agent is stuck only if it cannot write the directory itself, and no later mount could change that.
-  const isStuck = atStart !== undefined && !isUnmounted;
+  const isStuck = directoryError !== undefined && !isUnmounted;
   if (isRefused && (fails === "always" || (fails === "if-stuck" && isStuck)))
     return [...findings, problem(WHAT, text, error.hint)];
   const mount = "If a volume belongs at this empty directory, mount it first.";
@@ -73,9 +73,9 @@ export async function checkDirectoryStore(
 /** The user may have joined the store's group after the agent started. A running process does not get a new group. */
 function checkRunningAgent(directory: string, { user, fails }: AccessTest): Finding[] {
   const stats = statSync(directory);
-  const isNeeded = isShared(stats) && user?.groups.includes(stats.gid) === true;
+  const needsGroup = isShared(stats) && user?.groups.includes(stats.gid) === true;
   // `runningGroups` is undefined if the agent is not running. It then gets the group when it starts.
-  if (!isNeeded || user.runningGroups?.includes(stats.gid) !== false) return [];
+  if (!needsGroup || user.runningGroups?.includes(stats.gid) !== false) return [];
   const text = `the running agent lacks the group ${stats.gid}, because it started before ${user.name} joined that group`;
   const hint = `Run \`systemctl restart ${user.service}\`.`;
   return [fails === "always" ? problem(WHAT, text, hint) : { ...note(WHAT, text), hint }];
@@ -87,8 +87,8 @@ async function whyNotTried(directory: string, user: AgentUser): Promise<string |
   try {
     const error = await asUser(user, async () => errorOf(Promise.resolve(directory).then(statSync)));
     // The unit mounts such a directory into the agent's sandbox, so a failure outside the unit proves nothing.
-    const isBound = error !== undefined && isHiddenByUnits(directory);
-    return isBound ? `${untried}, who reaches ${directory} only from within the agent's unit` : undefined;
+    const isOnlyReachableInUnit = error !== undefined && isHiddenByUnits(directory);
+    return isOnlyReachableInUnit ? `${untried}, who reaches ${directory} only from within the agent's unit` : undefined;
   } catch (thrown) {
     return `${untried}: ${messageOf(thrown)}`; // Root of a user namespace may be unable to change its ids.
   }

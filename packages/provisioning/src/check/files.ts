@@ -54,21 +54,21 @@ function isReturning({ isEnrolled, expiresMs }: Credentials): boolean {
 }
 
 export function checkCertificate(credentials: Credentials, { api }: Pick<DaemonConfig, "api">): readonly Finding[] {
-  const found: Finding[] = [];
-  const invalid = validityProblem(credentials, systemNow().wallMs);
+  const findings: Finding[] = [];
+  const whyInvalid = validityProblem(credentials, systemNow().wallMs);
   if (isReturning(credentials)) {
-    found.push(note("certificate", `${invalid}, so the agent first asks a signer for a new one`));
-  } else if (invalid !== undefined) {
-    found.push(problem("certificate", invalid, "Renew it: patina tls issue --ca DIR --out DIR --renew"));
+    findings.push(note("certificate", `${whyInvalid}, so the agent first asks a signer for a new one`));
+  } else if (whyInvalid !== undefined) {
+    findings.push(problem("certificate", whyInvalid, "Renew it: patina tls issue --ca DIR --out DIR --renew"));
   }
   const { advertise = "" } = api;
-  if (!advertise.startsWith("https:")) return found;
+  if (!advertise.startsWith("https:")) return findings;
   const host = new URL(advertise).hostname.replace(/^\[|\]$/g, "");
   const leaf = new X509Certificate(credentials.certificate);
   const isNamed = (isIP(host) === 0 ? leaf.checkHost(host) : leaf.checkIP(host)) !== undefined;
-  if (isNamed) return found;
+  if (isNamed) return findings;
   return [
-    ...found,
+    ...findings,
     problem(
       "certificate",
       `it does not name ${host}, the host in api.advertise, so HTTPS clients reject it`,
@@ -86,11 +86,14 @@ export async function checkAuthorities(
   if (dir === undefined)
     return [note("access", `${key} is not set, so members of other clusters cannot call this agent`)];
   const { authorities, problems } = await readAuthorities(dir);
-  const found = [...problems.values()].map((text) => problem("access", text));
-  const named = [...authorities.values()].flat().map(authorityClusterOf);
-  if (!isRegional || named.includes(GLOBAL_CLUSTER)) return found;
+  const findings = [...problems.values()].map((text) => problem("access", text));
+  const trustedClusters = [...authorities.values()].flat().map(authorityClusterOf);
+  if (!isRegional || trustedClusters.includes(GLOBAL_CLUSTER)) return findings;
   const hint = `Copy the global tier's ca.crt to ${dir}/${GLOBAL_CLUSTER}.crt.`;
-  return [...found, problem("access", `${dir} lacks the global tier's CA certificate, so routers are rejected`, hint)];
+  return [
+    ...findings,
+    problem("access", `${dir} lacks the global tier's CA certificate, so routers are rejected`, hint),
+  ];
 }
 
 /** Checks that the data directory is writable or can be created, and that it belongs to the certificate's node. */
@@ -110,12 +113,12 @@ export function checkDataDir(path: string, credentials: Credentials | undefined)
     ];
   }
   const node = DataDir.nodeIdIn(path);
-  const named = credentials?.self.node;
-  if (node === undefined || named === undefined || node === named) return [];
+  const certificateNode = credentials?.self.node;
+  if (node === undefined || certificateNode === undefined || node === certificateNode) return [];
   return [
     problem(
       "data directory",
-      `${path} belongs to node ${node}, and the certificate names node ${named}`,
+      `${path} belongs to node ${node}, and the certificate names node ${certificateNode}`,
       "Issue a certificate for this node: patina tls issue --ca DIR --out DIR --node-dir DIR, or name another directory.",
     ),
   ];

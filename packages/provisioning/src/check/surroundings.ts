@@ -69,13 +69,15 @@ export function otherSeeds({ seeds, advertise, address }: DaemonConfig["gossip"]
 export async function checkSeeds({ gossip }: Pick<DaemonConfig, "gossip">): Promise<readonly Finding[]> {
   const others = otherSeeds(gossip);
   // Each seed is paired with the reason why it is unreachable, or with undefined if it responds.
-  const tried = await Promise.all(others.map(async (seed) => [seed, await whyUnreachable(seed)] as const));
-  const unknown = tried.filter(([, reason]) => reason?.startsWith("ENOTFOUND") === true);
-  const report = tried.some(([, reason]) => reason === undefined) ? note : problem;
-  const findings = unknown.map(([seed]) => report("peers", `gossip.seeds: the name of ${seed} cannot be looked up`));
-  const unreachable = tried.filter(([, reason]) => reason !== undefined);
+  const attempts = await Promise.all(others.map(async (seed) => [seed, await whyUnreachable(seed)] as const));
+  const unresolvedSeeds = attempts.filter(([, reason]) => reason?.startsWith("ENOTFOUND") === true);
+  const report = attempts.some(([, reason]) => reason === undefined) ? note : problem;
+  const findings = unresolvedSeeds.map(([seed]) =>
+    report("peers", `gossip.seeds: the name of ${seed} cannot be looked up`),
+  );
+  const unreachable = attempts.filter(([, reason]) => reason !== undefined);
   // The note below is only for seeds whose names all resolve, but none of which responds.
-  if (unreachable.length < tried.length || tried.length === 0 || findings.length > 0) return findings;
+  if (unreachable.length < attempts.length || attempts.length === 0 || findings.length > 0) return findings;
   const reasons = unreachable.map(([seed, reason]) => `${seed} (${reason})`).join(", ");
   return [note("peers", `no seed answers: ${reasons}. That is expected only for the first agent of a cluster`)];
 }
@@ -103,19 +105,20 @@ export async function checkStore(
     await objects.list(`${cluster.name}/`);
     const ownership = claimant && (await checkOwnership(objects, cluster.name, claimant));
     if (ownership === "foreign") throw foreignStore(objects, cluster.name);
-    const rights =
+    const permissionFindings =
       ownership === "own" && store.startsWith("s3:") ? await checkPermissions(objects, cluster.name, retention) : [];
     // `ignoredProxy` returns a warning if the environment names a proxy that is not used for this store.
     const proxy = ignoredProxy(store);
-    const unused = proxy === undefined ? [] : [note("checkpoint store", proxy)];
+    const proxyNotes = proxy === undefined ? [] : [note("checkpoint store", proxy)];
     // A store that ignores create-only writes is just a note. The agent runs with it and `patina status` reports it, so
     // it must not keep a host from joining.
     const { fault } = objects.createOnly ?? {};
-    const overwriting = fault === undefined ? [] : [{ ...note("checkpoint store", fault.message), hint: fault.hint }];
+    const overwriteNotes =
+      fault === undefined ? [] : [{ ...note("checkpoint store", fault.message), hint: fault.hint }];
     return [
-      ...unused,
-      ...overwriting,
-      ...rights,
+      ...proxyNotes,
+      ...overwriteNotes,
+      ...permissionFindings,
       ...(members === undefined ? [] : await checkShared(objects, members)),
     ];
   };

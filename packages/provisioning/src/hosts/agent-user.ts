@@ -84,12 +84,12 @@ export function userOfUnit(service: string): UnitUser | undefined {
   const [ownGid = 0] = userIds("-g");
   const groups = userIds("-G");
   if (uid === 0) return undefined;
-  const idsOf = (key: string): number[] => (valueOf(key).match(/\S+/g) ?? []).flatMap((it) => findGroup(it) ?? []);
-  const [gid = ownGid] = idsOf("Group");
+  const groupIdsIn = (key: string): number[] => (valueOf(key).match(/\S+/g) ?? []).flatMap((it) => findGroup(it) ?? []);
+  const [gid = ownGid] = groupIdsIn("Group");
   // The prefix matches both `active` and `activating`.
   const isInUse = valueOf("UnitFileState") === "enabled" || valueOf("ActiveState").startsWith("activ");
   const runningGroups = groupsOfProcess(valueOf("MainPID"));
-  return { name, uid, gid, groups: [...groups, ...idsOf("SupplementaryGroups")], isInUse, service, runningGroups };
+  return { name, uid, gid, groups: [...groups, ...groupIdsIn("SupplementaryGroups")], isInUse, service, runningGroups };
 }
 
 function groupsOfProcess(pid: string): number[] | undefined {

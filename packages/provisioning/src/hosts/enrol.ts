@@ -92,14 +92,15 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Join
   const node = nodeOf(key, paths.key);
   assertNoOtherNode(enrolment, cluster, node);
   const applicant = { token, key, name: nameOf(enrolment, config), address: addressOf(enrolment, home) };
-  const present = await readSecurity(paths, cluster, "regional").catch(() => undefined); // Enrolling replaces bad files.
-  const hasFiles = existsSync(config) && present !== undefined;
-  const isMember = hasFiles && validityProblem(present.credentials, systemNow().wallMs) === undefined;
+  const existingSecurity = await readSecurity(paths, cluster, "regional").catch(() => undefined); // Enrolling replaces bad files.
+  const hasFiles = existsSync(config) && existingSecurity !== undefined;
+  const hasValidCertificate =
+    hasFiles && validityProblem(existingSecurity.credentials, systemNow().wallMs) === undefined;
   let accepted: Accepted;
   try {
     // Send even an expired token, because only a signer knows whether it has been extended. A host with a valid
     // certificate does not wait out an outage of the signers, but only for its name or address to become free.
-    accepted = await applyWithRetries(enrolment, applicant, isMember ? isHeldByMember : isTransient);
+    accepted = await applyWithRetries(enrolment, applicant, hasValidCertificate ? isHeldByMember : isTransient);
   } catch (thrown) {
     // Tolerate some errors if the host has enrolled before, because the same command may run at every boot, long after
     // its token has expired. The agent then renews its certificate itself, even an expired one.
@@ -111,7 +112,8 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Join
       );
       return { cluster, config, isKept: false, isNew: false };
     }
-    const isTolerated = code === "join-token-refused" || (isMember ? SIGNER_SPECIFIC_CODES : TRANSIENT_CODES).has(code);
+    const isTolerated =
+      code === "join-token-refused" || (hasValidCertificate ? SIGNER_SPECIFIC_CODES : TRANSIENT_CODES).has(code);
     if (!hasFiles || !isTolerated) throw thrown;
     enrolment.tell(`This host has enrolled before, and keeps its files: ${message}`);
     return { cluster, config, isKept: false, isNew: false };
@@ -120,7 +122,7 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Join
   const { address, fleet } = accepted;
   // A signer of an earlier release sends the checkpoint key only inside `fleet`.
   const { checkpoint_key: storeKey } = fleet;
-  installKeys(home, { ...accepted, checkpoint_key: storeKey }, applicant, present?.credentials);
+  installKeys(home, { ...accepted, checkpoint_key: storeKey }, applicant, existingSecurity?.credentials);
   const keyName = storeKey === undefined ? undefined : keyFileNameIn(storeKey);
   const installed = installJoinBundle(enrolledBundleFor(fleet, { cluster, name, address }, keyName), enrolment);
   removeOtherStoreKeys(home, keyName);
@@ -133,9 +135,9 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Join
  */
 async function isOfThisHost(address: unknown): Promise<boolean> {
   if (typeof address !== "string") return false;
-  const found = await lookup(address, { all: true }).catch(() => []); // A name that fails here is not this host's.
-  const own = Object.values(networkInterfaces()).flatMap((all = []) => all.map((it) => it.address));
-  return found.some((it) => own.includes(it.address));
+  const resolvedAddresses = await lookup(address, { all: true }).catch(() => []); // A name that fails here is not this host's.
+  const interfaceIps = Object.values(networkInterfaces()).flatMap((all = []) => all.map((it) => it.address));
+  return resolvedAddresses.some((it) => interfaceIps.includes(it.address));
 }
 
 function nodeOf(key: string, path: string): NodeId {
@@ -151,22 +153,22 @@ function nodeOf(key: string, path: string): NodeId {
 
 /** Throws `data-dir-foreign` if this host was set up from a join bundle, or has the data directory of another node. */
 function assertNoOtherNode({ etc, data }: Directories, cluster: string, node: NodeId): void {
-  const fromFile = join(etc, "tls", cluster);
+  const bundleKeysDir = join(etc, "tls", cluster);
   const nodeDir = join(data, cluster, "node");
-  let other: string | undefined;
-  if (existsSync(join(fromFile, "member.crt"))) other = fromFile;
-  else if ((DataDir.nodeIdIn(nodeDir) ?? node) !== node) other = nodeDir;
-  if (other === undefined) return;
-  throw new AppError("data-dir-foreign", `${other} belongs to a node that has not enrolled with this host's key`, {
-    hint: `A host that was added with \`patina fleet add\` joins with its join bundle. To enrol it as a new node, remove it from the fleet, and delete ${fromFile} and ${nodeDir}.`,
+  let foreignDir: string | undefined;
+  if (existsSync(join(bundleKeysDir, "member.crt"))) foreignDir = bundleKeysDir;
+  else if ((DataDir.nodeIdIn(nodeDir) ?? node) !== node) foreignDir = nodeDir;
+  if (foreignDir === undefined) return;
+  throw new AppError("data-dir-foreign", `${foreignDir} belongs to a node that has not enrolled with this host's key`, {
+    hint: `A host that was added with \`patina fleet add\` joins with its join bundle. To enrol it as a new node, remove it from the fleet, and delete ${bundleKeysDir} and ${nodeDir}.`,
   });
 }
 
 function nameOf({ name, hostname }: Enrolment, config: string): string {
-  const before = existsSync(config)
+  const previousName = existsSync(config)
     ? loadConfig(config, {}, z.looseObject({ worker: z.string().optional() })).worker
     : undefined;
-  const chosen = name ?? before ?? hostname.replace(/\..*/, "");
+  const chosen = name ?? previousName ?? hostname.replace(/\..*/, "");
   if (MACHINE_NAME.test(chosen)) return chosen;
   throw new AppError("bad-request", `${chosen} cannot be a worker's name`, {
     hint: "Give --name up to 63 letters, digits, dots or dashes.",
@@ -175,8 +177,8 @@ function nameOf({ name, hostname }: Enrolment, config: string): string {
 
 /** Returns the normalised `--address` of this run or of an earlier one, or undefined if none was ever given. */
 function addressOf(enrolment: Enrolment, home: string): string | undefined {
-  const kept = join(home, "tls", GIVEN_ADDRESS);
-  const { address = existsSync(kept) ? readFileSync(kept, "utf8").trim() : undefined } = enrolment;
+  const addressFile = join(home, "tls", GIVEN_ADDRESS);
+  const { address = existsSync(addressFile) ? readFileSync(addressFile, "utf8").trim() : undefined } = enrolment;
   const host = address === undefined ? undefined : canonicalHost(address);
   if (address === undefined || host !== undefined) return host;
   throw new AppError("bad-request", `--address ${address}: must be a name or an address without a port`);
@@ -193,7 +195,7 @@ async function applyWithRetries(
 ): Promise<Accepted> {
   const rng = new Rng(newSeed());
   const endMs = systemNow().monotonicMs + waitMs;
-  let told: ErrorCode | undefined;
+  let reportedCode: ErrorCode | undefined;
   for (let pauseMs = RETRY_FIRST_MS; ; pauseMs = Math.min(RETRY_MAX_MS, pauseMs * 2)) {
     const errors: AppError[] = [];
     for (const url of urls) {
@@ -210,9 +212,9 @@ async function applyWithRetries(
     const transient = errors.find(isHeldByMember) ?? errors.find(isTransient);
     const leftMs = endMs - systemNow().monotonicMs;
     if (transient === undefined || !shouldRetry(transient) || leftMs <= 0) throw asAppError(transient ?? errors[0]);
-    if (transient.code !== told)
+    if (transient.code !== reportedCode)
       tell(`${transient.message}. Trying again for ${Math.ceil(leftMs / 1000)} s. ${transient.hint ?? ""}`.trimEnd());
-    told = transient.code;
+    reportedCode = transient.code;
     await delay(Math.min(leftMs, pauseMs * (0.5 + rng.float() / 2)));
   }
 }
@@ -231,7 +233,11 @@ function isHeldByMember({ code, details }: AppError): boolean {
 }
 
 /** Applies to one signer. The body is built after connecting, because the default address is the connection's own. */
-async function ask(url: string, text: string, { token, key, name, address: wanted }: Applicant): Promise<Accepted> {
+async function ask(
+  url: string,
+  tokenText: string,
+  { token, key, name, address: wanted }: Applicant,
+): Promise<Accepted> {
   let address = "";
   const answer = await callSigner({
     url,
@@ -240,7 +246,7 @@ async function ask(url: string, text: string, { token, key, name, address: wante
     authorityKeys: [token.authorityKey],
     body: async (localAddress) => {
       address = wanted ?? canonicalHost(localAddress) ?? localAddress;
-      return signEnrolmentRequest({ token: text, name, address }, key);
+      return signEnrolmentRequest({ token: tokenText, name, address }, key);
     },
   });
   return { ...enrolledDocument().parse(answer), address };

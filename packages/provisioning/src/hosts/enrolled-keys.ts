@@ -38,29 +38,29 @@ export function installKeys(
 ): void {
   makeDirectoryDurably(home);
   const dir = join(home, "tls");
-  const fresh = mkdtempSync(join(home, "tls-"));
-  const from = enrolledPaths(fresh);
+  const stagingDir = mkdtempSync(join(home, "tls-"));
+  const from = enrolledPaths(stagingDir);
   const to = enrolledPaths(dir);
   const isUpdate = isDirectory(dir);
   try {
     writeSecret(from.key, key);
-    storeIssued(fresh, issued, key);
-    if (address !== undefined) writeSecret(join(fresh, GIVEN_ADDRESS), `${address}\n`);
-    const both = join(fresh, BOTH_AUTHORITIES);
-    if (isUpdate) writePublic(both, issued.ca + (before === undefined ? "" : authoritiesIn(before).join("")));
-    giveToOwnerOf(home, [...namesBelow(fresh), ...(isUpdate ? [dir] : [])]);
-    syncTreeToDisk(fresh);
-    if (!isUpdate) return moveOver(fresh, dir);
+    storeIssued(stagingDir, issued, key);
+    if (address !== undefined) writeSecret(join(stagingDir, GIVEN_ADDRESS), `${address}\n`);
+    const bothCasFile = join(stagingDir, BOTH_AUTHORITIES);
+    if (isUpdate) writePublic(bothCasFile, issued.ca + (before === undefined ? "" : authoritiesIn(before).join("")));
+    giveToOwnerOf(home, [...namesBelow(stagingDir), ...(isUpdate ? [dir] : [])]);
+    syncTreeToDisk(stagingDir);
+    if (!isUpdate) return moveOver(stagingDir, dir);
     moveOver(from.key, to.key);
     // Trust both CAs while the certificate is swapped. The loop below then installs the final `ca.crt`.
-    moveOver(both, to.ca);
+    moveOver(bothCasFile, to.ca);
     moveOver(from.cert, to.cert);
     // The keyring is last, as in the agent's own renewal.
-    for (const name of readdirSync(fresh))
-      if (join(fresh, name) !== from.keyring) moveOver(join(fresh, name), join(dir, name));
+    for (const name of readdirSync(stagingDir))
+      if (join(stagingDir, name) !== from.keyring) moveOver(join(stagingDir, name), join(dir, name));
     moveOver(from.keyring, to.keyring);
   } finally {
-    removeDurably(fresh);
+    removeDurably(stagingDir);
   }
 }
 

@@ -41,14 +41,14 @@ const FOR_THE_STORE = /^(AWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY|PROFILE)|HTTPS_PRO
 
 export function readEnvironmentFile(bytes: Uint8Array, file: string): EnvironmentFile {
   const isUtf16 = bytes[0] === 0xff && bytes[1] === 0xfe;
-  const whole = Buffer.from(bytes).toString(isUtf16 ? "utf16le" : "utf8");
+  const content = Buffer.from(bytes).toString(isUtf16 ? "utf16le" : "utf8");
   const variables = new Map<string, string>();
   const meant = new Map<string, string>();
   const findings: Finding[] = [];
   const say = (line: number, text: string, hint: string): void =>
     void findings.push({ ...note("environment", `${file}:${line}: ${text}`), hint });
   let unreadableLine = isUtf16 || bytes.includes(0) ? 1 : undefined;
-  for (const assignment of assignmentsIn(whole)) {
+  for (const assignment of assignmentsIn(content)) {
     const { line, name, text } = assignment;
     const warning = warningAbout(assignment);
     if (warning !== undefined) say(line, ...warning);
@@ -56,8 +56,8 @@ export function readEnvironmentFile(bytes: Uint8Array, file: string): Environmen
     // Decoding has replaced invalid bytes with U+FFFD. They matter only in an assignment, and not in a comment.
     if (!isUtf8(bytes) && `${name}${text}`.includes("\uFFFD")) unreadableLine ??= line;
     if (NAME.test(name)) variables.set(name, valueOf(text));
-    const bare = name.replace(/^\uFEFF?(export\s+)?/, "");
-    if (NAME.test(bare)) meant.set(bare, valueOf(withoutComment(text)));
+    const intendedName = name.replace(/^\uFEFF?(export\s+)?/, "");
+    if (NAME.test(intendedName)) meant.set(intendedName, valueOf(withoutComment(text)));
   }
   if (unreadableLine !== undefined) {
     variables.clear();
@@ -79,11 +79,11 @@ export function onlyInShell(shell: NodeJS.ProcessEnv, variables: Variables, file
   return [{ ...note("environment", text), hint: "Add the variables that the checkpoint store needs to that file." }];
 }
 
-function assignmentsIn(whole: string): Assignment[] {
-  return [...whole.matchAll(ENTRY)].flatMap(({ groups = {}, index }) => {
+function assignmentsIn(content: string): Assignment[] {
+  return [...content.matchAll(ENTRY)].flatMap(({ groups = {}, index }) => {
     const { comment, name = "#", text } = groups;
     if (comment !== undefined && !comment.endsWith("\\")) return [];
-    return { line: whole.slice(0, index).split(/\r\n?|\n/).length, name: name.replace(/[ \t]+$/, ""), text };
+    return { line: content.slice(0, index).split(/\r\n?|\n/).length, name: name.replace(/[ \t]+$/, ""), text };
   });
 }
 
@@ -113,10 +113,10 @@ function partsOf(text: string): { quoted: string; rest: string; isOpen: boolean 
   let quoted = "";
   let length = 0;
   let isOpen = false;
-  for (const [all, single, singleEnd, double = "", doubleEnd] of text.matchAll(new RegExp(QUOTED, "gy"))) {
+  for (const [match, single, singleEnd, double = "", doubleEnd] of text.matchAll(new RegExp(QUOTED, "gy"))) {
     // Single quotes are literal. In double quotes, a backslash joins two lines, or escapes a special character.
     quoted += single ?? double.replaceAll(/\\(?:\n|$|(["\\`$]))/g, "$1");
-    length += all.length;
+    length += match.length;
     isOpen = (singleEnd ?? doubleEnd) === "";
   }
   return { quoted, rest: text.slice(length), isOpen };

@@ -162,8 +162,11 @@ export class FleetDir {
    * that never had one.
    */
   write(plan: FleetPlan): void {
-    const sealed = existsSync(this.keys.path) ? plan.checkpoints : plan.sealed_store;
-    writePublic(join(this.dir, "fleet.json"), `${JSON.stringify({ ...plan, sealed_store: sealed }, undefined, 2)}\n`);
+    const sealedStore = existsSync(this.keys.path) ? plan.checkpoints : plan.sealed_store;
+    writePublic(
+      join(this.dir, "fleet.json"),
+      `${JSON.stringify({ ...plan, sealed_store: sealedStore }, undefined, 2)}\n`,
+    );
   }
 
   /** Makes the key that was prepared for `store` the current key. The URL must be normalised. */
@@ -178,21 +181,21 @@ export class FleetDir {
    * checkpoints.
    */
   storeKey(): KeyRing | undefined {
-    const { checkpoints, sealed_store: sealed, machines, retired_machines: retired = [] } = this.read();
+    const { checkpoints, sealed_store: sealedStore, machines, retired_machines: retired = [] } = this.read();
     if (checkpoints === undefined) return undefined;
     const { url: store } = openObjectStore(checkpoints);
-    const present = this.keys.present();
-    const prepared = this.keys.prepared(store);
+    const currentKey = this.keys.present();
+    const preparedKey = this.keys.prepared(store);
     // `names` stays the same when a key is rotated, so a difference means that the prepared key was never adopted.
-    if (prepared !== undefined && prepared.names !== present?.names) {
+    if (preparedKey !== undefined && preparedKey.names !== currentKey?.names) {
       if (machines.length + retired.length > 0) throw unadoptedKey(this, checkpoints, this.keys.pathFor(store));
       this.adoptKey(store); // `fleet init` was interrupted, and no host uses the store yet.
-      return prepared;
+      return preparedKey;
     }
-    const isRecorded = isSameStore(sealed, checkpoints);
-    if (present !== undefined && !isRecorded) this.write(this.read()); // Version 0.4.0 does not record it.
+    const isRecorded = isSameStore(sealedStore, checkpoints);
+    if (currentKey !== undefined && !isRecorded) this.write(this.read()); // Version 0.4.0 does not record it.
     // Having no key is fine, unless the plan records that this store had one.
-    if (present !== undefined || !isRecorded) return present;
+    if (currentKey !== undefined || !isRecorded) return currentKey;
     throw new AppError("sealing-mismatch", `${this.keys.path} is missing, and it is the key of ${store}`, {
       hint: `Copy it back from your backup, or from a host's checkpoint-*.json. To go on without a key, delete the line "sealed_store" in ${join(this.dir, "fleet.json")}.`,
     });
@@ -219,9 +222,9 @@ export class FleetDir {
   /** Applies the settings and adds any missing regions. Existing regions and keys are kept. */
   async init(regions: readonly string[], settings: Settings): Promise<FleetPlan> {
     const plan = this.planWith(regions, settings);
-    const listed = this.isNew ? [] : [GLOBAL_CLUSTER, ...this.read().regions];
+    const listedClusters = this.isNew ? [] : [GLOBAL_CLUSTER, ...this.read().regions];
     for (const cluster of [GLOBAL_CLUSTER, ...plan.regions])
-      await this.#ensureAuthority(cluster, listed.includes(cluster));
+      await this.#ensureAuthority(cluster, listedClusters.includes(cluster));
     this.write(plan);
     return plan;
   }
@@ -237,18 +240,18 @@ export class FleetDir {
     const before: FleetPlan = this.isNew
       ? { regions: [], retired: [], locations: {}, signed_operators: true, machines: [] }
       : this.read();
-    const all = [...new Set([...before.regions, ...regions])];
+    const allRegions = [...new Set([...before.regions, ...regions])];
     // The hosts of a retired region return with their region, except those whose ports another agent has taken since.
-    const { retired_machines: former = [], ...kept } = before;
-    const isBack = (it: FleetHost): boolean => all.includes(it.cluster);
+    const { retired_machines: retiredHosts = [], ...kept } = before;
+    const isBack = (it: FleetHost): boolean => allRegions.includes(it.cluster);
     const isFree = (back: FleetHost): boolean => !before.machines.some((it) => havePortConflict(it, back));
-    const stillRetired = former.filter((it) => !isBack(it));
+    const stillRetired = retiredHosts.filter((it) => !isBack(it));
     const plan = {
       ...kept,
-      machines: [...before.machines, ...former.filter((it) => isBack(it) && isFree(it))],
+      machines: [...before.machines, ...retiredHosts.filter((it) => isBack(it) && isFree(it))],
       ...(stillRetired.length === 0 ? {} : { retired_machines: stillRetired }),
-      regions: all,
-      retired: before.retired.filter((region) => !all.includes(region)),
+      regions: allRegions,
+      retired: before.retired.filter((region) => !allRegions.includes(region)),
       locations: { ...before.locations, ...locations },
       checkpoints: checkpoints ?? before.checkpoints,
       retention: retention ?? before.retention,

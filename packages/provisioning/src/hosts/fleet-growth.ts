@@ -52,17 +52,21 @@ export function havePortConflict(a: FleetHost, b: FleetHost): boolean {
  * uses the address.
  */
 export function withHost(plan: FleetPlan, wanted: FleetHost): { plan: FleetPlan; machine: FleetHost } {
-  const before = plan.machines.find((it) => it.cluster === wanted.cluster && it.name === wanted.name);
+  const existingHost = plan.machines.find((it) => it.cluster === wanted.cluster && it.name === wanted.name);
   // A new router gets its name in its configuration. An unnamed one stays so, as it may own rows under its node id.
-  const isNamed = isRouter(wanted) && (before === undefined || before.named === true);
+  const isNamed = isRouter(wanted) && (existingHost === undefined || existingHost.named === true);
   const machine = withSharedHostFlag(isNamed ? { ...wanted, named: true } : wanted, plan.machines);
   // An existing host keeps its position in the list, because a cluster's first hosts are its gossip seeds.
-  const index = plan.machines.findIndex((it) => it === before);
-  const taken = plan.machines.find((it, at) => at !== index && havePortConflict(it, machine));
-  if (taken !== undefined) {
-    throw new AppError("bad-request", `${taken.cluster} ${taken.name} has the address ${machine.address}`, {
-      hint: "A host can run one worker and one router, if the worker is added first. `patina workers remove NAME --revoke` takes an agent off the list.",
-    });
+  const index = plan.machines.findIndex((it) => it === existingHost);
+  const conflictingHost = plan.machines.find((it, at) => at !== index && havePortConflict(it, machine));
+  if (conflictingHost !== undefined) {
+    throw new AppError(
+      "bad-request",
+      `${conflictingHost.cluster} ${conflictingHost.name} has the address ${machine.address}`,
+      {
+        hint: "A host can run one worker and one router, if the worker is added first. `patina workers remove NAME --revoke` takes an agent off the list.",
+      },
+    );
   }
   const machines = index === -1 ? [...plan.machines, machine] : plan.machines.with(index, machine);
   const standaloneChanges =

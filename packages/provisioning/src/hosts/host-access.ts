@@ -14,8 +14,8 @@ const FOR_AGENTS = /^tls\b|\.toml$/;
 const FOR_THE_ROUTER = /^global\.|^tls\/(global|regions)(\/|$)/;
 /** Both agents need permission to traverse these directories. */
 const COMMON = ["", "tls"];
-const GROUP = 0o070;
-const OTHERS = 0o007;
+const GROUP_BITS = 0o070;
+const OTHERS_BITS = 0o007;
 
 /**
  * Lets each agent's group read its configuration and keys. `join` writes these files as root, possibly with a
@@ -24,8 +24,8 @@ const OTHERS = 0o007;
 export function grantAgentsReadAccess(etc: string): void {
   const isShared = isSharedHost();
   const groupOf = (user: string): number => must(groupsOf(user)[0], `the group of ${user}`);
-  const workers = groupOf(USER);
-  const routers = groupOf(isShared ? ROUTER_USER : USER);
+  const workerGid = groupOf(USER);
+  const routerGid = groupOf(isShared ? ROUTER_USER : USER);
   const names = readdirSync(etc, { recursive: true, encoding: "utf8" }).filter((name) => FOR_AGENTS.test(name));
   for (const name of ["", ...names]) {
     const path = join(etc, name);
@@ -34,8 +34,8 @@ export function grantAgentsReadAccess(etc: string): void {
     let mode = (stats.mode & 0o777) | (stats.isDirectory() ? 0o050 : 0o040);
     if (isShared && COMMON.includes(name)) mode |= 0o001;
     // Local settings may contain secrets. Keys are private already, and programs may need the certificates.
-    else if (isShared && name.endsWith(".toml")) mode &= ~OTHERS;
-    chownSync(path, stats.uid, FOR_THE_ROUTER.test(name) ? routers : workers);
+    else if (isShared && name.endsWith(".toml")) mode &= ~OTHERS_BITS;
+    chownSync(path, stats.uid, FOR_THE_ROUTER.test(name) ? routerGid : workerGid);
     chmodSync(path, mode);
   }
 }
@@ -45,7 +45,7 @@ export function grantAgentsReadAccess(etc: string): void {
  * access. Group access is tolerated unless two agents share the host.
  */
 export function restrictEnvironmentFiles(etc: string, isShared = isSharedHost()): Finding[] {
-  const forbidden = isShared ? GROUP | OTHERS : OTHERS;
+  const forbidden = isShared ? GROUP_BITS | OTHERS_BITS : OTHERS_BITS;
   const names = readdirSync(etc);
   const clusters = names.flatMap((name) => /^([^.]+)\.toml$/.exec(name)?.[1] ?? []);
   const paths = clusters.flatMap((cluster) => [join(etc, `${cluster}.env`), join(etc, `${cluster}.register.env`)]);

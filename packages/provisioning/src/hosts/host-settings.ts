@@ -33,21 +33,21 @@ const END = "# This host's own variables go below.\n";
 export function installRegisterFlags(
   cluster: string,
   etc: string,
-  own: readonly string[] | undefined,
-  ofFleet?: readonly string[],
+  hostFlags: readonly string[] | undefined,
+  fleetFlags?: readonly string[],
 ): RegistrarFlags {
   const path = join(etc, `${cluster}.register.env`);
   const lines = existsSync(path) ? readFileSync(path, "utf8").split("\n") : [];
-  const before = lines.findLast((line) => line.startsWith(FLAGS));
-  const followsFleet = before === undefined || lines.includes(FROM_FLEET + before);
-  const words = own ?? (followsFleet ? ofFleet : undefined);
+  const previousLine = lines.findLast((line) => line.startsWith(FLAGS));
+  const followsFleet = previousLine === undefined || lines.includes(FROM_FLEET + previousLine);
+  const words = hostFlags ?? (followsFleet ? fleetFlags : undefined);
   if (words === undefined) return lines.length === 0 ? "none" : "same";
   createServicesDir(etc, words);
   const flags = `${FLAGS}"${words.join(" ")}"`;
   // Other lines are kept, since the file may also hold a token.
   const others = lines.filter((line) => line !== "" && !line.startsWith(FLAGS) && !line.startsWith(FROM_FLEET));
-  writeSecret(path, [...(own === undefined ? [FROM_FLEET + flags] : []), flags, ...others, ""].join("\n"));
-  return flags === before ? "same" : "new";
+  writeSecret(path, [...(hostFlags === undefined ? [FROM_FLEET + flags] : []), flags, ...others, ""].join("\n"));
+  return flags === previousLine ? "same" : "new";
 }
 
 /**
@@ -63,26 +63,32 @@ function createServicesDir(etc: string, words: readonly string[]): void {
  * Replaces the fleet's block of variables in the file. `isNew` means that the effective values changed, so the agent
  * needs a restart. Throws `config-invalid` if the file is not UTF-8, because rewriting it would damage it.
  */
-export function installVariables(path: string, ofFleet: Variables): { isNew: boolean; findings: Finding[] } {
+export function installVariables(path: string, fleetVariables: Variables): { isNew: boolean; findings: Finding[] } {
   const bytes = existsSync(path) ? readFileSync(path) : Buffer.alloc(0);
   if (!isUtf8(bytes))
     throw new AppError("config-invalid", `${path} is not UTF-8`, { hint: "Save it as UTF-8, and join again." });
-  const before = bytes.toString();
-  const begin = before.indexOf(BEGIN);
-  const end = before.indexOf(END);
+  const previousText = bytes.toString();
+  const begin = previousText.indexOf(BEGIN);
+  const end = previousText.indexOf(END);
   // Everything outside the fleet's block belongs to the host. Without a complete block, that is the whole file.
-  const own = begin === -1 || end < begin ? before : before.slice(0, begin) + before.slice(end + END.length);
-  const lines = Object.entries(ofFleet).map(([name, value]) => `${name}="${value.replaceAll(/["\\`$]/g, "\\$&")}"\n`);
+  const hostText =
+    begin === -1 || end < begin ? previousText : previousText.slice(0, begin) + previousText.slice(end + END.length);
+  const lines = Object.entries(fleetVariables).map(
+    ([name, value]) => `${name}="${value.replaceAll(/["\\`$]/g, "\\$&")}"\n`,
+  );
   // The host's own lines come last, because systemd uses the last value of a variable.
-  const text = lines.length === 0 ? own : BEGIN + lines.join("") + END + own;
-  if (text !== before) writeSecret(path, text);
-  const old = readEnvironmentFile(bytes, path).variables;
-  const now = readEnvironmentFile(Buffer.from(text), path).variables;
-  const findings = Object.keys(ofFleet)
-    .filter((name) => now[name] !== ofFleet[name])
+  const text = lines.length === 0 ? hostText : BEGIN + lines.join("") + END + hostText;
+  if (text !== previousText) writeSecret(path, text);
+  const oldVariables = readEnvironmentFile(bytes, path).variables;
+  const newVariables = readEnvironmentFile(Buffer.from(text), path).variables;
+  const findings = Object.keys(fleetVariables)
+    .filter((name) => newVariables[name] !== fleetVariables[name])
     .map((name) => ({
       ...note("environment", `${path} has its own ${name}, which overrides the fleet's`),
       hint: "To use the fleet's value, delete the later line and restart the agent.",
     }));
-  return { isNew: Object.keys({ ...old, ...now }).some((name) => old[name] !== now[name]), findings };
+  return {
+    isNew: Object.keys({ ...oldVariables, ...newVariables }).some((name) => oldVariables[name] !== newVariables[name]),
+    findings,
+  };
 }

@@ -36,11 +36,13 @@ export function installJoinBundle(
   const etc = resolve(directories.etc);
   const data = resolve(directories.data);
   // These files are replaced together, because an agent starts only if its certificate, key and CAs match.
-  const ownDir = `tls/${cluster}`;
-  const own = files.flatMap((file) => (dirname(file.path) === ownDir ? { ...file, name: basename(file.path) } : []));
-  if (own.length > 0) writeTogether(join(etc, ownDir), cluster, own);
+  const clusterDir = `tls/${cluster}`;
+  const clusterFiles = files.flatMap((file) =>
+    dirname(file.path) === clusterDir ? { ...file, name: basename(file.path) } : [],
+  );
+  if (clusterFiles.length > 0) writeTogether(join(etc, clusterDir), cluster, clusterFiles);
   for (const { path, text, secret } of files)
-    if (dirname(path) !== ownDir) (secret ? writeSecret : writePublic)(join(etc, path), text);
+    if (dirname(path) !== clusterDir) (secret ? writeSecret : writePublic)(join(etc, path), text);
   for (const path of removed) removeDurably(join(etc, path));
   const path = join(etc, `${cluster}.toml`);
   const before = existsSync(path) ? readFileSync(path, "utf8") : undefined;
@@ -59,8 +61,8 @@ export function installJoinBundle(
  */
 function servesIpv6(): boolean {
   const addresses = interfaceAddresses();
-  const isExclusive = existsSync(IPV6_ONLY_SOCKETS) && readFileSync(IPV6_ONLY_SOCKETS, "utf8").trim() === "1";
-  return isExclusive ? addresses.length > 0 && addresses.every(isIPv6) : addresses.some(isIPv6);
+  const excludesIpv4 = existsSync(IPV6_ONLY_SOCKETS) && readFileSync(IPV6_ONLY_SOCKETS, "utf8").trim() === "1";
+  return excludesIpv4 ? addresses.length > 0 && addresses.every(isIPv6) : addresses.some(isIPv6);
 }
 
 function withChecksum(text: string): string {

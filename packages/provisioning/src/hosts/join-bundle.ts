@@ -37,7 +37,7 @@ export const DIR_PLACEHOLDERS = { etc: "{etc}", data: "{data}" } as const;
 /** `join` runs as root, so a path must not be able to escape the configuration directory. */
 const filePath = z.string().regex(/^tls\/[\w-]+\/[\w-]+\.\w+$/);
 
-const machineFile = z.strictObject({
+const bundleSchema = z.strictObject({
   patina: z.literal("machine 1"),
   cluster: z.string().regex(CLUSTER_NAME),
   name: z.string(),
@@ -54,7 +54,7 @@ const machineFile = z.strictObject({
   variables: variablesSchema.optional(),
 });
 
-export type JoinBundle = z.infer<typeof machineFile>;
+export type JoinBundle = z.infer<typeof bundleSchema>;
 
 /**
  * Builds a host's bundle. Its certificate is reissued if `isRenewed` is set, if it expires soon, or if the host's
@@ -79,8 +79,8 @@ export async function joinBundleFor(
   // Nothing is reissued after the first round of a rotation, because some hosts may not trust the new CA yet.
   else if (nextRound(fleet, cluster) !== "use") await (isRenewed ? renewMember : ensureMember)(dir, authority, member);
   // Routers and workers authenticate each other, so each tier gets the other tier's CA certificates.
-  const pathOf = (other: string): string => `tls/${isGlobal ? "regions" : "routers"}/${other}.crt`;
-  const others = isGlobal ? plan.regions : [GLOBAL_CLUSTER];
+  const caPathOf = (other: string): string => `tls/${isGlobal ? "regions" : "routers"}/${other}.crt`;
+  const otherTierClusters = isGlobal ? plan.regions : [GLOBAL_CLUSTER];
   const storeKey = ring && { name: keyFileNameOf(ring), text: textOfKeyRing(ring) };
   const files = [
     { path: `tls/${cluster}/ca.crt`, text: authority.trusted, secret: false },
@@ -91,9 +91,9 @@ export async function joinBundleFor(
     // files.
     ...(isSigner ? await signerFiles(fleet, { ...plan, checkpoint_key: storeKey?.text }, host) : []),
     { path: `tls/${cluster}/keyring.json`, text: authority.keyring, secret: true },
-    ...others.map((other) => ({ path: pathOf(other), text: fleet.trusted(other), secret: false })),
+    ...otherTierClusters.map((other) => ({ path: caPathOf(other), text: fleet.trusted(other), secret: false })),
   ];
-  const removed = isGlobal ? plan.retired.map(pathOf) : [];
+  const removed = isGlobal ? plan.retired.map(caPathOf) : [];
   return {
     patina: "machine 1",
     cluster,
@@ -151,7 +151,7 @@ function configOf(plan: FleetPlan, host: FleetHost, keyName: string | undefined,
   const isGlobal = cluster === GLOBAL_CLUSTER;
   // `join` changes 0.0.0.0 to `::` on a host with IPv6. `::` cannot be the default, because listening there fails on a
   // kernel without IPv6.
-  const everywhere = address.includes(":") ? "::" : "0.0.0.0";
+  const wildcardHost = address.includes(":") ? "::" : "0.0.0.0";
   const tls = enrolledKeysDir ?? `${etc}/tls/${cluster}`;
   const seeds = machines.filter((each) => each.cluster === cluster).slice(0, SEEDS);
   const routers = machines.filter((each) => each.cluster === GLOBAL_CLUSTER);
@@ -171,14 +171,14 @@ function configOf(plan: FleetPlan, host: FleetHost, keyName: string | undefined,
     ...(Object.hasOwn(locations, cluster) ? { location: locations[cluster] } : {}),
     cluster: { name: cluster },
     gossip: {
-      address: formatAddress(everywhere, ports.gossip),
+      address: formatAddress(wildcardHost, ports.gossip),
       advertise: formatAddress(address, ports.gossip),
       seeds: seeds.map((seed) => formatAddress(seed.address, portsOf(seed).gossip)),
       keyring: `${tls}/keyring.json`,
       tls: { ca: `${tls}/ca.crt`, cert: `${tls}/member.crt`, key: `${tls}/member.key` },
     },
     api: {
-      address: formatAddress(everywhere, ports.api),
+      address: formatAddress(wildcardHost, ports.api),
       // Advertise the port that this configuration listens on, even if the plan records another URL for the host.
       advertise: apiOf({ ...host, api: undefined }),
       access: "enforce",
@@ -191,7 +191,7 @@ function configOf(plan: FleetPlan, host: FleetHost, keyName: string | undefined,
       : { global: isStandalone ? { standalone: true } : { apis: routers.map(apiOf) } }),
     ...(isGlobal || dns === undefined
       ? {}
-      : { dns: { address: dns.includes(":") ? dns : formatAddress(everywhere, Number(dns)), domain: DNS_DOMAIN } }),
+      : { dns: { address: dns.includes(":") ? dns : formatAddress(wildcardHost, Number(dns)), domain: DNS_DOMAIN } }),
     ...featureSections(isGlobal ? "global" : "regional", { ...dashboard, history: { enabled: true } }),
     ...(signer === true ? { signer: { authority: `${tls}/signers.pem`, fleet: `${tls}/fleet.json` } } : {}),
     ...(enrolledKeysDir === undefined ? {} : { renewal: { dir: enrolledKeysDir } }),
@@ -214,7 +214,7 @@ export async function readJoinBundle(path: string): Promise<JoinBundle> {
   if (path !== "-" && !existsSync(path)) throw new AppError("config-invalid", `there is no file ${path}`, { hint });
   const text = path === "-" ? await textOf(process.stdin) : await readSecret(path, "the join bundle");
   try {
-    return machineFile.parse(JSON.parse(text));
+    return bundleSchema.parse(JSON.parse(text));
   } catch (cause) {
     throw new AppError("config-invalid", `${path} is not a join bundle: ${messageOf(cause)}`, { cause, hint });
   }

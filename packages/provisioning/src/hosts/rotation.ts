@@ -118,7 +118,7 @@ async function enrolledHosts(
   fleet: FleetDir,
   listed: readonly FleetHost[],
 ): Promise<{ hosts: FleetHost[]; problems: string[] }> {
-  const known = new Set(listed.map((machine) => new URL(apiOf(machine)).host));
+  const listedAddresses = new Set(listed.map((machine) => new URL(apiOf(machine)).host));
   const hosts = new Map<string, FleetHost>();
   const signers = listed.filter(({ signer }) => signer === true);
   const problems = await mapLimited(signers, async (signer) => {
@@ -129,7 +129,7 @@ async function enrolledHosts(
       const answer = await client.call(API.listMembers);
       for (const { state, meta } of membersDocument.parse(answer).members) {
         const { host, hostname } = new URL(meta.api);
-        if (!isUpFor("presence", state) || known.has(host)) continue;
+        if (!isUpFor("presence", state) || listedAddresses.has(host)) continue;
         hosts.set(host, { cluster: signer.cluster, name: `${hostname} (enrolled)`, address: hostname, api: meta.api });
       }
       return [];

@@ -34,18 +34,24 @@ export function isAgentRunning(nodeDir: string): boolean {
 }
 
 /** Returns the conflict, or undefined if the bundle can be installed without harming a running agent. */
-export async function conflictOnHost(file: JoinBundle, { etc, data }: Directories): Promise<Finding | undefined> {
-  const { cluster } = file;
+export async function conflictOnHost(bundle: JoinBundle, { etc, data }: Directories): Promise<Finding | undefined> {
+  const { cluster } = bundle;
   const nodeDir = (clusterName: string): string => join(data, clusterName, "node");
-  const installed = existsSync(etc) ? readdirSync(etc).flatMap((name) => /^([^.]+)\.toml$/.exec(name)?.[1] ?? []) : [];
-  const running = installed.filter((it) => isAgentRunning(nodeDir(it)));
-  if (running.includes(cluster)) return nodeIdConflict(file, nodeDir(cluster)) ?? (await dnsAddressConflict(file, etc));
+  const installedClusters = existsSync(etc)
+    ? readdirSync(etc).flatMap((name) => /^([^.]+)\.toml$/.exec(name)?.[1] ?? [])
+    : [];
+  const runningClusters = installedClusters.filter((it) => isAgentRunning(nodeDir(it)));
+  if (runningClusters.includes(cluster))
+    return nodeIdConflict(bundle, nodeDir(cluster)) ?? (await dnsAddressConflict(bundle, etc));
   // Look for a running agent of the other tier: a worker if the bundle is a router's, and otherwise a router.
-  const neighbour = running.find((it) => (cluster === GLOBAL_CLUSTER ? it !== GLOBAL_CLUSTER : it === GLOBAL_CLUSTER));
+  const neighbour = runningClusters.find((it) =>
+    cluster === GLOBAL_CLUSTER ? it !== GLOBAL_CLUSTER : it === GLOBAL_CLUSTER,
+  );
   // An agent that was installed earlier, or has local settings, may not use the ports in its bundle, so they are not
   // tested.
-  if (neighbour === undefined || installed.includes(cluster) || hasOwnAddress(etc, cluster, "gossip")) return undefined;
-  const address = listenersIn(file.config).gossip?.address;
+  if (neighbour === undefined || installedClusters.includes(cluster) || hasOwnAddress(etc, cluster, "gossip"))
+    return undefined;
+  const address = listenersIn(bundle.config).gossip?.address;
   if (address === undefined || (await bindFailure(address))?.code !== "EADDRINUSE") return undefined;
   return problem(
     "addresses",
@@ -56,12 +62,12 @@ export async function conflictOnHost(file: JoinBundle, { etc, data }: Directorie
 
 function nodeIdConflict({ cluster, name, files }: JoinBundle, nodeDir: string): Finding | undefined {
   const certificate = files.find(({ path }) => path === `tls/${cluster}/member.crt`);
-  const named = certificate && memberNameOf(new X509Certificate(certificate.text))?.node;
+  const bundleNode = certificate && memberNameOf(new X509Certificate(certificate.text))?.node;
   const node = DataDir.nodeIdIn(nodeDir);
-  if (named === undefined || node === undefined || named === node) return undefined;
+  if (bundleNode === undefined || node === undefined || bundleNode === node) return undefined;
   return problem(
     "data directory",
-    `${nodeDir} belongs to node ${node}, which is running, and the join bundle of ${name} names node ${named}`,
+    `${nodeDir} belongs to node ${node}, which is running, and the join bundle of ${name} names node ${bundleNode}`,
     `Check the address of ${name} with \`patina fleet list\`. To replace the running agent, stop it and move that directory away first.`,
   );
 }
@@ -70,10 +76,10 @@ function nodeIdConflict({ cluster, name, files }: JoinBundle, nodeDir: string): 
 async function dnsAddressConflict({ cluster, config }: JoinBundle, etc: string): Promise<Finding | undefined> {
   const wanted = listenersIn(config).dns?.address;
   if (wanted === undefined || hasOwnAddress(etc, cluster, "dns")) return undefined;
-  const before = listenersIn(textOf(join(etc, `${cluster}.toml`))).dns?.address;
-  const failure = before === wanted ? undefined : await bindFailure(wanted);
+  const currentAddress = listenersIn(textOf(join(etc, `${cluster}.toml`))).dns?.address;
+  const failure = currentAddress === wanted ? undefined : await bindFailure(wanted);
   // If the port stays the same, the running agent itself may be holding it, and releases it when it restarts.
-  const isAgentsPort = before !== undefined && parseAddress(before).port === parseAddress(wanted).port;
+  const isAgentsPort = currentAddress !== undefined && parseAddress(currentAddress).port === parseAddress(wanted).port;
   if (failure === undefined || (failure.code === "EADDRINUSE" && isAgentsPort)) return undefined;
   return problem(
     "addresses",

@@ -45,12 +45,12 @@ export class StoreKeys {
    * no key was prepared.
    */
   adopt(store: string): void {
-    const before = this.present();
-    const next = this.prepared(store);
-    if (next === undefined) return;
+    const currentKey = this.present();
+    const preparedKey = this.prepared(store);
+    if (preparedKey === undefined) return;
     // `names` survives a rotation, so it differs only between unrelated keys.
-    if (before !== undefined && before.names !== next.names)
-      writeSecret(join(this.#dir, `former-${keyFileNameOf(before)}`), textOfKeyRing(before));
+    if (currentKey !== undefined && currentKey.names !== preparedKey.names)
+      writeSecret(join(this.#dir, `former-${keyFileNameOf(currentKey)}`), textOfKeyRing(currentKey));
     moveDurably(this.pathFor(store), this.path);
   }
 

@@ -137,16 +137,19 @@ export async function startService(
   }
   // `service` is the unit that an error message names: at first the agent's, and then the one that is being started.
   let [{ service }] = unitsOf(cluster, changes);
-  const agent = service;
+  const agentService = service;
   // This is set if the agent is still waiting for its store, but is thrown only after the other units are queued.
-  let waiting: AppError | undefined;
-  const written = writtenDirs(loadConfig(join(etc, `${cluster}.toml`), env, writingKeys));
+  let storeWaitError: AppError | undefined;
+  const writableDirs = writtenDirs(loadConfig(join(etc, `${cluster}.toml`), env, writingKeys));
   try {
-    const hasNewPaths = installDropIn(agent, dropInText(written, [dirname(process.execPath), resolve(home)]));
+    const hasNewPaths = installDropIn(
+      agentService,
+      dropInText(writableDirs, [dirname(process.execPath), resolve(home)]),
+    );
     const units = unitsOf(cluster, { ...changes, isNew: changes.isNew || hasNewPaths });
     grantAgentsReadAccess(etc);
-    const user = intendedUserOf(agent);
-    for (const dir of written)
+    const user = intendedUserOf(agentService);
+    for (const dir of writableDirs)
       if (!existsSync(dir)) execFileSync("install", ["-d", "-m750", "-o", user, "-g", user, dir]);
     for (const { file, text } of units)
       if (!existsSync(join(PACKAGED_UNITS, file))) writePublic(join(UNITS, file), text);
@@ -156,9 +159,9 @@ export async function startService(
       execFileSync("systemctl", ["enable", service], { stdio: "ignore" });
       // Neither `systemctl enable` nor a change of group is synced to disk, but both must survive a power failure.
       for (const dir of [UNITS, etc]) syncTreeToDisk(dir);
-      if (service === agent) waiting = await startAgent(unit, join(data, cluster, "node"), waitOptions);
+      if (service === agentService) storeWaitError = await startAgent(unit, join(data, cluster, "node"), waitOptions);
       // The other units are ordered after the agent, so their start would wait with it.
-      else execFileSync("systemctl", waiting === undefined ? unit.start : ["--no-block", ...unit.start]);
+      else execFileSync("systemctl", storeWaitError === undefined ? unit.start : ["--no-block", ...unit.start]);
     }
   } catch (cause) {
     throw new AppError("config-invalid", `cannot start ${service}: ${messageOf(cause)}`, {
@@ -167,8 +170,8 @@ export async function startService(
         process.getuid?.() === 0 ? `\`journalctl -u ${service}\` on this host shows the cause.` : "Run this as root.",
     });
   }
-  if (waiting !== undefined) throw waiting;
-  return agent;
+  if (storeWaitError !== undefined) throw storeWaitError;
+  return agentService;
 }
 
 /**

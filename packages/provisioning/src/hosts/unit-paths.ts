@@ -37,22 +37,22 @@ export function writtenDirs({ node_dir: nodeDir, checkpoint, api, corrosion }: z
 /** `programs` are the directories of Node and of Patina. */
 export function dropInText(written: readonly string[], programs: readonly string[]): string {
   // systemd expands `%` unless it is doubled. The prefix `-` makes it ignore a path that does not exist.
-  const line = (key: string, paths: readonly string[], prefix = ""): string[] =>
+  const settingLines = (key: string, paths: readonly string[], prefix = ""): string[] =>
     paths.map((path) => `${key}=${JSON.stringify(prefix + path).replaceAll("%", "%%")}`);
   return [
     "# Written by `patina join` from the agent's configuration. Join again after you have changed a path there.",
     "[Unit]",
-    ...line("RequiresMountsFor", written),
+    ...settingLines("RequiresMountsFor", written),
     "[Service]",
-    ...line(
+    ...settingLines(
       "ReadWritePaths",
       written.filter((path) => !isHiddenByUnits(path)),
       "-",
     ),
     // This replaces the home directories with an empty file system, in which only the paths bound below are visible.
     ...([...written, ...programs].some((path) => IN_A_HOME.test(path)) ? ["ProtectHome=tmpfs"] : []),
-    ...line("BindPaths", written.filter(isHiddenByUnits)),
-    ...line("BindReadOnlyPaths", programs.filter(isHiddenByUnits)),
+    ...settingLines("BindPaths", written.filter(isHiddenByUnits)),
+    ...settingLines("BindReadOnlyPaths", programs.filter(isHiddenByUnits)),
     "",
   ].join("\n");
 }

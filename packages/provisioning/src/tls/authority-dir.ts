@@ -68,39 +68,42 @@ export async function createAuthorityDir(
   { cluster, days, replace, rotatedKeyring }: NewAuthority,
 ): Promise<AuthorityDir & { readonly takesOver: boolean }> {
   const { crt, key, keyring } = pathsIn(dir);
-  const isThere = existsSync(crt) || existsSync(key);
-  if (isThere && !replace) {
+  const hasCa = existsSync(crt) || existsSync(key);
+  if (hasCa && !replace) {
     throw new AppError("data-dir-not-empty", `${dir} already has a CA`, {
       hint: "Add --replace to create a new CA. Members trust both until the next replacement.",
     });
   }
   // A random node id serves as the certificate's serial number.
-  const made = await createAuthority(cluster, validFor(days, systemNow().wallMs), newNodeId());
-  const before = certificateIn(crt);
-  const named = before && authorityClusterOf(new X509Certificate(before));
-  if (before !== undefined && named !== cluster) {
-    throw new AppError("bad-request", `${dir} is the CA of ${named ?? "no cluster"}, not of ${cluster}`);
+  const newCa = await createAuthority(cluster, validFor(days, systemNow().wallMs), newNodeId());
+  const oldCertificate = certificateIn(crt);
+  const oldCluster = oldCertificate && authorityClusterOf(new X509Certificate(oldCertificate));
+  if (oldCertificate !== undefined && oldCluster !== cluster) {
+    throw new AppError("bad-request", `${dir} is the CA of ${oldCluster ?? "no cluster"}, not of ${cluster}`);
   }
   // The existing signers' CAs stay trusted, because enrolled hosts have certificates from them.
-  const signers =
-    before === undefined ? [] : authoritiesIn({ ca: decodePem(readFileSync(crt), crt) }).filter(isSignersAuthority);
-  const hasSigners = rotatedKeyring !== undefined && existsSync(pathsIn(dir).signers);
-  const forSigners = hasSigners ? await newSignersAuthority(cluster, made.certificate) : undefined;
+  const oldSignerCertificates =
+    oldCertificate === undefined
+      ? []
+      : authoritiesIn({ ca: decodePem(readFileSync(crt), crt) }).filter(isSignersAuthority);
+  const replacesSignersCa = rotatedKeyring !== undefined && existsSync(pathsIn(dir).signers);
+  const newSignersCa = replacesSignersCa ? await newSignersAuthority(cluster, newCa.certificate) : undefined;
   // Outside a rotation, an existing keyring stays as it is. A file whose text is undefined is not written.
-  const ring = rotatedKeyring ?? (existsSync(keyring) ? undefined : formatKeyring(newKeyring(newKey())));
-  const trusted = made.certificate + (before ?? "") + signers.join("") + (forSigners?.certificate ?? "");
-  const secret = (name: string, text?: string): NamedFile[] =>
+  const keyringText = rotatedKeyring ?? (existsSync(keyring) ? undefined : formatKeyring(newKeyring(newKey())));
+  const trusted =
+    newCa.certificate + (oldCertificate ?? "") + oldSignerCertificates.join("") + (newSignersCa?.certificate ?? "");
+  const secretFile = (name: string, text?: string): NamedFile[] =>
     text === undefined ? [] : [{ name, text, secret: true }];
   // Keep a copy of the CA that is being replaced.
   if (existsSync(crt)) writePublic(`${crt}.replaced`, readFileSync(crt, "utf8"));
   if (existsSync(key)) writeSecret(`${key}.replaced`, readFileSync(key, "utf8"));
   writeTogether(dir, cluster, [
-    ...secret("keyring.json", ring),
-    ...secret("ca.key", made.key),
+    ...secretFile("keyring.json", keyringText),
+    ...secretFile("ca.key", newCa.key),
     { name: "ca.crt", text: trusted, secret: false },
-    ...secret("signers.pem", forSigners && forSigners.certificate + forSigners.key),
+    ...secretFile("signers.pem", newSignersCa && newSignersCa.certificate + newSignersCa.key),
   ]);
-  return { ...(await openAuthorityDir(dir)), takesOver: before !== undefined };
+  return { ...(await openAuthorityDir(dir)), takesOver: oldCertificate !== undefined };
 }
 
 /**
@@ -115,21 +118,21 @@ export async function signersAuthorityIn(dir: string): Promise<Authority | undef
 export async function createSignersAuthority(dir: string): Promise<void> {
   const { crt, signers } = pathsIn(dir);
   const { authority, trusted } = await openAuthorityDir(dir);
-  const made = await newSignersAuthority(authority.cluster, authority.certificate);
+  const newCa = await newSignersAuthority(authority.cluster, authority.certificate);
   // This is written first, because an interruption then leaves only a certificate without a key, which is harmless.
-  writePublic(crt, `${trusted.trimEnd()}\n${made.certificate}`);
-  writeSecret(signers, made.certificate + made.key);
+  writePublic(crt, `${trusted.trimEnd()}\n${newCa.certificate}`);
+  writeSecret(signers, newCa.certificate + newCa.key);
 }
 
-async function newSignersAuthority(cluster: string, operators: string): ReturnType<typeof createAuthority> {
-  const validity = { ...validFor(0, systemNow().wallMs), untilMs: expiryOf(new X509Certificate(operators)) };
+async function newSignersAuthority(cluster: string, clusterCaCertificate: string): ReturnType<typeof createAuthority> {
+  const validity = { ...validFor(0, systemNow().wallMs), untilMs: expiryOf(new X509Certificate(clusterCaCertificate)) };
   return createAuthority(cluster, validity, newNodeId(), "signers");
 }
 
 /** Removes the replaced CAs from `ca.crt`. */
 export async function forgetReplaced(dir: string): Promise<void> {
-  const present = [(await openAuthorityDir(dir)).authority, await signersAuthorityIn(dir)];
-  writePublic(pathsIn(dir).crt, present.map((each) => each?.certificate ?? "").join(""));
+  const currentCas = [(await openAuthorityDir(dir)).authority, await signersAuthorityIn(dir)];
+  writePublic(pathsIn(dir).crt, currentCas.map((each) => each?.certificate ?? "").join(""));
 }
 
 export function isAuthorityDir(dir: string): boolean {

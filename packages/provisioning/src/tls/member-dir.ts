@@ -107,8 +107,8 @@ export async function ensureMember(dir: string, from: AuthorityDir, member: NewM
     existing?.certificate.verify(new X509Certificate(from.authority.certificate).publicKey) === true;
   const isValidLongEnough =
     existing !== undefined && expiryOf(existing.certificate) > systemNow().wallMs + RENEW_BEFORE_MS;
-  const named = existing === undefined ? [] : hostNamesOf(existing.certificate);
-  const hasAllHostNames = (member.hosts ?? []).every((host) => named.includes(host));
+  const certifiedHosts = existing === undefined ? [] : hostNamesOf(existing.certificate);
+  const hasAllHostNames = (member.hosts ?? []).every((host) => certifiedHosts.includes(host));
   const isSameMember =
     existing !== undefined &&
     existing.name.node === node &&

@@ -51,14 +51,14 @@ export async function showFile(path: string, wallMs: number): Promise<ShownFile>
 function show(certificate: X509Certificate, wallMs: number): ShownCertificate {
   const member = memberNameOf(certificate);
   const client = clientNameOf(certificate);
-  const authority = authorityClusterOf(certificate);
+  const caCluster = authorityClusterOf(certificate);
   let kind: ShownCertificate["kind"] = "other";
   if (member !== undefined) kind = "member";
-  else if (authority !== undefined) kind = "authority";
+  else if (caCluster !== undefined) kind = "authority";
   return {
     kind,
     subject: certificate.subject,
-    cluster: member?.cluster ?? client?.cluster ?? authority ?? null,
+    cluster: member?.cluster ?? client?.cluster ?? caCluster ?? null,
     role: member?.role ?? null,
     node: member?.node ?? null,
     valid_from: new Date(Date.parse(certificate.validFrom)).toISOString(),

@@ -42,18 +42,18 @@ export class ChangedKeys {
   /** Removes and returns up to `max` keys, oldest first. */
   take(max: number): TableKeys[] {
     const taken: TableKeys[] = [];
-    let left = max;
+    let remaining = max;
     for (const [table, keys] of this.#tables) {
-      const some: (readonly SqlValue[])[] = [];
+      const tableKeys: (readonly SqlValue[])[] = [];
       for (const [text, key] of keys) {
-        if (some.length === left) break;
-        some.push(key);
+        if (tableKeys.length === remaining) break;
+        tableKeys.push(key);
         keys.delete(text);
       }
       if (keys.size === 0) this.#tables.delete(table);
-      taken.push({ table, keys: some });
-      left -= some.length;
-      if (left === 0) break;
+      taken.push({ table, keys: tableKeys });
+      remaining -= tableKeys.length;
+      if (remaining === 0) break;
     }
     return taken;
   }

@@ -16,20 +16,20 @@ export interface Sized<Query> {
  * all other queries.
  */
 export function fairSize(others: readonly Sized<unknown>[], share: string, totalMax: number): number {
-  const sums = sumsOf(others);
+  const sums = sizesByCaller(others);
   // This query's caller counts too, even if it has no other queries.
-  const callers = sums.size + Number(!sums.has(share));
-  return Math.floor(totalMax / callers) - (sums.get(share) ?? 0);
+  const callerCount = sums.size + Number(!sums.has(share));
+  return Math.floor(totalMax / callerCount) - (sums.get(share) ?? 0);
 }
 
 /** Returns the largest query of the caller that uses the most. */
-export function queryToEvict<Query>(all: readonly Sized<Query>[]): Query | undefined {
-  const [[most] = []] = [...sumsOf(all)].sort(([, a], [, b]) => b - a);
-  return all.filter(({ share }) => share === most).sort((a, b) => b.size - a.size)[0]?.query;
+export function queryToEvict<Query>(queries: readonly Sized<Query>[]): Query | undefined {
+  const [[heaviestCaller] = []] = [...sizesByCaller(queries)].sort(([, a], [, b]) => b - a);
+  return queries.filter(({ share }) => share === heaviestCaller).sort((a, b) => b.size - a.size)[0]?.query;
 }
 
-function sumsOf(all: readonly Sized<unknown>[]): Map<string, number> {
+function sizesByCaller(queries: readonly Sized<unknown>[]): Map<string, number> {
   const sums = new Map<string, number>();
-  for (const { share, size } of all) if (size > 0) sums.set(share, (sums.get(share) ?? 0) + size);
+  for (const { share, size } of queries) if (size > 0) sums.set(share, (sums.get(share) ?? 0) + size);
   return sums;
 }

@@ -86,9 +86,9 @@ export class Journal {
   }
 
   /** Stores the new changes of several queries in one transaction, and drops the oldest changes if that is due. */
-  store(all: readonly (readonly [number: number, changes: RowChanges])[]): void {
+  store(changesByQuery: readonly (readonly [number: number, changes: RowChanges])[]): void {
     this.#transact(() => {
-      for (const [number, { rows, lines, changeId, lastRowId }] of all) {
+      for (const [number, { rows, lines, changeId, lastRowId }] of changesByQuery) {
         this.#sql("REPLACE INTO counters VALUES (?, ?, ?)").run(number, changeId, lastRowId);
         for (const [id, row] of rows) {
           if (row === undefined) this.#sql("DELETE FROM held WHERE number = ? AND id = ?").run(number, id);

@@ -13,16 +13,16 @@ export type LiveParams = readonly SqlValue[] | Readonly<Record<string, SqlValue>
 /** Returns the SQL text from the first token to the last, with its parameters renamed. */
 export function textOf(sql: string, tokens: readonly Token[], { numberOf }: Parameters): string {
   let text = "";
-  let at = tokens[0]?.start ?? 0;
+  let copiedUpTo = tokens[0]?.start ?? 0;
   for (const token of tokens) {
     const number = numberOf.get(token);
     if (number === undefined) continue;
     // Without a space, `?AND` would become the single name `@p1AND`.
     const gap = /^[\w$\u0080-\uffff]/.test(sql.charAt(token.end)) ? " " : "";
-    text += `${sql.slice(at, token.start)}@p${number}${gap}`;
-    at = token.end;
+    text += `${sql.slice(copiedUpTo, token.start)}@p${number}${gap}`;
+    copiedUpTo = token.end;
   }
-  return text + sql.slice(at, tokens.at(-1)?.end ?? at);
+  return text + sql.slice(copiedUpTo, tokens.at(-1)?.end ?? copiedUpTo);
 }
 
 /** The values to bind. Throws `sql-error` if a value is missing or left over. */

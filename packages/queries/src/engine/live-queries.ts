@@ -128,12 +128,12 @@ export class LiveQueries {
   /** True if a new query might reach one of the limits that all queries share. */
   get isCrowded(): boolean {
     const { totals, limits } = this.#context;
-    const shares = [
+    const usedFractions = [
       totals.rows / limits.rowsTotalMax,
       totals.bytes / limits.bytesTotalMax,
       totals.matches / limits.matchesTotalMax,
     ];
-    return this.#queries.size >= limits.queriesMax || Math.max(...shares) > CROWDED_SHARE;
+    return this.#queries.size >= limits.queriesMax || Math.max(...usedFractions) > CROWDED_SHARE;
   }
 
   /**
@@ -171,10 +171,12 @@ export class LiveQueries {
     if (this.#queries.size >= this.#parts.limits.queriesMax) {
       // A dormant query is closed first, because it has no clients. One without `columns` is spared, since it is new
       // and has yet to run. Otherwise, the caller with the most queries loses one.
-      const unused = [...this.#queries.values()].find(({ isDormant, columns }) => isDormant && columns !== undefined);
-      const loser = unused ?? this.#queries.get(this.callers.itemToEvictFor(share) ?? "");
+      const dormantQuery = [...this.#queries.values()].find(
+        ({ isDormant, columns }) => isDormant && columns !== undefined,
+      );
+      const loser = dormantQuery ?? this.#queries.get(this.callers.itemToEvictFor(share) ?? "");
       if (loser === undefined) throw tooManyQueries(this.#queries.size);
-      this.#end(loser, loser === unused ? unknownQuery(loser.id) : displaced("queries"));
+      this.#end(loser, loser === dormantQuery ? unknownQuery(loser.id) : displaced("queries"));
     }
     const id = this.#parts.newId();
     const changeId = this.#parts.newFirstChangeId();
@@ -202,24 +204,24 @@ export class LiveQueries {
     const { collecting, index, limits, nowMs } = this.#context;
     // Queries that are in a whole run save the keys for later. Only the current queries are updated below.
     for (const query of collecting) query.collect(changes);
-    const concerned = new Map<LiveQuery, TableKeys[]>();
+    const changesByQuery = new Map<LiveQuery, TableKeys[]>();
     this.#context.inOneSnapshot(() => {
       for (const { table, keys } of changes) {
         for (const key of keys) {
           const change = { table, keys: [key] };
           for (const query of index.concernedBy(table, key)) {
-            if (concerned.has(query)) concerned.get(query)?.push(change);
-            else if (query.isCurrent) concerned.set(query, [change]);
+            if (changesByQuery.has(query)) changesByQuery.get(query)?.push(change);
+            else if (query.isCurrent) changesByQuery.set(query, [change]);
           }
         }
       }
       const untilMs = nowMs() + limits.batchMs;
-      for (const [query, own] of concerned) {
+      for (const [query, queryChanges] of changesByQuery) {
         if (nowMs() > untilMs) query.runAgain();
-        else query.update(own);
+        else query.update(queryChanges);
       }
     });
-    this.#publish([...concerned.keys()]);
+    this.#publish([...changesByQuery.keys()]);
   }
 
   /** Runs the queries of a table again, because its changed keys are not known. */

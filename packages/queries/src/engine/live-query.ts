@@ -87,7 +87,7 @@ export class LiveQuery {
   readonly #changedDuringRun: ChangedKeys;
   #state: "dormant" | "running" | "current" = "dormant";
   /** Why the query was closed. It is undefined while the query is open. */
-  #ended: AppError | undefined;
+  #closeError: AppError | undefined;
   /** Performs the updates by key. While it is undefined, any update needs a whole run. */
   #increments: Increments<LiveQuery> | undefined;
   /** The index entries of a query that cannot be updated by key, one for each table that it reads. */
@@ -95,7 +95,7 @@ export class LiveQuery {
   #timeShare: TimeShare;
   /** Whether a whole run has been requested since the last one began. */
   #needsRun = false;
-  #runs = 0;
+  #runNumber = 0;
   /** Whether the rows are a complete result in the query's order, so that they can be sent to a new client. */
   #isPresentable = false;
   #waiters: Waiter[] = [];
@@ -140,7 +140,7 @@ export class LiveQuery {
   /** Requests a whole run. If one is in progress, another follows it. */
   runAgain(): void {
     this.#needsRun = true;
-    if (this.#state === "running" || this.#ended !== undefined) return;
+    if (this.#state === "running" || this.#closeError !== undefined) return;
     // A dormant query that has had a result must first load its rows from the journal.
     const isRestored = this.isDormant && this.columns !== undefined;
     this.#state = "running";
@@ -175,7 +175,7 @@ export class LiveQuery {
   }
 
   close(error: AppError): void {
-    this.#ended = error;
+    this.#closeError = error;
     this.#context.collecting.delete(this);
     this.stopWatching();
     this.#updateTotals(0, 0);
@@ -223,7 +223,7 @@ export class LiveQuery {
   }
 
   #beginRun(): RunRequest {
-    if (this.#ended !== undefined) throw this.#ended;
+    if (this.#closeError !== undefined) throw this.#closeError;
     const { limits, collecting, nowMs } = this.#context;
     this.#needsRun = false;
     this.#changedDuringRun.clear();
@@ -243,7 +243,7 @@ export class LiveQuery {
   }
 
   async #applyRun(run: Run): Promise<void> {
-    if (this.#ended !== undefined) throw this.#ended;
+    if (this.#closeError !== undefined) throw this.#closeError;
     const { plan } = run.planned;
     const isFirst = this.columns === undefined;
     if (!isFirst && JSON.stringify(this.columns) !== JSON.stringify(plan.columns))
@@ -253,7 +253,7 @@ export class LiveQuery {
     if (excess !== undefined) throw excess;
     this.#updateTotals(run.rows.length, bytes);
     this.#context.makeRoom();
-    this.#runs++;
+    this.#runNumber++;
     this.planned = run.planned;
     this.#isPresentable = false;
     // A result that can only be recomputed as a whole has no row keys, so its rows are identified by their cells.
@@ -319,15 +319,15 @@ export class LiveQuery {
   async #inChunks(steps: Iterator<void>): Promise<void> {
     for (let count = 1; steps.next().done !== true; count++) {
       if (count % this.#context.limits.rowsPerChunk !== 0) continue;
-      this.#context.publish(this, this.#runs);
+      this.#context.publish(this, this.#runNumber);
       await this.#pause();
     }
-    this.#context.publish(this, this.#runs);
+    this.#context.publish(this, this.#runNumber);
   }
 
   async #pause(): Promise<void> {
     await this.#context.pause();
-    if (this.#ended !== undefined) throw this.#ended;
+    if (this.#closeError !== undefined) throw this.#closeError;
   }
 
   #limitError(rows: number, bytes: number): AppError | undefined {
@@ -361,7 +361,7 @@ export class LiveQuery {
   }
 
   #updateTotals(rows: number, rowBytes: number): void {
-    const bytes = this.#ended === undefined ? rowBytes + this.#specBytes : 0;
+    const bytes = this.#closeError === undefined ? rowBytes + this.#specBytes : 0;
     this.#context.totals.bytes += bytes - this.#counted.bytes;
     const matches = this.#increments?.size ?? 0;
     this.#context.totals.rows += rows - this.#counted.rows;

@@ -79,13 +79,13 @@ export class LiveRows {
 
   /** Sets a row's cells, or deletes the row if `cells` is undefined. The delete event repeats the row's last cells. */
   set(key: string, cells: string | undefined): void {
-    const known = this.#rows.get(key);
-    if (cells !== undefined) return void this.#put(known, [key, cells], null, false);
-    if (known === undefined) return;
+    const oldRow = this.#rows.get(key);
+    if (cells !== undefined) return void this.#put(oldRow, [key, cells], null, false);
+    if (oldRow === undefined) return;
     this.#rows.delete(key);
-    this.#bytes -= bytesOf(key, known.cells);
-    this.#touched.set(known.rowId, undefined);
-    this.#note("delete", known);
+    this.#bytes -= bytesOf(key, oldRow.cells);
+    this.#touched.set(oldRow.rowId, undefined);
+    this.#recordEvent("delete", oldRow);
   }
 
   /**
@@ -105,8 +105,8 @@ export class LiveRows {
     if (isKeyless) yield* pairUp(result, before, gone);
     const ranks = isRanked ? ranksAfter(before.map((row) => row?.rank ?? undefined)) : [];
     const sorted = new Map<string, LiveRow>();
-    for (const [i, found] of result.entries()) {
-      const row = this.#put(before[i], found, ranks[i] ?? null, isFirst);
+    for (const [i, keyedCells] of result.entries()) {
+      const row = this.#put(before[i], keyedCells, ranks[i] ?? null, isFirst);
       sorted.set(row.key, row);
       yield;
     }
@@ -122,20 +122,20 @@ export class LiveRows {
   }
 
   /** Inserts a row, or replaces `oldRow` and keeps its id. With `isSilent`, no change event is recorded. */
-  #put(known: LiveRow | undefined, [key, cells]: KeyedCells, rank: number | null, isSilent: boolean): LiveRow {
-    const looksSame = known?.cells === cells && known.rank === rank;
-    if (looksSame && known.key === key) return known;
-    if (known !== undefined && known.key !== key) this.#rows.delete(known.key);
-    this.#bytes += bytesOf(key, cells) - (known === undefined ? 0 : bytesOf(known.key, known.cells));
+  #put(oldRow: LiveRow | undefined, [key, cells]: KeyedCells, rank: number | null, isSilent: boolean): LiveRow {
+    const looksSame = oldRow?.cells === cells && oldRow.rank === rank;
+    if (looksSame && oldRow.key === key) return oldRow;
+    if (oldRow !== undefined && oldRow.key !== key) this.#rows.delete(oldRow.key);
+    this.#bytes += bytesOf(key, cells) - (oldRow === undefined ? 0 : bytesOf(oldRow.key, oldRow.cells));
     // If the key equals the cells, both fields refer to one string, so that the text is in memory only once.
-    const row = { rowId: known?.rowId ?? ++this.#lastRowId, key: key === cells ? cells : key, cells, rank };
+    const row = { rowId: oldRow?.rowId ?? ++this.#lastRowId, key: key === cells ? cells : key, cells, rank };
     this.#rows.set(row.key, row);
     this.#touched.set(row.rowId, row);
-    if (!isSilent && !looksSame) this.#note(known === undefined ? "insert" : "update", row);
+    if (!isSilent && !looksSame) this.#recordEvent(oldRow === undefined ? "insert" : "update", row);
     return row;
   }
 
-  #note(kind: "insert" | "update" | "delete", row: LiveRow): void {
+  #recordEvent(kind: "insert" | "update" | "delete", row: LiveRow): void {
     this.#lines.push(`{"change":["${kind}",${row.rowId},${row.cells},${++this.#changeId}${rankText(row)}]}\n`);
   }
 }

@@ -11,17 +11,17 @@ const STEP = 1 << 20;
  * Takes the rows' current ranks in their new order, with undefined for a new row, and returns their new, ascending
  * ranks.
  */
-export function ranksAfter(present: readonly (number | undefined)[]): number[] {
+export function ranksAfter(currentRanks: readonly (number | undefined)[]): number[] {
   const ranks: number[] = [];
   // The row at `at` keeps its rank. The `count` rows before it are spread evenly between `low` and `high`. The last
   // iteration has no `high`, and handles the rows after the last kept rank.
-  for (const at of [...longestAscending(present), present.length]) {
+  for (const at of [...longestAscending(currentRanks), currentRanks.length]) {
     const count = at - ranks.length;
-    const high = present[at];
+    const high = currentRanks[at];
     const low = ranks.at(-1) ?? (high === undefined ? 0 : high - (count + 1) * STEP);
     const step = high === undefined ? STEP : Math.floor((high - low) / (count + 1));
     // If a gap is used up, or the numbers become too large to be exact, all rows are renumbered.
-    if (step === 0 || Math.abs(low) > 2 ** 52) return present.map((_, i) => (i + 1) * STEP);
+    if (step === 0 || Math.abs(low) > 2 ** 52) return currentRanks.map((_, i) => (i + 1) * STEP);
     for (let i = 1; i <= count; i++) ranks.push(low + i * step);
     if (high !== undefined) ranks.push(high);
   }

@@ -33,7 +33,7 @@ export function dependsOnTime(what: string): AppError {
 }
 
 /** An in-memory connection that still has SQLite's original date functions, to which the replacements delegate. */
-let plain: Database | undefined;
+let unmodifiedDb: Database | undefined;
 
 /**
  * Registers all the functions. Checking a query's text for `now` is not enough, because the word can also come from a
@@ -44,12 +44,14 @@ export function addLiveFunctions(db: Database, onTick: () => void): void {
     onTick();
     return 1;
   });
-  for (const [name, places] of TIME_ARGUMENTS) {
-    const byCount: PreparedStatement[] = [];
+  for (const [name, timePositions] of TIME_ARGUMENTS) {
+    const statementsByArgumentCount: PreparedStatement[] = [];
     db.function(name, { deterministic: true, varargs: true, safeIntegers: true }, (...values: unknown[]) => {
-      if (places.some((at) => meansNow(values[at] as SqlValue | undefined))) throw dependsOnTime(`${name}()`);
-      plain ??= new Database(":memory:").defaultSafeIntegers();
-      const original = (byCount[values.length] ??= plain.prepare(`SELECT ${name}(${values.map(() => "?").join()})`));
+      if (timePositions.some((at) => meansNow(values[at] as SqlValue | undefined))) throw dependsOnTime(`${name}()`);
+      unmodifiedDb ??= new Database(":memory:").defaultSafeIntegers();
+      const original = (statementsByArgumentCount[values.length] ??= unmodifiedDb.prepare(
+        `SELECT ${name}(${values.map(() => "?").join()})`,
+      ));
       return original.pluck().get(values);
     });
   }

@@ -90,11 +90,11 @@ export class WholeRuns {
   #rows({ keyed, sql, bound, columns }: Plan, { spec, rowsMax, resultBytesMax }: RunRequest): KeyedCells[] {
     const textOf = spec.form === "typed" ? typedCellsText : cellsText;
     const rows: KeyedCells[] = [];
-    const seen = new Map<string, number>();
+    const countsByKey = new Map<string, number>();
     // A row without a key of its own is identified by its cells. Duplicate rows get a running number.
     const unique = (key: string): string => {
-      const count = seen.get(key) ?? 0;
-      seen.set(key, count + 1);
+      const count = countsByKey.get(key) ?? 0;
+      countsByKey.set(key, count + 1);
       return count === 0 ? key : `${key}\n${count}`;
     };
     let bytes = 0;
@@ -119,16 +119,16 @@ export class WholeRuns {
     // Without this statement, the keys of the result rows already are the matches.
     if (keyed.matchesSql === undefined) return [];
     const matches: string[] = [];
-    const sizes = new Map<string, number>();
+    const groupSizes = new Map<string, number>();
     try {
       for (const row of this.#iterate(keyed.matchesSql, bound)) {
         const match = matchText(keyed, row, 0);
         if (matches.push(match) > matchesMax) return undefined;
         if (keyed.unit === "row") continue;
         const group = groupOf(match);
-        const size = (sizes.get(group) ?? 0) + 1;
+        const size = (groupSizes.get(group) ?? 0) + 1;
         if (size > groupRowsMax || isGarbled(group)) return undefined;
-        sizes.set(group, size);
+        groupSizes.set(group, size);
       }
     } catch {
       // An expression has failed on a row that the query itself never reaches, such as one beyond its LIMIT.

@@ -50,7 +50,7 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
   readonly #hasBareErrors: boolean;
   readonly #keepAlive: NodeJS.Timeout;
   /** Undefined once no rows remain to be fetched. */
-  #rows: ClientParts["fetchRows"];
+  #fetchRows: ClientParts["fetchRows"];
   #waiting: string[] = [];
   #waitingLines = 0;
   #waitingBytes = 0;
@@ -62,7 +62,7 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
   /** Resumes the `next` that is waiting for lines. It is set only during such a wait, when the stream is idle. */
   #wake: (() => void) | undefined;
   /** The result of the latest `next`. Each call is chained to it, so that concurrent calls get their lines in order. */
-  #turn: Promise<string | undefined> = Promise.resolve(undefined);
+  #lastRead: Promise<string | undefined> = Promise.resolve(undefined);
   #head: string;
 
   constructor(bounds: ClientBounds, { head, fetchRows, hasBareErrors, isMarked = false, onGone }: ClientParts) {
@@ -70,7 +70,7 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
     this.#bounds = bounds;
     this.#onGone = onGone;
     this.#hasBareErrors = hasBareErrors;
-    this.#rows = fetchRows;
+    this.#fetchRows = fetchRows;
     this.#head = head;
     this.#keepAlive = setInterval(() => {
       if (this.#wake !== undefined) this.push(KEEP_ALIVE, 0, 0);
@@ -79,7 +79,7 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
 
   /** True while rows remain to be fetched. */
   get hasRows(): boolean {
-    return this.#rows !== undefined;
+    return this.#fetchRows !== undefined;
   }
 
   /**
@@ -121,8 +121,8 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
   }
 
   async next(): Promise<IteratorResult<string, void>> {
-    this.#turn = this.#turn.then(() => this.#take());
-    const lines = await this.#turn;
+    this.#lastRead = this.#lastRead.then(() => this.#take());
+    const lines = await this.#lastRead;
     return lines === undefined ? { done: true, value: undefined } : { done: false, value: lines };
   }
 
@@ -163,9 +163,9 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
   }
 
   async #takeRows(): Promise<string | undefined> {
-    const chunk = await this.#rows?.();
+    const chunk = await this.#fetchRows?.();
     if (!this.hasRows) return undefined; // All rows are sent, or the client has left meanwhile.
-    if (chunk === undefined || chunk.isLast) this.#rows = undefined;
+    if (chunk === undefined || chunk.isLast) this.#fetchRows = undefined;
     return chunk?.lines;
   }
 
@@ -181,7 +181,7 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
   #forgetAll(): void {
     this.#head = "";
     this.#waiting = [];
-    this.#rows = undefined;
+    this.#fetchRows = undefined;
   }
 
   #leave(): void {

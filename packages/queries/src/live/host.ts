@@ -64,9 +64,9 @@ export class LiveQueriesHost {
   #hasNewSchema = false;
   /** False while the thread is known to have only dormant queries. */
   #wantsChanges = false;
-  #lastClient = 0;
+  #lastClientNumber = 0;
   /** The number of clients, including those that are still joining. */
-  #clients = 0;
+  #clientCount = 0;
   readonly #slots = new FairShares<ClientSlot>();
   /** True while a batch of keys is scheduled, or is waiting for the thread's reply. */
   #isDispatching = false;
@@ -103,8 +103,8 @@ export class LiveQueriesHost {
    */
   async open(sql: string, params: LiveParams, options: LiveStreamOptions, signal?: AbortSignal): Promise<LiveStream> {
     assertShortSql(sql);
-    const own = options.isRanked === true ? "ranked" : "plain";
-    return this.#join({ sql, params, form: options.isCorrosion === true ? "typed" : own }, options, signal);
+    const nativeForm = options.isRanked === true ? "ranked" : "plain";
+    return this.#join({ sql, params, form: options.isCorrosion === true ? "typed" : nativeForm }, options, signal);
   }
 
   /** Joins a live query by its id. Throws `subscription-unknown` when the query, or its changes since `from`, no longer exist. */
@@ -132,9 +132,9 @@ export class LiveQueriesHost {
     if (this.#isClosed) throw stopping();
     const share = options.share ?? "";
     this.#makeRoom(share);
-    this.#clients++;
+    this.#clientCount++;
     this.#wantsChanges = true;
-    const request: LiveJoin = { kind: "join", query, options, client: ++this.#lastClient };
+    const request: LiveJoin = { kind: "join", query, options, client: ++this.#lastClientNumber };
     const leave = (): void => this.#leave(request.client);
     signal?.addEventListener("abort", leave);
     return new Promise((resolve, reject) => {
@@ -150,7 +150,7 @@ export class LiveQueriesHost {
         signal?.removeEventListener("abort", leave);
         if (reply.kind === "joined" && this.#slots.has(slot)) return resolve(this.#admit(request, reply, slot));
         // Either the join has failed, or the slot went to another caller, in which case `end` has already rejected.
-        this.#clients--;
+        this.#clientCount--;
         this.#slots.delete(slot);
         if (reply.kind === "failed") reject(errorOf(reply.failure));
       });
@@ -184,7 +184,7 @@ export class LiveQueriesHost {
       isMarked: options.isMarked === true,
       fetchRows: hasRows ? async () => this.#fetchRows(client, number) : undefined,
       onGone: () => {
-        this.#clients--;
+        this.#clientCount--;
         this.#slots.delete(slot);
         siblings.delete(client);
         this.#marks.forget(id, client);
@@ -239,7 +239,7 @@ export class LiveQueriesHost {
       // The batch's keys are lost, so the thread is replaced, and every query has to run in full again.
       if (reply.kind === "failed") this.#thread.fail(reply.failure.message);
       // All queries are dormant and no client is joining, so changed keys need not be collected any more.
-      if (reply.kind === "applied" && !reply.isAwake && this.#clients === 0) this.#wantsChanges = false;
+      if (reply.kind === "applied" && !reply.isAwake && this.#clientCount === 0) this.#wantsChanges = false;
       if (!this.#changed.isEmpty) return this.#dispatch();
       this.#isDispatching = false;
       // No keys are pending, so every query that is not in a full run is consistent now.

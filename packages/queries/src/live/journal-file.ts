@@ -28,7 +28,7 @@ export class JournalFile {
     // If the system has no boot id, a random one is used, so that only a cleanly closed journal is trusted.
     const boot = bootId() ?? newDbId();
     try {
-      if (!this.#isComplete(boot)) {
+      if (!this.#openAndVerify(boot)) {
         this.#remove();
         this.#db = new Database(this.#path);
       }
@@ -64,7 +64,7 @@ export class JournalFile {
   }
 
   /** Opens the existing file as `#db`, and returns whether it can be trusted to contain all changes. */
-  #isComplete(boot: string): boolean {
+  #openAndVerify(boot: string): boolean {
     try {
       this.#db = new Database(this.#path, { fileMustExist: true });
       const marked = this.#db.prepare("SELECT 1 FROM mark WHERE file = ? AND boot IN (?, ?)");

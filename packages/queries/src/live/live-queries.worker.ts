@@ -32,10 +32,10 @@ const live = new LiveQueries({
   nowMs: () => systemNow().monotonicMs,
   pause: async () => new Promise((resolve) => setImmediate(resolve)),
   run: async (id, begin) => runs.run(id, subscribers.shareOf(id), begin),
-  onChanges: (all) => {
+  onChanges: (queryChanges) => {
     send({
       kind: "changed",
-      queries: all.map(({ id, run, lines }) => ({ id, run, lines: lines.join(""), count: lines.length })),
+      queries: queryChanges.map(({ id, run, lines }) => ({ id, run, lines: lines.join(""), count: lines.length })),
     });
   },
   onExact: (id) => send({ kind: "exact", id }),

@@ -137,8 +137,8 @@ export class Subscribers {
     return { kind: "joined", id, hash, lines: head, hasRows: true };
   }
 
-  #makeIdleQueriesDormant(wanted: string | undefined): void {
-    for (const [id, { clients }] of this.#uses) if (clients === 0 && id !== wanted) this.#live.makeDormant(id);
+  #makeIdleQueriesDormant(exceptId: string | undefined): void {
+    for (const [id, { clients }] of this.#uses) if (clients === 0 && id !== exceptId) this.#live.makeDormant(id);
   }
 
   #endLater(id: string): NodeJS.Timeout[] {

@@ -27,7 +27,7 @@ export class LiveThread {
   readonly #data: LiveThreadData;
   readonly #listener: LiveThreadListener;
   readonly #pending = new Map<number, (reply: LiveReply) => void>();
-  #requests = 0;
+  #lastRequestNumber = 0;
   /** Set by `close`, to the error for pending requests. The thread's exit is then expected, and causes no warning. */
   #closing: AppError | undefined;
   #worker: Worker | undefined;
@@ -47,14 +47,14 @@ export class LiveThread {
    */
   ask(request: LiveRequest, onReply: (reply: LiveReply) => void): void {
     this.#worker ??= this.#spawn();
-    this.#pending.set(++this.#requests, onReply);
-    this.#worker.postMessage([this.#requests, request]);
+    this.#pending.set(++this.#lastRequestNumber, onReply);
+    this.#worker.postMessage([this.#lastRequestNumber, request]);
   }
 
   /** Like `ask`, but terminates the thread if it does not reply in time. */
   askWithin(withinMs: number, request: LiveRequest, onReply: (reply: LiveReply) => void): void {
     // This is the number that `ask` is about to give the request.
-    const number = this.#requests + 1;
+    const number = this.#lastRequestNumber + 1;
     // Node runs timers before it reads messages, so after a stall the reply may already have arrived.
     const check = (): void => (this.#pending.has(number) ? this.fail(`it was silent for ${withinMs} ms`) : undefined);
     const timer = setTimeout(() => setImmediate(check), withinMs);

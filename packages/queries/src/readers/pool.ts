@@ -107,7 +107,7 @@ export class ReaderPool {
   readonly #turns: Turns;
   /** The idle processes, each with the timer that stops it. The most recently used process comes last. */
   readonly #idle = new Map<Reader, NodeJS.Timeout>();
-  readonly #all = new Set<Reader>();
+  readonly #readers = new Set<Reader>();
   #isClosed = false;
 
   /** `program` is the module that each process runs, which must call `serveQueries`. */
@@ -166,14 +166,14 @@ export class ReaderPool {
   async rehearsing<T>(write: (rehearse: Rehearse) => Promise<T>, requester = THE_AGENT): Promise<T> {
     const { reader, kill, finish } = await this.#begin(WRITE, this.#config.deadlineMs, requester);
     const rehearse: Rehearse = async (statements, withinMs, signal) => {
-      const late = setTimeout(() => kill(tooLate(WRITE, `ran longer than ${withinMs} ms`)), withinMs);
+      const deadlineTimer = setTimeout(() => kill(tooLate(WRITE, `ran longer than ${withinMs} ms`)), withinMs);
       signal.addEventListener("abort", () => kill(signal.reason as AppError));
       try {
         const reply = await reader.ask({ kind: "rehearse", statements });
         assert(reply.kind === "rehearsed", "a reader answers a transaction with its rows");
         return reply.rehearsed;
       } finally {
-        clearTimeout(late);
+        clearTimeout(deadlineTimer);
         // If the process was killed, wait until it has exited and so released its locks.
         await reader.settled();
       }
@@ -189,7 +189,7 @@ export class ReaderPool {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    await Promise.all([...this.#all].map((reader) => reader.end(stopping())));
+    await Promise.all([...this.#readers].map((reader) => reader.end(stopping())));
   }
 
   /**
@@ -256,7 +256,7 @@ export class ReaderPool {
    * against the next query.
    */
   #takeBack(reader: Reader, error: AppError | undefined): void {
-    if (!this.#all.has(reader)) return;
+    if (!this.#readers.has(reader)) return;
     const mustKill = error !== undefined || memoryBytes(reader.pid) > this.#config.memoryBytesMax / 2;
     if (mustKill) void reader.end(error ?? stopping());
     else this.#idle.set(reader, setTimeout(() => this.#endIdle(reader), this.#config.idleMs).unref());
@@ -276,10 +276,10 @@ export class ReaderPool {
     const { rowsMax, rowBytesMax, batchRows, startMs } = this.#config;
     const settings = { path: this.#path, rowsMax, rowBytesMax, batchRows, isForWrites: work === WRITE };
     const reader: Reader = new Reader(this.#program, settings, startMs, () => {
-      this.#all.delete(reader);
+      this.#readers.delete(reader);
       this.#removeFromIdle(reader);
     });
-    this.#all.add(reader);
+    this.#readers.add(reader);
     return reader;
   }
 }
@@ -321,7 +321,7 @@ function tooLarge({ name, ifLarge }: Work, bytesMax: number): AppError {
 
 /** Streams a query's rows. The process is released even if the consumer stops before reading any. */
 function batchesOf(reader: Reader, finish: () => void): AsyncGenerator<string, void, void> {
-  const batches = read(reader, finish);
+  const batches = readBatches(reader, finish);
   let hasBegun = false;
   const next = batches.next.bind(batches);
   const end = batches.return.bind(batches);
@@ -330,14 +330,14 @@ function batchesOf(reader: Reader, finish: () => void): AsyncGenerator<string, v
     return next();
   };
   batches.return = async (value) => {
-    if (!hasBegun) giveBack(reader, finish); // A generator that was never started runs no `finally` block.
+    if (!hasBegun) cancelAndRelease(reader, finish); // A generator that was never started runs no `finally` block.
     hasBegun = true;
     return end(value);
   };
   return batches;
 }
 
-async function* read(reader: Reader, finish: () => void): AsyncGenerator<string, void, void> {
+async function* readBatches(reader: Reader, finish: () => void): AsyncGenerator<string, void, void> {
   let isLast = false;
   try {
     while (!isLast) {
@@ -348,11 +348,11 @@ async function* read(reader: Reader, finish: () => void): AsyncGenerator<string,
     }
   } finally {
     if (isLast) finish();
-    else giveBack(reader, finish);
+    else cancelAndRelease(reader, finish);
   }
 }
 
-function giveBack(reader: Reader, finish: () => void): void {
+function cancelAndRelease(reader: Reader, finish: () => void): void {
   reader.cancel();
   finish();
 }

@@ -17,7 +17,7 @@ export class Reader {
   readonly #process: ChildProcess;
   #pending: { resolve: (reply: ReaderReply) => void; reject: (error: Error) => void } | undefined;
   /** Set once the process is being killed or has exited. `#gone` resolves only when it has really exited. */
-  #ended: AppError | undefined;
+  #exitReason: AppError | undefined;
   readonly #gone: Promise<void>;
   #isGone = false;
   #hasStarted = false;
@@ -50,7 +50,7 @@ export class Reader {
   }
 
   get hasEnded(): boolean {
-    return this.#ended !== undefined;
+    return this.#exitReason !== undefined;
   }
 
   get pid(): number | undefined {
@@ -59,11 +59,11 @@ export class Reader {
 
   /** If the process was killed, waits until it has exited and so released its locks. Otherwise resolves immediately. */
   async settled(): Promise<void> {
-    if (this.#ended !== undefined) await this.#gone;
+    if (this.#exitReason !== undefined) await this.#gone;
   }
 
   async ask(request: ReaderRequest): Promise<ReaderReply> {
-    if (this.#ended !== undefined) throw this.#ended;
+    if (this.#exitReason !== undefined) throw this.#exitReason;
     return new Promise((resolve, reject) => {
       this.#pending = { resolve, reject };
       this.#send(request);
@@ -71,13 +71,13 @@ export class Reader {
   }
 
   cancel(): void {
-    if (this.#ended === undefined) this.#send({ kind: "cancel" });
+    if (this.#exitReason === undefined) this.#send({ kind: "cancel" });
   }
 
   /** Kills the process. Pending and later requests fail with the error of the first call. */
   async end(error: AppError): Promise<void> {
-    this.#ended ??= error;
-    this.#pending?.reject(this.#ended);
+    this.#exitReason ??= error;
+    this.#pending?.reject(this.#exitReason);
     this.#pending = undefined;
     if (this.#isGone) return;
     this.#process.kill("SIGKILL");

@@ -20,7 +20,7 @@ export interface TurnLimits {
 export class Turns {
   readonly #limits: TurnLimits;
   /** The number of running turns of each caller. */
-  readonly #held = new Map<string, number>();
+  readonly #runningTurns = new Map<string, number>();
   /** The waiting work of each caller. A caller moves to the end of the map when one of its turns finishes. */
   readonly #waiting = new Map<string, Set<() => void>>();
 
@@ -30,47 +30,47 @@ export class Turns {
 
   /** Calls `begin` when it is this work's turn, perhaps at once. The returned function ends the turn or the wait. Throws `too-many`. */
   ask(share: string, begin: () => void): () => void {
-    const own = this.#waiting.get(share) ?? new Set();
-    const all = [...this.#waiting.values()].reduce((sum, { size }) => sum + size, 0);
+    const callerQueue = this.#waiting.get(share) ?? new Set();
+    const totalWaiting = [...this.#waiting.values()].reduce((sum, { size }) => sum + size, 0);
     const { queriesQueuedMax } = this.#limits;
-    if (!this.#hasRoom(share) && (own.size >= queriesQueuedMax || all >= 2 * queriesQueuedMax)) {
-      throw new AppError("too-many", `${all} statements are already waiting`, { hint: "Retry more slowly." });
+    if (!this.#hasRoom(share) && (callerQueue.size >= queriesQueuedMax || totalWaiting >= 2 * queriesQueuedMax)) {
+      throw new AppError("too-many", `${totalWaiting} statements are already waiting`, { hint: "Retry more slowly." });
     }
-    this.#waiting.set(share, own.add(begin));
+    this.#waiting.set(share, callerQueue.add(begin));
     this.#serve();
     return () => {
       // Work that is no longer in the queue has begun, so its turn ends. Otherwise, only its wait is cancelled.
-      if (!own.delete(begin)) this.#end(share);
-      else if (own.size === 0) this.#waiting.delete(share);
+      if (!callerQueue.delete(begin)) this.#end(share);
+      else if (callerQueue.size === 0) this.#waiting.delete(share);
     };
   }
 
   #end(share: string): void {
-    const left = (this.#held.get(share) ?? 0) - 1;
-    if (left > 0) this.#held.set(share, left);
-    else this.#held.delete(share);
-    const own = this.#waiting.get(share);
+    const left = (this.#runningTurns.get(share) ?? 0) - 1;
+    if (left > 0) this.#runningTurns.set(share, left);
+    else this.#runningTurns.delete(share);
+    const callerQueue = this.#waiting.get(share);
     // Move the caller to the end of the rotation.
-    if (own !== undefined && this.#waiting.delete(share)) this.#waiting.set(share, own);
+    if (callerQueue !== undefined && this.#waiting.delete(share)) this.#waiting.set(share, callerQueue);
     this.#serve();
   }
 
   #hasRoom(share: string): boolean {
     const { workers, spareWorkers } = this.#limits;
-    const held = [...this.#held.values()].reduce((sum, count) => sum + count, 0);
-    return held < workers + (this.#held.has(share) ? 0 : spareWorkers);
+    const totalRunning = [...this.#runningTurns.values()].reduce((sum, count) => sum + count, 0);
+    return totalRunning < workers + (this.#runningTurns.has(share) ? 0 : spareWorkers);
   }
 
   /** Starts waiting work for as long as there is room. Callers with nothing running go first. */
   #serve(): void {
     for (;;) {
       const ready = [...this.#waiting].filter(([share]) => this.#hasRoom(share));
-      const [share, own] = ready.find(([it]) => !this.#held.has(it)) ?? ready[0] ?? [];
-      const [begin] = own ?? [];
-      if (share === undefined || own === undefined || begin === undefined) return;
-      own.delete(begin);
-      if (own.size === 0) this.#waiting.delete(share);
-      this.#held.set(share, (this.#held.get(share) ?? 0) + 1);
+      const [share, callerQueue] = ready.find(([it]) => !this.#runningTurns.has(it)) ?? ready[0] ?? [];
+      const [begin] = callerQueue ?? [];
+      if (share === undefined || callerQueue === undefined || begin === undefined) return;
+      callerQueue.delete(begin);
+      if (callerQueue.size === 0) this.#waiting.delete(share);
+      this.#runningTurns.set(share, (this.#runningTurns.get(share) ?? 0) + 1);
       begin();
     }
   }

@@ -49,8 +49,8 @@ export function trustOf({ isTlsVerified }: Check): Pick<ConnectionOptions, "reje
  * best address.
  */
 export async function dial({ check, addressesOf, signal }: Attempt, host: string, port: number): Promise<Socket> {
-  const known = addressesOf(host);
-  const addresses = known.length > 0 ? known : [host];
+  const knownIps = addressesOf(host);
+  const addresses = knownIps.length > 0 ? knownIps : [host];
   // With a short timeout, shorten the stagger so that every address is tried within the timeout's first half.
   const pauseMs = Math.min(NEXT_ADDRESS_AFTER_MS, check.timeoutMs / (2 * addresses.length));
   const sockets: Socket[] = [];

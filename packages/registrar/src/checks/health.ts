@@ -95,11 +95,11 @@ export class HealthChecks {
 
   /** Returns a warning for each check of this source that has the same id as an earlier check. */
   sharedIds(source: SourceName): string[] {
-    const owners = new Map<string, string>();
+    const serviceIdByCheckId = new Map<string, string>();
     return this.checks().flatMap(({ source: checkSource, serviceId, running: { check } }) => {
       if (checkSource === "docker") return [];
-      const firstServiceId = owners.get(check.id);
-      if (firstServiceId === undefined) owners.set(check.id, serviceId);
+      const firstServiceId = serviceIdByCheckId.get(check.id);
+      if (firstServiceId === undefined) serviceIdByCheckId.set(check.id, serviceId);
       if (firstServiceId === undefined || checkSource !== source) return [];
       const both = `${nameOf(firstServiceId)} and ${nameOf(serviceId)}`;
       return [`${both} both have the check ${check.id}, so a report counts for both: give each its own id`];
@@ -112,10 +112,11 @@ export class HealthChecks {
    */
   follow(source: SourceName, listing: Listing): void {
     if (this.#isStopped) return;
-    const before = this.#listings.get(source);
+    const previousListing = this.#listings.get(source);
     this.#listings.set(source, listing);
     const wanted = new Map(wantedBy(source, listing).map((it) => [keyOf(source, it.serviceId, it.check), it]));
-    let isChanged = before === undefined || !isDeepStrictEqual(before.maintenance, listing.maintenance);
+    let isChanged =
+      previousListing === undefined || !isDeepStrictEqual(previousListing.maintenance, listing.maintenance);
     for (const [key, { source: owner, running }] of this.#watched) {
       if (owner !== source || wanted.has(key)) continue;
       running.stop();
@@ -125,11 +126,11 @@ export class HealthChecks {
     // Drop the saved TTL states of this source's removed checks. Each key is a JSON array that starts with the source.
     this.#options.reports.forget((key) => key.startsWith(`["${source}"`) && !wanted.has(key));
     for (const [key, it] of wanted) {
-      const known = this.#watched.get(key)?.running;
-      if (isDeepStrictEqual([known?.check, known?.address], [it.check, it.address])) continue;
-      known?.stop();
-      const isFirstListing = before === undefined;
-      const replaced = isDeepStrictEqual(known?.address, it.address) ? known : undefined;
+      const existingCheck = this.#watched.get(key)?.running;
+      if (isDeepStrictEqual([existingCheck?.check, existingCheck?.address], [it.check, it.address])) continue;
+      existingCheck?.stop();
+      const isFirstListing = previousListing === undefined;
+      const replaced = isDeepStrictEqual(existingCheck?.address, it.address) ? existingCheck : undefined;
       this.#start(source, it, isFirstListing, replaced);
       isChanged = true;
     }
@@ -138,15 +139,15 @@ export class HealthChecks {
 
   /** Applies a service's update to the TTL checks with this id. Returns false if there is no such check. */
   report(id: string, { status, output }: Result): boolean {
-    const named = [...this.#watched].filter(
+    const ttlChecks = [...this.#watched].filter(
       ([, { running }]) => running.check.id === id && running.check.kind === "ttl",
     );
-    for (const [key, { running }] of named) {
+    for (const [key, { running }] of ttlChecks) {
       const result = { status, output: output.slice(0, running.check.outputCharsMax) };
       this.#options.reports.take(key, result, running.check.intervalMs);
       running.report(result);
     }
-    return named.length > 0;
+    return ttlChecks.length > 0;
   }
 
   /** Waits, for a few seconds at most, until every check that may apply to this source's services has a result. */
@@ -156,12 +157,12 @@ export class HealthChecks {
     const areSourcesListed = (): boolean =>
       [...this.#options.earlier.keys()].every((name) => name === "docker" || this.#listings.has(name));
     const mayApply = (it: WatchedCheck): boolean => it.source === source || it.isSeparate;
-    const isKnown = (): boolean =>
+    const hasAllResults = (): boolean =>
       areSourcesListed() && this.checks().every((it) => it.running.hasResult || !mayApply(it));
-    const late = new AbortController();
-    const timer = setTimeout(() => late.abort(), FIRST_RESULTS_WITHIN_MS);
-    const signal = AbortSignal.any([stop, late.signal]);
-    while (!isKnown() && !signal.aborted) await once(this.#events, "changed", { signal }).catch(() => undefined);
+    const timeout = new AbortController();
+    const timer = setTimeout(() => timeout.abort(), FIRST_RESULTS_WITHIN_MS);
+    const signal = AbortSignal.any([stop, timeout.signal]);
+    while (!hasAllResults() && !signal.aborted) await once(this.#events, "changed", { signal }).catch(() => undefined);
     clearTimeout(timer);
   }
 

@@ -40,8 +40,10 @@ interface CheckRequest {
 
 export async function probeHttp(attempt: Attempt, target: string): Promise<Result> {
   const { check } = attempt;
-  const own = Object.entries(check.headers).map(([name, values]) => [name.toLowerCase(), values.join(", ")] as const);
-  const headers = { ...USUAL_HEADERS, ...Object.fromEntries(own) };
+  const checkHeaders = Object.entries(check.headers).map(
+    ([name, values]) => [name.toLowerCase(), values.join(", ")] as const,
+  );
+  const headers = { ...USUAL_HEADERS, ...Object.fromEntries(checkHeaders) };
   let checkRequest: CheckRequest = { url: new URL(target), method: check.method, headers, body: check.body };
   for (let count = 0; count < REQUESTS_MAX; count++) {
     const { code, phrase, location, body } = await ask(attempt, checkRequest);
@@ -50,11 +52,15 @@ export async function probeHttp(attempt: Attempt, target: string): Promise<Resul
       checkRequest = redirected(checkRequest, code, location);
       continue;
     }
-    const line = `${code} ${phrase}`.trim();
-    if (code >= 200 && code < (check.redirects === "pass" ? 400 : 300)) return { status: "passing", output: line };
+    const statusLine = `${code} ${phrase}`.trim();
+    if (code >= 200 && code < (check.redirects === "pass" ? 400 : 300))
+      return { status: "passing", output: statusLine };
     const text = body === undefined ? "" : await beginningOf(body, check.outputCharsMax);
     // As in Consul, 429 (Too Many Requests) is only a warning.
-    return { status: code === 429 ? "warning" : "critical", output: text === "" ? line : `${line} Output: ${text}` };
+    return {
+      status: code === 429 ? "warning" : "critical",
+      output: text === "" ? statusLine : `${statusLine} Output: ${text}`,
+    };
   }
   return { status: "critical", output: `stopped after ${REQUESTS_MAX} redirects` };
 }

@@ -15,17 +15,17 @@ import type { Result } from "./tally.js";
 /** `serviceAddress` is used if the check names only a path, or no target at all. */
 export async function probe(
   check: Check,
-  own: Address,
+  serviceAddress: Address,
   addressesOf: AddressLookup,
   stop: AbortSignal,
 ): Promise<Result> {
-  const over = new AbortController();
-  setMaxListeners(Infinity, over.signal); // Each socket adds a listener, and redirects can open many sockets.
-  const end = (): void => over.abort();
-  const timer = new LongTimer(end, check.timeoutMs);
-  stop.addEventListener("abort", end);
-  const ownAddress = formatAddress(own.host, own.port);
-  const target = check.target.startsWith("/") ? `http://${ownAddress}${check.target}` : check.target || ownAddress;
+  const probeOver = new AbortController();
+  setMaxListeners(Infinity, probeOver.signal); // Each socket adds a listener, and redirects can open many sockets.
+  const closeConnections = (): void => probeOver.abort();
+  const timer = new LongTimer(closeConnections, check.timeoutMs);
+  stop.addEventListener("abort", closeConnections);
+  const hostAndPort = formatAddress(serviceAddress.host, serviceAddress.port);
+  const target = check.target.startsWith("/") ? `http://${hostAndPort}${check.target}` : check.target || hostAndPort;
   const withTitle = ({ status, output }: Result): Result => ({
     status,
     output: `${titleOf(check, target)}: ${output}`.slice(0, check.outputCharsMax),
@@ -34,14 +34,14 @@ export async function probe(
     let run = probeTcp;
     if (check.kind === "http") run = probeHttp;
     else if (check.kind === "grpc") run = probeGrpc;
-    return withTitle(await run({ check, addressesOf, signal: over.signal }, target));
+    return withTitle(await run({ check, addressesOf, signal: probeOver.signal }, target));
   } catch (thrown) {
-    const output = over.signal.aborted ? `no answer within ${check.timeoutMs / 1000} s` : reasonOf(thrown);
+    const output = probeOver.signal.aborted ? `no answer within ${check.timeoutMs / 1000} s` : reasonOf(thrown);
     return withTitle({ status: "critical", output });
   } finally {
     timer.cancel();
-    stop.removeEventListener("abort", end);
-    end();
+    stop.removeEventListener("abort", closeConnections);
+    closeConnections();
   }
 }
 

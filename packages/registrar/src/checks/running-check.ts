@@ -52,9 +52,9 @@ export class RunningCheck {
   #tally: Tally;
   #hasResult: boolean;
   /** The timer for the next probe, or for the expiry of a TTL check. */
-  #next: LongTimer | undefined;
+  #nextTimer: LongTimer | undefined;
   /** Runs while the check is critical, and calls `onGivenUp` after `removeAfterMs`. */
-  #givingUp: LongTimer | undefined;
+  #giveUpTimer: LongTimer | undefined;
 
   constructor(
     { check, address, isImplied }: CheckTarget,
@@ -86,15 +86,15 @@ export class RunningCheck {
 
   /** Applies a service's update to a TTL check, and restarts the TTL. */
   report(result: Result): void {
-    this.#next?.cancel();
+    this.#nextTimer?.cancel();
     if (result.status !== "critical") this.#later(() => this.report(EXPIRED), this.check.intervalMs);
     this.#update({ ...this.#tally, ...result }, true);
   }
 
   stop(): void {
     this.#stopped.abort();
-    this.#next?.cancel();
-    this.#givingUp?.cancel();
+    this.#nextTimer?.cancel();
+    this.#giveUpTimer?.cancel();
   }
 
   #update(tally: Tally, hasResult: boolean): void {
@@ -105,10 +105,10 @@ export class RunningCheck {
     this.#tally = tally;
     this.#hasResult = hasResult;
     if (tally.status !== "critical") {
-      this.#givingUp?.cancel();
-      this.#givingUp = undefined;
+      this.#giveUpTimer?.cancel();
+      this.#giveUpTimer = undefined;
     } else if (this.check.removeAfterMs !== undefined)
-      this.#givingUp ??= new LongTimer(this.#events.onGivenUp, this.check.removeAfterMs);
+      this.#giveUpTimer ??= new LongTimer(this.#events.onGivenUp, this.check.removeAfterMs);
     if (isChanged) this.#events.onChanged();
   }
 
@@ -117,18 +117,26 @@ export class RunningCheck {
    * left, and its first success cancels the rest. `retries` is the number of failures that may still be discarded.
    */
   async #probe(quickTries: number, retries = 0): Promise<void> {
-    const own = { ...this.address, host: this.address.host || this.#worker.host };
-    const result = await probe(this.check, own, addressLookupFor(this.#worker, this.#isImplied), this.#stopped.signal);
+    const serviceAddress = { ...this.address, host: this.address.host || this.#worker.host };
+    const result = await probe(
+      this.check,
+      serviceAddress,
+      addressLookupFor(this.#worker, this.#isImplied),
+      this.#stopped.signal,
+    );
     if (this.#stopped.signal.aborted) return;
     if (result.status === "critical" && retries > 0)
       return this.#later(() => void this.#probe(quickTries, retries - 1), STARTING_EVERY_MS);
-    const left = result.status === "critical" ? quickTries - 1 : 0;
-    this.#later(() => void this.#probe(left), Math.min(this.check.intervalMs, left > 0 ? STARTING_EVERY_MS : Infinity));
+    const quickTriesLeft = result.status === "critical" ? quickTries - 1 : 0;
+    this.#later(
+      () => void this.#probe(quickTriesLeft),
+      Math.min(this.check.intervalMs, quickTriesLeft > 0 ? STARTING_EVERY_MS : Infinity),
+    );
     this.#update(addResult(this.check, this.#tally, result), true);
   }
 
   #later(work: () => void, afterMs: number): void {
-    this.#next?.cancel();
-    this.#next = new LongTimer(work, afterMs);
+    this.#nextTimer?.cancel();
+    this.#nextTimer = new LongTimer(work, afterMs);
   }
 }

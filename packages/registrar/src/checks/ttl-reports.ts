@@ -25,7 +25,7 @@ export class TtlReports {
   readonly #reports: Map<string, Report>;
   readonly #say: Say;
   /** Set for as long as there are unsaved changes. */
-  #saving: NodeJS.Timeout | undefined;
+  #saveTimer: NodeJS.Timeout | undefined;
   /** Whether the last save failed, so that a series of failures is logged only once. */
   #hasFailed = false;
 
@@ -67,9 +67,9 @@ export class TtlReports {
 
   /** Writes what is not yet on disk. */
   save(): void {
-    if (this.#saving === undefined) return;
-    clearTimeout(this.#saving);
-    this.#saving = undefined;
+    if (this.#saveTimer === undefined) return;
+    clearTimeout(this.#saveTimer);
+    this.#saveTimer = undefined;
     try {
       this.#file.write({ boot: this.#boot, reports: [...this.#reports] });
       this.#hasFailed = false;
@@ -80,6 +80,6 @@ export class TtlReports {
   }
 
   #saveSoon(): void {
-    this.#saving ??= setTimeout(() => this.save(), SAVE_AFTER_MS);
+    this.#saveTimer ??= setTimeout(() => this.save(), SAVE_AFTER_MS);
   }
 }

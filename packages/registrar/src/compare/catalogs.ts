@@ -20,7 +20,8 @@ import { blindRegistrar, type Entry, entryShape, nodeShape, unsupportedFieldDiff
 /** A Consul agent accepts 200 connections from one address, and other clients on this host need some of them. */
 const READS_AT_ONCE_MAX = 8;
 /** Selects what each worker's registrar for Consul has reported with its lease, unless that lease has expired. */
-const REPORTS = "SELECT worker, report FROM _patina_rows__patina_registrars WHERE source = 'consul' AND NOT lapsed";
+const REGISTRAR_REPORTS_SQL =
+  "SELECT worker, report FROM _patina_rows__patina_registrars WHERE source = 'consul' AND NOT lapsed";
 
 const namesShape = z.record(z.string(), z.unknown());
 const entriesShape = z.array(entryShape);
@@ -73,11 +74,11 @@ export async function assertMayRead(consul: ConsulApi, only: readonly string[]):
  * for `withinMs`.
  */
 export async function compareCatalogs(pair: Pair, only: readonly string[], withinMs: number): Promise<Compared> {
-  const named = only.length === 0 ? undefined : new Set(only.map((name) => name.toLowerCase()));
+  const requestedServices = only.length === 0 ? undefined : new Set(only.map((name) => name.toLowerCase()));
   const datacenter = new Datacenter(pair.consul, pair.datacenter);
   const isAccepted = (it: Difference): boolean => pair.accept.some((pattern) => isNamedBy(pattern, it));
   // The first round reads the requested services, and each later round reads only those that still differ.
-  let wanted = named;
+  let wanted = requestedServices;
   const keyOf = ({ service, node, id, field }: Difference): string => JSON.stringify([service, node, id, field]);
   const { uncarried, ...found } = await persistentFindings<Round>(
     {
@@ -95,30 +96,36 @@ export async function compareCatalogs(pair: Pair, only: readonly string[], withi
     },
     withinMs,
   );
-  const reports = (await pair.region?.query(REPORTS))?.rows ?? [];
-  const all = [
+  const reports = (await pair.region?.query(REGISTRAR_REPORTS_SQL))?.rows ?? [];
+  const allDifferences = [
     ...found.differences,
     ...uncarried,
-    ...(await datacenter.unsupported(named)),
+    ...(await datacenter.unsupported(requestedServices)),
     ...reports.flatMap(([worker, report]) => blindRegistrar(String(worker), reportIn(String(report)).problems)),
   ];
-  return { ...found, differences: all.filter((it) => !isAccepted(it)), accepted: all.filter(isAccepted) };
+  return {
+    ...found,
+    differences: allDifferences.filter((it) => !isAccepted(it)),
+    accepted: allDifferences.filter(isAccepted),
+  };
 }
 
 /** Reads and compares both sides once. `wanted` has service names in lower case, or is undefined for all services. */
 async function compareOnce(pair: Pair, atConsul: Read, wanted: ReadonlySet<string> | undefined): Promise<Round> {
   const { region } = pair;
-  const [listed, all, workers] = await Promise.all([
+  const [consulEntries, patinaEntries, workers] = await Promise.all([
     entriesAt(atConsul, wanted),
     region === undefined ? [] : entriesAt(readerOf(region), wanted),
     region?.call(API.listWorkers, { query: { details: true } }),
   ]);
   // `theirs` and `ours` are the entries of Consul and of Patina that are compared. `isPlain` leaves out the proxies and
   // gateways of Consul's service mesh.
-  const theirs = listed.filter(({ Service }) => isPlain(Service));
+  const theirs = consulEntries.filter(({ Service }) => isPlain(Service));
   const nodes = pair.isOfConsulNodes ? await atConsul("/v1/catalog/nodes", z.array(nodeShape), "nodes") : undefined;
-  const known = new Set(nodes?.flatMap(namesOf));
-  const ours = all.filter(({ Node }) => nodes === undefined || namesOf(Node).some((name) => known.has(name)));
+  const consulHosts = new Set(nodes?.flatMap(namesOf));
+  const ours = patinaEntries.filter(
+    ({ Node }) => nodes === undefined || namesOf(Node).some((name) => consulHosts.has(name)),
+  );
   const ips = await ipsOfNames(ours, new Set(theirs.map(hostOf)));
   const inConsul = theirs.map((it) => instanceOf(it, hostOf(it)));
   const inPatina = ours.map((it) => instanceOf(it, ips.get(hostOf(it)) ?? hostOf(it)));
@@ -128,7 +135,7 @@ async function compareOnce(pair: Pair, atConsul: Read, wanted: ReadonlySet<strin
     unknown: [...(wanted ?? [])].filter((name) => !services.has(name)),
     instances: inConsul.filter(({ failure }) => failure === undefined).length,
     differences: differencesOf(inConsul, inPatina, workers && (workers.details ?? [])),
-    uncarried: unsupportedFieldDifferences(listed, workers?.region),
+    uncarried: unsupportedFieldDifferences(consulEntries, workers?.region),
   };
 }
 

@@ -68,22 +68,22 @@ export function differencesOf(
       if (ours !== undefined && unpaired.delete(ours)) partners.set(theirs, ours);
     }
   }
-  const ofConsul = consul.flatMap((theirs) => {
+  const consulDifferences = consul.flatMap((theirs) => {
     const ours = partners.get(theirs);
-    if (ours !== undefined) return between(theirs, ours);
+    if (ours !== undefined) return pairDifferences(theirs, ours);
     // Report a missing instance even if it is failing, because it would still be missing once it recovers. The
     // exception is a node that is down, since Consul keeps listing terminated nodes for days.
     if (theirs.isNodeDown) return [];
     return differing(theirs, "passing", [statusOf(theirs), "absent"], whyAbsent(theirs, workers));
   });
-  const nodes = new Map(consul.map(({ service, id, node }) => [`${service} ${id}`, node]));
-  const ofPatina = [...unpaired].flatMap((it) => {
+  const consulNodes = new Map(consul.map(({ service, id, node }) => [`${service} ${id}`, node]));
+  const extrasInPatina = [...unpaired].flatMap((it) => {
     if (!isUsed(it)) return [];
     const status = statusOf(it);
-    const reason = it.failure?.text ?? whyExtra(nodes.get(`${it.service} ${it.id}`));
+    const reason = it.failure?.text ?? whyExtra(consulNodes.get(`${it.service} ${it.id}`));
     return differing(it, "passing", ["absent", status], reason);
   });
-  return [...ofConsul, ...ofPatina, ...otherSpellings(patina.filter(isUsed))];
+  return [...consulDifferences, ...extrasInPatina, ...otherSpellings(patina.filter(isUsed))];
 }
 
 /** A final `*` in the pattern stands for any text. */
@@ -106,10 +106,11 @@ function isUsed(instance: Instance): boolean {
  */
 function otherSpellings(patina: readonly Instance[]): Difference[] {
   // Each service's reference spelling is the one that sorts last, which favours lower case.
-  const usual = new Map<string, string>();
-  for (const { service, spelling } of patina) if (spelling > (usual.get(service) ?? "")) usual.set(service, spelling);
+  const referenceSpellings = new Map<string, string>();
+  for (const { service, spelling } of patina)
+    if (spelling > (referenceSpellings.get(service) ?? "")) referenceSpellings.set(service, spelling);
   const why = "Patina keeps names apart that differ in case: register all instances with one spelling";
-  return patina.flatMap((it) => differing(it, "name", [usual.get(it.service) ?? "", it.spelling], why));
+  return patina.flatMap((it) => differing(it, "name", [referenceSpellings.get(it.service) ?? "", it.spelling], why));
 }
 
 function healthDifferences(theirs: Instance, ours: Instance): Difference[] {
@@ -138,7 +139,7 @@ function metaDifferences(theirs: Instance, ours: Instance): Difference[] {
 }
 
 /** Failing instances are compared too, since they get traffic once they recover. */
-function between(theirs: Instance, ours: Instance): Difference[] {
+function pairDifferences(theirs: Instance, ours: Instance): Difference[] {
   const whyTags = `Consul's catalog may override them (enable_tag_override), or ${NOT_FOLLOWED}`;
   const whyAddress = "its worker advertises another address than Consul's node: give the registrar --address";
   return [

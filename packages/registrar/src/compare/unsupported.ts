@@ -57,21 +57,22 @@ function unsupported(name: string, reason: string, more: Partial<Difference> = {
  * key `region`.
  */
 export function unsupportedFieldDifferences(entries: readonly Entry[], region: string | undefined): Difference[] {
-  const all = entries.flatMap(({ Node, Service, Checks }) => {
+  const differences = entries.flatMap(({ Node, Service, Checks }) => {
     const service = Service.Service.toLowerCase();
     const node = Node.Node;
     // A proxy or gateway is left out as a whole, so its other fields do not matter.
-    const own = unsupportedFieldsIn("service", Service.Kind === "" ? Service : { Kind: Service.Kind });
-    const ofService = [...own, ...Checks.flatMap((it) => unsupportedFieldsIn("check", it))].map(({ field, key, why }) =>
-      unsupported(`${field}:${service}${key === undefined ? "" : `:${key}`}`, why, { service, node, id: Service.ID }),
+    const serviceFields = unsupportedFieldsIn("service", Service.Kind === "" ? Service : { Kind: Service.Kind });
+    const serviceDifferences = [...serviceFields, ...Checks.flatMap((it) => unsupportedFieldsIn("check", it))].map(
+      ({ field, key, why }) =>
+        unsupported(`${field}:${service}${key === undefined ? "" : `:${key}`}`, why, { service, node, id: Service.ID }),
     );
     // Patina's nodes have the metadata key `region` too, so that key is not lost if its value is the same.
-    const ofNode = unsupportedFieldsIn("node", Node)
+    const nodeDifferences = unsupportedFieldsIn("node", Node)
       .filter(({ field, key }) => !(field === "Meta" && key === "region" && Node.Meta?.[key] === region))
       .map(({ field, key, why }) => unsupported(`Node${field}:${key ?? node}`, `set on ${node}, but ${why}`, { node }));
-    return [...ofService, ...ofNode];
+    return [...serviceDifferences, ...nodeDifferences];
   });
-  return [...new Map(all.map((it) => [it.name, it])).values()];
+  return [...new Map(differences.map((it) => [it.name, it])).values()];
 }
 
 /**
@@ -91,9 +92,12 @@ export function preparedQueries(
 }
 
 /** Reports each namespace or partition other than the default. */
-export function otherSpaces(kind: "namespace" | "partition", all: readonly { readonly Name: string }[]): Difference[] {
+export function otherSpaces(
+  kind: "namespace" | "partition",
+  spaces: readonly { readonly Name: string }[],
+): Difference[] {
   const why = `Patina has only the default ${kind}, so this one was not compared`;
-  return all.flatMap(({ Name }) => (Name === "default" ? [] : unsupported(`${kind}:${Name}`, why)));
+  return spaces.flatMap(({ Name }) => (Name === "default" ? [] : unsupported(`${kind}:${Name}`, why)));
 }
 
 /** Reports a list that Consul's ACLs may have filtered. */

@@ -23,7 +23,7 @@ export function localChecks(health: HealthChecks, node: string): ListedCheck[] {
       const Name = check.name || (serviceId === WHOLE_WORKER ? check.id : listed.Name);
       return { ...listed, Name, Notes: check.notes, Output: result.output, Type: check.kind };
     });
-  const maintained = [WHOLE_WORKER, ...services.keys()].flatMap((id) => {
+  const maintenanceChecks = [WHOLE_WORKER, ...services.keys()].flatMap((id) => {
     // This is the reason for maintenance mode, or undefined if the mode is off.
     const Notes = health.maintenanceOf(id);
     const [checkId, noun] =
@@ -31,5 +31,5 @@ export function localChecks(health: HealthChecks, node: string): ListedCheck[] {
     const listed = checkOf(node, checkId, "critical", services.get(id));
     return Notes === undefined ? [] : [{ ...listed, Name: `${noun} Maintenance Mode`, Notes, Type: "maintenance" }];
   });
-  return [...checks, ...maintained];
+  return [...checks, ...maintenanceChecks];
 }

@@ -27,10 +27,10 @@ const NO_DEFINITION = {
 };
 
 export function addLocalReads(app: Hono, health: HealthChecks, self: Self): void {
-  const shown = (service: DiscoveredService): object => ({ ...registered(service), Datacenter: self.datacenter });
+  const serviceJson = (service: DiscoveredService): object => ({ ...registered(service), Datacenter: self.datacenter });
   route(app, "GET", "/v1/agent/services", (c) => {
     refuse(c, "filter", "Filter the whole list yourself, or ask /v1/catalog/ or /v1/health/");
-    return json(c, Object.fromEntries(localServices(health).map((it) => [it.id, shown(it)])));
+    return json(c, Object.fromEntries(localServices(health).map((it) => [it.id, serviceJson(it)])));
   });
   route(app, "GET", "/v1/agent/checks", (c) => {
     refuse(c, "filter", "Filter the whole list yourself");
@@ -40,7 +40,10 @@ export function addLocalReads(app: Hono, health: HealthChecks, self: Self): void
     refuse(c, "hash", "Wait for changes at /v1/health/service/NAME");
     const service = localServices(health).find(({ id }) => id === c.req.param("id"));
     if (service === undefined) throw new ConsulError(404, `unknown service ID: ${c.req.param("id")}`);
-    return json(c, { ...shown(service), ContentHash: (hash32(JSON.stringify(shown(service)), 0) >>> 0).toString(16) });
+    return json(c, {
+      ...serviceJson(service),
+      ContentHash: (hash32(JSON.stringify(serviceJson(service)), 0) >>> 0).toString(16),
+    });
   });
   // Add one health route that selects a service by its id, and one that selects all services with a name.
   for (const [by, field] of [
@@ -49,13 +52,15 @@ export function addLocalReads(app: Hono, health: HealthChecks, self: Self): void
   ] as const) {
     route(app, "GET", `/v1/agent/health/service/${by}/:wanted{.+}`, (c) => {
       const wanted = c.req.param("wanted");
-      const all = localChecks(health, self.node);
+      const allChecks = localChecks(health, self.node);
       const found = localServices(health)
         .filter((service) => service[field] === wanted)
         .map((service) => {
-          const own = all.filter(({ ServiceID }) => ServiceID === service.id || ServiceID === WHOLE_WORKER);
-          const Checks = own.map((check) => ({ ...check, Definition: NO_DEFINITION }));
-          return { AggregatedStatus: worstOf(Checks.map(statusOf)), Service: shown(service), Checks };
+          const applicableChecks = allChecks.filter(
+            ({ ServiceID }) => ServiceID === service.id || ServiceID === WHOLE_WORKER,
+          );
+          const Checks = applicableChecks.map((check) => ({ ...check, Definition: NO_DEFINITION }));
+          return { AggregatedStatus: worstOf(Checks.map(statusOf)), Service: serviceJson(service), Checks };
         });
       if (found.length === 0) throw new ConsulError(404, `No service of this worker has the ${by} ${wanted}`);
       return healthAnswer(c, worstOf(found.map((it) => it.AggregatedStatus)), by === "id" ? found[0] : found);

@@ -65,7 +65,7 @@ function addChanges(app: Hono, { registrations, health, onChanged, untilListed }
       await untilListed();
       return empty();
     });
-  const has = (id: string): boolean => localServices(health).some((it) => it.id === id);
+  const hasService = (id: string): boolean => localServices(health).some((it) => it.id === id);
   put("service/register", async (c) => {
     const { service, unfollowed } = readService(await bodyOf(c), "request");
     registrations.register(
@@ -76,24 +76,25 @@ function addChanges(app: Hono, { registrations, health, onChanged, untilListed }
   });
   put("service/deregister/:id{.+}", (_, id) => {
     if (registrations.deregister(id)) return;
-    throw has(id)
+    throw hasService(id)
       ? new ConsulError(400, `Service "${id}" is defined in a file. Remove it there.`)
-      : unknown("service", id);
+      : unknownIdError("service", id);
   });
   put("service/maintenance/:id{.+}", (c, id) => {
     const reason = reasonIn(c, "service");
     // Maintenance mode can still be turned off for a service that no longer exists.
-    if (!has(id) && health.maintenanceOf(id) === undefined) throw unknown("service", id);
+    if (!hasService(id) && health.maintenanceOf(id) === undefined) throw unknownIdError("service", id);
     registrations.maintain(id, reason);
   });
   put("maintenance", (c) => registrations.maintain(WHOLE_WORKER, reasonIn(c, "node")));
   put("check/register", async (c) => {
     const check = readSeparateCheck(await bodyOf(c), "request");
-    if (check.serviceId !== WHOLE_WORKER && !has(check.serviceId)) throw unknown("service", check.serviceId);
+    if (check.serviceId !== WHOLE_WORKER && !hasService(check.serviceId))
+      throw unknownIdError("service", check.serviceId);
     registrations.registerCheck({ ...check, unfollowed: [...check.unfollowed, ...ignoredScopes(c)] });
   });
   put("check/deregister/:id{.+}", (_, id) => {
-    if (!registrations.deregisterCheck(id)) throw unknown("check", id);
+    if (!registrations.deregisterCheck(id)) throw unknownIdError("check", id);
   });
 }
 
@@ -103,13 +104,14 @@ function ignoredScopes({ req }: Context): string[] {
 }
 
 function addTtlUpdates(app: Hono, { health, untilListed }: Parts): void {
-  const report = async (c: Context, sent: unknown, output: unknown): Promise<Response> => {
+  const report = async (c: Context, sentStatus: unknown, output: unknown): Promise<Response> => {
     const id = c.req.param("id") ?? "";
-    const status = CHECK_STATUSES.find((known) => known === sent);
-    if (status === undefined) throw new ConsulError(400, `Invalid check status: '${String(sent)}'`);
+    const status = CHECK_STATUSES.find((known) => known === sentStatus);
+    if (status === undefined) throw new ConsulError(400, `Invalid check status: '${String(sentStatus)}'`);
     // Most updates only repeat the current status, and need not wait for a row to be written.
     const isChange = health.checks().some(({ running }) => running.check.id === id && running.result.status !== status);
-    if (!health.report(id, { status, output: typeof output === "string" ? output : "" })) throw unknown("check", id);
+    if (!health.report(id, { status, output: typeof output === "string" ? output : "" }))
+      throw unknownIdError("check", id);
     if (isChange) await untilListed();
     return empty();
   };
@@ -127,11 +129,11 @@ function reasonIn({ req }: Context, noun: "service" | "node"): string | undefine
   if (enable === undefined) throw new ConsulError(400, "Missing value for enable");
   if (/^(0|f|false)$/i.test(enable)) return undefined;
   if (!/^(1|t|true)$/i.test(enable)) throw new ConsulError(400, `Invalid value for enable: "${enable}"`);
-  const usual = `Maintenance mode is enabled for this ${noun}, but no reason was provided. This is a default message.`;
-  return req.query("reason")?.slice(0, REASON_CHARS_MAX) || usual;
+  const defaultReason = `Maintenance mode is enabled for this ${noun}, but no reason was provided. This is a default message.`;
+  return req.query("reason")?.slice(0, REASON_CHARS_MAX) || defaultReason;
 }
 
-function unknown(noun: string, id: string): ConsulError {
+function unknownIdError(noun: string, id: string): ConsulError {
   return new ConsulError(
     404,
     `Unknown ${noun} ID "${id}". Ensure that the ${noun} ID is passed, not the ${noun} name.`,

@@ -55,10 +55,10 @@ export class Registrations {
   register(service: Service & Reported, replacesChecks: boolean): void {
     const others = this.#services.filter(({ id }) => id !== service.id);
     if (others.length >= SERVICES_MAX) throw new AppError("too-many", `this worker has ${SERVICES_MAX} services`);
-    const taken = service.checks.flatMap(({ id }) =>
-      takenFrom(this.#additions.checks, { id, serviceId: service.id }).map((text) => `check ${id}: ${text}`),
+    const takeoverWarnings = service.checks.flatMap(({ id }) =>
+      takeoverWarningsFor(this.#additions.checks, { id, serviceId: service.id }).map((text) => `check ${id}: ${text}`),
     );
-    this.#setServices([...others, { ...service, unfollowed: [...(service.unfollowed ?? []), ...taken] }]);
+    this.#setServices([...others, { ...service, unfollowed: [...(service.unfollowed ?? []), ...takeoverWarnings] }]);
     // Even without `replacesChecks`, a separate check is replaced if one of the service's new checks has its id.
     const isReplaced = ({ serviceId, check }: SeparateCheck): boolean =>
       (replacesChecks && serviceId === service.id) || service.checks.some(({ id }) => id === check.id);
@@ -82,17 +82,24 @@ export class Registrations {
     const others = this.#additions.checks.filter(({ check }) => check.id !== added.check.id);
     if (others.length >= SEPARATE_CHECKS_MAX)
       throw new AppError("too-many", `this worker has ${SEPARATE_CHECKS_MAX} checks outside services`);
-    const inside = this.#services.flatMap(({ id, checks }) => checks.map((check) => ({ serviceId: id, check })));
-    const taken = takenFrom([...this.#additions.checks, ...inside], { id: added.check.id, serviceId: added.serviceId });
-    this.#updateAdditions({ checks: [...others, { ...added, unfollowed: [...(added.unfollowed ?? []), ...taken] }] });
-    this.#dropOwnCheck(added.check.id);
+    const checksInServices = this.#services.flatMap(({ id, checks }) =>
+      checks.map((check) => ({ serviceId: id, check })),
+    );
+    const takeoverWarnings = takeoverWarningsFor([...this.#additions.checks, ...checksInServices], {
+      id: added.check.id,
+      serviceId: added.serviceId,
+    });
+    this.#updateAdditions({
+      checks: [...others, { ...added, unfollowed: [...(added.unfollowed ?? []), ...takeoverWarnings] }],
+    });
+    this.#dropCheckInService(added.check.id);
   }
 
   /** Removes a check, whether it is separate or inside a service. Returns false if the id is unknown. */
   deregisterCheck(id: string): boolean {
     const { checks } = this.#additions;
     this.#updateAdditions({ checks: checks.filter(({ check }) => check.id !== id) });
-    return this.#dropOwnCheck(id) || this.#additions.checks.length < checks.length;
+    return this.#dropCheckInService(id) || this.#additions.checks.length < checks.length;
   }
 
   /**
@@ -107,7 +114,7 @@ export class Registrations {
   }
 
   /** Removes the check with this id from the services that contain it. Returns false if none does. */
-  #dropOwnCheck(id: string): boolean {
+  #dropCheckInService(id: string): boolean {
     if (!this.#services.some(({ checks }) => checks.some((it) => it.id === id))) return false;
     this.#setServices(this.#services.map((it) => ({ ...it, checks: it.checks.filter((check) => check.id !== id) })));
     return true;
@@ -126,7 +133,7 @@ export class Registrations {
 }
 
 /** Returns a warning for each other service that loses a check because the new check has the same id. */
-function takenFrom(known: readonly SeparateCheck[], added: { id: string; serviceId: string }): string[] {
+function takeoverWarningsFor(known: readonly SeparateCheck[], added: { id: string; serviceId: string }): string[] {
   return known
     .filter(({ serviceId, check }) => check.id === added.id && serviceId !== added.serviceId)
     .map(({ serviceId }) => `${nameOf(serviceId)} had a check with this id, and has lost it`);

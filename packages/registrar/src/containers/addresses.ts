@@ -26,14 +26,14 @@ export interface AddressResult {
 export function usablePorts(container: Container, settings: ContainerSettings, unwanted: readonly number[]): number[] {
   const { Config, NetworkSettings } = container;
   // Docker's keys have the form `80/tcp`, from which `parseInt` reads the port.
-  const all = Object.keys({ ...Config.ExposedPorts, ...NetworkSettings?.Ports })
+  const portKeys = Object.keys({ ...Config.ExposedPorts, ...NetworkSettings?.Ports })
     .filter((key) => !unwanted.includes(parseInt(key, 10)))
     .filter((key) => isDirect(container, settings) || (NetworkSettings?.Ports?.[key] ?? []).length > 0);
-  const reached = preferring(
-    all,
+  const reachableKeys = preferring(
+    portKeys,
     (key) => reachableAddressOf(container, parseInt(key, 10), settings).place !== undefined,
   );
-  const best = preferring(reached, (key) => !/\/(udp|sctp)$/.test(key));
+  const best = preferring(reachableKeys, (key) => !/\/(udp|sctp)$/.test(key));
   return [...new Set(best.map((key) => parseInt(key, 10)))].sort((a, b) => a - b);
 }
 
@@ -49,10 +49,12 @@ export function reachableAddressOf(
   const bindings = ["tcp", "udp", "sctp"].map((protocol) => NetworkSettings?.Ports?.[`${port}/${protocol}`] ?? []);
   const published = bindings.find(({ length }) => length > 0) ?? [];
   // A port that is published on loopback counts only if the worker's own address is on loopback too.
-  const open = published.find(({ HostIp }) => HostIp === "" || !isLoopback(HostIp) || isLoopback(settings.host));
-  if (open !== undefined) {
-    const address = ["0.0.0.0", "::"].includes(open.HostIp) ? "" : open.HostIp;
-    return { place: { address, port: Number(open.HostPort) } };
+  const reachableBinding = published.find(
+    ({ HostIp }) => HostIp === "" || !isLoopback(HostIp) || isLoopback(settings.host),
+  );
+  if (reachableBinding !== undefined) {
+    const address = ["0.0.0.0", "::"].includes(reachableBinding.HostIp) ? "" : reachableBinding.HostIp;
+    return { place: { address, port: Number(reachableBinding.HostPort) } };
   }
   if (published.length === 0) return { problem: "has no address: publish its port, or use --internal" };
   return { problem: `has no address: port ${port} is published only on loopback, which no other host reaches` };
@@ -69,14 +71,16 @@ function inNetwork({ Config, NetworkSettings }: Container, port: number, setting
       return address ? [[name, address] as const] : [];
     }),
   );
-  const usual = addresses.has(settings.network ?? "") ? settings.network : undefined;
-  const named = Config.Labels?.["patina.network"] ?? usual;
+  const configuredNetwork = addresses.has(settings.network ?? "") ? settings.network : undefined;
+  const requestedNetwork = Config.Labels?.["patina.network"] ?? configuredNetwork;
   const names = [...addresses.keys()];
-  const chosen = named ?? preferring(names, (name) => addresses.get(name)?.includes(":") === false)[0];
+  const chosen = requestedNetwork ?? preferring(names, (name) => addresses.get(name)?.includes(":") === false)[0];
   const address = addresses.get(chosen ?? "");
   if (address === undefined)
-    return { problem: `has no address in ${named === undefined ? "any network" : `the network ${named}`}` };
-  if (named !== undefined || names.length === 1) return { place: { address, port } };
+    return {
+      problem: `has no address in ${requestedNetwork === undefined ? "any network" : `the network ${requestedNetwork}`}`,
+    };
+  if (requestedNetwork !== undefined || names.length === 1) return { place: { address, port } };
   const problem = `is in the networks ${names.join(", ")}, and ${chosen} is used: choose with patina.network or --network`;
   return { place: { address, port }, problem };
 }

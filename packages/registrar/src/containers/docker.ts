@@ -19,7 +19,7 @@ import { isEnding } from "./stop-signal.js";
 const TIMEOUT_MS = 10_000;
 /** The pause before a retry, which is also the interval at which Podman is polled. */
 const RETRY_AFTER_MS = 1000;
-const CHANGES = /^(create|start|restart|die|stop|kill|pause|unpause|destroy|remove|health_status)/;
+const RELEVANT_ACTIONS = /^(create|start|restart|die|stop|kill|pause|unpause|destroy|remove|health_status)/;
 
 interface DockerEvent {
   readonly Action?: string;
@@ -49,7 +49,7 @@ interface CachedContainer {
 export class Docker implements Source {
   readonly #place: string;
   readonly #settings: ContainerSettings;
-  readonly #known = new Map<string, CachedContainer>();
+  readonly #cache = new Map<string, CachedContainer>();
   #isPodman = false;
   /** The ids of the running containers in the last listing, joined into one text for comparison. */
   #running = "";
@@ -63,21 +63,21 @@ export class Docker implements Source {
   /** Inspects only containers that are new, that an event has named, or whose entry in the list has changed. */
   async list(): Promise<Listing> {
     // Collect the ids before the request, so that an entry which an event adds meanwhile is not deleted below.
-    const before = [...this.#known.keys()];
+    const cachedIds = [...this.#cache.keys()];
     const listed = await this.#read<Listed[]>("/containers/json?all=true");
     if (!Array.isArray(listed)) throw new Error(`${this.#place} is not Docker's API`);
     this.#running = runningIn(listed);
     const ids = new Set(listed.map(({ Id }) => Id));
-    for (const id of before) if (!ids.has(id)) this.#known.delete(id);
+    for (const id of cachedIds) if (!ids.has(id)) this.#cache.delete(id);
     await mapLimited(listed, async (entry) => this.#inspect(entry));
-    const all = listed.map((entry) => ({ id: shortId(entry), ...this.#knownOf(entry.Id) }));
-    const { services, problems } = servicesOf(all.flatMap(withStopSignalApplied), this.#settings);
-    const failed = all.filter(({ failure }) => failure !== undefined);
+    const containers = listed.map((entry) => ({ id: shortId(entry), ...this.#cacheEntryOf(entry.Id) }));
+    const { services, problems } = servicesOf(containers.flatMap(withStopSignalApplied), this.#settings);
+    const failed = containers.filter(({ failure }) => failure !== undefined);
     return {
       services,
       problems: [...problems, ...failed.map(({ id, failure }) => `container ${id} cannot be inspected: ${failure}`)],
       // The services of a container that could never be inspected are unknown, so keep all rows that start with its id.
-      mayHave: (row) => failed.some(({ id, container }) => container === undefined && row.startsWith(id)),
+      mayHave: (serviceId) => failed.some(({ id, container }) => container === undefined && serviceId.startsWith(id)),
     };
   }
 
@@ -86,19 +86,19 @@ export class Docker implements Source {
   }
 
   async #inspect(entry: Listed): Promise<void> {
-    const known = this.#knownOf(entry.Id);
+    const cached = this.#cacheEntryOf(entry.Id);
     const outline = outlineOf(entry);
-    if (known.outline === outline) return;
-    known.outline = outline; // An event during the inspection clears it again.
+    if (cached.outline === outline) return;
+    cached.outline = outline; // An event during the inspection clears it again.
     try {
-      known.container = await this.#read<Container>(`/containers/${entry.Id}/json`);
-      known.failure = undefined;
+      cached.container = await this.#read<Container>(`/containers/${entry.Id}/json`);
+      cached.failure = undefined;
     } catch (thrown) {
-      known.outline = undefined;
-      known.failure = messageOf(thrown).replace(entry.Id, "ID");
+      cached.outline = undefined;
+      cached.failure = messageOf(thrown).replace(entry.Id, "ID");
       // Keep the last description, but believe the list if it says that the container is no longer running.
-      if (known.container !== undefined && entry.State !== undefined && entry.State !== "running")
-        known.container = { ...known.container, State: { Status: entry.State } };
+      if (cached.container !== undefined && entry.State !== undefined && entry.State !== "running")
+        cached.container = { ...cached.container, State: { Status: entry.State } };
     }
   }
 
@@ -110,7 +110,7 @@ export class Docker implements Source {
     while (!signal.aborted) {
       try {
         const input = await this.#open(`/events?filters=${encodeURIComponent('{"type":["container"]}')}`, signal);
-        for (const known of this.#known.values()) known.outline = undefined;
+        for (const cached of this.#cache.values()) cached.outline = undefined;
         onChanged();
         for await (const line of createInterface({ input }))
           if (this.#applyEvent(JSON.parse(line) as DockerEvent)) onChanged();
@@ -127,7 +127,7 @@ export class Docker implements Source {
    */
   async #poll(onChanged: () => void, signal: AbortSignal): Promise<void> {
     for (; !signal.aborted; await delay(RETRY_AFTER_MS, undefined, { signal }).catch(() => undefined)) {
-      if ([...this.#known.values()].some(({ failure }) => failure !== undefined)) onChanged();
+      if ([...this.#cache.values()].some(({ failure }) => failure !== undefined)) onChanged();
       if (!this.#isPodman) continue;
       // `list` reports a failure.
       const running = await this.#read<Listed[]>("/containers/json").catch(() => undefined);
@@ -137,19 +137,19 @@ export class Docker implements Source {
 
   /** Applies an event, and returns whether it can affect the services. */
   #applyEvent({ Action = "", Actor: { ID = "", Attributes } = {} }: DockerEvent): boolean {
-    if (!CHANGES.test(Action)) return false;
-    const known = this.#knownOf(ID);
-    known.outline = undefined;
+    if (!RELEVANT_ACTIONS.test(Action)) return false;
+    const cached = this.#cacheEntryOf(ID);
+    cached.outline = undefined;
     // Docker sends a `kill` event for every signal, including those that do not stop the container.
-    if (Action === "kill") known.signals.set(Attributes?.signal ?? "", systemNow().monotonicMs);
-    if (Action === "start") known.signals.clear();
+    if (Action === "kill") cached.signals.set(Attributes?.signal ?? "", systemNow().monotonicMs);
+    if (Action === "start") cached.signals.clear();
     return true;
   }
 
-  #knownOf(id: string): CachedContainer {
-    const known = this.#known.get(id) ?? { signals: new Map() };
-    this.#known.set(id, known);
-    return known;
+  #cacheEntryOf(id: string): CachedContainer {
+    const cached = this.#cache.get(id) ?? { signals: new Map() };
+    this.#cache.set(id, cached);
+    return cached;
   }
 
   /** Returns undefined for status 404, as when a container has just been removed. */

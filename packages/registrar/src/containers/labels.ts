@@ -27,12 +27,12 @@ export function labelsOf({ Config }: Container): Labels {
 
 /** The names of labels and variables that look like settings for a registrar, and have no effect. */
 export function unknownLabels(container: Container): string[] {
-  const isMeant = (name: string): boolean =>
+  const isMeantForRegistrar = (name: string): boolean =>
     Object.hasOwn(container.Config.Labels ?? {}, name)
       ? /^(patina\.|SERVICE_)/.test(name)
       : REGISTRAR_VARIABLE.test(name);
   return Object.keys(labelsOf(container))
-    .filter((name) => isMeant(name) && !PATINA_LABEL.test(name) && !REGISTRATOR_SETTING.test(name))
+    .filter((name) => isMeantForRegistrar(name) && !PATINA_LABEL.test(name) && !REGISTRATOR_SETTING.test(name))
     .sort();
 }
 
@@ -73,13 +73,13 @@ export function ownCheck(label: string | undefined): object | undefined {
 export function registratorChecks(labels: Labels, port: number | undefined, address: Address): object[] {
   const value = (key: string): string | undefined => valueFor(labels, port, `CHECK_${key}`) || undefined;
   const target = formatAddress(address.host, address.port);
-  const web = ["HTTP", "HTTPS"].flatMap((scheme) => {
+  const httpChecks = ["HTTP", "HTTPS"].flatMap((scheme) => {
     const path = value(scheme)?.replace(/^\/?/, "/");
     const method = value(`${scheme}_METHOD`);
     return path === undefined ? [] : [{ http: `${scheme.toLowerCase()}://${target}${path}`, method }];
   });
   return [
-    ...web,
+    ...httpChecks,
     ...(isOn(value("TCP")) ? [{ tcp: target }] : []),
     ...(isOn(value("GRPC")) ? [{ grpc: target, grpc_use_tls: isOn(value("GRPC_USE_TLS")) }] : []),
   ].map((kind) => ({

@@ -72,40 +72,41 @@ function isLeftOut(labels: Labels): boolean {
 function namesIn(context: ContainerContext): NamedService[] {
   const { container, labels, settings, say } = context;
   const id = shortId(container);
-  const ignored = portsWith(labels, "IGNORE");
-  const named = portsWith(labels, "NAME").filter((port) => !ignored.includes(port));
-  const all = named.map((port): NamedService => ({
+  const ignoredPorts = portsWith(labels, "IGNORE");
+  const namedPorts = portsWith(labels, "NAME").filter((port) => !ignoredPorts.includes(port));
+  const services = namedPorts.map((port): NamedService => ({
     id: `${id}-${port}`,
     name: valueFor(labels, port, "NAME") ?? "",
     port,
     isMain: false,
   }));
   const project = settings.composeNames === "project" ? labels[COMPOSE_PROJECT] : undefined;
-  const composed = labels[COMPOSE_SERVICE] && [project, labels[COMPOSE_SERVICE]].filter(Boolean).join("-");
-  const name = labels["patina.app"] ?? labels["SERVICE_NAME"] ?? composed;
-  const main = name === undefined ? undefined : mainPort(context, name, named, ignored);
+  const composeName = labels[COMPOSE_SERVICE] && [project, labels[COMPOSE_SERVICE]].filter(Boolean).join("-");
+  const name = labels["patina.app"] ?? labels["SERVICE_NAME"] ?? composeName;
+  const main = name === undefined ? undefined : mainPort(context, name, namedPorts, ignoredPorts);
   if (name !== undefined && main !== undefined) {
     // If a named port duplicates the main service, keep only the main service, which reads that port's labels too.
-    const repeated = all.findIndex((it) => it.name === name && it.port === main.port);
-    if (repeated !== -1) all.splice(repeated, 1);
-    all.unshift({ id, name, port: main.port, isMain: true });
+    const repeated = services.findIndex((it) => it.name === name && it.port === main.port);
+    if (repeated !== -1) services.splice(repeated, 1);
+    services.unshift({ id, name, port: main.port, isMain: true });
   }
 
   const unknown = unknownLabels(container);
   if (unknown.length > 0) say(`has settings that Patina ignores: ${unknown.join(", ")}`);
-  const idle = portsWith(labels, "\\w+").filter(
-    (port) => !ignored.includes(port) && !all.some((it) => it.port === port),
+  const namelessPorts = portsWith(labels, "\\w+").filter(
+    (port) => !ignoredPorts.includes(port) && !services.some((it) => it.port === port),
   );
-  for (const port of idle) say(`has settings for port ${port}, which has no service name: add SERVICE_${port}_NAME`);
+  for (const port of namelessPorts)
+    say(`has settings for port ${port}, which has no service name: add SERVICE_${port}_NAME`);
   // `patina.port` and `patina.check` need a main service. The other labels also apply to named ports, so they are
   // unused only if the container has no service at all.
-  const unused = Object.keys(labels).filter(
+  const unusedLabels = Object.keys(labels).filter(
     (key) =>
       /^patina\.(port|check)$/.test(key) ||
-      (all.length === 0 && /^(patina\.(?!ignore)|SERVICE_(TAGS|CHECK_))/.test(key)),
+      (services.length === 0 && /^(patina\.(?!ignore)|SERVICE_(TAGS|CHECK_))/.test(key)),
   );
-  if (name === undefined && unused.length > 0) say(`names no app for ${unused.join(", ")}: add patina.app`);
-  return all;
+  if (name === undefined && unusedLabels.length > 0) say(`names no app for ${unusedLabels.join(", ")}: add patina.app`);
+  return services;
 }
 
 /**
@@ -115,17 +116,17 @@ function namesIn(context: ContainerContext): NamedService[] {
 function mainPort(
   { container, labels, settings, say }: ContainerContext,
   name: string,
-  named: readonly number[],
-  ignored: readonly number[],
+  namedPorts: readonly number[],
+  ignoredPorts: readonly number[],
 ): { readonly port: number | undefined } | undefined {
   const wanted = labels["patina.port"];
   if (wanted !== undefined && !/^\d+$/.test(wanted)) throw new Error(`patina.port=${wanted} is not a port`);
   if (wanted !== undefined) return { port: Number(wanted) };
-  const free = usablePorts(container, settings, [...named, ...ignored]);
-  if (free.length > 1)
-    say(`of ${name} has the ports ${free.join(", ")}, and the first is used: choose with patina.port`);
+  const freePorts = usablePorts(container, settings, [...namedPorts, ...ignoredPorts]);
+  if (freePorts.length > 1)
+    say(`of ${name} has the ports ${freePorts.join(", ")}, and the first is used: choose with patina.port`);
   // If every port has a name of its own, the main service shares the lowest one.
-  const port = free[0] ?? usablePorts(container, settings, ignored)[0];
+  const port = freePorts[0] ?? usablePorts(container, settings, ignoredPorts)[0];
   // A container without any usable port still gets a main service, which then has no port.
   return port === undefined && usablePorts(container, settings, []).length > 0 ? undefined : { port };
 }
@@ -141,9 +142,9 @@ function serviceOf(
   const { place, problem } = reachableAddressOf(container, port, settings);
   if (problem !== undefined) say(problem);
   if (place?.port === 0) say("has no port: name it with patina.port");
-  const listed = labels[`SERVICE_${port}_TAGS`] ?? labels["patina.tags"] ?? labels["SERVICE_TAGS"] ?? "";
+  const tagList = labels[`SERVICE_${port}_TAGS`] ?? labels["patina.tags"] ?? labels["SERVICE_TAGS"] ?? "";
   const tags = [
-    ...listed
+    ...tagList
       .split(",")
       .map((tag) => tag.trim())
       .filter((tag) => tag !== ""),
@@ -158,11 +159,11 @@ function serviceOf(
   for (const text of unfollowed) say(`has a setting without effect: ${text}`);
   // Registrator's checks are parsed separately, because they get Consul's defaults, and an invalid one must not remove
   // the service. The suffix keeps their ids apart from the id of the check in `patina.check`.
-  let more: readonly Check[] = [];
+  let extraChecks: readonly Check[] = [];
   try {
     const address = { host: service.host || settings.host, port: service.port };
     const checks = place === undefined ? [] : registratorChecks(labels, port, address);
-    more = readService({ id, name, checks }, "consul-file").service.checks.map((it) => ({
+    extraChecks = readService({ id, name, checks }, "consul-file").service.checks.map((it) => ({
       ...it,
       id: `${it.id}:${it.kind}`,
     }));
@@ -171,7 +172,7 @@ function serviceOf(
   }
   return {
     ...service,
-    checks: [...service.checks, ...more],
+    checks: [...service.checks, ...extraChecks],
     ...stateOf(container),
     isUnreachable: place === undefined,
   };
@@ -216,7 +217,7 @@ function sharedNames(containers: readonly Container[]): string[] {
   return [...projects]
     .filter(([, { size }]) => size > 1)
     .map(
-      ([name, some]) =>
-        `the Compose projects ${[...some].sort().join(", ")} share the app ${name}: set patina.app, or choose with --compose-names`,
+      ([name, projectNames]) =>
+        `the Compose projects ${[...projectNames].sort().join(", ")} share the app ${name}: set patina.app, or choose with --compose-names`,
     );
 }

@@ -35,32 +35,34 @@ export function definitionsIn(document: unknown, format: Format): Definitions | 
   if (Array.isArray(document)) return servicesOf(document, "patina");
   if (!isRecord(document)) throw new Error("it must be an object with a service");
   // `plainKey` makes keys match regardless of case and underscores, as in Consul.
-  const named = (keys: readonly string[]): string[] =>
+  const presentKeys = (keys: readonly string[]): string[] =>
     Object.keys(document).filter((name) => keys.includes(plainKey(name)));
-  const under = (keys: readonly string[]): unknown[] => named(keys).flatMap((name) => document[name] ?? []);
+  const valuesUnder = (keys: readonly string[]): unknown[] => presentKeys(keys).flatMap((name) => document[name] ?? []);
   const dialect = format === "toml" ? "patina" : "consul-file";
   // Without a service key, the file is a single service, or has only checks (except in TOML), or defines nothing.
-  if (named(SERVICE_KEYS).length === 0) {
-    if (named(BARE_SERVICE_KEYS).length > 0) return servicesOf([document], format === "hcl" ? dialect : "patina");
-    if (named(CHECK_KEYS).length === 0 || format === "toml") return undefined;
+  if (presentKeys(SERVICE_KEYS).length === 0) {
+    if (presentKeys(BARE_SERVICE_KEYS).length > 0) return servicesOf([document], format === "hcl" ? dialect : "patina");
+    if (presentKeys(CHECK_KEYS).length === 0 || format === "toml") return undefined;
   }
-  const { services, problems } = servicesOf(under(SERVICE_KEYS), dialect);
+  const { services, problems } = servicesOf(valuesUnder(SERVICE_KEYS), dialect);
   // In TOML, `[check]` after `[service]` is much more likely a typo for `[service.check]` than a check of the whole
   // worker.
-  const known = named(format === "toml" ? SERVICE_KEYS : [...SERVICE_KEYS, ...CHECK_KEYS]);
-  const separate = checksOf(format === "toml" ? [] : under(CHECK_KEYS));
-  const others = Object.keys(document).filter((name) => !known.includes(name));
-  const unused =
-    others.length === 0 ? [] : [`keys outside a service are ignored: ${others.map((it) => quoted(it)).join(", ")}`];
-  return { services, checks: separate.checks, problems: [...problems, ...separate.problems, ...unused] };
+  const knownKeys = presentKeys(format === "toml" ? SERVICE_KEYS : [...SERVICE_KEYS, ...CHECK_KEYS]);
+  const separate = checksOf(format === "toml" ? [] : valuesUnder(CHECK_KEYS));
+  const otherKeys = Object.keys(document).filter((name) => !knownKeys.includes(name));
+  const keyWarnings =
+    otherKeys.length === 0
+      ? []
+      : [`keys outside a service are ignored: ${otherKeys.map((it) => quoted(it)).join(", ")}`];
+  return { services, checks: separate.checks, problems: [...problems, ...separate.problems, ...keyWarnings] };
 }
 
 function servicesOf(documents: readonly unknown[], dialect: Dialect): Definitions {
-  const read = documents.map((it) => readService(it, dialect));
-  const problems = read.flatMap(({ service, unfollowed }) =>
+  const results = documents.map((it) => readService(it, dialect));
+  const problems = results.flatMap(({ service, unfollowed }) =>
     unfollowed.map((text) => `service ${service.id}: ${text}`),
   );
-  return { services: read.map(({ service }) => service), checks: [], problems };
+  return { services: results.map(({ service }) => service), checks: [], problems };
 }
 
 /**
@@ -92,7 +94,7 @@ export function joined(files: ReadonlyMap<string, Definitions>, takesReports: bo
   const services = new Map<string, Service>();
   const checks = new Map<string, SeparateCheck>();
   const problems: string[] = [];
-  const ids = new Set([...files.values()].flatMap((file) => file.services.map(({ id }) => id)));
+  const serviceIds = new Set([...files.values()].flatMap((file) => file.services.map(({ id }) => id)));
   for (const [path, file] of files) {
     const say = (text: string): unknown => problems.push(`${path}: ${text}`);
     file.problems.forEach(say);
@@ -103,7 +105,7 @@ export function joined(files: ReadonlyMap<string, Definitions>, takesReports: bo
     // A check with an empty service id applies to the whole worker. Any other check needs its service in some file.
     for (const it of file.checks) {
       if (checks.has(it.check.id)) say(`an earlier check has the id ${it.check.id}: give this one its own`);
-      else if (it.serviceId === "" || ids.has(it.serviceId)) checks.set(it.check.id, it);
+      else if (it.serviceId === "" || serviceIds.has(it.serviceId)) checks.set(it.check.id, it);
       else say(`check ${it.check.id} does not run: no file has the service ${it.serviceId}`);
     }
     if (takesReports) continue;

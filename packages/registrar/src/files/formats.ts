@@ -71,10 +71,10 @@ function withoutBlocks(value: unknown, problems: string[]): unknown {
 }
 
 function merged(name: string, blocks: readonly Record<string, unknown>[], problems: string[]): object {
-  const all = new Map<string, unknown>();
+  const fields = new Map<string, unknown>();
   for (const [key, value] of blocks.flatMap((it) => Object.entries(it))) {
-    if (all.has(key)) problems.push(`${quoted(key)} is in two blocks ${quoted(name)}, and the last counts`);
-    all.set(key, value);
+    if (fields.has(key)) problems.push(`${quoted(key)} is in two blocks ${quoted(name)}, and the last counts`);
+    fields.set(key, value);
   }
-  return Object.fromEntries(all);
+  return Object.fromEntries(fields);
 }

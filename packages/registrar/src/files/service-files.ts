@@ -42,17 +42,17 @@ export class ServiceFiles implements Source {
   readonly #dir: string;
   readonly #takesReports: boolean;
   readonly #hclProgram: URL | undefined;
-  readonly #memory: StateFile<[string, Definitions | null][]>;
+  readonly #stateFile: StateFile<[string, Definitions | null][]>;
   /**
    * The ids of the services that were saved before this start. Their files are known, so they cannot belong to a file
    * with unknown content.
    */
-  readonly #remembered: ReadonlySet<string>;
+  readonly #savedServiceIds: ReadonlySet<string>;
   /** Undefined before the first scan, unless an earlier run has saved its state. */
-  #good: LastGood | undefined;
+  #lastGood: LastGood | undefined;
   /** The last scan's result for each file, by name. */
   #readings = new Map<string, FileResult>();
-  #last: Promise<unknown> = Promise.resolve();
+  #lastScan: Promise<unknown> = Promise.resolve();
   /** The result of the latest scan as text, whether the registrar or `watch` asked for it. */
   #lastResult = "";
   #onChanged: (() => void) | undefined;
@@ -65,16 +65,16 @@ export class ServiceFiles implements Source {
     this.#hclProgram = hclProgram;
     this.#dir = dir;
     this.#takesReports = takesReports;
-    this.#memory = new StateFile(place, "files");
-    const saved = this.#memory.read();
-    this.#good = saved && new Map(saved);
-    this.#remembered = new Set(saved?.flatMap(([, file]) => file?.services.map(({ id }) => id) ?? []));
+    this.#stateFile = new StateFile(place, "files");
+    const saved = this.#stateFile.read();
+    this.#lastGood = saved && new Map(saved);
+    this.#savedServiceIds = new Set(saved?.flatMap(([, file]) => file?.services.map(({ id }) => id) ?? []));
   }
 
   /** Scans run one at a time, so that an older result never overwrites a newer one. */
   async list(): Promise<Listing> {
-    const listing = this.#last.then(async () => this.#scan());
-    this.#last = listing.catch(messageOf).then((result) => this.#reportIfChanged(JSON.stringify(result)));
+    const listing = this.#lastScan.then(async () => this.#scan());
+    this.#lastScan = listing.catch(messageOf).then((result) => this.#reportIfChanged(JSON.stringify(result)));
     return listing;
   }
 
@@ -100,31 +100,37 @@ export class ServiceFiles implements Source {
     const names = readdirSync(this.#dir).filter((name) => !name.startsWith("."));
     const thread = hclThread(this.#hclProgram);
     for (const name of names.sort())
-      readings.set(name, await read(join(this.#dir, name), this.#readings.get(name), thread));
+      readings.set(name, await readServiceFile(join(this.#dir, name), this.#readings.get(name), thread));
     await thread.close();
-    const good = new Map([...readings].map(([name, reading]) => [name, lastGood(name, reading, this.#good)]));
+    const goodFiles = new Map([...readings].map(([name, reading]) => [name, lastGood(name, reading, this.#lastGood)]));
     this.#readings = readings;
-    this.#good = good;
-    const byPath = new Map([...good].map(([name, file]) => [join(this.#dir, name), file ?? NOTHING]));
+    this.#lastGood = goodFiles;
+    const byPath = new Map([...goodFiles].map(([name, file]) => [join(this.#dir, name), file ?? NOTHING]));
     const { services, checks, problems } = joined(byPath, this.#takesReports);
-    const hasUnknownContent = [...good.values()].includes(null);
+    const hasUnknownContent = [...goodFiles.values()].includes(null);
     return {
       services,
       checks,
-      problems: [...[...readings.values()].flatMap(({ problem }) => problem ?? []), ...problems, ...this.#save(good)],
-      mayHave: (id) => hasUnknownContent && !this.#remembered.has(id),
+      problems: [
+        ...[...readings.values()].flatMap(({ problem }) => problem ?? []),
+        ...problems,
+        ...this.#save(goodFiles),
+      ],
+      mayHave: (id) => hasUnknownContent && !this.#savedServiceIds.has(id),
     };
   }
 
   /** Saves the last valid definitions. A failure is returned as a problem. */
-  #save(good: LastGood): string[] {
+  #save(goodFiles: LastGood): string[] {
     try {
-      this.#memory.write([...good]);
+      this.#stateFile.write([...goodFiles]);
       return [];
     } catch (thrown) {
       // Use only the code, because the message names a different temporary file each time.
       const { code = "it fails" } = thrown as NodeJS.ErrnoException;
-      return [`cannot write ${this.#memory.path} (${code}), so a restart forgets which rows a file has: set --state`];
+      return [
+        `cannot write ${this.#stateFile.path} (${code}), so a restart forgets which rows a file has: set --state`,
+      ];
     }
   }
 }
@@ -144,7 +150,7 @@ function lastGood(
 }
 
 /** Reads one file, and returns any error as a problem. `before` is reused if the file's text has not changed. */
-async function read(path: string, before: FileResult | undefined, thread: HclThread): Promise<FileResult> {
+async function readServiceFile(path: string, before: FileResult | undefined, thread: HclThread): Promise<FileResult> {
   const format = FORMATS.find((ending) => path.toLowerCase().endsWith(`.${ending}`));
   if (format === undefined) return { problem: `${path} is not read: only files that end in .toml, .json or .hcl are` };
   let text: string | undefined;

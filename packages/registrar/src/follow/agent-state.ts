@@ -79,8 +79,8 @@ function entryOf(listed: ListedService, checks: readonly ListedCheck[]): Entry {
       output: withoutSecrets(Output),
     }));
   try {
-    const carried = { ID, Name, Address, Port: Port || defaultPort(Ports), Tags, Meta, Weights };
-    const { service, unfollowed } = readService(carried, "request");
+    const supportedFields = { ID, Name, Address, Port: Port || defaultPort(Ports), Tags, Meta, Weights };
+    const { service, unfollowed } = readService(supportedFields, "request");
     const ignored = unsupportedFieldsIn("service", listed).map(
       ({ field, key, why }) => `${quoted(key === undefined ? field : `${field}.${key}`)} is ignored: ${why}`,
     );

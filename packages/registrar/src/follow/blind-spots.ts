@@ -25,9 +25,11 @@ export interface ConsulAccess extends Pick<Reply, "isFiltered" | "remoteIp"> {
 
 export function blindSpotsOf({ isFiltered, remoteIp, node }: ConsulAccess, { name, place }: FollowingWorker): string[] {
   // A remote address alone proves nothing, because Consul or the registrar may be running in a container on this host.
-  const isOwn =
+  const isOnThisHost =
     remoteIp === undefined || place.resolved.includes(remoteIp) || node?.toLowerCase() === name.toLowerCase();
-  const ofToken = `the registrar's token is missing or may not read all services. Give it a token with service_prefix "" { policy = "read" }`;
-  const ofHost = `the registrar follows another host's Consul agent, at ${remoteIp}. Set CONSUL_HTTP_ADDR to this host's agent`;
-  return [...(isFiltered ? [ofToken] : []), ...(isOwn ? [] : [ofHost])].map((text) => BLIND_SPOT + text);
+  const tokenProblem = `the registrar's token is missing or may not read all services. Give it a token with service_prefix "" { policy = "read" }`;
+  const hostProblem = `the registrar follows another host's Consul agent, at ${remoteIp}. Set CONSUL_HTTP_ADDR to this host's agent`;
+  return [...(isFiltered ? [tokenProblem] : []), ...(isOnThisHost ? [] : [hostProblem])].map(
+    (text) => BLIND_SPOT + text,
+  );
 }

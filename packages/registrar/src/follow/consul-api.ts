@@ -65,7 +65,7 @@ export class ConsulApi {
   readonly #address: string;
   readonly #place: { readonly url: string; readonly socketPath?: string };
   /** The HTTPS connection pool, with the contents of the certificate files from which it was created. */
-  #secure: { readonly settings: string; readonly agent: Agent } | undefined;
+  #httpsPool: { readonly settings: string; readonly agent: Agent } | undefined;
 
   /** Throws `config-invalid` if `CONSUL_HTTP_ADDR` is malformed. */
   constructor(env: Environment) {
@@ -125,10 +125,10 @@ export class ConsulApi {
 
   /** Parses and validates a response's JSON. `statuses` lists the acceptable HTTP statuses. Throws like `read`. */
   documentIn<T>({ status, body }: Reply, shape: z.ZodType<T>, statuses: readonly number[] = [200]): T {
-    const said = `status ${status}: ${body.trim().slice(0, REASON_CHARS_MAX)}`;
+    const statusAndBody = `status ${status}: ${body.trim().slice(0, REASON_CHARS_MAX)}`;
     if (status === 401 || status === 403)
-      throw new AppError("consul-refused", `Consul refuses the token: ${said}`, { hint: TOKEN_HINT });
-    if (!statuses.includes(status)) throw this.#unreachable(said);
+      throw new AppError("consul-refused", `Consul refuses the token: ${statusAndBody}`, { hint: TOKEN_HINT });
+    if (!statuses.includes(status)) throw this.#unreachable(statusAndBody);
     try {
       assertShallow(body, undefined, ANSWER_VALUES_MAX);
       const document: unknown = JSON.parse(body);
@@ -164,8 +164,8 @@ export class ConsulApi {
     const ca = this.#file("CONSUL_CACERT") ?? (dir ? textsBelow(dir) : undefined);
     const files = { ca, cert: this.#file("CONSUL_CLIENT_CERT"), key: this.#file("CONSUL_CLIENT_KEY") };
     const settings = JSON.stringify(files);
-    if (this.#secure?.settings === settings) return this.#secure.agent;
-    this.#secure?.agent.destroy();
+    if (this.#httpsPool?.settings === settings) return this.#httpsPool.agent;
+    this.#httpsPool?.agent.destroy();
     const agent = new Agent({
       ...files,
       ca: ca ?? hostCertificates(),
@@ -174,7 +174,7 @@ export class ConsulApi {
       rejectUnauthorized: !/^(0|f|false)$/i.test(verify),
       keepAlive: true,
     });
-    this.#secure = { settings, agent };
+    this.#httpsPool = { settings, agent };
     return agent;
   }
 

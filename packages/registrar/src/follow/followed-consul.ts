@@ -47,41 +47,41 @@ export type Names = ReadonlyMap<string, string>;
 export class FollowedConsul implements Source {
   readonly #api: ConsulApi;
   /** Fetches the services that currently have a row in Patina. */
-  readonly #stored: () => Promise<Names>;
+  readonly #readRows: () => Promise<Names>;
   readonly #worker: FollowingWorker;
   readonly #view = new SteadyView();
   #access: ConsulAccess = { isFiltered: false, remoteIp: undefined, node: undefined };
   /** The confirmed services, which `list` returns. */
-  #known: Entries = new Map();
+  #confirmedEntries: Entries = new Map();
   /** The services of the last poll, or undefined before the first. They are confirmed if the next poll agrees. */
-  #seen: Entries | undefined;
+  #polledEntries: Entries | undefined;
   /** Whether the last poll left no change waiting to be confirmed. */
   #isSettled = false;
   /** The rows at the last listing. */
   #rows: Names = new Map();
   /** The services whose absence Consul has confirmed, for as long as they have a row. */
-  #absent = new Set<string>();
+  #absentIds = new Set<string>();
   /** For each service id, how often Consul has said that the service exists since it was last listed. */
-  readonly #unlisted = new Map<string, number>();
+  readonly #unlistedCounts = new Map<string, number>();
   /** The error of the last poll by `watch`, if that poll failed. */
   #failure: Error | undefined;
-  #last: Promise<unknown> = Promise.resolve();
+  #lastUpdate: Promise<unknown> = Promise.resolve();
 
-  constructor(api: ConsulApi, stored: () => Promise<Names>, worker: FollowingWorker) {
+  constructor(api: ConsulApi, readRows: () => Promise<Names>, worker: FollowingWorker) {
     this.#api = api;
-    this.#stored = stored;
+    this.#readRows = readRows;
     this.#worker = worker;
   }
 
   /** Returns the services. Throws if one that has a row is missing, and Consul has not confirmed that it is gone. */
   async list(): Promise<Listing> {
-    const stored = await this.#stored();
+    const rows = await this.#readRows();
     try {
       const entries = await this.#inTurn(async () => {
         // Fail at once. Waiting again for a hanging Consul would keep the registrar's lease alive for longer.
         if (this.#failure !== undefined) throw this.#failure;
-        await this.#accountFor(stored);
-        return this.#known;
+        await this.#accountFor(rows);
+        return this.#confirmedEntries;
       });
       // Older versions of Consul do not say that they have filtered a list, so also test the token's permission.
       const isFiltered = this.#access.isFiltered || !(await this.#api.mayRead(ANY_NAME));
@@ -102,10 +102,10 @@ export class FollowedConsul implements Source {
       });
     };
     // A result is the confirmed services or an error message. Both stay identical for as long as nothing changes.
-    for (let before: unknown; !signal.aborted;) {
-      const now = await this.#inTurn(update);
-      if (now !== before) onChanged();
-      before = now;
+    for (let previousResult: unknown; !signal.aborted;) {
+      const result = await this.#inTurn(update);
+      if (result !== previousResult) onChanged();
+      previousResult = result;
       const pauseMs = this.#isSettled || this.#failure !== undefined ? POLL_EVERY_MS : CONFIRM_AFTER_MS;
       await delay(pauseMs, 0, { signal }).catch(() => undefined); // An abort ends the pause.
     }
@@ -113,8 +113,8 @@ export class FollowedConsul implements Source {
 
   /** Runs one update at a time, so that an older result never overwrites a newer one. */
   async #inTurn<T>(update: () => Promise<T>): Promise<T> {
-    const result = this.#last.then(update);
-    this.#last = result.catch(() => undefined); // Its caller gets the error.
+    const result = this.#lastUpdate.then(update);
+    this.#lastUpdate = result.catch(() => undefined); // Its caller gets the error.
     return result;
   }
 
@@ -124,15 +124,15 @@ export class FollowedConsul implements Source {
    */
   async #accountFor(rows: Names): Promise<void> {
     this.#rows = rows;
-    this.#absent = new Set([...this.#absent].filter((id) => rows.has(id)));
+    this.#absentIds = new Set([...this.#absentIds].filter((id) => rows.has(id)));
     for (let polls = 0; ; polls++) {
       // Services that are not mirrored, such as proxies, will never be confirmed, so do not wait for them.
       const leftOut = new Set(this.#view.snapshot().services.flatMap((it) => (isPlain(it) ? [] : it.ID)));
       const unresolved = [...rows.keys()].filter(
-        (id) => !this.#known.has(id) && !this.#absent.has(id) && !leftOut.has(id),
+        (id) => !this.#confirmedEntries.has(id) && !this.#absentIds.has(id) && !leftOut.has(id),
       );
       // Even if no row is unresolved, Consul must have been polled at least once.
-      if (unresolved.length === 0 && this.#seen !== undefined) return;
+      if (unresolved.length === 0 && this.#polledEntries !== undefined) return;
       if (polls === POLLS_MAX) throw new Error(`Consul's service ${unresolved[0]} keeps changing`);
       for (const id of unresolved) this.#view.expect(id);
       await delay(CONFIRM_AFTER_MS);
@@ -146,7 +146,7 @@ export class FollowedConsul implements Source {
    */
   async #update(): Promise<Entries> {
     const snapshot = await this.#poll();
-    for (const { ID } of snapshot.services) this.#unlisted.delete(ID);
+    for (const { ID } of snapshot.services) this.#unlistedCounts.delete(ID);
     this.#view.observe(snapshot);
     const gone: string[] = [];
     // `lost` has the missing services that no reload can explain.
@@ -156,24 +156,24 @@ export class FollowedConsul implements Source {
     }
     this.#view.forget(gone);
     const { services, checks } = this.#view.snapshot();
-    const seen = entriesOf(services, checks);
-    const entries = agreed(this.#known, this.#seen ?? new Map(), seen);
-    if (!areAlike(entries, this.#known)) this.#known = entries;
-    this.#seen = seen;
-    this.#isSettled = !this.#view.hasPendingChanges && areAlike(entries, seen);
-    return this.#known;
+    const polledEntries = entriesOf(services, checks);
+    const entries = agreed(this.#confirmedEntries, this.#polledEntries ?? new Map(), polledEntries);
+    if (!areAlike(entries, this.#confirmedEntries)) this.#confirmedEntries = entries;
+    this.#polledEntries = polledEntries;
+    this.#isSettled = !this.#view.hasPendingChanges && areAlike(entries, polledEntries);
+    return this.#confirmedEntries;
   }
 
   /** Whether a missing service is really gone. Consul is asked to confirm that only if the service has a row. */
   async #isGone(id: string): Promise<boolean> {
-    const name = this.#known.get(id)?.service?.app ?? this.#rows.get(id);
+    const name = this.#confirmedEntries.get(id)?.service?.app ?? this.#rows.get(id);
     if (name === undefined || (await this.#isAbsent(id, name))) {
-      this.#unlisted.delete(id);
-      if (name !== undefined) this.#absent.add(id);
+      this.#unlistedCounts.delete(id);
+      if (name !== undefined) this.#absentIds.add(id);
       return true;
     }
-    const times = (this.#unlisted.get(id) ?? 0) + 1;
-    this.#unlisted.set(id, times);
+    const times = (this.#unlistedCounts.get(id) ?? 0) + 1;
+    this.#unlistedCounts.set(id, times);
     if (times >= UNLISTED_TIMES_MAX) throw new Error(`Consul has the service ${id}, but has not listed it`);
     return false;
   }
@@ -189,8 +189,10 @@ export class FollowedConsul implements Source {
       if (!fitsPath(id)) continue;
       const reply = await api.ask(`/v1/agent/health/service/id/${encodeURIComponent(id)}`);
       if (reply.status === 404) continue; // The service has just been deregistered.
-      const all = api.documentIn(reply, healthShape, HEALTH_STATUSES).Checks ?? [];
-      checks.push(...all.filter((it) => it.ServiceID === "" && !checks.some(({ CheckID }) => CheckID === it.CheckID)));
+      const healthChecks = api.documentIn(reply, healthShape, HEALTH_STATUSES).Checks ?? [];
+      checks.push(
+        ...healthChecks.filter((it) => it.ServiceID === "" && !checks.some(({ CheckID }) => CheckID === it.CheckID)),
+      );
       break;
     }
     this.#access = {

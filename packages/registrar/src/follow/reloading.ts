@@ -77,20 +77,20 @@ class PossibleReload {
   }
 
   observe({ missing, lostCount, hasGained, isReload }: PollDifference, present: Parts): void {
-    const awaited = new Set([...this.#wave].filter((part) => !present.has(part)));
+    const stillMissing = new Set([...this.#wave].filter((part) => !present.has(part)));
     const isMassLoss = lostCount >= LOST_AT_ONCE;
     // A mass loss after parts have begun to return may be another reload, which is believed only a few times.
     const mayBeAnotherReload = isMassLoss && !this.#isWaveGrowing;
     const isNewWave = mayBeAnotherReload && this.#furtherReloads < FURTHER_RELOADS_MAX;
     if (mayBeAnotherReload) this.#furtherReloads++;
-    const grows = this.#isWaveGrowing || isNewWave || isReload;
+    const doLossesJoinWave = this.#isWaveGrowing || isNewWave || isReload;
     // A sign of either phase of a reload restarts the count of calm polls.
-    const isRestoring = awaited.size < this.#wave.size && lostCount === 0;
-    const isRemoving = isMassLoss && grows && !hasGained;
+    const isRestoring = stillMissing.size < this.#wave.size && lostCount === 0;
+    const isRemoving = isMassLoss && doLossesJoinWave && !hasGained;
     this.#calmPolls = isReload || isRestoring || isRemoving ? 0 : this.#calmPolls + 1;
-    this.#wave = grows ? missing : awaited;
+    this.#wave = doLossesJoinWave ? missing : stillMissing;
     // The removal phase is over as soon as any part appears, unless this poll has started a new wave.
-    this.#isWaveGrowing = isNewWave || (grows && !hasGained);
+    this.#isWaveGrowing = isNewWave || (doLossesJoinWave && !hasGained);
   }
 }
 
@@ -123,32 +123,37 @@ export class SteadyView {
 
   /** Updates the view with the result of one poll. */
   observe({ services, checks }: ConsulSnapshot): void {
-    const before = this.#present;
+    const presentBefore = this.#present;
     const present = new Set([
       ...services.map(({ ID }) => servicePart(ID)),
       ...checks.map((it) => checkPart(it.CheckID)),
     ]);
-    const known = [...[...this.#services.keys()].map(servicePart), ...[...this.#checks.keys()].map(checkPart)];
-    const missing = new Set(known.filter((part) => !present.has(part)));
-    const lost = [...missing].filter((part) => !this.#missing.has(part));
+    const knownParts = [...[...this.#services.keys()].map(servicePart), ...[...this.#checks.keys()].map(checkPart)];
+    const missing = new Set(knownParts.filter((part) => !present.has(part)));
+    const newlyMissing = [...missing].filter((part) => !this.#missing.has(part));
     // Find the checks that have disappeared or returned while their service was in both polls.
-    const reloaded = [...this.#checks.values()].filter(({ CheckID, ServiceID }) => {
+    const reloadedChecks = [...this.#checks.values()].filter(({ CheckID, ServiceID }) => {
       const check = checkPart(CheckID);
       const service = servicePart(ServiceID);
-      const hasComeOrGone = before.has(check) !== present.has(check);
-      return hasComeOrGone && before.has(service) && present.has(service);
+      const hasComeOrGone = presentBefore.has(check) !== present.has(check);
+      return hasComeOrGone && presentBefore.has(service) && present.has(service);
     });
-    const hasGained = [...present].some((part) => !before.has(part));
-    const step = { missing, lostCount: lost.length, hasGained, isReload: reloaded.length >= LOST_AT_ONCE };
+    const hasGained = [...present].some((part) => !presentBefore.has(part));
+    const difference = {
+      missing,
+      lostCount: newlyMissing.length,
+      hasGained,
+      isReload: reloadedChecks.length >= LOST_AT_ONCE,
+    };
     for (const part of present) this.#missing.delete(part);
     // Many parts can share one `PossibleReload`, which must count this poll only once.
     for (const possibleReload of new Set([...this.#missing.values(), ...this.#arriving.values()]))
-      possibleReload.observe(step, present);
+      possibleReload.observe(difference, present);
 
     // This poll's losses and new services start a wait of their own. If nothing is missing, `#settle` releases the new
     // services at once.
     const possibleReload = new PossibleReload(missing);
-    for (const part of lost) this.#missing.set(part, possibleReload);
+    for (const part of newlyMissing) this.#missing.set(part, possibleReload);
     for (const service of services) {
       if (this.#services.get(service.ID) === undefined) this.#arriving.set(service.ID, possibleReload);
       this.#services.set(service.ID, service);

@@ -22,11 +22,11 @@ export async function chooseConsulSource(client: PatinaClient, place: StateLocat
   if (isSwitch) {
     const { rows } = await new OwnRows(client, place.worker, "consul").read();
     const { out } = await client.call(API.getWorker, { path: { name: place.worker } });
-    const [was, now] = follows ? ["--consul", "--from-consul"] : ["--from-consul", "--consul"];
+    const [oldFlag, newFlag] = follows ? ["--consul", "--from-consul"] : ["--from-consul", "--consul"];
     // `out` says why the worker is out of traffic, for example because it is drained. It is null if the worker gets
     // traffic.
     if (out === null && [...rows.values()].some(({ state }) => state === "started"))
-      throw new AppError("not-drained", `${place.worker} has services from ${was}, which ${now} would delete`, {
+      throw new AppError("not-drained", `${place.worker} has services from ${oldFlag}, which ${newFlag} would delete`, {
         hint: `Run \`patina workers drain ${place.worker} --wait\` first, and let the services register again afterwards.`,
       });
   }

@@ -78,16 +78,16 @@ export async function* listAll<T extends Item>(
   stop: AbortSignal,
 ): AsyncGenerator<{ readonly items: readonly T[]; readonly version: string; readonly origin: ClusterIdentity }> {
   // The server's token for the next page. It is empty before the first page, and after the last.
-  let next = "";
+  let pageToken = "";
   do {
-    const lines = linesAt(place, kind, { limit: String(ITEMS_PER_PAGE), continue: next, pretty: "false" }, stop);
+    const lines = linesAt(place, kind, { limit: String(ITEMS_PER_PAGE), continue: pageToken, pretty: "false" }, stop);
     const { value: line } = await lines.next();
     await lines.return(undefined); // A page is one line.
     if (line === undefined) throw new Error("the answer is empty");
     const { metadata, items } = pageSchema.parse(JSON.parse(line.text));
     yield { items: items.map((it) => kind.schema.parse(it)), version: metadata.resourceVersion, origin: line.origin };
-    next = metadata.continue ?? "";
-  } while (next !== "");
+    pageToken = metadata.continue ?? "";
+  } while (pageToken !== "");
 }
 
 /**
@@ -132,7 +132,7 @@ async function* linesAt(
   const resource = kind.toLowerCase();
   const target = `${url.replace(/\/$/, "")}${group}${scope}/${resource}?${search}`;
   const request = get(target, { ca, headers, signal: stop, agent: false });
-  const late = setTimeout(() => request.destroy(new Error(`no answer within ${REQUEST_MS_MAX} ms`)), REQUEST_MS_MAX);
+  const timeout = setTimeout(() => request.destroy(new Error(`no answer within ${REQUEST_MS_MAX} ms`)), REQUEST_MS_MAX);
   try {
     // The empty listener only prevents a crash. Later errors are thrown when the response is read.
     const [response] = (await once(
@@ -149,7 +149,7 @@ async function* linesAt(
     // The loop does not run for an error response with an empty body.
     if (statusCode !== 200) throw refusal(resource, statusCode, "");
   } finally {
-    clearTimeout(late);
+    clearTimeout(timeout);
     request.destroy();
   }
 }

@@ -82,8 +82,8 @@ export class Cluster implements Source {
       this.#endFirstTry();
       notify();
     };
-    const onFailed = (failure: Failure, before: Failure | undefined): undefined => {
-      if (before === undefined && this.#hasListed)
+    const onFailed = (failure: Failure, previousFailure: Failure | undefined): undefined => {
+      if (previousFailure === undefined && this.#hasListed)
         this.#say(`listing the EndpointSlices again: ${failure.reason}`, "warning");
       this.#endFirstTry();
       // Wake the registrar, so that its call of `list` fails and it stops renewing its lease.
@@ -98,9 +98,9 @@ export class Cluster implements Source {
       notify();
     };
     // This returns the delay before the next attempt, or undefined for the default.
-    const onFailed = ({ isForbidden, reason }: Failure, before: Failure | undefined): number | undefined => {
+    const onFailed = ({ isForbidden, reason }: Failure, previousFailure: Failure | undefined): number | undefined => {
       if (!isForbidden) return undefined;
-      if (before?.isForbidden !== true)
+      if (previousFailure?.isForbidden !== true)
         this.#say(`the annotation ${WEIGHT_KEY} is not read, but a label of that name is: ${reason}`, "warning");
       this.#stopWaitingForWeights();
       return FORBIDDEN_RETRY_MS;
@@ -109,19 +109,19 @@ export class Cluster implements Source {
   }
 
   #listingOf(slices: ReadonlyMap<string, Slice>): Listing {
-    const { items: known, failure } = this.#services;
-    const { services, problems } = listingOf(slices.values(), known);
+    const { items: kubernetesServices, failure } = this.#services;
+    const { services, problems } = listingOf(slices.values(), kubernetesServices);
     // The namespace is already part of the prefix of the registrar's rows.
-    const inPrefix = this.#place.namespace === undefined ? "" : `${this.#place.namespace}/`;
+    const namespacePrefix = this.#place.namespace === undefined ? "" : `${this.#place.namespace}/`;
     const pods = services.map((pod) => ({
       ...pod,
-      id: pod.id.slice(inPrefix.length),
+      id: pod.id.slice(namespacePrefix.length),
       meta: { ...pod.meta, [ORIGIN_KEY]: this.origin.signer },
     }));
     // Report stale weights, unless this installation never had permission to read Services.
-    const isStale = isLongOutage(failure) && (known !== undefined || failure?.isForbidden === false);
-    const stale = `weights in annotations stay as last known, since the Services cannot be read: ${failure?.reason}`;
-    return { services: pods, problems: isStale ? [...problems, stale] : problems };
+    const isStale = isLongOutage(failure) && (kubernetesServices !== undefined || failure?.isForbidden === false);
+    const staleWarning = `weights in annotations stay as last known, since the Services cannot be read: ${failure?.reason}`;
+    return { services: pods, problems: isStale ? [...problems, staleWarning] : problems };
   }
 }
 

@@ -58,9 +58,9 @@ export async function refuseForeignRows(
       SELECT id, CASE WHEN json_valid(meta) THEN json_extract(meta, '$.${ORIGIN_KEY}') END AS origin
       FROM machines WHERE worker = '' AND instr(id, ?) = 1
     ) WHERE origin IS NOT NULL AND origin NOT IN (${trusted.map(() => "?").join()}) LIMIT 1`;
-  const [foreign] = (await client.query([sql, [prefix, ...trusted]])).rows;
-  if (foreign === undefined) return;
-  const [id, origin] = foreign.map(String);
+  const [foreignRow] = (await client.query([sql, [prefix, ...trusted]])).rows;
+  if (foreignRow === undefined) return;
+  const [id, origin] = foreignRow.map(String);
   throw new OriginError(
     "name-taken",
     `another Kubernetes cluster has rows under the name ${cluster}: ${id} came from the CA ${origin}, and this API server has ${signer}`,

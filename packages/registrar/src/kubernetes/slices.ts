@@ -22,16 +22,16 @@ const USUAL_PORTS = ["http", "grpc"];
 const text = z.string().nullish();
 const flag = z.boolean().nullish();
 
-const named = z.object({ namespace: z.string(), name: z.string(), resourceVersion: z.string() });
+const metadataSchema = z.object({ namespace: z.string(), name: z.string(), resourceVersion: z.string() });
 
 export const serviceSchema = z.object({
-  metadata: named.extend({ annotations: z.object({ [WEIGHT_KEY]: text }).nullish() }),
+  metadata: metadataSchema.extend({ annotations: z.object({ [WEIGHT_KEY]: text }).nullish() }),
 });
 
 export type Service = z.infer<typeof serviceSchema>;
 
 export const sliceSchema = z.object({
-  metadata: named.extend({ labels: z.record(z.string(), z.string()).nullish() }),
+  metadata: metadataSchema.extend({ labels: z.record(z.string(), z.string()).nullish() }),
   addressType: z.string(),
   ports: z.array(z.object({ name: text, port: z.int().nullish(), protocol: text })).nullish(),
   endpoints: z
@@ -58,13 +58,14 @@ export function listingOf(slices: Iterable<Slice>, services?: ReadonlyMap<string
   const problems = new Set<string>();
   for (const slice of slices) {
     const service = serviceOf(slice);
-    const given = services?.get(service)?.metadata.annotations?.[WEIGHT_KEY] ?? slice.metadata.labels?.[WEIGHT_KEY];
-    const weight = readWeight(given);
-    if (given !== undefined && weight === undefined)
+    const weightText =
+      services?.get(service)?.metadata.annotations?.[WEIGHT_KEY] ?? slice.metadata.labels?.[WEIGHT_KEY];
+    const weight = readWeight(weightText);
+    if (weightText !== undefined && weight === undefined)
       problems.add(`${WEIGHT_KEY} of the Service ${service} is ignored: ${WEIGHT_ADVICE}`);
-    const found = podsIn(slice, weightTags(weight));
-    if (typeof found === "string") problems.add(found);
-    else for (const pod of found) pods.set(pod.id, better(pods.get(pod.id) ?? pod, pod));
+    const podsOrProblem = podsIn(slice, weightTags(weight));
+    if (typeof podsOrProblem === "string") problems.add(podsOrProblem);
+    else for (const pod of podsOrProblem) pods.set(pod.id, better(pods.get(pod.id) ?? pod, pod));
   }
   return { services: [...pods.values()], problems: [...problems] };
 }
@@ -85,7 +86,7 @@ function podsIn(slice: Slice, tags: readonly string[]): DiscoveredService[] | st
   const ports = tcpPortsOf(slice);
   if (ports.length === 0)
     return `pods of the Service ${service} are left out: they have no TCP port. Add one, or remove the label ${APP_LABEL}`;
-  const port = chosenOf(ports, labels?.[PORT_LABEL])?.port;
+  const port = choosePort(ports, labels?.[PORT_LABEL])?.port;
   if (port === undefined)
     return `pods of the Service ${service} are left out: set its label ${PORT_LABEL} to the name of one of their TCP ports`;
   return endpoints.flatMap(({ addresses: [host], conditions, targetRef, nodeName: node, zone }) => {
@@ -123,10 +124,10 @@ function tcpPortsOf({ ports }: Slice): Port[] {
 }
 
 /** `wanted` is the port's name or number from the label `patina/port`, if the Service has that label. */
-function chosenOf(all: readonly Port[], wanted: string | undefined): Port | undefined {
-  if (wanted !== undefined) return all.find(({ name, port }) => name === wanted || String(port) === wanted);
-  if (all.length === 1) return all[0];
-  return USUAL_PORTS.flatMap((usual) => all.find(({ name }) => name === usual) ?? [])[0];
+function choosePort(ports: readonly Port[], wanted: string | undefined): Port | undefined {
+  if (wanted !== undefined) return ports.find(({ name, port }) => name === wanted || String(port) === wanted);
+  if (ports.length === 1) return ports[0];
+  return USUAL_PORTS.flatMap((usual) => ports.find(({ name }) => name === usual) ?? [])[0];
 }
 
 /**

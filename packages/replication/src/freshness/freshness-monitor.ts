@@ -115,22 +115,25 @@ export class FreshnessMonitor {
       watermark.advance(this.#parts.database.held, nowMs);
       if (wasPaused) this.#discountPause(node, watermark, nowMs - dueMs, nowMs);
     }
-    const open = this.#counted.filter((node) => this.#watermarks.get(node)?.openSinceMs !== undefined);
+    const awaitedMembers = this.#counted.filter((node) => this.#watermarks.get(node)?.openSinceMs !== undefined);
     // A newly missing response may be the first sign of a network partition, so all members are asked at once.
-    const hasNewSilence = open.some((node) => this.#watermarks.get(node)?.firstAskedMs === this.#roundMs);
-    const asked = new Set([...open, ...(hasNewSilence || wasPaused ? this.#askable : this.#nextInTurn())]);
+    const hasNewSilence = awaitedMembers.some((node) => this.#watermarks.get(node)?.firstAskedMs === this.#roundMs);
+    const membersToAsk = new Set([
+      ...awaitedMembers,
+      ...(hasNewSilence || wasPaused ? this.#askable : this.#nextInTurn()),
+    ]);
     for (const node of this.#counted) {
       const isQueued = this.#askable.has(node) && this.#askNextRound.has(node);
       // A member that is down cannot receive a request, but still becomes late like any other.
-      if (isQueued || !this.#parts.peers.up().has(node)) asked.add(node);
+      if (isQueued || !this.#parts.peers.up().has(node)) membersToAsk.add(node);
     }
     this.#askNextRound.clear();
     this.#roundMs = nowMs;
     this.#heldRevisions = [this.#parts.database.held.revision, this.#heldRevisions[0]];
     // The request names members whose proofs are outstanding, because the responder may be able to supply them.
-    const about = open.filter((node) => this.#askable.has(node)).slice(0, MARKS_MAX);
-    const question = encodeFrame({ kind: "mark-want", stamp: Math.floor(nowMs), nodes: about });
-    const sent = [...asked].flatMap((node) => this.#ask(node, question, nowMs, wasPaused ? dueMs : nowMs));
+    const membersToAskAbout = awaitedMembers.filter((node) => this.#askable.has(node)).slice(0, MARKS_MAX);
+    const question = encodeFrame({ kind: "mark-want", stamp: Math.floor(nowMs), nodes: membersToAskAbout });
+    const sent = [...membersToAsk].flatMap((node) => this.#ask(node, question, nowMs, wasPaused ? dueMs : nowMs));
     const news = this.#evaluate(nowMs);
     const hasProof = [...this.#watermarks.values()].some(({ currentAtMs }) => currentAtMs !== undefined);
     // While the replica is demonstrably current, keep the assumed time for new members only a few rounds in the past.
@@ -155,8 +158,8 @@ export class FreshnessMonitor {
       const mark = { origin: proven.origin, head: proven.head, ageMs: Math.ceil(now.monotonicMs - proven.atMs) };
       marks.push(late.has(node) && !isStale ? { ...mark, isLate: true } : mark);
     }
-    const advanced = database.held.changedSince(this.#heldRevisions[1]).slice(0, MARKS_MAX);
-    const heads = new Map(advanced.map((origin) => [origin, this.#headOf(origin)]));
+    const recentWriters = database.held.changedSince(this.#heldRevisions[1]).slice(0, MARKS_MAX);
+    const heads = new Map(recentWriters.map((origin) => [origin, this.#headOf(origin)]));
     const flags = { isStale, isStuck, lapses: this.lapses.own };
     const lapses = this.#parts.delivery.isRelayed ? this.lapses.toForward(from, now.monotonicMs) : [];
     return [
@@ -213,8 +216,8 @@ export class FreshnessMonitor {
       if (this.#askable.has(node) && this.#headOf(origin) < head) this.#watermarkOf(node).noteDue(askedMs, nowMs);
     }
     // Members become late only in a round, but a response can clear that immediately.
-    const isAwaited = marks.some(({ origin }) => this.freshness.late.has(originNode(origin)));
-    return isAwaited ? this.#evaluate(nowMs, true) : [];
+    const concernsLateMember = marks.some(({ origin }) => this.freshness.late.has(originNode(origin)));
+    return concernsLateMember ? this.#evaluate(nowMs, true) : [];
   }
 
   /**
@@ -255,20 +258,20 @@ export class FreshnessMonitor {
     return [...this.#watermarks].flatMap(([node, { currentAtMs }]) => {
       const departure = database.members.departure(node);
       if (departure === undefined || database.members.isNodeEvicted(node)) return [];
-      const isDownAlone = !peers.up().has(node) && late.has(node) && staleSinceMs === undefined;
-      const isGone = isDownAlone || peers.member(node)?.state === "left";
+      const isDownWhileReplicaIsFresh = !peers.up().has(node) && late.has(node) && staleSinceMs === undefined;
+      const isGone = isDownWhileReplicaIsFresh || peers.member(node)?.state === "left";
       return { node, hlc: departure.hlc, ranAtMs: currentAtMs, isGone };
     });
   }
 
   #updateMembers(): void {
     const { node: self, database, peers, delivery } = this.#parts;
-    const all = new Set([...database.members.voters(), ...this.returns.nodes, ...peers.up().keys()]);
-    this.#counted = [...all].filter((node) => node !== self && peers.member(node)?.state !== "left");
+    const knownMembers = new Set([...database.members.voters(), ...this.returns.nodes, ...peers.up().keys()]);
+    this.#counted = [...knownMembers].filter((node) => node !== self && peers.member(node)?.state !== "left");
     this.#askable = new Set(this.#counted.filter((node) => delivery.keepsStreamTo(node) && peers.up().has(node)));
     for (const node of this.#watermarks.keys()) {
       // A member that is down keeps its watermark, because it may still be writing behind a network partition.
-      const isAbsent = all.has(node) && !peers.up().has(node) && peers.member(node)?.state !== "left";
+      const isAbsent = knownMembers.has(node) && !peers.up().has(node) && peers.member(node)?.state !== "left";
       if (!this.#askable.has(node) && !isAbsent) this.#watermarks.delete(node);
     }
   }

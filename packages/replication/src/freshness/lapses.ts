@@ -32,13 +32,13 @@ export class Lapses {
   own: LapseReport = { leases: 0, isPartial: true };
   /** The running members that this member asks directly. In a large cluster, they forward the reports of the rest. */
   asked: ReadonlySet<NodeId> = new Set();
-  readonly #heard = new Map<NodeId, ReportedLapse>();
+  readonly #reports = new Map<NodeId, ReportedLapse>();
   /** Reports from before this time are neither forwarded nor accepted. */
   #oldestMs = -Infinity;
 
   /** The bits of the lapsed leases, for each other member that has any. */
   get heard(): ReadonlyMap<NodeId, number> {
-    return new Map([...this.#heard].map(([node, { leases }]) => [node, leases]));
+    return new Map([...this.#reports].map(([node, { leases }]) => [node, leases]));
   }
 
   /**
@@ -52,7 +52,7 @@ export class Lapses {
     latest: Version & { readonly atMs: number },
     held: Pick<HeldVersions, "get">,
   ): void {
-    const previous = this.#heard.get(node);
+    const previous = this.#reports.get(node);
     // The lapses in this report, together with the earlier ones that are still in effect.
     const leases = report.leases | (previous?.leases ?? 0);
     if (leases === 0) return;
@@ -60,18 +60,18 @@ export class Lapses {
     // A partial report comes from an agent that has just started, and may not know of its earlier lapses.
     const withdrawsNothing = leases === report.leases || report.isPartial;
     if (previous === undefined || withdrawsNothing) {
-      this.#heard.set(node, { leases, saidMs: latest.atMs });
+      this.#reports.set(node, { leases, saidMs: latest.atMs });
       return;
     }
     const lacksEarlierWrites = (held.get(endsWith.origin)?.head ?? 0) < endsWith.head;
-    if (lacksEarlierWrites) this.#heard.set(node, { ...previous, leases, endsWith });
-    else if (report.leases === 0) this.#heard.delete(node);
-    else this.#heard.set(node, { leases: report.leases, saidMs: latest.atMs });
+    if (lacksEarlierWrites) this.#reports.set(node, { ...previous, leases, endsWith });
+    else if (report.leases === 0) this.#reports.delete(node);
+    else this.#reports.set(node, { leases: report.leases, saidMs: latest.atMs });
   }
 
   /** The other members' reports that this member forwards to `asker`. Expired and withdrawn reports are left out. */
   toForward(asker: NodeId, nowMs: number): ForwardedLapse[] {
-    return [...this.#heard]
+    return [...this.#reports]
       .filter(([node, { saidMs, endsWith }]) => node !== asker && saidMs >= this.#oldestMs && endsWith === undefined)
       .slice(0, LAPSES_MAX)
       .map(([node, { leases, saidMs }]) => ({ node, leases, ageMs: Math.ceil(nowMs - saidMs) }));
@@ -84,9 +84,9 @@ export class Lapses {
   onForwarded(lapses: readonly ForwardedLapse[], askedMs: number): void {
     for (const { node, leases, ageMs } of lapses) {
       const saidMs = askedMs - ageMs;
-      const isNews = saidMs > Math.max(this.#oldestMs, this.#heard.get(node)?.saidMs ?? -Infinity);
+      const isNews = saidMs > Math.max(this.#oldestMs, this.#reports.get(node)?.saidMs ?? -Infinity);
       // A member that is asked directly speaks for itself, so forwarded reports about it are ignored.
-      if (isNews && leases !== 0 && !this.asked.has(node)) this.#heard.set(node, { leases, saidMs });
+      if (isNews && leases !== 0 && !this.asked.has(node)) this.#reports.set(node, { leases, saidMs });
     }
   }
 
@@ -97,10 +97,10 @@ export class Lapses {
   onRound(asked: ReadonlySet<NodeId>, isDown: (node: NodeId) => boolean, nowMs: number, oldestMs: number): void {
     this.asked = asked;
     this.#oldestMs = oldestMs;
-    for (const [node, heard] of this.#heard) {
-      if (isDown(node)) this.#heard.set(node, { ...heard, downMs: nowMs });
-      else if (!asked.has(node) && Math.max(heard.saidMs, heard.downMs ?? -Infinity) < oldestMs)
-        this.#heard.delete(node);
+    for (const [node, report] of this.#reports) {
+      if (isDown(node)) this.#reports.set(node, { ...report, downMs: nowMs });
+      else if (!asked.has(node) && Math.max(report.saidMs, report.downMs ?? -Infinity) < oldestMs)
+        this.#reports.delete(node);
     }
   }
 }

@@ -41,8 +41,8 @@ export class ReturnedMembers {
       const before = this.#departures.get(node);
       // A record with another timestamp is a new departure. The member has returned if it ran after the record was
       // seen.
-      const known = before?.hlc === hlc ? before : { hlc, seenAtMs: nowMs, hasReturned: false };
-      next.set(node, { ...known, hasReturned: known.hasReturned || ranAtMs >= known.seenAtMs });
+      const departure = before?.hlc === hlc ? before : { hlc, seenAtMs: nowMs, hasReturned: false };
+      next.set(node, { ...departure, hasReturned: departure.hasReturned || ranAtMs >= departure.seenAtMs });
     }
     this.#departures = next;
   }

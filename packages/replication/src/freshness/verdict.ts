@@ -64,7 +64,7 @@ export interface MemberCounts {
 }
 
 export function verdictOf(
-  all: readonly LateMember[],
+  lateMembers: readonly LateMember[],
   { members, weight }: MemberCounts,
 ): Omit<Freshness, "stuck" | "isUneven"> {
   const weightOfOne = ({ kind }: LateMember): number => {
@@ -75,18 +75,20 @@ export function verdictOf(
   const weightOf = (late: readonly LateMember[]): number => late.reduce((sum, member) => sum + weightOfOne(member), 0);
   // Exactly half is enough, because that half may still be writing behind a network partition. This does not apply if
   // one of its processes has exited.
-  const excess = weightOf(all) * 2 - members;
-  const isMajority = excess > 0 || (excess === 0 && all.every(({ kind }) => kind !== "ended"));
-  const causes = isMajority ? all : all.filter(({ isOffered }) => isOffered);
-  const isStale = causes.length > 0;
+  const excessOverHalf = weightOf(lateMembers) * 2 - members;
+  const isMajority = excessOverHalf > 0 || (excessOverHalf === 0 && lateMembers.every(({ kind }) => kind !== "ended"));
+  const causesOfStaleness = isMajority ? lateMembers : lateMembers.filter(({ isOffered }) => isOffered);
+  const isStale = causesOfStaleness.length > 0;
   // Silence is expected from a member that is down, so it is reported only if the replica is stale.
-  const stalled = all.filter(({ kind, isStalled }) => isStalled && (kind === "asked" || (isStale && kind !== "told")));
-  const running = stalled.filter(({ kind }) => kind === "asked");
+  const stalled = lateMembers.filter(
+    ({ kind, isStalled }) => isStalled && (kind === "asked" || (isStale && kind !== "told")),
+  );
+  const stalledButRunning = stalled.filter(({ kind }) => kind === "asked");
   return {
-    staleSinceMs: isStale ? Math.min(...causes.map(({ currentAtMs }) => currentAtMs)) : undefined,
-    late: new Map(all.map(({ node, currentAtMs }) => [node, currentAtMs])),
+    staleSinceMs: isStale ? Math.min(...causesOfStaleness.map(({ currentAtMs }) => currentAtMs)) : undefined,
+    late: new Map(lateMembers.map(({ node, currentAtMs }) => [node, currentAtMs])),
     stalled: stalled.map(({ node }) => node),
-    isStuck: weightOf(running) * 2 > members || stalled.some(({ isOffered }) => isOffered),
+    isStuck: weightOf(stalledButRunning) * 2 > members || stalled.some(({ isOffered }) => isOffered),
   };
 }
 

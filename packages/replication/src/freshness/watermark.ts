@@ -47,7 +47,7 @@ export class Watermark {
   hasEnded: boolean | undefined;
   /** Stands in for `currentAtMs` until the first proof. */
   readonly assumedMs: number;
-  #askedMs = -Infinity;
+  #lastAskedMs = -Infinity;
   /** The announcements whose versions have not arrived yet, in the order of their arrival. */
   #awaited: AwaitedAnnouncement[] = [];
   /** The member's highest gap-free version here at the last `advance`. A change of it counts as progress. */
@@ -63,7 +63,7 @@ export class Watermark {
   }
 
   noteAsked(nowMs: number, dueMs = nowMs): void {
-    this.#askedMs = nowMs;
+    this.#lastAskedMs = nowMs;
     this.firstAskedMs ??= nowMs;
     this.noteDue(dueMs, nowMs);
   }
@@ -104,7 +104,7 @@ export class Watermark {
     this.currentAtMs = atMs;
     if (gainedMs >= PROGRESS_MIN_MS) this.progressMs = nowMs;
     // The proof covers the latest request, so nothing is outstanding any more.
-    if (atMs >= this.#askedMs) {
+    if (atMs >= this.#lastAskedMs) {
       this.openSinceMs = undefined;
       this.firstAskedMs = undefined;
     }

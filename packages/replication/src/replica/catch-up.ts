@@ -13,9 +13,9 @@ import type { DatabasePort } from "../ports.js";
 
 export class CatchUp {
   readonly #database: DatabasePort;
-  readonly #atStart: Holdings;
+  readonly #holdingsAtStart: Holdings;
   /** The peers whose report has become a goal, whether or not that goal has been reached. */
-  readonly #heard = new Set<NodeId>();
+  readonly #countedPeers = new Set<NodeId>();
   /** The first report of each peer, until all its versions are held here. */
   readonly #goals = new Map<NodeId, Holdings>();
   #isDone = false;
@@ -27,7 +27,7 @@ export class CatchUp {
   constructor(database: DatabasePort, joining = JOINED) {
     this.#joining = joining;
     this.#database = database;
-    this.#atStart = database.holdings();
+    this.#holdingsAtStart = database.holdings();
   }
 
   /**
@@ -38,10 +38,10 @@ export class CatchUp {
     if (this.#isDone && !this.#joining.isWaiting) return false;
     const theirs = fullHoldings();
     // Only goals from earlier reports are checked, so the very first report never completes the catch-up.
-    this.#isDone = this.#heard.size > 0 && this.#database.isComplete && this.#holdsGoals();
+    this.#isDone = this.#countedPeers.size > 0 && this.#database.isComplete && this.#holdsGoals();
     // A peer sets a goal only once, and only if it has every version that this member had at startup.
-    if (!this.#heard.has(peer) && !hasVersionsBeyond(this.#atStart, theirs)) {
-      this.#heard.add(peer);
+    if (!this.#countedPeers.has(peer) && !hasVersionsBeyond(this.#holdingsAtStart, theirs)) {
+      this.#countedPeers.add(peer);
       this.#goals.set(peer, theirs);
     }
     // Free the memory, because each goal has an entry for every writer that the cluster has ever had.

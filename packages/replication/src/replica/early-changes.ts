@@ -17,7 +17,7 @@ export class EarlyChanges {
   /**
    * The origins whose next change is early. No more of their changes are requested, because those could not be kept.
    */
-  #waiting: ReadonlySet<OriginId> = new Set();
+  #blockedOrigins: ReadonlySet<OriginId> = new Set();
   /** Origins whose clocks have raised the alarm. */
   #alarmed: ReadonlySet<OriginId> = new Set();
 
@@ -26,7 +26,7 @@ export class EarlyChanges {
   }
 
   has(origin: OriginId): boolean {
-    return this.#waiting.has(origin);
+    return this.#blockedOrigins.has(origin);
   }
 
   /** Records that the timer has fired. */
@@ -45,7 +45,7 @@ export class EarlyChanges {
 
   /** Records the early change of each blocked origin, and schedules a check for when the first of them is due. */
   waitFor(early: readonly Change[], now: Now): ReplicaEffect[] {
-    this.#waiting = new Set(early.map(({ origin }) => origin));
+    this.#blockedOrigins = new Set(early.map(({ origin }) => origin));
     const { aheadMaxMs, aheadAlarmMs } = this.#config;
     const effects: ReplicaEffect[] = [];
     let soonestMs = DUE_CHECK_MS;
@@ -57,8 +57,8 @@ export class EarlyChanges {
         effects.push(event({ kind: "clock-ahead", origin, aheadMs }));
       }
     }
-    const far = early.filter(({ hlc }) => hlcToMs(hlc) - now.wallMs > aheadAlarmMs);
-    this.#alarmed = new Set(far.map(({ origin }) => origin));
+    const alarmingChanges = early.filter(({ hlc }) => hlcToMs(hlc) - now.wallMs > aheadAlarmMs);
+    this.#alarmed = new Set(alarmingChanges.map(({ origin }) => origin));
     if (early.length === 0 || this.#isDueScheduled) return effects;
     this.#isDueScheduled = true;
     return [...effects, { kind: "wake", afterMs: soonestMs, timer: { kind: "due" } }];

@@ -77,8 +77,8 @@ export class Eviction {
     const voters = [...new Set([...members.voters(), ...returned])];
     const others = members.roster().filter((node) => node !== self);
     // A large cluster knows of most members only through gossip, so they still look alive early in a network partition.
-    const isSmall = voters.length <= gossip.directMembersMax;
-    const isAbsent = (node: NodeId): boolean => !heardOf.has(node) || (isSmall && isMissed(node));
+    const isSmallCluster = voters.length <= gossip.directMembersMax;
+    const isAbsent = (node: NodeId): boolean => !heardOf.has(node) || (isSmallCluster && isMissed(node));
     this.#trackGone(new Set(others.filter((node) => !heardOf.has(node))), heardOf, now);
     this.#trackAbsent(new Set(others.filter(isAbsent)), now);
     const settleMs = Math.min(evictAfterMs, evictSettleMs);
@@ -88,14 +88,14 @@ export class Eviction {
     const rank = [...heardOf.keys()].filter((node) => node < self && !isAbsent(node)).length;
     return [...this.#absentSince].flatMap(([node, sinceMs]) => {
       const isOurTurn = now.monotonicMs - sinceMs >= rank * ROUNDS_PER_TURN * gossip.syncIntervalMaxMs;
-      const mayRecord = rank === 0 || (isSmall && isOurTurn);
+      const mayRecord = rank === 0 || (isSmallCluster && isOurTurn);
       if (!mayRecord) return [];
       const isReachedByPeer = !heardOf.has(node) && !isGone(node);
       if (isReachedByPeer) return [];
       // A network partition cuts off many members at once, but they are detected one by one. Only the members that were
       // heard from after this node went missing therefore count towards the majority.
-      const heard = voters.filter((it) => it === self || (heardOf.get(it) ?? -Infinity) > sinceMs);
-      const hasMajority = heard.length > voters.length / 2;
+      const votersHeardSince = voters.filter((it) => it === self || (heardOf.get(it) ?? -Infinity) > sinceMs);
+      const hasMajority = votersHeardSince.length > voters.length / 2;
       const departure = members.departure(node);
       const state = stateOf(node);
       const goneMs = this.goneForMs(node, now);
@@ -109,9 +109,9 @@ export class Eviction {
       // A node that announced its own departure is recorded without a majority.
       if (state === "left") return members.departing(node, "left");
       // If the node's stream broke shortly before a partition, the majority that was heard since may no longer exist.
-      if (isSmall && isStale) return [];
+      if (isSmallCluster && isStale) return [];
       // A small cluster records a failure immediately. Otherwise, the node must have been down for `settleMs`.
-      const isDueAtOnce = isSmall && (state === "dead" || isMissed(node));
+      const isDueAtOnce = isSmallCluster && (state === "dead" || isMissed(node));
       const isDue = isDueAtOnce || (isSettled && (goneMs ?? -1) >= settleMs);
       return hasMajority && isDue ? members.departing(node, "dead") : [];
     });

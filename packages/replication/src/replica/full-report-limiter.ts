@@ -33,16 +33,20 @@ export class FullReportLimiter {
 
   /** Called when a peer's short report was not enough. Returns whether to request the full report now. */
   mayAsk(peer: NodeId, { monotonicMs }: Now): boolean {
-    const asked = this.#asked;
+    const request = this.#asked;
     // Postpone this peer while a request to another peer is outstanding.
-    if (asked !== undefined && asked.peer !== peer && asked.untilMs > monotonicMs) {
+    if (request !== undefined && request.peer !== peer && request.untilMs > monotonicMs) {
       this.#postponed.add(peer);
-      asked.isAwaited = true;
+      request.isAwaited = true;
       return false;
     }
     this.#postponed.delete(peer);
     // Asking the same peer again extends the timeout, and remembers whether other peers are waiting.
-    this.#asked = { peer, untilMs: monotonicMs + this.#timeoutMs, isAwaited: asked?.peer === peer && asked.isAwaited };
+    this.#asked = {
+      peer,
+      untilMs: monotonicMs + this.#timeoutMs,
+      isAwaited: request?.peer === peer && request.isAwaited,
+    };
     return true;
   }
 

@@ -36,8 +36,8 @@ export class LocalWrites {
    */
   writeOwn(row: RowWrite | undefined, now: Now): ReplicaEffect[] {
     if (row === undefined || !this.#diskCheck.mayWrite) return [];
-    const written = this.#commit([{ ticket: NO_TICKET, write: { kind: "rows", rows: [row] } }], now);
-    return written.filter(({ kind }) => kind !== "outcome");
+    const commitEffects = this.#commit([{ ticket: NO_TICKET, write: { kind: "rows", rows: [row] } }], now);
+    return commitEffects.filter(({ kind }) => kind !== "outcome");
   }
 
   /**
@@ -45,15 +45,17 @@ export class LocalWrites {
    * per call. `members` are the peers that have to confirm the database.
    */
   release(members: readonly NodeId[], now: Now): ReplicaEffect[] {
-    const wasOpen = this.#diskCheck.mayWrite;
+    const couldWriteBefore = this.#diskCheck.mayWrite;
     return catchDatabaseErrors(() => {
-      const decided = this.#diskCheck.decide(members, now);
-      if (!this.#diskCheck.mayWrite) return decided;
-      const enlisted = wasOpen ? [] : this.writeOwn(this.#database.members.enlistment(), now);
+      const checkEffects = this.#diskCheck.decide(members, now);
+      if (!this.#diskCheck.mayWrite) return checkEffects;
+      const enlistmentEffects = couldWriteBefore ? [] : this.writeOwn(this.#database.members.enlistment(), now);
       const writes = this.#diskCheck.takeDeferred();
-      const written = writes === undefined ? [] : this.#commit(writes, now);
-      const next = this.#diskCheck.isPending ? [{ kind: "wake", afterMs: 0, timer: { kind: "apply" } } as const] : [];
-      return [...decided, ...enlisted, ...written, ...next];
+      const commitEffects = writes === undefined ? [] : this.#commit(writes, now);
+      const wakeForNextGroup = this.#diskCheck.isPending
+        ? [{ kind: "wake", afterMs: 0, timer: { kind: "apply" } } as const]
+        : [];
+      return [...checkEffects, ...enlistmentEffects, ...commitEffects, ...wakeForNextGroup];
     });
   }
 

@@ -58,7 +58,7 @@ export class LostWriterRepair {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
   /** The peers whose last `sum` frame had a digest, which shows that they are complete. */
-  readonly #comparable = new Set<NodeId>();
+  readonly #completePeers = new Set<NodeId>();
   /** By origin, the latest dependency that the origin's own node could not supply. */
   readonly #unsupplied = new Map<OriginId, number>();
   /** The repair in progress. Undefined while no versions count as lost. */
@@ -71,10 +71,10 @@ export class LostWriterRepair {
 
   /** Records whether a peer has sent a digest of its rows, which only a complete replica does. */
   noteComparable(peer: NodeId, isComparable: boolean): void {
-    if (!isComparable) return void this.#comparable.delete(peer);
+    if (!isComparable) return void this.#completePeers.delete(peer);
     // A peer that has just become complete is worth merging again.
-    if (!this.#comparable.has(peer)) this.#repair?.merged.delete(peer);
-    this.#comparable.add(peer);
+    if (!this.#completePeers.has(peer)) this.#repair?.merged.delete(peer);
+    this.#completePeers.add(peer);
   }
 
   /** Postpones the repair if a peer's report shows that it can still send some of the missing versions. */
@@ -82,7 +82,9 @@ export class LostWriterRepair {
     const repair = this.#repair;
     if (repair === undefined) return;
     // Release 0.1.0 records a loss as a dependency on `VERSION_MAX`, which no peer can ever supply.
-    if ([...this.#lost()].some(([origin, head]) => head !== VERSION_MAX && this.#isOffered(origin, theirs))) {
+    if (
+      [...this.#lostDependencies()].some(([origin, head]) => head !== VERSION_MAX && this.#isOffered(origin, theirs))
+    ) {
       repair.nextMs = Math.max(repair.nextMs, now.monotonicMs + this.#config.lostAfterMs);
     }
   }
@@ -123,7 +125,7 @@ export class LostWriterRepair {
    * ones can merge a member that has already finished.
    */
   nextPeer(peers: readonly NodeId[], { monotonicMs }: Now): NodeId | undefined {
-    const lost = this.#lost();
+    const lost = this.#lostDependencies();
     if (lost.size === 0) {
       this.#repair = undefined;
       return undefined;
@@ -148,18 +150,21 @@ export class LostWriterRepair {
     const repair = this.#repair;
     // Wait while other missing versions can still arrive, because they may bring news of the lost writers.
     if (monotonicMs < repair.nextMs || missingDependencies(this.#database).length > lost.size) return undefined;
-    const left = peers.filter((peer) => !repair.merged.has(peer)).sort();
+    const unmergedPeers = peers.filter((peer) => !repair.merged.has(peer)).sort();
     const roster = this.#database.members.roster();
     // No member of a large cluster has streams to all others, so merging √N of the N members has to be enough.
-    const isEnough = roster.length > gossip.directMembersMax && repair.merged.size >= Math.sqrt(roster.length);
-    if (isEnough || (left.length === 0 && roster.every((node) => node === self || repair.merged.has(node))))
+    const hasMergedEnough = roster.length > gossip.directMembersMax && repair.merged.size >= Math.sqrt(roster.length);
+    if (
+      hasMergedEnough ||
+      (unmergedPeers.length === 0 && roster.every((node) => node === self || repair.merged.has(node)))
+    )
       repair.from = "all";
-    const complete = left.filter((peer) => this.#comparable.has(peer));
+    const completePeers = unmergedPeers.filter((peer) => this.#completePeers.has(peer));
     // Incomplete peers are candidates only if no complete peer remains, and this member's staggered start has come.
-    const chosen = complete.length > 0 || monotonicMs < repair.anyPeerMs ? complete : left;
-    if (chosen.length === 0) return undefined;
+    const candidates = completePeers.length > 0 || monotonicMs < repair.anyPeerMs ? completePeers : unmergedPeers;
+    if (candidates.length === 0) return undefined;
     repair.held ??= appliedIn(this.#database);
-    return chosen[(rank + repair.turns++) % chosen.length];
+    return candidates[(rank + repair.turns++) % candidates.length];
   }
 
   /**
@@ -196,20 +201,22 @@ export class LostWriterRepair {
     this.#repair = undefined;
     // Give up only on origins that are still lost, and from which no later version is needed than when the repair
     // began.
-    const origins = [...this.#lost()].flatMap(([origin, head]) => (head <= (lost.get(origin) ?? 0) ? [origin] : []));
+    const origins = [...this.#lostDependencies()].flatMap(([origin, head]) =>
+      head <= (lost.get(origin) ?? 0) ? [origin] : [],
+    );
     return origins.length === 0 ? undefined : { origins, from };
   }
 
   /**
    * The missing dependencies that count as lost, because their origin has left the member table or cannot supply them.
    */
-  #lost(): Heads {
+  #lostDependencies(): Heads {
     const { members } = this.#database;
     // A member that has just joined lists only itself in its member table, so every other writer would look lost.
     if (this.#database.isComplete || members.roster().length + members.evicted().length <= 1) return new Map();
-    const copies = new Set(members.copies());
+    const enlistedOrigins = new Set(members.copies());
     const isAwaited = (origin: OriginId, head: number): boolean =>
-      head !== VERSION_MAX && copies.has(origin) && head !== this.#unsupplied.get(origin);
+      head !== VERSION_MAX && enlistedOrigins.has(origin) && head !== this.#unsupplied.get(origin);
     return new Map(missingDependencies(this.#database).filter(([origin, head]) => !isAwaited(origin, head)));
   }
 }

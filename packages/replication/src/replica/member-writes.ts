@@ -16,7 +16,7 @@ export class MemberWrites {
   readonly #diskCheck: StaleDiskCheck;
   readonly #eviction: Eviction;
   /** Whether the last enlistment used up the one repair that `#enlistAgain` allows. */
-  #hasEnlistedAgain = false;
+  #hasRepairedRow = false;
 
   constructor(database: DatabasePort, writes: LocalWrites, diskCheck: StaleDiskCheck, eviction: Eviction) {
     this.#database = database;
@@ -54,11 +54,11 @@ export class MemberWrites {
     const { members, origin } = this.#database;
     // If the node was not evicted and its origin has already written, a row that is not in effect must have lost.
     const isRepair = !members.isNodeEvicted(self) && this.#database.held.get(origin) !== undefined;
-    if (isRepair && this.#hasEnlistedAgain) return [];
+    if (isRepair && this.#hasRepairedRow) return [];
     const row = members.enlistment();
     const written = this.#writes.writeOwn(row, now);
     // `enlistment` returns undefined once the row is in effect, so only a successful write is counted.
-    if (row !== undefined && members.enlistment() === undefined) this.#hasEnlistedAgain = isRepair;
+    if (row !== undefined && members.enlistment() === undefined) this.#hasRepairedRow = isRepair;
     return written;
   }
 }

@@ -17,9 +17,9 @@ export class MergePlanner {
   readonly #merge: Merge;
   readonly #repair: LostWriterRepair;
   /** The peers whose rows differ from this replica's, in the order in which they will be merged. */
-  readonly #differing = new Set<NodeId>();
+  readonly #differingPeers = new Set<NodeId>();
   /** How many merges with differing peers in a row have brought no new rows. Each doubles the pause before the next. */
-  #fruitless = 0;
+  #fruitlessMerges = 0;
   #pausedUntilMs = -Infinity;
   /** A merge has ended, and the versions written meanwhile are still being fetched. */
   #isCatchingUp = false;
@@ -61,17 +61,17 @@ export class MergePlanner {
     this.#repair.noteWriter(peer, theirs);
     this.#repair.noteOffer(theirs, now);
     this.#merge.noteOrigins(theirs.size);
-    let lacking = 0;
+    let missingCount = 0;
     for (const [origin, holding] of theirs) {
       if (origin === this.#database.origin) continue;
       const versions = versionsBeyond(holding, this.#database.held.get(origin));
       this.offers.note(origin, versions, now);
-      lacking += versions.size;
+      missingCount += versions.size;
     }
     const { snapshotFromVersions, snapshotAgainFromVersions } = this.#config.gossip;
-    if (lacking <= snapshotFromVersions) this.#isCatchingUp = false;
+    if (missingCount <= snapshotFromVersions) this.#isCatchingUp = false;
     // A separate threshold applies after a merge, so that the versions written meanwhile do not start another at once.
-    const isBehind = lacking > (this.#isCatchingUp ? snapshotAgainFromVersions : snapshotFromVersions);
+    const isBehind = missingCount > (this.#isCatchingUp ? snapshotAgainFromVersions : snapshotFromVersions);
     return isBehind ? this.#merge.begin(peer, "behind", now) : [];
   }
 
@@ -88,20 +88,20 @@ export class MergePlanner {
   /** Records whether a peer with the same versions also has the same digest of its rows. */
   noteCompared(peer: NodeId, isEqual: boolean): void {
     this.#hasAgreed = isEqual;
-    if (!isEqual) return void this.#differing.add(peer);
-    if (this.#differing.delete(peer)) this.#fruitless = 0;
+    if (!isEqual) return void this.#differingPeers.add(peer);
+    if (this.#differingPeers.delete(peer)) this.#fruitlessMerges = 0;
   }
 
   /**
    * Handles a peer's request to be merged. One queued peer is enough, because every member that gains rows asks again.
    */
   onDiffers(peer: NodeId): void {
-    if (this.#differing.size === 0) this.#differing.add(peer);
+    if (this.#differingPeers.size === 0) this.#differingPeers.add(peer);
   }
 
   /** Records a fork: this replica and the peer have different content under the same version numbers. */
   noteFork(peer: NodeId): void {
-    this.#differing.add(peer);
+    this.#differingPeers.add(peer);
     this.#shouldAskPeersToMerge = true;
     this.#hasAgreed = false;
     this.#hasOpenFork = false;
@@ -110,7 +110,7 @@ export class MergePlanner {
   forgetPeer(peer: NodeId): void {
     this.#merge.forgetPeer(peer);
     this.#repair.noteComparable(peer, false);
-    this.#differing.delete(peer);
+    this.#differingPeers.delete(peer);
   }
 
   /**
@@ -137,9 +137,9 @@ export class MergePlanner {
     const { mergePauseMinMs, mergePauseMaxMs } = this.#config;
     // `hasRecovered` means that the merge brought missing rows, which other peers may lack too.
     this.#shouldAskPeersToMerge ||= merged.hasRecovered;
-    if (merged.hasRecovered) this.#fruitless = 0;
-    const pauseMs = Math.min(mergePauseMaxMs, mergePauseMinMs * 2 ** this.#fruitless);
-    if (!merged.hasRecovered && pauseMs < mergePauseMaxMs) this.#fruitless++;
+    if (merged.hasRecovered) this.#fruitlessMerges = 0;
+    const pauseMs = Math.min(mergePauseMaxMs, mergePauseMinMs * 2 ** this.#fruitlessMerges);
+    if (!merged.hasRecovered && pauseMs < mergePauseMaxMs) this.#fruitlessMerges++;
     this.#pausedUntilMs = now.monotonicMs + pauseMs;
     return [];
   }
@@ -151,19 +151,19 @@ export class MergePlanner {
   #updateForks([peer]: readonly NodeId[]): void {
     const { lineage } = this.#database;
     if (this.#hasOpenFork && peer !== undefined) this.noteFork(peer);
-    if (lineage.forks.size > 0 && this.#hasAgreed && this.#differing.size === 0) lineage.setForks(new Map());
+    if (lineage.forks.size > 0 && this.#hasAgreed && this.#differingPeers.size === 0) lineage.setForks(new Map());
   }
 
   /** Starts the next merge, if one is due. Repairing a lost writer takes priority over peers with different rows. */
   #beginNext(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
     if (this.#database.isComplete) this.#merge.dropInterrupted();
-    const repairer = this.#repair.nextPeer(peers, now);
-    const ended = this.#endRepair();
-    if (ended.length > 0) return ended;
-    if (repairer !== undefined) return this.#merge.begin(repairer, "lost-writer", now);
-    const [peer] = this.#differing;
+    const repairPeer = this.#repair.nextPeer(peers, now);
+    const repairEndEffects = this.#endRepair();
+    if (repairEndEffects.length > 0) return repairEndEffects;
+    if (repairPeer !== undefined) return this.#merge.begin(repairPeer, "lost-writer", now);
+    const [peer] = this.#differingPeers;
     if (peer === undefined || now.monotonicMs < this.#pausedUntilMs) return [];
-    this.#differing.delete(peer);
+    this.#differingPeers.delete(peer);
     return this.#merge.begin(peer, "differing", now);
   }
 

@@ -102,7 +102,7 @@ export class Merge {
   #transfer: Transfer | undefined;
   #progress: Progress | undefined;
   /** The most origins that a peer has reported. */
-  #origins = 0;
+  #originCountMax = 0;
 
   constructor(database: DatabasePort, config: AgentConfig, early: EarlyChanges) {
     this.#database = database;
@@ -124,7 +124,7 @@ export class Merge {
   }
 
   noteOrigins(count: number): void {
-    this.#origins = Math.max(this.#origins, count);
+    this.#originCountMax = Math.max(this.#originCountMax, count);
   }
 
   /** Does nothing while another merge is under way. */
@@ -176,7 +176,7 @@ export class Merge {
       this.#reset();
       return { effects: [this.#requestPiece(transfer, now)] };
     }
-    const progress = (this.#progress ??= progressAt(piece));
+    const progress = (this.#progress ??= initialProgress(piece));
     progress.announced = announced;
     if (!isContinuation) {
       progress.held = intersect(progress.held, piece.holdings);
@@ -184,7 +184,7 @@ export class Merge {
     }
     // If the sender has purged tombstones, a sweep may follow. Marking these rows protects them from it.
     if (announced !== undefined) this.#database.merges.mark(piece.changes);
-    const effects = this.#join(transfer, progress, piece, now);
+    const effects = this.#mergePiece(transfer, progress, piece, now);
     // Only the last piece has an empty cursor.
     if (piece.next.length > 0) {
       progress.after = piece.next;
@@ -192,7 +192,7 @@ export class Merge {
       return { effects: [...effects, this.#requestPiece(transfer, now)] };
     }
     // Setting `forgetting` starts the sweep.
-    progress.forgetting = this.#missedIn(progress);
+    progress.forgetting = this.#missedPurgeRecord(progress);
     return this.isSweeping ? { effects: [...effects, SWEEP_NEXT] } : this.#finish(transfer, progress, effects);
   }
 
@@ -210,8 +210,8 @@ export class Merge {
     const { forks } = this.#database.lineage;
     const versions = new Map<OriginId, Ranges>();
     for (const [origin, held] of progress.held) {
-      const last = Math.min(settled.get(origin) ?? 0, forks.get(origin) ?? Infinity);
-      versions.set(origin, held.intersect(Ranges.of(1, last)));
+      const lastSweptVersion = Math.min(settled.get(origin) ?? 0, forks.get(origin) ?? Infinity);
+      versions.set(origin, held.intersect(Ranges.of(1, lastSweptVersion)));
     }
     const { rows, isDone } = this.#database.merges.sweep(versions, horizon, this.#config.sweepRowsMax);
     progress.removed += rows.length;
@@ -225,10 +225,10 @@ export class Merge {
    * Merges the rows of a piece: first those of new versions and then, unless this is a catch-up merge, those of
    * versions that were already applied. If the second step changes the digest, it has recovered missing rows.
    */
-  #join({ reason }: Transfer, progress: Progress, piece: SnapshotPiece, now: Now): ReplicaEffect[] {
+  #mergePiece({ reason }: Transfer, progress: Progress, piece: SnapshotPiece, now: Now): ReplicaEffect[] {
     const database = this.#database;
     const isHeld = (change: Change): boolean => isApplied(database, change);
-    const effects = this.#joinRows(
+    const effects = this.#mergeRows(
       progress,
       piece.changes.filter((it) => !isHeld(it)),
       piece.dependencies,
@@ -242,17 +242,17 @@ export class Merge {
       database.deletions.forgotten(),
     );
     const settled: Heads = isPeerOutdated ? database.deletions.settled() : new Map();
-    const held = piece.changes.filter((it) => isHeld(it) && it.version > (settled.get(it.origin) ?? 0));
-    const before = database.digest();
-    effects.push(...this.#joinRows(progress, held, new Map(), now));
-    progress.hasRecovered ||= database.digest() !== before;
+    const heldChanges = piece.changes.filter((it) => isHeld(it) && it.version > (settled.get(it.origin) ?? 0));
+    const digestBefore = database.digest();
+    effects.push(...this.#mergeRows(progress, heldChanges, new Map(), now));
+    progress.hasRecovered ||= database.digest() !== digestBefore;
     return effects;
   }
 
   /**
    * Writes the changes to the database. Those that are too far in the future or are rejected are added to `unjoined`.
    */
-  #joinRows({ unjoined }: Progress, changes: readonly Change[], dependencies: Heads, now: Now): ReplicaEffect[] {
+  #mergeRows({ unjoined }: Progress, changes: readonly Change[], dependencies: Heads, now: Now): ReplicaEffect[] {
     const latest = this.#early.latestAccepted(now, this.#database.highWater());
     const { rows, quarantined, conflicts } = this.#database.join(
       changes.filter(({ hlc }) => hlc <= latest),
@@ -268,26 +268,30 @@ export class Merge {
   }
 
   /** Returns the peer's record of purged tombstones, if this replica has missed one of those deletions. */
-  #missedIn({ announced, held }: Progress): PurgeRecord | undefined {
+  #missedPurgeRecord({ announced, held }: Progress): PurgeRecord | undefined {
     if (announced === undefined) return undefined;
     const database = this.#database;
-    const last = new Map([...held].map(([origin, { spans }]) => [origin, spans.at(-1)?.[1] ?? 0]));
+    const lastHeldVersions = new Map([...held].map(([origin, { spans }]) => [origin, spans.at(-1)?.[1] ?? 0]));
     // Earlier releases, which send no `settled`, keep purging during a snapshot. Count only what all pieces covered.
     const heads = new Map(
       [...announced.heads].map(([origin, version]) => [
         origin,
-        announced.settled ? version : Math.min(version, last.get(origin) ?? 0),
+        announced.settled ? version : Math.min(version, lastHeldVersions.get(origin) ?? 0),
       ]),
     );
     if (!isOutdated(database.held, database.deletions.forgotten(), heads)) return undefined;
-    return { heads, horizon: announced.horizon ?? database.highWater(), settled: announced.settled ?? last };
+    return {
+      heads,
+      horizon: announced.horizon ?? database.highWater(),
+      settled: announced.settled ?? lastHeldVersions,
+    };
   }
 
   /** Records the peer's versions as held, except for skipped ones and this database's own, and ends the merge. */
   #finish({ peer, reason }: Transfer, progress: Progress, effects: ReplicaEffect[]): MergeStep {
     const { unjoined, first, hasRecovered, removed } = progress;
     const held = new Map(
-      [...progress.held].map(([origin, all]) => [origin, all.subtract(unjoined.get(origin) ?? Ranges.empty)]),
+      [...progress.held].map(([origin, versions]) => [origin, versions.subtract(unjoined.get(origin) ?? Ranges.empty)]),
     );
     held.delete(this.#database.origin);
     this.#database.merges.finish(held, progress.forgetting);
@@ -306,7 +310,7 @@ export class Merge {
 
   #requestPiece(transfer: Transfer, now: Now): ReplicaEffect {
     const { peer: to, previous } = transfer;
-    const origins = Math.max(this.#origins, this.#database.held.size);
+    const origins = Math.max(this.#originCountMax, this.#database.held.size);
     transfer.untilMs =
       now.monotonicMs + this.#config.gossip.wantTimeoutMs + Math.floor(origins / 1000) * WAIT_PER_1000_ORIGINS_MS;
     const after = this.#progress?.after ?? NO_CURSOR;
@@ -317,7 +321,7 @@ export class Merge {
 /** The timer that makes `RemoteChanges` call `sweep` again. */
 const SWEEP_NEXT: ReplicaEffect = { kind: "wake", afterMs: 0, timer: { kind: "apply" } };
 
-function progressAt({ holdings, dependencies }: SnapshotPiece): Progress {
+function initialProgress({ holdings, dependencies }: SnapshotPiece): Progress {
   return {
     after: NO_CURSOR,
     first: { holdings, dependencies },
@@ -335,9 +339,9 @@ function progressAt({ holdings, dependencies }: SnapshotPiece): Progress {
  * Whether the sender has purged more tombstones since the earlier pieces. The merge must then restart, because those
  * pieces may contain rows that have since been deleted, and no later piece would bring their tombstones.
  */
-function hasForgottenMore(now: PurgeAnnouncement | undefined, before: PurgeAnnouncement | undefined): boolean {
-  if (now === undefined) return false;
-  return before === undefined || !coversHeads(before.settled ?? new Map(), now.settled ?? new Map());
+function hasForgottenMore(current: PurgeAnnouncement | undefined, before: PurgeAnnouncement | undefined): boolean {
+  if (current === undefined) return false;
+  return before === undefined || !coversHeads(before.settled ?? new Map(), current.settled ?? new Map());
 }
 
 function intersect(before: Versions, holdings: Holdings): Versions {

@@ -29,7 +29,7 @@ export class PurgeAnnouncements {
   readonly #horizons = new Map<NodeId, Hlc>();
   readonly #announced = new Map<NodeId, PurgeAnnouncement>();
   /** The peers whose announcement shows that this replica is outdated. */
-  readonly #outdating = new Set<NodeId>();
+  readonly #outdatingPeers = new Set<NodeId>();
 
   constructor(database: DatabasePort) {
     this.#database = database;
@@ -43,24 +43,24 @@ export class PurgeAnnouncements {
     if (frame.kind === "horizon") return void this.#horizons.set(from, frame.stamp);
     const { heads } = frame;
     const horizon = this.#horizons.get(from);
-    const before = this.#announced.get(from);
+    const announcement = this.#announced.get(from);
     if (frame.kind === "settled") {
-      if (before !== undefined) this.#announced.set(from, { ...before, settled: heads });
+      if (announcement !== undefined) this.#announced.set(from, { ...announcement, settled: heads });
       return;
     }
     this.#announced.set(from, horizon === undefined ? { heads } : { heads, horizon });
-    if (isOutdated(this.#database.held, this.#database.deletions.forgotten(), heads)) this.#outdating.add(from);
+    if (isOutdated(this.#database.held, this.#database.deletions.forgotten(), heads)) this.#outdatingPeers.add(from);
   }
 
   /** Whether the peer's current response omits deletions that are missing here. If so, its changes must be ignored. */
   outdates(peer: NodeId): boolean {
-    return this.#outdating.has(peer);
+    return this.#outdatingPeers.has(peer);
   }
 
   /** Returns and clears the peer's announcement, at the end of its response. */
   take(peer: NodeId): PurgeAnnouncement | undefined {
     const announced = this.#announced.get(peer);
-    for (const each of [this.#horizons, this.#announced, this.#outdating]) each.delete(peer);
+    for (const each of [this.#horizons, this.#announced, this.#outdatingPeers]) each.delete(peer);
     return announced;
   }
 }

@@ -67,7 +67,7 @@ export class Reconciliation {
   /** The dependencies of the changes that are being received, kept until the database has recorded them. */
   #newDependencies = new Map<OriginId, number>();
   /** Peers that held the same versions at the last comparison. */
-  readonly #equal = new Set<NodeId>();
+  readonly #equalPeers = new Set<NodeId>();
   /** Whether a peer had the same rows at the last comparison of the same versions. */
   readonly #haveAgreed = new Map<NodeId, boolean>();
   readonly #reports: Reports;
@@ -116,8 +116,8 @@ export class Reconciliation {
     this.#reports.onRound(now);
     if (peer === undefined) return [this.wakeForRound()];
     // A peer with other versions cannot tell from the hash what is on disk here, so it gets a separate report.
-    const durable = this.#equal.has(peer) ? [] : this.#reports.durable(peer);
-    return [this.wakeForRound(), this.#reports.sum(peer, false), ...durable];
+    const durableReport = this.#equalPeers.has(peer) ? [] : this.#reports.durable(peer);
+    return [this.wakeForRound(), this.#reports.sum(peer, false), ...durableReport];
   }
 
   /** Compares with a peer immediately, for example because it has become reachable or its send queue has drained. */
@@ -132,7 +132,7 @@ export class Reconciliation {
     this.#fullReports.forgetPeer(peer);
     // Keep the record of a divergence, so that its end can be reported after the peer reconnects.
     if (this.#haveAgreed.get(peer) === true) this.#haveAgreed.delete(peer);
-    this.#equal.delete(peer);
+    this.#equalPeers.delete(peer);
   }
 
   /** The dependencies that the database must record together with the next changes. */
@@ -151,7 +151,7 @@ export class Reconciliation {
   onSum(from: NodeId, theirs: Extract<Frame, { kind: "sum" }>, now: Now): ReplicaEffect[] {
     this.#planner.noteComparable(from, theirs.digest !== NOT_COMPARABLE);
     if (this.#database.held.hash() !== theirs.holdingsHash) {
-      this.#equal.delete(from);
+      this.#equalPeers.delete(from);
       this.#hasDiffered = true;
       if (!theirs.isReply)
         return [this.#reports.current(from, false), ...(this.reportsDurableAtOnce ? this.#reports.durable(from) : [])];
@@ -159,7 +159,7 @@ export class Reconciliation {
       return []; // One of us has applied more versions meanwhile. The next round compares again.
     }
     this.#antiEntropy.onAnswer(from, now);
-    this.#equal.add(from);
+    this.#equalPeers.add(from);
     this.#planner.noteEqualHoldings(from);
     // With no exceptions listed, this records that the peer has all of this member's versions on disk.
     if (theirs.isDurable) this.#tombstoneGc.noteHeldExcept(from);
@@ -174,13 +174,13 @@ export class Reconciliation {
 
   /** Compares the digests of two replicas that hold the same versions, and must therefore have the same rows. */
   #compareRows(peer: NodeId, ours: string, theirs: string): ReplicaEffect[] {
-    const before = this.#haveAgreed.get(peer);
+    const hadAgreed = this.#haveAgreed.get(peer);
     this.#haveAgreed.set(peer, ours === theirs);
     this.#planner.noteCompared(peer, ours === theirs);
     this.#hasDiffered ||= ours !== theirs;
     if (ours !== theirs) return [event({ kind: "divergence", peer, ours, theirs })];
     // Report agreement only when it is new: at the first comparison, or after a divergence.
-    return before === true ? [] : [event({ kind: "agreed", peer, isAgain: before === false })];
+    return hadAgreed === true ? [] : [event({ kind: "agreed", peer, isAgain: hadAgreed === false })];
   }
 
   /** Handles a full report. It replies with this member's holdings if the peer lacks versions, but never to a reply. */
@@ -210,8 +210,10 @@ export class Reconciliation {
     const effects = this.#onReport(from, listed, () => new Map([...held.all(), ...listed]), now);
     effects.push(...this.#comparePostponed(from));
     // Reply if this member is ahead in a listed origin, but never to a reply.
-    const mine = isReply ? [] : [...listed.keys()].map((origin) => [origin, held.get(origin) ?? NO_HOLDING] as const);
-    return hasVersionsBeyond(mine, listed) ? [...effects, this.#reports.current(from, true)] : effects;
+    const localHoldings = isReply
+      ? []
+      : [...listed.keys()].map((origin) => [origin, held.get(origin) ?? NO_HOLDING] as const);
+    return hasVersionsBeyond(localHoldings, listed) ? [...effects, this.#reports.current(from, true)] : effects;
   }
 
   onHoldingsWant(from: NodeId, flags: Report): ReplicaEffect[] {
@@ -219,8 +221,8 @@ export class Reconciliation {
   }
 
   /** Compares again with the peers whose full reports were postponed, now that one peer has needed no full report. */
-  #comparePostponed(matched: NodeId): ReplicaEffect[] {
-    return this.#fullReports.onMatched(matched).map((peer) => this.#reports.sum(peer, false));
+  #comparePostponed(matchedPeer: NodeId): ReplicaEffect[] {
+    return this.#fullReports.onMatched(matchedPeer).map((peer) => this.#reports.sum(peer, false));
   }
 
   /**
@@ -231,14 +233,14 @@ export class Reconciliation {
     const { held } = this.#database;
     this.#hasDiffered = true;
     this.#antiEntropy.onAnswer(from, now);
-    const found = this.#diskCheck.onHoldings(from, theirs, hasVersionsBeyond(theirs, held), now);
-    found.push(...this.#planner.onHoldings(from, theirs, now));
+    const reportEffects = this.#diskCheck.onHoldings(from, theirs, hasVersionsBeyond(theirs, held), now);
+    reportEffects.push(...this.#planner.onHoldings(from, theirs, now));
     const wants = needFrom(held, theirs, this.#config.gossip.wantVersionsMax, (origin) =>
       this.#excludedVersions(from, origin, now),
     );
-    const asked = this.want(from, wants, now);
-    if (asked.length > 0) this.#revisionAtRequest = held.revision;
-    const effects = [...found, ...asked];
+    const requests = this.want(from, wants, now);
+    if (requests.length > 0) this.#revisionAtRequest = held.revision;
+    const effects = [...reportEffects, ...requests];
     if (!this.#planner.isCopying && this.#catchUp.onHoldings(from, fullHoldings))
       effects.push(...this.#synced(from, now));
     return [...effects, ...this.#remind(from)];
@@ -269,8 +271,8 @@ export class Reconciliation {
    * it is instead a reminder that the peer still needs them (see `#remind`).
    */
   onRepairing(dependencies: Heads, now: Now): ReplicaEffect[] {
-    const own = originNode(this.#database.origin);
-    const isReminder = [...dependencies.keys()].every((origin) => originNode(origin) === own);
+    const ownNode = originNode(this.#database.origin);
+    const isReminder = [...dependencies.keys()].every((origin) => originNode(origin) === ownNode);
     if (!isReminder) this.#addDependencies(dependencies);
     return this.#diskCheck.onOwnVersion(dependencies.get(this.#database.origin) ?? 0, now);
   }
@@ -287,8 +289,8 @@ export class Reconciliation {
     this.#antiEntropy.onRepaired(from);
     this.#diskCheck.onAnswered(from, now);
     // There may be more if the response was incomplete, or if other peers' reports were postponed for this response.
-    const isAgain = (!isComplete || this.#fullReports.onAnswered(from)) && this.#hasAdvanced();
-    return isAgain ? this.compareWith(from, now) : [];
+    const shouldCompareAgain = (!isComplete || this.#fullReports.onAnswered(from)) && this.#hasAdvanced();
+    return shouldCompareAgain ? this.compareWith(from, now) : [];
   }
 
   /** Requests missing versions from a member, except those already on their way. */
@@ -303,16 +305,16 @@ export class Reconciliation {
     if (this.#database.refusesWrites === true) return [];
     const { wantVersionsMax, spansMax } = this.#config.gossip;
     const wants: OriginRanges[] = [];
-    let left = wantVersionsMax;
+    let versionsLeft = wantVersionsMax;
     for (const { origin, versions } of gaps) {
       if (origin === this.#database.origin) continue;
       const missing = versions
         .subtract(this.#excludedVersions(from, origin, now))
-        .take(left)
+        .take(versionsLeft)
         .takeSpans(spansMax);
       if (missing.isEmpty) continue;
       wants.push({ origin, versions: missing });
-      left -= missing.size;
+      versionsLeft -= missing.size;
     }
     if (wants.length === 0) return [];
     this.#antiEntropy.noteRequested(from, wants, now, timeoutMs);

@@ -81,17 +81,17 @@ export class RemoteChanges {
   onChanges(from: NodeId, changes: readonly Change[], now: Now): ReplicaEffect[] {
     const { database, config, inbox, reconciliation } = this.#shared;
     // Ignore this database's own changes. If it has lost some, the `links` frame of the greeting reveals that.
-    const news = changes.filter(
+    const newChanges = changes.filter(
       (it) => it.origin !== database.origin && !holds(database.held.get(it.origin), it.version),
     );
-    for (const change of news) inbox.offer(change, database.held);
+    for (const change of newChanges) inbox.offer(change, database.held);
     // Gather while frames are arriving quickly. A frame with nothing new neither starts nor ends the gathering.
-    const waits = news.length === 0 ? this.#hasGathered : this.#busyDetector.onArrival(now);
+    const shouldGather = newChanges.length === 0 ? this.#hasGathered : this.#busyDetector.onArrival(now);
     // Waiting gains nothing if a backlog is already being applied, or if the inbox has enough for a full slice.
-    if (waits && !this.#isApplyScheduled && inbox.parkedBytes < config.applyBytesMax) {
+    if (shouldGather && !this.#isApplyScheduled && inbox.parkedBytes < config.applyBytesMax) {
       const gaps = inbox.knownGaps(
         database.held,
-        news.map(({ origin }) => origin),
+        newChanges.map(({ origin }) => origin),
       );
       return [...this.#gather(), ...reconciliation.want(from, gaps, now)];
     }
@@ -111,11 +111,14 @@ export class RemoteChanges {
   onSnapshot(from: NodeId, piece: Piece, announced: PurgeAnnouncement | undefined, now: Now): ReplicaEffect[] {
     const { database, diskCheck, merge } = this.#shared;
     // The piece may name a version of this database that is missing here, which reveals an old copy of the disk.
-    const found = diskCheck.onOwnVersion(piece.dependencies.get(database.origin) ?? 0, now);
+    const diskCheckEffects = diskCheck.onOwnVersion(piece.dependencies.get(database.origin) ?? 0, now);
     diskCheck.onAnswered(from, now);
     // This database wrote its own versions, so it need not wait for them.
     const dependencies = new Map([...piece.dependencies].filter(([origin]) => origin !== database.origin));
-    return [...found, ...this.#afterMergeStep(merge.onPiece(from, { ...piece, dependencies }, announced, now), now)];
+    return [
+      ...diskCheckEffects,
+      ...this.#afterMergeStep(merge.onPiece(from, { ...piece, dependencies }, announced, now), now),
+    ];
   }
 
   /** After a merge, applies the changes that arrived meanwhile, and compares with the peer. */
@@ -141,13 +144,13 @@ export class RemoteChanges {
   }
 
   /** Applies the next changes, one slice at a time, so that a backlog never blocks the thread for long. */
-  #applyReady(now: Now, served: SliceScope = "all"): ReplicaEffect[] {
+  #applyReady(now: Now, scope: SliceScope = "all"): ReplicaEffect[] {
     const { database, config, inbox, early, merge } = this.#shared;
     if (merge.isSweeping) return [];
     this.#hasGathered = false;
     const maxHlc = early.latestAccepted(now, database.highWater());
     const { applyBytesMax } = config;
-    const { arrivals, more, early: tooEarly } = inbox.takeReady(database.held, applyBytesMax, maxHlc, served);
+    const { arrivals, more, early: tooEarly } = inbox.takeReady(database.held, applyBytesMax, maxHlc, scope);
     const effects: ReplicaEffect[] = [];
     const changes = arrivals.flatMap((it) => (it.kind === "change" ? [it.change] : []));
     const empties = arrivals.flatMap((it) => (it.kind === "empty" ? [it.empty] : []));
@@ -159,7 +162,7 @@ export class RemoteChanges {
       effects.push({ kind: "wake", afterMs: 0, timer: { kind: "apply" } });
     }
     // A `fresh` slice has not looked at all origins, so its list of early changes is incomplete.
-    return served === "fresh" ? effects : [...effects, ...early.waitFor(tooEarly, now)];
+    return scope === "fresh" ? effects : [...effects, ...early.waitFor(tooEarly, now)];
   }
 
   #apply(changes: readonly Change[], empties: readonly EmptyVersions[]): ReplicaEffect[] {

@@ -231,8 +231,8 @@ export class Replica {
       (origin) => originNode(origin) === peer,
       () => Ranges.empty,
     );
-    const chains = { kind: "frame", to: peer, frame: { kind: "links", links: links.slice(-LINKS_MAX) } } as const;
-    return [...(links.length === 0 ? [] : [chains]), ...this.compareWith(peer, now)];
+    const linksFrame = { kind: "frame", to: peer, frame: { kind: "links", links: links.slice(-LINKS_MAX) } } as const;
+    return [...(links.length === 0 ? [] : [linksFrame]), ...this.compareWith(peer, now)];
   }
 
   compareWith(peer: NodeId, now: Now): ReplicaEffect[] {

@@ -28,8 +28,8 @@ export class RequestResponder {
   readonly #config: AgentConfig;
   readonly #tombstoneGc: TombstoneGc;
   /** The peers for whose current merge this replica has verified that it has lost no rows. */
-  readonly #readers = new Set<NodeId>();
-  readonly #sent = new Map<NodeId, SentPiece>();
+  readonly #verifiedPeers = new Set<NodeId>();
+  readonly #lastSentPieces = new Map<NodeId, SentPiece>();
   readonly #drafts = new Map<NodeId, ResponseDraft>();
   #pieceCount = 0;
 
@@ -68,23 +68,27 @@ export class RequestResponder {
   piece(to: NodeId, want: PieceWant, now: Now): ReplicaEffect[] {
     const database = this.#database;
     const { after } = want;
-    const previous = this.#continued(to, want);
-    const announced = previous === undefined ? this.#announce(to) : [];
+    const previous = this.#pieceToContinue(to, want);
+    const announcement = previous === undefined ? this.#announce(to) : [];
     // The peer may treat rows that the snapshot lacks as deleted, so first verify that the disk has not lost any.
-    const isUnchecked = announced.length > 0 && !this.#readers.has(to);
+    const isUnchecked = announcement.length > 0 && !this.#verifiedPeers.has(to);
     if (isUnchecked && !database.merges.hasAllRows()) return [event({ kind: "rows-missing", peer: to })];
     const { snapshotBytes } = this.#config.gossip;
     // An empty cursor stands for the start of the snapshot in `after`, and for its end in `next`.
     const { changes, next = NO_CURSOR } = database.snapshot(after.length === 0 ? undefined : after, snapshotBytes);
     if (next.length === 0) this.#forgetReader(to);
-    else if (isUnchecked) this.#readers.add(to);
+    else if (isUnchecked) this.#verifiedPeers.add(to);
     this.#tombstoneGc.noteRead(to, next.length === 0, now);
     const piece = { ...this.#stateSince(previous), changes, after, next };
     const number = ++this.#pieceCount;
     if (next.length > 0)
-      this.#sent.set(to, { number, revision: database.held.revision, forgotten: database.deletions.forgotten() });
+      this.#lastSentPieces.set(to, {
+        number,
+        revision: database.held.revision,
+        forgotten: database.deletions.forgotten(),
+      });
     const frame = { kind: "piece", number, previous: previous?.number ?? 0, ...piece } as const;
-    return [...announced, { kind: "frame", to, frame }];
+    return [...announcement, { kind: "frame", to, frame }];
   }
 
   forgetPeer(peer: NodeId): void {
@@ -93,13 +97,13 @@ export class RequestResponder {
   }
 
   #forgetReader(peer: NodeId): void {
-    this.#readers.delete(peer);
-    this.#sent.delete(peer);
+    this.#verifiedPeers.delete(peer);
+    this.#lastSentPieces.delete(peer);
   }
 
   /** The last piece, if the peer has merged it and its announcements still hold. */
-  #continued(peer: NodeId, want: PieceWant): SentPiece | undefined {
-    const sent = this.#sent.get(peer);
+  #pieceToContinue(peer: NodeId, want: PieceWant): SentPiece | undefined {
+    const sent = this.#lastSentPieces.get(peer);
     if (sent?.number !== want.previous) return undefined;
     // `forgotten` returns the same map object until more tombstones are purged.
     return sent.forgotten === this.#database.deletions.forgotten() ? sent : undefined;

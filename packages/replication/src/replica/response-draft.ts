@@ -77,10 +77,12 @@ export class ResponseDraft {
    * steps.
    */
   frames(): Frame[] {
-    const before: Frame[] = this.#isExact ? [] : [{ kind: "repairing", dependencies: this.#database.dependencies() }];
-    const after: Frame[] = this.#empties.length === 0 ? [] : [{ kind: "empty", empties: this.#empties }];
+    const dependencyFrames: Frame[] = this.#isExact
+      ? []
+      : [{ kind: "repairing", dependencies: this.#database.dependencies() }];
+    const emptyFrames: Frame[] = this.#empties.length === 0 ? [] : [{ kind: "empty", empties: this.#empties }];
     const isComplete = !this.#lacksVersions && this.#unread.length === 0;
-    return [...before, ...this.#frames, ...after, { kind: "repaired", isComplete }];
+    return [...dependencyFrames, ...this.#frames, ...emptyFrames, { kind: "repaired", isComplete }];
   }
 
   /** Adds what was read to the response. Empty versions are those whose rows have all been overwritten. */

@@ -48,7 +48,7 @@ export class Spread {
   readonly #commits: BusyDetector;
   readonly #rateLimit: RateLimit;
   readonly #heads: HeadGossip;
-  readonly #seen: SeenCache;
+  readonly #relayedVersions: SeenCache;
   #isOverLimit = false;
   /** Whether to announce all new heads. It is set in a large cluster, whose relays may lose pushed changes. */
   announcesHeads = false;
@@ -60,7 +60,7 @@ export class Spread {
     this.#commits = new BusyDetector(gossip);
     this.#rateLimit = new RateLimit(gossip.originBytesPerSecond, gossip.originBurstBytes);
     this.#heads = new HeadGossip(gossip);
-    this.#seen = new SeenCache(gossip.relayedVersionsMax);
+    this.#relayedVersions = new SeenCache(gossip.relayedVersionsMax);
   }
 
   /** Pushes changes that were just committed. If the rate limit is exceeded, only the head is announced. */
@@ -74,7 +74,7 @@ export class Spread {
       this.#isOverLimit = !isWithinLimit;
       effects.push(event({ kind: "over-budget", isOver: !isWithinLimit }));
     }
-    if (!isWithinLimit || this.announcesHeads) effects.push(...this.#advanced(this.#database.origin));
+    if (!isWithinLimit || this.announcesHeads) effects.push(...this.#scheduleAnnouncement(this.#database.origin));
     if (!isWithinLimit) return effects;
     // Deletions are sent first, because a proxy may still be sending traffic to the deleted machine.
     const isUrgent = changes.some(({ rows }) => rows.some(({ kind }) => kind === "delete"));
@@ -87,7 +87,7 @@ export class Spread {
   /** Schedules the announcement of new heads after other members' changes were applied. */
   applied(changes: readonly Change[]): ReplicaEffect[] {
     if (!this.announcesHeads) return [];
-    return [...new Set(changes.map(({ origin }) => origin))].flatMap((origin) => this.#advanced(origin));
+    return [...new Set(changes.map(({ origin }) => origin))].flatMap((origin) => this.#scheduleAnnouncement(origin));
   }
 
   /** Pushes the changes that were held back to be sent together. */
@@ -97,7 +97,7 @@ export class Spread {
 
   /** Forwards changes to the members whose hashed ids are in `interval`. Each change is forwarded only once. */
   relay({ interval, changes }: Extract<Frame, { kind: "relay" }>): ReplicaEffect[] {
-    const fresh = this.#seen.takeNew(changes);
+    const fresh = this.#relayedVersions.takeNew(changes);
     return fresh.length === 0 ? [] : [{ kind: "forward", interval, changes: fresh }];
   }
 
@@ -130,9 +130,9 @@ export class Spread {
       // Request the known gaps, and everything between the local head and the announced one.
       return { from, gaps: [{ origin, versions: held.gaps.union(Ranges.of(held.head + 1, head)) }] };
     });
-    const again =
+    const retryTimer =
       wakeAfterMs === undefined ? [] : [{ kind: "wake", afterMs: wakeAfterMs, timer: { kind: "pull" } } as const];
-    return { asks, effects: again };
+    return { asks, effects: retryTimer };
   }
 
   forgetPeer(peer: NodeId): void {
@@ -140,7 +140,7 @@ export class Spread {
   }
 
   /** Queues the origin's new head for announcement, and sets the timer unless it is already running. */
-  #advanced(origin: OriginId): ReplicaEffect[] {
+  #scheduleAnnouncement(origin: OriginId): ReplicaEffect[] {
     return this.#heads.noteAdvanced(origin, origin === this.#database.origin) ? [this.#wakeForHeads()] : [];
   }
 

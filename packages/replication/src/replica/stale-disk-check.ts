@@ -38,7 +38,7 @@ export class StaleDiskCheck {
    */
   #startedMs: number | undefined;
   /** When the first peer confirmed this database. */
-  #confirmedMs: number | undefined;
+  #firstConfirmedMs: number | undefined;
   /** When the database last took a new id. */
   #renewedMs: number | undefined;
   /**
@@ -46,11 +46,11 @@ export class StaleDiskCheck {
    */
   readonly #evictedAtStart: ReadonlySet<NodeId>;
   #hasForked = false;
-  readonly #confirmed = new Set<NodeId>();
+  readonly #confirmedPeers = new Set<NodeId>();
   /**
    * Peers that count as confirming only when their first response is complete, because it may reveal further members.
    */
-  readonly #awaited = new Set<NodeId>();
+  readonly #awaitedPeers = new Set<NodeId>();
   /** Groups of local writes that wait, in order of arrival. The driver limits their number. */
   readonly #deferred: (readonly TicketedWrite[])[] = [];
   /** Writes are accepted although no peer has confirmed this database. */
@@ -60,7 +60,7 @@ export class StaleDiskCheck {
   constructor(database: DatabasePort, config: AgentConfig, hasPeers: boolean) {
     this.#database = database;
     this.#config = config;
-    this.#issuedBefore = this.#issued;
+    this.#issuedBefore = this.#lastIssuedVersion;
     const isAlone = !hasPeers && database.members.roster().every((node) => node === originNode(database.origin));
     // A database that has issued no versions under its id needs no confirmation.
     this.#mayWrite = this.#issuedBefore === 0 || isAlone;
@@ -73,7 +73,7 @@ export class StaleDiskCheck {
    */
   replaceUnusedId(): void {
     const node = originNode(this.#database.origin);
-    if (this.#issued === 0 && this.#database.held.originsOf(node).length > 0) this.#database.renew();
+    if (this.#lastIssuedVersion === 0 && this.#database.held.originsOf(node).length > 0) this.#database.renew();
   }
 
   /**
@@ -123,14 +123,14 @@ export class StaleDiskCheck {
    * Handles a peer's report of its versions. `isAsked` means that it was asked for missing versions, and will respond.
    */
   onHoldings(peer: NodeId, theirs: HoldingLookup, isAsked: boolean, now: Now): ReplicaEffect[] {
-    if (isAsked) this.#awaited.add(peer);
+    if (isAsked) this.#awaitedPeers.add(peer);
     else this.#confirm(peer, now);
     return this.onOwnVersion(theirs.get(this.#database.origin)?.head ?? 0, now);
   }
 
   /** The peer has finished the answer to our first request. */
   onAnswered(peer: NodeId, now: Now): void {
-    if (this.#awaited.delete(peer)) this.#confirm(peer, now);
+    if (this.#awaitedPeers.delete(peer)) this.#confirm(peer, now);
   }
 
   onSynced(peer: NodeId, now: Now): void {
@@ -140,23 +140,23 @@ export class StaleDiskCheck {
   }
 
   forgetPeer(peer: NodeId): void {
-    this.#awaited.delete(peer);
-    if (!this.#mayWrite) this.#confirmed.delete(peer);
+    this.#awaitedPeers.delete(peer);
+    if (!this.#mayWrite) this.#confirmedPeers.delete(peer);
   }
 
   /** Checks a version of this database's origin that a peer knows of, and takes a new id if it is missing here. */
   onOwnVersion(version: number, now: Now): ReplicaEffect[] {
     // `VERSION_MAX` is not a real version: earlier releases use it to record a lost writer.
-    if (version <= this.#issued || version === VERSION_MAX) return [];
+    if (version <= this.#lastIssuedVersion || version === VERSION_MAX) return [];
     // If nothing has been written since the start, no number has been reused yet. Otherwise, the histories have forked.
-    return this.#issued === this.#issuedBefore ? this.renew("old-copy", now) : this.#onFork(version, now);
+    return this.#lastIssuedVersion === this.#issuedBefore ? this.renew("old-copy", now) : this.#onFork(version, now);
   }
 
   /** Compares a peer's hash of this origin's history with the local one. Different hashes reveal a fork. */
   onLinks(links: readonly OriginLink[], now: Now): ReplicaEffect[] {
     const link = links.find(({ origin }) => origin === this.#database.origin);
     if (link === undefined) return [];
-    if (link.version > this.#issued) return this.onOwnVersion(link.version, now);
+    if (link.version > this.#lastIssuedVersion) return this.onOwnVersion(link.version, now);
     const chain = this.#database.chains.own(link.version);
     return chain === undefined || chain === link.chain ? [] : this.#onFork(link.version, now);
   }
@@ -172,14 +172,14 @@ export class StaleDiskCheck {
       this.#mayWrite = this.#isCaughtUp || hasPassed(this.#renewedMs, aloneAfterMs);
       return [];
     }
-    if (this.#confirmedMs === undefined) {
+    if (this.#firstConfirmedMs === undefined) {
       // No peer has confirmed yet.
       if (!hasPassed(this.#startedMs, aloneAfterMs)) return [];
       this.isUnconfirmed = true;
-    } else if (members.every((node) => this.#confirmed.has(node))) {
+    } else if (members.every((node) => this.#confirmedPeers.has(node))) {
       this.#mayWrite = true;
       return [];
-    } else if (!hasPassed(this.#confirmedMs, confirmAllMs)) {
+    } else if (!hasPassed(this.#firstConfirmedMs, confirmAllMs)) {
       // Some members have confirmed, and the others still have time.
       return [];
     }
@@ -189,13 +189,13 @@ export class StaleDiskCheck {
     return renewed;
   }
 
-  get #issued(): number {
+  get #lastIssuedVersion(): number {
     return this.#database.held.get(this.#database.origin)?.head ?? 0;
   }
 
   #confirm(peer: NodeId, now: Now): void {
-    this.#confirmed.add(peer);
-    this.#confirmedMs ??= now.monotonicMs;
+    this.#confirmedPeers.add(peer);
+    this.#firstConfirmedMs ??= now.monotonicMs;
   }
 
   /** Switches the database to a new origin id. Throws `store-failed`. */

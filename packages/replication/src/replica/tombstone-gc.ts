@@ -39,8 +39,8 @@ export class TombstoneGc {
    * When the holdings were last copied, and when a round of reports last ended. Both operations visit every writer
    * (origin), so they run less often as origins accumulate.
    */
-  #copiedMs = -Infinity;
-  #endedMs = -Infinity;
+  #holdingsCopiedMs = -Infinity;
+  #roundEndedMs = -Infinity;
   /** A cache that maps each enlisted node to the origin id of its replica. */
   #copyOf: { readonly copies: readonly OriginId[]; readonly byNode: ReadonlyMap<NodeId, OriginId> } | undefined;
   /** The peers that are reading a snapshot of this replica, each with the deadline for its next request. */
@@ -63,7 +63,7 @@ export class TombstoneGc {
 
   /** A member reports what it holds on disk. Reports of members that are not enlisted are ignored. */
   noteHeld(member: NodeId, holdings: Holdings): void {
-    const copy = this.#enlistedCopy(member);
+    const copy = this.#enlistedOrigin(member);
     if (copy !== undefined) this.#stability.noteHeld(copy, holdings);
   }
 
@@ -72,12 +72,12 @@ export class TombstoneGc {
     const { held } = this.#database;
     // With few origins, it is cheap enough to record a full copy of the holdings.
     if (listed.size === 0 && held.size <= this.#config.gossip.wholeOriginsMax) return this.noteHeld(member, held.all());
-    const copy = this.#enlistedCopy(member);
+    const copy = this.#enlistedOrigin(member);
     if (copy !== undefined) this.#stability.noteHeldExcept(copy, listed, held);
   }
 
   /** The origin id of a member's replica (its copy of the data). Undefined if the member is not enlisted. */
-  #enlistedCopy(member: NodeId): OriginId | undefined {
+  #enlistedOrigin(member: NodeId): OriginId | undefined {
     const copies = this.#database.members.copies();
     if (this.#copyOf?.copies !== copies)
       this.#copyOf = { copies, byNode: new Map(copies.map((copy) => [originNode(copy), copy])) };
@@ -87,9 +87,9 @@ export class TombstoneGc {
   /** Records that everything held now is on disk, and that no dependency is missing. */
   noteDurable(now: Now): void {
     const { held } = this.#database;
-    if (this.#durable?.revision === held.revision || this.#isThrottled(this.#copiedMs, now)) return;
+    if (this.#durable?.revision === held.revision || this.#isThrottled(this.#holdingsCopiedMs, now)) return;
     this.#durable = { revision: held.revision, holdings: held.all() };
-    this.#copiedMs = now.monotonicMs;
+    this.#holdingsCopiedMs = now.monotonicMs;
   }
 
   /**
@@ -125,13 +125,13 @@ export class TombstoneGc {
     if (this.#durable === undefined) return;
     this.noteHeld(originNode(this.#database.origin), this.#durable.holdings);
     const copies = this.#database.members.copies();
-    const isEnding = !this.#isThrottled(this.#endedMs, now) && this.#stability.isRoundOver(copies);
-    if (isEnding) this.#endedMs = now.monotonicMs;
-    const heads = isEnding ? this.#stability.advance(copies, now) : undefined;
-    if (heads !== undefined) {
+    const isRoundEnding = !this.#isThrottled(this.#roundEndedMs, now) && this.#stability.isRoundOver(copies);
+    if (isRoundEnding) this.#roundEndedMs = now.monotonicMs;
+    const stableHeads = isRoundEnding ? this.#stability.advance(copies, now) : undefined;
+    if (stableHeads !== undefined) {
       this.#database.deletions.noteCaughtUp();
       this.rounds++;
-      this.#stable = { heads, copies };
+      this.#stable = { heads: stableHeads, copies };
       this.#isDue = true;
     }
     // Stop waiting for peers that have abandoned their snapshot.
@@ -140,13 +140,13 @@ export class TombstoneGc {
     this.#isDue &&= copies === this.#stable.copies || copies.join() === this.#stable.copies.join();
     if (!this.#isDue || isMerging || this.#joining.isWaiting || this.#readUntilMs.size > 0) return;
     this.#isDue = false;
-    const before = (ms: number): Hlc => hlcFromMs(Math.max(0, safeWallMsOf(now) - ms));
+    const timestampAgo = (ms: number): Hlc => hlcFromMs(Math.max(0, safeWallMsOf(now) - ms));
     const { tombstoneTtlMs, tombstoneTtlMinMs } = this.#config;
     // Stable tombstones are purged after the normal TTL, or after the minimum TTL if there are very many.
     this.#database.deletions.noteStable(
       this.#stable.heads,
-      before(tombstoneTtlMs),
-      before(tombstoneTtlMinMs),
+      timestampAgo(tombstoneTtlMs),
+      timestampAgo(tombstoneTtlMinMs),
       headsOf(this.#durable.holdings),
     );
   }

@@ -56,14 +56,14 @@ export class Delivery {
    */
   updateStreams(up: ReadonlyMap<NodeId, Member>, mayRelay: (node: NodeId) => boolean): Effect[] {
     this.#topology.update([...up.keys()], mayRelay);
-    const before = this.#streamPeers;
+    const previousPeers = this.#streamPeers;
     this.#streamPeers = new Set(this.#topology.streamPeers());
     const effects: Effect[] = [];
     for (const node of this.#streamPeers) {
       const address = up.get(node)?.address;
       if (address !== undefined) effects.push(...this.#streams.connect(node, address));
     }
-    for (const node of before) {
+    for (const node of previousPeers) {
       if (!this.#streamPeers.has(node) && up.has(node)) effects.push(...this.#streams.release(node));
     }
     return effects;
@@ -73,10 +73,10 @@ export class Delivery {
    * Sends one frame. All frames for the same peer and lane in one step of the agent form a message, which is queued or
    * dropped as a whole. `begunMessages` records which messages this step has started.
    */
-  sendFrame(to: NodeId, frame: Frame, begun = new Set<string>()): Effect[] {
+  sendFrame(to: NodeId, frame: Frame, begunMessages = new Set<string>()): Effect[] {
     const lane = RESPONSE_FRAMES.has(frame.kind) ? "repair" : "control";
-    const isContinuation = begun.has(lane + to);
-    begun.add(lane + to);
+    const isContinuation = begunMessages.has(lane + to);
+    begunMessages.add(lane + to);
     return this.#streams.send(to, lane, encodeFrame(frame), isContinuation);
   }
 

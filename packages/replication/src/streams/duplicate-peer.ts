@@ -30,8 +30,9 @@ export class DuplicatePeerDetector {
     const starts = this.#starts.get(node) ?? new Map<StreamId, ProcessStart>();
     this.#starts.set(node, starts.set(stream, { boot, address }));
     const latest = [...starts.values()].reduce((a, b) => (isLater(b, a) ? b : a));
-    const older = [...starts].filter(([, start]) => isLater(latest, start));
-    if (older.length > 0) return older.flatMap(([it]) => this.#refuse(it, node, latest, true));
+    const olderStreams = [...starts].filter(([, start]) => isLater(latest, start));
+    if (olderStreams.length > 0)
+      return olderStreams.flatMap(([olderStream]) => this.#refuse(olderStream, node, latest, true));
     // If a later process of the node has died or left, this one must restart with a greater boot number. Otherwise its
     // datagrams would be ignored for ever.
     const isOlderThanGoneProcess = member !== undefined && isGone(member) && member.boot > boot;

@@ -30,7 +30,7 @@ export class DuplicateSelfDetector {
    * The latest process that this one has met or heard of, when it was last dialled, and how many dials it has left
    * unanswered. Undefined while no later process is known.
    */
-  #later: { readonly start: ProcessStart; dialedMs: number; unanswered: number } | undefined;
+  #laterProcess: { readonly start: ProcessStart; dialedMs: number; unanswered: number } | undefined;
 
   constructor(self: ProcessStart, streams: PeerStreams, supersededState: SupersededState, config: AgentConfig) {
     this.#self = self;
@@ -48,30 +48,30 @@ export class DuplicateSelfDetector {
     const events = this.#supersededState.onMet(start, now);
     const { supersededBy } = this.#supersededState;
     // Watch this process unless a later one is known. Meeting the watched process again resets its unanswered dials.
-    if (this.#later === undefined || !isLater(this.#later.start, start)) this.#watchIfLater(start, now);
+    if (this.#laterProcess === undefined || !isLater(this.#laterProcess.start, start)) this.#watchIfLater(start, now);
     const reason = `another agent with this node's id runs at ${address}`;
     const refused: AgentEvent = { kind: "refused", from: stream, code: "own-node", reason };
     // If an even later process is known, tell the other end about it. Otherwise, the end that accepted the stream
     // closes it.
-    const end =
+    const closingEffects =
       supersededBy !== undefined && isLater(supersededBy, start)
         ? this.#streams.refuse(stream, encodeFrame({ kind: "outlived", ...supersededBy, isThere: true }))
         : this.#streams.closeAccepted(stream, reason);
-    return [...end, ...[refused, ...events].map((event): Effect => ({ kind: "event", event }))];
+    return [...closingEffects, ...[refused, ...events].map((event): Effect => ({ kind: "event", event }))];
   }
 
   /** Handles a duplicate's report of an even later process. This process then dials that one directly. */
   onOutlived({ boot, address }: ProcessStart, now: Now): void {
     const start = { boot, address };
-    if (this.#later === undefined || isLater(start, this.#later.start)) this.#watchIfLater(start, now);
+    if (this.#laterProcess === undefined || isLater(start, this.#laterProcess.start)) this.#watchIfLater(start, now);
   }
 
   /** Dials the later process again if it is time, or reports that it is gone. */
   onRound({ monotonicMs }: Now): Effect[] {
-    const later = this.#later;
+    const later = this.#laterProcess;
     if (later === undefined || monotonicMs - later.dialedMs < this.#config.dialSeedEveryMs) return [];
     if (later.unanswered === UNANSWERED_MAX) {
-      this.#later = undefined;
+      this.#laterProcess = undefined;
       return [{ kind: "event", event: { kind: "outlived", boot: later.start.boot } }];
     }
     later.dialedMs = monotonicMs;
@@ -82,6 +82,6 @@ export class DuplicateSelfDetector {
   /** Starts watching a process, if its start is later than this process's and is not in the future. */
   #watchIfLater(start: ProcessStart, now: Now): void {
     if (!this.#supersededState.isCredible(start, now)) return;
-    this.#later = { start, dialedMs: now.monotonicMs, unanswered: 0 };
+    this.#laterProcess = { start, dialedMs: now.monotonicMs, unanswered: 0 };
   }
 }

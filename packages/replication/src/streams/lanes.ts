@@ -38,9 +38,9 @@ export class Lanes {
     BY_RANK.map((lane) => [lane, { frames: [], next: 0, bytes: 0, isRefusing: false }]),
   );
   /** Bytes given to the transport that have not left yet. */
-  #unflushed = 0;
+  #unflushedBytes = 0;
   /** The bytes that the other lanes have sent since the repair lane's last turn. */
-  #sinceRepair = 0;
+  #bytesSinceRepair = 0;
   #isLagging = false;
 
   constructor(config: AgentConfig) {
@@ -76,9 +76,9 @@ export class Lanes {
 
   /** The transport has sent this many bytes. Returns true if a lagging peer has caught up. */
   onFlushed(bytes: number): boolean {
-    this.#unflushed = Math.max(0, this.#unflushed - bytes);
+    this.#unflushedBytes = Math.max(0, this.#unflushedBytes - bytes);
     const hasChanges = !this.isIdle("urgent") || !this.isIdle("own") || !this.isIdle("relayed");
-    if (!this.#isLagging || hasChanges || this.#unflushed > 0) return false;
+    if (!this.#isLagging || hasChanges || this.#unflushedBytes > 0) return false;
     this.#isLagging = false;
     return true;
   }
@@ -86,10 +86,10 @@ export class Lanes {
   /** Removes and returns as many frames as the transport may be given now, in order of priority. */
   takeSendable(): Uint8Array[] {
     const frames: Uint8Array[] = [];
-    while (this.#unflushed < this.#config.peerWindowBytes) {
+    while (this.#unflushedBytes < this.#config.peerWindowBytes) {
       const frame = this.#take();
       if (frame === undefined) break;
-      this.#unflushed += frame.length;
+      this.#unflushedBytes += frame.length;
       frames.push(frame);
     }
     return frames;
@@ -97,11 +97,11 @@ export class Lanes {
 
   #take(): Uint8Array | undefined {
     const repair = this.#queue("repair");
-    const isRepairDue = repair.bytes > 0 && this.#sinceRepair >= REPAIR_SHARE * this.#config.gossip.frameBytesMax;
+    const isRepairDue = repair.bytes > 0 && this.#bytesSinceRepair >= REPAIR_SHARE * this.#config.gossip.frameBytesMax;
     const lane = isRepairDue ? "repair" : BY_RANK.find((each) => this.#queue(each).bytes > 0);
     if (lane === undefined) return undefined;
     const frame = shift(this.#queue(lane));
-    this.#sinceRepair = lane === "repair" ? 0 : this.#sinceRepair + (frame?.length ?? 0);
+    this.#bytesSinceRepair = lane === "repair" ? 0 : this.#bytesSinceRepair + (frame?.length ?? 0);
     return frame;
   }
 

@@ -65,19 +65,19 @@ export class PeerStreams {
   /** The outgoing stream to each member, whether or not it is ready yet. */
   readonly #dialed = new Map<NodeId, StreamId>();
   /** Addresses of the members to keep a stream to. */
-  readonly #wanted = new Map<NodeId, string>();
+  readonly #wantedAddresses = new Map<NodeId, string>();
   /** Failed dials in a row, per member. */
   readonly #failures = new Map<NodeId, number>();
   /** Members with a pending redial. Each has one timer, however often it is dialed meanwhile. */
   readonly #redialing = new Set<NodeId>();
   /** The members that are waiting to be dialled, because too many dials are in progress. */
-  readonly #waiting = new Set<NodeId>();
+  readonly #dialQueue = new Set<NodeId>();
   /** The addresses whose last dial ended with "connection refused". */
   readonly #refusing = new Set<string>();
   /** Caches the result of `reachable` until a stream becomes ready or closes. */
   #reachable: readonly NodeId[] | undefined;
   /** The number of streams that this agent has opened, which also numbers their ids. */
-  #opened = 0;
+  #openedCount = 0;
 
   constructor(self: Self, cluster: ClusterId, config: AgentConfig) {
     this.#self = self;
@@ -95,10 +95,10 @@ export class PeerStreams {
 
   /** Keeps a stream to a live member at this address. */
   connect(node: NodeId, address: string): Effect[] {
-    const before = this.#wanted.get(node);
-    this.#wanted.set(node, address);
+    const previousAddress = this.#wantedAddresses.get(node);
+    this.#wantedAddresses.set(node, address);
     // If the address has changed, closing the old stream causes a redial at the new address.
-    if (this.#dialed.has(node)) return before === address ? [] : this.#closeDialed(node, "member moved");
+    if (this.#dialed.has(node)) return previousAddress === address ? [] : this.#closeDialed(node, "member moved");
     return this.#dial([node]);
   }
 
@@ -125,12 +125,12 @@ export class PeerStreams {
    */
   redialAll(): Effect[] {
     this.#failures.clear();
-    return this.#dial(this.#wanted.keys());
+    return this.#dial(this.#wantedAddresses.keys());
   }
 
   /** Ages the pending dials, and starts waiting ones. Must be called every `markEveryMs`. */
   onRound(): Effect[] {
-    for (const stream of this.#unanswered()) stream.rounds = (stream.rounds ?? 0) + 1;
+    for (const stream of this.#pendingDials()) stream.rounds = (stream.rounds ?? 0) + 1;
     return this.#dial([]);
   }
 
@@ -180,7 +180,7 @@ export class PeerStreams {
     stream.isReady = true;
     this.#reachable = undefined;
     // An agent is evidently listening there. An accepted stream has no address, so use the member's known one.
-    this.#refusing.delete(stream.address ?? this.#wanted.get(hello.node) ?? "");
+    this.#refusing.delete(stream.address ?? this.#wantedAddresses.get(hello.node) ?? "");
     if (stream.direction === "out") this.#failures.delete(hello.node);
     // An accepted stream returns the greeting. A completed dial frees a slot for the next queued one.
     return { effects: stream.direction === "in" ? this.#greet(stream) : this.#dial([]), node: hello.node };
@@ -190,14 +190,14 @@ export class PeerStreams {
    * Stops reading from a stream, and sends the reason. Closing is left to the other end, because the reason might be
    * lost if this end closed first. If the other end does not close the stream, it times out.
    */
-  refuse(id: StreamId, why: Uint8Array): Effect[] {
+  refuse(id: StreamId, reasonFrame: Uint8Array): Effect[] {
     const stream = this.#streams.get(id);
     if (stream === undefined) return [];
     stream.isReady = false;
     stream.isRefused = true;
     this.#reachable = undefined;
-    this.#postpone(stream);
-    stream.lanes.add("control", why);
+    this.#postponeRedial(stream);
+    stream.lanes.add("control", reasonFrame);
     return [...sendQueued(stream), this.#awaitGreeting(id, this.#config.refusalTimeoutMs)];
   }
 
@@ -212,7 +212,7 @@ export class PeerStreams {
   /** Closes a stream that the other end has rejected, and delays the next dial, which would be rejected too. */
   onRefused(id: StreamId, reason: string): Effect[] {
     const stream = this.#streams.get(id);
-    if (stream !== undefined) this.#postpone(stream);
+    if (stream !== undefined) this.#postponeRedial(stream);
     return this.close(id, reason);
   }
 
@@ -237,21 +237,24 @@ export class PeerStreams {
     const node = stream?.node;
     if (node === undefined || stream?.direction !== "out") return { effects: [], node };
     if (this.#dialed.get(node) === id) this.#dialed.delete(node);
-    const next = this.#dial([]);
-    if (!this.#wanted.has(node)) {
+    const queuedDials = this.#dial([]);
+    if (!this.#wantedAddresses.has(node)) {
       this.#failures.delete(node);
-      return { effects: next, node };
+      return { effects: queuedDials, node };
     }
     const failures = this.#failures.get(node) ?? 0;
     this.#failures.set(node, failures + 1);
     // Tell the failure detector once per outage, when the stream has broken and the first redial finds nothing
     // listening.
-    const lost: Effect[] = isRefused && failures === 1 ? [{ kind: "unreachable", node }] : [];
-    if (this.#redialing.has(node)) return { effects: [...lost, ...next], node };
+    const unreachableReport: Effect[] = isRefused && failures === 1 ? [{ kind: "unreachable", node }] : [];
+    if (this.#redialing.has(node)) return { effects: [...unreachableReport, ...queuedDials], node };
     this.#redialing.add(node);
     const { redialMinMs, redialMaxMs } = this.#config;
     const afterMs = Math.min(redialMaxMs, redialMinMs * 2 ** Math.min(failures, FAILURES_OF_REFUSED));
-    return { effects: [...lost, ...next, { kind: "wake", afterMs, timer: { kind: "redial", node } }], node };
+    return {
+      effects: [...unreachableReport, ...queuedDials, { kind: "wake", afterMs, timer: { kind: "redial", node } }],
+      node,
+    };
   }
 
   /** Sends the next frames after this many bytes have left. `caughtUp` is the node if it was lagging until now. */
@@ -311,9 +314,9 @@ export class PeerStreams {
   }
 
   #unwant(node: NodeId): void {
-    this.#wanted.delete(node);
+    this.#wantedAddresses.delete(node);
     this.#failures.delete(node);
-    this.#waiting.delete(node);
+    this.#dialQueue.delete(node);
   }
 
   /**
@@ -322,26 +325,26 @@ export class PeerStreams {
    * together, and so would their retries.
    */
   #dial(nodes: Iterable<NodeId>): Effect[] {
-    for (const node of nodes) if (this.#wanted.has(node) && !this.#dialed.has(node)) this.#waiting.add(node);
-    if (this.#waiting.size === 0) return [];
-    const unanswered = this.#unanswered().filter(({ rounds = 0 }) => rounds < DIAL_SLOT_ROUNDS);
-    const free = Math.max(0, this.#config.dialsAtOnceMax - unanswered.length);
-    if (free === 0) return [];
+    for (const node of nodes) if (this.#wantedAddresses.has(node) && !this.#dialed.has(node)) this.#dialQueue.add(node);
+    if (this.#dialQueue.size === 0) return [];
+    const unanswered = this.#pendingDials().filter(({ rounds = 0 }) => rounds < DIAL_SLOT_ROUNDS);
+    const freeSlots = Math.max(0, this.#config.dialsAtOnceMax - unanswered.length);
+    if (freeSlots === 0) return [];
     // Members that have already dialled this agent come last. Among the rest, those with the fewest failures come
     // first.
     const reachable = new Set(this.reachable());
     const rank = (node: NodeId): number => (reachable.has(node) ? Number.MAX_VALUE : (this.#failures.get(node) ?? 0));
-    const next = [...this.#waiting].sort((a, b) => rank(a) - rank(b)).slice(0, free);
+    const next = [...this.#dialQueue].sort((a, b) => rank(a) - rank(b)).slice(0, freeSlots);
     return next.flatMap((node) => {
-      this.#waiting.delete(node);
-      const effects = this.#open(node, must(this.#wanted.get(node), "the address of a waiting member"));
+      this.#dialQueue.delete(node);
+      const effects = this.#open(node, must(this.#wantedAddresses.get(node), "the address of a waiting member"));
       // This is the id that `#open` has just assigned.
-      this.#dialed.set(node, `out-${this.#opened}`);
+      this.#dialed.set(node, `out-${this.#openedCount}`);
       return effects;
     });
   }
 
-  #unanswered(): Stream[] {
+  #pendingDials(): Stream[] {
     return [...this.#dialed.values()].flatMap((id) => this.#streams.get(id) ?? []).filter(({ isReady }) => !isReady);
   }
 
@@ -355,7 +358,7 @@ export class PeerStreams {
 
   /** Opens a stream to an address. If `node` is undefined, any member may answer. */
   #open(node: NodeId | undefined, address: string): Effect[] {
-    const id = `out-${++this.#opened}`;
+    const id = `out-${++this.#openedCount}`;
     this.#add(id, "out", node, undefined).address = address;
     return [{ kind: "open-stream", stream: id, node, address }, this.#awaitGreeting(id)];
   }
@@ -367,7 +370,7 @@ export class PeerStreams {
     return stream;
   }
 
-  #postpone({ node, direction }: Stream): void {
+  #postponeRedial({ node, direction }: Stream): void {
     if (node !== undefined && direction === "out") this.#failures.set(node, FAILURES_OF_REFUSED);
   }
 

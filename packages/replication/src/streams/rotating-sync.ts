@@ -44,11 +44,11 @@ export class RotatingSync {
     slowdown = 1,
   ): Effect[] {
     const { rotatingSyncEveryMs, tombstoneTtlMs } = this.#config;
-    const sinceMs = (monotonicMs - this.#begunMs) / slowdown;
-    if (sinceMs < rotatingSyncEveryMs) return [];
+    const elapsedMs = (monotonicMs - this.#begunMs) / slowdown;
+    if (elapsedMs < rotatingSyncEveryMs) return [];
     const normalTurnMs = tombstoneTtlMs / CYCLES_PER_TOMBSTONE_TTL / up.size;
-    if (sinceMs < normalTurnMs && !this.#isHurried()) return [];
-    const ended = this.end(keepsStreamTo);
+    if (elapsedMs < normalTurnMs && !this.#isHurried()) return [];
+    const closingEffects = this.end(keepsStreamTo);
     const reachable = new Set(this.#streams.reachable());
     // Choose the next higher node id without a stream, and wrap around to the lowest.
     let lowest: NodeId | undefined;
@@ -59,11 +59,11 @@ export class RotatingSync {
       if (node > this.#last && (nextHigher === undefined || node < nextHigher)) nextHigher = node;
     }
     const target = nextHigher ?? lowest;
-    if (target === undefined) return ended;
+    if (target === undefined) return closingEffects;
     this.#last = target;
     this.#begunMs = monotonicMs;
     this.#isUnderWay = true;
-    return [...ended, ...this.#streams.connect(target, must(up.get(target), "a sync target").address)];
+    return [...closingEffects, ...this.#streams.connect(target, must(up.get(target), "a sync target").address)];
   }
 
   /** Closes the stream to the current target. */

@@ -25,13 +25,13 @@ export class SeedDialer {
   }
 
   /** Dials the next address if it is time. */
-  next(gone: readonly Member[], isAlone: boolean, { monotonicMs }: Now): Effect[] {
+  next(goneMembers: readonly Member[], isAlone: boolean, { monotonicMs }: Now): Effect[] {
     this.#lastMs ??= monotonicMs;
     if (isAlone && monotonicMs - this.#lastMs < this.#config.dialSeedEveryMs) return [];
     // The wait also restarts while members are reachable, so the first dial comes `dialSeedEveryMs` after losing them.
     this.#lastMs = monotonicMs;
     if (!isAlone) return [];
-    const addresses = [...new Set([...this.#contacts, ...gone.map(({ address }) => address)])];
+    const addresses = [...new Set([...this.#contacts, ...goneMembers.map(({ address }) => address)])];
     const address = addresses[this.#turn++ % addresses.length];
     return address === undefined ? [] : this.#streams.dialOnce(address);
   }

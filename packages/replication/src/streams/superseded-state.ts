@@ -58,10 +58,10 @@ export class SupersededState {
     if (!isThere) return [{ kind: "outlived", boot }];
     this.#firstToldMs ??= monotonicMs;
     if (monotonicMs - this.#firstToldMs < this.#config.supersededAfterMs) return [];
-    const isNews = this.#supersededBy === undefined;
+    const isNewlySuperseded = this.#supersededBy === undefined;
     // Keep track of the latest process, but emit the `doubled` event only when this one is first superseded.
     if (this.#supersededBy === undefined || isLater(later, this.#supersededBy)) this.#supersededBy = { boot, address };
-    return isNews ? [{ kind: "doubled", boot, address }] : [];
+    return isNewlySuperseded ? [{ kind: "doubled", boot, address }] : [];
   }
 
   /**

@@ -47,16 +47,16 @@ const POLL_MS = 250;
 
 /** Returns the cluster's running agents. Throws if an agent rejects the operator's credential. */
 export async function askAgents(fleet: Fleet, cluster: string): Promise<RunningAgent[]> {
-  const asked = await mapLimited(agentsOfCluster(fleet, cluster), async (agent) => ask(agent, cluster));
-  return asked.filter((agent) => agent !== undefined);
+  const responses = await mapLimited(agentsOfCluster(fleet, cluster), async (agent) => describeAgent(agent, cluster));
+  return responses.filter((agent) => agent !== undefined);
 }
 
 /** Reads an agent's generation and digests. Undefined if it is unreachable, or belongs to another cluster. */
-async function ask(agent: FleetAgent, name: string): Promise<RunningAgent | undefined> {
+async function describeAgent(agent: FleetAgent, clusterName: string): Promise<RunningAgent | undefined> {
   try {
     const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
     const { node, cluster, tables } = await client.call(API.getDigest);
-    if (cluster.name !== name) return undefined;
+    if (cluster.name !== clusterName) return undefined;
     const ordersDigest = [tables[TOKENS.table], tables[ORDERS.table]].join();
     return {
       ...agent,
@@ -85,9 +85,9 @@ function isUserData(table: string): boolean {
  */
 export async function runningNodes(running: readonly RunningAgent[]): Promise<Set<string>> {
   const tunnelAgent = running.find(({ through }) => through !== undefined);
-  const seen =
+  const membership =
     tunnelAgent && (await new PatinaClient(tunnelAgent.api, { timeoutMs: ANSWER_WITHIN_MS }).call(API.listMembers));
-  const alive = seen?.members.flatMap(({ nodeId, state }) => (isUpFor("work", state) ? nodeId : [])) ?? [];
+  const alive = membership?.members.flatMap(({ nodeId, state }) => (isUpFor("work", state) ? nodeId : [])) ?? [];
   return new Set([...running.map(({ node }) => node), ...alive]);
 }
 
@@ -115,8 +115,8 @@ export async function refuseForeignStore(
   if (claimant.authorities.length > 0 || ownership === "unproven") throw foreignStore(objects, cluster);
   // An operator who has only a token has no CA with which to prove ownership, so let an agent check the store. An agent
   // in an old generation restarts when it is asked, so a dry run must not ask such an agent.
-  const present = await newestGeneration(objects, cluster);
-  const agentToAsk = running.find(({ generation }) => isDryRun !== true || generation >= present);
+  const storeGeneration = await newestGeneration(objects, cluster);
+  const agentToAsk = running.find(({ generation }) => isDryRun !== true || generation >= storeGeneration);
   if (agentToAsk !== undefined) await checkGeneration(agentToAsk);
 }
 
@@ -174,21 +174,22 @@ export async function switchAgentsToGeneration(
   const unlisted = plan.running.filter((api) => listed.every((agent) => agent.api !== api));
   const agents: FleetAgent[] = [...listed, ...unlisted.map((api) => ({ name: new URL(api).host, api }))];
   // Only agents that are known to be running are waited for. Any other agent is added as soon as it responds.
-  const awaited = new Set([...plan.running, ...launched]);
+  const awaitedUrls = new Set([...plan.running, ...launched]);
   const states = new Map<FleetAgent, string>();
   const pending = (): FleetAgent[] => agents.filter((agent) => states.get(agent) !== READY);
-  const untilMs = systemNow().monotonicMs + RESTART_WITHIN_MS + plan.bytes / BYTES_PER_MS_MIN;
+  const deadlineMs = systemNow().monotonicMs + RESTART_WITHIN_MS + plan.bytes / BYTES_PER_MS_MIN;
   for (;;) {
     await mapLimited(pending(), async (agent) => {
       const state = await advance(agent, plan);
-      if (state !== undefined) awaited.add(agent.api);
-      const text = state ?? (awaited.has(agent.api) ? RESTARTING : "is unreachable; it restores itself when it starts");
+      if (state !== undefined) awaitedUrls.add(agent.api);
+      const text =
+        state ?? (awaitedUrls.has(agent.api) ? RESTARTING : "is unreachable; it restores itself when it starts");
       if (states.get(agent) !== text) say(`${agent.name} ${text}`);
       states.set(agent, text);
     });
-    const late = pending().filter(({ api }) => awaited.has(api));
+    const late = pending().filter(({ api }) => awaitedUrls.has(api));
     if (late.length === 0) break;
-    if (systemNow().monotonicMs > untilMs) {
+    if (systemNow().monotonicMs > deadlineMs) {
       throw new AppError("agent-unreachable", `not ready in generation ${plan.generation}: ${namesOf(late)}`, {
         hint: "The agent's log says why. Fix the cause, then start the agent: it resumes on its own.",
       });
@@ -210,9 +211,9 @@ const RESTARTING = "is restarting and fetching the checkpoint";
  */
 async function advance(agent: FleetAgent, { cluster, generation }: RestorePlan): Promise<string | undefined> {
   try {
-    const asked = await ask(agent, cluster);
-    if (asked === undefined) return undefined;
-    if (asked.generation < generation) {
+    const runningAgent = await describeAgent(agent, cluster);
+    if (runningAgent === undefined) return undefined;
+    if (runningAgent.generation < generation) {
       if ((await checkGeneration(agent)) >= generation) return RESTARTING;
       return `finds no generation ${generation}: compare its checkpoint.store with this command's`;
     }

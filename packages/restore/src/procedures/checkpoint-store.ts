@@ -25,13 +25,13 @@ export function testRestorePrefix(): string {
   if (!existsSync("/proc/self/ns/pid")) return join(tmpdir(), "patina-restore-");
   // The name includes the host and the PID namespace, because a process id means nothing to another host or container
   // that shares the directory.
-  const start = `patina-restore-${hostname()}-${readlinkSync("/proc/self/ns/pid").replaceAll(/\D/g, "")}-`;
-  for (const name of readdirSync(tmpdir()).filter((each) => each.startsWith(start))) {
+  const namePrefix = `patina-restore-${hostname()}-${readlinkSync("/proc/self/ns/pid").replaceAll(/\D/g, "")}-`;
+  for (const name of readdirSync(tmpdir()).filter((each) => each.startsWith(namePrefix))) {
     const path = join(tmpdir(), name);
-    const isOwn = statSync(path, { throwIfNoEntry: false })?.uid === process.getuid?.();
+    const belongsToThisUser = statSync(path, { throwIfNoEntry: false })?.uid === process.getuid?.();
     // The prefix is followed by the id of the process that created the directory.
-    if (isOwn && !existsSync(`/proc/${Number.parseInt(name.slice(start.length))}`))
+    if (belongsToThisUser && !existsSync(`/proc/${Number.parseInt(name.slice(namePrefix.length))}`))
       rmSync(path, { recursive: true, force: true });
   }
-  return join(tmpdir(), `${start}${readlinkSync("/proc/self")}-`);
+  return join(tmpdir(), `${namePrefix}${readlinkSync("/proc/self")}-`);
 }

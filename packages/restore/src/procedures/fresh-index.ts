@@ -20,11 +20,11 @@ const EARLIEST = 1n;
  * Returns the rows of all regions. An unreachable region stays listed without apps, and publishes them when it returns.
  */
 export async function freshIndex({ fleet, say }: RestoreCluster, wallMs: number): Promise<RowWrite[]> {
-  const known = await regionsAt(await findRouter(fleet));
+  const regionsInOldIndex = await regionsAt(await findRouter(fleet));
   const rows = await mapLimited(Object.keys(fleet.regions), async (region) =>
     rowsOf(fleet, region, wallMs).catch((thrown: unknown) => {
       say(`the index lacks the apps of ${region} until it publishes again: ${messageOf(thrown)}`);
-      const last = known.find((it) => it.region === region); // A fleet file may still list a retired region.
+      const last = regionsInOldIndex.find((it) => it.region === region); // A fleet file may still list a retired region.
       return last === undefined ? [] : [unreachableRegionRow(fleet, last, wallMs)];
     }),
   );

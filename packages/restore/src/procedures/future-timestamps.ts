@@ -53,7 +53,7 @@ export async function checkpointIfAhead(
   nowMs: number,
   say: (message: string) => void,
 ): Promise<void> {
-  const found = await mapLimited(running, async (agent) => {
+  const aheadOrEmpty = await mapLimited(running, async (agent) => {
     // Ignore a failure, because an agent that is too busy for queries must not prevent a restore.
     const answer = await new PatinaClient(agent.api)
       .query("SELECT CAST(max(hlc) AS TEXT) FROM _patina_origins")
@@ -61,13 +61,13 @@ export async function checkpointIfAhead(
     const hlc = answer?.rows[0]?.[0];
     return typeof hlc === "string" && isAhead(BigInt(hlc), nowMs) ? [agent] : [];
   });
-  const ahead = found.flat();
-  if (ahead.length === 0) return;
-  const asked = [ahead, running.filter((agent) => !ahead.includes(agent))].flatMap((group) =>
+  const agentsAhead = aheadOrEmpty.flat();
+  if (agentsAhead.length === 0) return;
+  const agentsToCheckpoint = [agentsAhead, running.filter((agent) => !agentsAhead.includes(agent))].flatMap((group) =>
     group.slice(0, AGENTS_PER_GROUP_MAX),
   );
   say("agents have timestamps from the future: taking checkpoints of their current data");
-  await mapLimited(asked, async ({ api, name }) => {
+  await mapLimited(agentsToCheckpoint, async ({ api, name }) => {
     try {
       await new PatinaClient(api).call(API.createCheckpoint, { timeoutMs: UPLOAD_MS_MAX });
     } catch (thrown) {

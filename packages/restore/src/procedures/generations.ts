@@ -43,8 +43,11 @@ export async function nextGeneration(
   objects: ObjectStore,
   running: readonly RunningAgent[],
 ): Promise<number> {
-  const known = [await newestGeneration(objects, restore.cluster), await publishedGeneration(restore, objects)];
-  return Math.max(1, ...known, ...running.map(({ generation }) => generation)) + 1;
+  const knownGenerations = [
+    await newestGeneration(objects, restore.cluster),
+    await publishedGeneration(restore, objects),
+  ];
+  return Math.max(1, ...knownGenerations, ...running.map(({ generation }) => generation)) + 1;
 }
 
 /**
@@ -78,8 +81,12 @@ async function warnOfOldStore(
   objects: ObjectStore,
   { generation, heartbeatMs }: KnownRegion,
 ): Promise<void> {
-  const takenAtMs = Math.max(0, Math.floor(heartbeatMs - CHECKPOINTED_WITHIN_MS));
-  if (from !== "latest" || (await listCheckpoints(objects, cluster, { generation, takenAtMs }, 1)).length > 0) return;
+  const recentSinceMs = Math.max(0, Math.floor(heartbeatMs - CHECKPOINTED_WITHIN_MS));
+  if (
+    from !== "latest" ||
+    (await listCheckpoints(objects, cluster, { generation, takenAtMs: recentSinceMs }, 1)).length > 0
+  )
+    return;
   say(
     `the routers heard ${cluster} at ${new Date(heartbeatMs).toISOString()}, but ${objects.url} has no checkpoint of its last ${CHECKPOINTED_WITHIN_MS / 60_000} minutes. If its agents used another store, restore again with --store`,
   );
@@ -95,17 +102,17 @@ export async function openNextGeneration(
   opening: Manifest,
   plan: RestorePlan,
 ): Promise<void> {
-  const { cluster, reason, asked } = restore;
+  const { cluster, reason, asked: requester } = restore;
   const atMs = Math.floor(await objects.now());
   await openGeneration(objects, cluster, {
     generation: plan.generation,
     parent: plan.generation - 1,
-    reason: asked?.reason ?? reason,
+    reason: requester?.reason ?? reason,
     manifestId: opening.id,
     // All writes of the new generation must have timestamps above this floor.
     floor: String(floorOf(opening, atMs)),
     atMs,
-    by: asked === undefined ? "patina" : [asked.by, asked.user].filter(Boolean).join(" as "),
+    by: requester === undefined ? "patina" : [requester.by, requester.user].filter(Boolean).join(" as "),
     ...(plan.refused === undefined ? {} : { refused: plan.refused }),
     resume: JSON.stringify({ request: requestOf(restore), plan }),
   });
@@ -119,10 +126,10 @@ export async function interruptedPlan(restore: RestoreCluster, objects: ObjectSt
   try {
     const opened = await latestGeneration(objects, restore.cluster);
     if (opened?.resume === undefined || (await objects.now()) - opened.atMs > RESUMED_WITHIN_MS) return undefined;
-    const { data: begun } = resumeSchema.safeParse(JSON.parse(opened.resume));
-    if (begun?.request !== requestOf(restore)) return undefined;
+    const { data: earlierRun } = resumeSchema.safeParse(JSON.parse(opened.resume));
+    if (earlierRun?.request !== requestOf(restore)) return undefined;
     const finishedMarker = await objects.head(finishedKey(restore.cluster, opened.generation));
-    return finishedMarker === undefined ? begun.plan : undefined;
+    return finishedMarker === undefined ? earlierRun.plan : undefined;
   } catch (thrown) {
     // A damaged record cannot be resumed, but a new generation will supersede it.
     if (thrown instanceof SyntaxError || isUnreadable(thrown)) return undefined;

@@ -112,30 +112,30 @@ export async function withOpening<T>(
  * switched.
  */
 function eventRows(
-  { asked, from, source }: RestoreCluster,
+  { asked: requester, from, source }: RestoreCluster,
   data: RestoredData,
   generation: number,
   atMs: number,
 ): RowWrite[] {
-  if (asked === undefined) return [];
+  if (requester === undefined) return [];
   const key = keyOfGeneration(generation);
   const [chain] = data.branches;
   const subject = chain === undefined ? "from the regions" : `to ${from}${source ? ` of ${source.url}` : ""}`;
   const detail = `generation ${generation}${chain === undefined ? "" : `, from ${tipOf(chain).id}`}`;
-  return [eventStartRow({ ...asked, key, atMs, subject }), eventEndRow(key, { outcome: "done", atMs, detail })];
+  return [eventStartRow({ ...requester, key, atMs, subject }), eventEndRow(key, { outcome: "done", atMs, detail })];
 }
 
 /** Creates the temporary database, either from a checkpoint or by rebuilding the global index from the regions. */
 async function withRestoredData<T>(
   restore: RestoreCluster,
-  own: ObjectStore,
+  fleetStore: ObjectStore,
   running: readonly RunningAgent[],
   use: (data: RestoredData) => Promise<T>,
 ): Promise<T> {
   const { cluster, from: which, source, mode, say, onProgress } = restore;
   const prefix = testRestorePrefix();
   if (which !== undefined) {
-    const objects = source === undefined ? own : readOnly(source, cluster);
+    const objects = source === undefined ? fleetStore : readOnly(source, cluster);
     const onDamaged = ({ checkpoint, reason }: Damaged): void => {
       const message = `${checkpoint} cannot be restored: ${reason}`;
       if (mode !== "rollback") return say(message);
@@ -146,17 +146,17 @@ async function withRestoredData<T>(
     const revoked = await revokedHostsOf(running, cluster);
     const wanted = { objects, cluster, which, prefix, revoked, say };
     return withRestoredState({ ...wanted, onDamaged, onProgress: (at) => onProgress(cluster, at) }, async (state) =>
-      use({ ...state, isRestamped: await bringToPresent(wanted, state, await presentMs(own)) }),
+      use({ ...state, isRestamped: await bringToPresent(wanted, state, await presentMs(fleetStore)) }),
     );
   }
   // No checkpoint was named, so the index is rebuilt from the regions.
   const dir = await mkdtemp(prefix);
   try {
     const database = join(dir, DATABASE_FILE);
-    const ownTables = await createWithOwnTables(database, restore, own, running);
-    const index = restore.isDryRun === true ? [] : await freshIndex(restore, Math.floor(await own.now()));
+    const ownTables = await createWithOwnTables(database, restore, fleetStore, running);
+    const index = restore.isDryRun === true ? [] : await freshIndex(restore, Math.floor(await fleetStore.now()));
     // This lowers any future timestamps, and then writes the index rows to the database.
-    restampImage(database, index, { node: newNodeId(), wallMs: await presentMs(own) });
+    restampImage(database, index, { node: newNodeId(), wallMs: await presentMs(fleetStore) });
     return await use({ database, branches: [], damaged: [], refused: [], isRestamped: false, ownTables });
   } finally {
     await rm(dir, { recursive: true, force: true });
@@ -173,15 +173,15 @@ async function currentRecords(
   running: readonly RunningAgent[],
   { database: restored }: RestoredData,
 ): Promise<ReplicaRecords[]> {
-  const stored = await newestGeneration(objects, cluster);
-  const newest = Math.max(stored, ...running.map(({ generation }) => generation));
+  const storeGeneration = await newestGeneration(objects, cluster);
+  const newest = Math.max(storeGeneration, ...running.map(({ generation }) => generation));
   // Agents with the same digest have the same records, so only one of them is read.
-  const distinct = new Map(
+  const agentUrlByDigest = new Map(
     running.filter(({ generation }) => generation === newest).map((it) => [it.lastingDigest, it.api]),
   );
-  const replicas = (await mapLimited([...distinct.values()], recordsAtAgent)).flat();
+  const replicas = (await mapLimited([...agentUrlByDigest.values()], recordsAtAgent)).flat();
   // The store has nothing to add if it is in an older generation than the agents, or is empty (generation 0).
-  if (stored < newest || stored === 0) return replicas;
+  if (storeGeneration < newest || storeGeneration === 0) return replicas;
   // If the latest checkpoint is the one being restored, its records are already in the restored database.
   if (from === "latest" && source === undefined) return [...replicas, ...recordsInDatabase(restored)];
   try {
@@ -210,14 +210,14 @@ export async function storeOpening(
     parent && branches.length === 1 && !isRestamped
       ? takeDelta(database, manifestHoldings(parent), deltaPath)
       : undefined;
-  const { path, image, ...occasion } =
+  const { path, image, ...levelAndParent } =
     parent !== undefined && delta?.kind === "delta"
       ? { path: deltaPath, image: delta.facts, level: "d0" as const, parent }
       : { path: database, image: convertToImage(database), level: "base" as const };
   const taker = { node: originNode(origin), origin, version: "restore" };
   // This special generation number means that the checkpoint has no effect until a generation's record names it.
   const facts = factsOfCheckpoint({ ...image, generation: INITIAL_CHECKPOINT_GENERATION }, taker, {
-    ...occasion,
+    ...levelAndParent,
     atMs,
   });
   return takeCheckpoint({ objects, cluster: image.cluster, path, facts });

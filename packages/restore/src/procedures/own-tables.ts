@@ -36,9 +36,9 @@ export async function createWithOwnTables(
   const revokedNodes = revokedSince(revoked);
   const trusted = running.filter(({ node }) => !revokedNodes.has(node));
   const routerGeneration = Math.max(0, ...trusted.map(({ generation }) => generation));
-  const newest = trusted.filter(({ generation }) => generation === routerGeneration);
+  const newestRouters = trusted.filter(({ generation }) => generation === routerGeneration);
   // Routers with the same digest have the same rows, so one of them is enough.
-  const routers = [...new Map(newest.map((it) => [it.userDataDigest, it])).values()];
+  const routers = [...new Map(newestRouters.map((it) => [it.userDataDigest, it])).values()];
   const storeGeneration = await newestGeneration(objects, cluster);
   const image = new NewImage(path, cluster);
   const checkpointTables = new Set<string>();
@@ -47,7 +47,7 @@ export async function createWithOwnTables(
     // What the routers hold can be compared with the checkpoints only within the same generation.
     const replicas =
       storeGeneration === routerGeneration
-        ? (await mapLimited(newest, async ({ api }) => recordsAtAgent(api))).flat()
+        ? (await mapLimited(newestRouters, async ({ api }) => recordsAtAgent(api))).flat()
         : [];
     // `tips` are the latest checkpoints with writes that no router has. A store that is in an older generation, or is
     // empty (generation 0), has none.
@@ -76,9 +76,9 @@ export async function createWithOwnTables(
     for (const router of routers) await addRouter(image, router);
   if (!image.exists) image.create(await schemaOfFirst(running));
   const { schema, tables } = describeImage(path);
-  const own = parseSchema(schema.sql).tables.filter(({ name }) => !INDEX_TABLES.includes(name));
+  const userTables = parseSchema(schema.sql).tables.filter(({ name }) => !INDEX_TABLES.includes(name));
   return {
-    kept: Object.fromEntries(own.map(({ name }) => [name, tables[name]?.rows ?? 0])),
+    kept: Object.fromEntries(userTables.map(({ name }) => [name, tables[name]?.rows ?? 0])),
     lost: [...checkpointTables].filter((name) => !INDEX_TABLES.includes(name) && !Object.hasOwn(tables, name)),
     ...(damage[0] === undefined ? {} : { damage: damage[0] }),
   };

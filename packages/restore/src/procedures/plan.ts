@@ -32,10 +32,10 @@ export async function planOf(
   const [checkpoint = null, ...merged] = branches.map((chain) => tipOf(chain).id);
   // Skip the initial checkpoint of an earlier restore, because its rows are as old as the checkpoint that it was built
   // from.
-  const taken = branches.map(
+  const lastRegularCheckpoints = branches.map(
     (chain) => chain.findLast((it) => it.generation !== INITIAL_CHECKPOINT_GENERATION) ?? tipOf(chain),
   );
-  const takenAtMs = checkpoint === null ? atMs : Math.max(...taken.map((it) => it.takenAtMs));
+  const takenAtMs = checkpoint === null ? atMs : Math.max(...lastRegularCheckpoints.map((it) => it.takenAtMs));
   const manifests = [...new Map(branches.flat().map((manifest) => [manifest.id, manifest])).values()];
   const chunks = manifests.flatMap(({ content }) => content.chunks);
   const rows = Object.fromEntries(Object.entries(tables).map(([table, { rows: count }]) => [table, count ?? 0]));
@@ -72,20 +72,21 @@ async function changedRows(
   restored: Record<string, number>,
 ): Promise<Record<string, number>> {
   const changed: Record<string, number> = {};
-  const raise = (table: string, rows: number): void => {
+  const raiseEstimate = (table: string, rows: number): void => {
     if (rows > (changed[table] ?? 0)) changed[table] = rows;
   };
-  const count = async ({ api }: RunningAgent): Promise<void> => {
+  const countAtAgent = async ({ api }: RunningAgent): Promise<void> => {
     const client = new PatinaClient(api, { timeoutMs: COUNTED_WITHIN_MS });
     const { rows } = await client.call(API.countBeyondCheckpoint, { path: { id: checkpoint } });
-    for (const [table, beyond] of Object.entries(rows)) raise(table, beyond);
+    for (const [table, beyond] of Object.entries(rows)) raiseEstimate(table, beyond);
     for (const { name } of parseSchema((await client.call(API.getSchema)).sql).tables) {
       // Ignore a failure, because an agent that is too busy for queries must not prevent a restore.
-      const now = await client.query(`SELECT count(*) FROM ${quoteName(name)}`).catch(() => undefined);
-      if (now !== undefined) raise(name, Math.abs(Number(now.rows[0]?.[0]) - (restored[name] ?? 0)));
+      const currentCount = await client.query(`SELECT count(*) FROM ${quoteName(name)}`).catch(() => undefined);
+      if (currentCount !== undefined)
+        raiseEstimate(name, Math.abs(Number(currentCount.rows[0]?.[0]) - (restored[name] ?? 0)));
     }
   };
-  const [first, ...others] = running.slice(0, COUNTING_MAX).map(count);
+  const [first, ...others] = running.slice(0, COUNTING_MAX).map(countAtAgent);
   // The first agent must succeed, while the others only improve the estimate.
   await Promise.all([first, Promise.allSettled(others)]);
   return changed;

@@ -77,17 +77,17 @@ async function buildAndOpen(
   const isRebuild = restore.from === undefined;
   const preservedDigestOf = ({ ordersDigest, userDataDigest }: RunningAgent): string =>
     ordersDigest + (isRebuild ? userDataDigest : "");
-  const known = new Set(running.map(preservedDigestOf));
+  const digestsBeforeBuild = new Set(running.map(preservedDigestOf));
   let runningNow = running;
-  const listed = confirmed ?? withManifestCache(objects, cluster);
-  const plan = await withOpening(restore, listed, { running, generation }, async (opening) => {
+  const storeWithFixedList = confirmed ?? withManifestCache(objects, cluster);
+  const plan = await withOpening(restore, storeWithFixedList, { running, generation }, async (opening) => {
     const planned = await planOf(restore, opening, running, generation);
     if (restore.isDryRun === true) return planned;
     // Only the first build asks for confirmation. It returns undefined to request the second build.
     if (confirmed === undefined) {
       await restore.confirm?.(planned);
       if (running.length > 0) runningNow = await askAgents(fleet, cluster);
-      if (runningNow.some((agent) => !known.has(preservedDigestOf(agent)))) return undefined;
+      if (runningNow.some((agent) => !digestsBeforeBuild.has(preservedDigestOf(agent)))) return undefined;
     }
     say(`storing it in ${objects.url}`);
     const manifest = await storeOpening(objects, opening);
@@ -98,7 +98,7 @@ async function buildAndOpen(
   });
   if (plan !== undefined) return plan;
   say(`${isRebuild ? "your tables, " : ""}tokens or drains have changed meanwhile: building the new state again`);
-  return buildAndOpen(restore, objects, runningNow, generation, listed);
+  return buildAndOpen(restore, objects, runningNow, generation, storeWithFixedList);
 }
 
 /**

@@ -33,31 +33,35 @@ export function storesOf(fleet: Fleet): string[] {
  * the key nor the store is this fleet's.
  */
 export async function refuseUnusedStore(
-  records: ObjectStore,
+  storeToRotate: ObjectStore,
   ring: KeyRing,
   { fleet, isCertain }: KeyOwner,
 ): Promise<void> {
   const stores = storesOf(fleet);
-  const isNamed = stores.some((it) => locationOf(it) === locationOf(records.url));
-  const holders = isNamed ? [] : await holdersOf(fleet, ring);
-  if (!isNamed && !isCertain && holders.length === 0) return;
-  if (!(await hasCheckpoints(records)))
-    throw new AppError("store-differs", `${records.url} is empty, so it has no key to rotate`, {
-      hint: isNamed
+  const isConfiguredStore = stores.some((it) => locationOf(it) === locationOf(storeToRotate.url));
+  const keyHolders = isConfiguredStore ? [] : await holdersOf(fleet, ring);
+  if (!isConfiguredStore && !isCertain && keyHolders.length === 0) return;
+  if (!(await hasCheckpoints(storeToRotate)))
+    throw new AppError("store-differs", `${storeToRotate.url} is empty, so it has no key to rotate`, {
+      hint: isConfiguredStore
         ? "Nothing was changed. Start the fleet's agents, which fill it, and run the command again."
         : UNCHANGED,
     });
-  if (isNamed) return;
+  if (isConfiguredStore) return;
   // The URL is not one of the fleet's, but may be another URL for the same store. Only an agent that has the key can
   // prove that, in which case `causes` is undefined.
   const causes =
-    holders.length === 0
+    keyHolders.length === 0
       ? [`its directory names ${stores.join(", ") || "no store"}, and no agent shows that this is the same`]
-      : await whyOtherStore(records, new Map(holders.map((it) => [it.store ?? "", it])));
+      : await whyOtherStore(storeToRotate, new Map(keyHolders.map((it) => [it.store ?? "", it])));
   if (causes === undefined) return;
-  throw new AppError("store-differs", `the fleet of this key file does not use ${records.url}: ${causes.join("; ")}`, {
-    hint: UNCHANGED,
-  });
+  throw new AppError(
+    "store-differs",
+    `the fleet of this key file does not use ${storeToRotate.url}: ${causes.join("; ")}`,
+    {
+      hint: UNCHANGED,
+    },
+  );
 }
 
 /**

@@ -60,11 +60,13 @@ export async function answersRouters(fleet: Fleet, region: string): Promise<bool
  * because a region works without them.
  */
 export async function waitForRouters(fleet: Fleet, plan: RestorePlan): Promise<string[]> {
-  const untilMs = systemNow().monotonicMs + FOLLOWED_WITHIN_MS;
+  const deadlineMs = systemNow().monotonicMs + FOLLOWED_WITHIN_MS;
   for (let behind: readonly FleetAgent[] = fleet.global; ; await delay(POLL_MS)) {
-    const asked = await mapLimited(behind, async (router) => ((await isBehind(router, fleet, plan)) ? [router] : []));
-    behind = asked.flat();
-    if (behind.length === 0 || systemNow().monotonicMs > untilMs) return behind.map(({ name }) => name);
+    const stillBehind = await mapLimited(behind, async (router) =>
+      (await isBehind(router, fleet, plan)) ? [router] : [],
+    );
+    behind = stillBehind.flat();
+    if (behind.length === 0 || systemNow().monotonicMs > deadlineMs) return behind.map(({ name }) => name);
   }
 }
 

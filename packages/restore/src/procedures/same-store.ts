@@ -50,10 +50,10 @@ export async function whyOtherStore(
   if (byStore.size === 0 || byStore.has(objects.url)) return undefined;
   const causes: string[] = [];
   for (const [url, agent] of byStore) {
-    const key = await probeAt(agent).catch(asAppError);
-    if (key instanceof AppError)
-      causes.push(`${agent.name} uses ${url}, and cannot show that it is the same (${key.message})`);
-    else if ((await objects.head(key)) !== undefined) return undefined;
+    const probeKey = await probeAt(agent).catch(asAppError);
+    if (probeKey instanceof AppError)
+      causes.push(`${agent.name} uses ${url}, and cannot show that it is the same (${probeKey.message})`);
+    else if ((await objects.head(probeKey)) !== undefined) return undefined;
     else causes.push(`${agent.name} uses ${url}`);
   }
   return causes;

@@ -32,11 +32,11 @@ export async function schemaNotes(
   running: readonly RunningAgent[],
 ): Promise<SchemaNote[]> {
   const restored = { database, schema: parseSchema(sql), isApplied: hasAppliedSchema(database) };
-  const judged = new Map<string, Verdict | undefined>();
+  const verdictByFiles = new Map<string, Verdict | undefined>();
   const judge = (answer: Answer<typeof API.getSchema>): Verdict | undefined => {
     const key = JSON.stringify(answer.files ?? answer.hash);
-    if (!judged.has(key)) judged.set(key, verdictOf(answer, restored));
-    return judged.get(key);
+    if (!verdictByFiles.has(key)) verdictByFiles.set(key, verdictOf(answer, restored));
+    return verdictByFiles.get(key);
   };
   const verdicts = await mapLimited(running, async ({ api }) =>
     new PatinaClient(api)

@@ -38,10 +38,13 @@ export async function readStoreStatus(
   const nowMs = systemNow().wallMs;
   const generation = Math.max(1, await newestGeneration(objects, cluster));
   const waiting = await readWaiting(objects, cluster, { generation, nowMs });
-  const listed = wantsAge ? await listCheckpoints(objects, cluster, { generation }) : [];
+  const generationCheckpoints = wantsAge ? await listCheckpoints(objects, cluster, { generation }) : [];
   // A new generation has no checkpoints of its own until its agents have started, so fall back to all checkpoints.
-  const newest = newestAt(wantsAge && listed.length === 0 ? await listCheckpoints(objects, cluster) : listed, nowMs);
-  const isUnstarted = wantsAge && generation > 1 && listed.length === 0;
+  const newest = newestAt(
+    wantsAge && generationCheckpoints.length === 0 ? await listCheckpoints(objects, cluster) : generationCheckpoints,
+    nowMs,
+  );
+  const isUnstarted = wantsAge && generation > 1 && generationCheckpoints.length === 0;
   return {
     unstarted: isUnstarted ? await latestGeneration(objects, cluster) : undefined,
     ageMs: newest && Math.max(0, nowMs - newest.takenAtMs),

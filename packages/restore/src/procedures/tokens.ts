@@ -53,17 +53,17 @@ const HAS_ORDERS = `SELECT 1 FROM sqlite_schema WHERE name = '${ORDERS.rows}'`;
  * because one of the replicas may be the revoked host itself.
  */
 export function validTokens(replicas: readonly ReplicaRecords[]): RowWrite["values"][] {
-  const holds = ({ holdings }: ReplicaRecords, { origin, version }: TokenRow): boolean =>
+  const hasAppliedWriteOf = ({ holdings }: ReplicaRecords, { origin, version }: TokenRow): boolean =>
     Ranges.parse(holdings[origin] ?? "").has(version);
   const latest = new Map<string, TokenRow>();
   for (const replica of replicas) {
     for (const [id, row] of replica.tokens) {
       const before = latest.get(id);
-      if (before === undefined || holds(replica, before)) latest.set(id, row);
+      if (before === undefined || hasAppliedWriteOf(replica, before)) latest.set(id, row);
     }
   }
   return [...latest].flatMap(([id, row]) => {
-    const isRevoked = replicas.some((replica) => !replica.tokens.has(id) && holds(replica, row));
+    const isRevoked = replicas.some((replica) => !replica.tokens.has(id) && hasAppliedWriteOf(replica, row));
     // Revocation records share the tokens' table, and are recognised by their restore policy.
     return isRevoked && recordKindOf(TOKENS.table, id)?.restore !== "in-any-copy" ? [] : [row.values];
   });
@@ -137,8 +137,8 @@ export async function tipsBeyond(
 
 /** The hosts of `cluster` that any of these agents knows to be revoked. */
 export async function revokedHostsOf(running: readonly RunningAgent[], cluster: string): Promise<RevokedHost[]> {
-  const distinct = new Map(running.map(({ lastingDigest, api }) => [lastingDigest, api]));
-  return (await mapLimited([...distinct.values()], async (api) => revokedHostsAt(api, cluster))).flat();
+  const agentUrlByDigest = new Map(running.map(({ lastingDigest, api }) => [lastingDigest, api]));
+  return (await mapLimited([...agentUrlByDigest.values()], async (api) => revokedHostsAt(api, cluster))).flat();
 }
 
 /** The result is empty if the agent runs the first release, or has stopped meanwhile. */

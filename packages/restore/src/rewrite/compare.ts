@@ -49,12 +49,12 @@ const KEY_BYTES_MAX = 256 << 10;
 export async function compare(cluster: LiveCluster, wanted: WantedTable, plan: Plan): Promise<void> {
   const { reader } = cluster;
   const { table, isLaterMove } = wanted;
-  const registered = table.appColumn === undefined ? [] : await registeredPrefixes(cluster);
-  const moved = new Set([...(await moveNotes(reader, table))].filter((it) => isLaterMove(...it)).map(([id]) => id));
-  const ownerAt = columnsOf(table).findIndex((name) => name === table.ownerColumn);
-  const trial = new Database(":memory:");
+  const registrarPrefixes = table.appColumn === undefined ? [] : await registeredPrefixes(cluster);
+  const movedIds = new Set([...(await moveNotes(reader, table))].filter((it) => isLaterMove(...it)).map(([id]) => id));
+  const ownerColumnIndex = columnsOf(table).findIndex((name) => name === table.ownerColumn);
+  const scratchDb = new Database(":memory:");
   try {
-    const fit = fitterOf(trial, table);
+    const fit = fitterOf(scratchDb, table);
     for (const page of pagesOf(wanted.rows)) {
       const states = await presentRows(
         reader,
@@ -65,9 +65,12 @@ export async function compare(cluster: LiveCluster, wanted: WantedTable, plan: P
         const present = must(states[i], "a state for each key");
         // `fitted` is undefined if the row should not exist.
         const fitted = values && fit(values, present);
-        const owners = { wanted: ownerName(fitted?.values[ownerAt]), present: ownerName(present.values?.[ownerAt]) };
-        const hasMoved = moved.has(String(key[0]));
-        const isRegistered = registered.some((prefix) => String(key[0]).startsWith(prefix));
+        const owners = {
+          wanted: ownerName(fitted?.values[ownerColumnIndex]),
+          present: ownerName(present.values?.[ownerColumnIndex]),
+        };
+        const hasMoved = movedIds.has(String(key[0]));
+        const isRegistered = registrarPrefixes.some((prefix) => String(key[0]).startsWith(prefix));
         const decision = decide({ wanted: fitted?.values, present, bounds, owners, hasMoved, isRegistered }, wanted);
         if (decision.kind === "nothing") continue;
         const row = { key, present: present.values, wanted: fitted?.values, owner: owners.present };
@@ -83,7 +86,7 @@ export async function compare(cluster: LiveCluster, wanted: WantedTable, plan: P
       }
     }
   } finally {
-    trial.close();
+    scratchDb.close();
   }
 }
 
@@ -101,14 +104,17 @@ async function registeredPrefixes({ reader, agents }: LiveCluster): Promise<stri
  * removed column is omitted. Each row is inserted into an empty copy of the table, so that SQLite converts and checks
  * it just as the agent will.
  */
-function fitterOf(trial: Database, table: TableSchema): (given: WantedRow["values"] & {}, present: Present) => Fitted {
+function fitterOf(
+  scratchDb: Database,
+  table: TableSchema,
+): (given: WantedRow["values"] & {}, present: Present) => Fitted {
   const columns = table.columns.filter(({ isGenerated }) => !isGenerated);
   const name = quoteName(table.name);
   const names = columnsOf(table).map(quoteName).join();
-  trial.exec(table.createSql).exec("BEGIN");
-  const insert = trial.prepare(`INSERT OR ABORT INTO ${name} (${names}) VALUES (${columns.map(() => "?").join()})`);
-  const read = trial.prepare(`SELECT ${names} FROM ${name}`).raw().safeIntegers(true);
-  const clear = trial.prepare(`DELETE FROM ${name}`);
+  scratchDb.exec(table.createSql).exec("BEGIN");
+  const insert = scratchDb.prepare(`INSERT OR ABORT INTO ${name} (${names}) VALUES (${columns.map(() => "?").join()})`);
+  const read = scratchDb.prepare(`SELECT ${names} FROM ${name}`).raw().safeIntegers(true);
+  const clear = scratchDb.prepare(`DELETE FROM ${name}`);
   return (given, present) => {
     const values = columns.map((column, i) => {
       if (Object.hasOwn(given, column.name)) return given[column.name] ?? null;

@@ -39,14 +39,16 @@ const POLL_EVERY_MS = 250;
  * Throws `region-unknown`, `region-unreachable` or `not-ready`, or the error of an agent that rejects the credential.
  */
 export async function openLiveCluster(fleet: Fleet, name: string): Promise<LiveCluster> {
-  const asked = (await mapLimited(agentsOfCluster(fleet, name), ask)).flat().filter((it) => it.cluster.name === name);
-  if (asked.length === 0) {
+  const responding = (await mapLimited(agentsOfCluster(fleet, name), ask))
+    .flat()
+    .filter((it) => it.cluster.name === name);
+  if (responding.length === 0) {
     throw new AppError("region-unreachable", `no agent of ${name} answers`, {
       hint: `Start them. If their data is lost, use \`patina region restore --region ${name} --from latest\`.`,
     });
   }
-  const generation = Math.max(...asked.map(({ cluster }) => cluster.generation));
-  const agents = asked.filter(({ cluster }) => cluster.generation === generation);
+  const generation = Math.max(...responding.map(({ cluster }) => cluster.generation));
+  const agents = responding.filter(({ cluster }) => cluster.generation === generation);
   const reader = await findCaughtUpAgent(name, agents);
   const { sql } = await reader.call(API.getSchema);
   return {

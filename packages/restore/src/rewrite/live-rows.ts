@@ -44,11 +44,11 @@ export async function* hashPages(
   let after: Key | undefined;
   do {
     // Find the page's last key. If less than a full page remains, `upTo` is undefined, and the range is open-ended.
-    const last = `ORDER BY ${key.join()} LIMIT 1 OFFSET ${KEYS_PER_PAGE - 1}`;
-    const [upTo] = await select(client, key, `${rowsIn(table, { after })} AND ${where} ${last}`, after ?? []);
+    const lastKeyClause = `ORDER BY ${key.join()} LIMIT 1 OFFSET ${KEYS_PER_PAGE - 1}`;
+    const [upTo] = await select(client, key, `${rowsIn(table, { after })} AND ${where} ${lastKeyClause}`, after ?? []);
     const range = { after, upTo };
-    const all = `(SELECT json_group_array(${HASH}) AS hashes FROM ${rowsIn(table, range)} AND ${where})`;
-    const [[hashes] = []] = await select(client, ["hashes"], all, paramsOf(range));
+    const hashesQuery = `(SELECT json_group_array(${HASH}) AS hashes FROM ${rowsIn(table, range)} AND ${where})`;
+    const [[hashes] = []] = await select(client, ["hashes"], hashesQuery, paramsOf(range));
     yield { range, hashes: String(hashes) };
     after = upTo;
   } while (after !== undefined);
@@ -85,12 +85,12 @@ export async function presentRows(client: PatinaClient, table: TableSchema, keys
   const present = keys.map((): Present => ({ values: undefined, stamp: undefined }));
   // The keys are joined as a VALUES list, whose columns SQLite names `column1`, `column2` and so on. `column1` is the
   // position in `keys`, and the rest are the key's parts.
-  const listed = keys.map((key, i) => `(${i},${key.map(() => "?").join()})`);
+  const keyTuples = keys.map((key, i) => `(${i},${key.map(() => "?").join()})`);
   const matches = table.key.map((name, i) => `t.${quoteName(name)} = k.column${i + 2}`).join(" AND ");
   const rows = await select(
     client,
     ["k.column1", "_patina_hlc", "_patina_epoch", ...columnsOf(table).map((name) => `t.${quoteName(name)}`)],
-    `(VALUES ${listed.join()}) AS k CROSS JOIN ${quoteName(rowsTable(table.name))} AS t ON ${matches}`,
+    `(VALUES ${keyTuples.join()}) AS k CROSS JOIN ${quoteName(rowsTable(table.name))} AS t ON ${matches}`,
     keys.flat(),
   );
   const tombstones = rows.length === keys.length ? [] : await tombstonesOf(client, table, keys);
@@ -102,8 +102,8 @@ export async function presentRows(client: PatinaClient, table: TableSchema, keys
 }
 
 async function tombstonesOf(client: PatinaClient, table: TableSchema, keys: readonly Key[]): Promise<SqlValue[][]> {
-  const listed = keys.map((key, i) => `(${i},x'${Buffer.from(encodeKey(key)).toString("hex")}')`);
-  const from = `(VALUES ${listed.join()}) CROSS JOIN _patina_tombstones ON tbl = ? AND key = column2`;
+  const keyTuples = keys.map((key, i) => `(${i},x'${Buffer.from(encodeKey(key)).toString("hex")}')`);
+  const from = `(VALUES ${keyTuples.join()}) CROSS JOIN _patina_tombstones ON tbl = ? AND key = column2`;
   return select(client, ["column1", "hlc", "epoch"], from, [table.name]);
 }
 

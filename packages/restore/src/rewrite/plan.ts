@@ -133,9 +133,13 @@ export class Plan {
     const counts = this.#db
       .prepare(`SELECT tbl AS "table", outcome, count(*) AS rows FROM rows NOT INDEXED GROUP BY 1, 2`)
       .all() as Difference["counts"];
-    const first = this.#db.prepare<unknown[], Stored>("SELECT * FROM rows WHERE tbl = ? AND outcome = ? LIMIT ?");
+    const selectExamples = this.#db.prepare<unknown[], Stored>(
+      "SELECT * FROM rows WHERE tbl = ? AND outcome = ? LIMIT ?",
+    );
     const shown = counts.flatMap(({ table, outcome }) =>
-      first.all(table, outcome, shownMax).map((row) => shownRow(must(this.#tables.get(table), "a table"), row)),
+      selectExamples
+        .all(table, outcome, shownMax)
+        .map((row) => shownRow(must(this.#tables.get(table), "a table"), row)),
     );
     const sum = (outcomes: readonly Outcome[]): number =>
       counts.reduce((total, { outcome, rows }) => total + (outcomes.includes(outcome) ? rows : 0), 0);

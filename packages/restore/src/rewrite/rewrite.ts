@@ -83,8 +83,8 @@ export async function rewrite(
 function writersOf({ agents, reader, generation }: LiveCluster, plan: Plan, options: RewriteOptions): Writer[] {
   const writers = plan.shares().map((share): Writer => {
     // Rows without an owner are written by the agent that the comparison has read from.
-    const own = share.owner === "" ? reader : agents.get(share.owner);
-    return { ...share, client: own ?? reader, generation, isStandIn: own === undefined };
+    const ownerAgent = share.owner === "" ? reader : agents.get(share.owner);
+    return { ...share, client: ownerAgent ?? reader, generation, isStandIn: ownerAgent === undefined };
   });
   if (options.absentOwners === "stand-in") return writers;
   const absent = writers.filter(({ isStandIn }) => isStandIn);

@@ -24,7 +24,7 @@ export class RowFilter {
   hasUndecided = false;
   readonly #filters: SalvageFilters;
   readonly #workers: ReadonlyMap<string, string>;
-  readonly #names: ReadonlySet<string>;
+  readonly #workerNames: ReadonlySet<string>;
   /** The cluster's node ids, and the origin of every row passed to `passes`. `unknownWriters` checks against them. */
   readonly #origins: Set<string>;
 
@@ -32,7 +32,7 @@ export class RowFilter {
   constructor(filters: SalvageFilters, workers: ReadonlyMap<string, string>) {
     this.#filters = filters;
     this.#workers = workers;
-    this.#names = new Set(workers.values());
+    this.#workerNames = new Set(workers.values());
     this.#origins = new Set(workers.keys());
   }
 
@@ -70,6 +70,6 @@ export class RowFilter {
    * means the worker.
    */
   #isBy(writer: string, origin: string): boolean {
-    return this.#names.has(writer) ? this.#workers.get(originNode(origin)) === writer : origin.startsWith(writer);
+    return this.#workerNames.has(writer) ? this.#workers.get(originNode(origin)) === writer : origin.startsWith(writer);
   }
 }

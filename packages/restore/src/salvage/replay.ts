@@ -94,7 +94,7 @@ async function gather(db: Database, cluster: LiveCluster, { sources, filter, say
   const tables = new Map(
     cluster.schema.tables.map((it) => [it.name, { key: it.key, columns: new Set(columnsOf(it)) }]),
   );
-  const removed = new Set<string>();
+  const removedColumns = new Set<string>();
   const hint =
     "Nothing was changed. Bring the table back with `patina schema apply FILE --region REGION`, or name the others with --table.";
   const fullySelected = await readAll(sources, filter, (row) => {
@@ -103,22 +103,23 @@ async function gather(db: Database, cluster: LiveCluster, { sources, filter, say
     const key = table.key.map((name) => row.values[name] ?? null);
     if (key.includes(null))
       throw new AppError("bad-request", `a row of ${row.table} lacks its key (${table.key.join(", ")})`, { hint });
-    for (const name of Object.keys(row.values)) if (!table.columns.has(name)) removed.add(`${row.table}.${name}`);
+    for (const name of Object.keys(row.values))
+      if (!table.columns.has(name)) removedColumns.add(`${row.table}.${name}`);
     add.run(row.table, JSON.stringify(key), row.epoch ?? null, Date.parse(row.at), row.version, JSON.stringify(row));
   });
-  for (const name of removed) say(`left out: ${name} is no longer in the schema`);
+  for (const name of removedColumns) say(`left out: ${name} is no longer in the schema`);
   for (const name of filter.tables)
     if (!tables.has(name)) say(`--table ${name} selects nothing: ${cluster.name} has no such table`);
   if (filter.hasUndecided)
     say(
       "left out: deletions so old that their writer and time are unknown. --dry-run without these filters shows them",
     );
-  const [unknown] = filter.unknownWriters;
+  const [unknownWriter] = filter.unknownWriters;
   // A writer that matches nothing is probably a typo, unless there were no files in which it could have appeared.
-  if (unknown === undefined || sources.length === 0) return fullySelected;
+  if (unknownWriter === undefined || sources.length === 0) return fullySelected;
   throw new AppError(
     "bad-request",
-    `${unknown} is neither a worker of ${cluster.name} nor the writer of a salvaged row`,
+    `${unknownWriter} is neither a worker of ${cluster.name} nor the writer of a salvaged row`,
     {
       hint: "Nothing was changed. `patina salvage list --region REGION` shows the writers.",
     },
@@ -133,17 +134,17 @@ async function readAll(
   filter: RowFilter,
   take: (row: SalvagedRow) => void,
 ): Promise<Source[]> {
-  const isWhole = new Map<string, boolean>();
+  const isFullySelected = new Map<string, boolean>();
   const idOf = (source: Source): string => (typeof source === "string" ? source : source.id);
   for (const source of sources) {
-    if (isWhole.has(idOf(source))) continue;
-    isWhole.set(idOf(source), true);
+    if (isFullySelected.has(idOf(source))) continue;
+    isFullySelected.set(idOf(source), true);
     for await (const row of rowsOf(source)) {
       if (filter.passes(row)) take(row);
-      else isWhole.set(idOf(source), false);
+      else isFullySelected.set(idOf(source), false);
     }
   }
-  return sources.filter((source) => isWhole.get(idOf(source)) === true);
+  return sources.filter((source) => isFullySelected.get(idOf(source)) === true);
 }
 
 /**
@@ -154,9 +155,9 @@ async function checkMovesKnown(db: Database, { name, reader, schema }: LiveClust
   if (replay.ignoresOldMoves === true) return;
   // Move notes are kept for a limited time, counted back from the region's latest move.
   const knownSinceMs = (await lastMoveMs(reader)) - MOVE_NOTES_FOR_MS;
-  const older = db.prepare("SELECT 1 FROM rows WHERE tbl = ? AND at < ? AND NOT (row ->> 'deleted')");
+  const findOlderRow = db.prepare("SELECT 1 FROM rows WHERE tbl = ? AND at < ? AND NOT (row ->> 'deleted')");
   const movable = schema.tables.filter(({ key, appColumn }) => key.join() === "id" && appColumn !== undefined);
-  if (movable.every((table) => older.get(table.name, knownSinceMs) === undefined)) return;
+  if (movable.every((table) => findOlderRow.get(table.name, knownSinceMs) === undefined)) return;
   const why = `${name} may have forgotten moves of machines between regions from before ${new Date(knownSinceMs).toISOString()}`;
   const hint =
     "A replay would list such a machine twice. Check the rows to insert with --dry-run, and add --ignore-old-moves.";
@@ -166,11 +167,11 @@ async function checkMovesKnown(db: Database, { name, reader, schema }: LiveClust
 
 /** Describes a table's saved rows for `rewrite`, which has to leave out machines that have since moved away. */
 async function wantedOf(db: Database, { name, reader }: LiveCluster, table: TableSchema): Promise<WantedTable> {
-  const [texts, times] = await Promise.all([moveNotes(reader, table), moveTimes(reader, table)]);
+  const [noteById, noteTimeById] = await Promise.all([moveNotes(reader, table), moveTimes(reader, table)]);
   const copies = new Map<string, number>();
-  for (const [id, text] of texts) {
+  for (const [id, text] of noteById) {
     const { copied } = JSON.parse(text) as MoveNote;
-    if (copied !== undefined) copies.set(id, Math.min(times.get(id) ?? 0, copied + COPIED_WITHIN_MS));
+    if (copied !== undefined) copies.set(id, Math.min(noteTimeById.get(id) ?? 0, copied + COPIED_WITHIN_MS));
   }
   const salvagedMs = db.prepare<[string, string], number>("SELECT at FROM rows WHERE tbl = ? AND key = ?").pluck();
   const isLaterMove = (id: string, text: string): boolean => {

@@ -88,12 +88,12 @@ async function* download({ agent, id, bytes }: HeldFile): AsyncGenerator<Uint8Ar
     signal: deadlineSignal(READ_WITHIN_MS),
   });
   if (!response.ok) throw errorOf(await response.json(), `it answered ${response.status}`);
-  let read = 0;
+  let receivedBytes = 0;
   for await (const chunk of response.body as AsyncIterable<Uint8Array>) {
-    read += chunk.length;
+    receivedBytes += chunk.length;
     yield chunk;
   }
-  if (read !== bytes) throw new Error(`got ${read} of its ${bytes} bytes`);
+  if (receivedBytes !== bytes) throw new Error(`got ${receivedBytes} of its ${bytes} bytes`);
 }
 
 function parseLine(text: string, where: string): SalvagedRow {

@@ -41,11 +41,15 @@ export function whyDestinationUnusable(
  */
 export function whyNotReady({ running, silent }: Survey, isForced: boolean): AppError | undefined {
   // The releases that cannot switch stores are recognised by not reporting their keys.
-  const earlier = running.filter(({ keys }) => keys === undefined).map(({ name }) => name);
-  if (earlier.length > 0) {
-    return new AppError("not-ready", `agents of an earlier release cannot switch stores: ${earlier.join(", ")}`, {
-      hint: "Upgrade or stop them first. The fleet still uses its former store.",
-    });
+  const outdatedAgents = running.filter(({ keys }) => keys === undefined).map(({ name }) => name);
+  if (outdatedAgents.length > 0) {
+    return new AppError(
+      "not-ready",
+      `agents of an earlier release cannot switch stores: ${outdatedAgents.join(", ")}`,
+      {
+        hint: "Upgrade or stop them first. The fleet still uses its former store.",
+      },
+    );
   }
   // An unreachable host may be running if its peers consider it alive, or if no agent of its cluster responded at all.
   const possiblyRunning = silent.filter(

@@ -37,7 +37,7 @@ import { type RunningHost, surveyFleet } from "./survey.js";
 
 /** The timeout is long, because the agent contacts both stores before it responds. */
 const STEP_WITHIN_MS = 60_000;
-const OPEN = { wallMs: () => systemNow().wallMs };
+const STORE_OPTIONS = { wallMs: () => systemNow().wallMs };
 
 export interface StoreAccess {
   readonly url: string;
@@ -71,8 +71,8 @@ export interface LeftBehind {
  */
 export async function fillNewStore(move: MoveStore): Promise<Copied | undefined> {
   const { fleet, from, to, say } = move;
-  const former = openObjectStore(from.url, OPEN);
-  const next = openObjectStore(to.url, OPEN);
+  const former = openObjectStore(from.url, STORE_OPTIONS);
+  const next = openObjectStore(to.url, STORE_OPTIONS);
   const moveRecord = await readMoveMarker(former);
   if (moveRecord?.to !== undefined && moveRecord.to !== next.url) throw movedError(former, moveRecord);
   const destination = {
@@ -119,15 +119,15 @@ export async function fillNewStore(move: MoveStore): Promise<Copied | undefined>
 /** Points every running agent at the new store. It can be repeated for hosts that were down during an earlier run. */
 export async function switchAgents(fleet: Fleet, to: StoreAccess): Promise<{ switched: number; left: LeftBehind[] }> {
   const { running, silent } = await surveyFleet(fleet);
-  const behind = running.filter(({ store }) => store !== undefined && store !== to.url);
-  const next = openObjectStore(to.url, OPEN);
-  if (behind.length > 0 || (await readIncomingMove(next)).state === "begun") await restoreDoneRecord(next);
-  const failed = await mapLimited(behind, async (host): Promise<LeftBehind[]> => {
+  const hostsToSwitch = running.filter(({ store }) => store !== undefined && store !== to.url);
+  const next = openObjectStore(to.url, STORE_OPTIONS);
+  if (hostsToSwitch.length > 0 || (await readIncomingMove(next)).state === "begun") await restoreDoneRecord(next);
+  const failed = await mapLimited(hostsToSwitch, async (host): Promise<LeftBehind[]> => {
     const outcome = await step(host, "switch", to).catch(asAppError);
     return outcome instanceof AppError ? [{ name: host.name, reason: outcome.message, isRunning: true }] : [];
   });
   const absent = silent.map(({ name, reason, isAlive }) => ({ name, reason, isRunning: isAlive }));
-  return { switched: behind.length - failed.flat().length, left: [...failed.flat(), ...absent] };
+  return { switched: hostsToSwitch.length - failed.flat().length, left: [...failed.flat(), ...absent] };
 }
 
 /**
@@ -149,7 +149,7 @@ async function restoreDoneRecord(next: ObjectStore): Promise<void> {
     );
   }
   const isUncommitted =
-    arrival.from !== undefined && (await readMoveMarker(openObjectStore(arrival.from, OPEN))) === undefined;
+    arrival.from !== undefined && (await readMoveMarker(openObjectStore(arrival.from, STORE_OPTIONS))) === undefined;
   if (isUncommitted) throw unfinishedMove(next, arrival);
   await recordIncomingMove(next, "done", arrival.from ?? "");
 }

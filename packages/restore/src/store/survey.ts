@@ -52,17 +52,17 @@ async function surveyCluster(listed: readonly FleetAgent[], cluster: string): Pr
   const aliveByUrl = new Map<string, boolean>();
   const askAll = async (agents: readonly FleetAgent[]) =>
     mapLimited(agents, async (it) => ask(it, cluster, aliveByUrl));
-  const first = await askAll(listed);
+  const listedResults = await askAll(listed);
   const unlisted = [...aliveByUrl.keys()].filter((api) => listed.every((agent) => agent.api !== api));
   // Record each URL's cluster, so that requests to it use that cluster's credential.
   for (const api of unlisted) learnApi(api, cluster);
-  const all = [...first, ...(await askAll(unlisted.map((api) => ({ name: new URL(api).host, api }))))];
+  const results = [...listedResults, ...(await askAll(unlisted.map((api) => ({ name: new URL(api).host, api }))))];
   // An agent may have been asked twice, if the operator and its peers know it by different URLs. Keep the first
   // response.
-  const byNode = new Map(all.toReversed().flatMap((it) => ("node" in it ? [[it.node, it] as const] : [])));
+  const byNode = new Map(results.toReversed().flatMap((it) => ("node" in it ? [[it.node, it] as const] : [])));
   return {
     running: [...byNode.values()].reverse(),
-    silent: all.flatMap((it) => ("node" in it ? [] : { ...it, isAlive: aliveByUrl.get(it.api) === true })),
+    silent: results.flatMap((it) => ("node" in it ? [] : { ...it, isAlive: aliveByUrl.get(it.api) === true })),
   };
 }
 

@@ -73,14 +73,14 @@ function compareHashes(db: Database, { table, where }: SelectedTable): [page: nu
 function* pastRows(db: Database, { table, pastTable }: SelectedTable, bounds: Bounds): Generator<WantedRow> {
   const key = table.key.map(quoteName);
   const keys = db.prepare<[], SqlValue[]>(`SELECT DISTINCT * FROM _patina_differing ORDER BY ${key.join()}`);
-  const read = db.prepare<SqlValue[], Record<string, SqlValue>>(
+  const selectRow = db.prepare<SqlValue[], Record<string, SqlValue>>(
     `SELECT _patina_hlc, ${columnsOf(pastTable).map(quoteName).join()} FROM ${tableWithTimestamps(table)}
      WHERE ${key.map((name) => `${name} = ?`).join(" AND ")}`,
   );
-  read.safeIntegers(true);
-  for (const found of keys.raw().safeIntegers(true).iterate()) {
-    const values = read.get(...found);
-    yield { key: found, values, bounds: boundsAfter(values?.["_patina_hlc"], bounds) };
+  selectRow.safeIntegers(true);
+  for (const differingKey of keys.raw().safeIntegers(true).iterate()) {
+    const values = selectRow.get(...differingKey);
+    yield { key: differingKey, values, bounds: boundsAfter(values?.["_patina_hlc"], bounds) };
   }
 }
 

@@ -42,24 +42,24 @@ export async function exportCheckpoint(request: Export): Promise<Exported> {
   const { url, keyFile, cluster, at, file, mayReplace, onDamaged } = request;
   assertFree(file, mayReplace);
   const objects = await openStore({ store: url, keyFile });
-  const part = `${resolve(file)}.part`;
-  writing(file, () => {
-    rmSync(part, { force: true });
-    writeFileSync(part, "", { flag: "wx", mode: 0o600 });
+  const partialPath = `${resolve(file)}.part`;
+  withWriteErrors(file, () => {
+    rmSync(partialPath, { force: true });
+    writeFileSync(partialPath, "", { flag: "wx", mode: 0o600 });
   });
   let past: Past | undefined;
   try {
     const opened = (past = await openPast({ objects, cluster, which: at, onDamaged }));
-    const rows = writing(file, () => copy(opened, part));
-    writing(file, () => syncToDisk(part));
+    const rows = withWriteErrors(file, () => copy(opened, partialPath));
+    withWriteErrors(file, () => syncToDisk(partialPath));
     // Check again, because the file may have appeared during the export.
     assertFree(file, mayReplace);
-    writing(file, () => moveDurably(part, resolve(file)));
+    withWriteErrors(file, () => moveDurably(partialPath, resolve(file)));
     const { id, takenAtMs } = past.manifest;
     return { cluster, checkpoint: id, takenAt: new Date(takenAtMs).toISOString(), file, rows };
   } finally {
     past?.db.close();
-    rmSync(part, { force: true });
+    rmSync(partialPath, { force: true });
   }
 }
 
@@ -97,7 +97,7 @@ function copy({ db, schema }: Past, path: string): Record<string, number> {
   return Object.fromEntries(rows);
 }
 
-function writing<T>(file: string, work: () => T): T {
+function withWriteErrors<T>(file: string, work: () => T): T {
   try {
     return work();
   } catch (cause) {

@@ -33,15 +33,15 @@ type Schemas = Readonly<Record<"past" | "present", Schema>>;
 
 /** Throws `table-unknown` or `bad-request` if an explicitly named table cannot be undone, or if no table can. */
 export function selectTables(schemas: Schemas, { tables: named, where = "1" }: Selection): Selected {
-  const known = [...new Set([...schemas.present.tables, ...schemas.past.tables].map(({ name }) => name))];
+  const knownNames = [...new Set([...schemas.present.tables, ...schemas.past.tables].map(({ name }) => name))];
   // Table names ignore case, so convert the operator's names to the schema's spelling.
-  const spelled = named?.map((name) => known.find((it) => it.toLowerCase() === name.toLowerCase()) ?? name);
+  const requestedNames = named?.map((name) => knownNames.find((it) => it.toLowerCase() === name.toLowerCase()) ?? name);
   const errors = { past: errorsOf(schemas.past, where), present: errorsOf(schemas.present, where) };
   const notes: string[] = [];
-  const results = [...new Set(spelled ?? known)].map((name): SelectedTable | AppError => {
+  const results = [...new Set(requestedNames ?? knownNames)].map((name): SelectedTable | AppError => {
     const [past, table] = [schemas.past, schemas.present].map(({ tables }) => tables.find((it) => it.name === name));
     if (past === undefined || table === undefined || past.key.join() !== table.key.join())
-      return incomparable(name, past, table, known);
+      return incomparable(name, past, table, knownNames);
     if (errors.past.has(name) && errors.present.has(name)) {
       const hint = `Write a condition on its columns, such as --where "app = 'web'".`;
       return new AppError("bad-request", `--where does not fit ${name}: ${errors.present.get(name) ?? ""}`, { hint });
@@ -49,8 +49,8 @@ export function selectTables(schemas: Schemas, { tables: named, where = "1" }: S
     const removed = past.columns.filter((column) => !table.columns.some((it) => it.name === column.name));
     notes.push(...removed.map((column) => `${name}.${column.name} is no longer in the schema. ${ADD_AGAIN}`));
     // The line break keeps a trailing SQL comment in the condition from swallowing the closing parenthesis.
-    const at = (side: keyof Schemas): string => (errors[side].has(name) ? "0" : `(${where}\n)`);
-    return { table, pastTable: past, where: { past: at("past"), present: at("present") } };
+    const conditionFor = (side: keyof Schemas): string => (errors[side].has(name) ? "0" : `(${where}\n)`);
+    return { table, pastTable: past, where: { past: conditionFor("past"), present: conditionFor("present") } };
   });
   const refusals = results.filter((it) => it instanceof AppError);
   const tables = results.flatMap((it) => (it instanceof AppError ? [] : [it]));
@@ -62,12 +62,12 @@ function incomparable(
   name: string,
   past: TableSchema | undefined,
   present: TableSchema | undefined,
-  known: readonly string[],
+  knownNames: readonly string[],
 ): AppError {
   const refusal = (what: string, hint: string): AppError => new AppError("table-unknown", `${name} ${what}`, { hint });
   if (past === undefined) {
     return present === undefined
-      ? refusal("is not a table of the schema", `The tables are ${known.join(", ")}.`)
+      ? refusal("is not a table of the schema", `The tables are ${knownNames.join(", ")}.`)
       : refusal(
           "is newer than the checkpoint",
           "Name a later time, or delete its rows with `patina exec --region REGION SQL`.",

@@ -92,13 +92,13 @@ export function authorityOf({ ca, certificate }: CredentialTexts): string | unde
 }
 
 /** Parses all certificates in a PEM text. `setting` is the key in `gossip.tls` that an error names. */
-function certificatesIn(pem: string, key: string): X509Certificate[] {
+function certificatesIn(pem: string, setting: string): X509Certificate[] {
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
-  if (blocks.length === 0) throw invalid(key, "it holds no certificate");
+  if (blocks.length === 0) throw invalid(setting, "it holds no certificate");
   try {
     return blocks.map(parseCertificate);
   } catch (cause) {
-    throw invalid(key, messageOf(cause));
+    throw invalid(setting, messageOf(cause));
   }
 }
 
@@ -113,8 +113,8 @@ function privateKey(pem: string): KeyObject {
   }
 }
 
-function invalid(key: string, why: string): AppError {
-  return new AppError("config-invalid", `gossip.tls.${key}: ${why}`, {
+function invalid(setting: string, why: string): AppError {
+  return new AppError("config-invalid", `gossip.tls.${setting}: ${why}`, {
     hint: "`patina tls issue --ca DIR --out DIR` writes the three files, and `patina tls show FILE` says what is in one.",
   });
 }

@@ -10,13 +10,13 @@ export const REPLAY_WINDOW = 1024;
 const WORD_BITS = 32;
 
 export class ReplayWindow {
-  readonly #seen = new Uint32Array(REPLAY_WINDOW / WORD_BITS);
-  #greatest = -1;
+  readonly #seenBits = new Uint32Array(REPLAY_WINDOW / WORD_BITS);
+  #greatestCounter = -1;
 
   /** Whether the datagram is new. Call `accept` only after it has also been authenticated. */
   isFresh(counter: number): boolean {
-    if (counter > this.#greatest) return true;
-    if (counter <= this.#greatest - REPLAY_WINDOW) return false;
+    if (counter > this.#greatestCounter) return true;
+    if (counter <= this.#greatestCounter - REPLAY_WINDOW) return false;
     return (this.#word(counter) & bitOf(counter)) === 0;
   }
 
@@ -25,21 +25,21 @@ export class ReplayWindow {
    * datagrams.
    */
   accept(counter: number): void {
-    if (counter > this.#greatest) this.#advance(counter);
-    this.#seen[indexOf(counter)] = this.#word(counter) | bitOf(counter);
+    if (counter > this.#greatestCounter) this.#advance(counter);
+    this.#seenBits[indexOf(counter)] = this.#word(counter) | bitOf(counter);
   }
 
   /** Moves the window forward. The bitmap is a ring, so the bits that the new counters reuse must be cleared. */
   #advance(counter: number): void {
-    if (counter - this.#greatest >= REPLAY_WINDOW) this.#seen.fill(0);
+    if (counter - this.#greatestCounter >= REPLAY_WINDOW) this.#seenBits.fill(0);
     else
-      for (let next = this.#greatest + 1; next <= counter; next++)
-        this.#seen[indexOf(next)] = this.#word(next) & ~bitOf(next);
-    this.#greatest = counter;
+      for (let next = this.#greatestCounter + 1; next <= counter; next++)
+        this.#seenBits[indexOf(next)] = this.#word(next) & ~bitOf(next);
+    this.#greatestCounter = counter;
   }
 
   #word(counter: number): number {
-    return this.#seen[indexOf(counter)] ?? 0;
+    return this.#seenBits[indexOf(counter)] ?? 0;
   }
 }
 

@@ -165,11 +165,11 @@ export class Sealer {
 }
 
 function decrypt(key: KeyObject, counter: number, packet: Uint8Array): Uint8Array | undefined {
-  const end = packet.length - TAG_BYTES;
+  const tagStart = packet.length - TAG_BYTES;
   const decipher = createDecipheriv("aes-256-gcm", key, nonceOf(counter), { authTagLength: TAG_BYTES });
   decipher.setAAD(packet.subarray(0, HEADER_BYTES));
-  decipher.setAuthTag(packet.subarray(end));
-  const bytes = decipher.update(packet.subarray(HEADER_BYTES, end));
+  decipher.setAuthTag(packet.subarray(tagStart));
+  const bytes = decipher.update(packet.subarray(HEADER_BYTES, tagStart));
   try {
     decipher.final();
   } catch {

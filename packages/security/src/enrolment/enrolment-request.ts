@@ -38,8 +38,9 @@ export async function signEnrolmentRequest(wanted: z.infer<typeof claims>, key: 
 
 /** Verifies the request's signature and format, but not its join token. Throws `bad-request`. */
 export async function readEnrolmentRequest(text: string): Promise<EnrolmentRequest> {
-  const read = await readWithKey(TYPE, claims, text);
-  if (read !== undefined) return { ...read.claims, publicKey: read.publicKey, node: nodeOfKey(read.publicKey) };
+  const verified = await readWithKey(TYPE, claims, text);
+  if (verified !== undefined)
+    return { ...verified.claims, publicKey: verified.publicKey, node: nodeOfKey(verified.publicKey) };
   throw new AppError("bad-request", "the body is not a signed enrolment request with a name and an address", {
     hint: "Enrol with `patina join URL --token TOKEN`.",
   });

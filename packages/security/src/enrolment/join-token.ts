@@ -49,8 +49,9 @@ export function idInJoinToken(text: string): string | undefined {
  */
 export async function readJoinToken(text: string): Promise<JoinToken> {
   const [, id, signed = ""] = FORM.exec(text) ?? [];
-  const read = await readWithKey(TYPE, grant, signed);
-  if (read !== undefined && read.claims.id === id) return { ...read.claims, authorityKey: read.publicKey };
+  const verified = await readWithKey(TYPE, grant, signed);
+  if (verified !== undefined && verified.claims.id === id)
+    return { ...verified.claims, authorityKey: verified.publicKey };
   const why = text.startsWith(PREFIX) ? "the join token is incomplete or was changed" : "this is not a join token";
   throw new AppError("join-token-refused", why, {
     hint: `Use the whole line that \`patina fleet token --region REGION\` prints. It begins with ${PREFIX}.`,

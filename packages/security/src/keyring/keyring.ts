@@ -32,8 +32,8 @@ export function newKeyring(key: Uint8Array): Keyring {
   return { primary: 1, keys: [{ epoch: 1, key }] };
 }
 
-export function acceptedKey({ keys }: Keyring, of: number): Uint8Array | undefined {
-  return keys.find((key) => key.epoch === of)?.key;
+export function acceptedKey({ keys }: Keyring, epoch: number): Uint8Array | undefined {
+  return keys.find((key) => key.epoch === epoch)?.key;
 }
 
 export function newestEpoch({ keys }: Keyring): number {

@@ -38,15 +38,15 @@ export async function readAuthorities(dir: string, before: Authorities = new Map
   const authorities = new Map<string, readonly X509Certificate[]>();
   const problems = new Map<string, string>();
   const tooMany = `${dir} has more than ${FILES_MAX} files`;
-  const read = await Promise.all(
+  const results = await Promise.all(
     names.map(async (name, i) => [name, i < FILES_MAX ? await readOne(dir, name) : tooMany] as const),
   );
-  for (const [name, result] of read) {
+  for (const [name, result] of results) {
     const region = regionOf(name);
     // A string describes why the file is unusable.
-    const known = typeof result === "string" ? before.get(region) : result;
+    const certificates = typeof result === "string" ? before.get(region) : result;
     if (typeof result === "string") problems.set(region, result);
-    if (known !== undefined) authorities.set(region, known);
+    if (certificates !== undefined) authorities.set(region, certificates);
   }
   return { authorities, problems };
 }
@@ -87,8 +87,10 @@ function problemOf(certificates: readonly X509Certificate[], blocksBegun: number
   if (certificates.length < blocksBegun)
     return "contains a PEM block that is not a complete certificate: is it being copied?";
   if (certificates.some(({ ca }) => !ca)) return "contains a certificate that is not a CA";
-  const other = certificates.map(authorityClusterOf).find((cluster) => cluster !== undefined && cluster !== region);
-  return other === undefined ? undefined : `contains the CA of ${other}, not of ${region}`;
+  const otherCluster = certificates
+    .map(authorityClusterOf)
+    .find((cluster) => cluster !== undefined && cluster !== region);
+  return otherCluster === undefined ? undefined : `contains the CA of ${otherCluster}, not of ${region}`;
 }
 
 function regionOf(name: string): string {

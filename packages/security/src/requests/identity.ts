@@ -57,10 +57,15 @@ export function verifyCertificate(
   const [problem] = [leaf, issuer].flatMap((each) => validityProblemOf(each, nowMs) ?? []);
   if (problem !== undefined) return { refused: problem };
   const expiresMs = Math.min(Date.parse(leaf.validTo), Date.parse(issuer.validTo));
-  const signed = { cluster, authority: issuer.fingerprint256, validFromMs: Date.parse(leaf.validFrom), expiresMs };
+  const commonFields = {
+    cluster,
+    authority: issuer.fingerprint256,
+    validFromMs: Date.parse(leaf.validFrom),
+    expiresMs,
+  };
   if (member !== undefined)
     return {
-      ...signed,
+      ...commonFields,
       name: memberUri(member),
       right: undefined,
       node: member.node,
@@ -68,7 +73,7 @@ export function verifyCertificate(
     };
   const { right, name } = must(client, "a client's name");
   return {
-    ...signed,
+    ...commonFields,
     name: clientUri({ cluster, right, name }),
     right,
     node: undefined,

@@ -19,8 +19,8 @@ export class SigningClock {
    */
   tick(wallMs: number): number {
     const wall = Math.floor(wallMs);
-    const isFollowing = this.#lastMs >= wall && this.#lastMs - wall < LEAD_MAX_MS;
-    this.#lastMs = isFollowing ? this.#lastMs + 1 : wall;
+    const isSlightlyAhead = this.#lastMs >= wall && this.#lastMs - wall < LEAD_MAX_MS;
+    this.#lastMs = isSlightlyAhead ? this.#lastMs + 1 : wall;
     return this.#lastMs;
   }
 }

@@ -31,23 +31,24 @@ export function parseJsonText(text: string, file: string, code: ErrorCode): unkn
 
 /** The first mistake in the text, if there is one. */
 export function jsonMistake(text: string): JsonMistake | undefined {
-  let first: JsonMistake | undefined;
-  const found = (reason: string, offset: number): void => void (first ??= { reason, ...textPositionOf(text, offset) });
+  let firstMistake: JsonMistake | undefined;
+  const noteMistake = (reason: string, offset: number): void =>
+    void (firstMistake ??= { reason, ...textPositionOf(text, offset) });
   // A stack with the keys that each open object has had so far.
-  const names: Set<string>[] = [];
+  const keysOfOpenObjects: Set<string>[] = [];
   try {
     visit(
       text,
       {
-        onObjectBegin: () => void names.push(new Set()),
-        onObjectEnd: () => void names.pop(),
+        onObjectBegin: () => void keysOfOpenObjects.push(new Set()),
+        onObjectEnd: () => void keysOfOpenObjects.pop(),
         onObjectProperty: (name, offset) => {
-          if (names.at(-1)?.has(name) === true) found(`${quoted(name)} is named twice`, offset);
-          names.at(-1)?.add(name);
+          if (keysOfOpenObjects.at(-1)?.has(name) === true) noteMistake(`${quoted(name)} is named twice`, offset);
+          keysOfOpenObjects.at(-1)?.add(name);
         },
         // Turn the parser's error name into words, such as `CommaExpected` into "comma expected".
         onError: (error, offset) =>
-          found(
+          noteMistake(
             printParseErrorCode(error)
               .replace(/\B[A-Z]/g, " $&")
               .toLowerCase(),
@@ -59,7 +60,7 @@ export function jsonMistake(text: string): JsonMistake | undefined {
   } catch (thrown) {
     // The parser is recursive, so a `RangeError` means that it has overflowed the stack.
     if (!(thrown instanceof RangeError)) throw thrown;
-    found("it is nested too deeply", 0);
+    noteMistake("it is nested too deeply", 0);
   }
-  return first;
+  return firstMistake;
 }

@@ -27,10 +27,10 @@ export function readSqlFiles(paths: readonly string[], options: TextOptions): Sq
     const { code, message, hint, details } = thrown;
     let line = thrown.details["line"];
     for (const { path, text } of files) {
-      const lines = textPositionOf(text, text.length).line;
-      if (line <= lines)
+      const lineCount = textPositionOf(text, text.length).line;
+      if (line <= lineCount)
         return inFile(path, { code, hint, message: message.replace(/^line \d+: /, ""), details: { ...details, line } });
-      line -= lines;
+      line -= lineCount;
     }
     return thrown;
   };

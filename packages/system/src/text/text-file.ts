@@ -43,9 +43,11 @@ export function decodeText(bytes: Uint8Array, file: string, options: TextOptions
   try {
     // Concatenated files have a byte order mark before each part, and end in Ctrl-Z if they were joined on Windows.
     const text = decode(bytes, options).replace(/^\uFEFF+/gm, "");
-    const whole = text.endsWith("\u001a") ? text.slice(0, -1) : text;
+    const withoutCtrlZ = text.endsWith("\u001a") ? text.slice(0, -1) : text;
     // Repair line endings that were converted twice. A file without any line feed uses carriage returns alone.
-    return whole.includes("\n") ? whole.replaceAll("\r\r\n", "\r\n") : whole.replaceAll("\r", "\n");
+    return withoutCtrlZ.includes("\n")
+      ? withoutCtrlZ.replaceAll("\r\r\n", "\r\n")
+      : withoutCtrlZ.replaceAll("\r", "\n");
   } catch (thrown) {
     throw thrown instanceof AppError ? inFile(file, thrown) : thrown;
   }
@@ -68,11 +70,12 @@ function decode(bytes: Uint8Array, { code, comments }: TextOptions): string {
   if (encoding === "utf-8" && isUtf8(bytes)) return text;
   // The decoder has replaced each invalid byte with U+FFFD. Look for one outside the comments, which are overwritten
   // with spaces so that positions stay the same.
-  const blank = (all: string, comment?: string): string => (comment === undefined ? all : " ".repeat(all.length));
-  const at = (comments === undefined ? text : text.replace(COMMENTS[comments], blank)).indexOf("\uFFFD");
-  if (at === -1) return text;
+  const blankComment = (match: string, comment?: string): string =>
+    comment === undefined ? match : " ".repeat(match.length);
+  const invalidAt = (comments === undefined ? text : text.replace(COMMENTS[comments], blankComment)).indexOf("\uFFFD");
+  if (invalidAt === -1) return text;
   throw new AppError(code, `the text is not ${encoding.toUpperCase()}`, {
     hint: "Save the file as UTF-8. `iconv -f windows-1252 -t utf-8` converts what older Windows programs write.",
-    details: textPositionOf(text, at),
+    details: textPositionOf(text, invalidAt),
   });
 }

@@ -87,9 +87,9 @@ async function peek(input: Chunks, isEnough: (start: Buffer) => boolean): Promis
     if (next.done === true) break;
     start = Buffer.concat([start, next.value]);
   }
-  async function* all(): Chunks {
+  async function* allChunks(): Chunks {
     yield start;
     yield* { [Symbol.asyncIterator]: () => rest };
   }
-  return { start, isWhole: !isEnough(start), chunks: all() };
+  return { start, isWhole: !isEnough(start), chunks: allChunks() };
 }

@@ -40,7 +40,7 @@ export class OneShotProcess<Request> {
   readonly #options: OneShotOptions;
   readonly #queue = pLimit(1);
   /** The most recent child process, and a promise that resolves when it has exited. */
-  #last: { readonly child: ChildProcess; readonly ended: Promise<unknown> } | undefined;
+  #latestRun: { readonly child: ChildProcess; readonly ended: Promise<unknown> } | undefined;
   #isClosed = false;
 
   /** `program` must call `serveOneRequest`. `what` describes the job in error messages, as in "this agent is …". */
@@ -69,15 +69,15 @@ export class OneShotProcess<Request> {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#last?.child.kill("SIGKILL");
-    await this.#last?.ended;
+    this.#latestRun?.child.kill("SIGKILL");
+    await this.#latestRun?.ended;
   }
 
   async #perform(request: Request): Promise<unknown> {
     if (this.#isClosed) throw stoppingError();
     const child = fork(this.#program, { serialization: "advanced", stdio: ["ignore", "pipe", "pipe", "ipc"] });
     const ended = outcomeOf(child, this.#options.silentSecondsMax ?? SILENT_SECONDS_MAX);
-    this.#last = { child, ended };
+    this.#latestRun = { child, ended };
     // Without a callback, sending to a process that has died would also emit an `error` event.
     if (child.connected) child.send({ request }, () => undefined);
     const outcome = await ended;

@@ -11,8 +11,8 @@ import { replyTo } from "./reply.js";
 export function serveRequests<Request>(perform: (request: Request) => unknown): void {
   raiseConnectAttemptTimeout();
   const port = must(parentPort, "a parent thread");
-  let last = Promise.resolve();
+  let previousRequest = Promise.resolve();
   port.on("message", ({ ticket, request }: { ticket: number; request: Request }) => {
-    last = last.then(async () => port.postMessage(await replyTo(ticket, () => perform(request))));
+    previousRequest = previousRequest.then(async () => port.postMessage(await replyTo(ticket, () => perform(request))));
   });
 }

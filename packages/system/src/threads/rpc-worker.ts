@@ -17,10 +17,10 @@ const UNUSED_MS_MAX = 30_000;
 export class RpcWorker<Request> {
   readonly #spawn: () => Worker;
   readonly #what: string;
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #pendingByTicket = new Map<number, Waiting>();
   #worker: Worker | undefined;
-  #unused: NodeJS.Timeout | undefined;
-  #tickets = 0;
+  #idleTimer: NodeJS.Timeout | undefined;
+  #lastTicket = 0;
   #isClosed = false;
 
   /** `program` must call `serveRequests`. `what` describes its work in the error message if the thread dies. */
@@ -35,18 +35,18 @@ export class RpcWorker<Request> {
    */
   async ask(request: Request): Promise<unknown> {
     if (this.#isClosed) throw stoppingError();
-    clearTimeout(this.#unused);
-    const ticket = ++this.#tickets;
+    clearTimeout(this.#idleTimer);
+    const ticket = ++this.#lastTicket;
     const worker = (this.#worker ??= this.#start());
     return new Promise((resolve, reject) => {
-      this.#waiting.set(ticket, { resolve, reject });
+      this.#pendingByTicket.set(ticket, { resolve, reject });
       worker.postMessage({ ticket, request });
     });
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    clearTimeout(this.#unused);
+    clearTimeout(this.#idleTimer);
     this.#failAll(stoppingError());
     await this.#worker?.terminate();
   }
@@ -66,21 +66,22 @@ export class RpcWorker<Request> {
   }
 
   #onReply(reply: ThreadReply): void {
-    const waiting = this.#waiting.get(reply.ticket);
-    this.#waiting.delete(reply.ticket);
-    if (this.#waiting.size === 0) this.#unused = setTimeout(() => this.#endUnused(), UNUSED_MS_MAX).unref();
+    const waiting = this.#pendingByTicket.get(reply.ticket);
+    this.#pendingByTicket.delete(reply.ticket);
+    if (this.#pendingByTicket.size === 0)
+      this.#idleTimer = setTimeout(() => this.#stopIdleWorker(), UNUSED_MS_MAX).unref();
     if (reply.ok) return waiting?.resolve(reply.result);
     waiting?.reject(errorOf(reply));
   }
 
-  #endUnused(): void {
+  #stopIdleWorker(): void {
     const worker = this.#worker;
     this.#worker = undefined;
     void worker?.terminate();
   }
 
   #failAll(error: AppError): void {
-    for (const { reject } of this.#waiting.values()) reject(error);
-    this.#waiting.clear();
+    for (const { reject } of this.#pendingByTicket.values()) reject(error);
+    this.#pendingByTicket.clear();
   }
 }

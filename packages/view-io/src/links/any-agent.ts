@@ -26,24 +26,24 @@ export async function requestAny<T>(
   const tried = new Set<string>();
   const running = new Set<AbortController>();
   const { promise, end } = outcomeOf<T>(running);
-  let partial: { readonly answer: T } | undefined;
+  let firstResponse: { readonly answer: T } | undefined;
   let failure: unknown = new AppError("region-unreachable", "no agent address is known for it");
   const tryAgent = (api = link.agents().find((it) => !tried.has(it))): void => {
     // No further attempt can start, so the last one to finish settles the request.
     if (api === undefined || tried.size >= defaultLinkConfig.attemptsMax)
-      return running.size > 0 ? undefined : end(partial ?? { failure });
-    const own = new AbortController();
+      return running.size > 0 ? undefined : end(firstResponse ?? { failure });
+    const controller = new AbortController();
     tried.add(api);
-    running.add(own);
-    void attempt(api, own.signal).then(
+    running.add(controller);
+    void attempt(api, controller.signal).then(
       (answer) => {
         // An attempt that is no longer in `running` was aborted, because the request has been settled.
-        if (!running.delete(own)) return;
-        partial ??= { answer };
+        if (!running.delete(controller)) return;
+        firstResponse ??= { answer };
         return isWhole(answer) ? end({ answer }) : tryAgent();
       },
       (thrown: unknown) => {
-        if (!running.delete(own)) return;
+        if (!running.delete(controller)) return;
         failure = thrown;
         return isOfOneAgent(thrown) ? tryAgent() : end({ failure });
       },

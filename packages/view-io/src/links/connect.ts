@@ -27,8 +27,8 @@ class SocketChannel<Part> implements Channel {
    * Requests that wait for the handshake. The queue needs no limit, because the link closes a connection that does not
    * respond.
    */
-  #early: LinkRequest[] = [];
-  #send: (request: LinkRequest) => void = (request) => void this.#early.push(request);
+  #queuedRequests: LinkRequest[] = [];
+  #send: (request: LinkRequest) => void = (request) => void this.#queuedRequests.push(request);
   #close: (() => void) | undefined;
   #isClosed = false;
 
@@ -69,7 +69,7 @@ class SocketChannel<Part> implements Channel {
       // On a slow link, one message may take many seconds, so every byte counts as a sign of life.
       connection?.on("data", () => (this.#isClosed ? undefined : this.#events.onBytes()));
       const frames = new Frames((text) => socket.send(text));
-      this.#use((request) => frames.add(JSON.stringify(request)));
+      this.#startSending((request) => frames.add(JSON.stringify(request)));
     });
     socket.on("unexpected-response", (_request, response) => {
       const { statusCode = 0 } = response;
@@ -78,14 +78,14 @@ class SocketChannel<Part> implements Channel {
       drop();
       const polling = poll();
       this.#close = () => polling.close();
-      this.#use((request) => polling.send(request));
+      this.#startSending((request) => polling.send(request));
     });
   }
 
   /** Switches from queueing requests to sending them, and flushes the queue. */
-  #use(send: (request: LinkRequest) => void): void {
+  #startSending(send: (request: LinkRequest) => void): void {
     this.#send = send;
-    for (const request of this.#early.splice(0)) send(request);
+    for (const request of this.#queuedRequests.splice(0)) send(request);
   }
 
   #onMessage(text: string): void {

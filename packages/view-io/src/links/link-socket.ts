@@ -94,11 +94,11 @@ class Inbox {
 
   #takeLine(): void {
     const [text = ""] = this.#texts;
-    const found = text.indexOf("\n", this.#at);
-    const request = requestIn(text.slice(this.#at, found === -1 ? undefined : found));
+    const newlineAt = text.indexOf("\n", this.#at);
+    const request = requestIn(text.slice(this.#at, newlineAt === -1 ? undefined : newlineAt));
     // After a message's last line, the index is -1, so the position returns to 0 for the next message.
-    this.#at = found + 1;
-    if (found === -1) this.chars -= this.#texts.shift()?.length ?? 0;
+    this.#at = newlineAt + 1;
+    if (newlineAt === -1) this.chars -= this.#texts.shift()?.length ?? 0;
     if (request !== undefined) this.#reader.handle(request);
   }
 }

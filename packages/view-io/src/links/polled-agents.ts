@@ -50,7 +50,12 @@ export function polledRegion(api: string): PolledAgent<RegionPart> {
       if (code === "app-absent") return { part: { generation, class: null, machines: [] }, waited: first.waited };
       if (code !== undefined) throw errorOf(document, `${api} answered ${code}`);
       return {
-        part: { generation, class: cls, machines, ...only(document, ["hosts", "moves", "out", "left_out", "age_ms"]) },
+        part: {
+          generation,
+          class: cls,
+          machines,
+          ...pickDefined(document, ["hosts", "moves", "out", "left_out", "age_ms"]),
+        },
         waited: first.waited,
       };
     },
@@ -65,7 +70,8 @@ export function polledRegion(api: string): PolledAgent<RegionPart> {
         // The stream does not report an app's class. Routers take that from the index, so `serving` here only means
         // that the region has the app.
         const part = { generation, class: machines ? ("serving" as const) : null, machines: machines ?? [] };
-        if (app !== undefined) yield { app, part: { ...part, ...only(line, ["hosts", "moves", "out", "left_out"]) } };
+        if (app !== undefined)
+          yield { app, part: { ...part, ...pickDefined(line, ["hosts", "moves", "out", "left_out"]) } };
         // `synced` means that every app has been sent once. Any other line only shows that the stream is alive.
         else yield synced ? { whole: true } : undefined;
       }
@@ -105,7 +111,7 @@ async function readinessOf(client: PatinaClient): Promise<boolean> {
   return (await client.call(API.getReadiness)).ready;
 }
 
-function only<T extends object, K extends keyof T>(document: T, keys: readonly K[]): Pick<T, K> {
+function pickDefined<T extends object, K extends keyof T>(document: T, keys: readonly K[]): Pick<T, K> {
   return Object.fromEntries(keys.flatMap((key) => (document[key] === undefined ? [] : [[key, document[key]]]))) as Pick<
     T,
     K

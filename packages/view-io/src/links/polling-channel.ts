@@ -11,7 +11,7 @@ import pLimit from "p-limit";
 /** The HTTP routes that stand in for a link. Each throws `agent-unreachable`, or the agent's error. */
 export interface PolledAgent<Part> {
   status(): Promise<Omit<AgentStatus, "lag_ms">>;
-  read(app: string, asked: PolledQuestion): Promise<{ readonly part: Part; readonly waited?: boolean | undefined }>;
+  read(app: string, question: PolledQuestion): Promise<{ readonly part: Part; readonly waited?: boolean | undefined }>;
   /** Every app, and then every change. An undefined reply only shows that the stream is alive. */
   all?(signal: AbortSignal): AsyncIterable<LinkReply<Part> | undefined>;
 }
@@ -47,10 +47,10 @@ export class PollingChannel<Part> implements Channel {
   /** The app that was read longest ago comes first. */
   readonly #followed = new Map<string, Polled>();
   /** Set while all apps are subscribed. `over` aborts the stream, and `heardMs` is when it last delivered a line. */
-  #all: { readonly over: AbortController; heardMs: number } | undefined;
+  #allAppsStream: { readonly over: AbortController; heardMs: number } | undefined;
   #without: string | undefined;
   #isClosed = false;
-  readonly #unused = setTimeout(
+  readonly #idleTimer = setTimeout(
     () => this.#end("polling has stopped, so that a WebSocket can be tried again"),
     UNUSED_MAX_MS,
   ).unref();
@@ -61,12 +61,12 @@ export class PollingChannel<Part> implements Channel {
   }
 
   send(request: LinkRequest): void {
-    if (!this.#isClosed) this.#unused.refresh();
+    if (!this.#isClosed) this.#idleTimer.refresh();
     // Other requests are ignored, because polling always returns whole rows and needs no acknowledgements.
-    if ("ask" in request) this.#guard(this.#answer(request));
+    if ("ask" in request) this.#closeOnError(this.#answer(request));
     else if ("follow" in request) {
       this.#followed.set(request.follow, { readMs: monotonicMs(), text: undefined });
-      this.#guard(this.#polling(async () => this.#poll(request.follow)));
+      this.#closeOnError(this.#polling(async () => this.#poll(request.follow)));
     } else if ("drop" in request) this.#followed.delete(request.drop);
     else if ("all" in request) this.#followAll(request.all);
     else if ("without" in request) this.#without = request.without;
@@ -74,12 +74,12 @@ export class PollingChannel<Part> implements Channel {
 
   close(): void {
     this.#isClosed = true;
-    clearTimeout(this.#unused);
-    this.#all?.over.abort();
+    clearTimeout(this.#idleTimer);
+    this.#allAppsStream?.over.abort();
     for (const limit of [this.#asking, this.#polling]) limit.clearQueue();
   }
 
-  #guard(work: Promise<unknown>): void {
+  #closeOnError(work: Promise<unknown>): void {
     work.catch((thrown: unknown) => this.#end(messageOf(thrown)));
   }
 
@@ -96,12 +96,12 @@ export class PollingChannel<Part> implements Channel {
   /** Answers an `ask` message, and then starts a round of polls unless one is still running. */
   async #answer({ ask, apps = [], ...wait }: Question): Promise<void> {
     const reading = Promise.all(apps.map(async (app) => this.#asking(async () => this.#read(app, wait))));
-    const [status, read] = await Promise.all([this.#agent.status(), reading]);
+    const [status, results] = await Promise.all([this.#agent.status(), reading]);
     const nowMs = monotonicMs();
     const [oldest] = this.#followed.values();
-    const lagMs = Math.ceil(nowMs - Math.min(oldest?.readMs ?? nowMs, this.#all?.heardMs ?? nowMs));
-    const waited = read.find((it) => it.waited !== undefined)?.waited;
-    const replies = read.map(({ reply }) => reply);
+    const lagMs = Math.ceil(nowMs - Math.min(oldest?.readMs ?? nowMs, this.#allAppsStream?.heardMs ?? nowMs));
+    const waited = results.find((it) => it.waited !== undefined)?.waited;
+    const replies = results.map(({ reply }) => reply);
     this.#reply({
       answered: ask,
       ...status,
@@ -112,7 +112,7 @@ export class PollingChannel<Part> implements Channel {
     if (this.#polling.activeCount + this.#polling.pendingCount > 0) return;
     for (const [app, { readMs }] of this.#followed) {
       if (nowMs - readMs < POLL_EVERY_MS || this.#polling.activeCount + this.#polling.pendingCount >= POLLED_MAX) break;
-      this.#guard(this.#polling(async () => this.#poll(app)));
+      this.#closeOnError(this.#polling(async () => this.#poll(app)));
     }
   }
 
@@ -142,22 +142,22 @@ export class PollingChannel<Part> implements Channel {
   }
 
   #followAll(isAll: boolean): void {
-    this.#all?.over.abort();
-    const all = (this.#all = isAll ? { over: new AbortController(), heardMs: monotonicMs() } : undefined);
-    if (all === undefined) return;
+    this.#allAppsStream?.over.abort();
+    const stream = (this.#allAppsStream = isAll ? { over: new AbortController(), heardMs: monotonicMs() } : undefined);
+    if (stream === undefined) return;
     const follow = async (): Promise<void> => {
-      for await (const reply of this.#agent.all?.(all.over.signal) ?? []) {
-        all.heardMs = monotonicMs();
+      for await (const reply of this.#agent.all?.(stream.over.signal) ?? []) {
+        stream.heardMs = monotonicMs();
         // Skip the apps that are polled, because updates from two sources could arrive out of order.
         const polled = reply !== undefined && "app" in reply ? this.#followed.get(reply.app) : undefined;
         if (reply !== undefined && polled?.text === undefined) this.#reply(reply);
       }
       throw new Error("it ended its stream of all apps");
     };
-    this.#guard(
+    this.#closeOnError(
       follow().catch((thrown: unknown) => {
         // Ignore the error of a stream that has been stopped or replaced.
-        if (this.#all === all) throw thrown;
+        if (this.#allAppsStream === stream) throw thrown;
       }),
     );
   }

@@ -44,7 +44,7 @@ class WatchSocket {
   readonly #caller: Caller | undefined;
   /** The name under which this client's watches count towards the agent's limits. */
   readonly #share: string;
-  readonly #open = new Map<string, Following>();
+  readonly #watchedApps = new Map<string, Following>();
   /** All watches that have not ended, including those of apps that the client no longer watches. */
   #underWay = 0;
   /** The watches send one after the other, so that only one of them can overfill the socket. */
@@ -71,32 +71,32 @@ class WatchSocket {
 
   #watch(wanted: WatchRequest): void {
     const app = wanted.watch;
-    if (this.#open.has(app)) return;
-    if (this.#open.size >= APPS_PER_SOCKET_MAX || this.#underWay >= WATCHES_PER_SOCKET_MAX) {
+    if (this.#watchedApps.has(app)) return;
+    if (this.#watchedApps.size >= APPS_PER_SOCKET_MAX || this.#underWay >= WATCHES_PER_SOCKET_MAX) {
       throw new AppError("too-many", `a client can watch at most ${APPS_PER_SOCKET_MAX} apps on one socket`, {
         hint: "Unwatch some, or open another socket.",
       });
     }
     const following: Following = { watcher: undefined };
-    this.#open.set(app, following);
+    this.#watchedApps.set(app, following);
     this.#underWay++;
     void this.#follow(wanted, following)
       .catch((thrown: unknown) => this.#refuse({ app, error: problemOf(asAppError(thrown)) }))
       .finally(() => {
         this.#underWay--;
-        if (this.#open.get(app) === following) this.#open.delete(app);
+        if (this.#watchedApps.get(app) === following) this.#watchedApps.delete(app);
       });
   }
 
   #unwatch(app: string): void {
-    this.#open.get(app)?.watcher?.close();
-    this.#open.delete(app);
+    this.#watchedApps.get(app)?.watcher?.close();
+    this.#watchedApps.delete(app);
   }
 
   async #follow({ watch: app, from, query }: WatchRequest, following: Following): Promise<void> {
     if (this.#caller !== undefined) assertOwnApp(this.#caller, app);
     const watcher = await this.#watches.open(app, from, this.#share, watchQuestion(new URLSearchParams(query)));
-    if (this.#open.get(app) !== following) return watcher.close(); // The client has ended the watch meanwhile.
+    if (this.#watchedApps.get(app) !== following) return watcher.close(); // The client has ended the watch meanwhile.
     following.watcher = watcher;
     // Inserts the app's name as the first field of the event's JSON, without parsing it.
     const textOf = ({ text }: WatchLine): string => `{"app":${JSON.stringify(app)},${text.slice(1)}`;
@@ -128,8 +128,8 @@ class WatchSocket {
   }
 
   #onClose(): void {
-    for (const { watcher } of this.#open.values()) watcher?.close();
-    this.#open.clear();
+    for (const { watcher } of this.#watchedApps.values()) watcher?.close();
+    this.#watchedApps.clear();
   }
 }
 

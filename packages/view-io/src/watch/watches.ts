@@ -91,11 +91,11 @@ export class Watches {
   readonly #options: WatchesOptions;
   readonly #limits: typeof defaultWatchLimits;
   readonly #byApp = new Map<string, WatchedApp>();
-  readonly #all = new Set<Watched>();
+  readonly #allWatches = new Set<Watched>();
   /** The questions without clients, the oldest first. */
   readonly #lingering = new Map<Watched, NodeJS.Timeout>();
   /** Tracks which callers hold each watch, for the limit `appsMax`. */
-  readonly #apps = new FairShares<Watched>();
+  readonly #watchShares = new FairShares<Watched>();
   /** Includes clients that wait for their first snapshot. */
   readonly #watchers = new FairShares<OpenWatcher>();
   readonly #changed = new ThrottledApps(systemClock, GAP_MS, (app) => this.#turn(app));
@@ -132,7 +132,7 @@ export class Watches {
   close(): void {
     this.#isClosed = true;
     this.#changed.clear();
-    for (const watched of this.#all) this.#end(watched);
+    for (const watched of this.#allWatches) this.#end(watched);
   }
 
   #checkOpen(): void {
@@ -149,46 +149,47 @@ export class Watches {
   #enter(app: string, question: WatchQuestion, share: string): [Watched, OpenWatcher] {
     const { watchersMax } = this.#limits;
     const key = JSON.stringify(question);
-    const ofWatchers = `${watchersMax} watches are open`;
-    const loser = this.#watchers.size < watchersMax ? undefined : loserOf(this.#watchers, share, ofWatchers);
-    const known = this.#byApp.get(app)?.questions.get(key);
-    const room = known === undefined ? this.#roomFor(app, share) : undefined;
-    const watched = known ?? this.#watch(app, key, question);
-    if (room !== undefined) this.#end(room.loser, full(room.why));
+    const watcherLimitText = `${watchersMax} watches are open`;
+    const watcherToDisplace =
+      this.#watchers.size < watchersMax ? undefined : loserOf(this.#watchers, share, watcherLimitText);
+    const existing = this.#byApp.get(app)?.questions.get(key);
+    const displacement = existing === undefined ? this.#roomFor(app, share) : undefined;
+    const watched = existing ?? this.#watch(app, key, question);
+    if (displacement !== undefined) this.#end(displacement.loser, limitError(displacement.why));
     // Check the limit again, because ending a displaced watch has also ended its watchers.
-    if (this.#watchers.size >= watchersMax) loser?.end(full(ofWatchers));
+    if (this.#watchers.size >= watchersMax) watcherToDisplace?.end(limitError(watcherLimitText));
     this.#stopLingering(watched);
     const watcher = new OpenWatcher(watched, () => this.#leave(watched, watcher, share));
     watched.watchers.add(watcher);
     this.#watchers.hold(watcher, share);
-    for (const shares of [this.#apps, watched.of.shares]) shares.hold(watched, share);
+    for (const shares of [this.#watchShares, watched.of.shares]) shares.hold(watched, share);
     return [watched, watcher];
   }
 
   /** If a limit is reached, returns the watch to displace for a new one. Throws `too-many`. */
   #roomFor(app: string, share: string): { readonly loser: Watched; readonly why: string } | undefined {
     const { appsMax, questionsPerAppMax } = this.#limits;
-    const own = this.#byApp.get(app);
-    const isAppFull = own !== undefined && own.questions.size >= questionsPerAppMax;
-    if (!isAppFull && this.#all.size < appsMax) return undefined;
+    const watchedApp = this.#byApp.get(app);
+    const isAppFull = watchedApp !== undefined && watchedApp.questions.size >= questionsPerAppMax;
+    if (!isAppFull && this.#allWatches.size < appsMax) return undefined;
     const why = isAppFull
       ? `${questionsPerAppMax} different lists of ${app} are watched`
       : `${appsMax} apps are watched`;
     // Prefer a watch without clients. If the app's own limit is reached, only one of its watches makes room.
-    const unused = [...this.#lingering.keys()].find(({ of }) => !isAppFull || of === own);
-    return { loser: unused ?? loserOf(isAppFull ? own.shares : this.#apps, share, why), why };
+    const unused = [...this.#lingering.keys()].find(({ of }) => !isAppFull || of === watchedApp);
+    return { loser: unused ?? loserOf(isAppFull ? watchedApp.shares : this.#watchShares, share, why), why };
   }
 
   #watch(app: string, key: string, question: WatchQuestion): Watched {
     const outdate = (): void => {
       const nowMs = monotonicMs();
-      for (const watched of of.questions.values()) {
-        of.due.add(watched);
+      for (const watched of watchedApp.questions.values()) {
+        watchedApp.due.add(watched);
         watched.currentAtMs ??= nowMs - (ageOf(watched, nowMs) ?? 0);
       }
       this.#changed.add(app);
     };
-    const of: WatchedApp = this.#byApp.get(app) ?? {
+    const watchedApp: WatchedApp = this.#byApp.get(app) ?? {
       questions: new Map(),
       shares: new FairShares(),
       due: new Set(),
@@ -196,17 +197,17 @@ export class Watches {
     };
     const watch = new AppWatch(app, newCounter().toString(36), defaultWatchConfig, question);
     const watched: Watched = {
-      of,
+      of: watchedApp,
       key,
       watch,
       watchers: new Set(),
       regions: question.regions === "first" ? undefined : question.regions,
     };
-    this.#byApp.set(app, of);
-    of.questions.set(key, watched);
-    this.#all.add(watched);
+    this.#byApp.set(app, watchedApp);
+    watchedApp.questions.set(key, watched);
+    this.#allWatches.add(watched);
     // Each history's share of the total size has just become smaller.
-    for (const other of this.#all) this.#trim(other);
+    for (const other of this.#allWatches) this.#trim(other);
     return watched;
   }
 
@@ -223,7 +224,7 @@ export class Watches {
 
   /** An exception ends only this watch, and its clients can reconnect. */
   #update(watched: Watched): void {
-    if (!this.#all.has(watched)) return;
+    if (!this.#allWatches.has(watched)) return;
     const { view, rules, ownRegion } = this.#options;
     try {
       const snapshot = view.peek(watched.watch.app);
@@ -244,13 +245,13 @@ export class Watches {
   }
 
   #trim({ watch }: Watched): void {
-    watch.trim(this.#limits.historiesCharsMax / this.#all.size);
+    watch.trim(this.#limits.historiesCharsMax / this.#allWatches.size);
   }
 
   #leave(watched: Watched, watcher: OpenWatcher, share: string): void {
     watched.watchers.delete(watcher);
     this.#watchers.delete(watcher);
-    for (const shares of [this.#apps, watched.of.shares]) shares.release(watched, share);
+    for (const shares of [this.#watchShares, watched.of.shares]) shares.release(watched, share);
     if (watched.watchers.size > 0) return;
     this.#lingering.set(
       watched,
@@ -265,7 +266,7 @@ export class Watches {
 
   #end(watched: Watched, error?: AppError): void {
     const { of, key, watch } = watched;
-    this.#all.delete(watched);
+    this.#allWatches.delete(watched);
     of.questions.delete(key);
     of.due.delete(watched);
     if (of.questions.size === 0) {
@@ -285,11 +286,11 @@ function ageOf({ snapshot, regions, currentAtMs }: Watched, nowMs: number): numb
 /** Chooses what to displace. Throws `too-many` if the caller already has its fair share. */
 function loserOf<Item>(shares: FairShares<Item>, share: string, what: string): Item {
   const loser = shares.itemToEvictFor(share);
-  if (loser === undefined) throw full(what);
+  if (loser === undefined) throw limitError(what);
   return loser;
 }
 
-function full(what: string): AppError {
+function limitError(what: string): AppError {
   return new AppError("too-many", `${what} here, and this caller has its share`, { hint: ASK_ANOTHER });
 }
 

@@ -84,7 +84,7 @@ export class Catalog {
   readonly #names = new AppNames();
   readonly #followers = new Set<(app: string) => void>();
   #cancelCheck: Cancel | undefined;
-  #size = 0;
+  #machineCount = 0;
   #version: number;
 
   constructor(options: CatalogOptions) {
@@ -122,10 +122,10 @@ export class Catalog {
    * is evaluated as if there were no other regions. `isAccepted` is passed to `listMachines`.
    */
   machines(app: string, region?: string, isAccepted?: (row: MachineRow) => boolean): readonly ListedMachine[] {
-    const known = this.#apps.get(app);
-    if (known === undefined) return [];
-    const isShared = region === undefined && isAccepted === undefined;
-    if (isShared && known.machines !== undefined) return known.machines;
+    const appEntry = this.#apps.get(app);
+    if (appEntry === undefined) return [];
+    const isUnfiltered = region === undefined && isAccepted === undefined;
+    if (isUnfiltered && appEntry.machines !== undefined) return appEntry.machines;
     const parts = [...this.#regions].flatMap(([name, it]) => (it.sizes.has(app) ? (partOf(name, it, app) ?? []) : []));
     const list = (): ListedMachine[] =>
       listMachines(parts, this.#options.rules, region, isAccepted)
@@ -133,13 +133,13 @@ export class Catalog {
         .sort((a, b) => compare(a.region, b.region) || compare(a.id, b.id));
     // Only the unfiltered list is cached. `isAccepted` has no effect unless a worker is unconfirmed, so that list
     // usually serves such callers too.
-    return isShared || (region === undefined && !hasUnconfirmed(parts)) ? (known.machines ??= list()) : list();
+    return isUnfiltered || (region === undefined && !hasUnconfirmed(parts)) ? (appEntry.machines ??= list()) : list();
   }
 
   /** The address of a machine's worker. Undefined if it is the machine's own, or the region's agent is of an earlier release. */
   nodeHost(app: string, { region, worker = "" }: ListedMachine): string | undefined {
-    const known = this.#regions.get(region);
-    const nodes = known && cachedStateOf(known, app)?.nodes;
+    const regionEntry = this.#regions.get(region);
+    const nodes = regionEntry && cachedStateOf(regionEntry, app)?.nodes;
     return nodes !== undefined && Object.hasOwn(nodes, worker) ? nodes[worker] : undefined;
   }
 
@@ -160,20 +160,22 @@ export class Catalog {
     let ageMs = 0;
     for (const { link, sizes, borrowed } of this.#regions.values()) {
       if (!(app === undefined ? sizes.size > 0 : sizes.has(app))) continue;
-      const held = app === undefined ? undefined : link.mirror.get(app);
+      const mirrorEntry = app === undefined ? undefined : link.mirror.get(app);
       const nowMs = this.#options.clock.monotonicMs();
       // A worker with a stale replica may be serving the app as a router relays it, in which case that age applies.
-      const instead = app === undefined ? undefined : borrowed?.replacementFor(app, held?.part);
-      if (instead !== undefined) {
-        ageMs = Math.max(ageMs, instead.staleMs, instead.part.age_ms ?? 0, instead.ageMs(nowMs));
+      const relayed = app === undefined ? undefined : borrowed?.replacementFor(app, mirrorEntry?.part);
+      if (relayed !== undefined) {
+        ageMs = Math.max(ageMs, relayed.staleMs, relayed.part.age_ms ?? 0, relayed.ageMs(nowMs));
         continue;
       }
       // The age is the largest of three delays: the time since the link last had the app current (none if `sinceMs` is
       // Infinity), the age that the sending agent reported for the app, and the staleness of that agent's whole
       // replica.
       const sinceMs =
-        held?.staleSinceMs ?? held?.lateSinceMs ?? (link.failure === undefined ? Infinity : link.mirror.currentAtMs);
-      const behindMs = held?.part?.age_ms === undefined ? 0 : held.part.age_ms + nowMs - held.atMs;
+        mirrorEntry?.staleSinceMs ??
+        mirrorEntry?.lateSinceMs ??
+        (link.failure === undefined ? Infinity : link.mirror.currentAtMs);
+      const behindMs = mirrorEntry?.part?.age_ms === undefined ? 0 : mirrorEntry.part.age_ms + nowMs - mirrorEntry.atMs;
       ageMs = Math.ceil(Math.max(ageMs, nowMs - sinceMs, behindMs, link.staleness.msAt(nowMs)));
     }
     return ageMs;
@@ -186,8 +188,8 @@ export class Catalog {
     const sinceMs = clock.monotonicMs();
     if (link === undefined) return done();
     const check = (): void => {
-      const held = link.mirror.get(app);
-      const currentAtMs = held === undefined ? link.mirror.currentAtMs : link.mirror.currentAtOf(held);
+      const mirrorEntry = link.mirror.get(app);
+      const currentAtMs = mirrorEntry === undefined ? link.mirror.currentAtMs : link.mirror.currentAtOf(mirrorEntry);
       // Each response of the region advances `currentAtMs`, even if the request names no app.
       if (currentAtMs > sinceMs || clock.monotonicMs() - sinceMs >= withinMs) done();
       else clock.after(ASK_AGAIN_MS, () => link.ask(undefined, check));
@@ -289,13 +291,13 @@ export class Catalog {
   #updateApp(name: string, region: Region, app: string): void {
     const part = isListed(region) ? partOf(name, region, app) : undefined;
     if (part === undefined && !region.sizes.has(app)) return;
-    this.#size += (part?.instances.length ?? 0) - (region.sizes.get(app) ?? 0);
+    this.#machineCount += (part?.instances.length ?? 0) - (region.sizes.get(app) ?? 0);
     if (part === undefined) region.sizes.delete(app);
     else region.sizes.set(app, part.instances.length);
     if (part?.leftOut === undefined) region.cutOff.delete(app);
     else region.cutOff.add(app);
     this.#noteChange(app, part !== undefined || [...this.#regions.values()].some(({ sizes }) => sizes.has(app)));
-    if (part !== undefined && this.#size > this.#options.machinesMax) this.#refuse(name, region);
+    if (part !== undefined && this.#machineCount > this.#options.machinesMax) this.#refuse(name, region);
   }
 
   #refuse(name: string, region: Region): void {

@@ -33,9 +33,9 @@ export class FeedReader {
   /** Numbers the requests for all apps, so that a list that arrives after its request was cancelled can be ignored. */
   #loads = 0;
   /** The subscribing worker's own region, which is left out. */
-  #without: string | undefined;
+  #withoutRegion: string | undefined;
   /** The only region to send, to a worker whose own replica is stale. */
-  #only: string | undefined;
+  #onlyRegion: string | undefined;
   /** The columns of short records. It stays undefined for a subscriber of 0.2.0, which sends no `columns` request. */
   #columns: Columns | undefined;
   /** The subscriber's formats for short records and for whole rows, computed when they are first needed. */
@@ -59,8 +59,8 @@ export class FeedReader {
     else if ("got" in request) this.#acknowledge(request.got);
     else if ("columns" in request) this.#greet(request.columns);
     else {
-      if ("only" in request) this.#only = request.only;
-      else this.#without = request.without;
+      if ("only" in request) this.#onlyRegion = request.only;
+      else this.#withoutRegion = request.without;
       this.#formats = undefined;
     }
   }
@@ -99,8 +99,8 @@ export class FeedReader {
   }
 
   #formatOf(wantsRows: boolean): AppFormat {
-    const without = this.#without;
-    const only = this.#only;
+    const without = this.#withoutRegion;
+    const only = this.#onlyRegion;
     const isLegacy = this.#columns === undefined;
     const format = (columns: Columns | undefined): AppFormat => {
       const key = JSON.stringify([without, only, isLegacy, columns && [...columns]]);
@@ -140,13 +140,13 @@ export class FeedReader {
     const { replies, owed } = this.#repliesTo(apps);
     const { lag_ms: lagMs, late, excluded, ...status } = source.status(this.#formatOf(true));
     // A subscriber of 0.2.0 understands only `lag_ms`, so the other delays are added to it.
-    const others =
+    const otherDelaysMs =
       this.#columns === undefined ? [status.stale_ms ?? 0, ...(status.slow ?? []).map(([, ms]) => ms)] : [];
     const regions = source.regions?.();
     const head = JSON.stringify({
       answered: ask,
       ...status,
-      ...this.#lags(lagMs + Math.max(0, ...others), late),
+      ...this.#lags(lagMs + Math.max(0, ...otherDelaysMs), late),
       ...(regions !== this.#regions && { regions }),
       ...(excluded !== this.#excluded && { excluded }),
       ...(recent === true && { recent: this.#parts.recent.apps() }),
@@ -165,16 +165,17 @@ export class FeedReader {
    */
   #repliesTo(apps: readonly string[]): { readonly replies: string[]; readonly owed: string[] } {
     const format = this.#formatOf(true);
-    const most = format.isLegacy ? LEGACY_INLINE_MAX : INLINE_MAX;
+    const limits = format.isLegacy ? LEGACY_INLINE_MAX : INLINE_MAX;
     const replies: string[] = [];
     const owed: string[] = [];
     let chars = 0;
     for (const app of apps) {
       const state = this.#outbox.flush(app);
       if (state === "sent") continue;
-      const text = state === "unfollowed" && chars < most.chars ? this.#inline(app, format, most.machines) : undefined;
+      const text =
+        state === "unfollowed" && chars < limits.chars ? this.#inline(app, format, limits.machines) : undefined;
       chars += text?.length ?? 0;
-      if (text !== undefined && text.length <= most.appChars) replies.push(text);
+      if (text !== undefined && text.length <= limits.appChars) replies.push(text);
       else if (format.isLegacy)
         replies.push(JSON.stringify({ app, failure: "its state is not ready for this answer" }));
       else owed.push(app);
@@ -198,19 +199,22 @@ export class FeedReader {
   }
 
   /** Adds the time that changes have waited here to the lags of the source. */
-  #lags(sourceMs: number, ofSource: Answer<never>["late"] = []): Pick<Answer<never>, "lag_ms" | "late"> {
+  #lags(sourceMs: number, lateAtSource: Answer<never>["late"] = []): Pick<Answer<never>, "lag_ms" | "late"> {
     const { options, topics } = this.#parts;
     const nowMs = options.clock.monotonicMs();
     const usualMs = Math.max(topics.lagMs, this.#outbox.lagMs(nowMs));
-    const before = new Map(ofSource.filter(([app]) => this.#outbox.wants(app)));
-    const here = new Map([...before.keys()].map((app) => [app, usualMs]));
+    const sourceLags = new Map(lateAtSource.filter(([app]) => this.#outbox.wants(app)));
+    const feedLags = new Map([...sourceLags.keys()].map((app) => [app, usualMs]));
     for (const [app, sinceMs] of this.#outbox.lateApps())
-      here.set(app, Math.max(here.get(app) ?? usualMs, nowMs - sinceMs));
-    const all = [...here]
-      .map(([app, ms]) => [app, Math.ceil(ms + Math.max(sourceMs, before.get(app) ?? 0))] as const)
+      feedLags.set(app, Math.max(feedLags.get(app) ?? usualMs, nowMs - sinceMs));
+    const slowestFirst = [...feedLags]
+      .map(([app, ms]) => [app, Math.ceil(ms + Math.max(sourceMs, sourceLags.get(app) ?? 0))] as const)
       .sort((a, b) => b[1] - a[1]);
-    const late = all.slice(0, this.#columns === undefined ? 0 : LATE_MAX);
+    const late = slowestFirst.slice(0, this.#columns === undefined ? 0 : LATE_MAX);
     // `lag_ms` applies to every app that `late` does not list, so it must cover the slowest of those.
-    return { lag_ms: all[late.length]?.[1] ?? Math.ceil(sourceMs + usualMs), ...(late.length > 0 && { late }) };
+    return {
+      lag_ms: slowestFirst[late.length]?.[1] ?? Math.ceil(sourceMs + usualMs),
+      ...(late.length > 0 && { late }),
+    };
   }
 }

@@ -76,7 +76,7 @@ export class Outbox implements TopicReader, TurnTaker {
   /** The same for changes that were held back, which would break the order of `#changed`. */
   readonly #late = new Map<string, number>();
   /** The apps whose initial state has yet to be sent. */
-  readonly #firsts = new Set<string>();
+  readonly #unsentInitialStates = new Set<string>();
   readonly #transfers = new Map<string, Transfer>();
   /**
    * The apps that a load of all apps has yet to send. Undefined until they are listed, and after `whole` has been sent.
@@ -85,7 +85,7 @@ export class Outbox implements TopicReader, TurnTaker {
   /** The large apps that the load has put off, because too many long messages were in memory. */
   readonly #deferred = new Set<string>();
   /** The number of apps that the subscriber has named. */
-  #named = 0;
+  #namedCount = 0;
   #charsSincePiece = 0;
   #isRetrying = false;
 
@@ -113,11 +113,12 @@ export class Outbox implements TopicReader, TurnTaker {
 
   follow(app: string, wantsRows: boolean): void {
     const { appsMax } = this.#parts.options;
-    const known = this.#subscriptions.get(app);
-    const isNew = (known?.reason ?? "listed") === "listed";
-    if (isNew && this.#named >= appsMax) return this.#refuse(app, `${appsMax} apps are followed on this connection`);
-    const subscription = known ?? this.#add(app);
-    if (isNew) this.#countNamed(subscription, 1);
+    const existing = this.#subscriptions.get(app);
+    const isNewlyNamed = (existing?.reason ?? "listed") === "listed";
+    if (isNewlyNamed && this.#namedCount >= appsMax)
+      return this.#refuse(app, `${appsMax} apps are followed on this connection`);
+    const subscription = existing ?? this.#add(app);
+    if (isNewlyNamed) this.#countNamed(subscription, 1);
     subscription.reason = wantsRows ? "rows" : "records";
     subscription.mustSend = true;
     this.mayBegin(app);
@@ -165,8 +166,8 @@ export class Outbox implements TopicReader, TurnTaker {
 
   /** Queues the app's initial state. */
   mayBegin(app: string): void {
-    this.#firsts.add(app);
-    this.#parts.turns.ask(this, this.#firsts.size <= URGENT_FIRSTS_MAX);
+    this.#unsentInitialStates.add(app);
+    this.#parts.turns.ask(this, this.#unsentInitialStates.size <= URGENT_FIRSTS_MAX);
   }
 
   /**
@@ -176,7 +177,7 @@ export class Outbox implements TopicReader, TurnTaker {
   flush(app: string): "sent" | "owed" | "unfollowed" {
     if ((this.#subscriptions.get(app)?.reason ?? "listed") === "listed") return "unfollowed";
     this.#parts.topics.flush(app);
-    if (this.#firsts.has(app) || this.#changed.has(app) || this.#late.has(app)) this.#push(app);
+    if (this.#unsentInitialStates.has(app) || this.#changed.has(app) || this.#late.has(app)) this.#push(app);
     if (!this.#subscriptions.has(app)) return "unfollowed"; // It was refused.
     return this.#transfers.has(app) ? "owed" : "sent";
   }
@@ -193,7 +194,8 @@ export class Outbox implements TopicReader, TurnTaker {
   wake(): void {
     const { options, output, turns } = this.#parts;
     const isUrgent = this.#changed.size + this.#late.size > 0 || this.#hasUrgentFirsts;
-    const hasBulk = this.#firsts.size > 0 || this.#mayLoad || (this.#transfers.size > 0 && this.#hasRoomForPiece);
+    const hasBulk =
+      this.#unsentInitialStates.size > 0 || this.#mayLoad || (this.#transfers.size > 0 && this.#hasRoomForPiece);
     if ((!isUrgent && !hasBulk) || this.#room <= -HEADROOM_CHARS) return; // The next acknowledgement calls this again.
     if (output.isFull()) {
       if (this.#isRetrying) return;
@@ -217,7 +219,7 @@ export class Outbox implements TopicReader, TurnTaker {
       this.#sendPiece();
     for (let apps = 0; apps < TURN_APPS && hasRoom(); apps++) {
       const [changed] = this.#late.size > 0 ? this.#late.keys() : this.#changed.keys();
-      const [first] = !isUrgent || this.#hasUrgentFirsts ? this.#firsts : [];
+      const [first] = !isUrgent || this.#hasUrgentFirsts ? this.#unsentInitialStates : [];
       const app = isUrgent ? (changed ?? first) : first;
       if (app !== undefined) this.#push(app);
       else if (isUrgent || !this.#loadNext()) break;
@@ -233,7 +235,14 @@ export class Outbox implements TopicReader, TurnTaker {
       if (subscription.reason !== "listed") this.#countNamed(subscription, -1);
       this.#leaveTopic(subscription);
     }
-    for (const queue of [this.#subscriptions, this.#changed, this.#late, this.#firsts, this.#deferred, this.#transfers])
+    for (const queue of [
+      this.#subscriptions,
+      this.#changed,
+      this.#late,
+      this.#unsentInitialStates,
+      this.#deferred,
+      this.#transfers,
+    ])
       queue.clear();
     this.#loading = undefined;
   }
@@ -251,7 +260,7 @@ export class Outbox implements TopicReader, TurnTaker {
   }
 
   get #hasUrgentFirsts(): boolean {
-    return this.#firsts.size > 0 && this.#firsts.size <= URGENT_FIRSTS_MAX;
+    return this.#unsentInitialStates.size > 0 && this.#unsentInitialStates.size <= URGENT_FIRSTS_MAX;
   }
 
   /** Whether the load may send its next app, or the final `whole`, which has to follow every app's initial state. */
@@ -293,7 +302,7 @@ export class Outbox implements TopicReader, TurnTaker {
   }
 
   #countNamed({ topic }: Subscription, by: 1 | -1): void {
-    this.#named += by;
+    this.#namedCount += by;
     if (topic !== undefined) topic.followers += by;
   }
 
@@ -353,7 +362,7 @@ export class Outbox implements TopicReader, TurnTaker {
   #push(app: string, changedMs?: number): void {
     const nowMs = this.#parts.options.clock.monotonicMs();
     const sinceMs = changedMs ?? this.#changed.get(app) ?? this.#late.get(app) ?? nowMs;
-    for (const queue of [this.#changed, this.#late, this.#firsts]) queue.delete(app);
+    for (const queue of [this.#changed, this.#late, this.#unsentInitialStates]) queue.delete(app);
     const subscription = this.#subscriptions.get(app) ?? (this.#isListing ? this.#add(app) : undefined);
     const topic = subscription && this.#topicOf(app, subscription);
     if (subscription === undefined || topic === undefined || this.#transfers.has(app)) return;
@@ -372,19 +381,19 @@ export class Outbox implements TopicReader, TurnTaker {
 
   /** Passes the state as an object to a subscriber in the same process. */
   #handOver(app: string, subscription: Subscription, topic: Topic<TopicReader>): void {
-    const edition = topic.versionToSend(subscription.has, subscription.mustSend);
-    if (edition === undefined) return;
-    this.#parts.output.take?.(edition.reply);
-    this.#arrived(app, subscription, edition);
+    const version = topic.versionToSend(subscription.has, subscription.mustSend);
+    if (version === undefined) return;
+    this.#parts.output.take?.(version.reply);
+    this.#arrived(app, subscription, version);
   }
 
   /** Records that the subscriber has this version. A small app that it has not named is then no longer tracked. */
-  #arrived(app: string, subscription: Subscription, edition: AppVersion): void {
-    subscription.has = edition;
+  #arrived(app: string, subscription: Subscription, version: AppVersion): void {
+    subscription.has = version;
     subscription.mustSend = false;
     // A large app keeps its topic even if the subscriber takes no patches, because the topic measures the app's rate
     // limit.
-    const isSmall = !edition.isBase && (subscription.topic?.machines ?? 0) < KEPT_MACHINES_MIN;
+    const isSmall = !version.isBase && (subscription.topic?.machines ?? 0) < KEPT_MACHINES_MIN;
     if (subscription.reason === "listed" && isSmall) this.#remove(app, subscription);
   }
 

@@ -132,17 +132,17 @@ export class Topic<Reader> {
     const isSame = part ? before?.reply.part !== undefined && !patch : before?.reply.failure === reply.failure;
     // The new rows replace the equal old ones, so that the next comparison finds the same objects.
     if (before !== undefined && isSame) return void (before.reply = reply);
-    const least = BASE_MACHINES_MIN[this.followers > 0 ? "followed" : "listed"];
-    const isBase = !this.format.isLegacy && part !== undefined && machineCount(part) >= least;
-    this.#begin({ reply, isBase });
+    const machinesMin = BASE_MACHINES_MIN[this.followers > 0 ? "followed" : "listed"];
+    const isBase = !this.format.isLegacy && part !== undefined && machineCount(part) >= machinesMin;
+    this.#setPresent({ reply, isBase });
     if (before?.isBase === true && isBase) this.#patches = new WeakMap([[before, this.#textOf({ patch })]]);
   }
 
   #fail(thrown: unknown): AppVersion {
-    return this.#begin({ reply: { app: this.app, failure: messageOf(thrown) }, isBase: false });
+    return this.#setPresent({ reply: { app: this.app, failure: messageOf(thrown) }, isBase: false });
   }
 
-  #begin(version: AppVersion): AppVersion {
+  #setPresent(version: AppVersion): AppVersion {
     this.#present = version;
     this.#whole = undefined;
     this.#patches = undefined;

@@ -42,7 +42,7 @@ export class Topics {
     this.#changed = new Backlog({
       clock: options.clock,
       rests: true,
-      work: (app, sinceMs) => this.#release(app, sinceMs, false),
+      work: (app, sinceMs) => this.#passOnChange(app, sinceMs, false),
     });
   }
 
@@ -91,7 +91,7 @@ export class Topics {
   /** Passes on a waiting change immediately, because a subscriber has asked for the app's current state. */
   flush(app: string): void {
     const sinceMs = this.#changed.take(app) ?? this.#coolingDown.get(app);
-    if (sinceMs !== undefined) this.#release(app, sinceMs, true);
+    if (sinceMs !== undefined) this.#passOnChange(app, sinceMs, true);
   }
 
   close(): void {
@@ -100,7 +100,7 @@ export class Topics {
   }
 
   /** Reads a changed app again, notifies its subscribers, and starts its cooldown if the work was costly. */
-  #release(app: string, sinceMs: number, isLate: boolean): void {
+  #passOnChange(app: string, sinceMs: number, isLate: boolean): void {
     const topics = this.#byApp.get(app) ?? [];
     let workMs = 0;
     for (const topic of topics) {
@@ -124,6 +124,6 @@ export class Topics {
   #endCooldown(app: string): void {
     const sinceMs = this.#coolingDown.get(app);
     this.#coolingDown.delete(app);
-    if (sinceMs !== undefined) this.#release(app, sinceMs, true);
+    if (sinceMs !== undefined) this.#passOnChange(app, sinceMs, true);
   }
 }

@@ -18,8 +18,8 @@ export class Turns {
   readonly #clock: Clock;
   readonly #urgent = new Set<TurnTaker>();
   readonly #loading = new Set<TurnTaker>();
-  #isDue = false;
-  #turns = 0;
+  #isScheduled = false;
+  #turnCount = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -27,8 +27,8 @@ export class Turns {
 
   ask(taker: TurnTaker, isUrgent: boolean): void {
     (isUrgent ? this.#urgent : this.#loading).add(taker);
-    if (!this.#isDue) this.#clock.after(0, () => this.#run());
-    this.#isDue = true;
+    if (!this.#isScheduled) this.#clock.after(0, () => this.#run());
+    this.#isScheduled = true;
   }
 
   leave(taker: TurnTaker): void {
@@ -40,13 +40,13 @@ export class Turns {
     try {
       while (this.#takeOne() && this.#clock.monotonicMs() < endMs);
     } finally {
-      this.#isDue = this.#urgent.size + this.#loading.size > 0;
-      if (this.#isDue) this.#clock.after(0, () => this.#run());
+      this.#isScheduled = this.#urgent.size + this.#loading.size > 0;
+      if (this.#isScheduled) this.#clock.after(0, () => this.#run());
     }
   }
 
   #takeOne(): boolean {
-    const isLoadingDue = ++this.#turns % LOADING_EVERY_TURNS === 0 && this.#loading.size > 0;
+    const isLoadingDue = ++this.#turnCount % LOADING_EVERY_TURNS === 0 && this.#loading.size > 0;
     const queue = this.#urgent.size > 0 && !isLoadingDue ? this.#urgent : this.#loading;
     const [taker] = queue;
     if (taker === undefined) return false;

@@ -51,7 +51,7 @@ export class Link<Part> {
   #former: Peer<Part> | undefined;
   /** The callers that will share the next request. */
   #callers: Caller<Part>[] = [];
-  #asked = 0;
+  #lastRequestNumber = 0;
   #cancelPing: Cancel | undefined;
   #isIdle = true;
   #isClosed = false;
@@ -188,7 +188,7 @@ export class Link<Part> {
     this.wake();
     if (wait !== undefined) {
       const waiting = { wait, wait_ms: Math.floor(config.askTimeoutMs * WAIT_SHARE) };
-      clock.after(0, () => this.#begin(new Round(++this.#asked, [{ app, done }], waiting)));
+      clock.after(0, () => this.#begin(new Round(++this.#lastRequestNumber, [{ app, done }], waiting)));
     } else if (this.#callers.push({ app, done }) === 1) clock.after(0, () => this.#askCallers());
   }
 
@@ -203,7 +203,7 @@ export class Link<Part> {
     const { askAppsMax } = this.#options.config;
     const callers = this.#callers.splice(0);
     for (let at = 0; at < callers.length; at += askAppsMax)
-      this.#begin(new Round(++this.#asked, callers.slice(at, at + askAppsMax)));
+      this.#begin(new Round(++this.#lastRequestNumber, callers.slice(at, at + askAppsMax)));
   }
 
   #pingAfter(ms: number): void {
@@ -227,7 +227,7 @@ export class Link<Part> {
     if (pauseMs === undefined) return this.#disconnect();
     this.#pingAfter(pauseMs);
     // After a switch, `recent` asks which apps have changed lately, so that these can be requested first.
-    this.#begin(new Round(++this.#asked, [], this.mirror.isResuming ? { recent: true } : {}));
+    this.#begin(new Round(++this.#lastRequestNumber, [], this.mirror.isResuming ? { recent: true } : {}));
     this.#compare(nowMs);
   }
 
@@ -242,7 +242,7 @@ export class Link<Part> {
     const isDue = nowMs - Math.max(primary.flawedSinceMs, this.#comparedMs) >= this.#options.config.compareEveryMs;
     if (!isDue || this.#candidates().length < 2) return;
     this.#comparedMs = nowMs;
-    const round = new Round<Part>(++this.#asked, []);
+    const round = new Round<Part>(++this.#lastRequestNumber, []);
     // Marking the primary as tried sends the request to another agent.
     round.tried.add(primary);
     this.#begin(round);
@@ -339,23 +339,23 @@ export class Link<Part> {
   }
 
   #onAnswer(peer: Peer<Part>, answer: Answer<Part>, nowMs: number): void {
-    const asked = peer.takeAnswered(answer.answered);
-    if (asked === undefined) return;
+    const request = peer.takeAnswered(answer.answered);
+    if (request === undefined) return;
     const wanted = this.#options.generation?.() ?? 0;
     if (answer.generation < wanted) {
       return this.#fail(peer, `it answered from generation ${answer.generation}, which ${wanted} has replaced`);
     }
     const round = this.#rounds.get(answer.answered);
     // A request that waited for a write says nothing about the round-trip time, and a finished round may have been one.
-    if (asked.isTypical && round !== undefined && round.question.wait === undefined)
-      this.#latency.note(nowMs - asked.sentMs);
+    if (request.isTypical && round !== undefined && round.question.wait === undefined)
+      this.#latency.note(nowMs - request.sentMs);
     if (answer.regions !== undefined) this.#options.onRegions?.(answer.regions);
     peer.noteStatus(answer, nowMs);
-    if (peer === this.#primary || this.#isBetter(peer, nowMs)) this.#acceptAsPrimary(peer, answer, asked.sentMs);
+    if (peer === this.#primary || this.#isBetter(peer, nowMs)) this.#acceptAsPrimary(peer, answer, request.sentMs);
     if (round?.open.has(peer) !== true) return;
     if (answer.failure === undefined && !peer.isBehind) return this.#deliver(round, peer, answer);
     // The response of an agent that has not caught up is kept, in case no better one arrives.
-    if (answer.failure === undefined) round.secondBest ??= { peer, answer, sentMs: asked.sentMs };
+    if (answer.failure === undefined) round.secondBest ??= { peer, answer, sentMs: request.sentMs };
     round.giveUpOn(peer, answer.failure ?? "it has not caught up");
     this.#askNext(round);
   }
@@ -393,14 +393,14 @@ export class Link<Part> {
   }
 
   #switchTo(peer: Peer<Part>): void {
-    const left = this.#primary;
+    const previous = this.#primary;
     peer.isUnlisted = false;
     if (peer === this.#former) this.#former = undefined;
     this.#setPrimary(peer);
     // Do not keep an agent that is still sending all apps. If the link switched back to it, the end of that load would
     // be mistaken for the end of the next one.
-    if (left?.isBehind === false && left.flaws === 0 && !left.isLoading) this.#setFormer(left);
-    else if (left !== undefined) this.#fail(left, left.isBehind ? "it has not caught up" : REPLACED);
+    if (previous?.isBehind === false && previous.flaws === 0 && !previous.isLoading) this.#setFormer(previous);
+    else if (previous !== undefined) this.#fail(previous, previous.isBehind ? "it has not caught up" : REPLACED);
     if (this.mirror.isResuming) this.#pingAfter(0);
   }
 
@@ -462,13 +462,13 @@ export class Link<Part> {
       return this.#deliver(round, peer, answer);
     }
     const failure = round.reasons.join("; ") || "no agent address is known for it";
-    const hasChanged = this.#failure === undefined;
+    const wasWorking = this.#failure === undefined;
     if (!this.#isPrimaryResponsive(nowMs, config.failAfterMs)) {
       this.#failure = failure;
       this.#failedMs = nowMs;
       this.#isSilent = isLate;
     }
-    if (this.#failure !== undefined && (this.#updateContact() || hasChanged)) this.#notify();
+    if (this.#failure !== undefined && (this.#updateContact() || wasWorking)) this.#notify();
     this.#end(round, () => ({ failure }));
   }
 

@@ -55,7 +55,7 @@ const STRAGGLERS_MAX = 16;
 
 export class Mirror<Part> {
   readonly #options: MirrorOptions<Part>;
-  readonly #held = new Map<string, MirrorEntry<Part>>();
+  readonly #entries = new Map<string, MirrorEntry<Part>>();
   readonly #listeners = new Set<(app: string) => void>();
   /** Sends a request to the primary. Undefined while the link has none. */
   #send: ((request: LinkRequest) => void) | undefined;
@@ -71,7 +71,7 @@ export class Mirror<Part> {
   #leftAtMs: number | undefined;
   /** On a worker, how much further behind than `currentAtMs` each slow region is. */
   #slowerMs: ReadonlyMap<string, number> | undefined;
-  #isAll = false;
+  #followsAllApps = false;
   /** The present agent has sent every change up to this time. */
   currentAtMs = -Infinity;
   machines = 0;
@@ -83,7 +83,7 @@ export class Mirror<Part> {
   }
 
   get isInUse(): boolean {
-    return this.#isAll || this.#held.size > 0;
+    return this.#followsAllApps || this.#entries.size > 0;
   }
 
   /** Some apps still wait to be requested from the present agent. */
@@ -108,8 +108,8 @@ export class Mirror<Part> {
   /** Apps that are older than the others, with the time at which they were current. */
   lateApps(): (readonly [string, number])[] {
     return [...new Set([...this.#late, ...(this.#hasFewStragglers ? this.#resuming : [])])].flatMap((app) => {
-      const held = this.#held.get(app);
-      return held?.part === undefined ? [] : [[app, this.currentAtOf(held)] as const];
+      const entry = this.#entries.get(app);
+      return entry?.part === undefined ? [] : [[app, this.currentAtOf(entry)] as const];
     });
   }
 
@@ -127,24 +127,24 @@ export class Mirror<Part> {
     if (this.#late.length + late.length === 0) return;
     const lags = new Map(late);
     for (const app of [...this.#late, ...lags.keys()]) {
-      const held = this.#held.get(app);
+      const entry = this.#entries.get(app);
       const ms = lags.get(app);
-      if (held !== undefined) held.lateSinceMs = ms === undefined ? undefined : sentMs - ms;
+      if (entry !== undefined) entry.lateSinceMs = ms === undefined ? undefined : sentMs - ms;
     }
     this.#late = [...lags.keys()];
   }
 
   get(app: string): Readonly<MirrorEntry<Part>> | undefined {
-    return this.#held.get(app);
+    return this.#entries.get(app);
   }
 
   apps(): Iterable<string> {
-    return this.#held.keys();
+    return this.#entries.keys();
   }
 
   /** The most by which the entry can be out of date. */
-  ageMs(held: Readonly<MirrorEntry<Part>>, nowMs: number): number {
-    return Math.max(1, Math.ceil(nowMs - this.currentAtOf(held)));
+  ageMs(entry: Readonly<MirrorEntry<Part>>, nowMs: number): number {
+    return Math.max(1, Math.ceil(nowMs - this.currentAtOf(entry)));
   }
 
   /** What to add to `ageMs` for this region. */
@@ -161,9 +161,9 @@ export class Mirror<Part> {
   }
 
   follows(app: string, wantsRows: boolean): boolean {
-    const held = this.#held.get(app);
-    if (held?.isFollowed !== true) return false;
-    const followsRows = held.rowsSinceMs !== undefined;
+    const entry = this.#entries.get(app);
+    if (entry?.isFollowed !== true) return false;
+    const followsRows = entry.rowsSinceMs !== undefined;
     return followsRows === wantsRows;
   }
 
@@ -172,46 +172,46 @@ export class Mirror<Part> {
    * format arrives.
    */
   follow(app: string, wantsRows: boolean, nowMs: number, kept?: SavedEntry<Part>): void {
-    const held = this.#held.get(app) ?? this.#add(app, nowMs);
-    held.isFollowed = true;
-    held.rowsSinceMs = wantsRows ? nowMs : undefined;
+    const entry = this.#entries.get(app) ?? this.#add(app, nowMs);
+    entry.isFollowed = true;
+    entry.rowsSinceMs = wantsRows ? nowMs : undefined;
     // A saved entry's times are copied directly, but its part goes through `#put`, which counts the machines.
-    if (kept !== undefined) this.#put(Object.assign(held, { ...kept, part: undefined }), kept.part);
+    if (kept !== undefined) this.#put(Object.assign(entry, { ...kept, part: undefined }), kept.part);
     this.#sendFollow(app);
   }
 
   drop(app: string): void {
-    const held = this.#held.get(app);
-    if (held?.isFollowed !== true) return;
-    held.isFollowed = false;
+    const entry = this.#entries.get(app);
+    if (entry?.isFollowed !== true) return;
+    entry.isFollowed = false;
     this.#failed.delete(app);
     this.#options.tellAll({ drop: app });
-    this.#forgetUnlessWanted(app, held);
+    this.#forgetUnlessWanted(app, entry);
     if (this.#resuming.delete(app)) this.#resume();
   }
 
   followAll(isAll: boolean): void {
-    if (isAll === this.#isAll) return;
-    this.#isAll = isAll;
+    if (isAll === this.#followsAllApps) return;
+    this.#followsAllApps = isAll;
     this.isWhole = false;
     if (isAll) this.#send?.({ all: true });
     else this.#options.tellAll({ all: false });
-    for (const [app, held] of this.#held) this.#forgetUnlessWanted(app, held);
+    for (const [app, entry] of this.#entries) this.#forgetUnlessWanted(app, entry);
   }
 
   /** Starts requesting all subscribed apps from a new primary. */
   attach(send: (request: LinkRequest) => void): void {
     this.#send = send;
-    this.#unsent = [...this.#held].flatMap(([app, { isFollowed }]) => (isFollowed ? [app] : []));
+    this.#unsent = [...this.#entries].flatMap(([app, { isFollowed }]) => (isFollowed ? [app] : []));
     this.#resume();
-    if (this.#isAll) send({ all: true });
+    if (this.#followsAllApps) send({ all: true });
   }
 
   /** Requests these apps ahead of their turn, if they have not arrived from the present agent. */
   prioritize(apps: readonly string[]): void {
     for (const app of apps) {
-      const held = this.#held.get(app);
-      const isWaiting = held?.isFollowed === true && held.staleSinceMs !== undefined && held.failure === undefined;
+      const entry = this.#entries.get(app);
+      const isWaiting = entry?.isFollowed === true && entry.staleSinceMs !== undefined && entry.failure === undefined;
       if (isWaiting && !this.#resuming.has(app)) this.#request(app);
     }
   }
@@ -234,25 +234,26 @@ export class Mirror<Part> {
     this.#send = undefined;
     this.#unsent = [];
     this.#resuming.clear();
-    for (const held of this.#held.values()) if (held.part !== undefined) held.staleSinceMs = this.currentAtOf(held);
+    for (const entry of this.#entries.values())
+      if (entry.part !== undefined) entry.staleSinceMs = this.currentAtOf(entry);
   }
 
   /** Stores a reply of the primary, which has either the app's state or a failure. */
   take({ app, part, failure }: AppReply<Part>, nowMs: number): void {
     if (this.#resuming.delete(app)) this.#resume();
-    const held = this.#held.get(app) ?? (this.#isAll ? this.#add(app, nowMs) : undefined);
-    if (held === undefined) return; // It was dropped meanwhile.
+    const entry = this.#entries.get(app) ?? (this.#followsAllApps ? this.#add(app, nowMs) : undefined);
+    if (entry === undefined) return; // It was dropped meanwhile.
     if (part === undefined) {
-      held.failure = failure ?? "its agent sent no state";
-      if (held.part !== undefined) held.staleSinceMs = this.currentAtOf(held);
-      if (held.isFollowed && !this.#failed.has(app)) this.#failed.set(app, { atMs: nowMs, pauseMs: RETRY_MIN_MS });
+      entry.failure = failure ?? "its agent sent no state";
+      if (entry.part !== undefined) entry.staleSinceMs = this.currentAtOf(entry);
+      if (entry.isFollowed && !this.#failed.has(app)) this.#failed.set(app, { atMs: nowMs, pauseMs: RETRY_MIN_MS });
     } else {
-      this.#replace(held, part, nowMs);
-      held.failure = undefined;
-      held.staleSinceMs = undefined;
+      this.#replace(entry, part, nowMs);
+      entry.failure = undefined;
+      entry.staleSinceMs = undefined;
       this.#failed.delete(app);
     }
-    this.#forgetUnlessWanted(app, held);
+    this.#forgetUnlessWanted(app, entry);
     this.notify(app);
   }
 
@@ -261,34 +262,34 @@ export class Mirror<Part> {
    * growing.
    */
   takeFromFormer({ app, part }: AppReply<Part>, nowMs: number): void {
-    const held = this.#held.get(app);
-    if (part === undefined || held?.isFollowed !== true || held.staleSinceMs === undefined) return;
-    this.#replace(held, part, nowMs);
+    const entry = this.#entries.get(app);
+    if (part === undefined || entry?.isFollowed !== true || entry.staleSinceMs === undefined) return;
+    this.#replace(entry, part, nowMs);
     this.notify(app);
   }
 
-  #replace(held: MirrorEntry<Part>, part: Part, nowMs: number): void {
-    const ages = { ageMs: this.ageMs(held, nowMs), heldMs: nowMs - held.atMs };
-    const before = held.part && { part: held.part, ...ages, isOfSameAgent: held.staleSinceMs === undefined };
-    this.#put(held, (before && this.#options.merge?.(part, before)) ?? part);
-    held.atMs = nowMs;
+  #replace(entry: MirrorEntry<Part>, part: Part, nowMs: number): void {
+    const ages = { ageMs: this.ageMs(entry, nowMs), heldMs: nowMs - entry.atMs };
+    const before = entry.part && { part: entry.part, ...ages, isOfSameAgent: entry.staleSinceMs === undefined };
+    this.#put(entry, (before && this.#options.merge?.(part, before)) ?? part);
+    entry.atMs = nowMs;
   }
 
   /** Handles the end of a load of all apps. Any app that the agent has not sent no longer exists. */
   takeWhole(): void {
-    if (!this.#isAll) return;
+    if (!this.#followsAllApps) return;
     this.isWhole = true;
-    for (const [app, held] of this.#held) {
+    for (const [app, entry] of this.#entries) {
       // Keep the apps that are subscribed by name, and those for which this agent has sent a state or a failure.
-      if (held.isFollowed || held.staleSinceMs === undefined || held.failure !== undefined) continue;
-      this.#put(held, undefined);
-      this.#held.delete(app);
+      if (entry.isFollowed || entry.staleSinceMs === undefined || entry.failure !== undefined) continue;
+      this.#put(entry, undefined);
+      this.#entries.delete(app);
       this.notify(app);
     }
   }
 
   #add(app: string, nowMs: number): MirrorEntry<Part> {
-    const held: MirrorEntry<Part> = {
+    const entry: MirrorEntry<Part> = {
       part: undefined,
       failure: undefined,
       staleSinceMs: undefined,
@@ -297,23 +298,23 @@ export class Mirror<Part> {
       isFollowed: false,
       rowsSinceMs: undefined,
     };
-    this.#held.set(app, held);
-    return held;
+    this.#entries.set(app, entry);
+    return entry;
   }
 
-  #put(held: MirrorEntry<Part>, part: Part | undefined): void {
-    this.machines += (this.#sizeOf(part) ?? 0) - (this.#sizeOf(held.part) ?? 0);
-    held.part = part;
+  #put(entry: MirrorEntry<Part>, part: Part | undefined): void {
+    this.machines += (this.#sizeOf(part) ?? 0) - (this.#sizeOf(entry.part) ?? 0);
+    entry.part = part;
   }
 
   #sizeOf(part: Part | undefined): number | undefined {
     return part === undefined ? undefined : this.#options.sizeOf(part);
   }
 
-  #forgetUnlessWanted(app: string, held: MirrorEntry<Part>): void {
-    if (held.isFollowed || (this.#isAll && this.#sizeOf(held.part) !== undefined)) return;
-    this.#put(held, undefined);
-    this.#held.delete(app);
+  #forgetUnlessWanted(app: string, entry: MirrorEntry<Part>): void {
+    if (entry.isFollowed || (this.#followsAllApps && this.#sizeOf(entry.part) !== undefined)) return;
+    this.#put(entry, undefined);
+    this.#entries.delete(app);
   }
 
   /** Requests further unsent apps, until `resumingMax` are outstanding. */
@@ -321,7 +322,7 @@ export class Mirror<Part> {
     while (this.#resuming.size < this.#options.resumingMax) {
       const app = this.#unsent.pop();
       if (app === undefined) break;
-      if (this.#held.get(app)?.isFollowed === true) this.#request(app);
+      if (this.#entries.get(app)?.isFollowed === true) this.#request(app);
     }
     if (this.#resuming.size === 0) this.#leftAtMs = undefined;
   }
@@ -332,6 +333,6 @@ export class Mirror<Part> {
   }
 
   #sendFollow(app: string): void {
-    this.#send?.(this.#held.get(app)?.rowsSinceMs === undefined ? { follow: app } : { follow: app, rows: true });
+    this.#send?.(this.#entries.get(app)?.rowsSinceMs === undefined ? { follow: app } : { follow: app, rows: true });
   }
 }

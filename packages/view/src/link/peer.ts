@@ -97,13 +97,13 @@ export class Peer<Part> {
     });
   }
 
-  #onReply(sent: WireReply<Part>, receiver: Receiver<Part>, events: PeerEvents<Part>): void {
+  #onReply(message: WireReply<Part>, receiver: Receiver<Part>, events: PeerEvents<Part>): void {
     events.onActivity(this);
     // A mark only requests an acknowledgement, for the sender's flow control.
-    if ("mark" in sent) return this.send({ got: sent.mark });
+    if ("mark" in message) return this.send({ got: message.mark });
     let reply: LinkReply<Part> | undefined;
     try {
-      reply = receiver.take(sent);
+      reply = receiver.take(message);
     } catch (thrown) {
       return events.onClosed(this, `it sent an invalid reply: ${messageOf(thrown)}`);
     }

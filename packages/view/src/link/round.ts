@@ -66,17 +66,19 @@ export class Round<Part> {
  */
 export function resultsOf<Part>(api: string, answer: Answer<Part>, mirror: Mirror<Part> | undefined) {
   const { apps = [], owed = [], waited, stale_ms: staleMs = 0 } = answer;
-  const sent = new Map(apps.map((reply) => [reply.app, reply]));
+  const embeddedReplies = new Map(apps.map((reply) => [reply.app, reply]));
   const replyOf = (app: string): AppReply<Part> | undefined => {
-    const held = mirror?.get(app);
-    if (sent.has(app) || held === undefined) return sent.get(app);
-    return held.failure === undefined && held.part ? { app, part: held.part } : { app, failure: held.failure ?? "" };
+    const mirrorEntry = mirror?.get(app);
+    if (embeddedReplies.has(app) || mirrorEntry === undefined) return embeddedReplies.get(app);
+    return mirrorEntry.failure === undefined && mirrorEntry.part
+      ? { app, part: mirrorEntry.part }
+      : { app, failure: mirrorEntry.failure ?? "" };
   };
   return (app: string | undefined): AskResult<Part> => {
     if (app === undefined) return { api, reply: undefined, waited, isUnsent: false, staleMs };
     // An `owed` app was too large for the response, or its latest state is still on its way.
     const reply = owed.includes(app) ? undefined : replyOf(app);
-    const arrivedMs = sent.has(app) ? undefined : mirror?.get(app)?.atMs;
+    const arrivedMs = embeddedReplies.has(app) ? undefined : mirror?.get(app)?.atMs;
     return { api, reply, waited, isUnsent: reply === undefined, staleMs, arrivedMs };
   };
 }

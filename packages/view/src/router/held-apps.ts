@@ -16,7 +16,7 @@ export interface HeldAppsOptions {
   readonly onChanged: (app: string) => void;
 }
 
-interface Held {
+interface Subscription {
   readers: number;
   readonly stop: () => void;
 }
@@ -36,7 +36,7 @@ const QUOTA = { names: 10, apps: 100 };
 
 export class HeldApps {
   readonly #options: HeldAppsOptions;
-  readonly #held = { endpoints: new Map<string, Held>(), rows: new Map<string, Held>() };
+  readonly #subscriptions = { endpoints: new Map<string, Subscription>(), rows: new Map<string, Subscription>() };
   readonly #unknownNames = new Set<string>();
   readonly #shares = new WeakMap<object, Share>();
 
@@ -52,9 +52,9 @@ export class HeldApps {
     const isUnknownName = isFirst && this.#options.isUnknown(app);
     // The limits apply only to an app that no worker subscribes to yet.
     if (isFirst) this.#admit(share, isUnknownName);
-    const held = this.#held[need].get(app) ?? { readers: 0, stop: this.#watch(app, need) };
-    this.#held[need].set(app, held);
-    held.readers++;
+    const subscription = this.#subscriptions[need].get(app) ?? { readers: 0, stop: this.#watch(app, need) };
+    this.#subscriptions[need].set(app, subscription);
+    subscription.readers++;
     share.apps++;
     if (isUnknownName) this.#unknownNames.add(app);
     if (this.#unknownNames.has(app)) share.names.add(app);
@@ -62,17 +62,17 @@ export class HeldApps {
 
   release(app: string, need: "endpoints" | "rows", reader: object): void {
     const share = must(this.#shares.get(reader), "a reader's share");
-    const held = must(this.#held[need].get(app), "a held app");
+    const subscription = must(this.#subscriptions[need].get(app), "a held app");
     share.apps--;
     share.names.delete(app);
-    if (--held.readers > 0) return;
-    held.stop();
-    this.#held[need].delete(app);
+    if (--subscription.readers > 0) return;
+    subscription.stop();
+    this.#subscriptions[need].delete(app);
     if (!this.#has(app)) this.#unknownNames.delete(app);
   }
 
   #has(app: string): boolean {
-    return this.#held.endpoints.has(app) || this.#held.rows.has(app);
+    return this.#subscriptions.endpoints.has(app) || this.#subscriptions.rows.has(app);
   }
 
   #admit(share: Share, isUnknownName: boolean): void {
@@ -83,7 +83,10 @@ export class HeldApps {
         `this router subscribes to too many ${what}, and this worker has used up its share of them`,
       );
     };
-    if (this.#held.endpoints.size + this.#held.rows.size >= appsMax * OPEN_PART && share.apps >= QUOTA.apps)
+    if (
+      this.#subscriptions.endpoints.size + this.#subscriptions.rows.size >= appsMax * OPEN_PART &&
+      share.apps >= QUOTA.apps
+    )
       refuse("apps");
     if (!isUnknownName || this.#unknownNames.size < appsMax * NAMES_PART) return;
     // Count the worker's names that are still unknown, and forget those that have since become apps.

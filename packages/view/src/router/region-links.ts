@@ -174,13 +174,16 @@ export class RegionLinks {
     const { regions, isStale = false } = map();
     const now = clock.now();
     this.#staleSinceMs = isStale ? (this.#staleSinceMs ?? now.monotonicMs) : undefined;
-    const silentFor = (ms: number): string[] =>
+    const regionsWithoutHeartbeatFor = (ms: number): string[] =>
       [...(isStale ? regions : [])].flatMap(([region, state]) =>
         gradeOf(state, now, config).ageMs > ms && this.#linked.get(region)?.link.isCurrent === true ? region : [],
       );
     const overdueMs = config.freshMs * OVERDUE_SHARE;
     const staleMs = now.monotonicMs - (this.#staleSinceMs ?? 0);
-    this.unheard = { all: silentFor(Math.min(overdueMs, staleMs)), overdue: silentFor(overdueMs) };
+    this.unheard = {
+      all: regionsWithoutHeartbeatFor(Math.min(overdueMs, staleMs)),
+      overdue: regionsWithoutHeartbeatFor(overdueMs),
+    };
   }
 
   /**

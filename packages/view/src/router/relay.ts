@@ -15,9 +15,9 @@ export function relayedReply(
   app: string,
   nowMs: number,
 ): AppReply<RegionPart> | undefined {
-  const held = link?.mirror.get(app);
-  if (link?.isCurrent !== true || held === undefined) return { app, failure: NOT_CURRENT };
-  const { part, failure, staleSinceMs, atMs } = held;
+  const entry = link?.mirror.get(app);
+  if (link?.isCurrent !== true || entry === undefined) return { app, failure: NOT_CURRENT };
+  const { part, failure, staleSinceMs, atMs } = entry;
   if (failure !== undefined) return { app, failure };
   // A part from the link's former agent may be as stale as the worker's own.
   if (staleSinceMs !== undefined) return { app, failure: "its present agent has not sent the app yet" };

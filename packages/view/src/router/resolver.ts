@@ -63,9 +63,9 @@ export class Resolver {
     const { clock, links, source } = this.#options;
     const plan = source.plan(app, options);
     // `keptMaxMs` is the greatest age that a cached state may have, and is 0 if the cache must not be used.
-    const seen = plan.keptMaxMs > 0 && plan.unasked.length === 0 ? this.#follow(plan) : undefined;
+    const snapshot = plan.keptMaxMs > 0 && plan.unasked.length === 0 ? this.#follow(plan) : undefined;
     const answers = plan.asks.flatMap((ask) => this.#cachedAnswer(plan, ask) ?? []);
-    if (seen === undefined || answers.length < plan.asks.length) return undefined;
+    if (snapshot === undefined || answers.length < plan.asks.length) return undefined;
     if (answers.some((answer) => answer.outcome !== "here" || answer.isBehind === true)) return undefined;
     if (plan.fallback.length > 0 && needsFallback(plan, answers)) return undefined;
     const placement = mergeAnswers(plan, answers, clock.now());
@@ -74,8 +74,8 @@ export class Resolver {
       .map(({ region }) => links.to(region).mirror)
       .map((it) => [it, it.get(app)] as const);
     const agesAt = (nowMs: number): number[] | undefined => {
-      if (!seen.isCurrent(nowMs) || links.planVersion !== planVersion) return undefined;
-      const ages = parts.map(([mirror, held]) => (held === undefined ? Infinity : mirror.ageMs(held, nowMs)));
+      if (!snapshot.isCurrent(nowMs) || links.planVersion !== planVersion) return undefined;
+      const ages = parts.map(([mirror, entry]) => (entry === undefined ? Infinity : mirror.ageMs(entry, nowMs)));
       return ages.every((ageMs) => ageMs <= plan.keptMaxMs) ? ages : undefined;
     };
     // The source `kept` marks a region that was read from the cache.
@@ -89,9 +89,9 @@ export class Resolver {
   resolve(app: string, options: ResolveOptions, done: (resolved: Resolved) => void, earlier?: Placement): void {
     const { clock, source, view } = this.#options;
     const plan = source.plan(app, options);
-    const leave = view.admitWaiting();
+    const stopWaiting = view.admitWaiting();
     const finish = (answers: readonly RegionAnswer[]): void => {
-      leave();
+      stopWaiting();
       done({ placement: mergeAnswers(plan, answers, clock.now(), earlier), corrections: correctionsOf(plan, answers) });
     };
     this.#follow(plan);
@@ -120,12 +120,12 @@ export class Resolver {
   /** The region's cached state, if it has whole rows, is still being updated, and is recent enough for the plan. */
   #cachedAnswer({ app, keptMaxMs }: Plan, { region, generation }: Ask): RegionAnswer | undefined {
     const link = this.#options.links.to(region);
-    const held = link.mirror.get(app);
+    const entry = link.mirror.get(app);
     const nowMs = this.#options.clock.monotonicMs();
-    if (held?.part === undefined || held.part.short === true) return undefined;
-    if (held.part.generation < generation || link.whyStale(held, nowMs) !== undefined) return undefined;
-    const ageMs = link.mirror.ageMs(held, nowMs);
-    return ageMs <= keptMaxMs ? answerOf(region, held.part, agesOf(link, held, nowMs, ageMs)) : undefined;
+    if (entry?.part === undefined || entry.part.short === true) return undefined;
+    if (entry.part.generation < generation || link.whyStale(entry, nowMs) !== undefined) return undefined;
+    const ageMs = link.mirror.ageMs(entry, nowMs);
+    return ageMs <= keptMaxMs ? answerOf(region, entry.part, agesOf(link, entry, nowMs, ageMs)) : undefined;
   }
 
   /**
@@ -134,25 +134,31 @@ export class Resolver {
   #askAll(plan: Plan, asks: readonly Ask[], isFound: boolean, done: (answers: readonly RegionAnswer[]) => void): void {
     const { links } = this.#options;
     const answers: RegionAnswer[] = [];
-    const take = (answer: RegionAnswer): void => {
+    const onAnswer = (answer: RegionAnswer): void => {
       if (answers.push(answer) === asks.length) done(answers);
     };
     if (asks.length === 0) return done(answers);
     // Asking an unresponsive region takes the whole deadline, which is worthwhile only if the caller would otherwise
     // get nothing.
-    const hasOthers = isFound || asks.some(({ region }) => !links.to(region).isSilent);
+    const hasOtherRegions = isFound || asks.some(({ region }) => !links.to(region).isSilent);
     for (const ask of asks) {
       const cached = plan.keptMaxMs > 0 ? this.#cachedAnswer(plan, ask) : undefined;
       const { isSilent, failure = "" } = links.to(ask.region);
-      const skipped = isSilent ? this.#unreachable(plan, ask, `not asked: ${failure}`) : undefined;
-      const isEnough = plan.keptMaxMs > 0 && skipped?.outcome === "unreachable" && skipped.last !== undefined;
-      if (cached !== undefined) take(cached);
-      else if (skipped !== undefined && (hasOthers || isEnough)) take(skipped);
-      else this.#ask(plan, ask, take);
+      const answerIfSkipped = isSilent ? this.#unreachable(plan, ask, `not asked: ${failure}`) : undefined;
+      const mayUseLastKnown =
+        plan.keptMaxMs > 0 && answerIfSkipped?.outcome === "unreachable" && answerIfSkipped.last !== undefined;
+      if (cached !== undefined) onAnswer(cached);
+      else if (answerIfSkipped !== undefined && (hasOtherRegions || mayUseLastKnown)) onAnswer(answerIfSkipped);
+      else this.#ask(plan, ask, onAnswer);
     }
   }
 
-  #ask(plan: Plan, ask: Ask, take: (answer: RegionAnswer) => void, beganMs = this.#options.clock.monotonicMs()): void {
+  #ask(
+    plan: Plan,
+    ask: Ask,
+    onAnswer: (answer: RegionAnswer) => void,
+    beganMs = this.#options.clock.monotonicMs(),
+  ): void {
     const { clock, links, onAsked } = this.#options;
     const wait = plan.wait && `${plan.wait.origin}:${plan.wait.version}`;
     links.to(ask.region).ask(
@@ -161,19 +167,19 @@ export class Resolver {
         // `result.api` is the agent that responded. If none did, the result has only a `failure`.
         const isUnsent = result.api !== undefined && result.isUnsent;
         if (isUnsent && clock.monotonicMs() - beganMs < UNSENT_WAIT_MS && links.find(ask.region) !== undefined)
-          return void clock.after(UNSENT_AGAIN_MS, () => this.#ask(plan, ask, take, beganMs));
+          return void clock.after(UNSENT_AGAIN_MS, () => this.#ask(plan, ask, onAnswer, beganMs));
         const whyNoState = isUnsent ? "its machines are still on their way" : "its agent sent no state";
         const { part, failure = whyNoState } =
           result.api === undefined ? { part: undefined, ...result } : (result.reply ?? {});
         const nowMs = clock.monotonicMs();
         const { waited, staleMs = 0, arrivedMs = nowMs } = result.api === undefined ? {} : result;
-        const replaced = whyReplaced(ask, part);
+        const replacedReason = whyReplaced(ask, part);
         const answer =
-          part === undefined || replaced !== undefined
-            ? this.#unreachable(plan, ask, replaced ?? failure)
+          part === undefined || replacedReason !== undefined
+            ? this.#unreachable(plan, ask, replacedReason ?? failure)
             : answerOf(ask.region, partFor("rows", part), { linkMs: 0, heldMs: nowMs - arrivedMs, staleMs }, waited);
         onAsked?.(part === undefined ? "failed" : answer.outcome, nowMs - beganMs);
-        take(answer);
+        onAnswer(answer);
       },
       wait,
     );

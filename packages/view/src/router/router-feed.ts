@@ -40,7 +40,7 @@ const SHARED_LAG_MAX_MS = 400;
 export class RouterFeed implements FeedSource {
   readonly feed: Feed;
   readonly #options: RouterFeedOptions;
-  readonly #held: HeldApps;
+  readonly #heldApps: HeldApps;
   readonly #needs = new WeakMap<AppFormat, "endpoints" | "rows">();
   #status: { readonly untilMs: number; readonly status: Status } | undefined;
   /** The cached result of `regions()`. `of` is the map from which the list was built. */
@@ -50,7 +50,7 @@ export class RouterFeed implements FeedSource {
     const { clock, view, links, config } = options;
     this.#options = options;
     this.feed = new Feed({ clock, source: this, appsMax: config.appsMax });
-    this.#held = new HeldApps({
+    this.#heldApps = new HeldApps({
       view,
       config,
       isUnknown: (app) => !view.isKnown(app) && links.view.complete,
@@ -59,13 +59,13 @@ export class RouterFeed implements FeedSource {
   }
 
   hold(app: string, format: AppFormat, reader: object): void {
-    this.#held.hold(app, this.#needOf(format), reader);
+    this.#heldApps.hold(app, this.#needOf(format), reader);
     if (format.only !== undefined) this.#options.source.relay(app, format.only);
   }
 
   release(app: string, format: AppFormat, reader: object): void {
     if (format.only !== undefined) this.#options.source.endRelay(app, format.only);
-    this.#held.release(app, this.#needOf(format), reader);
+    this.#heldApps.release(app, this.#needOf(format), reader);
   }
 
   replyOf(app: string, format: AppFormat): AppReply<AnyPart> | undefined {
@@ -78,8 +78,11 @@ export class RouterFeed implements FeedSource {
     const sinceMs = clock.monotonicMs() - madeMs;
     const regions = placement.regions.filter(isOther).map((region) => aged(region, sinceMs));
     // `blind` tells the worker that the app may run in further regions. `names` has other spellings of its name.
-    const more = { ...(hasPartialMap ? { blind: true as const } : {}), ...(names === undefined ? {} : { names }) };
-    return { app, part: { regions, missing: placement.missing.filter(isOther), ...more } };
+    const optionalFields = {
+      ...(hasPartialMap ? { blind: true as const } : {}),
+      ...(names === undefined ? {} : { names }),
+    };
+    return { app, part: { regions, missing: placement.missing.filter(isOther), ...optionalFields } };
   }
 
   status({ only }: AppFormat): Status {
@@ -95,13 +98,13 @@ export class RouterFeed implements FeedSource {
   /** Working links share one lag, apart from slow ones. A stale region's age is sent in each app's state instead. */
   #statusAt(nowMs: number): Status {
     const { links } = this.#options;
-    const all = [...links.all()];
-    const working = all.filter(([, { failure, mirror }]) => failure === undefined && mirror.isInUse);
-    const unreached = all.filter(
+    const allLinks = [...links.all()];
+    const workingLinks = allLinks.filter(([, { failure, mirror }]) => failure === undefined && mirror.isInUse);
+    const unreached = allLinks.filter(
       ([region, it]) =>
         it.failure !== undefined || it.staleness.sinceMs !== undefined || links.unheard.all.includes(region),
     ).length;
-    const lags = working
+    const lags = workingLinks
       .map(([region, { mirror }]) => [region, nowMs - mirror.allCurrentAtMs] as const)
       .filter(([, ms]) => Number.isFinite(ms));
     const lagMs = Math.max(0, ...lags.flatMap(([, ms]) => (ms <= SHARED_LAG_MAX_MS ? ms : [])));
@@ -113,7 +116,7 @@ export class RouterFeed implements FeedSource {
     };
     // An app whose changes take longer has its own lag, which is the greatest among its regions.
     const late = new Map<string, number>();
-    for (const [app, atMs] of working.flatMap(([, { mirror }]) => mirror.lateApps()))
+    for (const [app, atMs] of workingLinks.flatMap(([, { mirror }]) => mirror.lateApps()))
       if (Number.isFinite(atMs)) late.set(app, Math.max(late.get(app) ?? 0, nowMs - atMs));
     return { generation: 0, lag_ms: lagMs, late: [...late], ...flaws };
   }

@@ -127,12 +127,12 @@ export class RouterSource implements ViewSource {
     else this.#relayed.delete(app);
   }
 
-  plan(app: string, options: ResolveOptions, more: Partial<RouterConfig> = {}): Plan {
+  plan(app: string, options: ResolveOptions, overrides: Partial<RouterConfig> = {}): Plan {
     const { clock, config, links, switches } = this.#options;
     // These are the features that the operator has turned off.
     const { features } = switches();
     const probes = features.includes("probe") ? { probesMax: 0 } : {};
-    const plan = planResolve(links.view, app, options, clock.now(), { ...config, ...probes, ...more });
+    const plan = planResolve(links.view, app, options, clock.now(), { ...config, ...probes, ...overrides });
     return features.includes("kept") ? { ...plan, keptMaxMs: 0 } : plan;
   }
 
@@ -146,9 +146,9 @@ export class RouterSource implements ViewSource {
     const nowMs = clock.monotonicMs();
     return (this.#followedIn.get(app) ?? []).some((region) => {
       const link = links.find(region);
-      const held = link?.mirror.get(app);
-      if (link?.failure === undefined || !held?.part?.class) return false;
-      return link.mirror.ageMs(held, nowMs) <= config.silentKeepMs;
+      const entry = link?.mirror.get(app);
+      if (link?.failure === undefined || !entry?.part?.class) return false;
+      return link.mirror.ageMs(entry, nowMs) <= config.silentKeepMs;
     });
   }
 
@@ -212,30 +212,32 @@ export class RouterSource implements ViewSource {
     const link = links.to(ask.region);
     const { mirror } = link;
     link.follow(app, this.#wantRows.has(app));
-    const held = mirror.get(app);
+    const entry = mirror.get(app);
     const nowMs = clock.monotonicMs();
-    if (held === undefined) return;
-    const expire = (atMs: number): void => void (collected.expiresAtMs = Math.min(collected.expiresAtMs, atMs));
-    const reason = link.whyStale(held, nowMs) ?? whyReplaced(ask, held.part);
+    if (entry === undefined) return;
+    const expireBy = (atMs: number): void => void (collected.expiresAtMs = Math.min(collected.expiresAtMs, atMs));
+    const staleReason = link.whyStale(entry, nowMs) ?? whyReplaced(ask, entry.part);
     // Wait a limited time for the app's initial state, or for whole rows if only some columns have arrived. A deadline
     // of `-Infinity` means that there is nothing to wait for.
     const rowsUntilMs =
-      collected.need === "rows" && reason === undefined ? rowsAwaitedUntilMs(held, viewConfig.firstReplyMs) : -Infinity;
-    const untilMs = link.isAwaited(held) ? held.atMs + viewConfig.firstReplyMs : rowsUntilMs;
-    if (nowMs < untilMs) {
+      collected.need === "rows" && staleReason === undefined
+        ? rowsAwaitedUntilMs(entry, viewConfig.firstReplyMs)
+        : -Infinity;
+    const waitUntilMs = link.isAwaited(entry) ? entry.atMs + viewConfig.firstReplyMs : rowsUntilMs;
+    if (nowMs < waitUntilMs) {
       collected.awaited.add(ask.region);
-      return expire(untilMs);
+      return expireBy(waitUntilMs);
     }
-    if (reason === undefined && held.part !== undefined) {
-      collected.answers.push(answerOf(ask.region, partFor(collected.need, held.part), agesOf(link, held, nowMs)));
-      collected.liveAges.push(regionAgeOf(mirror, held, ask.region));
+    if (staleReason === undefined && entry.part !== undefined) {
+      collected.answers.push(answerOf(ask.region, partFor(collected.need, entry.part), agesOf(link, entry, nowMs)));
+      collected.liveAges.push(regionAgeOf(mirror, entry, ask.region));
       return;
     }
-    const keeping = { app, need: collected.need, nowMs, keepMs: config.silentKeepMs };
-    const answer = unreachable(ask, reason ?? "no answer", link, keeping);
+    const retention = { app, need: collected.need, nowMs, keepMs: config.silentKeepMs };
+    const answer = unreachable(ask, staleReason ?? "no answer", link, retention);
     collected.answers.push(answer);
     // Rebuild the snapshot as soon as the region's last known machines expire.
-    if (answer.outcome === "unreachable" && answer.last) expire(keptUntilMs(ask, link, keeping) + 1);
+    if (answer.outcome === "unreachable" && answer.last) expireBy(keptUntilMs(ask, link, retention) + 1);
   }
 
   /** Subscribes to the app in the planned regions and in those that are being relayed, and unsubscribes elsewhere. */

@@ -23,25 +23,25 @@ type AgeOf = Composed["ageMs"];
  */
 export function regionAgeOf(
   mirror: Mirror<RegionPart>,
-  held: Readonly<MirrorEntry<RegionPart>>,
+  entry: Readonly<MirrorEntry<RegionPart>>,
   region: string,
 ): AgeOf {
-  return (nowMs, wanted) => (isWanted(region, wanted) ? mirror.ageMs(held, nowMs) : 0);
+  return (nowMs, wanted) => (isWanted(region, wanted) ? mirror.ageMs(entry, nowMs) : 0);
 }
 
 /**
  * The age of an app on a worker's link to a router. If the router's link to a region is slow, only that region is
  * older.
  */
-export function fleetAgeOf(mirror: Mirror<FleetPart>, held: Readonly<MirrorEntry<FleetPart>>): AgeOf {
+export function fleetAgeOf(mirror: Mirror<FleetPart>, entry: Readonly<MirrorEntry<FleetPart>>): AgeOf {
   return (nowMs, wanted) => {
-    const regions = held.part?.regions ?? [];
+    const regions = entry.part?.regions ?? [];
     // The extra lag of the slowest wanted region. It stays undefined if the app runs only in unwanted regions, and the
     // link's age is then irrelevant. An app without any region is as old as the link.
     let slowerMs = regions.length === 0 ? 0 : undefined;
     for (const { region } of regions)
       if (isWanted(region, wanted)) slowerMs = Math.max(slowerMs ?? 0, mirror.slowerMs(region));
-    return slowerMs === undefined ? 0 : mirror.ageMs(held, nowMs) + slowerMs;
+    return slowerMs === undefined ? 0 : mirror.ageMs(entry, nowMs) + slowerMs;
   };
 }
 
@@ -56,8 +56,8 @@ function isWanted(region: string, wanted: readonly string[] | undefined): boolea
 export function ageAt(regions: readonly PlacedRegion[], madeMs: number, live: readonly AgeOf[]): AgeOf {
   // A region that is known only from the index has no machines that could be out of date.
   const ageing = regions.filter(({ ageMs, source }) => ageMs > 0 && source !== "index");
-  const [only] = live;
-  if (ageing.length === 0 && live.length === 1 && only !== undefined) return only;
+  const [onlyLinkAge] = live;
+  if (ageing.length === 0 && live.length === 1 && onlyLinkAge !== undefined) return onlyLinkAge;
   return (nowMs, wanted, withoutLate) => {
     let oldestMs = 0;
     for (const { region, ageMs } of ageing)

@@ -26,8 +26,8 @@ export function sizeOfRegionPart({ class: cls, machines }: RegionPart): number |
 export function partFor(need: Need, part: RegionPart): RegionPart {
   // `short` means that the rows have only the requested columns. `shortened` tells the caller that rows are incomplete.
   if (need === "rows") return part.short === true ? { ...part, shortened: true } : part;
-  const { shortened, ...enough } = part;
-  return shortened === undefined ? part : enough;
+  const { shortened, ...unmarkedPart } = part;
+  return shortened === undefined ? part : unmarkedPart;
 }
 
 /** If only short records have arrived so far, the time until which a caller waits for the whole rows. */
@@ -52,8 +52,8 @@ export interface Ages {
 
 const STALE = "its agent may lack changes of its region";
 
-export function agesOf(link: RegionLink, held: Readonly<MirrorEntry<RegionPart>>, nowMs: number, linkMs = 0): Ages {
-  return { linkMs, heldMs: nowMs - held.atMs, staleMs: link.staleness.msAt(nowMs) };
+export function agesOf(link: RegionLink, entry: Readonly<MirrorEntry<RegionPart>>, nowMs: number, linkMs = 0): Ages {
+  return { linkMs, heldMs: nowMs - entry.atMs, staleMs: link.staleness.msAt(nowMs) };
 }
 
 /** How far the responding agent may be behind its region. A part that states no age does not grow older by itself. */
@@ -93,13 +93,13 @@ export interface RetentionOptions {
 /** The answer for a region that does not respond, with its last known machines for as long as they are kept. */
 export function unreachable(ask: Ask, reason: string, link: RegionLink, retention: RetentionOptions): RegionAnswer {
   const answer = { region: ask.region, outcome: "unreachable", reason } as const;
-  const held = link.mirror.get(retention.app);
-  if (held?.part === undefined || retention.nowMs > keptUntilMs(ask, link, retention)) return answer;
+  const entry = link.mirror.get(retention.app);
+  if (entry?.part === undefined || retention.nowMs > keptUntilMs(ask, link, retention)) return answer;
   const ageMs = Math.max(
-    link.mirror.ageMs(held, retention.nowMs),
-    behindMsOf(held.part, agesOf(link, held, retention.nowMs)),
+    link.mirror.ageMs(entry, retention.nowMs),
+    behindMsOf(entry.part, agesOf(link, entry, retention.nowMs)),
   );
-  return { ...answer, last: { ...machinesIn(partFor(retention.need, held.part)), ageMs } };
+  return { ...answer, last: { ...machinesIn(partFor(retention.need, entry.part)), ageMs } };
 }
 
 /**
@@ -107,10 +107,10 @@ export function unreachable(ask: Ask, reason: string, link: RegionLink, retentio
  * handover period.
  */
 export function keptUntilMs({ generation }: Ask, link: RegionLink, { app, nowMs, keepMs }: RetentionOptions): number {
-  const held = link.mirror.get(app);
-  if (held?.part === undefined || held.part.class === null) return -Infinity;
-  const untilMs = nowMs + keepMs - link.mirror.ageMs(held, nowMs);
-  return held.part.generation < generation ? Math.min(untilMs, link.handoverEndMs(generation)) : untilMs;
+  const entry = link.mirror.get(app);
+  if (entry?.part === undefined || entry.part.class === null) return -Infinity;
+  const untilMs = nowMs + keepMs - link.mirror.ageMs(entry, nowMs);
+  return entry.part.generation < generation ? Math.min(untilMs, link.handoverEndMs(generation)) : untilMs;
 }
 
 /** A part's machines and the details about them, under the field names that a placement uses. */

@@ -75,7 +75,7 @@ export class AppWatch {
   readonly #history: WatchLine[] = [];
   #historyChars = 0;
   /** The number of events that the latest update produced. */
-  #latest = 0;
+  #latestEventCount = 0;
   /** The number of events recorded so far, which is the position in a token. */
   #changes = 0;
   #snapshot: WatchLine | undefined;
@@ -105,9 +105,9 @@ export class AppWatch {
     const changed = regions.filter((placed) => !isSame(before.regions.get(placed.region), placed));
     const mapState = [known.hasPartialMap, known.expectsNoOtherRegion];
     const listInputs = [[regions, missing].map(namesOf), result, complete, mapState, at.places && [...at.places]];
-    const isAsBefore = changed.length === 0 && isEqual(listInputs, this.#listInputs);
+    const isUnchanged = changed.length === 0 && isEqual(listInputs, this.#listInputs);
     // Without a change, no list is built and no event is recorded. The regions are still stored, for their new ages.
-    const list = isAsBefore ? undefined : callerList(known, this.#question, at);
+    const list = isUnchanged ? undefined : callerList(known, this.#question, at);
     const order = list === undefined ? [...before.regions.keys()] : namesOf(list.regions);
     // Regions that the question does not select come last.
     const placeOf = ({ region }: PlacedRegion): number =>
@@ -125,24 +125,26 @@ export class AppWatch {
     const snapshot = (): WatchLine => this.snapshot();
     // The result has changed to or from `unknown`. Only a snapshot can say so: `gone` would claim that the app has left
     // its region, and no event says that it has become absent.
-    if (before.isUnknown !== (this.#unknown !== undefined) && changed.length === 0) return this.#note([snapshot]);
+    if (before.isUnknown !== (this.#unknown !== undefined) && changed.length === 0) return this.#record([snapshot]);
     // Each event repeats the list, so send one snapshot if the events of many regions would be too large.
-    if ((events.length - 1) * this.#listed.length > this.#config.historyCharsMax) return this.#note([snapshot]);
+    if ((events.length - 1) * this.#listed.length > this.#config.historyCharsMax) return this.#record([snapshot]);
     // Clients append a new region to those that they have, and released clients read `complete` only from a snapshot. A
     // different order or completeness therefore needs a snapshot.
-    const appended = [...new Set([...before.regions.keys(), ...namesOf(changed)])].filter((it) => !gone.includes(it));
+    const orderAtClients = [...new Set([...before.regions.keys(), ...namesOf(changed)])].filter(
+      (it) => !gone.includes(it),
+    );
     const needsSnapshot =
-      !isEqual(appended, [...this.#regions.keys()]) ||
+      !isEqual(orderAtClients, [...this.#regions.keys()]) ||
       wasComplete !== list.complete ||
       (events.length === 0 && before.listed !== this.#listed);
     const lines = events.map((what) => () => this.#withList({ ...what, token: this.token }));
-    if (needsSnapshot || lines.length > 0) this.#note(needsSnapshot ? [...lines, snapshot] : lines);
+    if (needsSnapshot || lines.length > 0) this.#record(needsSnapshot ? [...lines, snapshot] : lines);
   }
 
   /** Forgets the oldest changes beyond this size. */
   trim(charsMax: number): void {
     const isTooLong = (): boolean => this.#history.length > this.#config.historyMax || this.#historyChars > charsMax;
-    while (this.#history.length > this.#latest && isTooLong())
+    while (this.#history.length > this.#latestEventCount && isTooLong())
       this.#historyChars -= this.#history.shift()?.text.length ?? 0;
   }
 
@@ -150,7 +152,7 @@ export class AppWatch {
    * Appends events to the history. Each line is built only after the position has advanced, so that it has its own
    * token.
    */
-  #note(changes: readonly (() => WatchLine)[]): void {
+  #record(changes: readonly (() => WatchLine)[]): void {
     for (const lineOfChange of changes) {
       this.#changes++;
       this.#snapshot = undefined;
@@ -158,7 +160,7 @@ export class AppWatch {
       this.#history.push(line);
       this.#historyChars += line.text.length;
     }
-    this.#latest = changes.length;
+    this.#latestEventCount = changes.length;
     this.trim(this.#config.historyCharsMax);
   }
 
@@ -177,9 +179,9 @@ export class AppWatch {
   since(token: string | undefined): readonly WatchLine[] {
     if (token === undefined) return [this.snapshot()];
     const [epoch, number] = token.split("-");
-    const seen = Number(number);
-    const missed = this.#changes - seen;
-    if (epoch !== this.#epoch || !Number.isSafeInteger(seen) || missed < 0) {
+    const position = Number(number);
+    const missed = this.#changes - position;
+    if (epoch !== this.#epoch || !Number.isSafeInteger(position) || missed < 0) {
       return [lineOf({ reset: "the token is from another agent, or from a watch that has ended" }), this.snapshot()];
     }
     if (missed > this.#history.length) return [lineOf({ lagged: missed }), this.snapshot()];
@@ -187,8 +189,8 @@ export class AppWatch {
   }
 }
 
-function namesOf(all: readonly { readonly region: string }[]): string[] {
-  return all.map(({ region }) => region);
+function namesOf(regions: readonly { readonly region: string }[]): string[] {
+  return regions.map(({ region }) => region);
 }
 
 function lineOf(event: WatchEvent): WatchLine {

@@ -29,11 +29,11 @@ export function patchOf(before: AnyPart, after: AnyPart, columns?: Columns): Par
     const patch = regionPatch(earlier.get(it.region) ?? {}, it, "instances", columns);
     return patch === undefined ? ([it.region] as const) : ([it.region, patch] as const);
   });
-  const isSame =
+  const areRegionsUnchanged =
     regions.length === earlier.size &&
     regions.every((it, at) => it.length === 1 && it[0] === before.regions[at]?.region);
   const fields = fieldsPatch(fieldsOf(before), fieldsOf(after), "regions");
-  return isSame ? fields : { ...fields, regions };
+  return areRegionsUnchanged ? fields : { ...fields, regions };
 }
 
 /** Throws if the patch does not fit this state. */
@@ -56,18 +56,18 @@ function fieldsOf(object: object): Fields {
 function regionPatch(before: Region, after: Region, list: List, columns: Columns | undefined): RegionPatch | undefined {
   const shown = (region: Region): Fields => fieldsOf(columns === undefined ? region : withShortNotes(region, columns));
   const fields = fieldsPatch(shown(before), shown(after), list);
-  const [former, present] = [before, after].map((it) => fieldsOf(it)[list] as Rows | undefined);
-  const record = (row: MachineRow): MachineRow => (columns ? shortRecord(row, columns, after.hosts) : row);
+  const [rowsBefore, rowsAfter] = [before, after].map((it) => fieldsOf(it)[list] as Rows | undefined);
+  const toRecord = (row: MachineRow): MachineRow => (columns ? shortRecord(row, columns, after.hosts) : row);
   const workerColumns = ({ hosts = {} }: Region): string => Object.keys(hosts).join();
   // A shortened row also keeps the columns that name workers. If that set of columns changes, all rows are sent again.
   const isComparable =
-    former !== undefined && (columns === undefined || workerColumns(before) === workerColumns(after));
-  const rows = isComparable ? rowsPatch(former, present ?? [], record) : present?.map(record);
+    rowsBefore !== undefined && (columns === undefined || workerColumns(before) === workerColumns(after));
+  const rows = isComparable ? rowsPatch(rowsBefore, rowsAfter ?? [], toRecord) : rowsAfter?.map(toRecord);
   return rows === undefined ? fields : { ...fields, rows };
 }
 
 /** Describes `after` as new rows and ranges of `before`. Returns undefined if the lists are equal. */
-function rowsPatch(before: Rows, after: Rows, record: (row: MachineRow) => MachineRow): RegionPatch["rows"] {
+function rowsPatch(before: Rows, after: Rows, toRecord: (row: MachineRow) => MachineRow): RegionPatch["rows"] {
   if (before === after) return undefined;
   const shorter = Math.min(before.length, after.length);
   // Count the identical rows at both ends, so that only the rows between them have to be looked up.
@@ -75,7 +75,7 @@ function rowsPatch(before: Rows, after: Rows, record: (row: MachineRow) => Machi
   while (head < shorter && before[head] === after[head]) head++;
   while (head + tail < shorter && before[before.length - 1 - tail] === after[after.length - 1 - tail]) tail++;
   const middle = after.slice(head, after.length - tail);
-  const placeOf = placesIn(before.slice(head, before.length - tail), middle, record);
+  const placeOf = placesIn(before.slice(head, before.length - tail), middle, toRecord);
   const pieces: (MachineRow | [number, number])[] = [];
   // Adds a range to copy, or extends the previous range if the two are adjacent.
   const copy = (from: number, count: number): void => {
@@ -86,12 +86,12 @@ function rowsPatch(before: Rows, after: Rows, record: (row: MachineRow) => Machi
   copy(0, head);
   for (const row of middle) {
     const at = placeOf(row);
-    if (at === undefined) pieces.push(record(row));
+    if (at === undefined) pieces.push(toRecord(row));
     else copy(head + at, 1);
   }
   copy(before.length - tail, tail);
-  const [only] = pieces;
-  const isOneRun = pieces.length === 1 && Array.isArray(only) && only[0] === 0;
+  const [firstPiece] = pieces;
+  const isOneRun = pieces.length === 1 && Array.isArray(firstPiece) && firstPiece[0] === 0;
   return before.length === after.length && (isOneRun || after.length === 0) ? undefined : pieces;
 }
 
@@ -99,13 +99,13 @@ function rowsPatch(before: Rows, after: Rows, record: (row: MachineRow) => Machi
  * Returns a function that finds a row's index in `before`: that of the same object, or else of an equal row that is not
  * in `after`.
  */
-function placesIn(before: Rows, after: Rows, record: (row: MachineRow) => MachineRow) {
+function placesIn(before: Rows, after: Rows, toRecord: (row: MachineRow) => MachineRow) {
   const byRow = new Map(before.map((row, at) => [row, at]));
   const staying = new Set(after);
   const byText = new Map<string, number[]>();
   for (const [at, row] of before.entries()) {
     if (staying.has(row)) continue;
-    const text = JSON.stringify(record(row));
+    const text = JSON.stringify(toRecord(row));
     const places = byText.get(text);
     if (places === undefined) byText.set(text, [at]);
     else places.push(at);
@@ -113,7 +113,7 @@ function placesIn(before: Rows, after: Rows, record: (row: MachineRow) => Machin
   // Reversed, so that `pop` returns the indexes of equal rows in their original order.
   for (const places of byText.values()) places.reverse();
   return (row: MachineRow): number | undefined =>
-    byRow.get(row) ?? (byText.size === 0 ? undefined : byText.get(JSON.stringify(record(row)))?.pop());
+    byRow.get(row) ?? (byText.size === 0 ? undefined : byText.get(JSON.stringify(toRecord(row)))?.pop());
 }
 
 /**
@@ -124,12 +124,12 @@ function fieldsPatch(before: Fields, after: Fields, except?: string): FieldsPatc
   const within: [string, FieldsPatch][] = [];
   const valueIn = (fields: Fields, key: string): unknown => (Object.hasOwn(fields, key) ? fields[key] : undefined);
   for (const [key, value] of Object.entries(after)) {
-    const former = valueIn(before, key);
-    if (key === except || value === undefined || value === former) continue;
-    if (isFields(value) && isFields(former)) {
-      const patch = fieldsPatch(former, value);
+    const rowsBefore = valueIn(before, key);
+    if (key === except || value === undefined || value === rowsBefore) continue;
+    if (isFields(value) && isFields(rowsBefore)) {
+      const patch = fieldsPatch(rowsBefore, value);
       if (patch !== undefined) within.push([key, patch]);
-    } else if (JSON.stringify(value) !== JSON.stringify(former)) set.push([key, value]);
+    } else if (JSON.stringify(value) !== JSON.stringify(rowsBefore)) set.push([key, value]);
   }
   const drop = Object.keys(before).filter((key) => before[key] !== undefined && valueIn(after, key) === undefined);
   if (set.length + within.length + drop.length === 0) return undefined;
@@ -143,7 +143,7 @@ function isFields(value: unknown): value is Fields {
 function applyToRegion(before: Fields, patch: RegionPatch, list: List): Fields {
   const after = applyToFields(before, patch);
   if (patch.rows === undefined) return after;
-  const former = (before[list] ?? []) as Rows;
+  const rowsBefore = (before[list] ?? []) as Rows;
   const rows: MachineRow[] = [];
   for (const piece of patch.rows) {
     if (!Array.isArray(piece)) {
@@ -151,8 +151,8 @@ function applyToRegion(before: Fields, patch: RegionPatch, list: List): Fields {
       continue;
     }
     const [from, count] = piece as [number, number];
-    assert(from >= 0 && from + count <= former.length, "a patch copies only rows that were there");
-    for (const row of former.slice(from, from + count)) rows.push(row);
+    assert(from >= 0 && from + count <= rowsBefore.length, "a patch copies only rows that were there");
+    for (const row of rowsBefore.slice(from, from + count)) rows.push(row);
   }
   return { ...after, [list]: rows };
 }

@@ -26,21 +26,23 @@ function withOwnWrites(relayed: RegionPart, { worker, own, rules, hasWritten }: 
   if (own === undefined) return relayed;
   const writtenIn = ({ machines }: RegionPart): Map<string, MachineRow> =>
     new Map(machines.map((row) => [machineIdOf(row, rules), row] as const).filter(([id]) => hasWritten(id)));
-  const [theirs, mine] = [writtenIn(relayed), writtenIn(own)];
+  const [relayedRows, ownRows] = [writtenIn(relayed), writtenIn(own)];
   // The keys of `hosts` are the columns in which a row names its worker.
-  const columns = Object.keys(relayed.hosts ?? { [WORKER_COLUMN]: {} });
+  const workerColumns = Object.keys(relayed.hosts ?? { [WORKER_COLUMN]: {} });
   // Whether the region lacks this worker's write. A machine without an own row is one that the worker has deleted.
   const isUnreplicated = (id: string): boolean => {
-    const [their, my] = [theirs.get(id), mine.get(id)];
-    if (their === undefined) return true;
-    const isClaimed = columns.some((column) => Boolean(their[column]) && their[column] !== (my?.[column] ?? worker));
-    return !isClaimed && JSON.stringify(their) !== JSON.stringify(my);
+    const [relayedRow, ownRow] = [relayedRows.get(id), ownRows.get(id)];
+    if (relayedRow === undefined) return true;
+    const isClaimed = workerColumns.some(
+      (column) => Boolean(relayedRow[column]) && relayedRow[column] !== (ownRow?.[column] ?? worker),
+    );
+    return !isClaimed && JSON.stringify(relayedRow) !== JSON.stringify(ownRow);
   };
-  const unreplicated = new Set([...theirs.keys(), ...mine.keys()].filter(isUnreplicated));
+  const unreplicated = new Set([...relayedRows.keys(), ...ownRows.keys()].filter(isUnreplicated));
   if (unreplicated.size === 0) return relayed;
   const machines = [
     ...relayed.machines.filter((row) => !unreplicated.has(machineIdOf(row, rules))),
-    ...[...mine].filter(([id]) => unreplicated.has(id)).map(([, row]) => row),
+    ...[...ownRows].filter(([id]) => unreplicated.has(id)).map(([, row]) => row),
   ];
   // A null class means that the region does not have the app, so only this worker can describe it.
   if (relayed.class === null) return { ...own, machines };

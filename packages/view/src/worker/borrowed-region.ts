@@ -93,8 +93,8 @@ export class BorrowedRegion {
   }
 
   release(app: string): void {
-    const left = (this.#holders.get(app) ?? 0) - 1;
-    if (left > 0) return void this.#holders.set(app, left);
+    const remainingHolders = (this.#holders.get(app) ?? 0) - 1;
+    if (remainingHolders > 0) return void this.#holders.set(app, remainingHolders);
     this.#holders.delete(app);
     this.#link?.mirror.drop(app);
     if (this.#statuses.delete(app)) this.#notify(app);
@@ -111,18 +111,19 @@ export class BorrowedRegion {
   replacementFor(app: string, ownPart: RegionPart | undefined): Borrowed | undefined {
     const link = this.#link;
     const status = this.#statuses.get(app);
-    const held = link?.mirror.get(app);
-    if (link === undefined || held?.part === undefined || status === undefined) return undefined;
+    const entry = link?.mirror.get(app);
+    if (link === undefined || entry?.part === undefined || status === undefined) return undefined;
     const { clock, own, rules } = this.#options;
     const nowMs = clock.monotonicMs();
-    const { age_ms: lateMs } = held.part;
-    const relayed = lateMs === undefined ? held.part : { ...held.part, age_ms: Math.ceil(lateMs + nowMs - held.atMs) };
+    const { age_ms: lateMs } = entry.part;
+    const relayed =
+      lateMs === undefined ? entry.part : { ...entry.part, age_ms: Math.ceil(lateMs + nowMs - entry.atMs) };
     const hasWritten = (id: string): boolean => own.hasWritten?.(app, id) === true;
     const part = this.#isExcluded ? relayed : amended(relayed, { worker: own.worker, rules, own: ownPart, hasWritten });
     const keptMs = status === "kept" ? this.#ageMs(app, nowMs) : 0;
     // A part that was amended from the worker's replica is as stale as that replica.
     const staleMs = Math.max(keptMs, part === relayed ? 0 : this.#staleMs);
-    return { part, staleMs, ageMs: regionAgeOf(link.mirror, held, own.name) };
+    return { part, staleMs, ageMs: regionAgeOf(link.mirror, entry, own.name) };
   }
 
   close(): void {
@@ -203,13 +204,13 @@ export class BorrowedRegion {
     const { clock, viewConfig, own } = this.#options;
     const link = this.#link;
     const nowMs = clock.monotonicMs();
-    const held = link?.mirror.get(app);
-    if (link === undefined || held === undefined) return undefined;
-    if (held.part === undefined) {
-      const isComing = this.isAwaited(app) && link.isAwaited(held) && nowMs < held.atMs + viewConfig.firstReplyMs;
+    const entry = link?.mirror.get(app);
+    if (link === undefined || entry === undefined) return undefined;
+    if (entry.part === undefined) {
+      const isComing = this.isAwaited(app) && link.isAwaited(entry) && nowMs < entry.atMs + viewConfig.firstReplyMs;
       return isComing ? "awaited" : undefined;
     }
-    if (link.isCurrent && link.whyStale(held, nowMs) === undefined) return "live";
+    if (link.isCurrent && link.whyStale(entry, nowMs) === undefined) return "live";
     // Behind a network partition, the replica still receives this side's changes, so it soon becomes the better source.
     // A replica that cannot be written never does.
     const keepMs = own.isFrozen?.() === true ? Infinity : viewConfig.borrowedKeepMs;
@@ -221,8 +222,8 @@ export class BorrowedRegion {
 
   #ageMs(app: string, nowMs: number): number {
     const link = this.#link;
-    const held = link?.mirror.get(app);
-    return link && held ? Math.max(link.mirror.ageMs(held, nowMs), link.staleness.msAt(nowMs)) : Infinity;
+    const entry = link?.mirror.get(app);
+    return link && entry ? Math.max(link.mirror.ageMs(entry, nowMs), link.staleness.msAt(nowMs)) : Infinity;
   }
 
   #notify(app: string): void {

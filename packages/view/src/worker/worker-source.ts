@@ -168,9 +168,9 @@ export class WorkerSource implements ViewSource {
   /** Whether the app's cached state is still usable, but could not be fetched again because no router is responding. */
   isLastKnown(app: string): boolean {
     const { clock, linkConfig, keepMs } = this.#options;
-    const held = this.link.mirror.get(app);
-    if (held?.part === undefined || (held.part.regions.length === 0 && held.part.names === undefined)) return false;
-    const ageMs = this.link.mirror.ageMs(held, clock.monotonicMs());
+    const entry = this.link.mirror.get(app);
+    if (entry?.part === undefined || (entry.part.regions.length === 0 && entry.part.names === undefined)) return false;
+    const ageMs = this.link.mirror.ageMs(entry, clock.monotonicMs());
     return ageMs > linkConfig.failAfterMs && ageMs <= keepMs;
   }
 
@@ -192,22 +192,30 @@ export class WorkerSource implements ViewSource {
 
   compose(app: string, need: Need): Composed {
     const { clock, own } = this.#options;
-    const held = need === "own" ? undefined : this.link.mirror.get(app);
+    const entry = need === "own" ? undefined : this.link.mirror.get(app);
     const nowMs = clock.monotonicMs();
-    const others = need === "own" ? NO_OTHERS : this.#otherRegions(held, need, nowMs);
+    const others = need === "own" ? NO_OTHERS : this.#otherRegions(entry, need, nowMs);
     const { here, failure, isPending = false, liveAge } = this.own(app, need);
     const hearsRouter = others.liveAge !== undefined;
     const lostAtMs = hearsRouter ? this.#lostAtMs : Infinity;
-    const verdict = this.ownContact(hearsRouter);
-    const reported = nearestFirst([...(here ? [{ ...here, ...verdict }] : []), ...others.regions], own.name, (it) =>
-      this.regions.get(it),
+    const contactFields = this.ownContact(hearsRouter);
+    const reported = nearestFirst(
+      [...(here ? [{ ...here, ...contactFields }] : []), ...others.regions],
+      own.name,
+      (it) => this.regions.get(it),
     );
     // Without a router, a missing region does not prove that a moved machine is gone, so its copied row stays listed.
     const regions = hearsRouter ? reported : reported.map(withTrustedCopies);
     const missing = [...(failure === undefined ? [] : [{ region: own.name, reason: failure }]), ...others.missing];
     const complete = others.isWhole === true && missing.length === 0 && regions.every(isWhole);
-    const empty = complete ? "absent" : "unknown";
-    const placement = { app, result: regions.length > 0 ? "found" : empty, complete, regions, missing } as const;
+    const resultIfEmpty = complete ? "absent" : "unknown";
+    const placement = {
+      app,
+      result: regions.length > 0 ? "found" : resultIfEmpty,
+      complete,
+      regions,
+      missing,
+    } as const;
     // An app that runs only in this region does not age with the link to the router.
     const dependsOnRouter = others.regions.length > 0 || regions.length === 0;
     const liveAges = [dependsOnRouter ? others.liveAge : undefined, liveAge].filter((it) => it !== undefined);
@@ -219,7 +227,7 @@ export class WorkerSource implements ViewSource {
       isPending: isPending || others.isPending === true,
       hasPartialMap: others.isWhole !== true,
       expectsNoOtherRegion: others.expectsNoOtherRegion,
-      names: joinSpellings(own.spellingsOf(app), held?.part?.names),
+      names: joinSpellings(own.spellingsOf(app), entry?.part?.names),
       expiresAtMs: Math.min(others.expiresAtMs, ownUntilMs),
       ageMs: ageAt(regions, nowMs, liveAges),
     };
@@ -245,43 +253,44 @@ export class WorkerSource implements ViewSource {
     this.borrowed.close();
   }
 
-  #otherRegions(held: Readonly<MirrorEntry<FleetPart>> | undefined, need: Need, nowMs: number): OtherRegions {
+  #otherRegions(entry: Readonly<MirrorEntry<FleetPart>> | undefined, need: Need, nowMs: number): OtherRegions {
     const { keepMs, own, routers, viewConfig } = this.#options;
     const { mirror } = this.link;
-    const without = (reason: string): OtherRegions => ({
+    const allMissing = (reason: string): OtherRegions => ({
       regions: [],
       missing: [{ region: ALL_OTHERS, reason }],
       expiresAtMs: Infinity,
     });
     if (own.isWholeFleet?.() === true) return NO_OTHERS;
-    if (held === undefined || routers().length === 0)
-      return { ...without(this.whyNoRouter), expectsNoOtherRegion: routers().length === 0 };
+    if (entry === undefined || routers().length === 0)
+      return { ...allMissing(this.whyNoRouter), expectsNoOtherRegion: routers().length === 0 };
     // Undefined while a router is sending the app's changes.
-    const reason = this.link.whyStale(held, nowMs);
+    const reason = this.link.whyStale(entry, nowMs);
     // Wait a limited time for the app's initial state, or for whole rows if only some columns have arrived. A deadline
     // of `-Infinity` means that there is nothing to wait for.
     const rowsUntilMs =
-      need === "rows" && reason === undefined ? rowsAwaitedUntilMs(held, 2 * viewConfig.firstReplyMs) : -Infinity;
-    if (held.part === undefined || nowMs < rowsUntilMs) {
-      const untilMs = this.link.isAwaited(held) ? held.atMs + 2 * viewConfig.firstReplyMs : rowsUntilMs;
-      const isPending = nowMs < untilMs;
+      need === "rows" && reason === undefined ? rowsAwaitedUntilMs(entry, 2 * viewConfig.firstReplyMs) : -Infinity;
+    if (entry.part === undefined || nowMs < rowsUntilMs) {
+      const waitUntilMs = this.link.isAwaited(entry) ? entry.atMs + 2 * viewConfig.firstReplyMs : rowsUntilMs;
+      const isPending = nowMs < waitUntilMs;
       return {
-        ...without(reason ?? "no router has answered yet"),
+        ...allMissing(reason ?? "no router has answered yet"),
         isPending,
-        expiresAtMs: isPending ? untilMs : Infinity,
+        expiresAtMs: isPending ? waitUntilMs : Infinity,
       };
     }
-    const silentMs = reason === undefined ? 0 : mirror.ageMs(held, nowMs);
-    if (reason !== undefined && silentMs > keepMs) return without(reason);
+    const silentMs = reason === undefined ? 0 : mirror.ageMs(entry, nowMs);
+    if (reason !== undefined && silentMs > keepMs) return allMissing(reason);
     let expiresAtMs = reason === undefined ? Infinity : nowMs + keepMs - silentMs + 1;
     // Bring each region's age up to date. A region that was carried over from an earlier router is dropped at its
     // `ageMaxMs`. A region whose source is `index` has no rows, so it is never marked as shortened or kept.
-    const regions = held.part.regions.flatMap(
+    const regions = entry.part.regions.flatMap(
       ({ ageMaxMs = Infinity, shortened, ...reported }: KeptRegion): PlacedRegion[] => {
-        const lacksColumns = need === "rows" && (shortened ?? held.part?.short) === true && reported.source !== "index";
+        const lacksColumns =
+          need === "rows" && (shortened ?? entry.part?.short) === true && reported.source !== "index";
         const region = aged<PlacedRegion>(
           lacksColumns ? { ...reported, shortened: true } : reported,
-          nowMs - held.atMs,
+          nowMs - entry.atMs,
         );
         if (region.ageMs > ageMaxMs) return [];
         expiresAtMs = Math.min(expiresAtMs, nowMs + ageMaxMs - region.ageMs + 1);
@@ -291,9 +300,10 @@ export class WorkerSource implements ViewSource {
       },
     );
     // `blind` means that the router's map is incomplete.
-    const { missing, blind } = held.part;
-    if (reason !== undefined) return { ...without(reason), regions, expiresAtMs, expectsNoOtherRegion: blind !== true };
-    return { regions, missing, isWhole: blind !== true, expiresAtMs, liveAge: fleetAgeOf(mirror, held) };
+    const { missing, blind } = entry.part;
+    if (reason !== undefined)
+      return { ...allMissing(reason), regions, expiresAtMs, expectsNoOtherRegion: blind !== true };
+    return { regions, missing, isWhole: blind !== true, expiresAtMs, liveAge: fleetAgeOf(mirror, entry) };
   }
 
   #notifyAll(): void {

@@ -20,16 +20,16 @@ export function adminConnections(agent: CorrosionAgent): (socket: Socket) => voi
 
 async function* answers(agent: CorrosionAgent, pieces: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   const { commandBytesMax } = agent.limits;
-  let rest = Buffer.alloc(0);
+  let unparsed = Buffer.alloc(0);
   for await (const piece of pieces) {
-    rest = Buffer.concat([rest, piece]);
-    while (rest.length >= LENGTH_BYTES) {
-      const end = LENGTH_BYTES + rest.readUInt32BE();
+    unparsed = Buffer.concat([unparsed, piece]);
+    while (unparsed.length >= LENGTH_BYTES) {
+      const end = LENGTH_BYTES + unparsed.readUInt32BE();
       if (end > commandBytesMax)
         return yield framed(failure(`a command has at most ${commandBytesMax} bytes, after four with its length`));
-      if (rest.length < end) break;
-      yield Buffer.concat((await answerTo(agent, rest.toString("utf8", LENGTH_BYTES, end))).map(framed));
-      rest = rest.subarray(end);
+      if (unparsed.length < end) break;
+      yield Buffer.concat((await answerTo(agent, unparsed.toString("utf8", LENGTH_BYTES, end))).map(framed));
+      unparsed = unparsed.subarray(end);
     }
   }
 }

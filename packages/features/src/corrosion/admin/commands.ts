@@ -100,9 +100,12 @@ function rejoin(agent: CorrosionAgent): unknown[] {
  * Reports the highest version from each origin (Corrosion's "actor") in `heads`, and the missing versions in `need`.
  */
 function syncState(agent: CorrosionAgent): unknown[] {
-  const held = [...agent.holdings()].map(([origin, holding]) => ({ actor: asUuid(shortId(origin)), ...holding }));
-  const heads = held.filter(({ head }) => head > 0).map(({ actor, head }) => [actor, head] as const);
-  const need = held
+  const actorHoldings = [...agent.holdings()].map(([origin, holding]) => ({
+    actor: asUuid(shortId(origin)),
+    ...holding,
+  }));
+  const heads = actorHoldings.filter(({ head }) => head > 0).map(({ actor, head }) => [actor, head] as const);
+  const need = actorHoldings
     .filter(({ gaps }) => !gaps.isEmpty)
     .map(({ actor, gaps }) => [actor, gaps.spans.map(([start, end]) => ({ start, end }))] as const);
   const state = {

@@ -42,8 +42,8 @@ function syntaxProblem(text: string, message: string): string {
   if (position === undefined) return message;
   const lines = text.slice(0, Number(position) + 1).split("\n");
   const kinds = { array: "a list", object: "an object", string: "a string" };
-  const open = Object.entries(kinds).find(([word]) => what.toLowerCase().includes(word))?.[1] ?? "a value";
-  const problem = Number(position) >= text.length ? `EOF while parsing ${open}` : what;
+  const unfinishedValue = Object.entries(kinds).find(([word]) => what.toLowerCase().includes(word))?.[1] ?? "a value";
+  const problem = Number(position) >= text.length ? `EOF while parsing ${unfinishedValue}` : what;
   return `${problem} at line ${lines.length} column ${lines.at(-1)?.length}`;
 }
 
@@ -62,14 +62,14 @@ export function statementsOf(body: unknown): Statement[] {
 export function statementOf(body: unknown): Statement {
   if (typeof body === "string") return { sql: body, params: [] };
   const pair = isObject(body) ? [body["query"], body["params"] ?? body["named_params"] ?? []] : body;
-  const [sql, given] = Array.isArray(pair) && pair.length === 2 ? (pair as unknown[]) : [];
+  const [sql, rawParams] = Array.isArray(pair) && pair.length === 2 ? (pair as unknown[]) : [];
   if (typeof sql !== "string") throw invalidStatementError();
   const { parametersMax } = defaultApiLimits;
-  if (Array.isArray(given) && given.length > parametersMax)
+  if (Array.isArray(rawParams) && rawParams.length > parametersMax)
     throw shapeError(`a statement has at most ${parametersMax} parameters`);
-  if (Array.isArray(given)) return { sql, params: given.map(valueOf) };
-  if (!isObject(given)) throw invalidStatementError();
-  const named = Object.entries(given).map(([name, value]) => [name.replace(/^[:@$]/, ""), valueOf(value)] as const);
+  if (Array.isArray(rawParams)) return { sql, params: rawParams.map(valueOf) };
+  if (!isObject(rawParams)) throw invalidStatementError();
+  const named = Object.entries(rawParams).map(([name, value]) => [name.replace(/^[:@$]/, ""), valueOf(value)] as const);
   return { sql, params: Object.fromEntries(named) };
 }
 

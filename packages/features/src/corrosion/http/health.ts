@@ -10,8 +10,8 @@ import type { Exchange } from "./exchange.js";
 
 export function health(agent: CorrosionAgent, exchange: Exchange): void {
   const limit = (name: string): number | undefined => exchange.number(name, /^-?\d*\.?\d+(e-?\d+)?$/);
-  const asked = exchange.number("failure_status") ?? 503;
-  const failureStatus = asked >= 200 && asked <= 599 ? asked : 503;
+  const requestedStatus = exchange.number("failure_status") ?? 503;
+  const failureStatus = requestedStatus >= 200 && requestedStatus <= 599 ? requestedStatus : 503;
   const { problems, lagP99, unapplied } = agent.health();
   if (problems.length > 0) return exchange.answer(failureStatus, JSON.stringify({ error: problems.join("; ") }));
   const gaps = [...agent.holdings().values()].reduce((sum, holding) => sum + holding.gaps.size, 0);

@@ -34,8 +34,8 @@ export function requestListener(
     ["/v1/health", ["GET", "read", (exchange) => health(agent, exchange)]],
   ]);
   const serve = async (exchange: Exchange): Promise<void> => {
-    const [, start = "", name] = /^(\/v1\/\w+)(?:\/([^/]+))?$/.exec(exchange.path) ?? [];
-    const pattern = name === undefined ? start : `${start}/:name`;
+    const [, basePath = "", name] = /^(\/v1\/\w+)(?:\/([^/]+))?$/.exec(exchange.path) ?? [];
+    const pattern = name === undefined ? basePath : `${basePath}/:name`;
     const route = routes.get(pattern);
     if (route === undefined) throw new Refusal(404, "", {});
     const [method, right, handle] = route;

@@ -15,7 +15,7 @@ import { type Exchange, JSON_TYPE, jsonRefusal, Refusal } from "./exchange.js";
 import { fullErrorText, readRefusal, transactionProblem } from "./wording.js";
 
 export async function transact(agent: CorrosionAgent, exchange: Exchange, body: unknown): Promise<void> {
-  const seconds = stopwatch(agent);
+  const elapsedSeconds = stopwatch(agent);
   const answer = (status: number, results: string, time = "0.0", version: number | null = null): void => {
     const actor = shortId(agent.origin());
     exchange.answer(status, `{"results":[${results}],"time":${time},"version":${version},"actor_id":"${actor}"}`);
@@ -23,12 +23,12 @@ export async function transact(agent: CorrosionAgent, exchange: Exchange, body: 
   const statements = statementsOf(body);
   if (statements.length === 0) return answer(400, '{"error":"at least 1 statement is required"}');
   try {
-    let outcome = await agent.write(statements, askerOf(exchange));
+    let outcome = await agent.write(statements, requesterOf(exchange));
     // If SQLite rejected a double-quoted string, retry with single quotes. The failed transaction changed nothing.
     if (!outcome.ok && isAboutQuotes(outcome.error))
-      outcome = await agent.write(await requoted(agent, exchange, statements), askerOf(exchange));
+      outcome = await agent.write(await requoted(agent, exchange, statements), requesterOf(exchange));
     if (!outcome.ok) throw outcome.error;
-    const time = seconds();
+    const time = elapsedSeconds();
     const results = outcome.rowsAffected.map((rows) => `{"rows_affected":${rows},"time":${time}}`);
     answer(200, results.join(), time, outcome.change?.version);
   } catch (thrown) {
@@ -38,20 +38,22 @@ export async function transact(agent: CorrosionAgent, exchange: Exchange, body: 
 }
 
 export async function query(agent: CorrosionAgent, exchange: Exchange, body: unknown): Promise<void> {
-  const seconds = stopwatch(agent);
+  const elapsedSeconds = stopwatch(agent);
   const statement = statementOf(body);
   const { queryMs, queryMaxMs } = agent.limits;
   // `timeout` is in seconds. A value of 0 asks for no limit, and gets the longest timeout allowed.
-  const askedMs = (exchange.number("timeout") ?? queryMs / 1000) * 1000;
-  const deadlineMs = askedMs === 0 ? queryMaxMs : Math.min(askedMs, queryMaxMs);
-  const { columns, batches } = await agent.query(statement, deadlineMs, askerOf(exchange)).catch((thrown: unknown) => {
-    throw readRefusal(thrown, statement, "statement is not readonly");
-  });
+  const requestedMs = (exchange.number("timeout") ?? queryMs / 1000) * 1000;
+  const deadlineMs = requestedMs === 0 ? queryMaxMs : Math.min(requestedMs, queryMaxMs);
+  const { columns, batches } = await agent
+    .query(statement, deadlineMs, requesterOf(exchange))
+    .catch((thrown: unknown) => {
+      throw readRefusal(thrown, statement, "statement is not readonly");
+    });
   try {
     exchange.begin({});
     await exchange.write(`${JSON.stringify({ columns })}\n`);
     for await (const lines of batches) await exchange.write(lines);
-    exchange.response.end(`{"eoq":{"time":${seconds()}}}\n`);
+    exchange.response.end(`{"eoq":{"time":${elapsedSeconds()}}}\n`);
   } catch (thrown) {
     // Status 200 has already been sent, so the error becomes the stream's last line.
     await batches.return();
@@ -94,16 +96,19 @@ export async function resubscribe(agent: CorrosionAgent, exchange: Exchange, giv
 }
 
 export async function tableStats(agent: CorrosionAgent, exchange: Exchange, body: unknown): Promise<void> {
-  const asked = [...new Set(tablesOf(body))];
-  const known = new Set(agent.tables());
+  const requestedTables = [...new Set(tablesOf(body))];
+  const existingTables = new Set(agent.tables());
   let total = 0;
-  for (const table of asked.filter((name) => known.has(name))) {
+  for (const table of requestedTables.filter((name) => existingTables.has(name))) {
     const [count] = await firstCells(agent, exchange, { sql: `SELECT count(*) FROM ${quoteName(table)}`, params: [] });
     total += Number(count);
   }
   exchange.answer(
     200,
-    JSON.stringify({ total_row_count: total, invalid_tables: asked.filter((name) => !known.has(name)) }),
+    JSON.stringify({
+      total_row_count: total,
+      invalid_tables: requestedTables.filter((name) => !existingTables.has(name)),
+    }),
   );
 }
 
@@ -178,8 +183,8 @@ async function requoted(
 ): Promise<Statement[]> {
   const texts = [...new Set(statements.map(({ sql }) => sql).filter((sql) => sql.includes('"')))];
   // `REQUOTE` names a SQL function of the query process. The query returns one row per text, in the same order.
-  const asking = { sql: `SELECT ${REQUOTE}(value) FROM json_each(?)`, params: [JSON.stringify(texts)] };
-  const answers = texts.length === 0 ? [] : await firstCells(agent, exchange, asking);
+  const requoteQuery = { sql: `SELECT ${REQUOTE}(value) FROM json_each(?)`, params: [JSON.stringify(texts)] };
+  const answers = texts.length === 0 ? [] : await firstCells(agent, exchange, requoteQuery);
   const byText = new Map(answers.map((sql, i) => [texts[i], String(sql)]));
   return statements.map(({ sql, params }) => ({ sql: byText.get(sql) ?? sql, params }));
 }
@@ -187,14 +192,14 @@ async function requoted(
 /** Runs a query, and returns the first column of every row. */
 async function firstCells(agent: CorrosionAgent, exchange: Exchange, statement: Statement): Promise<unknown[]> {
   const cells: unknown[] = [];
-  for await (const lines of (await agent.query(statement, agent.limits.queryMs, askerOf(exchange))).batches) {
+  for await (const lines of (await agent.query(statement, agent.limits.queryMs, requesterOf(exchange))).batches) {
     for (const line of lines.trimEnd().split("\n"))
       cells.push((JSON.parse(line) as { row: [number, unknown[]] }).row[1][0]);
   }
   return cells;
 }
 
-function askerOf({ lease: { share, mayReadSecrets, caller, from }, disconnected }: Exchange): Requester {
+function requesterOf({ lease: { share, mayReadSecrets, caller, from }, disconnected }: Exchange): Requester {
   return { share, mayReadSecrets, caller, from, signal: disconnected };
 }
 

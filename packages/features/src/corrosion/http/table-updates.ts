@@ -13,7 +13,7 @@ export class TableUpdates {
   readonly #agent: CorrosionAgent;
   /** For each table, the open response streams and the functions that unregister them. */
   readonly #clients = new Map<string, Map<Response, () => void>>();
-  #count = 0;
+  #streamCount = 0;
 
   constructor(agent: CorrosionAgent) {
     this.#agent = agent;
@@ -22,7 +22,7 @@ export class TableUpdates {
   follow(exchange: Exchange, table: string): void {
     const { updateClientsMax, keepAliveMs } = this.#agent.limits;
     if (!this.#agent.tables().includes(table)) throw jsonRefusal(400, `table not found in schema: ${table}`);
-    if (this.#count >= updateClientsMax) throw overloaded();
+    if (this.#streamCount >= updateClientsMax) throw overloaded();
     exchange.begin({ "corro-query-id": asUuid(shortId(this.#agent.origin() + table)) });
     const { response, disconnected } = exchange;
     const clients = this.#clients.get(table) ?? new Map<Response, () => void>();
@@ -30,10 +30,10 @@ export class TableUpdates {
     const forget = (): void => {
       if (!clients.delete(response)) return;
       clearInterval(keepAlive);
-      this.#count--;
+      this.#streamCount--;
       if (clients.size === 0) this.#clients.delete(table);
     };
-    this.#count++;
+    this.#streamCount++;
     this.#clients.set(table, clients.set(response, forget));
     disconnected.addEventListener("abort", forget);
   }

@@ -19,8 +19,8 @@ const CLIENT_ERROR_CODES: readonly AppError["code"][] = [
 ];
 
 export function fullErrorText(thrown: unknown): string {
-  const { message: whole, hint, code } = asAppError(thrown);
-  const message = shortened(whole);
+  const { message: fullMessage, hint, code } = asAppError(thrown);
+  const message = shortened(fullMessage);
   if (code === "sql-error") return message;
   return `${message} (${code})${hint === undefined ? "" : `. ${hint}`}`;
 }
@@ -30,9 +30,9 @@ export function transactionProblem(
   statements: readonly Statement[],
 ): { status: number; error: string } {
   const error = asAppError(thrown);
-  const words = rusqliteMessage(error, statements);
-  if (words !== undefined)
-    return { status: 500, error: `rusqlite: ${shortened(words)} (actor_id: None, version: None)` };
+  const rusqliteText = rusqliteMessage(error, statements);
+  if (rusqliteText !== undefined)
+    return { status: 500, error: `rusqlite: ${shortened(rusqliteText)} (actor_id: None, version: None)` };
   return { status: TRANSIENT_CODES.includes(error.code) ? 503 : 500, error: fullErrorText(error) };
 }
 

@@ -55,11 +55,11 @@ export const corrosionDialect = {
     db.exec(BOOKKEEPING);
   },
 
-  start(db: Database, given: string, params: Statement["params"]): { columns: string[]; rows: Iterator<unknown> } {
-    assertReadStatement(given);
-    if (given.includes(REQUOTE))
+  start(db: Database, clientSql: string, params: Statement["params"]): { columns: string[]; rows: Iterator<unknown> } {
+    assertReadStatement(clientSql);
+    if (clientSql.includes(REQUOTE))
       schemaSql = String(db.prepare("SELECT value FROM _patina_meta WHERE key = 'schema'").pluck().get());
-    const sql = withSingleQuotes(db, given);
+    const sql = withSingleQuotes(db, clientSql);
     const statement = db.prepare(sql).raw().safeIntegers();
     return {
       columns: statement.columns().map(({ name }) => name),

@@ -21,23 +21,23 @@ export function isAboutQuotes(thrown: unknown): boolean {
 export function withSingleQuotes(db: Database, sql: string): string {
   if (!sql.includes('"')) return sql;
   // A quoted word next to a dot or before a parenthesis is always a name, as in `"t"."c"` or `"f"(x)`.
-  const quoted = tokenize(sql).filter(({ text }, i, all) => {
+  const candidates = tokenize(sql).filter(({ text }, i, all) => {
     return text.startsWith('"') && all[i - 1]?.text !== "." && ![".", "("].includes(all[i + 1]?.text ?? "");
   });
   const strings = new Set<Token>();
   const rewritten = (): string => {
     let text = "";
-    let at = 0;
-    for (const token of quoted.filter((it) => strings.has(it))) {
-      text += `${sql.slice(at, token.start)} '${token.value.replaceAll("'", "''")}'`;
-      at = token.end;
+    let copiedUpTo = 0;
+    for (const token of candidates.filter((it) => strings.has(it))) {
+      text += `${sql.slice(copiedUpTo, token.start)} '${token.value.replaceAll("'", "''")}'`;
+      copiedUpTo = token.end;
     }
-    return text + sql.slice(at);
+    return text + sql.slice(copiedUpTo);
   };
   // First turn every occurrence of each unknown column name into a string.
   const ambiguous: Token[] = [];
   for (let name = unknownName(db, sql); name !== undefined; name = unknownName(db, rewritten())) {
-    const places = quoted.filter((token) => token.value === name && !strings.has(token));
+    const places = candidates.filter((token) => token.value === name && !strings.has(token));
     if (places.length === 0) break; // The unknown name comes from a view, not from this statement.
     for (const token of places) strings.add(token);
     if (places.length > 1) ambiguous.push(...places);

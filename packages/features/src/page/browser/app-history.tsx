@@ -37,8 +37,8 @@ export function AppHistory({ app }: { app: string }): JSX.Element {
   const end = data.find((line) => "end" in line)?.end;
   const barMs = (seconds * 1000) / BARS;
   const barOf = (ms: number): number => Math.max(0, Math.min(BARS - 1, BARS - Math.ceil((Date.now() - ms) / barMs)));
-  const places = changes.map(({ at }) => barOf(Date.parse(at)));
-  const bars = Array.from({ length: BARS }, (_, bar) => places.filter((place) => place === bar).length);
+  const barIndexes = changes.map(({ at }) => barOf(Date.parse(at)));
+  const bars = Array.from({ length: BARS }, (_, bar) => barIndexes.filter((barIndex) => barIndex === bar).length);
   const choose = (step: number): void => setAtMs(step >= BARS ? undefined : Date.now() - (BARS - step) * barMs);
   const spans = SPANS.map((span) => (
     <button aria-pressed={span[0] === name} onClick={() => setSpan(span)}>

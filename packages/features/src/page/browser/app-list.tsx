@@ -23,9 +23,9 @@ export function AppList({ text, fleet }: { text: string; fleet: FleetOverview })
   const address = useAddress();
   const health = address.searchParams.get("health");
   // The cursors of the pages visited so far, so that "Previous" can go back.
-  const [starts, setStarts] = useState<readonly string[]>([]);
-  useEffect(() => setStarts([]), [text, health]);
-  const query = new URLSearchParams({ limit: String(APPS_PER_PAGE), after: starts.at(-1) ?? "", contains: text });
+  const [cursors, setCursors] = useState<readonly string[]>([]);
+  useEffect(() => setCursors([]), [text, health]);
+  const query = new URLSearchParams({ limit: String(APPS_PER_PAGE), after: cursors.at(-1) ?? "", contains: text });
   if (health !== null) query.set("health", health);
   const everyMs = text !== "" && fleet.apps > LARGE_APPS ? EVERY_MS.large : EVERY_MS.usual;
   const { data, error } = usePolled<AppHealthPage>(`/v1/overview/apps?${query}`, everyMs);
@@ -43,10 +43,10 @@ export function AppList({ text, fleet }: { text: string; fleet: FleetOverview })
           {name}
         </button>
       ))}
-      <button disabled={starts.length === 0} onClick={() => setStarts(starts.slice(0, -1))}>
+      <button disabled={cursors.length === 0} onClick={() => setCursors(cursors.slice(0, -1))}>
         Previous
       </button>
-      <button disabled={!data?.next} onClick={() => setStarts([...starts, data?.next ?? ""])}>
+      <button disabled={!data?.next} onClick={() => setCursors([...cursors, data?.next ?? ""])}>
         Next
       </button>
     </>

@@ -26,11 +26,11 @@ export function AppShares(props: {
 }): JSX.Element | null {
   const { app, callers, unreachable } = props;
   const [chosen, choose] = useState<string>();
-  const near = chosen ?? callers[0];
-  const { data } = usePolled<Shares>(near && pathOf(app, near), EVERY_MS);
+  const selectedRegion = chosen ?? callers[0];
+  const { data } = usePolled<Shares>(selectedRegion && pathOf(app, selectedRegion), EVERY_MS);
   if (data === undefined || data.regions.length === 0) return null;
   // Keep one example machine for each combination of region and weight.
-  const weights = [...new Map(data.machines.map((it) => [`${it.region} ${it.weight}`, it])).values()];
+  const examplesByWeight = [...new Map(data.machines.map((it) => [`${it.region} ${it.weight}`, it])).values()];
   return (
     <Panel title="Traffic split" aside="select a region for details">
       <Table
@@ -39,7 +39,7 @@ export function AppShares(props: {
         rows={callers}
         first={CALLERS_FIRST}
         cells={(caller) => [
-          <button aria-pressed={caller === near} onClick={() => choose(caller)}>
+          <button aria-pressed={caller === selectedRegion} onClick={() => choose(caller)}>
             {caller}
           </button>,
           <Destinations app={app} caller={caller} />,
@@ -47,7 +47,7 @@ export function AppShares(props: {
       />
       <Table
         label="Shares by region"
-        head={["Region", "Healthy", `Share from ${near}`, "Reason"]}
+        head={["Region", "Healthy", `Share from ${selectedRegion}`, "Reason"]}
         rows={data.regions}
         cells={({ region, passing, counted, share, why }) => [
           region,
@@ -56,11 +56,11 @@ export function AppShares(props: {
           <span class="reason">{why}</span>,
         ]}
       />
-      {weights.some(({ weight }) => weight !== 1) && (
+      {examplesByWeight.some(({ weight }) => weight !== 1) && (
         <Table
           label="Shares by weight"
           head={["Region", "Weight", "Share of each machine", "Example"]}
-          rows={weights}
+          rows={examplesByWeight}
           cells={({ region, weight, share, id }) => [region, String(weight), percent(share), id]}
         />
       )}

@@ -96,30 +96,32 @@ function AppHeadline(props: {
   const serving = regions.flatMap((it) =>
     it.class === "standby" || unhealthy.some(({ region }) => region === it.region) ? [] : it.region,
   );
-  const listed = (names: readonly string[]): string =>
+  const regionListText = (names: readonly string[]): string =>
     names.length > 4 ? count(names.length, "region") : new Intl.ListFormat("en-GB").format(names.toSorted());
   const isEmpty = result === "absent" || serving.length === 0 || endpoints?.length === 0;
   const titles = {
-    found: isEmpty ? `${app} has no endpoints` : `${app} runs in ${listed(serving)}`,
+    found: isEmpty ? `${app} has no endpoints` : `${app} runs in ${regionListText(serving)}`,
     absent: `${app} has no machines in any region`,
     unknown: `The state of ${app} is unknown`,
   };
-  const out = machines.filter(({ tone }) => tone === "bad");
-  const reasons = [...new Set(out.flatMap(({ why }) => why ?? []))];
+  const unavailable = machines.filter(({ tone }) => tone === "bad");
+  const reasons = [...new Set(unavailable.flatMap(({ why }) => why ?? []))];
   const isDown = judged?.health === "down";
   const isUnhealthy = isDown || unhealthy.length > 0;
-  const where = isDown ? "" : ` in ${listed(unhealthy.map(({ region }) => region))}, and runs in ${listed(serving)}`;
-  const usual = isEmpty || missing.length + out.length > 0 ? "warn" : "good";
+  const where = isDown
+    ? ""
+    : ` in ${regionListText(unhealthy.map(({ region }) => region))}, and runs in ${regionListText(serving)}`;
+  const toneUnlessUnhealthy = isEmpty || missing.length + unavailable.length > 0 ? "warn" : "good";
   return (
     <Headline
-      tone={isUnhealthy ? APP_TONES[isDown ? "down" : "degraded"] : usual}
+      tone={isUnhealthy ? APP_TONES[isDown ? "down" : "degraded"] : toneUnlessUnhealthy}
       title={isUnhealthy ? `${app} is down${where}` : titles[result]}
     >
       {unhealthy.map(({ region, cause }) => `In ${region}, ${causeText(cause)}. `)}
       {endpoints !== undefined &&
         `Proxies get ${count(endpoints.length, "endpoint")}${isDown && endpoints.length > 0 ? " that may still be running" : ""}. `}
-      {out.length > 0 &&
-        `${count(out.length, "machine")} ${out.length === 1 ? "is" : "are"} unavailable${unhealthy.length > 0 ? "" : ` (${reasons.join("; ").replaceAll(/\bits\b/g, "the")})`}. `}
+      {unavailable.length > 0 &&
+        `${count(unavailable.length, "machine")} ${unavailable.length === 1 ? "is" : "are"} unavailable${unhealthy.length > 0 ? "" : ` (${reasons.join("; ").replaceAll(/\bits\b/g, "the")})`}. `}
       {machines.length > 0 && machines.every(({ tone }) => tone === "idle") && "None of its machines is started. "}
       {missing.length > 0 && `No answer from ${missing.map(({ region }) => region).join(", ")}. `}
       {(isUnhealthy || isEmpty) && (
@@ -185,8 +187,8 @@ function statusIn(
     : { tone: "bad", word: "down" };
 }
 
-function machinesIn(of: Region): Machine[] {
-  const { region, instances, hosts = {}, source } = of;
+function machinesIn(placed: Region): Machine[] {
+  const { region, instances, hosts = {}, source } = placed;
   return instances.map((row): Machine => {
     const text = (column: string): string =>
       typeof row[column] === "string" ? row[column] : (JSON.stringify(row[column]) ?? "");
@@ -195,10 +197,10 @@ function machinesIn(of: Region): Machine[] {
     const word = text("state") || "started";
     if (word !== "started") {
       // A machine that its registrar has stopped after a failed check is unhealthy. Any other stopped machine is idle.
-      const why = failedCheck(text("id"), of.out, row);
+      const why = failedCheck(text("id"), placed.out, row);
       return { cells, tone: isFailing(why) ? "bad" : "idle", word, why };
     }
-    const reason = reasonFor(of, row);
+    const reason = reasonFor(placed, row);
     if (reason !== undefined) return { cells, tone: "bad", word: reason.replace("-", " "), why: REASON_TEXTS[reason] };
     return source === "region" ? { cells, tone: "good", word } : { cells, tone: "warn", word: "last seen started" };
   });

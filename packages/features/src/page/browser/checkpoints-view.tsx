@@ -51,16 +51,18 @@ export function CheckpointsView({
   }
   const chosen = picked ?? newest;
   const fault = backupFault(overview);
-  const proved = points.findLast(({ isProved }) => isProved);
+  const lastTested = points.findLast(({ isProved }) => isProved);
   return (
     <>
       <Headline
-        tone={fault?.tone ?? (proved && !isDown ? "good" : "idle")}
+        tone={fault?.tone ?? (lastTested && !isDown ? "good" : "idle")}
         title={`${region} has ${count(total, "checkpoint")}`}
       >
         <b>{fault?.text ?? backupText(overview)}</b> The newest was taken {ago(nowMs - newest.atMs)}, the oldest{" "}
         {ago(nowMs - oldest.atMs)}.{" "}
-        {proved ? `The full copy of ${clock(proved.atMs)} has passed a test restore.` : "No test restore has run yet."}{" "}
+        {lastTested
+          ? `The full copy of ${clock(lastTested.atMs)} has passed a test restore.`
+          : "No test restore has run yet."}{" "}
         {polled.error?.text}
       </Headline>
       <Panel title="Choose a time" aside="tall: full copy · ✓ restore tested">
@@ -106,21 +108,21 @@ function Timeline(props: {
   const { points, chosen, nowMs, pick } = props;
   // The axis covers at least 90 seconds, and leaves a margin before the oldest checkpoint.
   const spanMs = Math.max(90_000, (nowMs - (points[0] ?? chosen).atMs) * 1.3);
-  const at = (age: number): { left: string } => ({
+  const positionOf = (age: number): { left: string } => ({
     left: `${100 - (100 * Math.log1p(Math.max(0, age) / 5000)) / Math.log1p(spanMs / 5000)}%`,
   });
   return (
     <div class="timeline" aria-hidden="true">
       {AXIS_LABELS.filter(([, ms]) => ms < spanMs).map(([name, ms]) => (
-        <span style={at(ms)}>{name}</span>
+        <span style={positionOf(ms)}>{name}</span>
       ))}
-      <span style={at(0)}>now</span>
+      <span style={positionOf(0)}>now</span>
       {points.map((point) => (
         <i
           class={[point.isBase && "base", point.isProved && "proved", point === chosen && "chosen"]
             .filter(Boolean)
             .join(" ")}
-          style={at(nowMs - point.atMs)}
+          style={positionOf(nowMs - point.atMs)}
           title={clock(point.atMs)}
           onClick={() => pick(point)}
         />
@@ -142,7 +144,7 @@ function Preview(
   const preview = polled.isCurrent ? polled.data : undefined;
   // `beyond` counts each table's rows that were written after the checkpoint, and is null if the region is down.
   // Patina's internal tables are left out of the sum.
-  const undone =
+  const undoneRows =
     preview?.beyond &&
     Object.entries(preview.beyond).reduce((sum, [table, rows]) => sum + (table.startsWith("_patina") ? 0 : rows), 0);
   const command = isDown
@@ -154,7 +156,7 @@ function Preview(
         kind="figures"
         facts={[
           ["Goes back", duration(ageMs)],
-          ["Undoes", typeof undone === "number" ? count(undone, "row") : "unknown"],
+          ["Undoes", typeof undoneRows === "number" ? count(undoneRows, "row") : "unknown"],
           ["Each worker fetches", preview ? size(preview.storedBytes) : "unknown"],
           ["Test restore took", lastDrill ? `${(lastDrill.tookMs / 1000).toFixed(1)} s` : "unknown"],
         ]}

@@ -26,10 +26,10 @@ export function usePolled<T>(path: string | undefined, everyMs: number): Polled<
   const [state, setState] = useState<Polled<T> & { readonly path?: string }>({});
   useEffect(() => {
     if (path === undefined) return undefined;
-    let isOver = false;
+    let isCancelled = false;
     const poll = async (): Promise<void> => {
       const next = document.hidden ? undefined : await fetchOnce<T>(path);
-      if (isOver) return;
+      if (isCancelled) return;
       if (next !== undefined) {
         setState((before) => {
           const keepsLastData = next.error !== undefined && before.path === path;
@@ -41,7 +41,7 @@ export function usePolled<T>(path: string | undefined, everyMs: number): Polled<
     };
     let timer = setTimeout(() => void poll(), state.path === undefined ? 0 : SETTLE_MS);
     return () => {
-      isOver = true;
+      isCancelled = true;
       clearTimeout(timer);
     };
   }, [path, everyMs]);

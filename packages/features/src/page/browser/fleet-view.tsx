@@ -28,14 +28,14 @@ export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boole
   const unchecked = uncheckedText(fleet.hurt?.emptied?.unchecked ?? []);
   const sum = (valueOf: (region: RegionOverview) => number): number =>
     regions.reduce((total, region) => total + valueOf(region), 0);
-  const healthy = sum((region) => Number(regionStatusOf(region).tone === "good"));
-  const running = sum(({ report, failure }) => (failure === null ? (report?.workers.alive ?? 0) : 0));
+  const healthyRegions = sum((region) => Number(regionStatusOf(region).tone === "good"));
+  const runningWorkers = sum(({ report, failure }) => (failure === null ? (report?.workers.alive ?? 0) : 0));
   const figures: Fact[] = [
-    ["Regions healthy", <Share part={healthy} whole={regions.length} />],
+    ["Regions healthy", <Share part={healthyRegions} whole={regions.length} />],
     [
       "Workers running",
       <Share
-        part={running}
+        part={runningWorkers}
         whole={sum(({ report }) => workerCount(report))}
         isOpen={regions.some(({ report }) => report === null)}
       />,
@@ -55,10 +55,10 @@ export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boole
         </Headline>
       ) : findings.length > 0 ? (
         <Verdict findings={findings} />
-      ) : healthy === regions.length && healthy > 0 ? (
+      ) : healthyRegions === regions.length && healthyRegions > 0 ? (
         <Headline tone="good" title="Everything is healthy">
-          All {count(running, "worker")} in {count(healthy, "region")} are running, no app is down or degraded, and no
-          agent has a warning.{unchecked && ` ${unchecked}.`}
+          All {count(runningWorkers, "worker")} in {count(healthyRegions, "region")} are running, no app is down or
+          degraded, and no agent has a warning.{unchecked && ` ${unchecked}.`}
         </Headline>
       ) : (
         <Headline tone="idle" title="Waiting for the regions" />
@@ -87,7 +87,7 @@ export function regionFacts({ apps, heardAgeMs, report, failure, standalone }: R
   const isLive = failure === null;
   // Words the age of the newest checkpoint (`ageMs`) or test restore (`provedAgeMs`). The report's own age is added,
   // because the region measured these ages when it made the report.
-  const since = (which: "ageMs" | "provedAgeMs"): string => {
+  const ageText = (which: "ageMs" | "provedAgeMs"): string => {
     if (report === null) return "unknown";
     const ageMs = report.checkpoints?.[which];
     if (ageMs === undefined) return "off";
@@ -95,20 +95,24 @@ export function regionFacts({ apps, heardAgeMs, report, failure, standalone }: R
   };
   const { ageMs = null, waitingMs } = report?.checkpoints ?? {};
   const backup = (): string | JSX.Element => {
-    if (ageMs === null) return since("ageMs");
+    if (ageMs === null) return ageText("ageMs");
     if (isLive && waitingMs !== undefined) return backlogText(waitingMs);
-    return <small>last known: {since("ageMs")}</small>;
+    return <small>last known: {ageText("ageMs")}</small>;
   };
-  const running = report && <Share part={report.workers.alive ?? 0} whole={workerCount(report)} />;
+  const runningWorkers = report && <Share part={report.workers.alive ?? 0} whole={workerCount(report)} />;
   return [
     [
       "Workers running",
-      isLive ? (running ?? "unknown") : <small>{running === null ? "unknown" : <>last known: {running}</>}</small>,
+      isLive ? (
+        (runningWorkers ?? "unknown")
+      ) : (
+        <small>{runningWorkers === null ? "unknown" : <>last known: {runningWorkers}</>}</small>
+      ),
     ],
     ["Apps", isLive ? number(apps) : <small>last known: {number(apps)}</small>],
     ...(standalone ? [] : [["Heartbeat", ago(heardAgeMs)] satisfies Fact]),
     ["Backup", backup()],
-    ["Restore tested", since("provedAgeMs")],
+    ["Restore tested", ageText("provedAgeMs")],
   ];
 }
 

@@ -107,12 +107,12 @@ function View(props: {
   if (kind === "timeline") return <TimelineView since={query.get("since")} />;
   if (kind !== "") return <Headline tone="idle" title="Page not found" />;
   if (text === "" && health === null) return <FleetView fleet={fleet} isOld={isOld} />;
-  let filtered = "Unhealthy apps";
-  if (health === "down") filtered = "Apps that are down";
-  if (health === "emptied") filtered = "Apps that recently lost their last endpoint";
+  let filterTitle = "Unhealthy apps";
+  if (health === "down") filterTitle = "Apps that are down";
+  if (health === "emptied") filterTitle = "Apps that recently lost their last endpoint";
   return (
     <>
-      <Headline tone="idle" title={text === "" ? filtered : `Search results for “${text}”`} />
+      <Headline tone="idle" title={text === "" ? filterTitle : `Search results for “${text}”`} />
       <AppList text={text} fleet={fleet} />
       {text !== "" && <FoundWorkerList text={text} />}
     </>

@@ -15,7 +15,7 @@ import { Badge, Bars, Facts, Headline, Panel, Table, Tiles, Waiting } from "./pa
 import { regionFindings, WORKER_STATES } from "./tones.js";
 import { Verdict } from "./verdict.js";
 
-const SECONDS = 120;
+const CHART_SECONDS = 120;
 const BY_NAME = new Intl.Collator("en", { numeric: true });
 const WORST_FIRST = Object.keys(WORKER_STATES);
 
@@ -26,7 +26,7 @@ export function RegionView({ region }: { region: string }): JSX.Element {
   const findings = regionFindings(polled.data);
   // The number of changed rows in each recent second, oldest first.
   const changes = report?.changes ?? [];
-  const most = Math.max(0, ...changes);
+  const peakPerSecond = Math.max(0, ...changes);
   return (
     <>
       {findings.length > 0 ? (
@@ -51,8 +51,8 @@ export function RegionView({ region }: { region: string }): JSX.Element {
       {failure === null ? (
         <Panel title="Changed rows" aside={report && `the region answers in ${report.tookMs} ms`}>
           <Bars
-            label={most === 0 ? `none for ${changes.length} s` : `up to ${number(most)} per second`}
-            bars={[...Array<number>(SECONDS - changes.length).fill(0), ...changes]}
+            label={peakPerSecond === 0 ? `none for ${changes.length} s` : `up to ${number(peakPerSecond)} per second`}
+            bars={[...Array<number>(CHART_SECONDS - changes.length).fill(0), ...changes]}
             from="2 min ago"
           />
         </Panel>

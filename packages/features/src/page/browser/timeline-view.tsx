@@ -85,12 +85,12 @@ export function TimelineView(props: { since: string | null }): JSX.Element {
 
 /** Shortens each long run of app entries, replacing the excess entries with their count. */
 function folded(entries: readonly TimelineEntry[]): (TimelineEntry | number)[] {
-  let run = 0;
+  let runLength = 0;
   return entries.flatMap((entry, at): (TimelineEntry | number)[] => {
-    run = entry.kind === "app" ? run + 1 : 0;
-    if (run <= APPS_IN_A_ROW_MAX) return [entry];
+    runLength = entry.kind === "app" ? runLength + 1 : 0;
+    if (runLength <= APPS_IN_A_ROW_MAX) return [entry];
     // An excess entry is dropped, except that the last of a run becomes the count.
-    return entries[at + 1]?.kind === "app" ? [] : [run - APPS_IN_A_ROW_MAX];
+    return entries[at + 1]?.kind === "app" ? [] : [runLength - APPS_IN_A_ROW_MAX];
   });
 }
 
@@ -109,10 +109,10 @@ function cellsOf(entry: TimelineEntry): (JSX.Element | string)[] {
     outcome !== undefined && outcome !== "done" ? OUTCOME_TONES[outcome] : "idle";
   if (action === "down") tone = "bad";
   if (action === "return") tone = "good";
-  let region: string | undefined;
-  if (kind === "region" && names?.length === 1) region = names[0];
-  if (kind === "worker") region = cluster;
-  const address = kind === "app" ? appPath(subject) : region && regionPath(region);
+  let linkedRegion: string | undefined;
+  if (kind === "region" && names?.length === 1) linkedRegion = names[0];
+  if (kind === "worker") linkedRegion = cluster;
+  const address = kind === "app" ? appPath(subject) : linkedRegion && regionPath(linkedRegion);
   // A caller with a certificate is identified by a `patina:` URI, of which only the last part is shown.
   const who = by && `by ${by.replace(/^patina:.*\//, "")}${user === undefined ? "" : ` (${user})`}`;
   return [

@@ -19,13 +19,13 @@ export function Verdict(props: {
   children?: ComponentChildren;
 }): JSX.Element {
   const { findings, here, children } = props;
-  const apps = findings.filter(({ subject }) => subject === APPS);
+  const appFindings = findings.filter(({ subject }) => subject === APPS);
   const causes = findings.filter(({ subject }) => subject !== APPS);
-  const hasUnhealthyApps = apps.some(({ severity }) => severity !== "note");
+  const hasUnhealthyApps = appFindings.some(({ severity }) => severity !== "note");
   // An app may have been scaled to zero on purpose, so that note must not take the headline from a fault.
-  const isCauseFirst = apps.length === 0 || (!hasUnhealthyApps && causes[0]?.severity !== "note");
-  const heads = isCauseFirst ? [...causes.slice(0, 1), ...apps] : apps;
-  const others = causes.filter((it) => !heads.includes(it));
+  const isCauseFirst = appFindings.length === 0 || (!hasUnhealthyApps && causes[0]?.severity !== "note");
+  const headlineFindings = isCauseFirst ? [...causes.slice(0, 1), ...appFindings] : appFindings;
+  const others = causes.filter((it) => !headlineFindings.includes(it));
   const worst = SEVERITIES.find((severity) => findings.some((it) => it.severity === severity)) ?? "note";
   const linkOf = (finding: Finding): JSX.Element | undefined => {
     const [address, name] = linkTargetOf(finding) ?? [];
@@ -37,8 +37,8 @@ export function Verdict(props: {
   };
   return (
     <>
-      <Headline tone={TONES[worst]} title={heads[0]?.title ?? ""}>
-        {heads.map((it, at) => (
+      <Headline tone={TONES[worst]} title={headlineFindings[0]?.title ?? ""}>
+        {headlineFindings.map((it, at) => (
           <span class="line">
             {at > 0 && <b>{it.title}: </b>}
             <Advice of={it}>

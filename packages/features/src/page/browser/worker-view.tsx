@@ -28,11 +28,11 @@ export function WorkerView({ region, worker }: { region: RegionOverview; worker:
   const [host] = hosts;
   // The findings have two sources: the region's report of unreachable or stopped hosts with this name, and what the
   // worker's own agent reports.
-  const absent = facts.agents.filter(
+  const absentHosts = facts.agents.filter(
     ({ name, state }) => workerOf(name) === worker && (state === "silent" || state === "stopped"),
   );
-  const own = { name: worker, state: reasons.length > 0 ? "unready" : "running", reasons, reported } as const;
-  const findings = judgeFleet({ clusters: [{ cluster: region.region, agents: [...absent, own] }] });
+  const workerFacts = { name: worker, state: reasons.length > 0 ? "unready" : "running", reasons, reported } as const;
+  const findings = judgeFleet({ clusters: [{ cluster: region.region, agents: [...absentHosts, workerFacts] }] });
   const passing = machines.filter(({ standing }) => standing === "passing").length;
   const expected = machines.filter(({ standing }) => standing !== "idle").length;
   return (

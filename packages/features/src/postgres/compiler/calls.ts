@@ -31,7 +31,7 @@ export function compileCall(call: Call, scope: Scope): Typed {
     call.name,
     call.args.map((arg) => compile(arg, scope)),
   );
-  const result = compileSpecialCall(call, args, scope) ?? bySignature(call, args);
+  const result = compileSpecialCall(call, args, scope) ?? compileBySignature(call, args);
   const hasClauses =
     call.isDistinct === true || (call.order ?? []).length > 0 || (call.filter ?? call.over) !== undefined;
   if (result.aggregated === undefined) {
@@ -61,9 +61,9 @@ export function compileCall(call: Call, scope: Scope): Typed {
   // Integers and intervals add up without rounding, so SQLite can safely subtract the rows that leave a frame.
   const isExact = /^(sum|avg)$/.test(call.name) && args.every((arg) => ["int8", "interval"].includes(typeOf(arg)));
   const over = CANNOT_UNDO.test(call.name) && !isExact ? withRecomputedFrames(call.over, scope) : call.over;
-  const written = (sqls: readonly string[]): string =>
+  const sqlWithArguments = (sqls: readonly string[]): string =>
     typed.sql.replace("(#)", () => clauses({ ...call, over }, sqls, scope));
-  return { ...typed, sql: written(aggregated), ...looseAggregate(call, args, written) };
+  return { ...typed, sql: sqlWithArguments(aggregated), ...looseAggregate(call, args, sqlWithArguments) };
 }
 
 /**
@@ -73,11 +73,11 @@ export function compileCall(call: Call, scope: Scope): Typed {
 function looseAggregate(
   { name }: Call,
   [first]: readonly Typed[],
-  written: (sqls: string[]) => string,
+  sqlWithArguments: (sqls: string[]) => string,
 ): Partial<Typed> {
   if (first?.loose === "number" && /^(sum|min|max)$/.test(name)) return { loose: "number" };
   if (first?.loose !== "member" || !/^(min|max)$/.test(name)) return {};
-  return { loose: "member", native: written([coerce(first, "any").sql]) };
+  return { loose: "member", native: sqlWithArguments([coerce(first, "any").sql]) };
 }
 
 /** Adds a no-op EXCLUDE clause to a moving frame, which makes SQLite compute every frame from scratch. */
@@ -140,12 +140,12 @@ function compileFormat(format: Typed, values: readonly Typed[]): Typed {
  */
 function compileLagOrLead(name: string, value: Typed, count: Typed, fallback: Typed | undefined): CompiledCall {
   const offset = coerce(count, "int8").sql;
-  const isPlain = /^\d+$/.test(offset);
+  const isUnsignedLiteral = /^\d+$/.test(offset);
   const aggregated: string[] = [];
   const result = oneOf(fallback === undefined ? [value] : [value, fallback], ([sql = "", otherwise]) => {
-    aggregated.push(sql, isPlain || name === "lead" ? offset : `-(${offset})`);
-    if (otherwise !== undefined) aggregated.push(isPlain ? otherwise : nullWith(offset, otherwise));
-    return `${isPlain ? name : "lead"}(#)`;
+    aggregated.push(sql, isUnsignedLiteral || name === "lead" ? offset : `-(${offset})`);
+    if (otherwise !== undefined) aggregated.push(isUnsignedLiteral ? otherwise : nullWith(offset, otherwise));
+    return `${isUnsignedLiteral ? name : "lead"}(#)`;
   });
   return { ...result, aggregated };
 }
@@ -163,7 +163,7 @@ function outputTextSql(value: Typed): string {
 }
 
 /** Converts a call's arguments to the types of the signature that fits them, and fills in that signature's SQL. */
-function bySignature(call: Call, given: readonly Typed[]): CompiledCall {
+function compileBySignature(call: Call, given: readonly Typed[]): CompiledCall {
   const { takes, result, sql } = signatureFor(call.name, given.map(typeOf));
   const args = given.map((arg, i) => {
     const type = takes[i] ?? takes.at(-1) ?? "*";
@@ -172,11 +172,11 @@ function bySignature(call: Call, given: readonly Typed[]): CompiledCall {
   });
   const sqls = args.map((arg) => arg.sql);
   const [first] = given.map(withDefaultType);
-  const isSame = result === "same";
+  const hasTypeOfFirst = result === "same";
   const shape = {
-    type: isSame ? (first?.type ?? "text") : result,
-    scale: isSame ? first?.scale : scaleOfCall(call),
-    isElapsed: isSame && first?.isElapsed,
+    type: hasTypeOfFirst ? (first?.type ?? "text") : result,
+    scale: hasTypeOfFirst ? first?.scale : scaleOfCall(call),
+    isElapsed: hasTypeOfFirst && first?.isElapsed,
   };
   if (sql.includes("(#)")) return { ...shape, sql, aggregated: sqls };
   // `$1` stands for the first argument, and `$*` for all arguments.

@@ -19,12 +19,12 @@ function ownName(node: Expression): string | undefined {
   if (node.kind === "cast" || node.kind === "collate" || node.kind === "subscript") return ownName(node.operand);
   if (node.kind === "case") return node.otherwise && ownName(node.otherwise);
   if (node.kind === "exists") return "exists";
-  return node.kind === "subquery" ? firstName(node.query) : undefined;
+  return node.kind === "subquery" ? firstColumnName(node.query) : undefined;
 }
 
-function firstName(body: Body): string | undefined {
+function firstColumnName(body: Body): string | undefined {
   if (body.kind === "values") return "column1";
-  if (body.kind !== "select") return firstName(body.kind === "set" ? body.left : body.body);
+  if (body.kind !== "select") return firstColumnName(body.kind === "set" ? body.left : body.body);
   const [item] = body.items;
   return item?.kind === "value" ? (item.alias ?? columnNameOf(item.value)) : undefined;
 }

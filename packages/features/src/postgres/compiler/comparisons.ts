@@ -61,9 +61,9 @@ export function compileIs(left: Expression, right: Expression, scope: Scope): Ty
 
 export function compileBetween({ operand, low, high }: Extract<Expression, { kind: "between" }>, scope: Scope): Typed {
   const rows = [operand, low, high].map((node) => rowOf(node, scope));
-  const isOfInstants = [low, high].every((end) => end.kind === "string" && INSTANT.test(end.text));
+  const hasTimestampBounds = [low, high].every((end) => end.kind === "string" && INSTANT.test(end.text));
   const types = typesFor(rows).map((type) =>
-    isOfInstants && (type === "text" || type === "any") ? "timestamptz" : type,
+    hasTimestampBounds && (type === "text" || type === "any") ? "timestamptz" : type,
   );
   const [value = "", from, to] = rows.map((row) => rowSql(row, types));
   return bool(`${requireStable(value, "before BETWEEN")} BETWEEN ${from} AND ${to}`);

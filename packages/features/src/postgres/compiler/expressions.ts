@@ -116,8 +116,8 @@ function column({ table, name }: Node<"column">, scope: Scope): Typed {
 function prefix(operator: string, value: Typed): Typed {
   if (operator === "not") return bool(`NOT ${condition(value)}`);
   const given = typeOf(value);
-  const signed: SqlType = isNumber(given) || given === "interval" ? given : "float8";
-  const { sql, type, scale } = coerce(asNumber(value), operator === "~" ? "int8" : signed);
+  const typeAfterSign: SqlType = isNumber(given) || given === "interval" ? given : "float8";
+  const { sql, type, scale } = coerce(asNumber(value), operator === "~" ? "int8" : typeAfterSign);
   return { sql: `(${operator}${sql})`, type, scale, loose: asNumber(value).loose };
 }
 

@@ -93,16 +93,16 @@ function scaleAfter(operator: string, left: number | undefined, right: number | 
 
 function timeArithmetic(operator: string, left: Typed, right: Typed): Typed {
   const [leftType, rightType] = [typeOf(left), typeOf(right)];
-  const isSum = operator === "+" || operator === "-";
+  const isAdditive = operator === "+" || operator === "-";
   // Swap commutative operands, so that the cases below find the time, or else the interval, on the left.
   if (operator === "+" && isTime(rightType) && !isTime(leftType)) return timeArithmetic(operator, right, left);
   if (operator === "*" && leftType !== "interval" && rightType === "interval")
     return timeArithmetic(operator, right, left);
-  if (leftType === "date" && rightType === "int8" && isSum) {
+  if (leftType === "date" && rightType === "int8" && isAdditive) {
     return { sql: `date(${left.sql}, (${operator}${right.sql}) || ' days')`, type: "date" };
   }
   // An untyped operand is read as an interval after `+`, but as another time after `-`.
-  if (isTime(leftType) && isSum && (rightType === "interval" || (rightType === "unknown" && operator === "+"))) {
+  if (isTime(leftType) && isAdditive && (rightType === "interval" || (rightType === "unknown" && operator === "+"))) {
     return shiftedBy(left, 0, `${operator}${coerce(right, "interval").sql}`);
   }
   // The difference of two dates is a number of days. For other times it is an interval, held as microseconds.
@@ -115,9 +115,9 @@ function timeArithmetic(operator: string, left: Typed, right: Typed): Typed {
   }
   if (isTime(leftType) || isTime(rightType) || operator === "%") throw noSuchOperator(operator, left, right);
   // What remains is an interval plus or minus another, or an interval multiplied or divided by a number.
-  const [first, second] = [coerce(left, "interval").sql, coerce(right, isSum ? "interval" : "float8").sql];
+  const [first, second] = [coerce(left, "interval").sql, coerce(right, isAdditive ? "interval" : "float8").sql];
   const args = `'${operator}', ${first}, ${second}`;
-  const sql = isSum ? `patina_integer(${args})` : `patina_cast(patina_float(${args}), 'float8', 'int8', -1)`;
+  const sql = isAdditive ? `patina_integer(${args})` : `patina_cast(patina_float(${args}), 'float8', 'int8', -1)`;
   return { sql, type: "interval" };
 }
 

@@ -49,13 +49,14 @@ export function compileQuery(query: Query, outer: Scope): Relation {
     });
     const { body, order } = query;
     const relation = body.kind === "select" ? compileSelect(body, order, scope) : sorted(query, scope);
-    const head = definitions.length === 0 ? "" : `WITH RECURSIVE ${definitions.join()} `;
-    const page = limitClauseOf(query, scope);
+    const withClause = definitions.length === 0 ? "" : `WITH RECURSIVE ${definitions.join()} `;
+    const limitClause = limitClauseOf(query, scope);
     return {
       columns: relation.columns,
       // `fenced` keeps SQLite from duplicating random values by adding a LIMIT, so it is skipped if there already is
       // one.
-      sql: (types) => head + (page === "" ? fenced(relation.sql(types)) : relation.sql(types) + page),
+      sql: (types) =>
+        withClause + (limitClause === "" ? fenced(relation.sql(types)) : relation.sql(types) + limitClause),
     };
   });
 }
@@ -116,18 +117,18 @@ function sorted({ body, order }: Query, scope: Scope): Relation {
 
 function compileBody(body: Body, scope: Scope): Relation {
   if (body.kind === "select") return compileSelect(body, [], scope);
-  if (body.kind === "query") return enclosed(compileQuery(body, scope));
+  if (body.kind === "query") return asSubquery(compileQuery(body, scope));
   if (body.kind === "values") return compileValues(body.rows, scope);
   const [left, right] = deeper(scope, () => [compileBody(body.left, scope), compileBody(body.right, scope)] as const);
   // SQLite evaluates set operations from left to right, so an INTERSECT on the right needs its own subquery.
-  const second = body.right.kind === "set" ? enclosed(right) : right;
+  const second = body.right.kind === "set" ? asSubquery(right) : right;
   return {
     columns: commonColumns([left.columns, right.columns]),
     sql: (types) => `${left.sql(types)} ${body.operator} ${second.sql(types)}`,
   };
 }
 
-function enclosed(relation: Relation): Relation {
+function asSubquery(relation: Relation): Relation {
   return { columns: relation.columns, sql: (types) => `SELECT * FROM (${relation.sql(types)})` };
 }
 

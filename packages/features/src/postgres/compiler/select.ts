@@ -21,9 +21,9 @@ const COLUMNS_MAX = 2000;
 type Output = Typed & Column;
 
 export function compileSelect(select: Select, order: readonly Sort[], outer: Scope): Relation {
-  const empty: Scope = { ...outer, outer, fields: [], items: [], windows: select.windows };
-  const from = compileFrom(select.from, empty);
-  const scope = { ...empty, fields: from.fields };
+  const scopeBeforeFrom: Scope = { ...outer, outer, fields: [], items: [], windows: select.windows };
+  const from = compileFrom(select.from, scopeBeforeFrom);
+  const scope = { ...scopeBeforeFrom, fields: from.fields };
   const columns: Output[] = [];
   for (const item of select.items) {
     if (columns.push(...outputsOf(item, scope)) > COLUMNS_MAX) throw tooComplex(`has more than ${COLUMNS_MAX} columns`);
@@ -67,9 +67,9 @@ function outputsOf(item: Item, scope: Scope): Output[] {
 }
 
 function clausesOf(select: Select, order: readonly Sort[], columns: readonly Output[], scope: Scope): string {
-  const key = (node: Expression): string => String(resultPositionOf(node, columns) ?? keySql(compile(node, scope)));
+  const sortKey = (node: Expression): string => String(resultPositionOf(node, columns) ?? keySql(compile(node, scope)));
   // In GROUP BY, a name prefers an input column. In ORDER BY, it prefers a result column.
-  const group = (node: Expression): string => {
+  const groupKey = (node: Expression): string => {
     const isField = node.kind === "column" && fieldIn(scope.fields, node.table, node.name) !== undefined;
     const place = isField ? undefined : resultPositionOf(node, columns.map(jsonAsText));
     if (place === undefined) return requireStable(keySql(jsonAsText(compile(node, scope))), "in GROUP BY");
@@ -83,10 +83,10 @@ function clausesOf(select: Select, order: readonly Sort[], columns: readonly Out
     node === undefined ? [] : [condition(compile(node, { ...scope, isFilter }))];
   const clauses = {
     WHERE: test(select.where, true),
-    "GROUP BY": select.groups.map(group),
+    "GROUP BY": select.groups.map(groupKey),
     HAVING: test(select.having),
     WINDOW: select.windows.map(({ name, window }) => `${quoteName(name)} AS ${windowSql(window, scope)}`),
-    "ORDER BY": order.map(({ by, direction }) => key(by) + direction),
+    "ORDER BY": order.map(({ by, direction }) => sortKey(by) + direction),
   };
   return Object.entries(clauses)
     .map(([keyword, parts]) => (parts.length === 0 ? "" : ` ${keyword} ${parts.join()}`))

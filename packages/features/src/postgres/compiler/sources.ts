@@ -35,8 +35,8 @@ function compileSource(source: Source, scope: Scope): From {
       return aliased({ sql: `(${sql})`, columns }, source.alias, scope);
     }
     const { schema = "", name, alias } = source;
-    const named = schema === "" ? scope.named.get(foldName(name)) : undefined;
-    if (named !== undefined) return aliased(named, alias, scope);
+    const withQuery = schema === "" ? scope.named.get(foldName(name)) : undefined;
+    if (withQuery !== undefined) return aliased(withQuery, alias, scope);
     const isKnown = ["", "public", "pg_catalog", "information_schema", "main"].includes(schema);
     // SQLite has no such schemas, so `information_schema.tables` is a view called `information_schema_tables`.
     const table = isKnown
@@ -110,10 +110,10 @@ function compileJoin({ side, on, using, ...sources }: Join, scope: Scope): From 
     const preserved = side === "right" ? other : one;
     return { table: undefined, name: one.name, value: side === "full" ? either : preserved.value };
   });
-  const used = new Set(pairs.flat());
+  const pairedFields = new Set(pairs.flat());
   const fields = [
     ...merged,
-    ...[...left.fields, ...right.fields].map((it) => (used.has(it) ? { ...it, isMerged: true } : it)),
+    ...[...left.fields, ...right.fields].map((it) => (pairedFields.has(it) ? { ...it, isMerged: true } : it)),
   ];
   const tests = pairs.map((pair) => {
     const type = commonType(

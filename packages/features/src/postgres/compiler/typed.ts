@@ -157,12 +157,12 @@ function isLooseChoice(values: readonly Omit<Typed, "sql">[]): boolean {
 
 /** Returns the type information for a result that may be any one of these values. */
 export function commonShape(values: readonly Omit<Typed, "sql">[]): Omit<Typed, "sql"> {
-  const given = values.filter(({ literal }) => literal !== null);
-  const scales = new Set(given.map(scaleOf));
+  const nonNullValues = values.filter(({ literal }) => literal !== null);
+  const scales = new Set(nonNullValues.map(scaleOf));
   const scale = scales.size === 1 ? [...scales][0] : undefined;
   const type = commonType(values);
-  const loose = type === "text" && given.every((it) => it.loose === "member") ? "member" : undefined;
-  return { type, loose, scale, isElapsed: given.every(({ isElapsed }) => isElapsed === true) };
+  const loose = type === "text" && nonNullValues.every((it) => it.loose === "member") ? "member" : undefined;
+  return { type, loose, scale, isElapsed: nonNullValues.every(({ isElapsed }) => isElapsed === true) };
 }
 
 /** Converts the values to one type, and makes an expression that yields one of them. */

@@ -71,16 +71,16 @@ const EMPTY_CATALOG = /^pg_catalog \. pg_(policy|statistic_ext|publication|inher
  */
 export function readsEmptyCatalog(sql: string): boolean {
   if (!/pg_catalog/i.test(sql)) return false;
-  const last = ["", "", ""];
+  const lastThreeTokens = ["", "", ""];
   let depth = 0;
   let isEmpty = false;
   for (const { kind, value } of tokensOf(sql)) {
     if (kind === "word" && (value === "left" || value === "count")) return false;
     if (kind === "symbol") depth += Number(value === "(") - Number(value === ")");
-    last.shift();
-    last.push(value);
+    lastThreeTokens.shift();
+    lastThreeTokens.push(value);
     // A catalog inside parentheses does not count, because an empty subquery need not make the whole result empty.
-    isEmpty ||= depth === 0 && EMPTY_CATALOG.test(last.join(" "));
+    isEmpty ||= depth === 0 && EMPTY_CATALOG.test(lastThreeTokens.join(" "));
   }
   return isEmpty;
 }

@@ -157,14 +157,16 @@ const NULL_AWARE_FUNCTIONS: Functions<SqlValue> = {
 };
 
 export function addFunctions(db: Database): void {
-  const add = <Argument>(functions: Functions<Argument>, read: (value: SqlValue) => Argument): void => {
+  const add = <Argument>(functions: Functions<Argument>, convertArgument: (value: SqlValue) => Argument): void => {
     for (const [name, compute] of Object.entries(functions)) {
       db.function(
         `patina_${name}`,
         { deterministic: true, varargs: true, safeIntegers: true },
         (...values: SqlValue[]) => {
           const result =
-            functions !== NULL_AWARE_FUNCTIONS && values.includes(null) ? null : compute(...values.map(read));
+            functions !== NULL_AWARE_FUNCTIONS && values.includes(null)
+              ? null
+              : compute(...values.map(convertArgument));
           if (functions === NUMBER_FUNCTIONS && typeof result === "number" && !Number.isFinite(result)) {
             throw refusal("22003", `${name} has no result for ${values.join(" and ")}`, "Leave such values out.");
           }

@@ -45,22 +45,22 @@ export class Schema {
    * view needs another that is not loaded yet, that one is pushed, and the first is read again afterwards.
    */
   tableOf(name: string): Table | undefined {
-    const waiting = [name];
+    const stack = [name];
     const tried = new Set([name]);
-    for (let next = waiting.at(-1); next !== undefined && this.known(name) === undefined; next = waiting.at(-1)) {
-      const count = waiting.length;
-      const table = this.#read(next, (inner) => {
+    for (let next = stack.at(-1); next !== undefined && this.known(name) === undefined; next = stack.at(-1)) {
+      const depthBefore = stack.length;
+      const table = this.#read(next, (dependency) => {
         // Push at most one dependency per read, and never the same one twice, so that a cycle or a missing table cannot
         // loop for ever.
-        if (waiting.length === count && this.known(inner) === undefined && !tried.has(inner)) {
-          waiting.push(inner);
-          tried.add(inner);
+        if (stack.length === depthBefore && this.known(dependency) === undefined && !tried.has(dependency)) {
+          stack.push(dependency);
+          tried.add(dependency);
         }
-        return this.known(inner);
+        return this.known(dependency);
       });
-      if (waiting.length > count) continue;
+      if (stack.length > depthBefore) continue;
       if (table !== undefined) this.#tables.set(foldName(next), table);
-      waiting.pop();
+      stack.pop();
     }
     return this.known(name);
   }

@@ -74,9 +74,9 @@ export class Cursor {
 
   /** Consumes this sequence of keywords or symbols if it comes next, and says whether it did. */
   take(...words: readonly string[]): boolean {
-    const follow = words.every((word, i) => this.word(i) === word);
-    if (follow) this.#at += words.length;
-    return follow;
+    const isMatch = words.every((word, i) => this.word(i) === word);
+    if (isMatch) this.#at += words.length;
+    return isMatch;
   }
 
   takeOne<Word extends string>(...words: readonly Word[]): Word | undefined {

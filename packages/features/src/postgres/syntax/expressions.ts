@@ -253,7 +253,7 @@ export class ExpressionReader {
     const hasLiteral =
       this.#cursor.peek(1)?.kind === "string" ||
       (this.#cursor.word(1).startsWith("with") && this.#cursor.word(2) === "time");
-    return TYPE_OF_LITERAL.test(this.#cursor.word()) && hasLiteral ? this.#typedLiteral() : this.#named();
+    return TYPE_OF_LITERAL.test(this.#cursor.word()) && hasLiteral ? this.#typedLiteral() : this.#columnOrCall();
   }
 
   #parenthesized(): Expression {
@@ -273,7 +273,7 @@ export class ExpressionReader {
     return { kind: "cast", operand: { kind: "string", text }, type };
   }
 
-  #named(): Expression {
+  #columnOrCall(): Expression {
     // These keywords are reserved, but are also the names of functions.
     const isCall = /^(left|right|like|glob)$/.test(this.#cursor.word()) && this.#cursor.word(1) === "(";
     if (!isCall && !this.#cursor.isAtName()) throw this.#cursor.unexpected();

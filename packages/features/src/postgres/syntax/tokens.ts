@@ -28,8 +28,8 @@ export function* tokensOf(sql: string): Generator<Token, void> {
   let last: Token | undefined;
   for (let start = afterBlanks(sql, 0); start < sql.length; start = afterBlanks(sql, last.end)) {
     // Directly after a value, `[` starts a subscript. Anywhere else, it starts a quoted name as in SQLite.
-    const touches = last?.end === start && (last.kind !== "symbol" || ")]".includes(last.value));
-    const [kind, value, end] = scan(sql, start, touches || (last?.kind === "word" && last.value === "array"));
+    const followsValue = last?.end === start && (last.kind !== "symbol" || ")]".includes(last.value));
+    const [kind, value, end] = scan(sql, start, followsValue || (last?.kind === "word" && last.value === "array"));
     last = { kind, value, start, end };
     yield last;
   }
@@ -43,14 +43,14 @@ function matchAt(pattern: RegExp, sql: string, at: number): string {
 /** Skips whitespace and comments, and returns the position of the next token. */
 function afterBlanks(sql: string, start: number): number {
   let at = start;
-  for (let comments = 0; at < sql.length;) {
+  for (let commentDepth = 0; at < sql.length;) {
     const opens = sql.startsWith("/*", at);
-    if (opens || (comments > 0 && sql.startsWith("*/", at))) {
-      comments += opens ? 1 : -1;
+    if (opens || (commentDepth > 0 && sql.startsWith("*/", at))) {
+      commentDepth += opens ? 1 : -1;
       at += 2;
       continue;
     }
-    const length = comments > 0 ? 1 : matchAt(BLANK, sql, at).length;
+    const length = commentDepth > 0 ? 1 : matchAt(BLANK, sql, at).length;
     if (length === 0) break;
     at += length;
   }

@@ -86,8 +86,8 @@ export function decimalOf(value: Value): Decimal {
 }
 
 /** Returns the digits that express the same number with a lower exponent: 1.5 at the exponent -3 is 1500. */
-function digitsAt({ digits, exponent }: Decimal, lower: number): bigint {
-  return exponent === lower ? digits : digits * 10n ** BigInt(exponent - lower);
+function digitsAt({ digits, exponent }: Decimal, lowerExponent: number): bigint {
+  return exponent === lowerExponent ? digits : digits * 10n ** BigInt(exponent - lowerExponent);
 }
 
 function isSafe(digits: bigint): boolean {

@@ -82,9 +82,12 @@ function memberAt(json: string, path: string): string | null {
   const steps = [...path.slice(1).matchAll(PATH_STEP)];
   if (steps.map(([step]) => step).join("") !== path.slice(1))
     throw refusal("22023", `bad JSON path: ${path}`, "Write it like $.key[0].");
-  return steps.reduce<string | null>((member, [, quoted, bare, first, last]) => {
+  return steps.reduce<string | null>((member, [, quoted, bare, indexFromStart, indexFromEnd]) => {
     if (member === null || !/^\s*[[{]/.test(member)) return null;
-    return memberOf(member, quoted === undefined ? (bare ?? Number(first ?? last)) : String(parsedJson(quoted)));
+    return memberOf(
+      member,
+      quoted === undefined ? (bare ?? Number(indexFromStart ?? indexFromEnd)) : String(parsedJson(quoted)),
+    );
   }, json);
 }
 

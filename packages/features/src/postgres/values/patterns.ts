@@ -20,14 +20,14 @@ const CLASSES: ReadonlyMap<string, string> = new Map([
   ["[:word:]", WORD],
   ["\\w", WORD],
 ]);
-const [START, END] = [`(?<![${WORD}])(?=[${WORD}])`, `(?<=[${WORD}])(?![${WORD}])`];
+const [WORD_START, WORD_END] = [`(?<![${WORD}])(?=[${WORD}])`, `(?<=[${WORD}])(?![${WORD}])`];
 /** Translations that apply outside square brackets. */
 const OUTSIDE: ReadonlyMap<string, string> = new Map([
   ["\\w", `[${WORD}]`],
   ["\\W", `[^${WORD}]`],
-  ["\\m", START],
-  ["\\M", END],
-  ["\\y", `(?:${START}|${END})`],
+  ["\\m", WORD_START],
+  ["\\M", WORD_END],
+  ["\\y", `(?:${WORD_START}|${WORD_END})`],
   ["\\A", "^"],
   ["\\Z", "$"],
   ["]", "\\]"],
@@ -80,9 +80,9 @@ export function likePatternOf(pattern: string, escape: string): string {
   let result = "";
   let isEscaped = false;
   for (const character of pattern) {
-    const escapes: boolean = !isEscaped && character === escape;
-    if (!escapes) result += isEscaped || character === "\\" ? `\\${character}` : character;
-    isEscaped = escapes;
+    const startsEscape: boolean = !isEscaped && character === escape;
+    if (!startsEscape) result += isEscaped || character === "\\" ? `\\${character}` : character;
+    isEscaped = startsEscape;
   }
   // PostgreSQL fails or finds no match, depending on how far it gets in the text.
   if (isEscaped) throw unsupported("a LIKE pattern that ends in its escape character", "Write that character twice.");

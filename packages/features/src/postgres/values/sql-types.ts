@@ -71,8 +71,8 @@ export function typeNamed(name: string): Scalar | undefined {
 }
 
 export function typeWithOid(oid: number): SqlType | undefined {
-  const [, own, , type] = KNOWN.find(([, scalar, array]) => oid === scalar || oid === array) ?? [];
-  return type === undefined || own === oid ? type : `${type}[]`;
+  const [, scalarOid, , type] = KNOWN.find(([, scalar, array]) => oid === scalar || oid === array) ?? [];
+  return type === undefined || scalarOid === oid ? type : `${type}[]`;
 }
 
 /** Returns 0 for a type that PostgreSQL lacks, which leaves the choice to the client. */

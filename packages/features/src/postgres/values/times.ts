@@ -77,13 +77,13 @@ export function dayOf(time: string): Date {
  */
 export function addInterval(time: string, months: number, micros: bigint): string {
   const day = dayOf(time);
-  const before = day.getTime();
+  const originalDayMs = day.getTime();
   const dayOfMonth = day.getUTCDate();
   // Day 0 of the following month is the last day of the target month.
   day.setUTCMonth(day.getUTCMonth() + months + 1, 0);
   day.setUTCDate(Math.min(dayOfMonth, day.getUTCDate()));
   if (Number.isNaN(day.getTime())) throw unsupported("a time outside the years 1 to 9999", "Check the interval.");
-  return timeText(microsOf(time) + BigInt(day.getTime() - before) * 1000n + micros);
+  return timeText(microsOf(time) + BigInt(day.getTime() - originalDayMs) * 1000n + micros);
 }
 
 export function intervalOf(given: string): { months: number; micros: bigint } {
@@ -91,7 +91,7 @@ export function intervalOf(given: string): { months: number; micros: bigint } {
   const unreadable = (): Error => unsupported(`the interval "${given}"`, "Write it as '1 day 2 hours' or '02:30:00'.");
   let months = 0;
   let micros = 0;
-  let length = 0;
+  let parsedChars = 0;
   for (const [part, sign, hour, minute, second = 0, count, name = ""] of text.matchAll(INTERVAL_PART)) {
     // A clock time or a bare number has an empty unit name, which `UNITS` reads as seconds.
     const [, unitMonths, unitSeconds] = UNITS.find(([names]) => names.test(name)) ?? [];
@@ -99,9 +99,9 @@ export function intervalOf(given: string): { months: number; micros: bigint } {
     const units = count === undefined ? Number(hour) * 3600 + Number(minute) * 60 + Number(second) : Number(count);
     months += (sign === "-" ? -units : units) * unitMonths;
     micros += Math.round((sign === "-" ? -units : units) * unitSeconds * 1e6);
-    length += part.length;
+    parsedChars += part.length;
   }
-  if (length === 0 || length < text.length || !Number.isSafeInteger(months) || !Number.isSafeInteger(micros))
+  if (parsedChars === 0 || parsedChars < text.length || !Number.isSafeInteger(months) || !Number.isSafeInteger(micros))
     throw unreadable();
   return { months, micros: BigInt(micros) };
 }

@@ -51,22 +51,32 @@ interface Outline {
 
 export function commandsOf(sql: string): Command[] {
   const outlines: Outline[] = [];
-  let open: Outline | undefined;
+  let currentOutline: Outline | undefined;
   for (const token of tokensOf(sql)) {
     if (token.kind === "symbol" && token.value === ";") {
-      open = undefined;
+      currentOutline = undefined;
       continue;
     }
-    if (open === undefined) {
-      open = { first: token, second: undefined, last: token, parameters: 0, wantsOneSnapshot: false, hasTo: false };
-      if (outlines.push(open) > COMMANDS_MAX) {
+    if (currentOutline === undefined) {
+      currentOutline = {
+        first: token,
+        second: undefined,
+        last: token,
+        parameters: 0,
+        wantsOneSnapshot: false,
+        hasTo: false,
+      };
+      if (outlines.push(currentOutline) > COMMANDS_MAX) {
         throw new PostgresError("54000", `a message has at most ${COMMANDS_MAX} statements`, "Send several messages.");
       }
-    } else open.second ??= token;
-    open.last = token;
-    open.hasTo ||= token.kind === "word" && token.value === "to";
-    open.parameters = Math.max(open.parameters, token.kind === "parameter" ? Number(token.value) : 0);
-    open.wantsOneSnapshot ||= /^(REPEATABLE( READ)?|SERIALIZABLE)$/i.test(token.value);
+    } else currentOutline.second ??= token;
+    currentOutline.last = token;
+    currentOutline.hasTo ||= token.kind === "word" && token.value === "to";
+    currentOutline.parameters = Math.max(
+      currentOutline.parameters,
+      token.kind === "parameter" ? Number(token.value) : 0,
+    );
+    currentOutline.wantsOneSnapshot ||= /^(REPEATABLE( READ)?|SERIALIZABLE)$/i.test(token.value);
   }
   return outlines.length === 0 ? [{ kind: "empty" }] : outlines.map((outline) => commandOf(sql, outline));
 }

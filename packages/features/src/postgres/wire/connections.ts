@@ -27,11 +27,11 @@ const FINAL_MESSAGE_MS = 500;
 type Request = readonly [code: number, fields: Fields];
 
 export function postgresConnections(agent: PostgresAgent): Protocol["onConnection"] {
-  const byKey = new Map<string, Session>();
+  const sessionsByCancelKey = new Map<string, Session>();
   const serve = async (socket: Socket, wire: Wire, [request, fields]: Request, onLogin: () => void): Promise<void> => {
-    if (request === CANCEL) return byKey.get(fields.bytes(KEY_BYTES).toString("hex"))?.cancel();
+    if (request === CANCEL) return sessionsByCancelKey.get(fields.bytes(KEY_BYTES).toString("hex"))?.cancel();
     await agreeOnVersion(wire, request, fields);
-    const caller: Caller = { password: await passwordOf(agent, wire), socket, held: heldOn(socket) };
+    const caller: Caller = { password: await passwordOf(agent, wire), socket, held: revocationHandleOf(socket) };
     await agent.admit(caller);
     onLogin();
     const session = new Session(agent, wire, caller);
@@ -39,12 +39,12 @@ export function postgresConnections(agent: PostgresAgent): Protocol["onConnectio
     // Send AuthenticationOk (R), a ParameterStatus (S) for each setting, and the key for cancel requests (K).
     const settings = Object.entries(ANNOUNCED).map(([name, value]) => message("S", text(name), text(value)));
     await wire.send(message("R", int32(LOGGED_IN)), ...settings, message("K", key));
-    byKey.set(key.toString("hex"), session);
+    sessionsByCancelKey.set(key.toString("hex"), session);
     socket.once("close", () => session.cancel());
-    await session.serve().finally(() => byKey.delete(key.toString("hex")));
+    await session.serve().finally(() => sessionsByCancelKey.delete(key.toString("hex")));
   };
   // `startTls` is undefined if the listener has no TLS, or if the connection is already encrypted.
-  const take = async (socket: Socket, startTls: (() => void) | undefined): Promise<void> => {
+  const handleConnection = async (socket: Socket, startTls: (() => void) | undefined): Promise<void> => {
     const loginTimeout = setTimeout(() => socket.destroy(), agent.limits.loginMs);
     socket.once("close", () => clearTimeout(loginTimeout));
     const wire = new Wire(socket, agent.limits.messageBytesMax);
@@ -63,14 +63,14 @@ export function postgresConnections(agent: PostgresAgent): Protocol["onConnectio
     }
     socket.destroySoon();
   };
-  return (socket, startTls) => void take(socket, startTls);
+  return (socket, startTls) => void handleConnection(socket, startTls);
 }
 
 /**
  * Returns the handle that closes a connection whose token is no longer valid. Like PostgreSQL, it first sends the
  * reason.
  */
-function heldOn(socket: Socket): RequestHandle {
+function revocationHandleOf(socket: Socket): RequestHandle {
   return {
     get destroyed() {
       return socket.destroyed;

@@ -122,9 +122,9 @@ export class Wire {
       this.#unreadBytes += piece.value.length;
     }
     // Avoid a copy if there is only one chunk.
-    const all = (this.#unread.length === 1 ? this.#unread[0] : undefined) ?? Buffer.concat(this.#unread);
-    this.#unread = [all.subarray(count)];
+    const buffered = (this.#unread.length === 1 ? this.#unread[0] : undefined) ?? Buffer.concat(this.#unread);
+    this.#unread = [buffered.subarray(count)];
     this.#unreadBytes -= count;
-    return all.subarray(0, count);
+    return buffered.subarray(0, count);
   }
 }

@@ -121,12 +121,15 @@ export class Session {
   async #parse(fields: Fields): Promise<void> {
     const name = fields.text();
     const sql = fields.text();
-    const named = fields.list(() => fields.int32());
+    const declaredOids = fields.list(() => fields.int32());
     const [command, ...others] = commandsOf(sql);
     if (command === undefined || others.length > 0) {
       throw new PostgresError("42601", "a prepared statement cannot have several commands", "Send one at a time.");
     }
-    const oids = Array.from({ length: command.kind === "query" ? command.parameters : 0 }, (_, i) => named[i] ?? 0);
+    const oids = Array.from(
+      { length: command.kind === "query" ? command.parameters : 0 },
+      (_, i) => declaredOids[i] ?? 0,
+    );
     const bytes = name.length + sql.length + 8 * oids.length;
     const { statementsMax, statementBytesMax } = this.#agent.limits;
     this.#statements.delete(name);
@@ -139,7 +142,7 @@ export class Session {
   async #bind(fields: Fields): Promise<void> {
     const name = fields.text();
     const prepared = this.#statement(fields.text());
-    const given = fields.list(() => fields.int16());
+    const parameterFormats = fields.list(() => fields.int16());
     const cells = fields.list(() => {
       const length = fields.int32();
       return length === -1 ? null : fields.bytes(length);
@@ -148,7 +151,7 @@ export class Session {
       const cause = `the statement has ${prepared.oids.length} parameters and ${cells.length} values were given`;
       throw new PostgresError("08P01", cause, "Give one value for each.");
     }
-    const values = cells.map((bytes, i) => ({ bytes, isBinary: isBinary(given, i) }));
+    const values = cells.map((bytes, i) => ({ bytes, isBinary: isBinary(parameterFormats, i) }));
     await this.#closePortals([name]);
     if (this.#portals.size >= this.#agent.limits.portalsMax) throw tooMany("portals");
     this.#portals.set(name, { prepared, values, formats: fields.list(() => fields.int16()) });

@@ -110,10 +110,10 @@ export class Increments<Query> {
    * rows, including any whose key has not been reported yet. If such a row were not remembered, and were deleted before
    * its report, nothing would show that this group has to be recomputed.
    */
-  #syncGroupMatches(group: string, present: readonly string[], updates: RowUpdates): void {
+  #syncGroupMatches(group: string, matchesInDatabase: readonly string[], updates: RowUpdates): void {
     // Find the matches that are only remembered or only in the database, and reread their rows of the first source.
     const differing = new Set(this.#byGroup.get(group));
-    for (const match of present) if (!differing.delete(match)) differing.add(match);
+    for (const match of matchesInDatabase) if (!differing.delete(match)) differing.add(match);
     const keys = new Set([...differing].map((match) => keysOf(match)[0] ?? ""));
     for (const key of keys) this.#readAgain(must(this.#sources[0], "a source"), key, updates);
   }
@@ -124,12 +124,12 @@ export class Increments<Query> {
    */
   #keysToRead(changes: readonly TableKeys[]): Map<Source<Query>, Set<string>> {
     const toRead = new Map(this.#sources.map((source) => [source, new Set<string>()]));
-    const [partners] = toRead.values();
-    for (const [source, own] of toRead) {
+    const [firstSourceKeys] = toRead.values();
+    for (const [source, sourceKeys] of toRead) {
       for (const key of changes.flatMap(({ table, keys }) => (table === source.table ? keys.map(keyText) : []))) {
         const matches = source.isOptional ? [...source.matches.get(key), ...this.#readMatches(source, key)] : [];
-        for (const match of matches) partners?.add(keysOf(match)[0] ?? "");
-        if (!source.isOptional) own.add(key);
+        for (const match of matches) firstSourceKeys?.add(keysOf(match)[0] ?? "");
+        if (!source.isOptional) sourceKeys.add(key);
       }
     }
     return toRead;
@@ -140,23 +140,23 @@ export class Increments<Query> {
    * there, and are recomputed by the caller.
    */
   #readAgain(source: Source<Query>, key: string, updates: RowUpdates): void {
-    const before = new Set(source.matches.get(key));
-    const now = new Set(this.#readMatches(source, key));
+    const oldMatches = new Set(source.matches.get(key));
+    const newMatches = new Set(this.#readMatches(source, key));
     // A source has `rowsSql` only if each match is its own result row. The old rows are then marked as deleted, and
     // those that still exist are overwritten with their cells.
     if (source.rowsSql === undefined) {
-      for (const match of [...before, ...now]) updates.set(groupOf(match), undefined);
+      for (const match of [...oldMatches, ...newMatches]) updates.set(groupOf(match), undefined);
     } else {
-      for (const match of before) updates.set(match, undefined);
+      for (const match of oldMatches) updates.set(match, undefined);
       for (const row of this.#read(source.rowsSql, key)) {
         const match = matchText(this.#keyed, row, this.#parts.plan.columns.length);
-        now.add(match);
+        newMatches.add(match);
         updates.set(match, this.#cellsOf(row));
       }
     }
     // After this loop, `oldMatches` holds only the matches that no longer exist.
-    for (const match of now) if (!before.delete(match)) this.add(match);
-    for (const match of before) this.#remove(match);
+    for (const match of newMatches) if (!oldMatches.delete(match)) this.add(match);
+    for (const match of oldMatches) this.#remove(match);
   }
 
   #remove(match: string): void {

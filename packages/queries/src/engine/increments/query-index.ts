@@ -46,7 +46,7 @@ export class QueryIndex<Query> {
   }
 
   add(use: TableUse<Query>): void {
-    const { unfiltered, probes } = this.#of(use.table);
+    const { unfiltered, probes } = this.#indexOfTable(use.table);
     if (use.equalities === undefined) return void unfiltered.add(use);
     const sql = probeSql(use, use.equalities);
     const probe = probes.get(sql) ?? { statement: undefined, byBucket: new MultiMap() };
@@ -55,7 +55,7 @@ export class QueryIndex<Query> {
   }
 
   remove(use: TableUse<Query>, heldKeys: Iterable<string>): void {
-    const { unfiltered, probes, holders } = this.#of(use.table);
+    const { unfiltered, probes, holders } = this.#indexOfTable(use.table);
     if (use.equalities === undefined) return void unfiltered.delete(use);
     for (const key of heldKeys) holders.delete(key, use);
     const sql = probeSql(use, use.equalities);
@@ -65,16 +65,16 @@ export class QueryIndex<Query> {
 
   /** Records that the query now uses the row with this key, so that it is told when the row stops matching. */
   hold(use: TableUse<Query>, key: string): void {
-    if (use.equalities !== undefined) this.#of(use.table).holders.add(key, use);
+    if (use.equalities !== undefined) this.#indexOfTable(use.table).holders.add(key, use);
   }
 
   release(use: TableUse<Query>, key: string): void {
-    this.#of(use.table).holders.delete(key, use);
+    this.#indexOfTable(use.table).holders.delete(key, use);
   }
 
   /** Returns the queries that a change of this row may affect. */
   concernedBy(table: string, key: readonly SqlValue[]): Set<Query> {
-    const { unfiltered, holders, probes } = this.#of(table);
+    const { unfiltered, holders, probes } = this.#indexOfTable(table);
     const queries = new Set<Query>();
     for (const { query } of unfiltered) queries.add(query);
     for (const { query } of holders.get(keyText(key))) queries.add(query);
@@ -99,7 +99,7 @@ export class QueryIndex<Query> {
     }
   }
 
-  #of(table: string): TableIndex<Query> {
+  #indexOfTable(table: string): TableIndex<Query> {
     const index = this.#tables.get(table) ?? { unfiltered: new Set(), holders: new MultiMap(), probes: new Map() };
     this.#tables.set(table, index);
     return index;
@@ -107,6 +107,6 @@ export class QueryIndex<Query> {
 }
 
 function probeSql({ table, key }: TableUse<unknown>, { columns }: Equalities): string {
-  const isKey = key.map((column) => `${quoteName(column)} = ?`).join(" AND ");
-  return `SELECT ${columns.map(quoteName).join(", ")} FROM ${quoteName(table)} WHERE ${isKey}`;
+  const keyCondition = key.map((column) => `${quoteName(column)} = ?`).join(" AND ");
+  return `SELECT ${columns.map(quoteName).join(", ")} FROM ${quoteName(table)} WHERE ${keyCondition}`;
 }

@@ -48,17 +48,17 @@ export function equalitiesOf(
   sources: readonly Source[],
   constantOf: ConstantOf,
 ): Equalities | undefined {
-  const fixed = new Map<string, SqlValue[]>();
+  const valuesByColumn = new Map<string, SqlValue[]>();
   for (const [name, items] of conjuncts.flatMap(interpretationsOf)) {
     const found = columnOf(name, sources);
     if (found?.source !== source) continue;
     const values = items.map((item) => (item.length === 1 ? constantOf(item[0]) : undefined));
-    if (values.every((value) => hasSureBucket(value, found))) fixed.set(found.column.name, values);
+    if (values.every((value) => hasSureBucket(value, found))) valuesByColumn.set(found.column.name, values);
   }
   const columns: string[] = [];
   let buckets = [""];
   // Build every combination of the columns' allowed values, with the columns in alphabetical order.
-  for (const [column, values] of [...fixed].sort(([a], [b]) => (a < b ? -1 : 1))) {
+  for (const [column, values] of [...valuesByColumn].sort(([a], [b]) => (a < b ? -1 : 1))) {
     if (buckets.length * values.length > BUCKETS_MAX) continue;
     columns.push(column);
     buckets = buckets.flatMap((before) => values.map((value) => before + bucketOf([value])));

@@ -20,19 +20,23 @@ export function groupTermsOf(parts: SelectParts, aggregates: readonly string[]):
   if (parts.sources.some(({ table }) => /\bCOLLATE\b/i.test(table.createSql))) return undefined;
   const items = itemsOf(parts.SELECT);
   if (items.some((item) => item.at(-1)?.text === "*")) return undefined;
-  const terms = itemsOf(parts.GROUP).map((term) => resolved(withoutParentheses(term), items, parts));
+  const terms = itemsOf(parts.GROUP).map((term) => resolveTerm(withoutParentheses(term), items, parts));
   if (!terms.every((term) => term !== undefined)) return undefined;
   // Two `?` are different parameters, so each is represented by its position.
   const spelled = (tokens: Tokens): string => tokens.map(({ text, start }) => (text === "?" ? start : text)).join(" ");
-  const others = items.map(withoutAlias).filter((item) => !terms.some((term) => spelled(term) === spelled(item)));
-  return [...others, parts.HAVING].some((tokens) => readsArbitraryRow(tokens, terms, parts)) ? undefined : terms;
+  const ungroupedItems = items
+    .map(withoutAlias)
+    .filter((item) => !terms.some((term) => spelled(term) === spelled(item)));
+  return [...ungroupedItems, parts.HAVING].some((tokens) => readsArbitraryRow(tokens, terms, parts))
+    ? undefined
+    : terms;
 }
 
 /**
  * Returns the expression that a GROUP BY term stands for, because a term may name a result column by its number or
  * alias.
  */
-function resolved(term: Tokens, items: readonly Tokens[], { sources }: SelectParts): Tokens | undefined {
+function resolveTerm(term: Tokens, items: readonly Tokens[], { sources }: SelectParts): Tokens | undefined {
   const [first] = term;
   if (term.some((token) => columnOf([token], sources) !== undefined)) return term;
   // A term without a column must be a single number or alias. Anything else is not supported.
@@ -64,9 +68,9 @@ function readsArbitraryRow(tokens: Tokens, terms: readonly Tokens[], { sources }
     const found = columnOf(tokens.slice(at, at + length), sources);
     at += length - 1;
     if (found === undefined) continue;
-    const isFixed = (name: string): boolean =>
+    const isGroupedBy = (name: string): boolean =>
       grouped.some((it) => it.source === found.source && it.column.name === name);
-    if (!isFixed(found.column.name) && !found.source.table.key.every(isFixed)) return true;
+    if (!isGroupedBy(found.column.name) && !found.source.table.key.every(isGroupedBy)) return true;
   }
   return false;
 }

@@ -76,8 +76,8 @@ export function keyedPlanOf(parts: SelectParts, context: PlanContext): KeyedPlan
     userConditions: readonly Tokens[],
     extraConditions: readonly string[],
   ): string => {
-    const all = [...userConditions.map((tokens) => `(${textOf(tokens)})`), ...extraConditions];
-    return `SELECT ${list.join(", ")} FROM ${textOf(parts.FROM)}${all.length === 0 ? "" : ` WHERE ${all.join(" AND ")}`}`;
+    const conditions = [...userConditions.map((tokens) => `(${textOf(tokens)})`), ...extraConditions];
+    return `SELECT ${list.join(", ")} FROM ${textOf(parts.FROM)}${conditions.length === 0 ? "" : ` WHERE ${conditions.join(" AND ")}`}`;
   };
   const keys = parts.sources.flatMap(keyColumnsOf);
   const selectRows = (...extraConditions: string[]): string =>
@@ -122,8 +122,8 @@ export function keyedPlanOf(parts: SelectParts, context: PlanContext): KeyedPlan
 /** Chooses the smallest part of the result that can be recomputed alone. `terms` are the GROUP BY expressions. */
 function unitOf(parts: SelectParts, context: PlanContext): { unit: KeyedPlan["unit"]; terms: string[] } {
   const hasWindow = [...parts.SELECT, ...parts.ORDER].some((token) => isWord(token, "OVER"));
-  const needsAll = hasWindow || context.isRanked || parts.LIMIT.length > 0 || isWord(parts.SELECT[0], "DISTINCT");
-  if (needsAll) return { unit: "query", terms: [] };
+  const needsAllRows = hasWindow || context.isRanked || parts.LIMIT.length > 0 || isWord(parts.SELECT[0], "DISTINCT");
+  if (needsAllRows) return { unit: "query", terms: [] };
   if (context.aggregates.length + parts.GROUP.length + parts.HAVING.length === 0) return { unit: "row", terms: [] };
   const terms = groupTermsOf(parts, context.aggregates)?.map((term) => `(${context.textOf(term)})`);
   return terms === undefined ? { unit: "query", terms: [] } : { unit: "group", terms };

@@ -61,7 +61,7 @@ export function planOf(db: Database, spec: QuerySpec): Plan {
   const described = db.prepare(spec.sql).columns();
   const parameters = numberParameters(tokens);
   const bound = bindParameters(parameters, spec.params);
-  const text = (some: Tokens): string => textOf(spec.sql, some, parameters);
+  const text = (tokenList: Tokens): string => textOf(spec.sql, tokenList, parameters);
   const constantOf: ConstantOf = (token) => {
     if (token?.kind === "parameter") return bound[`p${parameters.numberOf.get(token)}`];
     if (token?.kind === "string") return token.value;
@@ -71,7 +71,7 @@ export function planOf(db: Database, spec: QuerySpec): Plan {
   const { tables, readsEngine, hasVirtualTable, aggregates } = readProgram(db, sql, bound);
   const schema = parseSchema(String(db.prepare("SELECT value FROM _patina_meta WHERE key = 'schema'").pluck().get()));
   const texts = withViews(tokens, schema.views);
-  for (const some of texts) refuseNow(some, constantOf);
+  for (const tokenList of texts) refuseNow(tokenList, constantOf);
   const isSorted = tokens.some((token) => token.depth === 0 && isWord(token, "ORDER"));
   const isRanked = isSorted && spec.form === "ranked";
   const parts = selectParts(tokens, schema.tables);
@@ -93,12 +93,12 @@ function isCheap(tokens: Tokens, constantOf: ConstantOf): boolean {
     const value = constantOf(token);
     return typeof value === "string" ? value : undefined;
   };
-  const given = tokens.reduce(
+  const parameterBytes = tokens.reduce(
     (sum, token) => sum + (token.kind === "parameter" ? sizeOfValue(constantOf(token) ?? null) : 0),
     0,
   );
   // `copiesOf` estimates how many copies of a value the query's expressions can make.
-  return given <= CHEAP_CHARS_MAX && copiesOf(tokens.slice(1), textIn) <= COPIES_MAX;
+  return parameterBytes <= CHEAP_CHARS_MAX && copiesOf(tokens.slice(1), textIn) <= COPIES_MAX;
 }
 
 function selectTokens(sql: string): Tokens {
@@ -133,12 +133,14 @@ function withViews(tokens: Tokens, views: readonly { name: string; sql: string }
 function refuseNow(tokens: Tokens, constantOf: ConstantOf): void {
   for (const [at, token] of tokens.entries()) {
     const name = nameOf(token)?.toLowerCase() ?? "";
-    const places = TIME_ARGUMENTS.get(name);
-    if (places === undefined || tokens[at + 1]?.text !== "(") continue;
+    const timePositions = TIME_ARGUMENTS.get(name);
+    if (timePositions === undefined || tokens[at + 1]?.text !== "(") continue;
     // An argument that is not a constant becomes null, which passes. Only an omitted argument is undefined, which means
     // now.
-    const given = itemsOf(inside(tokens, at + 1)).map((it) => (it.length === 1 ? (constantOf(it[0]) ?? null) : null));
-    if (places.some((place) => meansNow(given[place]))) throw dependsOnTime(`${name}()`);
+    const argumentValues = itemsOf(inside(tokens, at + 1)).map((it) =>
+      it.length === 1 ? (constantOf(it[0]) ?? null) : null,
+    );
+    if (timePositions.some((place) => meansNow(argumentValues[place]))) throw dependsOnTime(`${name}()`);
   }
 }
 

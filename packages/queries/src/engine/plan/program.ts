@@ -34,20 +34,22 @@ const DETERMINISTIC = 0x800;
 /** Throws `subscription-unsupported` if the query calls a function that depends on the time or on chance. */
 export function readProgram(db: Database, sql: string, bound: Readonly<Record<string, SqlValue>>): Program {
   const program = db.prepare(`EXPLAIN ${sql}`).all(bound) as Instruction[];
-  const all = (...opcodes: string[]): Instruction[] => program.filter(({ opcode }) => opcodes.includes(opcode));
+  const instructionsWith = (...opcodes: string[]): Instruction[] =>
+    program.filter(({ opcode }) => opcodes.includes(opcode));
   // The opcode `Count`, which SQLite uses for a plain `count(*)`, has no `p4`.
-  const called = ({ p4 }: Instruction): string => p4?.split("(")[0] ?? "count";
-  for (const name of new Set(all("Function", "PureFunc").map(called))) assertDeterministic(db, name);
+  const functionNameOf = ({ p4 }: Instruction): string => p4?.split("(")[0] ?? "count";
+  for (const name of new Set(instructionsWith("Function", "PureFunc").map(functionNameOf)))
+    assertDeterministic(db, name);
   const tableAt = db.prepare("SELECT tbl_name FROM sqlite_schema WHERE rootpage = ?").pluck();
-  const pages = new Set(all("OpenRead", "ReopenIdx").map(({ p2 }) => p2));
+  const pages = new Set(instructionsWith("OpenRead", "ReopenIdx").map(({ p2 }) => p2));
   // `sqlite_schema` is the only table that has no entry for its root page.
   const opened = [...new Set([...pages].map((page) => (tableAt.get(page) as string | undefined) ?? "sqlite_schema"))];
   const tables = opened.filter((name) => name.startsWith(ROWS_PREFIX)).map((name) => name.slice(ROWS_PREFIX.length));
   return {
     tables,
     readsEngine: tables.length < opened.length,
-    hasVirtualTable: all("VOpen").length > 0,
-    aggregates: all("AggStep", "AggFinal", "Count").map(called),
+    hasVirtualTable: instructionsWith("VOpen").length > 0,
+    aggregates: instructionsWith("AggStep", "AggFinal", "Count").map(functionNameOf),
   };
 }
 

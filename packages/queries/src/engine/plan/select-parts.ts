@@ -78,13 +78,13 @@ function sourcesOf(from: Tokens, tables: readonly Table[]): Source[] | undefined
     if (table === undefined || second?.kind === "punctuation") return undefined;
     // An inner join after a left join is not supported.
     if (!isOptional && sources.at(-1)?.isOptional === true) return undefined;
-    const named = isWord(second, "AS") ? third : second;
-    const alias = isWord(second, "ON", "USING", "INDEXED", "NOT") ? undefined : nameOf(named);
+    const aliasToken = isWord(second, "AS") ? third : second;
+    const alias = isWord(second, "ON", "USING", "INDEXED", "NOT") ? undefined : nameOf(aliasToken);
     const fromSoFar = from.filter(({ start }) => start <= (piece[end - 1]?.start ?? 0));
     sources.push({ table, alias: alias ?? table.name, isOptional, fromSoFar });
-    const next = piece.slice(end);
-    if (next.some((token) => isWord(token, "RIGHT", "FULL"))) return undefined;
-    isOptional = next.some((token) => isWord(token, "LEFT"));
+    const nextJoinWords = piece.slice(end);
+    if (nextJoinWords.some((token) => isWord(token, "RIGHT", "FULL"))) return undefined;
+    isOptional = nextJoinWords.some((token) => isWord(token, "LEFT"));
   }
   return sources.length === 0 ? undefined : sources;
 }

@@ -26,9 +26,9 @@ export class Lane {
 
   async enter(share: string): Promise<void> {
     if (this.tryEnter(share)) return;
-    const own = this.#waiting.get(share) ?? [];
-    this.#waiting.set(share, own);
-    await new Promise<void>((resolve) => own.push(resolve));
+    const callerQueue = this.#waiting.get(share) ?? [];
+    this.#waiting.set(share, callerQueue);
+    await new Promise<void>((resolve) => callerQueue.push(resolve));
   }
 
   /** Releases a slot, and passes it on, preferably to a caller that has none. */
@@ -44,8 +44,8 @@ export class Lane {
   }
 
   #moveToEnd(share: string): void {
-    const own = this.#waiting.get(share) ?? [];
+    const callerQueue = this.#waiting.get(share) ?? [];
     this.#waiting.delete(share);
-    if (own.length > 0) this.#waiting.set(share, own);
+    if (callerQueue.length > 0) this.#waiting.set(share, callerQueue);
   }
 }

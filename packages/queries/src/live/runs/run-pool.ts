@@ -112,17 +112,17 @@ export class RunPool {
   async #attempt(history: History, share: string, begin: () => RunRequest): Promise<Run> {
     const { quick, slow } = this.#lanes;
     const { makeRoomMs, quickMs, runGapMs } = this.#config;
-    let held = history.lane;
+    let occupiedLane = history.lane;
     let timer: NodeJS.Timeout | undefined;
     // A long run moves to the slow lane. If that lane is full and others are waiting, the run is killed, and retried
     // there.
     const makeRoom = (): void => {
-      if (held === slow) return;
+      if (occupiedLane === slow) return;
       history.lane = slow;
       if (slow.tryEnter(share)) {
-        held.leave(share);
-        held = slow;
-      } else if (held.hasWaiters) history.process?.kill();
+        occupiedLane.leave(share);
+        occupiedLane = slow;
+      } else if (occupiedLane.hasWaiters) history.process?.kill();
     };
     try {
       history.process = this.#take();
@@ -132,7 +132,7 @@ export class RunPool {
       const run = await history.process.run(begin());
       // A first run has a higher threshold, because it also plans the query, perhaps in a process that has just
       // started.
-      history.lane = run.cpuMs > (held === this.#lanes.first ? makeRoomMs : quickMs) ? slow : quick;
+      history.lane = run.cpuMs > (occupiedLane === this.#lanes.first ? makeRoomMs : quickMs) ? slow : quick;
       history.cpuMs += run.cpuMs;
       history.restsUntilMs = systemNow().monotonicMs + Math.max(runGapMs, run.cpuMs * REST_PER_CPU);
       // With the unit `query`, keys only filter out irrelevant changes, and every other change needs a full run.
@@ -142,7 +142,7 @@ export class RunPool {
       clearInterval(timer);
       if (history.process?.isAlive === true) this.#giveBack(history.process);
       history.process = undefined;
-      held.leave(share);
+      occupiedLane.leave(share);
     }
   }
 

@@ -32,7 +32,7 @@ export class RunProcess {
   /** Ends the wait in `#nextWithin`, when a message arrives or the process is killed. */
   #wake: (() => void) | undefined;
   #isReady = false;
-  #ended: AppError | undefined;
+  #exitReason: AppError | undefined;
 
   constructor(path: string, config: LiveQueriesConfig) {
     this.#config = config;
@@ -53,7 +53,7 @@ export class RunProcess {
   }
 
   get isAlive(): boolean {
-    return this.#ended === undefined;
+    return this.#exitReason === undefined;
   }
 
   get isReady(): boolean {
@@ -92,13 +92,13 @@ export class RunProcess {
 
   /** Kills the process. A run in progress fails with the reason of the first call. */
   kill(reason: AppError = lost("it was no longer needed")): void {
-    this.#ended ??= reason;
+    this.#exitReason ??= reason;
     this.#child.kill("SIGKILL");
     this.#wake?.();
   }
 
   /** Returns the process's next message. If none arrives in time, it kills the process, and throws `timeoutError()`. */
-  async #nextWithin(withinMs: number, late: () => AppError): Promise<FromRun> {
+  async #nextWithin(withinMs: number, timeoutError: () => AppError): Promise<FromRun> {
     if (this.#inbox.length === 0 && this.isAlive) {
       await new Promise<void>((resolve) => {
         // Node runs timers before it reads messages, so after a stall the answer may already have arrived.
@@ -106,11 +106,11 @@ export class RunProcess {
         this.#wake = () => resolve(clearTimeout(timer));
       });
     }
-    if (this.#ended !== undefined) throw this.#ended;
+    if (this.#exitReason !== undefined) throw this.#exitReason;
     const message = this.#inbox.shift();
     if (message !== undefined) return message;
     this.kill();
-    throw late();
+    throw timeoutError();
   }
 
   /** Errors are ignored, because sending fails only while the process is exiting, which the `exit` event reports. */

@@ -90,7 +90,8 @@ export class Identifier {
     if (token !== undefined && this.#options.tokenOf(token.stored.id) === token.stored)
       return ifStillValid(token.caller);
     if (/^bearer /i.test(authorization)) return this.#byToken(authorization);
-    return this.#cachedCaller(authorization);
+    // The cache is also keyed by fingerprints, which are public. Sending one as a header must not identify anybody.
+    return authorization.startsWith(SIGNED) ? this.#cachedCaller(authorization) : undefined;
   }
 
   async identify(presented: Presented): Promise<Identified> {

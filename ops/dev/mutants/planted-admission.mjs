@@ -47,7 +47,7 @@ export const PLANTED_ADMISSION = [
   {
     name: "admission: a replaced authority writes through the store",
     file: "packages/backup/src/restoring/admission.ts",
-    from: 'ended.get(by.authority ?? "") ?? Infinity',
+    from: 'replacedAtMs.get(by.authority ?? "") ?? Infinity',
     to: "Infinity",
     test: RULES,
   },

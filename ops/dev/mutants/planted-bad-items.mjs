@@ -21,7 +21,7 @@ export const PLANTED_BAD_ITEMS = [
   {
     name: "a quote that is not closed takes the following records with it",
     file: `${IMPORT}/csv-records.ts`,
-    from: 'if (close === -1) return this.#isLast ? "a quote is not closed" : undefined;',
+    from: 'if (close === -1) return this.#isLastChunk ? "a quote is not closed" : undefined;',
     to: "if (close === -1) close = bytes.length;",
     test: `${IMPORT}/csv-records.test.ts`,
   },

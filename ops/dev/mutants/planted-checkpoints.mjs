@@ -24,15 +24,15 @@ export const PLANTED_CHECKPOINTS = [
   {
     name: "directory: root follows another user's symbolic link",
     file: `${CHECKPOINT}/file/folder.ts`,
-    from: "openFolder(path, shown, OPEN_FOLDER | constants.O_NOFOLLOW)",
-    to: "openFolder(path, shown, OPEN_FOLDER)",
+    from: "openFolder(path, displayPath, OPEN_FOLDER | constants.O_NOFOLLOW)",
+    to: "openFolder(path, displayPath, OPEN_FOLDER)",
     test: DIRECTORY,
   },
   {
     name: "a delta starts from a later state",
     file: `${STORE}/files/delta.ts`,
-    from: '.subtract(heldVersions(origins.holding(origin))).isEmpty) return "behind";',
-    to: ".subtract(heldVersions(origins.holding(origin))).isEmpty) return undefined;",
+    from: 'if (!versionsOnlyInCheckpoint.isEmpty) return "behind";',
+    to: "if (!versionsOnlyInCheckpoint.isEmpty) return undefined;",
     test: DELTA,
   },
   {
@@ -52,8 +52,8 @@ export const PLANTED_CHECKPOINTS = [
   {
     name: "a claim never expires",
     file: `${CHECKPOINT}/schedule/claim.ts`,
-    from: "if (nowMs - found.modifiedAtMs <= ttlMs && !isFutureDated(found.modifiedAtMs, nowMs)) return false;",
-    to: "if (found.bytes > 0) return false;",
+    from: "if (nowMs - existingClaim.modifiedAtMs <= ttlMs && !isFutureDated(existingClaim.modifiedAtMs, nowMs)) return false;",
+    to: "if (existingClaim.bytes > 0) return false;",
     test: SCHEDULE,
   },
   {
@@ -87,15 +87,15 @@ export const PLANTED_CHECKPOINTS = [
   {
     name: "a restore ignores intact copies of a damaged chunk",
     file: `${CHECKPOINT}/taking/chunk-object.ts`,
-    from: "if (plain !== undefined) return { plain, finding: own };",
-    to: "if (plain === undefined) return { finding: own };",
+    from: "if (plain !== undefined) return { plain, finding: contentOrFinding };",
+    to: "if (plain === undefined) return { finding: contentOrFinding };",
     test: TAKING,
   },
   {
     name: "the rows of a node that missed a rollback are not saved",
     file: "packages/backup/src/restoring/prepare-data-dir.ts",
-    from: "if (await beginFromIntact(start, objects, newerGeneration, fence)) return;",
-    to: "if (await beginFromIntact(start, objects, newerGeneration, undefined)) return;",
+    from: "if (await beginFromIntact(start, objects, current, fence)) return;",
+    to: "if (await beginFromIntact(start, objects, current, undefined)) return;",
     test: STARTING,
   },
   {

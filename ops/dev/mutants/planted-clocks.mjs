@@ -20,8 +20,8 @@ export const PLANTED_CLOCKS = [
   {
     name: "clocks: one witness confirms the clock of a starting agent",
     file: CLOCK,
-    from: "this.#hasMajority(steady, [steady, ...believed])",
-    to: "[...theirs, ...believed].some((it) => this.#agree(it, steady))",
+    from: "this.#hasMajority(steadyTime, [steadyTime, ...peerTimes])",
+    to: "[...peerClocks, ...peerTimes].some((it) => this.#agree(it, steadyTime))",
     test: "ops/sim/src/run/few-seeds.test.ts",
   },
   {

@@ -58,8 +58,8 @@ export const PLANTED_HOSTS = [
   {
     name: "hosts: a handed-over row is dropped with the host that had the name",
     file: "packages/endpoints/src/worker-hosts.ts",
-    from: "host === hostNodes || (",
-    to: "host === hostNodes || (writtenMs < 0 && ",
+    from: "host === rowHost || (",
+    to: "host === rowHost || (writtenMs < 0 && ",
     complaint: /kept: /,
   },
   {

@@ -28,8 +28,8 @@ export const PLANTED_IN_CLUSTERS = [
   {
     name: "agent: members without a stream are never synced with in turn",
     file: `${AGENT}/streams/rotating-sync.ts`,
-    from: "if (target === undefined) return ended;",
-    to: "if (target !== undefined) return ended;",
+    from: "if (target === undefined) return closingEffects;",
+    to: "if (target !== undefined) return closingEffects;",
     test: "ops/sim/src/spread/large-cluster.proof.test.ts",
   },
   {
@@ -91,8 +91,8 @@ export const PLANTED_IN_CLUSTERS = [
   {
     name: "agent: frames of a superseded process are still read",
     file: `${AGENT}/streams/duplicate-peer.ts`,
-    from: "const older = [...starts].filter(([, start]) => isLater(latest, start));",
-    to: "const older = [...starts].filter(() => false);",
+    from: "const olderStreams = [...starts].filter(([, start]) => isLater(latest, start));",
+    to: "const olderStreams = [...starts].filter(() => false);",
     test: `${AGENT}/streams/superseded-state.test.ts`,
   },
   {

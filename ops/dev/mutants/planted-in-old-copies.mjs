@@ -21,7 +21,7 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "agent: a node with an old copy of its disk reuses version numbers",
     file: `${AGENT}/replica/stale-disk-check.ts`,
-    from: "if (version <= this.#issued || version === VERSION_MAX) return [];",
+    from: "if (version <= this.#lastIssuedVersion || version === VERSION_MAX) return [];",
     to: "if (version >= 0) return [];",
     test: EXPLORED,
   },
@@ -98,7 +98,7 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: a copy that is not outdated removes rows",
     file: "packages/replication/src/replica/merge.ts",
-    from: "if (!isOutdated(database.heldChanges, database.deletions.forgotten(), heads)) return undefined;",
+    from: "if (!isOutdated(database.held, database.deletions.forgotten(), heads)) return undefined;",
     to: "",
     test: "packages/replication/src/replica/merge.test.ts",
   },
@@ -175,8 +175,8 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: two newcomers make each other ready",
     file: "packages/replication/src/joining.ts",
-    from: "known === live.length",
-    to: "known > 0",
+    from: "enlistedCount === live.length",
+    to: "enlistedCount > 0",
     test: "packages/replication/src/joining.test.ts",
   },
   {

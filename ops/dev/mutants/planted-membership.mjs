@@ -56,7 +56,7 @@ export const PLANTED_MEMBERSHIP = [
   {
     name: "membership: a refused connection starts no suspicion",
     file: `${MEMBERSHIP}/membership.ts`,
-    from: "if (known !== undefined) this.#memberStates.accuse(known.member, now);",
+    from: "if (entry !== undefined) this.#memberStates.accuse(entry.member, now);",
     to: "",
     test: `${MEMBERSHIP}/membership.test.ts`,
   },

@@ -36,7 +36,7 @@ export const PLANTED_MOVES = [
   {
     name: "moves: a step overwrites a row that it has not read",
     file: `${MOVES}/in-region.ts`,
-    from: "return read === null && row === undefined;",
+    from: "return plannedRow === null && row === undefined;",
     to: "return true;",
     test: HISTORIES,
   },
@@ -57,7 +57,7 @@ export const PLANTED_MOVES = [
   {
     name: "moves: a newer row is taken for the old one",
     file: `${MOVES}/survey.ts`,
-    from: "isAtOrigin && isOlder",
+    from: "isAtOrigin && predatesFirstMove",
     to: "isAtOrigin",
     test: RULES,
   },

@@ -8,8 +8,8 @@ export const PLANTED_ROUTER = [
   {
     name: "the old worker creates a machine again that has moved away",
     file: "packages/database/src/write/local-writer.ts",
-    from: "if (needsMoveCheck) moves.assertHere(",
-    to: "if (needsMoveCheck && wanted.length === 0) moves.assertHere(",
+    from: "if (needsMoveCheck)",
+    to: "if (needsMoveCheck && wanted.length === 0)",
     test: "packages/database/src/tables/moves.test.ts",
   },
   {
@@ -64,7 +64,7 @@ export const PLANTED_ROUTER = [
   {
     name: "a region whose machines are unknown seems to have none",
     file: `${ROUTER}/caller-list.ts`,
-    from: "(!mayBeEmpty && !serves)",
+    from: "(!mayBeEmpty && !isServing)",
     to: "false",
     test: RESOLVE,
   },

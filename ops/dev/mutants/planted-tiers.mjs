@@ -66,7 +66,7 @@ export const PLANTED_TIERS = [
   {
     name: "a restored region leaves its rows in the generation that has ended",
     file: `${SUMMARY}/border/index-audit.ts`,
-    from: "isOutdated: isOfEarlier",
+    from: "isOutdated: isOfEarlierGeneration",
     to: "isOutdated: false",
     test: HISTORIES,
   },
@@ -80,8 +80,8 @@ export const PLANTED_TIERS = [
   {
     name: "the brake lets a border that lost sight of its region withdraw everything",
     file: `${SUMMARY}/brake.ts`,
-    from: "return total < withdrawFloor || total <= (advertised + already) * withdrawFractionMax;",
-    to: "return total < withdrawFloor || total <= advertised + already;",
+    from: "return total < withdrawFloor || total <= (advertised + alreadyRemoved) * withdrawFractionMax;",
+    to: "return total < withdrawFloor || total <= advertised + alreadyRemoved;",
     test: FLEETS,
   },
   {
@@ -94,7 +94,7 @@ export const PLANTED_TIERS = [
   {
     name: "an audit leaves ghosts alone",
     file: `${SUMMARY}/summary.ts`,
-    from: "if (placement === undefined || this.#rows.has(app) || isAhead(held)) continue;",
+    from: "if (placement === undefined || this.#rows.has(app) || isAhead(indexRow)) continue;",
     to: "if (placement === undefined || this.#rows.size >= 0) continue;",
     test: FLEETS,
   },

@@ -19,8 +19,8 @@ export const PLANTED_VIEW = [
   {
     name: "view: a stale router asks no region that its index lacks",
     file: `${VIEW}/router/region-links.ts`,
-    from: "overdue: silentFor(overdueMs) }",
-    to: "overdue: silentFor(Infinity) }",
+    from: "overdue: regionsWithoutHeartbeatFor(overdueMs)",
+    to: "overdue: regionsWithoutHeartbeatFor(Infinity)",
     test: FLEETS,
   },
   {
@@ -145,7 +145,7 @@ export const PLANTED_VIEW = [
   {
     name: "view: a worker without routers calls an app absent",
     file: `${VIEW}/worker/worker-source.ts`,
-    from: "if (reason !== undefined) return { ...without(reason), regions, expiresAtMs, expectsNoOtherRegion: blind !== true };",
+    from: "if (reason !== undefined)\n      return { ...allMissing(reason), regions, expiresAtMs, expectsNoOtherRegion: blind !== true };",
     to: "",
     test: VIEWS,
   },
@@ -159,15 +159,15 @@ export const PLANTED_VIEW = [
   {
     name: "view: an app that ended during a change of agents stays in the catalog",
     file: `${VIEW}/link/mirror.ts`,
-    from: "held.isFollowed || held.staleSinceMs === undefined ||",
-    to: "held.isFollowed || held.staleSinceMs !== null ||",
+    from: "entry.isFollowed || entry.staleSinceMs === undefined ||",
+    to: "entry.isFollowed || entry.staleSinceMs !== null ||",
     test: CATALOG,
   },
   {
     name: "view: the age of an answer hides a silent agent",
     file: `${VIEW}/link/mirror.ts`,
-    from: "nowMs - this.currentAtOf(held)",
-    to: "0 * (nowMs - this.currentAtOf(held))",
+    from: "nowMs - this.currentAtOf(entry)",
+    to: "0 * (nowMs - this.currentAtOf(entry))",
     test: FLEETS,
   },
   {

@@ -44,8 +44,8 @@ export const PLANTED_WORKERS = [
   {
     name: "workers: tombstones that stay for ever take the others' room",
     file: `${STORE}/log/tombstone-collector.ts`,
-    from: "void this.#kept.forEver++",
-    to: "void this.#kept.count++",
+    from: "this.#kept.forEver++",
+    to: "this.#kept.count++",
     test: RULES,
   },
   {

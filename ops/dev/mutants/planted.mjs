@@ -55,8 +55,8 @@ export const PLANTED = [
   {
     name: "the digest ignores a delete",
     file: `${STORE}/write/local-writer.ts`,
-    from: "const hash = (hashes[i] ?? 0n) - (before?.hash ?? 0n);",
-    to: "const hash = hashes[i] === undefined ? 0n : (hashes[i] ?? 0n) - (before?.hash ?? 0n);",
+    from: "const hashDifference = (hashes[i] ?? 0n) - (before?.hash ?? 0n);",
+    to: "const hashDifference = hashes[i] === undefined ? 0n : (hashes[i] ?? 0n) - (before?.hash ?? 0n);",
     test: FLEET,
   },
   {
@@ -153,8 +153,8 @@ export const PLANTED = [
   {
     name: "owners: a new owner begins no epoch",
     file: `${STORE}/owners/ownership.ts`,
-    from: "epoch: last.epoch + 1, beginsEpoch: true",
-    to: "epoch: last.epoch, beginsEpoch: true",
+    from: "epoch: lastClock.epoch + 1, beginsEpoch: true",
+    to: "epoch: lastClock.epoch, beginsEpoch: true",
     test: OWNERS,
   },
   {
@@ -174,8 +174,8 @@ export const PLANTED = [
   {
     name: "the digest still counts the old state of an updated row",
     file: `${STORE}/write/local-writer.ts`,
-    from: "const hash = (hashes[i] ?? 0n) - (before?.hash ?? 0n);",
-    to: "const hash = hashes[i] ?? -(before?.hash ?? 0n);",
+    from: "const hashDifference = (hashes[i] ?? 0n) - (before?.hash ?? 0n);",
+    to: "const hashDifference = hashes[i] ?? -(before?.hash ?? 0n);",
     test: FLEET,
   },
   {
@@ -237,8 +237,8 @@ export const PLANTED = [
   {
     name: "gossip: a tombstone is forgotten while an older write may still arrive",
     file: "packages/gossip/src/stability.ts",
-    from: "before !== undefined && coversHeads(heldByAll, before.heldByAny)",
-    to: "before !== undefined",
+    from: "candidate !== undefined && coversHeads(heldByAll, candidate.heldByAny)",
+    to: "candidate !== undefined",
     test: "packages/gossip/src/stability.test.ts",
   },
   {
@@ -251,8 +251,8 @@ export const PLANTED = [
   {
     name: "a snapshot leaves out tombstones",
     file: `${STORE}/log/snapshot.ts`,
-    from: "const [TABLES, UNKNOWN_ROWS, END] = [0, 1, 3];",
-    to: "const [TABLES, UNKNOWN_ROWS, END] = [0, 1, 2];",
+    from: "const END = 3;",
+    to: "const END = 2;",
     test: "ops/sim/src/machine/store-suite.test.ts",
   },
   ...PLANTED_IN_CLUSTERS,

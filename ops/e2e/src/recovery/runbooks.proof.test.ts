@@ -155,7 +155,14 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
     expect(await machinesAt(bad)).toHaveLength(before.length + 92);
     expect((await fleet.patina("region", "rollback", "iad", "--to", "2020-01-01T00:00:00Z")).status).toBe(3);
     expect(readdirSync(dirname(good.nodeDir)).filter((name) => name.includes("generation"))).toEqual([]);
-    expect(await page.next("region rollback", iad)).toMatch(/machines +103/);
+    // The plan goes to stderr, which `page.next` does not return.
+    page.take('npx patina region rollback --region "$REGION" --to "$CHECKPOINT" --dry-run');
+    const preview = await fleet.patina("region", "rollback", "--region", "iad", "--to", iad.CHECKPOINT, "--dry-run");
+    page.checkOutput(preview);
+    expect([preview.status, preview.stderr]).toEqual([
+      0,
+      expect.stringMatching(/revert at least .*\b103 rows in machines/),
+    ]);
     await down.kill();
     expect(await page.next("region rollback", iad)).toMatch(
       /generation 2[^]*1 +begun anew[^]*2 +begun anew[^]*3 +unreachable/,
@@ -220,7 +227,7 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
     await fleet.machines.spread("web", 1, fleet.hosts("iad"));
     await untilCheckpointed(fleet.host("iad-1"));
     for (const command of ["create", "verify --drill"]) await page.next(`checkpoint ${command}`, IAD);
-    expect(await page.next("checkpoint info", IAD)).toMatch(/\bnothing\b/);
+    expect(await page.next("checkpoint info", IAD)).toMatch(/^iad .* none *$/m);
     await page.next("checkpoint verify", IAD);
     await judge({});
   });

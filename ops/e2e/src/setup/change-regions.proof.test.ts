@@ -66,7 +66,7 @@ test("a worker with 997 of 1,000 machines goes to a new region, and no list miss
 
 test("a region is not retired while it runs, and its retirement can be taken back", LONG, async () => {
   const early = await fleet.patina("region", "retire", "--region", "syd");
-  expect([early.status, early.stderr]).toEqual([2, expect.stringContaining("syd-1 run")]);
+  expect([early.status, early.stderr]).toEqual([2, expect.stringContaining("syd-1 still running")]);
   const last = fleet.machines.running().filter(({ worker }) => worker.cluster === "syd");
   fleet.machines.die(last);
   await follow(linesOf("Retiring a region").slice(0, 2));

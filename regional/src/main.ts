@@ -57,17 +57,10 @@ await runProgram({
         rules: endpointRules,
         keepMs: keep * 1000,
       });
-      const { routes, handlers } = regionalRoutes({
-        daemon,
-        border,
-        workers,
-        appReader,
-        worker: workerView,
-        endpointRules,
-        routers,
-      });
+      const routeParts = { daemon, workers, appReader, endpointRules };
+      const { routes, handlers } = regionalRoutes({ ...routeParts, border, worker: workerView, routers });
       const followCatalog = catalogOnDemand(daemon, workerView.catalog);
-      const knownUnhealthyApps = serveHealth(routes, { daemon, workers, appReader, endpointRules });
+      const knownUnhealthyApps = serveHealth(routes, routeParts);
       const context = {
         daemon,
         routes,

@@ -160,15 +160,7 @@ export class CheckpointService {
       takerOf: rememberLast(async (id) => (await readManifest(objects, cluster, id)).by.node),
       onPruned: ({ marked, swept }) => log.info({ marked, swept }, "checkpoints pruned"),
     });
-    this.generations = new GenerationWatch({
-      ...options,
-      objects,
-      cluster: database.cluster,
-      others: () => others().length,
-      checkOwnership: async () => this.ownership.ask(),
-      onSuperseded: options.onFatal,
-      onFailed: (err) => log.warn({ err }, "cannot check the object store for a newer generation"),
-    });
+    this.generations = this.#watchGenerations({ ...options, objects }, others);
     this.#dueCheckpoints = new DueCheckpoints({
       objects,
       database,
@@ -204,6 +196,18 @@ export class CheckpointService {
     });
     void watch.doWhatIsDue();
     return [watch, everySecondsWithoutOverlap(COMPARE_EVERY_SECONDS, async () => watch.doWhatIsDue())];
+  }
+
+  #watchGenerations(options: CheckpointServiceOptions, others: () => string[]): GenerationWatch {
+    const { database, log } = options;
+    return new GenerationWatch({
+      ...options,
+      cluster: database.cluster,
+      others: () => others().length,
+      checkOwnership: async () => this.ownership.ask(),
+      onSuperseded: options.onFatal,
+      onFailed: (err) => log.warn({ err }, "cannot check the object store for a newer generation"),
+    });
   }
 
   #requestReporter(log: Logger): (work: "take" | "drill", err: unknown) => void {

@@ -133,18 +133,8 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
   const metrics = openMetrics({ database, driver, dataDir, role: tier.role, version, watch });
   const schemas = new SchemaWatch(database, log, schemaFiles);
   actOnEvents({ driver, log, liveQueries, schemas, dataDir, onFatal });
-  const location = agentStore?.location;
-  const service = startCheckpoints({
-    ...options,
-    ...atStart,
-    objects,
-    location,
-    watch,
-    database,
-    driver,
-    dataDir,
-    log,
-  });
+  const backupParts = { ...atStart, objects, location: agentStore?.location };
+  const service = startCheckpoints({ ...options, ...backupParts, watch, database, driver, dataDir, log });
   closing.add(() => service?.close());
   if (service !== undefined) metrics.watchCheckpoints(() => service.status.measure());
   const access = await Access.open({ config, node: dataDir.identity.nodeId, driver, security: watch, metrics, log });

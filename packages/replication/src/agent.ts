@@ -10,29 +10,21 @@
  * `handle(input, now)` and carry out the returned effects. Failure detection (membership) is separate, and has its own
  * thread in production, because a node with a busy database must not look dead.
  */
-import {
-  type ClusterId,
-  coordinatorAmong,
-  MalformedError,
-  type NodeId,
-  type Now,
-  type Rng,
-  unreachable,
-} from "@patina/base";
+import { coordinatorAmong, MalformedError, type NodeId, type Now, unreachable } from "@patina/base";
 import { decodeFrame, type Frame, type ProcessStart } from "@patina/gossip";
 import type { Member, MemberState } from "@patina/membership";
 import { SeedDialer } from "./streams/seed-dialer.js";
+import type { AgentOptions } from "./agent-options.js";
 import type { AgentConfig } from "./config.js";
 import { Delivery } from "./streams/delivery.js";
-import { PeerStreams, type Self } from "./streams/peer-streams.js";
+import { PeerStreams } from "./streams/peer-streams.js";
 import { DuplicatePeerDetector } from "./streams/duplicate-peer.js";
 import { DuplicateSelfDetector } from "./streams/duplicate-self.js";
 import { SupersededState } from "./streams/superseded-state.js";
 import { FreshnessMonitor } from "./freshness/freshness-monitor.js";
 import type { Freshness } from "./freshness/verdict.js";
 import { Joining } from "./joining.js";
-import { isUp, PeerSelection } from "./peer-selection.js";
-import type { DatabasePort } from "./ports.js";
+import { isSameProcess, isUp, PeerSelection } from "./peer-selection.js";
 import type { AgentTimer, Effect, Input, MemberInput, StreamFault, StreamId } from "./protocol.js";
 import { Reachability } from "./streams/reachability.js";
 import type { RememberedMember } from "./remembered.js";
@@ -47,23 +39,6 @@ type ReadFrame = ReturnType<typeof decodeFrame>;
  * likely to be late than lost.
  */
 const REPAIR_TIMERS = new Set<AgentTimer["kind"]>(["sync", "heads", "pull"]);
-
-export interface AgentOptions {
-  readonly cluster: ClusterId;
-  readonly self: Self;
-  /**
-   * Addresses to join through. If there are any, the local data may be outdated until the agent has compared it with a
-   * peer.
-   */
-  readonly seeds: readonly string[];
-  /** The database started empty, and has not caught up with another member yet. */
-  readonly isNewcomer?: boolean;
-  /** The members known when this node last ran. */
-  readonly remembered?: readonly RememberedMember[];
-  readonly database: DatabasePort;
-  readonly config: AgentConfig;
-  readonly rng: Rng;
-}
 
 export class Agent {
   readonly #node: NodeId;
@@ -109,11 +84,7 @@ export class Agent {
     this.#rotatingSync = new RotatingSync(node, this.#streams, config, () => this.#replica.hasManyTombstones);
     const downAtLastStopMs = new Map(remembered.map(({ nodeId, goneForMs = 0 }) => [nodeId, goneForMs]));
     this.#joining = new Joining(database, isNewcomer, seeds);
-    this.#replica = new Replica(database, config, rng, {
-      downAtLastStopMs,
-      seeds,
-      joining: this.#joining,
-    });
+    this.#replica = new Replica(database, config, rng, { downAtLastStopMs, seeds, joining: this.#joining });
     this.#hasSynced = seeds.length === 0;
   }
 
@@ -489,10 +460,6 @@ export class Agent {
       }
     });
   }
-}
-
-function isSameProcess(before: Member | undefined, { boot, address }: Member): boolean {
-  return before?.boot === boot && before.address === address;
 }
 
 function refused(from: string, why: { readonly code?: StreamFault; readonly reason: string }): Effect {

@@ -163,3 +163,8 @@ export class PeerSelection {
 export function isUp({ state }: Member): boolean {
   return isUpFor("presence", state);
 }
+
+/** Whether a member has neither restarted nor changed its address since `before`. */
+export function isSameProcess(before: Member | undefined, { boot, address }: Member): boolean {
+  return before?.boot === boot && before.address === address;
+}

@@ -37,7 +37,6 @@ import {
   newestAt,
   noteLostWrites,
   type Manifest,
-  manifestHoldings,
   type ObjectStore,
   type OnProgress,
   type CurrentGeneration,
@@ -47,13 +46,12 @@ import {
   quarantineDataDir,
 } from "@patina/checkpoint";
 import { DataDir, type Wait } from "@patina/data-dir";
-import { GLOBAL_CLUSTER } from "@patina/operator";
-import { INDEX_TABLES } from "@patina/placement";
-import { generationIn, keepDroppedRows, revokedIn, revokeIn, salvage } from "@patina/database";
+import { generationIn, revokeIn } from "@patina/database";
 import { newNodeId, whyUnreachable } from "@patina/system";
 import { adoptChain } from "./adopt-chain.js";
 import { takeGenerationOverMarker } from "./generation-over-marker.js";
 import { GuardedSearch, tipOf } from "./guarded-search.js";
+import { keepOwnRows, revocationsIn, salvageInto, type Say } from "./old-database.js";
 import { refuseLoss } from "./refused-loss.js";
 import { salvageRefused } from "./refused-rows.js";
 import { mergeBranches, mergeRelayed } from "./restore-aside.js";
@@ -98,7 +96,7 @@ export interface StartOptions {
   /** Called if the node cannot start yet, and will retry. */
   readonly onWaiting?: (wait: Wait) => void;
   /** Receives each step with its reason, for the log. */
-  readonly say: (message: string, details: Readonly<Record<string, string | number>>) => void;
+  readonly say: Say;
   readonly onProgress?: OnProgress;
 }
 
@@ -505,50 +503,4 @@ function quarantineNameIn(nodeDir: string, generation: number): string {
 
 async function keepOwnFiles(from: string, to: string): Promise<void> {
   for (const name of OWN_FILES) if (existsSync(join(from, name))) await copyFile(join(from, name), join(to, name));
-}
-
-/**
- * If an automatic removal has dropped this worker's rows from the restored image, saves them from the old database, so
- * that the agent can write them again.
- */
-function keepOwnRows(nodeDir: string, image: string, say: StartOptions["say"]): void {
-  const database = join(nodeDir, DATABASE_FILE);
-  try {
-    if (existsSync(database)) keepDroppedRows(image, database);
-  } catch (thrown) {
-    say("cannot read this worker's rows in the old database", { reason: messageOf(thrown) });
-  }
-}
-
-/**
- * Saves the old database's rows that the checkpoint lacks. It always rewrites the file, which an interrupted restore
- * may have left incomplete.
- */
-function salvageInto(nodeDir: string, since: Manifest, say: StartOptions["say"], restored?: string): void {
-  const database = join(nodeDir, DATABASE_FILE);
-  const path = join(nodeDir, "salvage.ndjson");
-  if (!existsSync(database)) return;
-  try {
-    // The regions publish the index again, so only the users' own global rows can be lost.
-    const except = since.cluster === GLOBAL_CLUSTER ? INDEX_TABLES : [];
-    const rows = salvage(database, manifestHoldings(since), path, { restored, except });
-    say("saved the rows that the checkpoint lacks", { rows, file: "salvage.ndjson" });
-  } catch (thrown) {
-    // The database itself is kept, so an unreadable one must not block the recovery.
-    say("cannot save the rows that the checkpoint lacks", { reason: messageOf(thrown) });
-  }
-}
-
-/**
- * Reads the revocations in the old database. The restore command may have missed some, because this node was down or
- * they arrived just afterwards.
- */
-function revocationsIn(nodeDir: string, say: StartOptions["say"]): ReadonlySet<string> {
-  const database = join(nodeDir, DATABASE_FILE);
-  try {
-    if (generationIn(database) !== undefined) return revokedIn(database);
-  } catch (thrown) {
-    say("cannot read which tokens the old database has revoked", { reason: messageOf(thrown) });
-  }
-  return new Set();
 }

@@ -80,21 +80,32 @@ export function CheckpointsView({
       </Panel>
       <Preview {...{ region, isDown, path, chosen, lastDrill }} ageMs={nowMs - chosen.atMs} />
       <Panel title="Checkpoints" aside="newest first">
-        <Table
-          label="Checkpoints"
-          head={["Taken", "Kind", "Generation"]}
-          rows={points.toReversed()}
-          first={5}
-          cells={(point) => [
-            <button data-row aria-pressed={point === chosen} onClick={() => pick(point)}>
-              {clock(point.atMs)}
-            </button>,
-            point.isBase ? `full copy${point.isProved ? ", restore tested" : ""}` : "changes",
-            point.generation,
-          ]}
-        />
+        <CheckpointTable {...{ points, chosen, pick }} />
       </Panel>
     </>
+  );
+}
+
+function CheckpointTable(props: {
+  points: readonly RestorePoint[];
+  chosen: RestorePoint;
+  pick: (point: RestorePoint) => void;
+}): JSX.Element {
+  const { points, chosen, pick } = props;
+  return (
+    <Table
+      label="Checkpoints"
+      head={["Taken", "Kind", "Generation"]}
+      rows={points.toReversed()}
+      first={5}
+      cells={(point) => [
+        <button data-row aria-pressed={point === chosen} onClick={() => pick(point)}>
+          {clock(point.atMs)}
+        </button>,
+        point.isBase ? `full copy${point.isProved ? ", restore tested" : ""}` : "changes",
+        point.generation,
+      ]}
+    />
   );
 }
 

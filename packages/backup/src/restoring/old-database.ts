@@ -1,0 +1,60 @@
+/**
+ * Reads what must not be lost from a node's old database before a restore replaces it: token revocations, the worker's
+ * own rows, and the rows that the checkpoint lacks. The old database may be damaged, so each step only logs a failure.
+ */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { messageOf } from "@patina/base";
+import { DATABASE_FILE, type Manifest, manifestHoldings } from "@patina/checkpoint";
+import { generationIn, keepDroppedRows, revokedIn, salvage } from "@patina/database";
+import { GLOBAL_CLUSTER } from "@patina/operator";
+import { INDEX_TABLES } from "@patina/placement";
+
+/** Writes a line to the agent's log. */
+export type Say = (message: string, details: Readonly<Record<string, string | number>>) => void;
+
+/**
+ * If an automatic removal has dropped this worker's rows from the restored image, saves them from the old database, so
+ * that the agent can write them again.
+ */
+export function keepOwnRows(nodeDir: string, image: string, say: Say): void {
+  const database = join(nodeDir, DATABASE_FILE);
+  try {
+    if (existsSync(database)) keepDroppedRows(image, database);
+  } catch (thrown) {
+    say("cannot read this worker's rows in the old database", { reason: messageOf(thrown) });
+  }
+}
+
+/**
+ * Saves the old database's rows that the checkpoint lacks. It always rewrites the file, which an interrupted restore
+ * may have left incomplete.
+ */
+export function salvageInto(nodeDir: string, since: Manifest, say: Say, restored?: string): void {
+  const database = join(nodeDir, DATABASE_FILE);
+  const path = join(nodeDir, "salvage.ndjson");
+  if (!existsSync(database)) return;
+  try {
+    // The regions publish the index again, so only the users' own global rows can be lost.
+    const except = since.cluster === GLOBAL_CLUSTER ? INDEX_TABLES : [];
+    const rows = salvage(database, manifestHoldings(since), path, { restored, except });
+    say("saved the rows that the checkpoint lacks", { rows, file: "salvage.ndjson" });
+  } catch (thrown) {
+    // The database itself is kept, so an unreadable one must not block the recovery.
+    say("cannot save the rows that the checkpoint lacks", { reason: messageOf(thrown) });
+  }
+}
+
+/**
+ * Reads the revocations in the old database. The restore command may have missed some, because this node was down or
+ * they arrived just afterwards.
+ */
+export function revocationsIn(nodeDir: string, say: Say): ReadonlySet<string> {
+  const database = join(nodeDir, DATABASE_FILE);
+  try {
+    if (generationIn(database) !== undefined) return revokedIn(database);
+  } catch (thrown) {
+    say("cannot read which tokens the old database has revoked", { reason: messageOf(thrown) });
+  }
+  return new Set();
+}

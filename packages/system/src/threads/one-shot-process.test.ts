@@ -13,9 +13,9 @@ afterAll(() => rmSync(dir, { recursive: true }));
 const PROGRAM = `
 import { mkdirSync, rmdirSync, writeFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { answerOnce } from "${new URL("../../dist/index.js", import.meta.url).href}";
+import { serveOneRequest } from "${new URL("../../dist/index.js", import.meta.url).href}";
 process.chdir(${JSON.stringify(dir)});
-answerOnce(async (name) => {
+serveOneRequest(async (name) => {
   if (name === "throws") throw new Error("no luck");
   if (name === "dies") process.kill(process.pid, "SIGKILL");
   if (name === "is stopped") return new Promise(() => process.kill(process.pid, "SIGTERM"));

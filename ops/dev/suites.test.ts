@@ -21,8 +21,9 @@ test("for every commit, CI runs the checks, and every file that is not a proof e
   const withoutProofs = (paths: string[]): string[] => paths.filter((path) => !path.endsWith(".proof.test.ts")).sort();
   expect(withoutProofs(always)).toEqual(withoutProofs([...filesIn("all")]));
   // The full build comes first, since SQLite would be compiled again after a quick one.
-  const commands = readFileSync(join(ROOT, ".ci/run"), "utf8").match(
-    /(?<=^stage ".*" )npm (run )?\S+|(?<=^start_background ).+|^finish_background/gm,
+  const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
+  const commands = read(".ci/run").match(
+    /(?<=^stage ".*" )npm (run )?\S+|(?<=^start_background \d+ ).+|^finish_background/gm,
   );
   expect(commands).toEqual([
     "npm run build",
@@ -30,13 +31,15 @@ test("for every commit, CI runs the checks, and every file that is not a proof e
     "npm test",
     "npm run proof:fleets",
     "finish_background",
+    "npm run proof:fleets -- --project light",
+    "npm run proof:fleets",
+    "finish_background",
     "npm run proof:turn",
   ]);
-  expect(readFileSync(join(ROOT, ".ci/run"), "utf8")).toContain("proof:fleets -- --project '!computing'\n");
-  expect(readFileSync(join(ROOT, "ops/dev/ci/background.sh"), "utf8").match(/(?<=^node ).*(?= \|\|)/gm)).toEqual([
-    "ops/dev/check.mjs",
-    "ops/dev/test.mjs --fleets --project computing",
-  ]);
+  const background = read("ops/dev/ci/background.sh");
+  expect(background).toContain("node ops/dev/check.mjs");
+  const projects = read("ops/dev/vitest.config.ts").match(/(?<=name: ")\w+(?=", include)/g) ?? [];
+  expect((read(".ci/run") + background).match(/(?<=--project )\w+/g)?.toSorted()).toEqual(projects.toSorted());
 });
 
 test("the release runs the slow tests as well as the quick ones", () => {
@@ -104,7 +107,7 @@ test("CI runs the stages after a failed one, and ends with what has failed", () 
 
 test("CI ends with the sum of its stages' counts, and reports a failure in the background", () => {
   const { stdout, status } = run(
-    "start_background sh -c 'echo FAILED: a package; exit 4'; stage one echo 2 passed, 0 failed, 1 skipped; " +
+    "start_background 19 sh -c 'echo FAILED: a package; exit 4'; stage one echo 2 passed, 0 failed, 1 skipped; " +
       "finish_background two; stage three echo 5 passed, 1 failed, 0 skipped",
   );
   expect(stdout).toMatch(/two ended with status 4\n {2}FAILED: a package\n\n7 passed, 1 failed, 1 skipped\n$/);

@@ -98,6 +98,11 @@ export function onlyComputes(path: string): boolean {
   return ONLY_COMPUTES.test(path) && !path.includes(".int.") && !isQuick(path);
 }
 
+/** These slow files use real sockets and timers but start no fleet, so half a core is enough for them. */
+export function isLight(path: string): boolean {
+  return !REAL_AGENTS.test(path) && !path.includes(".network.") && !onlyComputes(path) && !isQuick(path);
+}
+
 function testsIn(root: string, folder: string): string[] {
   return readdirSync(join(root, folder), { withFileTypes: true }).flatMap((entry) => {
     const path = `${folder}/${entry.name}`;

@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { BaseSequencer, type ProjectConfig, type TestSpecification } from "vitest/node";
 import { sandboxPool } from "./sandbox-pool.js";
-import { filesOf, onlyComputes, runsAlone } from "./suites.js";
+import { filesOf, isLight, onlyComputes, runsAlone } from "./suites.js";
 
 /** Starts long simulations first, since they would otherwise run last on one core. */
 const FIRST = ["/seeds.", "/tier-seeds."];
@@ -24,9 +24,11 @@ const { include, exclude } = filesOf(process.env["PATINA_SUITE"], root); // test
 /** Files with `.network.` in their name run in a sandbox. */
 const inSandbox = include.filter((path) => path.includes(".network."));
 const alone = include.filter((path) => runsAlone(path, root) && !inSandbox.includes(path));
-/** CI runs these at the lowest priority, beside the files that run alone. */
+/** CI runs these at the lowest priority, beside the pairs. */
 const computing = include.filter(onlyComputes);
-const inPairs = include.filter((path) => !runsAlone(path, root) && !onlyComputes(path));
+/** CI runs these at a low priority, beside the files that run alone. */
+const light = include.filter(isLight);
+const inPairs = include.filter((path) => !runsAlone(path, root) && !onlyComputes(path) && !isLight(path));
 /** This only ends a test that hangs. At the lowest priority, a test may get no CPU time for minutes. */
 const PATIENT = { testTimeout: 1_800_000, hookTimeout: 1_800_000 };
 
@@ -62,6 +64,7 @@ export default defineConfig({
       // Separate processes and modules for each file would take a tenth longer.
       { name: "pairs", include: inPairs, maxWorkers: 2, pool: "forks", isolate: false },
       { name: "computing", include: computing, maxWorkers: 2, pool: "forks", isolate: false, ...PATIENT },
+      { name: "light", include: light, maxWorkers: 1, pool: "forks", isolate: false },
       // One process would get all these files at once, and its death would end the rest of them.
       { name: "alone", include: alone, maxWorkers: 1, pool: "forks", isolate: true },
       { name: "network", include: inSandbox, maxWorkers: 1, pool: sandboxPool },

@@ -26,15 +26,16 @@ stage() {
   done <"$stage_log"
 }
 
-# start_background COMMAND...: runs one command beside the next stages, on idle processor time. Linux may share the
-# processors among sessions first, so the command gets a session of its own with the lowest priority.
+# start_background NICENESS COMMAND...: runs one command beside the next stages, at a lower priority. Linux may share the
+# processors among sessions first, so the command gets a session of its own with that priority.
 start_background() {
-  local idle=(nice -n 19)
+  local lowered=(nice -n "$1")
   # shellcheck disable=SC2016
   if [[ -w /proc/self/autogroup ]] && command -v setsid >/dev/null; then
-    idle=(setsid --wait sh -c 'echo 19 >/proc/self/autogroup; exec "$@"' sh nice -n 19)
+    lowered=(setsid --wait sh -c 'echo "$0" >/proc/self/autogroup; exec "$@"' "$1" "${lowered[@]}")
   fi
-  "${idle[@]}" "$@" >"$background_log" 2>&1 &
+  shift
+  "${lowered[@]}" "$@" >"$background_log" 2>&1 &
   background_pid=$!
 }
 

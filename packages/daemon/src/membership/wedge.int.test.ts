@@ -18,13 +18,13 @@ afterAll(() => rmSync(dir, { recursive: true }));
 const AGENT = `
 import { mkdirSync } from "node:fs";
 import { createInterface } from "node:readline";
-const [, , daemon, system, store, agent, dirs, path, address, seed] = process.argv;
+const [, , daemon, system, database, agent, dirs, path, address, seed] = process.argv;
 const { AgentDriver } = await import(daemon);
 const { BlackBox } = await import(new URL("membership/black-box.js", daemon));
 const { defaultWatchdogConfig } = await import(new URL("membership/watchdog.js", daemon));
 const { DataDir } = await import(dirs);
 const { newDbId } = await import(system);
-const { ReplicatedDatabase } = await import(store);
+const { ReplicatedDatabase } = await import(database);
 const { defaultAgentConfig } = await import(agent);
 mkdirSync(path, { recursive: true });
 const dataDir = new DataDir(path, Date.now());
@@ -34,7 +34,7 @@ const db = new ReplicatedDatabase({
   schemaSql: "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v TEXT);", onRow: (table, key) => blackBox.noteRow(table, key),
 });
 const driver = await AgentDriver.start({
-  dataDir, store: db, gossip: { address, advertise: address, seeds: seed === undefined ? [] : [seed] },
+  dataDir, database: db, gossip: { address, advertise: address, seeds: seed === undefined ? [] : [seed] },
   api: "http://127.0.0.1:0", config: defaultAgentConfig, blackBox, watchdog: { ...defaultWatchdogConfig, abortAfterMs: 2500 },
 });
 driver.onEvent((event) => {
@@ -79,7 +79,7 @@ async function start(name: string, address: string, seed?: string): Promise<Runn
   const built = (of: string): string => pathToFileURL(join(import.meta.dirname, `../../../${of}/dist/index.js`)).href;
   const path = join(dir, name);
   const args = [
-    ...["daemon", "system", "store", "replication", "data-dir"].map(built),
+    ...["daemon", "system", "database", "replication", "data-dir"].map(built),
     path,
     address,
     ...(seed === undefined ? [] : [seed]),

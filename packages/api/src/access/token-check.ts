@@ -70,11 +70,13 @@ export interface CheckedToken {
   readonly defect: () => string | undefined;
 }
 
+/** Verifies the token's signatures against the CAs that are valid now, so the result must be cached only briefly. */
 export function checkToken(stored: StoredToken, rules: TokenRules): CheckedToken {
   const { cluster, authoritiesOf, isRevoked, wallMs } = rules;
   const { grant, issuers = [] } = stored.origin ?? {};
   const isGrantNeeded = needsGrant(stored, rules);
-  const signer = grant === undefined ? { refused: "it has none" } : grantedBy(grant, stored, cluster, authoritiesOf);
+  const signer =
+    grant === undefined ? { refused: "it has none" } : grantedBy(grant, stored, cluster, authoritiesOf, wallMs());
   const takeover = takeoverTermOf(stored, rules);
   // An operator who has taken the token over replaces the original signer, whose revocation then no longer affects it.
   const signers = takeover?.signers ?? ("refused" in signer ? [] : [signer.id]);
@@ -119,21 +121,21 @@ export function termOf(
   endMs: number,
   extension: Extension | undefined,
   needsSignature: boolean,
-  { cluster, authoritiesOf }: TokenRules,
+  { cluster, authoritiesOf, wallMs }: TokenRules,
 ): Term {
   const unchanged = { endMs, signers: [] };
   if (extension === undefined || extension.expiresMs <= endMs) return unchanged;
   const { grant, expiresMs } = extension;
   if (!needsSignature) return { endMs: expiresMs, signers: [] };
-  const signer = grant && grantedBy(grant, extensionOf(id, expiresMs), cluster, authoritiesOf);
+  const signer = grant && grantedBy(grant, extensionOf(id, expiresMs), cluster, authoritiesOf, wallMs());
   return signer === undefined || "refused" in signer ? unchanged : { endMs: expiresMs, signers: [signer.id] };
 }
 
 /** Returns the expiry time and the signer if an operator has taken the token over with a valid signature. */
-function takeoverTermOf(stored: StoredToken, { cluster, authoritiesOf }: TokenRules): Term | undefined {
+function takeoverTermOf(stored: StoredToken, { cluster, authoritiesOf, wallMs }: TokenRules): Term | undefined {
   const keeper = stored.origin?.keeper;
   if (keeper === undefined) return undefined;
   const granted = takeoverOf(stored.id, fingerprintOf(stored), keeper.expiresMs);
-  const signer = grantedBy(keeper, granted, cluster, authoritiesOf);
+  const signer = grantedBy(keeper, granted, cluster, authoritiesOf, wallMs());
   return "refused" in signer ? undefined : { endMs: keeper.expiresMs, signers: [signer.id] };
 }

@@ -5,7 +5,7 @@
  */
 import { type JoinTokensPort, type ListedJoinToken, termOf, type TokenRules } from "@patina/api";
 import type { RowWrite } from "@patina/base";
-import { nodeOfKey, tokenId } from "@patina/security";
+import { expiryOf, nodeOfKey, tokenId } from "@patina/security";
 import {
   ACCESS_RECORDS,
   type DetailsOf,
@@ -89,10 +89,11 @@ export class JoinTokens implements JoinTokensPort {
     return recordsById(this.#parts.database, JOIN);
   }
 
-  /** The ids of the region's current CAs, in the form in which a record names the CA that signed its token. */
+  /** The ids of the region's unexpired CAs, in the form in which a record names the CA that signed its token. */
   #authorities(): ReadonlySet<string> {
-    const { authoritiesOf, cluster } = this.#parts.rules;
-    return new Set(authoritiesOf(cluster).map(({ publicKey }) => nodeOfKey(publicKey)));
+    const { authoritiesOf, cluster, wallMs } = this.#parts.rules;
+    const unexpired = authoritiesOf(cluster).filter((ca) => wallMs() < expiryOf(ca));
+    return new Set(unexpired.map(({ publicKey }) => nodeOfKey(publicKey)));
   }
 
   #deletionsToMakeRoom(ids: readonly string[]): RowWrite[] {
@@ -133,7 +134,7 @@ export class JoinTokens implements JoinTokensPort {
     const { isRevoked, wallMs } = this.#parts.rules;
     // The validity period starts at the extension if there is one, and otherwise at the token's creation.
     const { endMs, signers, at: fromMs = at } = this.#termOf(id, expiresMs);
-    const caDefect = authorities.has(authority) ? undefined : "the token's CA was replaced";
+    const caDefect = authorities.has(authority) ? undefined : "the token's CA was replaced or has expired";
     const defect = isRevoked(tokenId(id)) ? "the token was revoked" : caDefect;
     const problem = wallMs() >= endMs ? `the token has expired at ${new Date(endMs).toISOString()}` : defect;
     return { id, networks, createdMs: at, fromMs, endMs, signers, defect, problem };

@@ -24,7 +24,10 @@ import type { Revocations } from "./revocations.js";
 import { extensionFor, SIGNING_HINT, type WantedExtension } from "./extending.js";
 import { extensionRows, originRow, readToken, readTokens, tokenDeletions, tokenRows } from "./token-rows.js";
 
-/** A cached token is read again after this time, even if no change of the table was reported. */
+/**
+ * A cached token is read again after this time, even if no change of the table was reported. The guard then verifies
+ * its signatures again, and so notices a CA that has expired or was replaced.
+ */
 const CACHE_FOR_MS = 1000;
 /**
  * The most issuers that a token records. A longer chain keeps its original issuer (a person or a host) and the most
@@ -186,7 +189,7 @@ export class Tokens implements TokensPort {
 
   /** Throws if a new token lacks an operator's signature (`grant`) that it needs, or has an invalid one. */
   #checkSignature(token: StoredToken): void {
-    const { cluster, authoritiesOf, needsGrants, isRevoked } = this.#parts.rules;
+    const { cluster, authoritiesOf, needsGrants, isRevoked, wallMs } = this.#parts.rules;
     const grant = token.origin?.grant;
     const hint = `Run \`patina token create ${clusterFlag(cluster)} --right operate\` with an operator's certificate in PATINA_IDENTITY, and without PATINA_TOKEN.`;
     if (grant === undefined) {
@@ -195,7 +198,7 @@ export class Tokens implements TokensPort {
         "in this cluster, a token with the operate permission needs the signature of an operator's certificate";
       throw new AppError("right-missing", message, { hint, details: { right: "operate" } });
     }
-    const signer = grantedBy(grant, token, cluster, authoritiesOf);
+    const signer = grantedBy(grant, token, cluster, authoritiesOf, wallMs());
     let problem: string | undefined;
     if ("refused" in signer) problem = signer.refused;
     else if (isRevoked(signer.id)) problem = "its certificate was revoked";

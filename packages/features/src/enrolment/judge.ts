@@ -37,18 +37,17 @@ export interface Holder {
 }
 
 /**
- * Checks a join token's CA, revocation and allowed networks, but not its expiry. `from` is the request's source
+ * Checks a join token's CA, revocation and allowed networks, but not its own expiry. `from` is the request's source
  * address. Throws `join-token-refused`.
  */
-export function checkToken(token: JoinToken, from: string, { region, authorities, isRevoked }: Trust): void {
+export function checkToken(token: JoinToken, from: string, { region, authorities, isRevoked, nowMs }: Trust): void {
   const refuse = (why: string): AppError =>
     new AppError("join-token-refused", `the join token ${token.id} ${why}`, {
       hint: `Create a new token: patina fleet token --region ${region}`,
     });
-  const isSignedByOperator = authorities.some(
-    (each) => !isSignersAuthority(each) && each.publicKey.equals(token.authorityKey),
-  );
-  if (!isSignedByOperator || token.region !== region) throw refuse(`was not signed by the CA of ${region}`);
+  const issuers = authorities.filter((each) => !isSignersAuthority(each) && each.publicKey.equals(token.authorityKey));
+  if (issuers.length === 0 || token.region !== region) throw refuse(`was not signed by the CA of ${region}`);
+  if (issuers.every((each) => nowMs >= expiryOf(each))) throw refuse("was signed by a CA that has expired");
   if (isRevoked(tokenId(token.id))) throw refuse("was revoked");
   if (token.networks.length > 0 && !token.networks.some((network) => isInNetwork(from, network)))
     throw refuse(`is for ${token.networks.join(", ")}, but this host connects from ${from}`);

@@ -6,6 +6,7 @@
 import { createPrivateKey, sign, verify, X509Certificate } from "node:crypto";
 import { messageOf } from "@patina/base";
 import type { KeyPair } from "../certificates/authority.js";
+import { expiryOf } from "../certificates/credentials.js";
 import { type AuthoritiesOf, type CertificateOwner, verifyCertificate } from "./identity.js";
 
 /** The properties of a token that the signature covers. */
@@ -33,13 +34,14 @@ export function signGrant({ certificate, key }: KeyPair, token: GrantedToken, no
 
 /**
  * Verifies a grant, and returns the operator of `cluster` who signed it. The operator's certificate only has to have
- * been valid at the time of signing, but its CA must still be trusted.
+ * been valid at the time of signing, but its CA must still be trusted and valid at `nowMs`.
  */
 export function grantedBy(
   { certificate, signature, at }: Grant,
   token: GrantedToken,
   cluster: string,
   authoritiesOf: AuthoritiesOf,
+  nowMs: number,
 ): CertificateOwner | { readonly refused: string } {
   try {
     const leaf = new X509Certificate(Buffer.from(certificate, "base64"));
@@ -47,6 +49,10 @@ export function grantedBy(
     if ("refused" in signer) return signer;
     if (signer.cluster !== cluster || signer.right !== "operate")
       return { refused: `${signer.name} is not an operator of ${cluster}` };
+    const isCaValid = authoritiesOf(cluster).some(
+      (ca) => ca.fingerprint256 === signer.authority && nowMs < expiryOf(ca),
+    );
+    if (!isCaValid) return { refused: "the CA of its certificate has expired" };
     const isSigned = verify("sha256", signedText(token, at), leaf.publicKey, Buffer.from(signature, "base64"));
     return isSigned ? signer : { refused: "the signature is for another token" };
   } catch (thrown) {

@@ -122,14 +122,14 @@ export function portOfUrl({ port, protocol }: URL): number {
 
 /**
  * Verifies a header from `signIdentity`. `isOurs` decides whether its target is this agent. `untilMs` in the result
- * says until when the result may be cached.
+ * says until when the result may be cached, and `host` is the target that the header names.
  */
 export async function verifyIdentity(
   authorization: string,
   isOurs: (addressee: Addressee, signer: CertificateOwner) => boolean,
   authoritiesOf: AuthoritiesOf,
   nowMs: number,
-): Promise<(CertificateOwner & { readonly untilMs: number }) | { readonly refused: string }> {
+): Promise<(CertificateOwner & { readonly host: string; readonly untilMs: number }) | { readonly refused: string }> {
   if (authorization.length > TOKEN_CHARS_MAX) return { refused: "its credential is too long" };
   const token = authorization.slice(SCHEME.length);
   try {
@@ -143,7 +143,7 @@ export async function verifyIdentity(
     if (typeof at !== "number" || !(Math.abs(nowMs - at) <= VALID_MS)) {
       return { refused: `its credential was not made within ${VALID_MS / 1000} s of now: is a clock wrong?` };
     }
-    return { ...owner, untilMs: Math.min(at + VALID_MS, Date.parse(leaf.validTo)) };
+    return { ...owner, host, untilMs: Math.min(at + VALID_MS, owner.expiresMs) };
   } catch (thrown) {
     return { refused: `its credential is invalid: ${messageOf(thrown)}` };
   }

@@ -1,5 +1,11 @@
 /** Issues real certificates for tests, valid or invalid as the test needs them. */
-import { type Authority, createAuthority, issueCertificate, type KeyPair } from "../certificates/authority.js";
+import {
+  type Authority,
+  createAuthority,
+  issueCertificate,
+  issueClientCertificate,
+  type KeyPair,
+} from "../certificates/authority.js";
 import { type Credentials, parseCredentials } from "../certificates/credentials.js";
 import type { Role } from "../certificates/member-name.js";
 
@@ -28,6 +34,14 @@ export class Issuer {
 
   async authority(cluster: string, forMs = 24 * HOUR_MS): Promise<Authority> {
     return createAuthority(cluster, this.#validity(forMs), this.#nextSerial());
+  }
+
+  async signersAuthority(cluster: string, forMs = 24 * HOUR_MS): Promise<Authority> {
+    return createAuthority(cluster, this.#validity(forMs), this.#nextSerial(), "signers");
+  }
+
+  async client(authority: Authority, right = "operate", forMs = HOUR_MS): Promise<KeyPair> {
+    return issueClientCertificate(authority, { name: "alice", right }, this.#validity(forMs), this.#nextSerial());
   }
 
   async pair(

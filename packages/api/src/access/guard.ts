@@ -147,19 +147,18 @@ export class Guard {
    * A fast, synchronous check for lookups, which returns true if the request may resolve any app. False is not a
    * rejection: the caller must then use `admit`, which does the full check and explains any error.
    */
-  isReader(request: Omit<ApiRequest, "certificate">): boolean {
-    const { host, origin, userAgent, authorization, anonymous, socket, from } = request;
+  isReader(request: ApiRequest): boolean {
+    const { host, origin, userAgent, authorization, certificate, socket, from } = request;
     const { mode } = this.#options;
     if (origin !== undefined || this.#options.shutOut?.() !== undefined) return false;
     const isStrict = mode !== "open";
     if (foreignProblem({ host, origin, userAgent }, (name) => this.#isOurs(name), isStrict) !== undefined) return false;
+    const isCalled = (name: string): boolean => this.#isCalled(name, request);
     // In `open` mode, everybody may resolve apps, so a credential is not even examined.
-    const hasCredential = isStrict && authorization !== undefined;
-    const caller = hasCredential ? this.#identifier.identifySync(authorization) : ANONYMOUS;
-    if (caller === undefined || "refused" in caller) return false;
-    // Otherwise, a caller without a credential needs the listener's anonymous permission, and any level is enough.
-    const mayResolve = hasCredential ? mayCall(caller, RESOLVING) : !isStrict || anonymous !== undefined;
-    if (!mayResolve) return false;
+    const identified = isStrict ? this.#identifier.identifySync({ authorization, certificate, isCalled }) : ANONYMOUS;
+    if (identified === undefined) return false;
+    const caller = callerOf(identified, request);
+    if (isStrict && !mayCall(caller, RESOLVING)) return false;
     // `noteCaller` claims one of the listener's connection slots, and returns false if it gets none.
     return socket === undefined || noteCaller(socket, shareOf(caller, from));
   }

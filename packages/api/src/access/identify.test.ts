@@ -23,6 +23,6 @@ test("the fingerprint of a certificate that was accepted earlier is not a creden
   });
 
   const authorization = certificate.fingerprint256;
-  expect(identifier.identifySync(authorization)).toBeUndefined();
+  expect(identifier.identifySync({ ...request, certificate: undefined, authorization })).toBeUndefined();
   expect(await identifier.identify({ ...request, certificate: undefined, authorization })).toHaveProperty("refused");
 });

@@ -67,10 +67,16 @@ export function idInToken(text: string): string | undefined {
   return TOKEN.exec(text)?.[1];
 }
 
+/** Until when a verified credential may be taken from the cache. `host` is the target of a signed header. */
+interface CacheLimits {
+  readonly untilMs: number;
+  readonly host?: string;
+}
+
 export class Identifier {
   readonly #options: IdentifierOptions;
   /** Verified callers, keyed by their signed header or their certificate's fingerprint. */
-  readonly #verified = new Map<string, { readonly caller: Caller; readonly untilMs: number }>();
+  readonly #verified = new Map<string, CacheLimits & { readonly caller: Caller }>();
   /**
    * Verified tokens, keyed by their header. An entry is valid while `tokenOf` returns the same object, which it
    * replaces whenever the token changes.
@@ -82,24 +88,23 @@ export class Identifier {
   }
 
   /**
-   * Identifies a token, or a signed header that was verified recently. Returns undefined if the asynchronous `identify`
-   * is needed.
+   * Identifies any caller, except one whose signed header was not verified recently. For that caller it returns
+   * undefined, and the asynchronous `identify` is needed.
    */
-  identifySync(authorization: string): Identified | undefined {
+  identifySync({ authorization, certificate, isCalled }: Omit<Presented, "method" | "url">): Identified | undefined {
+    if (authorization === undefined) return certificate === undefined ? ANONYMOUS : this.#byCertificate(certificate);
     const token = this.#tokens.get(authorization);
     if (token !== undefined && this.#options.tokenOf(token.stored.id) === token.stored)
       return ifStillValid(token.caller);
     if (/^bearer /i.test(authorization)) return this.#byToken(authorization);
-    // The cache is also keyed by fingerprints, which are public. Sending one as a header must not identify anybody.
-    return authorization.startsWith(SIGNED) ? this.#cachedCaller(authorization) : undefined;
+    // The cache is also keyed by fingerprints, which are public. Those entries have no host, so a fingerprint that is
+    // sent as a header identifies nobody.
+    const host = this.#verified.get(authorization)?.host;
+    return host !== undefined && isCalled(host) ? this.#cachedCaller(authorization) : undefined;
   }
 
   async identify(presented: Presented): Promise<Identified> {
-    const { authorization, certificate } = presented;
-    if (authorization !== undefined) {
-      return this.identifySync(authorization) ?? (await this.#bySignature(authorization, presented));
-    }
-    return certificate === undefined ? ANONYMOUS : this.#byCertificate(certificate);
+    return this.identifySync(presented) ?? (await this.#bySignature(presented));
   }
 
   #byToken(authorization: string): Identified {
@@ -136,11 +141,11 @@ export class Identifier {
     const key = certificate.fingerprint256;
     return (
       this.#cachedCaller(key) ??
-      this.#acceptAndCache(key, verifyCertificate(certificate, authoritiesOf, wallMs()), Infinity)
+      this.#acceptAndCache(key, verifyCertificate(certificate, authoritiesOf, wallMs()), { untilMs: Infinity })
     );
   }
 
-  async #bySignature(authorization: string, { method, url, isCalled }: Presented): Promise<Identified> {
+  async #bySignature({ method, url, authorization = "", isCalled }: Presented): Promise<Identified> {
     const { authoritiesOf, cluster, isNeighbour, wallMs } = this.#options;
     if (!authorization.startsWith(SIGNED)) return { refused: "its kind of credential is unknown" };
     // An identity header is signed for a host instead of for one request, so its result can be cached.
@@ -150,7 +155,8 @@ export class Identifier {
       const isOurs = (addressee: Addressee, signer: CertificateOwner): boolean =>
         isCalled(addressee.host) && !(signer.cluster === cluster && isNeighbour?.(addressee) === true);
       const owner = await verifyIdentity(authorization, isOurs, authoritiesOf, wallMs());
-      return "refused" in owner ? owner : this.#acceptAndCache(authorization, owner, owner.untilMs);
+      if ("refused" in owner) return owner;
+      return this.#acceptAndCache(authorization, owner, { untilMs: owner.untilMs, host: owner.host });
     }
     // A region's publisher signs each request individually. Only requests without a body are verified here; the
     // router's own routes verify the others.
@@ -164,7 +170,11 @@ export class Identifier {
     return cached !== undefined && this.#options.wallMs() < cached.untilMs ? ifStillValid(cached.caller) : undefined;
   }
 
-  #acceptAndCache(key: string, owner: CertificateOwner | { readonly refused: string }, untilMs: number): Identified {
+  #acceptAndCache(
+    key: string,
+    owner: CertificateOwner | { readonly refused: string },
+    limits: CacheLimits,
+  ): Identified {
     if ("refused" in owner) return owner;
     const { cluster } = this.#options;
     // Other clusters' CAs are trusted only to identify those clusters' members, so their client certificates are
@@ -174,7 +184,7 @@ export class Identifier {
     const caller = callerOf(owner, this.#options);
     const [oldest] = this.#verified.keys();
     if (this.#verified.size >= CACHED_MAX && oldest !== undefined) this.#verified.delete(oldest);
-    this.#verified.set(key, { caller, untilMs });
+    this.#verified.set(key, { caller, ...limits });
     return ifStillValid(caller);
   }
 }

@@ -37,12 +37,9 @@ export function apiRequestOf(request: IncomingMessage, anonymous: Level | undefi
 
 /**
  * A cheaper conversion for the fast path of lookups. It scans the raw headers, because building Node's `headers` object
- * would take a tenth of such a request's time.
+ * would take a tenth of such a request's time. Requests with a repeated header never take the fast path.
  */
-export function quickRequestOf(
-  { rawHeaders, socket }: IncomingMessage,
-  anonymous: Level | undefined,
-): Omit<ApiRequest, "certificate"> {
+export function quickRequestOf({ rawHeaders, socket }: IncomingMessage, anonymous: Level | undefined): ApiRequest {
   const headers: Record<string, string | undefined> = {};
   for (let i = 0; i < rawHeaders.length; i += 2) {
     const name = rawHeaders[i] ?? "";
@@ -55,7 +52,8 @@ export function quickRequestOf(
   const from = socket.remoteAddress;
   const to = socket.localAddress;
   const userAgent = headers["user-agent"];
-  return { method: "GET", url: "", host, origin, userAgent, authorization, from, to, anonymous, socket };
+  const certificate = certificateOf(socket);
+  return { method: "GET", url: "", host, origin, userAgent, authorization, certificate, from, to, anonymous, socket };
 }
 
 function certificateOf(socket: IncomingMessage["socket"]): X509Certificate | undefined {

@@ -93,7 +93,7 @@ export class ListenerAuth {
    * The fast check for lookups; see `Guard.isReader`. If it returns false, as it always does for a listener with its
    * own token, the caller must use `admit`.
    */
-  isReader(request: Omit<ApiRequest, "certificate">): boolean {
+  isReader(request: ApiRequest): boolean {
     return this.#tokenHash === undefined && this.#parts.guard.isReader(request);
   }
 

@@ -48,7 +48,8 @@ export function isIpv6(host: string): boolean {
   const groups = [head, tail ?? ""].flatMap((part) => (part === "" ? [] : part.split(":")));
   const last = groups.at(-1) ?? "";
   const hasIpv4 = last.includes(".");
-  if (hasIpv4 && !IPV4.test(last)) return false;
+  // An embedded IPv4 address must come at the very end, and its numbers may not have leading zeros.
+  if (hasIpv4 && (tail === "" || !IPV4.test(last) || /\b0\d/.test(last))) return false;
   const hex = hasIpv4 ? groups.slice(0, -1) : groups;
   // An embedded IPv4 address counts as two of the eight groups, and `::` stands for at least one.
   const length = hex.length + (hasIpv4 ? 2 : 0);

@@ -16,6 +16,12 @@ import { patchOf } from "./wire/patch.js";
  */
 export type Need = "own" | "endpoints" | "rows";
 
+/**
+ * What may have changed about an app. `content` covers everything, and is assumed if no kind is given. `age` means that
+ * the machines are the same, and only the agent's estimate of how far out of date they are has changed.
+ */
+export type AppChangeKind = "content" | "age";
+
 /** The data that a source supplies for one snapshot. */
 export interface Composed {
   /**
@@ -63,7 +69,7 @@ export interface ViewSource {
   /** The columns that are available with the need `endpoints`. */
   readonly columns: Columns;
   /** The listener is called with an app that may have changed, or with undefined for all unknown names. */
-  onChanged(listener: (app: string | undefined) => void): void;
+  onChanged(listener: (app: string | undefined, kind?: AppChangeKind) => void): void;
 }
 
 /** The view's record of one app and need. */
@@ -74,7 +80,7 @@ export interface SnapshotOwner {
   tryToRenew(snapshot: AppSnapshot): void;
   /** The current snapshot, or undefined if the app has changed since it was built. */
   readonly seen: AppSnapshot | undefined;
-  readonly dependents: Set<(isDropped: boolean) => void>;
+  readonly dependents: Set<(change: AppChangeKind | "dropped") => void>;
   /** When a client last requested the app. */
   askedMs: number;
 }

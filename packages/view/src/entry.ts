@@ -4,7 +4,14 @@
  * invalidates the snapshot, and the next request builds a new one.
  */
 import { callerList } from "@patina/placement";
-import { type Composed, type SnapshotOwner, type Need, AppSnapshot, type ViewSource } from "./app-snapshot.js";
+import {
+  type AppChangeKind,
+  type Composed,
+  type SnapshotOwner,
+  type Need,
+  AppSnapshot,
+  type ViewSource,
+} from "./app-snapshot.js";
 import { machineCount } from "./wire/parts.js";
 
 /**
@@ -102,15 +109,15 @@ export class Entry implements SnapshotOwner {
     return this.seen;
   }
 
-  invalidate(nowMs: number): void {
+  invalidate(nowMs: number, kind: AppChangeKind = "content"): void {
+    // Dependents learn of every change, because they may still be serving a snapshot whose age alone had changed.
+    for (const dependent of this.#dependents ?? []) dependent(kind);
     const { seen } = this;
     if (seen === undefined) return;
     if (seen === this.#pin?.seen) seen.beginAgeing(nowMs);
     this.seen = undefined;
     if (this.need !== "rows" && machineCount(seen.placement) >= RENEWED_MACHINES_MIN) this.#outdated = seen;
     for (const listener of this.listeners ?? []) listener();
-    // The argument says whether the view has dropped the app.
-    for (const dependent of this.#dependents ?? []) dependent(false);
   }
 
   /** Call it when the view drops this entry. */
@@ -118,6 +125,6 @@ export class Entry implements SnapshotOwner {
     this.seen = undefined;
     this.#outdated = undefined;
     this.#pin = undefined;
-    for (const dependent of this.#dependents ?? []) dependent(true);
+    for (const dependent of this.#dependents ?? []) dependent("dropped");
   }
 }

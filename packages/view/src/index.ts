@@ -37,7 +37,7 @@ export type { CachedPlacement, Resolved } from "./router/resolver.js";
 export { type Router, startRouter } from "./router/router.js";
 export type { OwnRegion } from "./worker/own-region.js";
 export { ALL_OTHERS, placedHere, WorkerSource } from "./worker/worker-source.js";
-export { type Need, AppSnapshot } from "./app-snapshot.js";
+export { type AppChangeKind, type Need, AppSnapshot } from "./app-snapshot.js";
 export { View } from "./view.js";
 export { AppWatch, defaultWatchConfig, type WatchLine } from "./watch/app-watch.js";
 export { ThrottledApps } from "./watch/throttled-apps.js";

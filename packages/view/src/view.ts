@@ -9,7 +9,7 @@ import { appNamed, type Location } from "@patina/placement";
 import type { Cancel, Clock } from "./clock.js";
 import type { ViewConfig } from "./config.js";
 import { Entry } from "./entry.js";
-import type { Need, AppSnapshot, ViewSource } from "./app-snapshot.js";
+import type { AppChangeKind, Need, AppSnapshot, ViewSource } from "./app-snapshot.js";
 import { columnsOf, hasColumns } from "./wire/parts.js";
 
 export interface ViewOptions {
@@ -46,7 +46,9 @@ export class View {
 
   constructor(options: ViewOptions) {
     this.#options = options;
-    options.source.onChanged((app) => (app === undefined ? this.#invalidateUnknown() : this.#onChanged(app)));
+    options.source.onChanged((app, kind) =>
+      app === undefined ? this.#invalidateUnknown() : this.#onChanged(app, kind),
+    );
   }
 
   /** The number of subscribed apps, including unknown names. */
@@ -245,11 +247,11 @@ export class View {
     else this.#expiring.delete(entry);
   }
 
-  #onChanged(app: string): void {
+  #onChanged(app: string, kind?: AppChangeKind): void {
     for (const need of NEEDS) {
       const entry = this.#entries[need].get(app);
       if (entry?.isKnown === false && this.#options.source.isKnown(app)) this.#classify(entry, true);
-      entry?.invalidate(this.#options.clock.monotonicMs());
+      entry?.invalidate(this.#options.clock.monotonicMs(), kind);
     }
   }
 

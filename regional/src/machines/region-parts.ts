@@ -9,7 +9,7 @@ import type { Daemon } from "@patina/daemon";
 import { truncateMachines, type EndpointRules, type MachineRow } from "@patina/endpoints";
 import { SCHEMAS_TABLE_NAME } from "@patina/database";
 import { everySeconds, type Stop } from "@patina/system";
-import { type AppReply, defaultViewConfig, type RegionPart } from "@patina/view";
+import { type AppChangeKind, type AppReply, defaultViewConfig, type RegionPart } from "@patina/view";
 import { AgingNotes, movesOf } from "../moves/notes.js";
 import type { AppReader } from "./app-reader.js";
 import { LateWorkers } from "./late-workers.js";
@@ -36,7 +36,7 @@ const RECHECK_EVERY_TICKS = 15;
 
 export class RegionParts {
   readonly #inputs: RegionPartsInputs;
-  readonly #listeners = new Set<(app: string | undefined) => void>();
+  readonly #listeners = new Set<(app: string | undefined, kind?: AppChangeKind) => void>();
   /** Tracks the apps whose move notes will change with time alone. */
   readonly #aging = new AgingNotes();
   readonly #rows: RowCache;
@@ -84,7 +84,7 @@ export class RegionParts {
   }
 
   /** The listener is called with an app that may have changed, or with undefined for all. */
-  onChanged(listener: (app: string | undefined) => void): void {
+  onChanged(listener: (app: string | undefined, kind?: AppChangeKind) => void): void {
     this.#listeners.add(listener);
   }
 
@@ -194,7 +194,7 @@ export class RegionParts {
   #tick(): void {
     this.#noteSynced();
     const late = this.#late.refresh();
-    if (late.length > 0) for (const app of appsOn(this.#inputs.daemon.database, late)) this.#notify(app);
+    if (late.length > 0) for (const app of appsOn(this.#inputs.daemon.database, late)) this.#notify(app, "age");
     if (this.#rows.takeSchemaChange()) this.#notify(undefined);
     for (const app of this.#aging.takeDue()) this.#notify(app);
     for (const app of this.#rows.takeDue()) {
@@ -214,7 +214,7 @@ export class RegionParts {
     this.#notify(undefined);
   }
 
-  #notify(app: string | undefined): void {
-    for (const listener of this.#listeners) listener(app);
+  #notify(app: string | undefined, kind?: AppChangeKind): void {
+    for (const listener of this.#listeners) listener(app, kind);
   }
 }

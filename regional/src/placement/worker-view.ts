@@ -228,7 +228,7 @@ function ownRegion(
       probe.onChanged(() => listener(undefined));
       daemon.onEvent((event) => {
         if (event.kind === "freshness" && event.freshness.staleSinceMs !== event.before.staleSinceMs)
-          listener(undefined);
+          listener(undefined, "age");
       });
       listeners.add(listener);
       parts.onChanged(listener);

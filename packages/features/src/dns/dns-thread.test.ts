@@ -48,6 +48,24 @@ test("changed names are refreshed without a query, and answered while the main t
     .toEqual(["10.0.0.2", "10.0.0.2", "10.1.0.7", "10.1.0.7", "10.0.0.2", "NXDOMAIN"]);
 });
 
+test("a replica that becomes stale keeps its names in the DNS thread, but denies no app and misses no write", async () => {
+  const tiers = new Tiers().run("large", "iad", deploy(900, 1));
+  const worker = await tiers.atWorker({}, IN_THREAD);
+  expect(await worker.find("nobody")).toBe("NXDOMAIN");
+  await worker.find("large");
+  await expect.poll(() => findWhileBlocked(worker.port, ["large"])).toEqual(["10.0.0.1"]);
+
+  tiers.makeWorkerStale();
+  await Promise.resolve(); // The changes are sent in a microtask, but a large app is refreshed only by a later timer.
+  expect(findWhileBlocked(worker.port, ["large"])).toEqual(["10.0.0.1"]);
+
+  tiers.run("large", "iad", deploy(900, 2));
+  await Promise.resolve();
+  expect(findWhileBlocked(worker.port, ["large"])).not.toEqual(["10.0.0.1"]);
+  expect(await worker.find("large")).toBe("10.0.0.2");
+  expect(await worker.find("nobody")).toBe("SERVFAIL");
+});
+
 test("a name that nobody asks for is dropped although its app keeps changing, and one in use is kept", async () => {
   const tiers = new Tiers().run("idle", "iad", deploy(1, 1)).run("used", "iad", deploy(1, 1));
   const worker = await tiers.atWorker({ idleMs: 8000 }, IN_THREAD);

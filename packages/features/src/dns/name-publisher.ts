@@ -8,7 +8,7 @@
  * them even while the main thread waits for the disk.
  */
 import { AppError } from "@patina/base";
-import { defaultViewConfig, type AppSnapshot, type View } from "@patina/view";
+import { defaultViewConfig, type AppChangeKind, type AppSnapshot, type View } from "@patina/view";
 import { LRUCache } from "lru-cache";
 import { type Meaning, type NameOptions, NameResolution } from "./names.js";
 import { exactKey, type NameQuestion, type NameState, type SentMeaning, type ToDnsThread } from "./protocol.js";
@@ -64,7 +64,7 @@ interface PublishedName {
   readonly regions: View["regions"];
   readonly machines: number;
   /** Called by the view when it changes or drops one of the dependencies. */
-  readonly listener: (isDropped: boolean) => void;
+  readonly listener: (change: AppChangeKind | "dropped") => void;
   /** When a client was last known to query the name. */
   askedMs: number;
   /** Whether the DNS thread may serve the name from its cache. */
@@ -215,7 +215,9 @@ export class NamePublisher {
       const found = view.inBackground(() => this.#resolve(name.question, name, name.askedMs));
       // If the app's data is still pending (there is no key) and the old entry is still cached, try again shortly.
       const isStillCached = this.#existing.peek(name.key) === name || this.#absent.peek(name.key) === name;
-      if (!("key" in found) && isStillCached) this.#expireAt(name, nowMs() + PENDING_RETRY_MS);
+      if ("key" in found || !isStillCached) return;
+      this.#setCurrent(name, false);
+      this.#expireAt(name, nowMs() + PENDING_RETRY_MS);
     } catch (thrown) {
       this.#drop(name);
       this.#report(thrown);
@@ -231,6 +233,7 @@ export class NamePublisher {
     const app = dependencies.findLast(({ placement }) => placement.regions.length > 0)?.placement.app ?? "";
     const sent: SentMeaning =
       meaning.kind === "exists" ? { ...meaning, app, isConsulName: question.labels.own === undefined } : meaning;
+    const hasRecords = meaning.kind === "exists" && meaning.places.length > 0;
     const name: PublishedName = {
       // Cache an unknown name case-sensitively: while routers are down, `web` may be unknown although `Web` is known.
       key: dependsOnCase || meaning.kind === "unknown" ? exactKey(question.name) : question.lowerName,
@@ -240,7 +243,11 @@ export class NamePublisher {
       machines: dependencies
         .flatMap(({ placement }) => placement.regions)
         .reduce((sum, it) => sum + it.instances.length, 0),
-      listener: (isDropped) => (isDropped ? this.#drop(name) : this.#invalidate(name)),
+      listener: (change) => {
+        if (change === "dropped") this.#drop(name);
+        else if (change === "age" && hasRecords) this.#refreshWhileServing(name);
+        else this.#invalidate(name);
+      },
       askedMs,
       isCurrent: false,
     };
@@ -271,6 +278,16 @@ export class NamePublisher {
     this.#queueOf(name).add(name);
     this.#expiring.delete(name);
     this.#setCurrent(name, false);
+  }
+
+  /**
+   * Queues a name whose app has only changed its age, which DNS records do not state. A bulk load makes peers late again
+   * and again, and invalidating every name each time would make queries wait for the busy main thread. A name without
+   * records is still invalidated, because a stale agent must stop denying that the app has machines.
+   */
+  #refreshWhileServing(name: PublishedName): void {
+    this.#queueOf(name).add(name);
+    this.#flushSoon();
   }
 
   #setCurrent(name: PublishedName, isCurrent: boolean): void {

@@ -4,6 +4,7 @@
  * is isolated, so that the view can read the region through a router instead.
  */
 import type { Spellings } from "@patina/placement";
+import type { AppChangeKind } from "../app-snapshot.js";
 import type { AppReply, RegionPart } from "../wire/messages.js";
 
 export interface OwnRegion {
@@ -34,5 +35,5 @@ export interface OwnRegion {
    */
   reachesNoPeer?(): boolean;
   /** The listener is called with an app or name that may have changed, or with undefined for all. */
-  onChanged(listener: (app: string | undefined) => void): void;
+  onChanged(listener: (app: string | undefined, kind?: AppChangeKind) => void): void;
 }

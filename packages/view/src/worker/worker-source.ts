@@ -19,7 +19,7 @@ import type { LinkConfig, ViewConfig } from "../config.js";
 import { Link } from "../link/link.js";
 import type { AnyPart, Connect, FleetPart, KnownPlace, RegionPart } from "../wire/messages.js";
 import type { MirrorEntry } from "../link/mirror.js";
-import type { Composed, Need, ViewSource } from "../app-snapshot.js";
+import type { AppChangeKind, Composed, Need, ViewSource } from "../app-snapshot.js";
 import { type Columns, columnsOf } from "../wire/parts.js";
 import { ageAt, aged, fleetAgeOf } from "../sources/ages.js";
 import { BorrowedRegion, CHECK_EVERY_MS } from "./borrowed-region.js";
@@ -79,7 +79,7 @@ export class WorkerSource implements ViewSource {
   readonly link: Link<FleetPart>;
   readonly borrowed: BorrowedRegion;
   readonly #options: WorkerSourceOptions;
-  readonly #listeners = new Set<(app: string | undefined) => void>();
+  readonly #listeners = new Set<(app: string | undefined, kind?: AppChangeKind) => void>();
   readonly #dropListeners = new Set<(app: string) => void>();
   readonly #wanted = new Set<string>();
   readonly rules: EndpointRules;
@@ -111,7 +111,7 @@ export class WorkerSource implements ViewSource {
     this.borrowed.onChanged((app) => this.#notify(app));
     this.link.mirror.onChanged((app) => this.#notify(app));
     this.link.onStatusChange(() => this.#notifyAll());
-    own.onChanged((app) => (app === undefined ? this.#notifyAll() : this.#notify(app)));
+    own.onChanged((app, kind) => (app === undefined ? this.#notifyAll(kind) : this.#notify(app, kind)));
   }
 
   get machines(): number {
@@ -153,7 +153,7 @@ export class WorkerSource implements ViewSource {
     this.#notifyAll();
   }
 
-  onChanged(listener: (app: string | undefined) => void): void {
+  onChanged(listener: (app: string | undefined, kind?: AppChangeKind) => void): void {
     this.#listeners.add(listener);
   }
 
@@ -306,12 +306,12 @@ export class WorkerSource implements ViewSource {
     return { regions, missing, isWhole: blind !== true, expiresAtMs, liveAge: fleetAgeOf(mirror, entry) };
   }
 
-  #notifyAll(): void {
-    for (const app of this.#wanted) this.#notify(app);
+  #notifyAll(kind?: AppChangeKind): void {
+    for (const app of this.#wanted) this.#notify(app, kind);
   }
 
-  #notify(app: string): void {
-    for (const listener of this.#listeners) listener(app);
+  #notify(app: string, kind?: AppChangeKind): void {
+    for (const listener of this.#listeners) listener(app, kind);
   }
 }
 

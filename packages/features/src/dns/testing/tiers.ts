@@ -15,6 +15,7 @@ import {
 import { freePorts } from "@patina/security/testing";
 import { systemNow } from "@patina/system";
 import {
+  type AppChangeKind,
   type AppReply,
   type Clock,
   type Connect,
@@ -62,7 +63,8 @@ class Rows {
     appsMax: defaultViewConfig.appsMax,
     source: { replyOf: (app) => this.replyOf(app), status: () => ({ generation: 1, lag_ms: 0 }) },
   });
-  onChanged: (app: string) => void = () => undefined;
+  staleMs = 0;
+  onChanged: (app: string | undefined, kind?: AppChangeKind) => void = () => undefined;
 
   replyOf(app: string): AppReply<RegionPart> {
     return { app, part: this.parts.get(app) ?? { generation: 1, class: null, machines: [] } };
@@ -110,6 +112,12 @@ export class Tiers {
     return this;
   }
 
+  /** Makes the worker's replica stale, but not for long enough that the worker reads its region through the router. */
+  makeWorkerStale(): void {
+    this.#rows.iad.staleMs = 1;
+    this.#rows.iad.onChanged(undefined, "age");
+  }
+
   async atRouter(options: Partial<DnsOptions> = {}): Promise<Served> {
     return serve({ view: this.#router.view, ...options });
   }
@@ -127,6 +135,7 @@ export class Tiers {
       own: {
         name,
         replyOf: (app) => rows.replyOf(app),
+        staleMs: () => rows.staleMs,
         spellingsOf: (lower) => rows.fib.names.spellingsOf(lower),
         onChanged: (listener) => (rows.onChanged = listener),
       },

@@ -11,6 +11,7 @@ import { isUntrusted } from "@patina/api/client";
 import { AppError, asAppError, must } from "@patina/base";
 import { API } from "@patina/contract";
 import { NO_WORKER, WORKER_COLUMN } from "@patina/endpoints";
+import { shellWord } from "@patina/health";
 import { isUnfinished, type MovePlan, type MoveStep, planMove } from "@patina/moves";
 import { isDenied, isUnreachable } from "./find-agent.js";
 import type { Fleet } from "./fleet-file.js";
@@ -219,7 +220,7 @@ async function warningsOf({ name, client, drained }: Region, worker: string): Pr
     const { out } = await client.call(API.getWorker, { path: { name: worker } });
     // `out` says why the worker gets no traffic, and is null if it does.
     if (typeof out !== "string" || out === "region-drained") return regionWarnings;
-    const remedy = `If it is drained or removed, \`patina workers resume ${worker}\` restores its traffic`;
+    const remedy = `If it is drained or removed, \`patina workers resume ${shellWord(worker)}\` restores its traffic`;
     return [...regionWarnings, `worker ${worker} gets no traffic (${out}), ${unlisted}. ${remedy}`];
   } catch (thrown) {
     if (!(thrown instanceof AppError)) throw thrown;

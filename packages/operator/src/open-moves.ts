@@ -6,6 +6,7 @@
  */
 import { AppError, messageOf, must } from "@patina/base";
 import { WORKER_COLUMN } from "@patina/endpoints";
+import { shellWord } from "@patina/health";
 import { type MoveStep, planSettling, type Settling } from "@patina/moves";
 import { systemNow } from "@patina/system";
 import { isDenied } from "./find-agent.js";
@@ -237,7 +238,7 @@ function describeMissingStep({ kind, region, note }: MoveStep): string {
 }
 
 export function moveCommandFor({ id, table }: MachineKey): string {
-  return `patina move ${id}${table === "machines" ? "" : ` --table ${table}`}`;
+  return `patina move ${shellWord(id)}${table === "machines" ? "" : ` --table ${table}`}`;
 }
 
 function lostRowProblem(step: MoveStep, key: MachineKey): MoveProblem {

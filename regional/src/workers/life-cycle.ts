@@ -7,6 +7,7 @@
 import { AppError, asAppError, coordinatorOf, ERRORS, type RowWrite } from "@patina/base";
 import { holderAt, type OrderDetails, type OrderKind, removedNodes } from "@patina/endpoints";
 import { deletionOf, type WorkerRow } from "@patina/database";
+import { shellWord } from "@patina/health";
 import type { HostAgent } from "../machines/host-agent.js";
 import type { MachineAvailability } from "../machines/machine-availability.js";
 import { withMachines } from "./worker-rows.js";
@@ -159,7 +160,7 @@ export class LifeCycle {
     const { database } = this.#daemon;
     if (this.#runningNodes(worker).length > 0) {
       throw new AppError("bad-request", `the agent of worker ${worker} is still running`, {
-        hint: `Run \`patina workers drain ${worker} --wait\`, and stop the host or its agent. Then remove it. For former hosts of this name, add --former.`,
+        hint: `Run \`patina workers drain ${shellWord(worker)} --wait\`, and stop the host or its agent. Then remove it. For former hosts of this name, add --former.`,
       });
     }
     return this.#remove(

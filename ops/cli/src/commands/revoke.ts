@@ -148,7 +148,7 @@ async function host(given: string, options: Flags): Promise<void> {
   const next =
     cluster === GLOBAL_CLUSTER
       ? `patina workers remove ${node.slice(0, 8)} --global`
-      : (hostIndex.removalCommand(node, cluster) ?? `patina workers remove ${worker} --region ${cluster}`);
+      : (hostIndex.removalCommand(node, cluster) ?? `patina workers remove ${shellWord(worker)} --region ${cluster}`);
   note(
     `Its peers will soon declare it dead. Then run: ${next}. If the host is compromised, see ops/guide/operate/keys.md.`,
   );

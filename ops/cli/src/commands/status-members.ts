@@ -6,7 +6,7 @@
  */
 import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
-import { type ClusterFacts, routerHostsAmong } from "@patina/health";
+import { type ClusterFacts, routerHostsAmong, shellWord } from "@patina/health";
 import { type FleetAgent, GLOBAL_CLUSTER } from "@patina/operator";
 import { hostId } from "@patina/security";
 import { WorkerHostIndex } from "./worker-host-index.js";
@@ -85,7 +85,7 @@ async function unheardIn(
   const hostIndex = await WorkerHostIndex.at([respondingAgent]);
   return unheard.map(({ nodeId, worker }) => {
     const name = worker ?? nodeId.slice(0, 8);
-    const removal = hostIndex.removalCommand(nodeId, cluster) ?? `patina workers remove ${name} ${where}`;
+    const removal = hostIndex.removalCommand(nodeId, cluster) ?? `patina workers remove ${shellWord(name)} ${where}`;
     return { name: hostIndex.label(name, nodeId), removal };
   });
 }

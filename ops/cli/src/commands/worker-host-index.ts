@@ -5,6 +5,7 @@
  */
 import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
+import { shellWord } from "@patina/health";
 import type { FleetAgent } from "@patina/operator";
 
 const TIMEOUT_MS = 3000;
@@ -95,7 +96,7 @@ export class WorkerHostIndex {
     const { hosts = [] } = this.#workers.get(worker ?? "") ?? {};
     const isShared = hosts.some((it) => it.node !== node && !GONE_STATES.includes(it.state));
     const former = isShared || this.successorOf(node) !== undefined ? " --former" : "";
-    return worker && `patina workers remove ${worker}${former} --region ${region}`;
+    return worker && `patina workers remove ${shellWord(worker)}${former} --region ${region}`;
   }
 }
 

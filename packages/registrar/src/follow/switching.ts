@@ -6,6 +6,7 @@
 import type { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
+import { shellWord } from "@patina/health";
 import { Registrations } from "../consul/registrations.js";
 import { OwnRows } from "../own-rows.js";
 import { forgetState, StateFile, type StateLocation } from "../state-file.js";
@@ -27,7 +28,7 @@ export async function chooseConsulSource(client: PatinaClient, place: StateLocat
     // traffic.
     if (out === null && [...rows.values()].some(({ state }) => state === "started"))
       throw new AppError("not-drained", `${place.worker} has services from ${oldFlag}, which ${newFlag} would delete`, {
-        hint: `Run \`patina workers drain ${place.worker} --wait\` first, and let the services register again afterwards.`,
+        hint: `Run \`patina workers drain ${shellWord(place.worker)} --wait\` first, and let the services register again afterwards.`,
       });
   }
   // Do this even if no service was registered, because the files can still hold the worker's own checks and maintenance

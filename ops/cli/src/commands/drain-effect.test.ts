@@ -56,3 +56,10 @@ test("one broken connection leaves one app unchecked, and the others are still r
     unchecked: { apps: ["broken"], checked: 2 },
   });
 });
+
+test("workers in several regions strand an app together", () => {
+  const endpoints = ["iad-1", "fra-1"].map(endpoint);
+  const targets = ["iad", "fra"].map((region) => ({ region, worker: `${region}-1` }));
+  expect(effectOnApp("db", endpoints, ...targets)).toEqual({ isStranded: true, names: ["db.service.consul"] });
+  expect(effectOnApp("db", [...endpoints, endpoint("fra-2")], ...targets).isStranded).toBe(false);
+});

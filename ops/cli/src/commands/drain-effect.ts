@@ -64,8 +64,9 @@ export function withEffect(command: Command, force: string): Command {
  * Computes the effect of a drain on one app. A name under `service.consul` returns only machines in the client's
  * region, so it can stop resolving even though the app runs elsewhere.
  */
-export function effectOnApp(app: string, endpoints: readonly Endpoint[], { region, worker }: DrainTarget) {
-  const isDrained = (it: Endpoint): boolean => it.region === region && (worker === undefined || it.worker === worker);
+export function effectOnApp(app: string, endpoints: readonly Endpoint[], ...drained: readonly DrainTarget[]) {
+  const isDrained = (it: Endpoint): boolean =>
+    drained.some(({ region, worker }) => it.region === region && (worker === undefined || it.worker === worker));
   // Only healthy endpoints count. The list can also have machines of an unreachable worker or region, which may be
   // dead.
   const stays = (it: Endpoint): boolean => !isDrained(it) && it.health === "passing";
@@ -74,9 +75,13 @@ export function effectOnApp(app: string, endpoints: readonly Endpoint[], { regio
       app,
       ...tags.filter((tag) => VALID_IN_CONSUL_NAME.tag.test(tag)).map((tag) => `${tag.toLowerCase()}.${app}`),
     ]);
-  const local = VALID_IN_CONSUL_NAME.app.test(app) ? endpoints.filter((it) => it.region === region) : [];
-  const staying = new Set(namesOf(local.filter(stays)));
-  const lostNames = [...new Set(namesOf(local.filter(isDrained)))].filter((name) => !staying.has(name));
+  const namesLostIn = (region: string): string[] => {
+    const local = VALID_IN_CONSUL_NAME.app.test(app) ? endpoints.filter((it) => it.region === region) : [];
+    const staying = new Set(namesOf(local.filter(stays)));
+    return namesOf(local.filter(isDrained)).filter((name) => !staying.has(name));
+  };
+  const regions = new Set(drained.map(({ region }) => region));
+  const lostNames = [...new Set([...regions].flatMap(namesLostIn))];
   return {
     isStranded: endpoints.some(isDrained) && !endpoints.some(stays),
     // If the app's own name is lost, so are all its tagged names, which are then not worth listing.
@@ -85,12 +90,13 @@ export function effectOnApp(app: string, endpoints: readonly Endpoint[], { regio
 }
 
 /**
- * Looks up each app, and computes the drain's effect. `find` returns the agent to query, which is a router or a worker.
+ * Looks up each app, and computes the effect of draining all the targets together. `find` returns the agent to query,
+ * which is a router or a worker.
  */
 export async function effectOf(
   find: () => Promise<PatinaClient>,
   apps: readonly string[],
-  drained: DrainTarget,
+  ...drained: readonly DrainTarget[]
 ): Promise<Effect> {
   const names = apps.filter((app) => appNameProblem(app) === undefined);
   // The agent is found on first use, and shared by all lookups.
@@ -108,7 +114,7 @@ export async function effectOf(
         const { result, endpoints = [], missing } = found;
         // A worker without a router cannot see other regions. That matters only if the app looks stranded without them.
         const mayRunElsewhere =
-          missing.some(({ region }) => region === ALL_OTHERS) && effectOnApp(app, endpoints, drained).isStranded;
+          missing.some(({ region }) => region === ALL_OTHERS) && effectOnApp(app, endpoints, ...drained).isStranded;
         if (result !== "unknown" && !mayRunElsewhere) return endpoints;
         firstFailure ||= missing.map((it) => `${it.region}: ${it.reason}`).join("; ");
       } catch (thrown) {
@@ -121,7 +127,7 @@ export async function effectOf(
   };
   const effects = await mapLimited(names, async (app) => {
     const endpoints = await endpointsOf(app);
-    return { app, effect: endpoints && effectOnApp(app, endpoints, drained) };
+    return { app, effect: endpoints && effectOnApp(app, endpoints, ...drained) };
   });
   const unchecked = effects.flatMap(({ app, effect }) => (effect === undefined ? app : [])).sort();
   const nullIfInconclusive = (found: string[]): string[] | null =>

@@ -5,7 +5,8 @@
  */
 import { AppError, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { findFleetAgent, type Fleet, waitUntil } from "@patina/operator";
+import { shellWord } from "@patina/health";
+import { findFleetAgent, type Fleet, mapLimited, waitUntil } from "@patina/operator";
 import type { FleetDir } from "@patina/provisioning";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
@@ -61,7 +62,9 @@ async function remove(names: readonly string[], flags: Flags): Promise<void> {
   if (running !== undefined && !allowsRunning) {
     // Only a worker has a count of `machines`, and only a worker can be drained.
     const drain =
-      running.machines === undefined ? "Stop" : `Run \`patina workers drain ${running.name} --wait\`, and stop`;
+      running.machines === undefined
+        ? "Stop"
+        : `Run \`patina workers drain ${shellWord(running.name)} --wait\`, and stop`;
     throw new AppError(
       "bad-request",
       `the agent of ${running.machines === undefined ? "" : "worker "}${running.name} is still running`,
@@ -70,8 +73,8 @@ async function remove(names: readonly string[], flags: Flags): Promise<void> {
       },
     );
   }
-  const plans = hosts.map(async (host) => [...planOf(host, flags), ...(await lastMachineWarnings(fleet, host, flags))]);
-  if (!(await confirmPlan(flags, (await Promise.all(plans)).flat()))) return;
+  const steps = hosts.flatMap((host) => planOf(host, flags));
+  if (!(await confirmPlan(flags, [...steps, ...(await lastMachineWarnings(fleet, hosts, flags))]))) return;
   const removed: Removed[] = [];
   const lines: string[] = [];
   try {
@@ -91,15 +94,19 @@ async function remove(names: readonly string[], flags: Flags): Promise<void> {
 
 /**
  * Warns of apps that would lose their last healthy machine, because an app without rows is no longer reported as down
- * afterwards. The check runs only on a terminal or in a dry run, so that scripts do not wait for the routers.
+ * afterwards. The hosts are checked together, since an app may be spread over exactly these hosts. The check runs only
+ * on a terminal or in a dry run, so that scripts do not wait for the routers.
  */
-async function lastMachineWarnings(fleet: Fleet, host: Host, flags: Flags): Promise<string[]> {
-  const { name: worker, cluster: region, client, machines = 0 } = host;
+async function lastMachineWarnings(fleet: Fleet, hosts: readonly Host[], flags: Flags): Promise<string[]> {
   const isPlanRead = flags.dryRun === true || isOnTerminal();
-  if (!isPlanRead || client === undefined || machines === 0 || flags.former === true || flags.keepRows === true)
-    return [];
-  const { apps = [] } = await client.call(API.getWorker, { path: { name: worker }, query: { apps: true } });
-  const effect = await effectOf(async () => findFleetAgent(fleet), apps, { region, worker });
+  if (!isPlanRead || flags.former === true || flags.keepRows === true) return [];
+  const workers = hosts.filter(({ machines = 0 }) => machines > 0);
+  const reports = await mapLimited(workers, async ({ name, client }) =>
+    client?.call(API.getWorker, { path: { name }, query: { apps: true } }),
+  );
+  const apps = new Set(reports.flatMap((report) => report?.apps ?? []));
+  const targets = workers.map(({ name, cluster }) => ({ region: cluster, worker: name }));
+  const effect = await effectOf(async () => findFleetAgent(fleet), [...apps], ...targets);
   return strandedTexts(effect).map((text) => `risk leaving apps without a healthy machine (${text})`);
 }
 

@@ -18,14 +18,27 @@ beforeAll(async () => {
 }, 120_000);
 afterAll(async () => fleet.stop());
 
+const planFor = async (...given: readonly string[]): Promise<string> =>
+  (await fleet.patina("workers", "remove", ...given, ...IAD, "--revoke", "--force", "--dry-run")).stderr;
+
+test("the plan warns of an app whose machines are all on the hosts to remove", LONG, async () => {
+  const hosts = fleet.hosts("iad");
+  await fleet.machines.spread("pair", 2, hosts);
+  await fleet.untilEqual("iad");
+  await outputOf(fleet.provision("list"));
+  await expect
+    .poll(async () => planFor("iad-1", "iad-2"), { timeout: WITHIN_MS })
+    .toContain("1 app runs nowhere else: pair");
+  for (const { name } of hosts) expect(await planFor(name)).toMatch(/including 1 machine\nNothing/);
+  for (const { name, client } of hosts) await client.transact([["DELETE FROM machines WHERE worker = ?", [name]]]);
+});
+
 test("an address or a node id ends a worker as its name does", LONG, async () => {
   const [host, client] = [fleet.host("iad-2"), fleet.client("iad-1")];
   await fleet.machines.spread("web", 3, [host]);
   await fleet.untilEqual("iad");
   const { node } = await host.digest();
   await outputOf(fleet.provision("list"));
-  const planFor = async (...given: readonly string[]): Promise<string> =>
-    (await fleet.patina("workers", "remove", ...given, ...IAD, "--revoke", "--force", "--dry-run")).stderr;
   const byName = await planFor("iad-2");
   expect(byName).toMatch(/off the list[^]*including 3 machines/);
   expect(await planFor(host.address)).toBe(byName);

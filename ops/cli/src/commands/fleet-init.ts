@@ -7,6 +7,7 @@ import { isIP } from "node:net";
 import { resolve } from "node:path";
 import { AppError } from "@patina/base";
 import { type KeyRing, openObjectStore, type RetentionName } from "@patina/checkpoint";
+import { shellWord } from "@patina/health";
 import { GLOBAL_CLUSTER, isSameStore } from "@patina/operator";
 import { AGENT_PORTS, CLUSTER_NAME, FleetDir, type FleetPlan, variablesSchema } from "@patina/provisioning";
 import { pc } from "../colours.js";
@@ -66,10 +67,17 @@ export async function init(flags: InitFlags): Promise<void> {
     .map(({ name }) => name);
   if (relistedHosts.length > 0) note(`These hosts of a retired region are listed again: ${relistedHosts.join(", ")}.`);
   if (key !== undefined) {
+    const isKept = flags.checkpointKey === undefined && fleet.keys.present()?.names === key.ring.names;
+    if (isKept) note(`The fleet already has a key for ${key.ring.mode} checkpoints, so no new key was generated.`);
     fleet.adoptKey(key.store);
     noteKeyBackup(fleet);
   }
   if (machines.length > 0) noteOtherStore(before?.checkpoints, checkpoints);
+  if (checkpoints !== undefined) {
+    note(
+      `The checkpoint store has not been tested. To test it, run \`patina checkpoint doctor ${shellWord(checkpoints)}\` on a host that has access to it.`,
+    );
+  }
   if (regions.length === 0) return note(`${dir} is updated. Hosts get the new settings from \`patina fleet renew\`.`);
   note(
     `${dir} holds the CAs of the global tier and of ${regions.join(", ")}. Back it up, because you cannot add hosts without it.`,

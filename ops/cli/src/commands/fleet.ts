@@ -37,7 +37,7 @@ export function addFleet(program: Command): void {
     withRegions(
       withKeyOptions(add("init", "create a fleet, or change its settings")),
       "the fleet's regions (repeatable); not needed when you change the settings of an existing fleet",
-      ["checkpoints", "retention", "standalone", "dns", "register", "env"],
+      ["checkpoints", "retention", "standalone", "dns", "register", "env", "encrypt", "sign", "checkpointKey"],
     ),
   )
     .option(

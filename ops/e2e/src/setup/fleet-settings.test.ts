@@ -2,7 +2,7 @@
 import { appendFileSync, chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { readEnvironmentFile } from "@patina/provisioning";
+import { FleetDir, readEnvironmentFile } from "@patina/provisioning";
 import { type CommandResult, outputOf, runPatina } from "@patina/testkit";
 import { afterEach, beforeEach, expect, test } from "vitest";
 
@@ -89,4 +89,31 @@ test("bad settings create no fleet", SLOW, async () => {
   await expectRefused("fleet init iad --register --services=services", "absolute path");
   await expectRefused("fleet init iad --register --dokcer", "unknown option");
   expect(existsSync(join(dir, "fleet"))).toBe(false);
+});
+
+test("a key flag alone updates an existing fleet, or says why it does not", SLOW, async () => {
+  const keys = new FleetDir(join(dir, "fleet")).keys;
+  await expectRefused("fleet init --encrypt", "the region is missing");
+  await outputOf(patina("fleet init iad"));
+  await expectRefused("fleet init --encrypt", "a key needs a store");
+  await outputOf(patina(`fleet init --checkpoints file://${dir}/store`));
+  await outputOf(patina("fleet init --sign"));
+  expect(keys.present()?.mode).toBe("signed");
+  await outputOf(patina("fleet init --encrypt"));
+  const key = keys.present();
+  expect(key?.mode).toBe("encrypted");
+
+  expect((await add("iad", "worker")).config).toContain("key_file");
+  expect((await patina("fleet init --encrypt")).stderr).toContain("no new key was generated");
+  expect((await patina("fleet init --sign")).stderr).toContain("with another key");
+  await expectRefused("fleet init --encrypt --sign", "cannot be used with");
+  await outputOf(patina("fleet init --checkpoint-key", keys.path));
+  expect(keys.present()).toEqual(key);
+});
+
+test("setting a store prints the command that tests it", SLOW, async () => {
+  const store = `file://${dir}/store`;
+  for (const command of ["fleet init iad", "fleet init"])
+    expect((await patina(command, "--checkpoints", store)).stderr).toContain(`patina checkpoint doctor '${store}'`);
+  expect((await patina("fleet init --dns 8600")).stderr).not.toContain("checkpoint doctor");
 });

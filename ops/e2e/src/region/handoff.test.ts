@@ -4,6 +4,7 @@ import { type AppError, must } from "@patina/base";
 import { sized } from "@patina/base/testing";
 import { type Fleet, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { eventsOf } from "../testing/events.js";
 import { startQuietFleet } from "../testing/fleets.js";
 
 const TABLES = `
@@ -56,6 +57,26 @@ async function jobAt(i: number, id: string): Promise<readonly unknown[] | undefi
 async function start(...names: string[]): Promise<void> {
   await Promise.all(names.map(async (name) => fleet.host(name).start()));
 }
+
+test("claim events count only the claimed rows of each table", { timeout: 60_000 }, async () => {
+  await client(0).transact([
+    "INSERT INTO jobs (id, worker) VALUES ('claimed-1', 'iad-1'), ('claimed-2', 'iad-1')",
+    "INSERT INTO volumes VALUES ('claimed', 1, 'iad-1')",
+  ]);
+  await client(1).transact(["INSERT INTO jobs (id, worker) VALUES ('given', 'iad-2'), ('owned', 'iad-2')"]);
+  await fleet.untilEqual("iad");
+  const body = [
+    ...["claimed-1", "claimed-2", "owned"].map((key) => ({ table: "jobs", key, claim: true })),
+    { table: "jobs", key: "given", to: "iad-3" },
+    { table: "volumes", key: ["claimed", 1], claim: true },
+  ];
+  await client(1).request("/v1/handoffs", { method: "POST", body });
+  const claims = (await eventsOf(fleet, "iad")).filter(({ action }) => action === "claim");
+  expect(claims.map(({ subject, detail }) => `${subject}: ${detail}`).sort()).toEqual([
+    "jobs: 2 rows",
+    "volumes: 1 rows",
+  ]);
+});
 
 describe("the command line", { timeout: 60_000 }, () => {
   test("hands a row over through the agent of its owner, and reports a conflict at any other agent", async () => {

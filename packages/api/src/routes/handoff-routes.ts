@@ -25,14 +25,16 @@ export function addHandoffRoutes(
     const handoffs = checkedItems(API.handOff, await jsonBody(c, INNER_LISTS)).map(toHandoff);
     const outcome = await agent.write({ kind: "handoffs", handoffs });
     if (!outcome.ok) throw outcome.error;
-    // A handoff without `to` is a claim. Only claims are recorded in the event log.
-    const firstClaim = handoffs.find(({ to }) => to === undefined);
-    if (firstClaim !== undefined && outcome.rows.length > 0)
-      await agent.events.count(leaseOf(c), { action: "claim", subject: firstClaim.table }, outcome.rows.length);
     const rows = outcome.rows.map(({ table, key: at }) => {
       const { owner = null, epoch = null } = owners.ownership(table, at) ?? {};
       return { table, key: at.map(valueToJson), owner, epoch };
     });
+    // A handoff without `to` is a claim. Only claims are recorded in the event log, with one total for each table.
+    const claimedTables = new Set(handoffs.filter(({ to }) => to === undefined).map(({ table }) => table));
+    for (const table of claimedTables) {
+      const claimed = rows.filter((row) => row.table === table && row.owner === owners.worker);
+      if (claimed.length > 0) await agent.events.count(leaseOf(c), { action: "claim", subject: table }, claimed.length);
+    }
     return { rows, version: outcome.change?.version ?? null, actor_id: agent.origin };
   });
 }

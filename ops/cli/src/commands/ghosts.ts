@@ -6,19 +6,20 @@
 import { AppError } from "@patina/base";
 import { agentsOf, checkIndex, findRouter, type Fleet, type IndexCheck, regionOfEntry } from "@patina/operator";
 import { counted, note } from "../output.js";
+import { type FleetFlags, onSameFleet } from "./suggestions.js";
 
 /** A region's publisher always withdraws up to this many apps without confirmation. */
 const NEVER_HELD_MAX = 10;
 
-export function ghostRemedies({ ghosts }: IndexCheck): string[] {
+export function ghostRemedies({ ghosts }: IndexCheck, flags: FleetFlags): string[] {
   return [...new Set(ghosts.map(regionOfEntry))].map(
     (region) =>
-      `If ${region} has lost many apps at once, confirm that they are gone: patina apps withdraw --region ${region}\n`,
+      `If ${region} has lost many apps at once, confirm that they are gone: ${withdrawCommand(region, flags)}\n`,
   );
 }
 
 /** Prints a hint if a region that was just restored or rolled back has left many ghosts in the index. */
-export async function noteGhosts(fleet: Fleet, region: string): Promise<void> {
+export async function noteGhosts(fleet: Fleet, region: string, flags: FleetFlags): Promise<void> {
   try {
     const { ghosts } = await checkIndex(
       { ...fleet, regions: { [region]: agentsOf(fleet, region) } },
@@ -26,9 +27,13 @@ export async function noteGhosts(fleet: Fleet, region: string): Promise<void> {
     );
     if (ghosts.length <= NEVER_HELD_MAX) return;
     note(
-      `The index still lists ${counted(ghosts.length, "app")} that ${region} no longer has. If \`patina verify --all\` names them, confirm that they are gone: patina apps withdraw --region ${region}`,
+      `The index still lists ${counted(ghosts.length, "app")} that ${region} no longer has. If \`${onSameFleet("patina verify --all", flags)}\` names them, confirm that they are gone: ${withdrawCommand(region, flags)}`,
     );
   } catch (thrown) {
     if (!(thrown instanceof AppError)) throw thrown; // A restore must work without the global tier.
   }
+}
+
+function withdrawCommand(region: string, flags: FleetFlags): string {
+  return onSameFleet(`patina apps withdraw --region ${region}`, flags);
 }

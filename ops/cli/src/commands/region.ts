@@ -202,7 +202,7 @@ async function runRestore(
     note(
       "Regions remember moves for a week. The checkpoint is older, so a machine that moved after it may have no row, or two.",
     );
-  if (isRunningRegion) await noteGhosts(fleet, cluster);
+  if (isRunningRegion) await noteGhosts(fleet, cluster, options);
   return { result, moves, took: seconds(systemNow().monotonicMs - began) };
 }
 

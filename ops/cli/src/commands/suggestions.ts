@@ -10,7 +10,7 @@ import type { CommonOptions } from "./options.js";
 const ON_FLEET =
   /^patina (apps|events|members|move|query|quarantine|region(?! add)|salvage|schema|status|timeline|token|verify|workers|checkpoint (create|doctor|info|list|verify))\b/;
 
-type FleetFlags = Pick<CommonOptions, "fleet" | "addr">;
+export type FleetFlags = Pick<CommonOptions, "fleet" | "addr">;
 
 /**
  * Adds `--fleet` or `--addr` if the user typed it. A value from the environment is not added, because the next command

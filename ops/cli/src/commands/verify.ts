@@ -126,7 +126,7 @@ async function verify(options: VerifyFlags): Promise<void> {
     const parts = [
       table,
       changing.map(changingText).join("") + found,
-      index && indexText(index),
+      index && indexText(index, options),
       moves && movesText(moves),
     ];
     return parts.filter((part) => part !== undefined && part !== "").join("\n");
@@ -267,8 +267,8 @@ function more(count: number): string[] {
   return count > SHOWN_MAX ? [pc.dim(`  and ${count - SHOWN_MAX} more: -o json has all of them\n`)] : [];
 }
 
-function indexText(index: IndexCheck): string {
+function indexText(index: IndexCheck, flags: VerifyFlags): string {
   const { apps, ghosts, missing } = index;
   if (isIndexCorrect(index)) return `index: ${apps} apps, ${pc.green("exactly what the regions have")}\n`;
-  return `index: ${pc.red(`${ghosts.length} ghosts, ${missing.length} missing`)}: ${[...ghosts, ...missing].slice(0, 10).map(printable).join(" ")}\n${ghostRemedies(index).join("")}`;
+  return `index: ${pc.red(`${ghosts.length} ghosts, ${missing.length} missing`)}: ${[...ghosts, ...missing].slice(0, 10).map(printable).join(" ")}\n${ghostRemedies(index, flags).join("")}`;
 }

@@ -10,10 +10,10 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: Changes have been waiting for a checkpoint for {{ $value | humanizeDuration }}.
+          summary: The backup is {{ $value | humanizeDuration }} behind.
           description: >-
-            If the region were lost now, these changes would be lost, too. Check patina_checkpoint_failures_total, and run
-            `patina checkpoint doctor` on the store.
+            If the region were lost now, the changes since the last checkpoint would be lost too. Check
+            patina_checkpoint_failures_total, and test the store with `patina checkpoint doctor`.
 
       # A cluster takes a checkpoint every five minutes even if nothing has changed.
       - alert: PatinaCheckpointOld
@@ -23,7 +23,9 @@ groups:
           severity: page
         annotations:
           summary: The newest checkpoint is {{ $value | humanizeDuration }} old.
-          description: No member takes checkpoints. Read the agents' logs, and run `patina checkpoint doctor` on the store.
+          description: >-
+            No agent in the cluster is taking checkpoints. Read the agents' logs, and test the store with
+            `patina checkpoint doctor`.
 
       # A full checkpoint is taken every day and test-restored within the hour.
       - alert: PatinaCheckpointUnverified
@@ -34,8 +36,9 @@ groups:
         annotations:
           summary: The newest checkpoint that passed a test restore is {{ $value | humanizeDuration }} old.
           description: >-
-            Newer checkpoints may not restore. Run `patina checkpoint verify --drill`. If objects are missing from the store, follow
-            ops/runbooks/lost-bucket.md; if they are damaged, ops/runbooks/damaged-checkpoint.md.
+            Newer checkpoints may not be restorable. Run a test restore with `patina checkpoint verify --drill`. If
+            objects are missing from the store, follow ops/runbooks/lost-bucket.md. If objects are damaged, follow
+            ops/runbooks/damaged-checkpoint.md.
 
       # Pruning runs once a day, so a shorter window would miss its failures.
       - alert: PatinaCheckpointNotPruned
@@ -43,16 +46,19 @@ groups:
         labels:
           severity: ticket
         annotations:
-          summary: Old checkpoints are not deleted.
-          description: The agent's log says why. `patina checkpoint prune --dry-run` lists what would be deleted, and the objections.
+          summary: Old checkpoints are not being deleted.
+          description: >-
+            Check the agent's log for the cause. Run `patina checkpoint prune --dry-run` to see what would be deleted,
+            and what is blocking the deletion.
 
       - alert: PatinaCheckpointFailing
         expr: increase(patina_checkpoint_failures_total[15m]) > 3
         labels:
           severity: ticket
         annotations:
-          summary: An agent repeatedly fails to {{ $labels.work }} checkpoints.
-          description: Its log has the error code and the reason. The other agents continue.
+          summary: An agent is repeatedly failing to {{ $labels.work }} checkpoints.
+          description: >-
+            Check the agent's log for the error code and the cause. The other agents continue their checkpoint work.
 
   - name: patina-members
     rules:
@@ -63,9 +69,10 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: An agent does not answer Prometheus.
+          summary: An agent is not responding to Prometheus scrapes.
           description: >-
-            Its machines get no traffic. Read its log with journalctl. If the host is lost, follow ops/runbooks/lost-node.md.
+            While an agent is down, its machines receive no traffic unless their app has no healthy machines left. Read
+            the agent's log with journalctl. If the host is lost, follow ops/runbooks/lost-node.md.
 
       - alert: PatinaNotSynced
         expr: patina_synced == 0
@@ -73,9 +80,10 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: An agent has not caught up with its cluster since its start.
+          summary: An agent has not caught up with its cluster since it started.
           description: >-
-            Its answers may be old. `GET /readyz` has the reason, and `patina members` shows whom it reaches.
+            The agent may be serving stale data. `GET /readyz` reports the cause, and `patina members` shows which
+            members are reachable.
 
       - alert: PatinaChangesMissing
         expr: patina_whole == 0
@@ -83,9 +91,10 @@ groups:
         labels:
           severity: ticket
         annotations:
-          summary: An agent lacks changes that its rows depend on, and takes no checkpoints.
+          summary: An agent is missing changes that its rows depend on, so it cannot take checkpoints.
           description: >-
-            The writer of those changes is probably down. Bring it back, or evict it: ops/runbooks/lost-node.md.
+            The agent that wrote the missing changes is probably down. Restart that agent, or evict it by following
+            ops/runbooks/lost-node.md.
 
       - alert: PatinaQuarantine
         expr: patina_quarantined_changes > 0 or patina_map_quarantined_rows > 0
@@ -93,9 +102,10 @@ groups:
         labels:
           severity: ticket
         annotations:
-          summary: An agent ignores {{ $value }} changes or rows that it cannot apply.
+          summary: An agent has quarantined {{ $value }} changes or rows that it cannot apply.
           description: >-
-            `patina quarantine list` has the reasons. Correct the rows or the schema, then run `patina quarantine retry`.
+            Run `patina quarantine list` to see why. Correct the rows or the schema, and then run
+            `patina quarantine retry`.
 
       # Agents normally reject a little gossip traffic around a restart.
       - alert: PatinaGossipRefused
@@ -104,9 +114,10 @@ groups:
         labels:
           severity: ticket
         annotations:
-          summary: "An agent keeps refusing gossip: {{ $labels.reason }}."
+          summary: "An agent keeps rejecting gossip traffic: {{ $labels.reason }}."
           description: >-
-            A host has an old key, a copied certificate or a wrong gossip.advertise. Run `patina config check FILE` there.
+            A host has an outdated key, a copied certificate or an incorrect gossip.advertise setting. Run
+            `patina config check FILE` on that host.
 
       # A checkpoint and a test restore each need a copy of the database, and the write-ahead log may grow to 1 GiB.
       - alert: PatinaDiskLow
@@ -117,7 +128,8 @@ groups:
         annotations:
           summary: An agent's disk has only {{ $value | humanize1024 }}B free.
           description: >-
-            Enlarge the disk, or delete data directories that a restore moved aside. ops/guide/operate/sizing.md has the sizes.
+            Enlarge the disk, or delete the old data directories that a restore has left behind. See
+            ops/guide/operate/sizing.md for disk requirements.
 
       # Members compare their replicas every few seconds. If replicas differ after applying the same writes, the usual
       # cause is a damaged disk or a bug.
@@ -126,11 +138,12 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: Two agents have the same versions but different rows, so no checkpoint is taken.
+          summary: Two replicas have applied the same writes but contain different rows, so checkpoints are paused.
           description: >-
-            The agents merge their rows, which ends a difference from a long cut or a lost host. If it lasts,
-            `patina verify` names the odd copy, and `patina verify --repair` corrects it with the rows of the others. A full checkpoint
-            follows on its own.
+            The agents merge their rows automatically, which resolves differences caused by a long network partition or
+            a lost host. If the difference persists, run `patina verify` to find the divergent replica, and
+            `patina verify --repair` to repair it from the other replicas. Patina then takes a full checkpoint
+            automatically.
 
       # The agent starts logging warnings thirty days before its certificate expires. An expired certificate disconnects
       # only that member.
@@ -140,7 +153,10 @@ groups:
           severity: ticket
         annotations:
           summary: A member's certificate expires in {{ $value | humanizeDuration }}.
-          description: Replace it with `patina fleet renew` or `patina tls issue --ca DIR --out DIR --renew`. The agent reads the new files without a restart. An enrolled host needs a running signer.
+          description: >-
+            Renew the certificate with `patina fleet renew` or `patina tls issue --ca DIR --out DIR --renew`. The agent
+            loads the new files without a restart. If the host enrolled with a join token, it needs a running signer to
+            renew its certificate.
 
       # Every member needs the new CA before the old CA expires. Otherwise, all members reject each other's connections.
       - alert: PatinaAuthorityExpires
@@ -148,11 +164,12 @@ groups:
         labels:
           severity: ticket
         annotations:
-          summary: An authority that members trust expires in {{ $value | humanizeDuration }}.
+          summary: A trusted CA certificate expires in {{ $value | humanizeDuration }}.
           description: >-
-            Run `patina fleet rotate --region REGION`. By hand: create a new authority with `patina tls ca DIR --region REGION --replace`, copy the new ca.crt to every member and, for a region, to
-            borders.authorities of every global agent. Then renew all certificates (ops/guide/operate/keys.md). If that is done,
-            remove the old authority from ca.crt and copy the file again.
+            Run `patina fleet rotate --region REGION`. To rotate the CA manually, create a new CA with
+            `patina tls ca DIR --region REGION --replace`, and copy the new ca.crt to every member. For a region's CA,
+            also copy it to borders.authorities on every router. Then renew all certificates (see
+            ops/guide/operate/keys.md). Finally, remove the old CA from ca.crt and distribute the file again.
 
       # All agents in a cluster report the same credentials, starting thirty days before the credentials expire.
       - alert: PatinaCredentialExpires
@@ -161,10 +178,11 @@ groups:
         labels:
           severity: ticket
         annotations:
-          summary: A token in use, a join token or a client's certificate expires soon.
+          summary: An active token, a join token or a client certificate expires soon.
           description: >-
-            `patina status` names each. `patina token extend ID --region REGION` moves a token's end without a new secret, and `patina tls client --ca DIR --out DIR --name NAME --right read` makes
-            another certificate (ops/guide/operate/keys.md).
+            Run `patina status` to see which credentials are expiring. To extend a token without changing its secret,
+            run `patina token extend ID --region REGION`. To issue a new client certificate, run
+            `patina tls client --ca DIR --out DIR --name NAME --right read`. See ops/guide/operate/keys.md.
 
       # The certificate and key files do not match, are not currently valid, or are readable by other users. The agent
       # keeps using the files that it loaded earlier.
@@ -176,8 +194,9 @@ groups:
         annotations:
           summary: An agent cannot load its certificate and key files.
           description: >-
-            Its log names the file and the problem. The agent runs with the old files, but would not start again. Run
-            `patina tls issue --ca DIR --out DIR --renew` and copy all four files (ops/guide/operate/keys.md).
+            The agent's log identifies the file and the problem. The agent is still using the files that it loaded
+            earlier, but would fail to restart. Run `patina tls issue --ca DIR --out DIR --renew`, and copy all four
+            files to the host. See ops/guide/operate/keys.md.
 
       # The agent still sees other members as alive, but receives no changes from them, so its replica is becoming
       # stale.
@@ -189,8 +208,8 @@ groups:
         annotations:
           summary: An agent has no connection to any other member.
           description: >-
-            Usual causes are an expired certificate (`patina tls show FILE`), a blocked TCP port, or an incompatible release. The logs of
-            both sides say which connection was refused, and why.
+            The usual causes are an expired certificate (check with `patina tls show FILE`), a blocked TCP port or an
+            incompatible release. The logs on both sides show which connection was rejected, and why.
 
       # These findings also make `patina status` fail, and turn the dashboard red.
       - alert: PatinaProblem
@@ -199,8 +218,10 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: "An agent has a problem: {{ $labels.fault }}."
-          description: Run `patina status` for the details and the remedy. ops/guide/operate/monitoring.md#findings lists all findings.
+          summary: "An agent is reporting a problem: {{ $labels.fault }}."
+          description: >-
+            Run `patina status` for details and a suggested fix. See ops/guide/operate/monitoring.md#findings for all
+            problems and warnings.
 
       # Without this alert, a setup fault would go unnoticed until it affected a restart, a restore, the recovery from a
       # lost host, or a client.
@@ -210,8 +231,10 @@ groups:
         labels:
           severity: ticket
         annotations:
-          summary: "An agent has a warning: {{ $labels.fault }}."
-          description: Run `patina status` for the details and the remedy. ops/guide/operate/monitoring.md#findings lists all findings.
+          summary: "An agent is reporting a warning: {{ $labels.fault }}."
+          description: >-
+            Run `patina status` for details and a suggested fix. See ops/guide/operate/monitoring.md#findings for all
+            problems and warnings.
 
       # Every router reports the same count, so `max` combines them into one alert. An app whose machines were stopped
       # or deleted does not count, because it may have been scaled to zero on purpose.
@@ -223,8 +246,8 @@ groups:
         annotations:
           summary: "Apps without a healthy machine in any region: {{ $value }}."
           description: >-
-            Their machines are drained, unreachable or failing their health checks. Run `patina status` to see the apps, the cause and
-            the remedy.
+            The machines of these apps are drained, unreachable or failing their health checks. Run `patina status` to
+            see the affected apps, the cause and a suggested fix.
 
       # An app does not count as failing if it was scaled to zero, drained or put into maintenance.
       - alert: PatinaAppFails
@@ -233,10 +256,11 @@ groups:
         labels:
           severity: ticket
         annotations:
-          summary: "In one region, no machine of {{ $value }} apps passes its checks."
+          summary: "Apps whose machines in one region are all failing their health checks: {{ $value }}."
           description: >-
-            Their traffic goes to other regions, or fails. `patina status` names the apps, and `patina apps explain APP` shows the
-            checks. If all fail at once, look for something that they share, such as a database.
+            Requests for these apps are going to other regions, or failing. `patina status` lists the apps, and
+            `patina apps explain APP` shows their health checks. If all the checks failed at once, look for a shared
+            dependency, such as a database.
 
       # The API is open if api.access is not set, as in configuration files written for the first release.
       - alert: PatinaOpenApi
@@ -245,8 +269,10 @@ groups:
         labels:
           severity: ticket
         annotations:
-          summary: Every host that reaches this agent can change data and settings.
-          description: Set api.access, first to `report` and then to `enforce`. ops/guide/operate/upgrading.md#enforcing-access has the steps.
+          summary: Any host that can reach this agent can change data and settings.
+          description: >-
+            Set api.access to `report` first, and then to `enforce`. Follow the steps in
+            ops/guide/operate/upgrading.md#enforcing-access.
 
       # Two agents are running with the same node id, because a data directory was copied. The other members accept only
       # the agent that started later.
@@ -255,10 +281,11 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: Two agents run with the same node id, and the others ignore this one.
+          summary: Two agents are running with the same node id, and the cluster is ignoring this agent.
           description: >-
-            This agent accepts no writes, and its data gets old. `GET /readyz` has the other agent's address. Stop the copy and delete
-            its data directory: see ops/runbooks/copied-node.md.
+            This agent is rejecting writes, and its data is becoming stale. `GET /readyz` reports the other agent's
+            address. Stop the agent that runs on the copied data directory, and delete that directory. See
+            ops/runbooks/copied-node.md.
 
       # A member is evicted after it has been down for a day. In clusters of up to 64 members, this also applies to a
       # member that is running but unreachable, for example because its certificate has expired.
@@ -268,10 +295,10 @@ groups:
         labels:
           severity: ticket
         annotations:
-          summary: Records of deleted rows pile up, because a member has not reported its versions for hours.
+          summary: Tombstones of deleted rows are accumulating, because a member has not reported its replication progress for hours.
           description: >-
-            `patina members` shows members that are down or not connected. Bring the member back, or evict it with `patina workers
-            remove NAME --keep-rows`.
+            Run `patina members` to find the member that is down or disconnected. Bring the member back online, or evict
+            it with `patina workers remove NAME --keep-rows`.
 
   - name: patina-regions
     rules:
@@ -283,11 +310,12 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: "{{ $value }} regions send no heartbeats: answers about their apps are old."
+          summary: "Regions whose heartbeats are not reaching the routers: {{ $value }}."
           description: >-
-            `GET /v1/regions` at a global agent lists them. If the region runs, the log of its publishing agent says why its heartbeats
-            are refused: an expired certificate, a wrong clock or a cut network. If the whole region is down, follow
-            ops/runbooks/lost-region.md. For a region that is gone for good, see ops/guide/operate/regions.md#retiring-a-region.
+            Lookups may return stale data for apps in these regions. `GET /v1/regions` on a router lists the regions. If
+            a region is running, check its publisher's log for the cause, such as an expired certificate, clock skew or
+            a network partition. If the whole region is down, follow ops/runbooks/lost-region.md. If it is permanently
+            gone, see ops/guide/operate/regions.md#retiring-a-region.
 
       - alert: PatinaPublicationsRefused
         expr: rate(patina_publications_refused_total[5m]) > 0
@@ -295,9 +323,10 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: "The global tier keeps refusing a region: {{ $labels.reason }}."
+          summary: "The routers keep rejecting a region's index updates: {{ $labels.reason }}."
           description: >-
-            Its new apps are not found. The log of the region's publishing agent has the remedy, and ops/guide/reference/errors.md the codes.
+            Other regions cannot discover this region's new apps. Check the log of the region's publisher for a
+            suggested fix. See ops/guide/reference/errors.md for the error codes.
 
   - name: patina-xds
     rules:
@@ -308,15 +337,15 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: Envoy or gRPC clients refuse updates of {{ $labels.instance }}, and keep sending to old machines.
+          summary: Envoy or gRPC clients are rejecting updates from {{ $labels.instance }}, and are still using outdated endpoints.
           description: >-
-            The agent's log names each client and its reason: see ops/guide/integrate/xds.md.
+            The agent's log shows each client and why it rejected the update. See ops/guide/integrate/xds.md.
 
       - alert: PatinaXdsUnserved
         expr: increase(patina_xds_unserved_names_total[15m]) > 0
         labels:
           severity: ticket
         annotations:
-          summary: Envoy or gRPC clients ask {{ $labels.instance }} for apps that it does not give them.
+          summary: Envoy or gRPC clients are requesting apps that {{ $labels.instance }} is not serving to them.
           description: >-
-            The agent's log names the client, the app and the cause, such as a token that is limited to other apps.
+            The agent's log shows the client, the app and the cause, such as a token that is restricted to other apps.

@@ -6,6 +6,7 @@ import { type Change, hlcFromMs, must, Ranges, type RowWrite } from "@patina/bas
 import { Database } from "@patina/sqlite";
 import { afterEach, describe, expect, test } from "vitest";
 import type { QuarantineCursor } from "./quarantine.js";
+import { decodeBody, encodeBody } from "../rows/row-codec.js";
 import { defaultDatabaseLimits } from "../sqlite/limits.js";
 import { ReplicatedDatabase } from "../replicated-database.js";
 
@@ -85,6 +86,18 @@ describe("quarantine", () => {
     ]);
     const { changes } = reader.extract(writer.origin, Ranges.of(1, 3), 1 << 20);
     expect(changes.map((it) => Buffer.from(it.body))).toEqual([Buffer.from([255, 255]), cut, Buffer.alloc(0)]);
+  });
+
+  test("forwards a row with a malformed key, without the superseded rows of its change", () => {
+    const [writer, reader] = [node(LOOSE).database, node(LOOSE).database];
+    const change = put(writer, "a", 1n);
+    const row = must(decodeBody(change.body, change.hlc, 1)[0], "a row");
+    const malformed = { ...row, key: Uint8Array.of(255) };
+    reader.apply([{ ...change, body: encodeBody([row, malformed], change.hlc) }, put(writer, "a", 2n)]);
+    while (reader.maintain(1));
+    expect(reader.quarantinedCount()).toBe(1);
+    const { changes } = reader.extract(writer.origin, Ranges.of(1, 1), 1 << 20);
+    expect(changes.map(({ body }) => body)).toEqual([encodeBody([malformed], change.hlc)]);
   });
 
   test("keeps a change whose retry fails, and releases one that applies as if it had just arrived", () => {

@@ -39,12 +39,7 @@ export class SupersededRows {
   }
 
   #rowsOf({ body, hlc }: Change): readonly RowChange[] | undefined {
-    try {
-      return decodeBody(body, hlc, this.#parts.rowsMax);
-    } catch (thrown) {
-      if (thrown instanceof MalformedError) return undefined;
-      throw thrown;
-    }
+    return unlessMalformed(() => decodeBody(body, hlc, this.#parts.rowsMax));
   }
 
   /** Negative if the local state wins, 0 if it is this very row, positive if the row would win. */
@@ -60,9 +55,19 @@ export class SupersededRows {
   #clockOf(table: string, keyBytes: Uint8Array): Clock | undefined {
     const { db, rows: tables, unknownRows } = this.#parts;
     const rows = tables.get(table);
-    const key = decodeKey(keyBytes, keyBytes.length);
+    const key = unlessMalformed(() => decodeKey(keyBytes, keyBytes.length));
+    if (key === undefined) return undefined;
     // A key with a different number of columns belongs to another definition of the table.
     const row = rows?.table.key.length === key.length ? rows.read(key, keyBytes) : undefined;
     return row?.clock ?? unknownRows.read(db, table, keyBytes)?.clock ?? readTombstone(db, table, keyBytes);
+  }
+}
+
+function unlessMalformed<T>(decode: () => T): T | undefined {
+  try {
+    return decode();
+  } catch (thrown) {
+    if (thrown instanceof MalformedError) return undefined;
+    throw thrown;
   }
 }

@@ -6,9 +6,10 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "@patina/base";
 import { DATABASE_FILE, type Manifest, manifestHoldings } from "@patina/checkpoint";
-import { generationIn, keepDroppedRows, revokedIn, salvage } from "@patina/database";
+import { generationIn, keepDroppedRows, revokedIn } from "@patina/database";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { INDEX_TABLES } from "@patina/placement";
+import { salvageReadable } from "../salvage/salvage-readable.js";
 
 /** Writes a line to the agent's log. */
 export type Say = (message: string, details: Readonly<Record<string, string | number>>) => void;
@@ -37,7 +38,7 @@ export function salvageInto(nodeDir: string, since: Manifest, say: Say, restored
   try {
     // The regions publish the index again, so only the users' own global rows can be lost.
     const except = since.cluster === GLOBAL_CLUSTER ? INDEX_TABLES : [];
-    const rows = salvage(database, manifestHoldings(since), path, { restored, except });
+    const rows = salvageReadable(database, manifestHoldings(since), path, { restored, except, say });
     say("saved the rows that the checkpoint lacks", { rows, file: "salvage.ndjson" });
   } catch (thrown) {
     // The database itself is kept, so an unreadable one must not block the recovery.

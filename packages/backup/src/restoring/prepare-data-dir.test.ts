@@ -3,13 +3,14 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { AppError, type ErrorCode, must, parseHoldings, type Write } from "@patina/base";
+import { AppError, type ErrorCode, hlcFromMs, must, parseHoldings, type Write } from "@patina/base";
 import {
   guardWrites,
   type Manifest,
   MemoryObjectStore,
   type ObjectStore,
   openGeneration,
+  readManifest,
   takeCheckpoint,
 } from "@patina/checkpoint";
 import { ReplicatedDatabase, takeDelta, takeImage } from "@patina/database";
@@ -44,16 +45,20 @@ const remove = (id: string): Write => ({
   statements: [{ sql: "DELETE FROM t WHERE id = ?", params: [id] }],
 });
 
-/** Opens a node's database, writes, and closes it again. Returns the ids that it then holds. */
-function write(node: string, generation: number, ...writes: Write[]): string[] {
+function openDatabase(node: string, generation: number): ReplicatedDatabase {
   mkdirSync(dirOf(node), { recursive: true });
-  const database = new ReplicatedDatabase({
+  return new ReplicatedDatabase({
     path: databaseOf(node),
     cluster: { name: "iad", generation },
     node: Buffer.from(node).toString("hex").padStart(32, "0"),
     newDbId: () => (++databases).toString(16).padStart(16, "d"),
     schemaSql: SCHEMA,
   });
+}
+
+/** Opens a node's database, writes, and closes it again. Returns the ids that it then holds. */
+function write(node: string, generation: number, ...writes: Write[]): string[] {
+  const database = openDatabase(node, generation);
   try {
     for (const each of writes) {
       const [outcome] = database.commit([each], nowMs);
@@ -172,6 +177,38 @@ describe("a node whose generation was rolled back", () => {
     expect(write("straggler", 2)).toEqual(["a", "b"]);
     expect(salvaged()).toContain("late");
     expect(readFileSync(join(dirOf("straggler"), "node.json"), "utf8")).toBe("its own");
+  });
+
+  test("saves the readable rows of a damaged database, and logs that it skipped others", async () => {
+    const database = openDatabase("straggler", 1);
+    database.apply([{ origin: "f".repeat(48), version: 1, hlc: hlcFromMs(START), body: Uint8Array.of(255) }]);
+    database.close();
+    expect(await start("straggler")).toBe(2);
+    expect(salvaged()).toContain("late");
+    expect(said).toContain("some rows are unreadable and were not saved");
+  });
+
+  test("does not overwrite the directory that an earlier restore moved aside", async () => {
+    const earlier = "straggler.replaced-by-generation-2";
+    mkdirSync(dirOf(earlier));
+    writeFileSync(databaseOf(earlier), "earlier data");
+    expect(await start("straggler")).toBe(2);
+    expect(readFileSync(databaseOf(earlier), "utf8")).toBe("earlier data");
+    expect(readFileSync(join(dir, `${earlier}-2`, "salvage.ndjson"), "utf8")).toContain("late");
+  });
+
+  test("refuses to restore, and keeps its data in place, if the generation's only checkpoint is damaged", async () => {
+    await damage(await readManifest(objects, "iad", "latest"));
+    await expect(start("straggler")).rejects.toMatchObject({ code: "checkpoint-damaged" });
+    expect(write("straggler", 1)).toEqual(["a", "b", "late"]);
+  });
+
+  test("keeps its old database if the salvage file cannot be written", async () => {
+    const before = readFileSync(databaseOf("straggler"));
+    mkdirSync(join(dirOf("straggler"), "salvage.ndjson.part"));
+    expect(await start("straggler")).toBe(2);
+    expect(said).toContain("cannot save the rows that the checkpoint lacks");
+    expect(readFileSync(databaseOf("straggler.replaced-by-generation-2")).equals(before)).toBe(true);
   });
 
   test("starts as it is while the store is slow, hears of the rollback, and restores at its next start", async () => {

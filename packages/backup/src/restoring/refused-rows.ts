@@ -6,7 +6,8 @@
 import { dirname, join } from "node:path";
 import { AppError, parseHoldings } from "@patina/base";
 import { type ObjectStore, readChain } from "@patina/checkpoint";
-import { describeImage, salvage } from "@patina/database";
+import { describeImage } from "@patina/database";
+import { salvageReadable } from "../salvage/salvage-readable.js";
 import { restoreAside } from "./restore-aside.js";
 
 export async function salvageRefused(
@@ -21,7 +22,7 @@ export async function salvageRefused(
     try {
       const chain = await readChain(objects, cluster, checkpoint);
       const rows = await restoreAside({ objects, chain, prefix: `${database}.refused-` }, (refused) =>
-        salvage(refused, parseHoldings(holdings), join(dirname(database), file), { restored: database }),
+        salvageReadable(refused, parseHoldings(holdings), join(dirname(database), file), { restored: database, say }),
       );
       say("saved the rows of a refused checkpoint", { rows, file });
     } catch (thrown) {

@@ -5,25 +5,26 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { SqlValue } from "@patina/base";
+import { hlcFromMs, type SqlValue } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
 import { ReplicatedDatabase } from "../replicated-database.js";
-import { salvage, type SalvagedRow } from "./salvage.js";
+import { encodeBody, encodeKey } from "../rows/row-codec.js";
+import { countBeyond, salvage, type SalvagedRow } from "./salvage.js";
 
 const dir = mkdtempSync(join(tmpdir(), "patina-salvage-"));
 afterAll(() => rmSync(dir, { recursive: true }));
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, r REAL, n NUMERIC);";
 
-function open(path: string): ReplicatedDatabase {
+function open(path: string, schemaSql = SCHEMA): ReplicatedDatabase {
   const cluster = { name: "iad", generation: 1 };
   return new ReplicatedDatabase({
     path,
     cluster,
     node: "1".repeat(32),
     newDbId: () => "a".repeat(16),
-    schemaSql: SCHEMA,
+    schemaSql,
   });
 }
 
@@ -40,6 +41,43 @@ test("ignores the incomplete file of a killed attempt", () => {
   const lines = readFileSync(target, "utf8").trimEnd().split("\n");
   expect(lines.map((line) => (JSON.parse(line) as SalvagedRow).table)).toEqual(Array<string>(100).fill("t"));
   expect(readdirSync(dir).filter((name) => name.endsWith(".part"))).toEqual([]);
+});
+
+function salvageDamaged(path: string): { ids: unknown[]; skipped: number } {
+  let skipped = 0;
+  salvage(path, new Map(), `${path}.ndjson`, { onUnreadable: () => skipped++ });
+  const lines = readFileSync(`${path}.ndjson`, "utf8").trimEnd().split("\n");
+  return { ids: lines.map((line) => (JSON.parse(line) as SalvagedRow).values["id"]), skipped };
+}
+
+test("skips malformed rows and changes, and saves the rows around them", () => {
+  const path = join(dir, "malformed.db");
+  const database = open(path);
+  const [origin, hlc] = ["2".repeat(48), hlcFromMs(1_790_000_000_000)];
+  const keys = [encodeKey(["a"]), Uint8Array.of(255), encodeKey(["two", "columns"]), encodeKey(["b"])];
+  const rows = keys.map((key) => ({ table: "t", key, epoch: 0, hlc, state: Uint8Array.of(0) }));
+  database.apply([
+    { origin, version: 1, hlc, body: Uint8Array.of(255) },
+    { origin, version: 2, hlc, body: encodeBody(rows, hlc) },
+  ]);
+  database.close();
+  expect(salvageDamaged(path)).toEqual({ ids: ["a", "b"], skipped: 3 });
+  expect(countBeyond(path, new Map())).toEqual({ t: 2 });
+});
+
+test("saves the other tables if one is corrupt", () => {
+  const path = join(dir, "corrupt.db");
+  const database = open(path, `${SCHEMA} CREATE TABLE bad (id TEXT NOT NULL PRIMARY KEY);`);
+  for (const [n, table] of ["t", "bad", "t", "t", "bad", "t"].entries())
+    database.commit([{ kind: "rows", rows: [{ table, values: { id: `k${n}` } }] }], 1_790_000_000_000);
+  database.close();
+  const db = new Database(path);
+  const page = Number(db.prepare("SELECT rootpage FROM sqlite_schema WHERE name = '_patina_rows_bad'").pluck().get());
+  const pageBytes = Number(db.pragma("page_size", { simple: true }));
+  db.close();
+  writeFileSync(path, readFileSync(path).fill(255, (page - 1) * pageBytes, page * pageBytes));
+  expect(salvageDamaged(path)).toEqual({ ids: ["k0", "k2", "k3", "k5"], skipped: 2 });
+  expect(() => countBeyond(path, new Map())).toThrow("malformed");
 });
 
 test("writes an empty column as null", () => {

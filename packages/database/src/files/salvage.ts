@@ -10,14 +10,18 @@ import {
   type Holdings,
   hlcToMs,
   holds,
+  MalformedError,
   must,
   NO_HOLDING,
+  type OriginId,
+  type Range,
   Ranges,
   type SqlValue,
   valueToJson,
 } from "@patina/base";
 import { Database, type PreparedStatement } from "@patina/sqlite";
 import { moveDurably } from "@patina/system";
+import type { Extractor } from "../log/extract.js";
 import { Origins } from "../log/origins.js";
 import { decodeBody, decodeKey, decodeState, encodeKey, type RowChange } from "../rows/row-codec.js";
 import { readTombstone } from "../rows/tombstones.js";
@@ -60,7 +64,14 @@ export interface SalvageOptions {
   readonly restored?: string | undefined;
   /** Tables that are left out, because their rows will be written again. */
   readonly except?: readonly string[];
+  /**
+   * Called for each row, transaction or table that is skipped because it cannot be read. By default, malformed data is
+   * skipped, and any other error is thrown.
+   */
+  readonly onUnreadable?: OnUnreadable;
 }
+
+type OnUnreadable = (error: unknown) => void;
 
 type IsLost = (table: Table, row: RowChange) => boolean;
 
@@ -78,7 +89,8 @@ export function salvage(path: string, since: Holdings, toPath: string, options: 
 }
 
 /** Writes the lost rows and deletions to `file`, closes it, and returns their number. */
-function writeBeyond(path: string, since: Holdings, file: number, { restored, except = [] }: SalvageOptions): number {
+function writeBeyond(path: string, since: Holdings, file: number, options: SalvageOptions): number {
+  const { restored, except = [], onUnreadable = throwUnlessMalformed } = options;
   let restoredDb: Database | undefined;
   try {
     restoredDb = restored === undefined ? undefined : new Database(restored, { readonly: true, fileMustExist: true });
@@ -88,13 +100,29 @@ function writeBeyond(path: string, since: Holdings, file: number, { restored, ex
       if (lines.length > 0) writeWhole(file, `${lines.map((line) => JSON.stringify(line)).join("\n")}\n`);
       rows += lines.length;
     };
-    forEachBeyond(path, since, writeLines, restoredDb && isMissingIn(restoredDb));
-    if (restored !== undefined) forEachPurgedDeletion(path, restored, writeLines);
+    forEachBeyond(path, since, writeLines, onUnreadable, restoredDb && isMissingIn(restoredDb));
+    if (restored !== undefined)
+      for (const line of readable(() => purgedDeletions(path, restored, onUnreadable), onUnreadable))
+        writeLines([line]);
     fsyncSync(file);
     return rows;
   } finally {
     restoredDb?.close();
     closeSync(file);
+  }
+}
+
+/** Even an intact database can hold malformed data, in the changes that it has quarantined. */
+function throwUnlessMalformed(error: unknown): void {
+  if (!(error instanceof MalformedError)) throw error;
+}
+
+/** Yields items until `read` fails. Errors of the consumer, such as a full disk, are not caught. */
+function* readable<T>(read: () => Iterable<T>, onUnreadable: OnUnreadable): Generator<T> {
+  try {
+    yield* read();
+  } catch (thrown) {
+    onUnreadable(thrown);
   }
 }
 
@@ -129,6 +157,7 @@ function forEachBeyond(
   path: string,
   since: Holdings,
   take: (lines: readonly SalvagedRow[]) => void,
+  onUnreadable: OnUnreadable = throwUnlessMalformed,
   isLost: IsLost = () => true,
 ): void {
   const db = new Database(path, { readonly: true, fileMustExist: true });
@@ -137,17 +166,35 @@ function forEachBeyond(
     const origins = new Origins(db);
     const { extractor, tables } = extractorOf(db, origins);
     for (const [origin, holding] of origins.holdings()) {
-      let remainingVersions = heldVersions(holding).subtract(heldVersions(since.get(origin) ?? NO_HOLDING));
-      while (!remainingVersions.isEmpty) {
-        const { changes, empty } = extractor.extract(origin, remainingVersions, PART_BYTES, () => undefined);
-        take(changes.flatMap((change) => linesOf(change, tables, isLost)));
-        remainingVersions = remainingVersions
-          .subtract(empty)
-          .subtract(Ranges.from(changes.map(({ version }) => [version, version])));
-      }
+      const versions = heldVersions(holding).subtract(heldVersions(since.get(origin) ?? NO_HOLDING));
+      for (const range of versions.spans)
+        for (const changes of readableChanges(extractor, origin, range, onUnreadable))
+          take(changes.flatMap((change) => linesOf(change, tables, isLost, onUnreadable)));
     }
   } finally {
     db.close();
+  }
+}
+
+/** Yields the changes of a range in batches. If a batch fails, the range is halved to isolate the damaged versions. */
+function* readableChanges(
+  extractor: Extractor,
+  origin: OriginId,
+  [first, last]: Range,
+  onUnreadable: OnUnreadable,
+): Generator<readonly Change[]> {
+  let next = first;
+  try {
+    while (next <= last) {
+      const { changes, empty } = extractor.extract(origin, Ranges.of(next, last), PART_BYTES, () => undefined);
+      yield changes;
+      next = Math.max(changes.at(-1)?.version ?? next, empty.spans.at(-1)?.[1] ?? next) + 1;
+    }
+  } catch (thrown) {
+    if (next === last) return onUnreadable(thrown);
+    const middle = next + Math.floor((last - next) / 2);
+    yield* readableChanges(extractor, origin, [next, middle], onUnreadable);
+    yield* readableChanges(extractor, origin, [middle + 1, last], onUnreadable);
   }
 }
 
@@ -155,7 +202,7 @@ function forEachBeyond(
  * Finds the deletions whose tombstones `path` has purged. These are the rows of `restored` that `path` once received,
  * but for which it now has neither a row nor a tombstone.
  */
-function forEachPurgedDeletion(path: string, restored: string, take: (lines: readonly SalvagedRow[]) => void): void {
+function* purgedDeletions(path: string, restored: string, onUnreadable: OnUnreadable): Generator<SalvagedRow> {
   const db = new Database(path, { readonly: true, fileMustExist: true });
   try {
     const origins = new Origins(db);
@@ -177,8 +224,8 @@ function forEachPurgedDeletion(path: string, restored: string, take: (lines: rea
       const sql = `SELECT known.origin, old._patina_version, old._patina_epoch, ${keyOf("old")} FROM restored.${rows} AS old
         JOIN restored._patina_origins AS known ON known.idx = old._patina_origin
         WHERE old._patina_hlc <= ? AND NOT EXISTS (SELECT 1 FROM main.${rows} AS now WHERE (${keyOf("now")}) = (${keyOf("old")}))`;
-      const missingRows = db.prepare(sql).raw().safeIntegers(true).iterate(horizon) as Iterable<SqlValue[]>;
-      for (const [storedOrigin, storedVersion, epoch, ...key] of missingRows) {
+      const missingRows = () => db.prepare(sql).raw().safeIntegers(true).iterate(horizon) as Iterable<SqlValue[]>;
+      for (const [storedOrigin, storedVersion, epoch, ...key] of readable(missingRows, onUnreadable)) {
         const origin = String(storedOrigin);
         const version = Number(storedVersion);
         const keyBytes = encodeKey(key);
@@ -188,7 +235,7 @@ function forEachPurgedDeletion(path: string, restored: string, take: (lines: rea
         if (readTombstone(db, name, keyBytes) !== undefined || findUnknownRow.get(name, keyBytes) !== undefined)
           continue;
         const values = Object.fromEntries(columns.map((column, i) => [column, valueToJson(key[i] ?? null)]));
-        take([{ table: name, values, deleted: true, origin, version, at, epoch: Number(epoch), forgotten: true }]);
+        yield { table: name, values, deleted: true, origin, version, at, epoch: Number(epoch), forgotten: true };
       }
     }
   } finally {
@@ -201,19 +248,25 @@ function linesOf(
   { origin, version, hlc, body }: Change,
   tables: ReadonlyMap<string, Table>,
   isLost: IsLost,
+  onUnreadable: OnUnreadable,
 ): SalvagedRow[] {
   const { transactionRowsMax, rowBytesMax } = defaultDatabaseLimits;
-  return decodeBody(body, hlc, transactionRowsMax).flatMap((row): SalvagedRow[] => {
+  const convert = (row: RowChange): SalvagedRow[] => {
     const table = tables.get(row.table);
-    if (table === undefined || row.table.startsWith(RESERVED_PREFIX) || !isLost(table, row)) return [];
-    const key = decodeKey(row.key, rowBytesMax).map((value, i) => [must(table.key[i], "a key column"), value] as const);
+    if (table === undefined || row.table.startsWith(RESERVED_PREFIX)) return [];
+    const keyValues = decodeKey(row.key, rowBytesMax);
+    if (keyValues.length !== table.key.length) throw new MalformedError(`a key that does not fit ${table.name}`);
+    if (!isLost(table, row)) return [];
+    const key = keyValues.map((value, i) => [must(table.key[i], "a key column"), value] as const);
     const values = row.state === undefined ? [] : valuesOf(table, row.state, rowBytesMax);
     const json = Object.fromEntries([...key, ...values].map(([name, value]) => [name, valueToJson(value)]));
     const at = new Date(hlcToMs(row.hlc)).toISOString();
     return [
       { table: row.table, values: json, deleted: row.state === undefined, origin, version, at, epoch: row.epoch },
     ];
-  });
+  };
+  const rows = [...readable(() => decodeBody(body, hlc, transactionRowsMax), onUnreadable)];
+  return rows.flatMap((row) => [...readable(() => convert(row), onUnreadable)]);
 }
 
 function valuesOf(table: Table, state: Uint8Array, bytesMax: number): (readonly [string, SqlValue])[] {

@@ -9,6 +9,7 @@ import { AppError } from "@patina/base";
 import { sized } from "@patina/base/testing";
 import { afterAll, describe, expect, test, vi } from "vitest";
 import { listCheckpoints, readChain } from "../manifest/catalog.js";
+import { openGeneration } from "../manifest/generation.js";
 import {
   chunkKey,
   chunkPrefix,
@@ -16,6 +17,7 @@ import {
   damagedPrefix,
   manifestKey,
   pinPrefix,
+  proofPrefix,
   trashPrefix,
 } from "../manifest/keys.js";
 import type { Manifest } from "../manifest/manifest.js";
@@ -27,7 +29,7 @@ import { takeCheckpoint } from "../taking/take.js";
 import { sampleFacts, writeSampleImage } from "../testing/sample.js";
 import { verifyCheckpoint } from "../restoring/verify.js";
 import { markDamaged } from "./damage-marks.js";
-import { GRACE_MS, PIN_FOR_MS, TRASH_FOR_MS, UPLOAD_MS_MAX } from "./gc-timing.js";
+import { GRACE_MS, PIN_FOR_MS, SWEEP_UNTIL_MS, TRASH_FOR_MS, UPLOAD_MS_MAX } from "./gc-timing.js";
 import { whilePinned } from "./pin.js";
 import { prune, type PruneReport } from "./prune.js";
 
@@ -311,6 +313,57 @@ test("a sweep that was suspended for long gives up", async () => {
   await expect(world.prune(frozen)).rejects.toMatchObject({ code: "object-store-timeout" });
 });
 
+const ROLLBACK = { generation: 2, parent: 1, reason: "bad data", by: "ann", floor: "1", atMs: START };
+
+async function damageAll({ bucket }: World, prefix: string): Promise<void> {
+  for (const { key } of await bucket.list(prefix)) {
+    await bucket.delete(key);
+    await bucket.putIfAbsent(key, Buffer.from("damaged"));
+  }
+}
+
+test.each<[string, (world: World, id: string) => unknown]>([
+  ["its trash list is damaged", (world) => damageAll(world, trashPrefix("iad"))],
+  ["its trash list is too old", (world) => (world.nowMs += SWEEP_UNTIL_MS - GRACE_MS)],
+  ["the record of its test restore is damaged", (world, id) => damageAll(world, `${proofPrefix("iad")}${id}/`)],
+  [
+    "a rollback has restored it",
+    (world, manifestId) => openGeneration(world.bucket, "iad", { ...ROLLBACK, manifestId }),
+  ],
+])("a marked checkpoint is not deleted if %s", async (_, change) => {
+  const { world, old } = await World.withOld();
+  expect((await world.prune()).go.map(({ id }) => id)).toContain(old.id);
+  await change(world, old.id);
+  world.nowMs += GRACE_MS;
+  await world.prune();
+  expect(await world.manifest(old.id)).toEqual(old);
+  await expectIntact(world);
+});
+
+test("even a forced run deletes nothing while the newest manifest is unreadable", async () => {
+  const { world } = await World.withOld();
+  await world.prune();
+  await damageAll(world, manifestKey("iad", (await world.take(2)).id));
+  world.nowMs += GRACE_MS;
+  const before = await world.bucket.list("v1/");
+  await expect(world.prune()).rejects.toMatchObject({ code: "checkpoint-damaged" });
+  expect(await world.bucket.list("v1/")).toEqual(before);
+});
+
+test("a marked chunk is not deleted if it has been written again", async () => {
+  const { world } = await World.withOld();
+  const [rewritten, orphan] = [chunkKey("iad", "a".repeat(64)), chunkKey("iad", "b".repeat(64))];
+  for (const key of [rewritten, orphan]) await world.bucket.putIfAbsent(key, new Uint8Array(1));
+  world.nowMs += 2 * DAY;
+  await world.prune();
+  world.nowMs += GRACE_MS;
+  await world.bucket.delete(rewritten);
+  await world.bucket.putIfAbsent(rewritten, new Uint8Array(1));
+  await world.prune();
+  expect(await world.bucket.head(orphan)).toBeUndefined();
+  expect(await world.bucket.head(rewritten)).toBeDefined();
+});
+
 describe("a restore in progress", () => {
   test("protects its checkpoint until it ends", async () => {
     const { world, old } = await World.withOld();
@@ -335,6 +388,21 @@ describe("a restore in progress", () => {
     world.nowMs += GRACE_MS;
     const restored = whilePinned(world.bucket, "iad", old.id, async () => "restored");
     await expect(restored).rejects.toMatchObject({ code: "checkpoint-unknown" });
+    expect(await world.bucket.list(pinPrefix("iad"))).toEqual([]);
+  });
+
+  test("leaves no pin if it fails during a renewal", async () => {
+    const { world, old } = await World.withOld();
+    const requests: string[] = [];
+    const objects = world.seenBy((_, request) => void requests.push(request));
+    vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+    const restored = whilePinned(objects, "iad", old.id, async () => {
+      vi.advanceTimersByTime(PIN_FOR_MS / 3);
+      throw new Error("the disk is full");
+    }).finally(() => vi.useRealTimers());
+    await expect(restored).rejects.toThrow("the disk is full");
+    expect(requests.filter((it) => it.startsWith("put"))).toHaveLength(2);
+    expect(await world.bucket.list(pinPrefix("iad"))).toEqual([]);
   });
 
   test("works with a store that cannot be written", async () => {

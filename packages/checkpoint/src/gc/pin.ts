@@ -26,20 +26,18 @@ export async function whilePinned<T>(
   id: string,
   work: () => Promise<T>,
 ): Promise<T> {
-  const pins: string[] = [];
-  const renew = async (): Promise<void> => {
-    const key = await putPin(objects, cluster, id);
-    if (key !== undefined) pins.push(key);
-  };
-  await renew();
-  await assertNotBeingDeleted(objects, cluster, id);
-  const timer = setInterval(() => void renew(), PIN_FOR_MS / RENEWALS_PER_LIFETIME);
+  // These are promises, so that a renewal that is still being written when the work ends is deleted too.
+  const pins = [putPin(objects, cluster, id)];
+  await pins[0];
+  const timer = setInterval(() => pins.push(putPin(objects, cluster, id)), PIN_FOR_MS / RENEWALS_PER_LIFETIME);
   try {
+    await assertNotBeingDeleted(objects, cluster, id);
     return await work();
   } finally {
     clearInterval(timer);
     // A pin that cannot be deleted simply expires.
-    for (const key of pins) await ignoringStoreErrors(() => objects.delete(key));
+    for (const key of await Promise.all(pins))
+      if (key !== undefined) await ignoringStoreErrors(() => objects.delete(key));
   }
 }
 

@@ -3,7 +3,7 @@
  * own disk. The region could then not be restored from any of them. Members announce their checkpoints in the
  * replicated database, so the agent regularly checks that the newest announced checkpoint exists in its own store.
  */
-import { manifestKey, type ObjectStore, partsOfId } from "@patina/checkpoint";
+import { isFutureDated, manifestKey, type ObjectStore, partsOfId } from "@patina/checkpoint";
 import type { CheckpointNote } from "@patina/database";
 
 export interface SeparateStoreOptions {
@@ -14,6 +14,8 @@ export interface SeparateStoreOptions {
   readonly others: () => number;
   /** The object store's time. */
   readonly nowMs: () => number;
+  /** A monotonic clock for measuring intervals, because the store's time can step in either direction. */
+  readonly monotonicMs: () => number;
 }
 
 const CHECK_EVERY_MS = 30_000;
@@ -36,14 +38,15 @@ export class SeparateStoreWatch {
 
   /** Checks that the newest announced checkpoint exists, unless that was checked recently. Store errors are thrown. */
   async check(): Promise<void> {
-    const { objects, cluster, notes, others, nowMs } = this.#options;
-    const now = nowMs();
+    const { objects, cluster, notes, others, nowMs, monotonicMs } = this.#options;
+    const now = monotonicMs();
     if (now - this.#checkedAtMs < CHECK_EVERY_MS * Math.max(1, others() / CHECKS_PER_INTERVAL_MAX)) return;
     this.#checkedAtMs = now;
     const generationNotes = notes().filter((note) => partsOfId(note.manifest)?.generation === cluster.generation);
-    // A note of the level `verified` announces a test restore rather than a new checkpoint.
+    // A note of the level `verified` announces a test restore rather than a new checkpoint. A note from before
+    // the clock was set back would count as the newest, and hide all later checkpoints.
     const newest = generationNotes
-      .filter(({ level }) => level !== "verified")
+      .filter(({ level, atMs }) => level !== "verified" && !isFutureDated(atMs, nowMs()))
       .toSorted((a, b) => a.atMs - b.atMs)
       .at(-1);
     if (newest === undefined) return;

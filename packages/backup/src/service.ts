@@ -135,6 +135,7 @@ export class CheckpointService {
       notes,
       others: () => others().length,
       nowMs: () => clock.estimateMs(),
+      monotonicMs: () => systemNow().monotonicMs,
     });
     const takeBase = async (): Promise<Manifest> => {
       const manifest = await writer.base();

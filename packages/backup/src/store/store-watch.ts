@@ -56,7 +56,8 @@ export class StoreWatch {
     const checkNumber = ++this.#checks;
     try {
       const { written, damaged, isRepair } = (await this.#objects.keepKey()) ?? {};
-      this.#fault = undefined;
+      // A slow success must not clear the problem that a newer check has found.
+      if (checkNumber === this.#checks) this.#fault = undefined;
       if (isRepair === true)
         this.#log.warn({ written, damaged }, "the store had too few intact records of its key, and has got new ones");
     } catch (thrown) {

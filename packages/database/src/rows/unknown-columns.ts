@@ -22,8 +22,9 @@ export class UnknownColumns {
   /** The tables that may have unknown columns. Rows of all other tables, normally all of them, skip the lookup. */
   readonly #tables: Set<string>;
 
-  constructor(db: Database) {
-    this.#tables = new Set(db.prepare("SELECT DISTINCT tbl FROM _patina_extras").pluck().all() as string[]);
+  /** Pass `tables` if another process may add unknown columns later. Those tables are then always looked up. */
+  constructor(db: Database, tables?: Iterable<string>) {
+    this.#tables = new Set(tables ?? (db.prepare("SELECT DISTINCT tbl FROM _patina_extras").pluck().all() as string[]));
   }
 
   read(db: Database, table: string, key: Uint8Array): readonly UnknownColumn[] {

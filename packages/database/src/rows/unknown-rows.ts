@@ -51,8 +51,9 @@ export class UnknownRows {
   /** The tables that may have unknown rows. Rows of all other tables, normally all of them, skip the lookup. */
   readonly #tables: Set<string>;
 
-  constructor(db: Database) {
-    this.#tables = new Set(db.prepare("SELECT DISTINCT tbl FROM _patina_aside").pluck().all() as string[]);
+  /** Pass `tables` if another process may add unknown rows later. Those tables are then always looked up. */
+  constructor(db: Database, tables?: Iterable<string>) {
+    this.#tables = new Set(tables ?? (db.prepare("SELECT DISTINCT tbl FROM _patina_aside").pluck().all() as string[]));
   }
 
   read(db: Database, table: string, key: Uint8Array): UnknownRow | undefined {

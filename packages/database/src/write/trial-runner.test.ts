@@ -51,6 +51,18 @@ test.each([
   expect([database.digest(), scrubbed(path)]).toEqual([direct.digest(), ""]);
 });
 
+test("a trial sees unknown columns that arrived after the previous trial", () => {
+  const path = scratch.newPath();
+  const [database, trials] = [open(path), new TrialRunner(path)];
+  const noChange = plain("UPDATE t SET n = n");
+  expect(trials.run(noChange).statements).toEqual([]);
+  const newer = openTestDatabase(scratch.newPath(), 2, SCHEMA.replace(" a,", " a, zone TEXT,"));
+  opened.push(newer);
+  const outcome = commit(newer, plain("INSERT INTO t (id, zone) VALUES ('d', 'east')"));
+  expect(database.apply(outcome?.ok && outcome.change ? [outcome.change] : []).applied).toBe(1);
+  expect(trials.run(noChange).statements).toEqual([]);
+});
+
 test("a rehearsal that fails gives up the lock, and the next one sees later writes", () => {
   const path = scratch.newPath();
   const [database, rehearsals] = [open(path), new TrialRunner(path)];

@@ -98,7 +98,8 @@ export class TrialRunner {
     });
     const originAt = db.prepare<[number], string>("SELECT origin FROM _patina_origins WHERE idx = ?").pluck();
     const origins = { originOf: (index: number) => originAt.get(index) ?? "" };
-    const rows = rowsOf(db, tables, { columns: new UnknownColumns(db), rows: new UnknownRows(db) });
+    // Between two trials, the agent may receive data that does not fit the schema, for any table.
+    const rows = rowsOf(db, tables, { columns: new UnknownColumns(db, names), rows: new UnknownRows(db, names) });
     return (this.#forSchema = {
       version,
       capture,

@@ -182,7 +182,9 @@ export class AgentMetrics {
         registers,
         collect() {
           const currentValue = value(readStats());
-          if (currentValue !== undefined) this.set(currentValue);
+          // A gauge starts at 0, which would look like a measurement.
+          if (currentValue === undefined) this.remove();
+          else this.set(currentValue);
         },
       });
     };

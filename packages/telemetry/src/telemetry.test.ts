@@ -84,6 +84,20 @@ describe("metrics", () => {
     return found === undefined ? undefined : Number(found.slice(line.length + 1));
   }
 
+  test("the duration of a test restore has no sample until one was measured", async () => {
+    let drillSeconds: number | undefined;
+    metrics.watchCheckpoints(() => ({
+      ageSeconds: 1,
+      behindSeconds: 0,
+      verifiedAgeSeconds: 1,
+      drillSeconds,
+      failures: {},
+    }));
+    expect(await metrics.text()).not.toMatch(/^patina_checkpoint_drill_seconds /m);
+    drillSeconds = 2.5;
+    expect(await metrics.text()).toMatch(/^patina_checkpoint_drill_seconds 2\.5$/m);
+  });
+
   test("certificates and keys are read at each scrape, and missing for plaintext", async () => {
     const status = {
       memberExpiresMs: 5000,

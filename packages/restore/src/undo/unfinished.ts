@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { type Hlc, messageOf } from "@patina/base";
+import { AppError, type Hlc, messageOf } from "@patina/base";
 import { makeDirectoryDurably, removeDurably, writeDurably } from "@patina/system";
 
 export class UnfinishedUndo {
@@ -15,12 +15,11 @@ export class UnfinishedUndo {
   readonly #path: string;
   readonly #say: (message: string) => void;
 
-  /** Attempts count as the same undo if their `identity` is equal as JSON. */
+  /** Attempts count as the same undo if their `identity` is equal as JSON. Throws if the saved time is damaged. */
   constructor(dir: string, identity: unknown, say: (message: string) => void) {
     this.#path = join(dir, createHash("sha256").update(JSON.stringify(identity)).digest("hex"));
     this.#say = say;
-    const text = existsSync(this.#path) ? readFileSync(this.#path, "utf8") : "";
-    this.began = /^\d+$/.test(text) ? BigInt(text) : undefined;
+    this.began = existsSync(this.#path) ? readStart(this.#path) : undefined;
   }
 
   /**
@@ -38,4 +37,17 @@ export class UnfinishedUndo {
   forget(): void {
     if (existsSync(this.#path)) removeDurably(this.#path);
   }
+}
+
+function readStart(path: string): Hlc {
+  const text = readFileSync(path, "utf8");
+  // A current timestamp has 18 digits, so a shorter one was truncated. A region without any writes is at 0.
+  if (/^(0|\d{18})$/.test(text)) return BigInt(text);
+  throw new AppError(
+    "bad-request",
+    `cannot continue an unfinished undo, because its start time in ${path} is damaged`,
+    {
+      hint: "Nothing was changed. Delete that file, and run the command again with --until set to the time of the first attempt.",
+    },
+  );
 }

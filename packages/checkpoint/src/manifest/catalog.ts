@@ -7,7 +7,7 @@ import { AppError, hlcToMs, readTime, TIME_FORMS } from "@patina/base";
 import { type CatalogEntry, findTips } from "./branches.js";
 import { newestAt } from "./future-dated.js";
 import { damageIn, damaged, missing, damageError } from "./damage.js";
-import { recordedOrSpareGeneration, latestGeneration } from "./generation.js";
+import { generationAt, recordedOrSpareGeneration } from "./generation.js";
 import {
   beforeManifests,
   isManifestId,
@@ -127,13 +127,15 @@ async function newestCheckpointAt(
       ? newestAt(regularCheckpoints, await objects.now())
       : regularCheckpoints.findLast(({ takenAtMs }) => takenAtMs <= atMs);
   // The candidate stands, unless a restore had started a later generation by that time.
-  if ((await recordedOrSpareGeneration(objects, cluster)) <= (candidate?.generation ?? 0)) return candidate?.id;
-  const generationRecord = await latestGeneration(objects, cluster);
-  if (generationRecord === undefined || generationRecord.atMs > (atMs ?? Infinity)) return candidate?.id;
-  if (generationRecord.manifestId !== null) return generationRecord.manifestId;
+  const record = await generationAt(objects, cluster, { atMs: atMs ?? Infinity, after: candidate?.generation ?? 0 });
+  if (record === undefined) return candidate?.id;
+  // Once another restore has followed, a generation's initial checkpoint may have been pruned, which is not damage.
+  if (record.generation < (await recordedOrSpareGeneration(objects, cluster)))
+    return listed.find(({ id }) => id === record.manifestId)?.id;
+  if (record.manifestId !== null) return record.manifestId;
   throw new AppError(
     "checkpoint-unknown",
-    `generation ${generationRecord.generation} of ${cluster} began empty and has no checkpoint yet`,
+    `generation ${record.generation} of ${cluster} began empty and has no checkpoint yet`,
     {
       hint: "Take one: `patina checkpoint create`. Or name one of an earlier generation by its id.",
     },

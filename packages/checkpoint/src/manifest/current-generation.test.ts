@@ -8,7 +8,7 @@ import { takeCheckpoint } from "../taking/take.js";
 import { sampleFacts, writeSampleImage } from "../testing/sample.js";
 import { readManifest } from "./catalog.js";
 import { latestGeneration, openGeneration } from "./generation.js";
-import { generationKey } from "./keys.js";
+import { generationKey, manifestKey } from "./keys.js";
 import type { Manifest } from "./manifest.js";
 import { generationAfter, newestGeneration } from "./current-generation.js";
 
@@ -49,6 +49,26 @@ test("after a rollback, the latest checkpoint is the restored one until a newer 
   expect(await found(new Date(at(19)).toISOString())).toBe(bad.id);
   const next = await take(2, 30);
   expect(await found("latest")).toBe(next.id);
+});
+
+const selectedAt = async (minutes: number): Promise<string> =>
+  (await readManifest(objects, "iad", new Date(at(minutes)).toISOString())).id;
+
+test("a time between two rollbacks selects what the first one restored, or nothing once that is pruned", async () => {
+  const [oldest, good, bad] = [await take(1, 0), await take(1, 5), await take(1, 10)];
+  await open(2, 20, good.id);
+  await open(3, 40, oldest.id);
+  expect(await Promise.all([19, 20, 39, 40].map(selectedAt))).toEqual([bad.id, good.id, good.id, oldest.id]);
+  await objects.delete(manifestKey("iad", good.id));
+  await expect(selectedAt(30)).rejects.toMatchObject({ code: "checkpoint-unknown" });
+});
+
+test("a damaged record affects only the times at which its generation may have been current", async () => {
+  const [good, bad] = [await take(1, 0), await take(1, 10)];
+  for (const generation of [2, 3, 4]) await open(generation, generation * 10, good.id);
+  await replace(generationKey("iad", 3), new Uint8Array());
+  expect(await Promise.all([15, 45].map(selectedAt))).toEqual([bad.id, good.id]);
+  await expect(selectedAt(35)).rejects.toMatchObject({ code: "checkpoint-damaged" });
 });
 
 test("a generation that began empty does not use the previous generation's latest checkpoint", async () => {

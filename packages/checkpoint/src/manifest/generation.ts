@@ -79,6 +79,35 @@ export async function latestGeneration(objects: ObjectStore, cluster: string): P
   return newest === 0 ? undefined : readGeneration(objects, cluster, newest);
 }
 
+/**
+ * Returns the generation that was current at `atMs`, if it is later than the generation `after`. Throws a damage error
+ * if the result depends on an unreadable record.
+ */
+export async function generationAt(
+  objects: ObjectStore,
+  cluster: string,
+  { atMs, after }: { readonly atMs: number; readonly after: number },
+): Promise<GenerationRecord | undefined> {
+  const records = [...(await objects.list(generationPrefix(cluster))), ...(await readSpare(objects, cluster)).copies];
+  const generations = new Set(records.map(({ key }) => generationOfKey(key) ?? 0).filter((it) => it > after));
+  let current: GenerationRecord | AppError | undefined;
+  for (const generation of [...generations].sort((a, b) => b - a)) {
+    const record = await readGeneration(objects, cluster, generation).catch((thrown: unknown) => {
+      if (isDamage(thrown)) return thrown;
+      throw thrown;
+    });
+    if (record instanceof AppError) current ??= record;
+    // If this generation began too late, so did the later ones, and damage to their records is irrelevant.
+    else if (record.atMs > atMs) current = undefined;
+    else {
+      current ??= record;
+      break;
+    }
+  }
+  if (current instanceof AppError) throw current;
+  return current;
+}
+
 /** Returns the number of the newest generation that has a record, readable or not, or 0 if there is no record. */
 export async function recordedGeneration(objects: ObjectStore, cluster: string): Promise<number> {
   const records = await objects.list(generationPrefix(cluster));

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { guardWrites } from "../guarded-object-store.js";
 import { listCheckpoints } from "../manifest/catalog.js";
 import { latestGeneration, openGeneration } from "../manifest/generation.js";
-import { manifestKey } from "../manifest/keys.js";
+import { manifestKey, noticeKey, pinKey, trashKey } from "../manifest/keys.js";
 import { chunkKeyOf, type Manifest } from "../manifest/manifest.js";
 import { MemoryObjectStore } from "../memory/memory-object-store.js";
 import type { ObjectStore } from "../object-store.js";
@@ -158,4 +158,26 @@ test("a new store opens no generation until the move is done", async () => {
   await expect(openGeneration(open(), "iad", OPENING)).rejects.toMatchObject({ code: "store-differs" });
   await recordIncomingMove(bucket, "done", "memory:former");
   expect(await openGeneration(open(), "iad", OPENING)).toMatchObject({ generation: 1 });
+});
+
+test("a copy publishes no manifest if a chunk reads back differently", async () => {
+  const { objects, manifest } = await filled("plain");
+  const target = storeOf("plain").open();
+  for (const chunk of manifest.content.chunks.slice(-1))
+    await target.putIfAbsent(chunkKeyOf(target, "iad", chunk), Buffer.from("damaged"));
+  await expect(new StoreCopy(objects, target).pass()).rejects.toMatchObject({ code: "checkpoint-damaged" });
+  expect(await listCheckpoints(target, "iad")).toEqual([]);
+});
+
+test("a copy leaves out trash lists, pins and damaged revocation notices", async () => {
+  const { objects, bucket, manifest } = await filled("signed");
+  const notice = noticeKey("iad", "a".repeat(32));
+  const keys = [trashKey("iad", 1, "run"), pinKey("iad", manifest.id, 0), notice];
+  for (const key of keys) await objects.putIfAbsent(key, Buffer.from('{"fmt":1}'));
+  await cut(bucket, notice);
+  const target = storeOf("signed").open();
+  const copy = new StoreCopy(objects, target);
+  await copy.pass();
+  for (const key of keys) expect(await target.head(key), key).toBeUndefined();
+  expect(copy.copied).toMatchObject({ checkpoints: 1, findings: [{ object: notice }] });
 });

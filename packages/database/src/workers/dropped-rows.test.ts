@@ -127,3 +127,30 @@ test("a host takes back a drop that it gets with a restore", () => {
     { write: { values: { id: "m", worker: "w" } } },
   ]);
 });
+
+test("dropped rows survive a restart, and are offered in batches until they are written", () => {
+  write(
+    host,
+    IDS.map((id) => ({ table: "owned", values: { id, worker: "w" } })),
+  );
+  write(other, other.droppedRows.dropping("w", other.workerRows.of("w")), 2000);
+  host.close();
+  host = openTestDatabase(hostPath, 1, SCHEMA, { worker: "w" });
+  const batches = [host.droppedRows.nextRewrites(20), host.droppedRows.nextRewrites(20)];
+  expect(batches.map(({ rewrites, hasMore }) => [rewrites.length, hasMore])).toEqual([
+    [20, true],
+    [10, false],
+  ]);
+  write(host, rescues(), 3000);
+  expect([other.read("SELECT count(*) FROM owned"), rescues()]).toEqual([[[30n]], []]);
+});
+
+test("a dropped row does not overwrite a write that arrives just before it is brought back", () => {
+  write(host, [{ table: "free", values: { id: "a", app: "old", worker: "w" } }]);
+  write(other, other.droppedRows.dropping("w", other.workerRows.of("w")), 2000);
+  const rows = rescues();
+  expect(rows).toHaveLength(1);
+  write(other, [{ table: "free", values: { id: "a", app: "new", worker: "x" } }], 3000);
+  host.commit([{ kind: "rows", rows }], 4000);
+  expect(host.read("SELECT app FROM free")).toEqual([["new"]]);
+});

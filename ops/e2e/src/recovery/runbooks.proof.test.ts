@@ -15,7 +15,7 @@ import {
 import { CEPH_PROGRAMS, type FaultProxy, startCephServer, startFaultProxy } from "@patina/checkpoint/testing";
 import { type Finding, Fleet, type Host, Observer, outputOf, Runbook, runPatina, until } from "@patina/testkit";
 import { beforeAll, describe, expect, onTestFinished, test, type TestContext } from "vitest";
-import { expectRows, machinesAt, untilCheckpointed } from "../testing/restores.js";
+import { expectRows, generationAt, machinesAt, untilCheckpointed } from "../testing/restores.js";
 
 const IAD = { REGION: "iad" };
 const FRA = { REGION: "fra" };
@@ -167,7 +167,12 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
     expect(await page.next("region rollback", iad)).toMatch(
       /generation 2[^]*1 +begun anew[^]*2 +begun anew[^]*3 +unreachable/,
     );
-    await down.start();
+    // If the store is slow to answer, the agent starts with its old data, learns of the rollback, and restarts.
+    down.launch();
+    const hasFollowed = async (): Promise<boolean> => (await generationAt(down).catch(() => 1)) === 2;
+    await until("the returned agent has followed the rollback", hasFollowed, NOTICED_WITHIN_MS);
+    await down.ready();
+    expect(down.failures.filter((words) => !words.includes("generation-over"))).toEqual([]);
     for (const host of [good, down]) expect(await machinesAt(host)).toEqual(before);
     expect(await page.next("salvage list", iad)).toContain((await bad.digest()).node);
     await page.next("salvage replay", { ...iad, WRITER: (await bad.digest()).node });

@@ -49,8 +49,17 @@ export class Runbook {
     return command;
   }
 
+  /** Skips the commands before the next one that begins with `expected`, or else all. Throws if that leaves output unchecked. */
+  skipTo(expected?: string): void {
+    const at = this.left.findIndex((command) => expected !== undefined && command.startsWith(expected));
+    const skipped = this.#commands.splice(0, at === -1 ? Infinity : at);
+    const unchecked = skipped.find(({ shown }) => shown !== undefined);
+    if (unchecked !== undefined)
+      throw new Error(`the page shows the output of ${unchecked.command}, which was not run`);
+  }
+
   /** Throws if the page shows other output for the command that was taken last. */
-  checkOutput({ stdout, stderr }: CommandResult): void {
+  checkOutput({ stdout, stderr }: Pick<CommandResult, "stdout" | "stderr">): void {
     const { command, shown = "" } = this.#taken ?? {};
     // The order between the two streams is not known.
     if (firstMissingLine(shown, stderr + stdout) === undefined) return;

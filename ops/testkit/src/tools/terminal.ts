@@ -28,7 +28,16 @@ export class Terminal {
 
   /** Runs the page's next command, which must begin with `expected` and succeed, and returns its output. */
   async next(expected: string, replacements: Replacements = {}): Promise<string> {
+    return this.prepare(expected, replacements)();
+  }
+
+  /** Like `next`, but returns a function that runs the command, so that a test can repeat it until the fleet has settled. */
+  prepare(expected: string, replacements: Replacements = {}): () => Promise<string> {
     const command = this.#take(expected, replacements);
+    return async () => this.#run(command);
+  }
+
+  async #run(command: string): Promise<string> {
     const { ended } = this.#start(command);
     const output = await outputOf(ended);
     this.#page.checkOutput(await ended);

@@ -1,0 +1,172 @@
+/** The guide's commands print what their pages show. The tests share one fleet and build on each other, so run the whole file. */
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { PatinaClient } from "@patina/api";
+import { must } from "@patina/base";
+import { needs } from "@patina/base/testing";
+import { DevFleet, manualBlocks, outputOf, PATINA, startProgram } from "@patina/testkit";
+import { afterAll, beforeAll, describe, onTestFinished, test, vi } from "vitest";
+import { GuideReader, UNTIL_SETTLED } from "../testing/guide-reader.js";
+
+const HOLD_DOWN_MS = 300;
+const PRINTED_STORE = "s3://my-bucket/patina?region=eu-central-1";
+const PRINTED_TIME = "2026-03-01T12:00:00Z";
+
+let dir: string;
+let fleet: DevFleet;
+
+const firstWorker = (region: string) => new PatinaClient(fleet.api(region, 0));
+const untilSucceeds = async (...args: string[]) =>
+  vi.waitFor(async () => outputOf(fleet.patina(...args)), UNTIL_SETTLED);
+
+async function addMachine(region: string, id: string, app: string, address: string): Promise<void> {
+  const sql = "INSERT INTO machines (id, app, worker, state, address) VALUES (?, ?, ?, 'started', ?)";
+  await firstWorker(region).transact([[sql, [id, app, `${region}-1`, address]]]);
+}
+
+function testPage(name: string, follow: (page: GuideReader) => Promise<void>): void {
+  test(`the page ${name}`, async () => {
+    const page = new GuideReader(name, fleet, dir);
+    await follow(page);
+    page.finish();
+  });
+}
+
+describe("commands print the output shown on", needs("curl", "dig", "jq", "sqlite3"), () => {
+  beforeAll(async () => {
+    dir = mkdtempSync(join(tmpdir(), "patina-guide-"));
+    fleet = await DevFleet.start(dir, HOLD_DOWN_MS);
+    await addMachine("iad", "m-1", "hello", "10.0.0.7:8080");
+    await addMachine("fra", "m-2", "hello", "10.2.0.7:8080");
+    await addMachine("iad", "web-1", "web", "10.0.0.8:80");
+    await addMachine("iad", "c-1", "cache-0", "10.0.0.9:6379");
+    await untilSucceeds("verify", "--all");
+  });
+
+  afterAll(async () => {
+    await fleet.stop();
+    rmSync(dir, { recursive: true });
+  });
+
+  testPage("use/placement", async (page) => {
+    await page.read("curl");
+    for (const command of ["list", "resolve", "explain"]) await page.read(`npx patina apps ${command}`);
+    await page.read("curl");
+    await page.watch("curl -sN");
+    await page.read("npx patina query");
+    for (const command of ["curl", "curl", "dig", "dig"]) await page.read(command);
+  });
+
+  testPage("use/steering", async (page) => {
+    await page.read("npx patina apps explain");
+    await page.read("curl");
+  });
+
+  testPage("use/history", async (page) => {
+    await page.read("npx patina apps history");
+    await page.read("npx patina apps resolve", { "14:32": "0s" });
+    await page.read("curl");
+    await page.read("curl", { "at=10m": "at=0s" });
+  });
+
+  testPage("use/api", async (page) => {
+    await page.read("curl");
+    await page.read("curl");
+  });
+
+  testPage("integrate/consul", async (page) => {
+    await page.read("curl");
+    await page.read("curl");
+  });
+
+  testPage("integrate/prometheus", async (page) => {
+    await page.read("curl");
+  });
+
+  testPage("operate/monitoring", async (page) => {
+    for (const command of ["status", "timeline", "members", "verify"]) await page.read(`npx patina ${command}`);
+  });
+
+  testPage("operate/events", async (page) => {
+    await page.run("npx patina workers drain");
+    await page.read("npx patina events --since");
+    await page.read("npx patina events --region");
+    await outputOf(fleet.patina("workers", "resume", "iad-2"));
+  });
+
+  testPage("operate/workers", async (page) => {
+    await page.read("npx patina workers list");
+    await page.run("npx patina workers drain", { "--wait": "--wait --grace 0s" });
+    for (const command of ["resume", "auto-remove"]) await page.run(`npx patina workers ${command}`);
+    await page.read("npx patina region drain");
+  });
+
+  testPage("operate/global-index", async (page) => {
+    await page.read("npx patina quarantine list");
+    await page.run("npx patina switch off feature");
+    await page.read("npx patina switch");
+  });
+
+  testPage("use/leases", async (page) => {
+    await page.run("curl");
+    await addMachine("iad", "iad-1/my-scheduler/web-1", "web", "10.0.0.7:8080");
+    await page.run("npx patina exec");
+    await untilSucceeds("verify", "--region", "iad");
+    await page.run("npx patina workers release");
+  });
+
+  testPage("operate/undo", async (page) => {
+    await untilSucceeds("checkpoint", "create", "--region", "iad");
+    const store = pathToFileURL(join(dir, "fleet/checkpoints")).href;
+    const here = { [PRINTED_STORE]: store, [PRINTED_TIME]: new Date().toISOString() };
+    await page.run("npx patina checkpoint export", here);
+    await page.run("sqlite3");
+    await firstWorker("iad").transact(["DELETE FROM machines WHERE app = 'web'"]);
+    await untilSucceeds("verify", "--region", "iad");
+    await page.read("npx patina region undo", here);
+    await page.run("npx patina region undo", here);
+  });
+
+  testPage("operate/troubleshooting", async (page) => {
+    await addMachine("iad", "blog-1", "blog", "10.0.0.7:80");
+    await addMachine("iad", "blog-2", "blog", "10.0.0.8:80");
+    await untilSucceeds("verify", "--all");
+    await untilSucceeds("checkpoint", "create", "--region", "iad");
+    await firstWorker("iad").transact(["DELETE FROM machines WHERE app = 'blog'"]);
+    await page.read("npx patina status");
+    await page.read("npx patina apps explain", { blog: "blog || test $? = 3" });
+  });
+
+  testPage("use/moves", async (page) => {
+    await page.run("npx patina move m-1");
+    await untilSucceeds("verify", "--all");
+    await page.run("npx patina move --settle");
+  });
+
+  testPage("use/register", async (page) => {
+    const billing = createServer((_, response) => response.end()).listen(0, "127.0.0.1");
+    onTestFinished(() => void billing.close());
+    await once(billing, "listening");
+    const { port } = billing.address() as AddressInfo;
+    const services = mkdtempSync(join(dir, "services-"));
+    const definition = must(manualBlocks("use/register", "toml")[0], "a service definition");
+    writeFileSync(join(services, "billing.toml"), definition.replace("9000", String(port)));
+    const flags = ["--services", services, "--agent", fleet.api("iad", 0), "--state", join(dir, "registrar")];
+    const registrar = startProgram(process.execPath, [PATINA, "register", ...flags]);
+    onTestFinished(async () => registrar.stop());
+    await page.read("npx patina apps resolve");
+  });
+
+  testPage("operate/checkpoints", async (page) => {
+    await page.read("npx patina checkpoint list");
+    await page.run("npx patina checkpoint create");
+    await page.read("npx patina region restore --region iad --from latest --dry-run");
+    for (const command of ["info", "verify --drill", "verify --quick", "prune"])
+      await page.read(`npx patina checkpoint ${command}`);
+  });
+});

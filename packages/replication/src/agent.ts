@@ -6,6 +6,9 @@
  *   frames ─────────────► streams (identify the sender) ─► replica ─► database
  *   local writes ────────────────────────────────────────► replica ─► database
  *
+ * A stream is a connection to another member, and a frame is one message on it. In a small cluster, every member has a
+ * stream to every other. A large cluster (`isRelayed`) keeps fewer streams, and passes changes on through relays.
+ *
  * The class has no clock, randomness or I/O of its own, so production and the simulator run the same code: they call
  * `handle(input, now)` and carry out the returned effects. Failure detection (membership) is separate, and has its own
  * thread in production, because a node with a busy database must not look dead.
@@ -187,7 +190,7 @@ export class Agent {
       case "fitness":
       case "slowdown":
       case "own-seed":
-        return this.#onMember(input);
+        return this.#onMembershipInput(input);
       case "doubted":
         // `isDoubted` means that the routers know agents of this region of which this database has no record.
         this.#joining.clusterMayExist = input.isDoubted;
@@ -215,25 +218,10 @@ export class Agent {
     }
   }
 
-  #onMember(input: MemberInput): Effect[] {
+  #onMembershipInput(input: MemberInput): Effect[] {
     switch (input.kind) {
-      case "member": {
-        const { member, previous } = input;
-        // A switch between alive and suspect affects no stream. It happens often in a large cluster, so skip the
-        // update.
-        const keepsSameStreams =
-          this.#delivery.isRelayed && isUp(member) && isSameProcess(this.#peers.up().get(member.nodeId), member);
-        this.#peers.onMember(member);
-        const closed = isUp(member) ? [] : this.#streams.disconnect(member.nodeId);
-        // If a dead member is back, the network path to other members may be working again too.
-        const isHealed = previous === "dead" && isUp(member);
-        return [
-          ...closed,
-          ...(isHealed ? this.#streams.redialAll() : []),
-          ...(keepsSameStreams ? [] : this.#updateStreamsSoon()),
-          { kind: "event", event: { kind: "member", member, previous } },
-        ];
-      }
+      case "member":
+        return this.#onMemberChanged(input.member, input.previous);
       case "forgotten":
         this.#peers.onForgotten(input.node);
         return [];
@@ -241,7 +229,8 @@ export class Agent {
         this.#peers.onFitness(input.node, input.isFit);
         return [...this.#updateStreamsSoon(), { kind: "event", event: input }];
       case "slowdown":
-        this.#slowdown = this.#freshnessMonitor.slowdown = input.factor;
+        this.#slowdown = input.factor;
+        this.#freshnessMonitor.slowdown = input.factor;
         return [];
       case "own-seed":
         this.#joining.noteOwnSeed(input.seed);
@@ -251,18 +240,25 @@ export class Agent {
     }
   }
 
-  #onWake(timer: Extract<Input, { kind: "wake" }>["timer"], now: Now): Effect[] {
+  #onMemberChanged(member: Member, previous: MemberState | undefined): Effect[] {
+    // A switch between alive and suspect affects no stream. It happens often in a large cluster, so skip the update.
+    const keepsSameStreams =
+      this.#delivery.isRelayed && isUp(member) && isSameProcess(this.#peers.up().get(member.nodeId), member);
+    this.#peers.onMember(member);
+    const effects: Effect[] = [];
+    if (!isUp(member)) effects.push(...this.#streams.disconnect(member.nodeId));
+    // If a dead member is back, the network path to other members may be working again too.
+    if (previous === "dead" && isUp(member)) effects.push(...this.#streams.redialAll());
+    if (!keepsSameStreams) effects.push(...this.#updateStreamsSoon());
+    effects.push({ kind: "event", event: { kind: "member", member, previous } });
+    return effects;
+  }
+
+  #onWake(timer: AgentTimer, now: Now): Effect[] {
     switch (timer.kind) {
       case "alone":
-        this.#joining.noteWaited();
-        if (this.isJoining) return this.#awaitPeers();
-        // Assume that this agent is alone only if no member is up. A live member without a stream may have newer data.
-        // If a later process with this node's id has been reported (`isContested`), the members may simply be ignoring
-        // this one.
-        if (this.#streams.reachable().length === 0 && !this.#peers.isAnyUp && !this.#supersededState.isContested)
-          this.#hasSynced = true;
-        return this.#awaitPeers();
-      case "marks":
+        return this.#onPeerWaitOver();
+      case "marks": // A round of lag measurement.
         return [...this.#streams.onRound(), ...this.#freshnessMonitor.onRound(now)];
       case "greeting":
         return this.#streams.onGreetingDue(timer.stream);
@@ -270,17 +266,32 @@ export class Agent {
         return this.#updateStreams();
       case "redial":
         return this.#streams.redial(timer.node);
-      case "sync":
+      case "sync": // A round of anti-entropy, which also drives the other periodic work.
         return [
-          ...this.#rotate(now),
+          ...this.#rotateTemporaryStream(now),
           ...this.#duplicateSelf.onRound(now),
-          ...this.#seedDialer.next(this.members(), !this.#peers.isAnyUp && this.#streams.reachable().length === 0, now),
-          ...this.#evictGone(now),
+          ...this.#seedDialer.next(this.members(), this.#seesNoPeer, now),
+          ...this.#updateMemberTable(now),
           ...this.#toAgentEffects(this.#replica.onWake(timer, this.#peers.syncPeers(), now)),
         ];
       default:
         return this.#toAgentEffects(this.#replica.onWake(timer, [], now));
     }
+  }
+
+  /** An agent that has waited for its peers and found none has nobody to catch up with, so it counts as synced. */
+  #onPeerWaitOver(): Effect[] {
+    this.#joining.noteWaited();
+    if (this.isJoining) return this.#awaitPeers();
+    // If a later process with this node's id has been reported, the members may simply be ignoring this one.
+    const mayBeIgnored = this.#supersededState.isContested;
+    if (this.#seesNoPeer && !mayBeIgnored) this.#hasSynced = true;
+    return this.#awaitPeers();
+  }
+
+  /** Having no streams is not enough, because a live member without a stream may have newer data. */
+  get #seesNoPeer(): boolean {
+    return !this.#peers.isAnyUp && this.#streams.reachable().length === 0;
   }
 
   /** Updates the streams. A large cluster waits briefly, so that one update covers many members that join at once. */
@@ -302,7 +313,7 @@ export class Agent {
    * In a large cluster, opens a temporary stream to the next member that has no permanent one. An agent that still has
    * to catch up skips this, because these streams are too short-lived for catching up.
    */
-  #rotate(now: Now): Effect[] {
+  #rotateTemporaryStream(now: Now): Effect[] {
     const keepsStreamTo = (node: NodeId): boolean => this.#delivery.keepsStreamTo(node);
     if (!this.#delivery.isRelayed || !this.#hasSynced) return this.#rotatingSync.end(keepsStreamTo);
     return this.#rotatingSync.next(this.#peers.up(), keepsStreamTo, now, this.#slowdown);
@@ -310,7 +321,7 @@ export class Agent {
 
   /** Commits the writes that were deferred after a restart, once peers confirm that the database is not an old copy. */
   #releaseWrites(now: Now): Effect[] {
-    if (!this.#replica.isDeferringWrites) return [];
+    if (!this.#replica.defersWrites) return [];
     return this.#toAgentEffects(
       this.#replica.releaseWrites(this.#peers.confirmingMembers(this.#replica.nodesThatMustConfirm()), now),
     );
@@ -326,7 +337,7 @@ export class Agent {
    * members report that they have no stream to it. A large cluster skips that rule, because none of its members has
    * streams to all others.
    */
-  #evictGone(now: Now): Effect[] {
+  #updateMemberTable(now: Now): Effect[] {
     const membersToReach = this.#delivery.isRelayed ? [] : [...this.#peers.up().keys()];
     // When each live member was last heard from, without those that neither this agent nor a responding peer can reach.
     const heardOf = this.#peers.lastHeardOfLive(now);
@@ -337,7 +348,7 @@ export class Agent {
     const hasLowestId = coordinatorAmong(this.#node, this.#streams.reachable()) === this.#node;
     const isMissed = (node: NodeId): boolean => this.#peers.isMissed(node);
     const stateOf = (node: NodeId): MemberState | undefined => this.#peers.member(node)?.state;
-    const returned = this.#freshnessMonitor.returns.nodes;
+    const returned = this.#freshnessMonitor.returnedMembers;
     const isStale = this.freshness.staleSinceMs !== undefined;
     return [
       ...(hasLowestId ? this.#reachability.ask(membersToReach) : []),
@@ -368,24 +379,24 @@ export class Agent {
       if (frame.kind === "start") return this.#duplicateSelf.onStart(stream, frame, now);
       if (frame.kind !== "outlived") return [];
       this.#duplicateSelf.onOutlived(frame, now);
-      return this.#onOutlived(stream, frame, now);
+      return this.#onLaterProcessReported(stream, frame, now);
     }
     const from = this.#streams.nodeOf(stream);
     if (from === undefined) {
       const reason = `a ${frame.kind} frame before any greeting`;
       return [...this.#streams.close(stream, reason), refused(stream, { code: "no-greeting", reason })];
     }
-    return this.#onFrameOf(from, stream, frame, now);
+    return this.#onMemberFrame(from, stream, frame, now);
   }
 
   /** Handles a frame from a member that has identified itself on this stream. */
-  #onFrameOf(from: NodeId, stream: StreamId, frame: Exclude<ReadFrame, { kind: "hello" }>, now: Now): Effect[] {
+  #onMemberFrame(from: NodeId, stream: StreamId, frame: Exclude<ReadFrame, { kind: "hello" }>, now: Now): Effect[] {
     const member = this.#peers.member(from);
     switch (frame.kind) {
       case "start":
         return this.#duplicatePeers.onStart(stream, from, frame, member);
       case "outlived":
-        return this.#onOutlived(stream, frame, now);
+        return this.#onLaterProcessReported(stream, frame, now);
       case "reach-want":
         return this.#reachability.answer(from, frame.nodes);
       case "reach":
@@ -409,7 +420,7 @@ export class Agent {
   }
 
   /** Handles a peer's report that a later process has this node's id. */
-  #onOutlived(stream: StreamId, { isThere, ...later }: Extract<Frame, { kind: "outlived" }>, now: Now): Effect[] {
+  #onLaterProcessReported(stream: StreamId, { isThere, ...later }: Extract<Frame, { kind: "outlived" }>, now: Now): Effect[] {
     const events = this.#supersededState.onOutlived(later, isThere, now);
     return [
       ...this.#streams.onRefused(stream, "outlived"),
@@ -447,18 +458,22 @@ export class Agent {
           return [
             REPAIR_TIMERS.has(effect.timer.kind) ? { ...effect, afterMs: effect.afterMs * this.#slowdown } : effect,
           ];
+        case "event":
+          return effect.event.kind === "synced" ? this.#onSynced(effect) : [effect];
         default:
-          if (effect.kind === "event" && effect.event.kind === "synced") {
-            this.#joining.onSynced(() => [...this.#peers.up().keys()]);
-            // A newcomer may only have caught up with another empty agent, so the event is withheld. If the routers'
-            // doubt (`clusterMayExist`) is set, the event counts, and `isJoining` still keeps the agent from being
-            // ready.
-            if (this.isJoining && !this.#joining.clusterMayExist) return [];
-            this.#hasSynced = true;
-          }
           return [effect];
       }
     });
+  }
+
+  /** Handles the replica's report that it has caught up with a peer, and passes the event on if it counts. */
+  #onSynced(syncedEvent: Effect): Effect[] {
+    this.#joining.onSynced(() => [...this.#peers.up().keys()]);
+    // A newcomer may only have caught up with another empty agent, so the event is withheld. If the routers know other
+    // agents of this region (`clusterMayExist`), the event counts, and `isJoining` keeps the agent from being ready.
+    if (this.isJoining && !this.#joining.clusterMayExist) return [];
+    this.#hasSynced = true;
+    return [syncedEvent];
   }
 }
 

@@ -16,7 +16,7 @@ interface ReportedLapse {
   /** A bit mask of the expired leases, as in `LapseReport`. */
   readonly leases: number;
   /** A lower bound for the time of the member's last report. */
-  readonly saidMs: number;
+  readonly reportedMs: number;
   /**
    * When the member was last down. Its report stays in effect while it is down, as its agent may only be restarting.
    */
@@ -24,7 +24,7 @@ interface ReportedLapse {
   /**
    * The member's latest version when it first withdrew a lapse. The withdrawal applies once that version has arrived.
    */
-  readonly endsWith?: Version;
+  readonly withdrawnAt?: Version;
 }
 
 export class Lapses {
@@ -56,25 +56,25 @@ export class Lapses {
     // The lapses in this report, together with the earlier ones that are still in effect.
     const leases = report.leases | (previous?.leases ?? 0);
     if (leases === 0) return;
-    const endsWith = previous?.endsWith ?? latest;
+    const withdrawnAt = previous?.withdrawnAt ?? latest;
     // A partial report comes from an agent that has just started, and may not know of its earlier lapses.
     const withdrawsNothing = leases === report.leases || report.isPartial;
     if (previous === undefined || withdrawsNothing) {
-      this.#reports.set(node, { leases, saidMs: latest.atMs });
+      this.#reports.set(node, { leases, reportedMs: latest.atMs });
       return;
     }
-    const lacksEarlierWrites = (held.get(endsWith.origin)?.head ?? 0) < endsWith.head;
-    if (lacksEarlierWrites) this.#reports.set(node, { ...previous, leases, endsWith });
+    const lacksEarlierWrites = (held.get(withdrawnAt.origin)?.head ?? 0) < withdrawnAt.head;
+    if (lacksEarlierWrites) this.#reports.set(node, { ...previous, leases, withdrawnAt });
     else if (report.leases === 0) this.#reports.delete(node);
-    else this.#reports.set(node, { leases: report.leases, saidMs: latest.atMs });
+    else this.#reports.set(node, { leases: report.leases, reportedMs: latest.atMs });
   }
 
   /** The other members' reports that this member forwards to `asker`. Expired and withdrawn reports are left out. */
   toForward(asker: NodeId, nowMs: number): ForwardedLapse[] {
     return [...this.#reports]
-      .filter(([node, { saidMs, endsWith }]) => node !== asker && saidMs >= this.#oldestMs && endsWith === undefined)
+      .filter(([node, { reportedMs, withdrawnAt }]) => node !== asker && reportedMs >= this.#oldestMs && withdrawnAt === undefined)
       .slice(0, LAPSES_MAX)
-      .map(([node, { leases, saidMs }]) => ({ node, leases, ageMs: Math.ceil(nowMs - saidMs) }));
+      .map(([node, { leases, reportedMs }]) => ({ node, leases, ageMs: Math.ceil(nowMs - reportedMs) }));
   }
 
   /**
@@ -83,10 +83,10 @@ export class Lapses {
    */
   onForwarded(lapses: readonly ForwardedLapse[], askedMs: number): void {
     for (const { node, leases, ageMs } of lapses) {
-      const saidMs = askedMs - ageMs;
-      const isNews = saidMs > Math.max(this.#oldestMs, this.#reports.get(node)?.saidMs ?? -Infinity);
+      const reportedMs = askedMs - ageMs;
+      const isNews = reportedMs > Math.max(this.#oldestMs, this.#reports.get(node)?.reportedMs ?? -Infinity);
       // A member that is asked directly speaks for itself, so forwarded reports about it are ignored.
-      if (isNews && leases !== 0 && !this.asked.has(node)) this.#reports.set(node, { leases, saidMs });
+      if (isNews && leases !== 0 && !this.asked.has(node)) this.#reports.set(node, { leases, reportedMs });
     }
   }
 
@@ -99,7 +99,7 @@ export class Lapses {
     this.#oldestMs = oldestMs;
     for (const [node, report] of this.#reports) {
       if (isDown(node)) this.#reports.set(node, { ...report, downMs: nowMs });
-      else if (!asked.has(node) && Math.max(report.saidMs, report.downMs ?? -Infinity) < oldestMs)
+      else if (!asked.has(node) && Math.max(report.reportedMs, report.downMs ?? -Infinity) < oldestMs)
         this.#reports.delete(node);
     }
   }

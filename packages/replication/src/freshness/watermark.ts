@@ -2,7 +2,11 @@
  * Tracks the watermark for one other member: the time up to which this replica is known to have all that member's
  * writes. `FreshnessMonitor` regularly asks the member for its latest version (transaction number), and passes the
  * response in as an announcement. Once the announced version has been applied here, the announcement is proven, and the
- * watermark advances to its time.
+ * watermark advances to its time. For example:
+ *
+ *   10.0 s   `noteAsked`   a request is sent, so a proof is outstanding
+ *   10.1 s   `announce`    the member responds "version 42", but this replica has only 41
+ *   11.0 s   `advance`     version 42 has arrived: the watermark becomes 10.0 s, and nothing is outstanding
  */
 import type { HeldVersions, OriginId } from "@patina/base";
 
@@ -35,7 +39,7 @@ export class Watermark {
   /**
    * Since when a proof has been outstanding. Undefined once the last request is answered and its version has arrived.
    */
-  openSinceMs: number | undefined;
+  outstandingSinceMs: number | undefined;
   /** When the first of the outstanding requests was sent. */
   firstAskedMs: number | undefined;
   /** When the watermark last moved, or a missing version arrived. */
@@ -70,8 +74,8 @@ export class Watermark {
 
   /** Records that a proof is due from `dueMs` on. The member is then asked in every round until there is one. */
   noteDue(dueMs: number, nowMs: number): void {
-    if (this.openSinceMs !== undefined) return;
-    this.openSinceMs = dueMs;
+    if (this.outstandingSinceMs !== undefined) return;
+    this.outstandingSinceMs = dueMs;
     this.progressMs = nowMs;
   }
 
@@ -92,8 +96,12 @@ export class Watermark {
       this.#heldHead = heldHead;
       this.progressMs = nowMs;
     }
-    for (const it of this.#awaited)
-      if (heldUpTo(held, it.origin) >= it.head && this.#moveTo(it.atMs, nowMs)) this.proven = it;
+    for (const announcement of this.#awaited) {
+      const hasArrived = heldUpTo(held, announcement.origin) >= announcement.head;
+      if (!hasArrived) continue;
+      const hasMoved = this.#moveTo(announcement.atMs, nowMs);
+      if (hasMoved) this.proven = announcement;
+    }
     this.#awaited = this.#awaited.filter(({ atMs }) => atMs > (this.currentAtMs ?? -Infinity));
   }
 
@@ -105,7 +113,7 @@ export class Watermark {
     if (gainedMs >= PROGRESS_MIN_MS) this.progressMs = nowMs;
     // The proof covers the latest request, so nothing is outstanding any more.
     if (atMs >= this.#lastAskedMs) {
-      this.openSinceMs = undefined;
+      this.outstandingSinceMs = undefined;
       this.firstAskedMs = undefined;
     }
     return true;
@@ -113,8 +121,8 @@ export class Watermark {
 
   /** How long a proof has been overdue, given that members are asked every `everyMs`. */
   overdueMs(nowMs: number, everyMs: number): number {
-    if (this.openSinceMs === undefined) return 0;
-    return nowMs - Math.max(this.openSinceMs, (this.currentAtMs ?? -Infinity) + everyMs);
+    if (this.outstandingSinceMs === undefined) return 0;
+    return nowMs - Math.max(this.outstandingSinceMs, (this.currentAtMs ?? -Infinity) + everyMs);
   }
 }
 

@@ -10,6 +10,7 @@ import { hlcToMs, type NodeId, type Now, originNode, type RowWrite, safeWallMsOf
 import type { MemberState } from "@patina/membership";
 import type { AgentConfig } from "../config.js";
 import type { DatabasePort } from "../ports.js";
+import { Absences } from "./absences.js";
 
 /** What this member sees of the others. */
 export interface MembersSeen {
@@ -32,118 +33,128 @@ export interface MembersSeen {
 /** How many anti-entropy rounds a member gets to record a departure, before the member with the next id may do so. */
 const ROUNDS_PER_TURN = 2;
 
+/** The facts that one call of `due` uses for every absent node. */
+interface Round {
+  readonly seen: MembersSeen;
+  readonly now: Now;
+  readonly self: NodeId;
+  /** The members that count towards a majority. */
+  readonly voters: readonly NodeId[];
+  readonly isSmallCluster: boolean;
+  /** False just after startup, when this member may not yet have heard from a node that returned while it was down. */
+  readonly isSettled: boolean;
+  /** How many present members have a lower id than this one. */
+  readonly rank: number;
+}
+
 export class Eviction {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
-  /** Since when each node in the member table has been down, on the monotonic clock. */
-  readonly #goneSince = new Map<NodeId, number>();
-  /** Like `#goneSince`, but also includes the live nodes for which `isMissed` is true. */
-  readonly #absentSince = new Map<NodeId, number>();
-  /**
-   * How long each node had been down when this agent last stopped. Without this, agents that restart every day would
-   * never see an outage last long enough for an eviction.
-   */
-  readonly #downAtLastStopMs: Map<NodeId, number>;
-  /**
-   * The nodes whose current absence has been recorded. If only this member cannot reach a node, the node withdraws the
-   * record, and this member must not write it again.
-   */
-  readonly #recorded = new Set<NodeId>();
+  readonly #absences: Absences;
   /** When `due` was first called, on the monotonic clock. */
   #begunMs: number | undefined;
 
   constructor(database: DatabasePort, config: AgentConfig, downAtLastStopMs: ReadonlyMap<NodeId, number> = new Map()) {
     this.#database = database;
     this.#config = config;
-    this.#downAtLastStopMs = new Map(downAtLastStopMs);
+    this.#absences = new Absences(downAtLastStopMs);
   }
 
-  /** How long a node has been down. Undefined if it is up, or is not in the member table. */
-  goneForMs(node: NodeId, { monotonicMs }: Now): number | undefined {
-    const sinceMs = this.#goneSince.get(node);
-    return sinceMs === undefined ? this.#downAtLastStopMs.get(node) : monotonicMs - sinceMs;
-  }
-
-  /**
-   * Returns the departures and evictions that this member should write now. Normally, the live member with the lowest
-   * id writes them. In a small cluster, the others take turns to record a departure after it, because that member may
-   * be too new to have met the departed node.
-   */
+  /** Returns the departures and evictions that this member should write now. */
   due(seen: MembersSeen, now: Now): RowWrite[] {
+    const round = this.#beginRound(seen, now);
+    return [...this.#absences.absentSince].flatMap(([node, sinceMs]) => {
+      if (!this.#isOurTurn(sinceMs, round)) return [];
+      const isReachedByPeer = !seen.heardOf.has(node) && !seen.isGone(node);
+      if (isReachedByPeer) return [];
+      const hasMajority = hasHeardMajoritySince(sinceMs, round);
+      const mayEvict = round.rank === 0 && hasMajority;
+      if (mayEvict && this.#isEvictionDue(node, round)) return this.#database.members.eviction(node) ?? [];
+      return this.#dueDeparture(node, hasMajority, round) ?? [];
+    });
+  }
+
+  /** Updates which members are absent, and gathers the facts about the cluster. */
+  #beginRound(seen: MembersSeen, now: Now): Round {
     const { members, origin } = this.#database;
     const self = originNode(origin);
-    const { heardOf, isGone, isMissed, stateOf, returned = [], isStale = false } = seen;
-    const { evictAfterMs, evictSettleMs, gossip } = this.#config;
+    const { heardOf: live, isMissed, returned = [] } = seen;
     const voters = [...new Set([...members.voters(), ...returned])];
     const others = members.roster().filter((node) => node !== self);
     // A large cluster knows of most members only through gossip, so they still look alive early in a network partition.
-    const isSmallCluster = voters.length <= gossip.directMembersMax;
-    const isAbsent = (node: NodeId): boolean => !heardOf.has(node) || (isSmallCluster && isMissed(node));
-    this.#trackGone(new Set(others.filter((node) => !heardOf.has(node))), heardOf, now);
-    this.#trackAbsent(new Set(others.filter(isAbsent)), now);
-    const settleMs = Math.min(evictAfterMs, evictSettleMs);
-    // Just after startup, this member may not yet have heard from a node that returned while it was down.
-    const isSettled = now.monotonicMs - (this.#begunMs ??= now.monotonicMs) >= settleMs;
-    // This member's position in the order of turns. It is 0 for the live member with the lowest id.
-    const rank = [...heardOf.keys()].filter((node) => node < self && !isAbsent(node)).length;
-    return [...this.#absentSince].flatMap(([node, sinceMs]) => {
-      const isOurTurn = now.monotonicMs - sinceMs >= rank * ROUNDS_PER_TURN * gossip.syncIntervalMaxMs;
-      const mayRecord = rank === 0 || (isSmallCluster && isOurTurn);
-      if (!mayRecord) return [];
-      const isReachedByPeer = !heardOf.has(node) && !isGone(node);
-      if (isReachedByPeer) return [];
-      // A network partition cuts off many members at once, but they are detected one by one. Only the members that were
-      // heard from after this node went missing therefore count towards the majority.
-      const votersHeardSince = voters.filter((it) => it === self || (heardOf.get(it) ?? -Infinity) > sinceMs);
-      const hasMajority = votersHeardSince.length > voters.length / 2;
-      const departure = members.departure(node);
-      const state = stateOf(node);
-      const goneMs = this.goneForMs(node, now);
-      // Use the age of the departure record too. If hosts are replaced daily, it is older than any running process.
-      const departedMs = departure === undefined ? 0 : safeWallMsOf(now) - hlcToMs(departure.hlc);
-      const isOverdue = isSettled && goneMs !== undefined && Math.max(goneMs, departedMs) > evictAfterMs;
-      if (rank === 0 && hasMajority && isOverdue) return members.eviction(node) ?? [];
-      // Correct the record of a node that stopped cleanly, if its streams closed before its leave message arrived.
-      if (state === "left" && departure?.how === "dead") return members.departing(node, "left");
-      if (departure !== undefined || this.#recorded.has(node)) return [];
-      // A node that announced its own departure is recorded without a majority.
-      if (state === "left") return members.departing(node, "left");
+    const isSmallCluster = voters.length <= this.#config.gossip.directMembersMax;
+    const isAbsent = (node: NodeId): boolean => !live.has(node) || (isSmallCluster && isMissed(node));
+    this.#absences.updateDown(new Set(others.filter((node) => !live.has(node))), live.keys(), now);
+    this.#absences.updateAbsent(new Set(others.filter(isAbsent)), now);
+    this.#begunMs ??= now.monotonicMs;
+    const isSettled = now.monotonicMs - this.#begunMs >= this.#settleMs;
+    const rank = [...live.keys()].filter((node) => node < self && !isAbsent(node)).length;
+    return { seen, now, self, voters, isSmallCluster, isSettled, rank };
+  }
+
+  get #settleMs(): number {
+    return Math.min(this.#config.evictAfterMs, this.#config.evictSettleMs);
+  }
+
+  /**
+   * Normally, the live member with the lowest id writes the records. It may be too new to have met the absent node, so
+   * in a small cluster the others take turns after it: the second after two rounds, the third after four, and so on.
+   */
+  #isOurTurn(absentSinceMs: number, { rank, isSmallCluster, now }: Round): boolean {
+    if (rank === 0) return true;
+    const waitMs = rank * ROUNDS_PER_TURN * this.#config.gossip.syncIntervalMaxMs;
+    return isSmallCluster && now.monotonicMs - absentSinceMs >= waitMs;
+  }
+
+  #isEvictionDue(node: NodeId, { isSettled, now }: Round): boolean {
+    const goneMs = this.goneForMs(node, now);
+    if (!isSettled || goneMs === undefined) return false;
+    // Use the age of the departure record too. If hosts are replaced daily, it is older than any running process.
+    const departure = this.#database.members.departure(node);
+    const departedMs = departure === undefined ? 0 : safeWallMsOf(now) - hlcToMs(departure.hlc);
+    return Math.max(goneMs, departedMs) > this.#config.evictAfterMs;
+  }
+
+  #dueDeparture(node: NodeId, hasMajority: boolean, round: Round): RowWrite | undefined {
+    const { members } = this.#database;
+    const departure = members.departure(node);
+    const hasLeft = round.seen.stateOf(node) === "left";
+    // Correct the record of a node that stopped cleanly, if its streams closed before its leave message arrived.
+    if (hasLeft && departure?.how === "dead") return members.departing(node, "left");
+    if (departure !== undefined || this.#absences.recorded.has(node)) return undefined;
+    // A node that announced its own departure is recorded without a majority.
+    if (hasLeft) return members.departing(node, "left");
+    return hasMajority && this.#countsAsDead(node, round) ? members.departing(node, "dead") : undefined;
+  }
+
+  /** A small cluster records a failure immediately. Otherwise, the node must have been down for `#settleMs`. */
+  #countsAsDead(node: NodeId, { seen, now, isSmallCluster, isSettled }: Round): boolean {
+    if (isSmallCluster) {
       // If the node's stream broke shortly before a partition, the majority that was heard since may no longer exist.
-      if (isSmallCluster && isStale) return [];
-      // A small cluster records a failure immediately. Otherwise, the node must have been down for `settleMs`.
-      const isDueAtOnce = isSmallCluster && (state === "dead" || isMissed(node));
-      const isDue = isDueAtOnce || (isSettled && (goneMs ?? -1) >= settleMs);
-      return hasMajority && isDue ? members.departing(node, "dead") : [];
-    });
+      if (seen.isStale === true) return false;
+      if (seen.stateOf(node) === "dead" || seen.isMissed(node)) return true;
+    }
+    const goneMs = this.goneForMs(node, now);
+    return isSettled && goneMs !== undefined && goneMs >= this.#settleMs;
+  }
+
+  /** How long a node has been down. Undefined if it is up, or is not in the member table. */
+  goneForMs(node: NodeId, now: Now): number | undefined {
+    return this.#absences.downForMs(node, now);
   }
 
   /** Must be called after the rows that `due` returned have been written. */
   noteWritten(): void {
-    for (const node of this.#absentSince.keys())
-      if (this.#database.members.departure(node) !== undefined) this.#recorded.add(node);
+    for (const node of this.#absences.absentSince.keys())
+      if (this.#database.members.departure(node) !== undefined) this.#absences.recorded.add(node);
   }
+}
 
-  /** Starts timing the nodes that have become absent, and forgets the nodes that no longer are. */
-  #trackAbsent(absent: ReadonlySet<NodeId>, { monotonicMs }: Now): void {
-    for (const node of this.#absentSince.keys()) {
-      if (absent.has(node)) continue;
-      this.#absentSince.delete(node);
-      this.#recorded.delete(node);
-    }
-    for (const node of absent) if (!this.#absentSince.has(node)) this.#absentSince.set(node, monotonicMs);
-  }
-
-  /**
-   * Like `#trackAbsent`, for the nodes that are down. Their time includes any downtime before this agent's last stop.
-   */
-  #trackGone(gone: ReadonlySet<NodeId>, heardOf: MembersSeen["heardOf"], { monotonicMs }: Now): void {
-    for (const node of [...heardOf.keys(), ...this.#goneSince.keys()]) {
-      if (gone.has(node)) continue;
-      this.#goneSince.delete(node);
-      this.#downAtLastStopMs.delete(node);
-    }
-    for (const node of gone) {
-      if (!this.#goneSince.has(node)) this.#goneSince.set(node, monotonicMs - (this.#downAtLastStopMs.get(node) ?? 0));
-    }
-  }
+/**
+ * A network partition cuts off many members at once, but they are detected one by one. Only the members that were heard
+ * from after a node went missing therefore count towards the majority.
+ */
+function hasHeardMajoritySince(sinceMs: number, { voters, self, seen: { heardOf } }: Round): boolean {
+  const votersHeardSince = voters.filter((it) => it === self || (heardOf.get(it) ?? -Infinity) > sinceMs);
+  return votersHeardSince.length > voters.length / 2;
 }

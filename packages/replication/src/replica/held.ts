@@ -29,6 +29,11 @@ export function appliedIn(database: DatabasePort): Holdings {
   return holdings;
 }
 
+/** The highest version of a writer that the database holds, or 0 if it holds none. */
+export function latestVersion(database: DatabasePort, origin: OriginId): number {
+  return database.held.get(origin)?.head ?? 0;
+}
+
 export function isApplied(database: DatabasePort, { origin, version }: Change): boolean {
   return holds(database.held.get(origin), version) && !database.quarantinedIn(origin).has(version);
 }

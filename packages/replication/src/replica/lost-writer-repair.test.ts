@@ -26,7 +26,7 @@ function incomplete(enlisted: number[], reachable = enlisted.filter((n) => n !==
   const merge = (n: number, head: number, needs: number, more: [string, number][] = []) => {
     const first = { holdings: upTo(head), dependencies: new Map([[LOST, needs], ...more]) };
     repair.onMerged(
-      { peer: idOf(n), reason: "lost-writer", first, hasRecovered: false, unjoined: new Map() },
+      { peer: idOf(n), reason: "lost-writer", first, hasRecovered: false, skippedVersions: new Map() },
       at(LATER),
     );
     next();

@@ -1,11 +1,19 @@
 /**
  * Decides when this member merges a snapshot of all of a peer's rows, and from which peer. Members normally exchange
- * individual transactions (versions). A merge is the fallback when this member is far behind, depends on versions whose
- * writer is lost, or has different rows from a peer with the same versions. `merge.ts` carries out the merge.
+ * individual transactions (versions). `Reconciliation` reports its comparisons with peers here, and this class starts a
+ * `Merge` in three cases:
+ *
+ *   behind        at once, if a peer's report shows that very many versions are missing here
+ *   lost-writer   in a later round, if this replica depends on versions whose writer is permanently gone
+ *   differing     in a later round, if a peer has the same versions but different rows
+ *
+ * One cause of different rows is a fork: this database was restored from an old copy, and reused version numbers. A
+ * merge only pulls rows, so this member then also sends its peers a `differs` frame, which asks them to merge it.
  */
 import { type Holdings, type NodeId, type Now, versionsBeyond } from "@patina/base";
 import type { AgentConfig } from "../config.js";
 import type { DatabasePort } from "../ports.js";
+import { DifferingPeers } from "./differing-peers.js";
 import { LostWriterRepair } from "./lost-writer-repair.js";
 import type { Merge, Merged } from "./merge.js";
 import { Offers } from "./offers.js";
@@ -15,12 +23,8 @@ export class MergePlanner {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
   readonly #merge: Merge;
-  readonly #repair: LostWriterRepair;
-  /** The peers whose rows differ from this replica's, in the order in which they will be merged. */
-  readonly #differingPeers = new Set<NodeId>();
-  /** How many merges with differing peers in a row have brought no new rows. Each doubles the pause before the next. */
-  #fruitlessMerges = 0;
-  #pausedUntilMs = -Infinity;
+  readonly #lostWriterRepair: LostWriterRepair;
+  readonly #differingPeers: DifferingPeers;
   /** A merge has ended, and the versions written meanwhile are still being fetched. */
   #isCatchingUp = false;
   /**
@@ -28,10 +32,10 @@ export class MergePlanner {
    * compares digests too rarely to notice the difference by itself.
    */
   #shouldAskPeersToMerge = false;
-  /** A fork (see `noteFork`) was found before the last restart, and the members may not have finished merging. */
-  #hasOpenFork: boolean;
+  /** A fork was found before the last restart, and the members may not have finished merging. */
+  #hasForkFromLastRun: boolean;
   /** The peer of the last comparison had the same rows. */
-  #hasAgreed = false;
+  #lastComparisonAgreed = false;
   /** Tracks versions that peers keep reporting, but that do not arrive. */
   readonly offers: Offers;
 
@@ -39,8 +43,9 @@ export class MergePlanner {
     this.#database = database;
     this.#config = config;
     this.#merge = merge;
-    this.#repair = new LostWriterRepair(database, config);
-    this.#hasOpenFork = database.lineage.forks.size > 0;
+    this.#differingPeers = new DifferingPeers(config);
+    this.#lostWriterRepair = new LostWriterRepair(database, config);
+    this.#hasForkFromLastRun = database.lineage.forks.size > 0;
     this.offers = new Offers(database);
   }
 
@@ -58,8 +63,8 @@ export class MergePlanner {
    * writers for which both hold the same.
    */
   onHoldings(peer: NodeId, theirs: Holdings, now: Now): ReplicaEffect[] {
-    this.#repair.noteWriter(peer, theirs);
-    this.#repair.noteOffer(theirs, now);
+    this.#lostWriterRepair.noteWriter(peer, theirs);
+    this.#lostWriterRepair.noteOffer(theirs, now);
     this.#merge.noteOrigins(theirs.size);
     let missingCount = 0;
     for (const [origin, holding] of theirs) {
@@ -77,39 +82,39 @@ export class MergePlanner {
 
   /** Records whether a peer has sent a digest of its rows, which only a complete replica does. */
   noteComparable(peer: NodeId, isComparable: boolean): void {
-    this.#repair.noteComparable(peer, isComparable);
+    this.#lostWriterRepair.noteComparable(peer, isComparable);
   }
 
   /** Records that a peer holds exactly the same versions as this replica. */
   noteEqualHoldings(peer: NodeId): void {
-    this.#repair.noteWriter(peer, this.#database.held);
+    this.#lostWriterRepair.noteWriter(peer, this.#database.held);
   }
 
   /** Records whether a peer with the same versions also has the same digest of its rows. */
   noteCompared(peer: NodeId, isEqual: boolean): void {
-    this.#hasAgreed = isEqual;
-    if (!isEqual) return void this.#differingPeers.add(peer);
-    if (this.#differingPeers.delete(peer)) this.#fruitlessMerges = 0;
+    this.#lastComparisonAgreed = isEqual;
+    if (isEqual) this.#differingPeers.noteEqualRows(peer);
+    else this.#differingPeers.add(peer);
   }
 
   /**
    * Handles a peer's request to be merged. One queued peer is enough, because every member that gains rows asks again.
    */
   onDiffers(peer: NodeId): void {
-    if (this.#differingPeers.size === 0) this.#differingPeers.add(peer);
+    if (this.#differingPeers.isEmpty) this.#differingPeers.add(peer);
   }
 
   /** Records a fork: this replica and the peer have different content under the same version numbers. */
   noteFork(peer: NodeId): void {
     this.#differingPeers.add(peer);
     this.#shouldAskPeersToMerge = true;
-    this.#hasAgreed = false;
-    this.#hasOpenFork = false;
+    this.#lastComparisonAgreed = false;
+    this.#hasForkFromLastRun = false;
   }
 
   forgetPeer(peer: NodeId): void {
     this.#merge.forgetPeer(peer);
-    this.#repair.noteComparable(peer, false);
+    this.#lostWriterRepair.noteComparable(peer, false);
     this.#differingPeers.delete(peer);
   }
 
@@ -118,7 +123,8 @@ export class MergePlanner {
    */
   onRoundDue(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
     this.#updateForks(peers);
-    const effects = this.#merge.reason === undefined ? this.#beginNext(peers, now) : this.#merge.onRoundDue(now);
+    const isMerging = this.#merge.reason !== undefined;
+    const effects = isMerging ? this.#merge.onRoundDue(now) : this.#beginNext(peers, now);
     if (!this.#shouldAskPeersToMerge) return effects;
     this.#shouldAskPeersToMerge = false;
     return [...effects, ...peers.map((to) => ({ kind: "frame", to, frame: { kind: "differs" } }) as const)];
@@ -130,17 +136,13 @@ export class MergePlanner {
     // While this replica was missing purged deletions, peers ignored its forked rows, so ask them to merge again.
     if (merged.reason !== "differing" && this.#database.lineage.forks.size > 0) this.noteFork(merged.peer);
     if (merged.reason === "lost-writer") {
-      this.#repair.onMerged(merged, now);
+      this.#lostWriterRepair.onMerged(merged, now);
       return this.#endRepair();
     }
     if (merged.reason !== "differing") return [];
-    const { mergePauseMinMs, mergePauseMaxMs } = this.#config;
-    // `hasRecovered` means that the merge brought missing rows, which other peers may lack too.
-    this.#shouldAskPeersToMerge ||= merged.hasRecovered;
-    if (merged.hasRecovered) this.#fruitlessMerges = 0;
-    const pauseMs = Math.min(mergePauseMaxMs, mergePauseMinMs * 2 ** this.#fruitlessMerges);
-    if (!merged.hasRecovered && pauseMs < mergePauseMaxMs) this.#fruitlessMerges++;
-    this.#pausedUntilMs = now.monotonicMs + pauseMs;
+    // If the merge has brought missing rows, other peers may lack them too.
+    if (merged.hasRecovered) this.#shouldAskPeersToMerge = true;
+    this.#differingPeers.pauseAfterMerge(merged.hasRecovered, now);
     return [];
   }
 
@@ -150,31 +152,30 @@ export class MergePlanner {
    */
   #updateForks([peer]: readonly NodeId[]): void {
     const { lineage } = this.#database;
-    if (this.#hasOpenFork && peer !== undefined) this.noteFork(peer);
-    if (lineage.forks.size > 0 && this.#hasAgreed && this.#differingPeers.size === 0) lineage.setForks(new Map());
+    if (this.#hasForkFromLastRun && peer !== undefined) this.noteFork(peer);
+    const haveRowsConverged = this.#lastComparisonAgreed && this.#differingPeers.isEmpty;
+    if (lineage.forks.size > 0 && haveRowsConverged) lineage.setForks(new Map());
   }
 
   /** Starts the next merge, if one is due. Repairing a lost writer takes priority over peers with different rows. */
   #beginNext(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
     if (this.#database.isComplete) this.#merge.dropInterrupted();
-    const repairPeer = this.#repair.nextPeer(peers, now);
+    const repairPeer = this.#lostWriterRepair.nextPeer(peers, now);
     const repairEndEffects = this.#endRepair();
     if (repairEndEffects.length > 0) return repairEndEffects;
     if (repairPeer !== undefined) return this.#merge.begin(repairPeer, "lost-writer", now);
-    const [peer] = this.#differingPeers;
-    if (peer === undefined || now.monotonicMs < this.#pausedUntilMs) return [];
-    this.#differingPeers.delete(peer);
-    return this.#merge.begin(peer, "differing", now);
+    const differingPeer = this.#differingPeers.takeDue(now);
+    return differingPeer === undefined ? [] : this.#merge.begin(differingPeer, "differing", now);
   }
 
-  /** See `LostWriterRepair.noteRebuiltChanges`. */
+  /** Changes that may omit overwritten rows were applied, so a running lost-writer repair must cover them too. */
   noteRebuiltChanges(): void {
-    this.#repair.noteRebuiltChanges();
+    this.#lostWriterRepair.noteRebuiltChanges();
   }
 
   /** Stops waiting for the lost versions if enough peers have been merged. Otherwise, it returns no effects. */
   #endRepair(): ReplicaEffect[] {
-    const result = this.#repair.takeResult();
+    const result = this.#lostWriterRepair.takeResult();
     if (result === undefined) return [];
     // `giveUp` returns true if rows remain whose versions are not held. Peers can get those rows only by a merge.
     if (this.#database.merges.giveUp(result.origins)) this.#shouldAskPeersToMerge = true;

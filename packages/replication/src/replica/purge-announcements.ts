@@ -22,6 +22,14 @@ export function isOutdated(holdings: HoldingLookup, purgedByReplica: Heads, purg
   return false;
 }
 
+/** The frames that announce each writer's latest purged version, and the latest timestamp of a purged tombstone. */
+export function purgeFrames(purged: Heads, horizon: Hlc): Frame[] {
+  return [
+    { kind: "horizon", stamp: horizon, applied: new Map() },
+    { kind: "forgotten", heads: purged, copy: undefined },
+  ];
+}
+
 /** What each peer has announced for the response that it is currently sending. */
 export class PurgeAnnouncements {
   readonly #database: DatabasePort;

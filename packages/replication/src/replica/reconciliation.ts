@@ -1,46 +1,42 @@
 /**
- * Runs anti-entropy, the periodic comparison with a peer that makes the cluster converge even if every pushed change is
- * lost. Each writer (origin) numbers its transactions as versions, and a member's holdings list the versions that it
- * has.
+ * Runs anti-entropy for `Replica`: the periodic comparison with a peer that makes the cluster converge even if every
+ * pushed change is lost. Each writer (origin) numbers its transactions as versions, and a member's holdings list the
+ * versions that it has. In a round between A and B:
  *
- * A round starts with a `sum` frame, which has a hash of the holdings and a digest of the rows. If the hashes differ,
- * the members exchange their holdings and request the missing versions. If the hashes are equal, the digests must be
- * equal too, or `MergePlanner` schedules a merge. `RequestResponder` handles the peer's requests.
+ * 1. A sends a `sum`, with a hash of its holdings and a digest of its rows (`onRoundDue`).
+ * 2. If B has the same hash, it compares the digests, and replies with a `sum`. Different rows lead to a merge.
+ * 3. Otherwise, B reports its holdings, in full (`onHoldings`) or only for recently active writers (`onRecent`).
+ * 4. A requests the versions that it lacks. If B lacks some too, A replies with its own holdings.
+ * 5. B's response ends with a `repaired` frame. If there may be more to fetch, A starts again (`onRepaired`).
+ *
+ * Three other components learn from each comparison: `TombstoneGc` which versions the peer has on disk (durable),
+ * `StaleDiskCheck` whether this database is an old copy, and `MergePlanner` whether a merge is needed.
  */
-import {
-  type Heads,
-  type Holdings,
-  NO_HOLDING,
-  type NodeId,
-  type Now,
-  type OriginId,
-  originNode,
-  Ranges,
-  type Rng,
-  VERSION_MAX,
-} from "@patina/base";
+import { type Heads, type Holdings, NO_HOLDING, type NodeId, type Now, type Rng } from "@patina/base";
 import {
   AntiEntropy,
   hasVersionsBeyond,
   type Frame,
   type Inbox,
-  needFrom,
   NOT_COMPARABLE,
   type OriginRanges,
   type Report,
 } from "@patina/gossip";
 import { CatchUp } from "./catch-up.js";
-import { Reports } from "./reports.js";
+import { DependencyExchange } from "./dependency-exchange.js";
+import { AS_REPLY, INVITING_REPLY, Reports } from "./reports.js";
 import type { TombstoneGc } from "./tombstone-gc.js";
 import type { AgentConfig } from "../config.js";
 import type { EarlyChanges } from "./early-changes.js";
 import type { JoinState } from "../joining.js";
 import type { DatabasePort } from "../ports.js";
 import type { StaleDiskCheck } from "./stale-disk-check.js";
-import { missingDependencies } from "./held.js";
+import { VersionRequests } from "./version-requests.js";
 import type { MergePlanner } from "./merge-planner.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
 import { FullReportLimiter } from "./full-report-limiter.js";
+
+type SumFrame = Extract<Frame, { kind: "sum" }>;
 
 export interface ReconciliationParts {
   readonly database: DatabasePort;
@@ -57,20 +53,21 @@ export interface ReconciliationParts {
 export class Reconciliation {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
-  readonly #inbox: Inbox;
   readonly #tombstoneGc: TombstoneGc;
-  readonly #early: EarlyChanges;
   readonly #diskCheck: StaleDiskCheck;
   readonly #planner: MergePlanner;
+  /** Times the rounds, and picks their peers. */
   readonly #antiEntropy: AntiEntropy;
+  readonly #requests: VersionRequests;
   readonly #catchUp: CatchUp;
-  /** The dependencies of the changes that are being received, kept until the database has recorded them. */
-  #newDependencies = new Map<OriginId, number>();
+  /** The later versions that received changes depend on, because they omit rows that those have overwritten. */
+  readonly dependencies: DependencyExchange;
   /** Peers that held the same versions at the last comparison. */
-  readonly #equalPeers = new Set<NodeId>();
+  readonly #peersWithSameVersions = new Set<NodeId>();
   /** Whether a peer had the same rows at the last comparison of the same versions. */
-  readonly #haveAgreed = new Map<NodeId, boolean>();
+  readonly #hadSameRows = new Map<NodeId, boolean>();
   readonly #reports: Reports;
+  /** Allows a request for full holdings to only one peer at a time, and postpones the other peers. */
   readonly #fullReports: FullReportLimiter;
   /** `held.revision` when a peer was last asked for all missing versions. */
   #revisionAtRequest: number | undefined;
@@ -92,10 +89,10 @@ export class Reconciliation {
     this.#planner = planner;
     this.#database = database;
     this.#config = config;
-    this.#inbox = inbox;
     this.#tombstoneGc = tombstoneGc;
-    this.#early = early;
     this.#antiEntropy = new AntiEntropy(config.gossip, rng);
+    this.#requests = new VersionRequests(database, config, inbox, early, this.#antiEntropy);
+    this.dependencies = new DependencyExchange(database);
     this.#catchUp = new CatchUp(database, joining);
   }
 
@@ -116,14 +113,14 @@ export class Reconciliation {
     this.#reports.onRound(now);
     if (peer === undefined) return [this.wakeForRound()];
     // A peer with other versions cannot tell from the hash what is on disk here, so it gets a separate report.
-    const durableReport = this.#equalPeers.has(peer) ? [] : this.#reports.durable(peer);
-    return [this.wakeForRound(), this.#reports.sum(peer, false), ...durableReport];
+    const durableReport = this.#peersWithSameVersions.has(peer) ? [] : this.#reports.durable(peer);
+    return [this.wakeForRound(), this.#reports.sum(peer, INVITING_REPLY), ...durableReport];
   }
 
   /** Compares with a peer immediately, for example because it has become reachable or its send queue has drained. */
   compareWith(peer: NodeId, now: Now): ReplicaEffect[] {
     this.#antiEntropy.begin(peer, now);
-    return [this.#reports.sum(peer, false)];
+    return [this.#reports.sum(peer, INVITING_REPLY)];
   }
 
   forgetPeer(peer: NodeId): void {
@@ -131,51 +128,47 @@ export class Reconciliation {
     this.#reports.forgetPeer(peer);
     this.#fullReports.forgetPeer(peer);
     // Keep the record of a divergence, so that its end can be reported after the peer reconnects.
-    if (this.#haveAgreed.get(peer) === true) this.#haveAgreed.delete(peer);
-    this.#equalPeers.delete(peer);
+    if (this.#hadSameRows.get(peer) === true) this.#hadSameRows.delete(peer);
+    this.#peersWithSameVersions.delete(peer);
   }
 
-  /** The dependencies that the database must record together with the next changes. */
-  get newDependencies(): Heads {
-    return this.#newDependencies;
-  }
-
-  clearNewDependencies(): void {
-    this.#newDependencies = new Map();
-  }
-
-  /**
-   * Handles a peer's `sum`. Unless that is itself a reply, the peer gets this member's holdings if the hashes differ,
-   * and a `sum` if they are equal.
-   */
-  onSum(from: NodeId, theirs: Extract<Frame, { kind: "sum" }>, now: Now): ReplicaEffect[] {
+  onSum(from: NodeId, theirs: SumFrame, now: Now): ReplicaEffect[] {
     this.#planner.noteComparable(from, theirs.digest !== NOT_COMPARABLE);
-    if (this.#database.held.hash() !== theirs.holdingsHash) {
-      this.#equalPeers.delete(from);
-      this.#hasDiffered = true;
-      if (!theirs.isReply)
-        return [this.#reports.current(from, false), ...(this.reportsDurableAtOnce ? this.#reports.durable(from) : [])];
+    const haveSameVersions = this.#database.held.hash() === theirs.holdingsHash;
+    return haveSameVersions ? this.#onSameVersions(from, theirs, now) : this.#onDifferentVersions(from, theirs, now);
+  }
+
+  #onDifferentVersions(from: NodeId, { isReply }: SumFrame, now: Now): ReplicaEffect[] {
+    this.#peersWithSameVersions.delete(from);
+    this.#hasDiffered = true;
+    if (isReply) {
       this.#antiEntropy.onAnswer(from, now);
       return []; // One of us has applied more versions meanwhile. The next round compares again.
     }
+    const report = this.#reports.current(from, INVITING_REPLY);
+    return this.reportsDurableAtOnce ? [report, ...this.#reports.durable(from)] : [report];
+  }
+
+  #onSameVersions(from: NodeId, theirs: SumFrame, now: Now): ReplicaEffect[] {
     this.#antiEntropy.onAnswer(from, now);
-    this.#equalPeers.add(from);
+    this.#peersWithSameVersions.add(from);
     this.#planner.noteEqualHoldings(from);
     // With no exceptions listed, this records that the peer has all of this member's versions on disk.
     if (theirs.isDurable) this.#tombstoneGc.noteHeldExcept(from);
-    const effects = [...this.#synced(from, now), ...this.#remind(from), ...this.#comparePostponed(from)];
+    const effects = [...this.#reportSynced(from, now), ...this.dependencies.remindWriter(from), ...this.#comparePostponed(from)];
     // Nothing has to be requested from the peer, so it confirms at once that this database is not an old copy.
-    this.#diskCheck.onHoldings(from, this.#database.held, false, now);
+    const awaitsResponse = false;
+    this.#diskCheck.onHoldings(from, this.#database.held, awaitsResponse, now);
     const ours = this.#database.comparableDigest();
     if (ours !== undefined && theirs.digest !== NOT_COMPARABLE)
       effects.push(...this.#compareRows(from, ours, theirs.digest));
-    return theirs.isReply ? effects : [...effects, this.#reports.sum(from, true)];
+    return theirs.isReply ? effects : [...effects, this.#reports.sum(from, AS_REPLY)];
   }
 
   /** Compares the digests of two replicas that hold the same versions, and must therefore have the same rows. */
   #compareRows(peer: NodeId, ours: string, theirs: string): ReplicaEffect[] {
-    const hadAgreed = this.#haveAgreed.get(peer);
-    this.#haveAgreed.set(peer, ours === theirs);
+    const hadAgreed = this.#hadSameRows.get(peer);
+    this.#hadSameRows.set(peer, ours === theirs);
     this.#planner.noteCompared(peer, ours === theirs);
     this.#hasDiffered ||= ours !== theirs;
     if (ours !== theirs) return [event({ kind: "divergence", peer, ours, theirs })];
@@ -190,7 +183,7 @@ export class Reconciliation {
     if (!hasVersionsBeyond(theirs, this.#database.held)) this.#fullReports.onDone(from);
     const effects = this.#onReport(from, theirs, () => theirs, now);
     return !isReply && hasVersionsBeyond(this.#database.holdings(), theirs)
-      ? [...effects, this.#reports.current(from, true)]
+      ? [...effects, this.#reports.current(from, AS_REPLY)]
       : effects;
   }
 
@@ -209,11 +202,10 @@ export class Reconciliation {
     if (isDurable) this.#tombstoneGc.noteHeldExcept(from, listed);
     const effects = this.#onReport(from, listed, () => new Map([...held.all(), ...listed]), now);
     effects.push(...this.#comparePostponed(from));
-    // Reply if this member is ahead in a listed origin, but never to a reply.
-    const localHoldings = isReply
-      ? []
-      : [...listed.keys()].map((origin) => [origin, held.get(origin) ?? NO_HOLDING] as const);
-    return hasVersionsBeyond(localHoldings, listed) ? [...effects, this.#reports.current(from, true)] : effects;
+    if (isReply) return effects;
+    const localHoldings = [...listed.keys()].map((origin) => [origin, held.get(origin) ?? NO_HOLDING] as const);
+    const isPeerBehind = hasVersionsBeyond(localHoldings, listed);
+    return isPeerBehind ? [...effects, this.#reports.current(from, AS_REPLY)] : effects;
   }
 
   onHoldingsWant(from: NodeId, flags: Report): ReplicaEffect[] {
@@ -222,7 +214,7 @@ export class Reconciliation {
 
   /** Compares again with the peers whose full reports were postponed, now that one peer has needed no full report. */
   #comparePostponed(matchedPeer: NodeId): ReplicaEffect[] {
-    return this.#fullReports.onMatched(matchedPeer).map((peer) => this.#reports.sum(peer, false));
+    return this.#fullReports.onMatched(matchedPeer).map((peer) => this.#reports.sum(peer, INVITING_REPLY));
   }
 
   /**
@@ -235,53 +227,25 @@ export class Reconciliation {
     this.#antiEntropy.onAnswer(from, now);
     const reportEffects = this.#diskCheck.onHoldings(from, theirs, hasVersionsBeyond(theirs, held), now);
     reportEffects.push(...this.#planner.onHoldings(from, theirs, now));
-    const wants = needFrom(held, theirs, this.#config.gossip.wantVersionsMax, (origin) =>
-      this.#excludedVersions(from, origin, now),
-    );
-    const requests = this.want(from, wants, now);
+    const requests = this.want(from, this.#requests.findGaps(from, theirs, now), now);
     if (requests.length > 0) this.#revisionAtRequest = held.revision;
     const effects = [...reportEffects, ...requests];
     if (!this.#planner.isCopying && this.#catchUp.onHoldings(from, fullHoldings))
-      effects.push(...this.#synced(from, now));
-    return [...effects, ...this.#remind(from)];
+      effects.push(...this.#reportSynced(from, now));
+    return [...effects, ...this.dependencies.remindWriter(from)];
   }
 
   /** Reports that this member has caught up with the peer, unless a merge is still copying missing data. */
-  #synced(peer: NodeId, now: Now): ReplicaEffect[] {
+  #reportSynced(peer: NodeId, now: Now): ReplicaEffect[] {
     if (this.#planner.isCopying) return [];
     this.#diskCheck.onSynced(peer, now);
     return [event({ kind: "synced", peer })];
   }
 
-  /**
-   * Tells a peer which of its own versions we still need. Either it sends them, or it learns that its disk was restored
-   * from an old copy.
-   */
-  #remind(peer: NodeId): ReplicaEffect[] {
-    const dependencies = new Map(
-      missingDependencies(this.#database).filter(
-        ([origin, head]) => head !== VERSION_MAX && originNode(origin) === peer,
-      ),
-    );
-    return dependencies.size === 0 ? [] : [{ kind: "frame", to: peer, frame: { kind: "repairing", dependencies } }];
-  }
-
-  /**
-   * Records the dependencies that a peer announces for its next changes. If the frame lists only this node's versions,
-   * it is instead a reminder that the peer still needs them (see `#remind`).
-   */
+  /** Handles a peer's list of dependencies. If it names a version that this database has lost, the disk is old. */
   onRepairing(dependencies: Heads, now: Now): ReplicaEffect[] {
-    const ownNode = originNode(this.#database.origin);
-    const isReminder = [...dependencies.keys()].every((origin) => originNode(origin) === ownNode);
-    if (!isReminder) this.#addDependencies(dependencies);
+    this.dependencies.onReceived(dependencies);
     return this.#diskCheck.onOwnVersion(dependencies.get(this.#database.origin) ?? 0, now);
-  }
-
-  #addDependencies(dependencies: Heads): void {
-    for (const [origin, head] of dependencies) {
-      if (origin !== this.#database.origin)
-        this.#newDependencies.set(origin, Math.max(head, this.#newDependencies.get(origin) ?? 0));
-    }
   }
 
   /** Handles the end of a peer's response, and compares again immediately if there may be more to fetch. */
@@ -289,8 +253,10 @@ export class Reconciliation {
     this.#antiEntropy.onRepaired(from);
     this.#diskCheck.onAnswered(from, now);
     // There may be more if the response was incomplete, or if other peers' reports were postponed for this response.
-    const shouldCompareAgain = (!isComplete || this.#fullReports.onAnswered(from)) && this.#hasAdvanced();
-    return shouldCompareAgain ? this.compareWith(from, now) : [];
+    const mayHaveMore = !isComplete || this.#fullReports.onAnswered(from);
+    // If the last request has brought nothing new, repeating it at once would loop.
+    const hasAdvanced = this.#database.held.revision !== this.#revisionAtRequest;
+    return mayHaveMore && hasAdvanced ? this.compareWith(from, now) : [];
   }
 
   /** Requests missing versions from a member, except those already on their way. */
@@ -301,38 +267,6 @@ export class Reconciliation {
     timeoutMs = this.#config.gossip.wantTimeoutMs,
   ): ReplicaEffect[] {
     if (this.#planner.isCopying) return [];
-    // A database that cannot write requests nothing, or peers would resend the same growing backlog in every round.
-    if (this.#database.refusesWrites === true) return [];
-    const { wantVersionsMax, spansMax } = this.#config.gossip;
-    const wants: OriginRanges[] = [];
-    let versionsLeft = wantVersionsMax;
-    for (const { origin, versions } of gaps) {
-      if (origin === this.#database.origin) continue;
-      const missing = versions
-        .subtract(this.#excludedVersions(from, origin, now))
-        .take(versionsLeft)
-        .takeSpans(spansMax);
-      if (missing.isEmpty) continue;
-      wants.push({ origin, versions: missing });
-      versionsLeft -= missing.size;
-    }
-    if (wants.length === 0) return [];
-    this.#antiEntropy.noteRequested(from, wants, now, timeoutMs);
-    return [{ kind: "frame", to: from, frame: { kind: "want", wants } }];
-  }
-
-  /** Whether the last request has brought anything new. If not, repeating it at once would loop. */
-  #hasAdvanced(): boolean {
-    return this.#database.held.revision !== this.#revisionAtRequest;
-  }
-
-  /**
-   * The versions not to request from this peer: those that are buffered or already requested, and all versions of an
-   * origin whose timestamps are too far ahead to be applied. They are excluded before the size limit of a request is
-   * applied, because they could otherwise fill every request, and the real gap would never close.
-   */
-  #excludedVersions(from: NodeId, origin: OriginId, now: Now): Ranges {
-    if (this.#early.has(origin)) return Ranges.of(1, VERSION_MAX);
-    return this.#inbox.parkedVersions(origin).union(this.#antiEntropy.requested(origin, now, from));
+    return this.#requests.request(from, gaps, now, timeoutMs);
   }
 }

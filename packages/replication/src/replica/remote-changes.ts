@@ -1,8 +1,13 @@
 /**
- * Applies the changes that other members send to the local database. Changes pass through the `Inbox`, which puts each
- * writer's (origin's) changes in order. They are applied in batches of limited size, called slices, so that a backlog
- * never blocks the main thread for long. When many frames arrive, their changes are gathered for a few milliseconds to
- * share one transaction. Snapshot pieces are passed on to `Merge`.
+ * Applies the changes that other members send, which `Replica` passes in. They first enter the `Inbox`, which puts each
+ * writer's (origin's) changes in order. What happens next depends on the load:
+ *
+ *   quiet     changes are applied as soon as they arrive
+ *   busy      changes are gathered for a few milliseconds, so that many frames share one transaction
+ *   backlog   a timer applies one slice (a batch of limited size) at a time, so that the thread never blocks for long
+ *
+ * If a writer's transaction 8 arrives while 7 is missing, 8 stays (is parked) in the inbox, and 7 is requested from the
+ * sender. Pieces of a peer's snapshot bypass the inbox, and go to `Merge`.
  */
 import { asAppError, type Change, changeBytes, type EmptyVersions, holds, type NodeId, type Now } from "@patina/base";
 import { BusyDetector, type Inbox, type OriginRanges, type SliceScope } from "@patina/gossip";
@@ -34,10 +39,10 @@ export class RemoteChanges {
   readonly #shared: SharedParts;
   readonly #busyDetector: BusyDetector;
   /** Whether a backlog is being applied, so that a timer is set for its next slice. */
-  #isApplyScheduled = false;
+  #isApplyingBacklog = false;
   /** Whether changes are waiting in the inbox to be applied together with later ones. */
-  #hasGathered = false;
-  #isGatherScheduled = false;
+  #hasGatheredChanges = false;
+  #isGatherTimerSet = false;
 
   constructor(shared: SharedParts) {
     this.#shared = shared;
@@ -46,32 +51,32 @@ export class RemoteChanges {
 
   /** Whether changes are arriving so fast that they are being gathered. */
   get isBusy(): boolean {
-    return this.#isGatherScheduled;
+    return this.#isGatherTimerSet;
   }
 
   onGatherDue(now: Now): ReplicaEffect[] {
-    this.#isGatherScheduled = false;
+    this.#isGatherTimerSet = false;
     return this.applyGathered(now);
   }
 
   /** Applies the gathered changes now. Call it before handling any frame that compares versions or ends a response. */
   applyGathered(now: Now): ReplicaEffect[] {
-    return this.#hasGathered && !this.#isApplyScheduled ? this.#applyReady(now) : [];
+    return this.#hasGatheredChanges && !this.#isApplyingBacklog ? this.#applyNextSlice(now) : [];
   }
 
   /** Applies the next slice. While a merge is removing deleted rows (sweeping), it continues that work instead. */
   onSliceDue(now: Now): ReplicaEffect[] {
-    this.#isApplyScheduled = false;
+    this.#isApplyingBacklog = false;
     const { merge } = this.#shared;
     return merge.isSweeping
       ? catchDatabaseErrors(() => this.#afterMergeStep(merge.sweep(now), now))
-      : this.#applyReady(now);
+      : this.#applyNextSlice(now);
   }
 
   /** Retries the changes that were delayed because their timestamps were in the future. */
   onEarlyDue(now: Now): ReplicaEffect[] {
     this.#shared.early.onDue();
-    return this.#applyReady(now);
+    return this.#applyNextSlice(now);
   }
 
   /**
@@ -86,9 +91,10 @@ export class RemoteChanges {
     );
     for (const change of newChanges) inbox.offer(change, database.held);
     // Gather while frames are arriving quickly. A frame with nothing new neither starts nor ends the gathering.
-    const shouldGather = newChanges.length === 0 ? this.#hasGathered : this.#busyDetector.onArrival(now);
+    const shouldGather = newChanges.length === 0 ? this.#hasGatheredChanges : this.#busyDetector.onArrival(now);
     // Waiting gains nothing if a backlog is already being applied, or if the inbox has enough for a full slice.
-    if (shouldGather && !this.#isApplyScheduled && inbox.parkedBytes < config.applyBytesMax) {
+    const isWaitingUseful = !this.#isApplyingBacklog && inbox.parkedBytes < config.applyBytesMax;
+    if (shouldGather && isWaitingUseful) {
       const gaps = inbox.knownGaps(
         database.held,
         newChanges.map(({ origin }) => origin),
@@ -96,14 +102,14 @@ export class RemoteChanges {
       return [...this.#gather(), ...reconciliation.want(from, gaps, now)];
     }
     // While a backlog is being applied, origins that are not part of it (`fresh` ones) are still served immediately.
-    const applied = this.#applyReady(now, this.#isApplyScheduled ? "fresh" : "all");
+    const applied = this.#applyNextSlice(now, this.#isApplyingBacklog ? "fresh" : "all");
     return [...applied, ...reconciliation.want(from, inbox.knownGaps(database.held), now)];
   }
 
   #gather(): ReplicaEffect[] {
-    this.#hasGathered = true;
-    if (this.#isGatherScheduled) return [];
-    this.#isGatherScheduled = true;
+    this.#hasGatheredChanges = true;
+    if (this.#isGatherTimerSet) return [];
+    this.#isGatherTimerSet = true;
     return [{ kind: "wake", afterMs: this.#shared.config.gossip.gatherMs, timer: { kind: "gathered" } }];
   }
 
@@ -128,7 +134,7 @@ export class RemoteChanges {
     return [
       ...effects,
       ...catchDatabaseErrors(() => planner.onMerged(merged, now)),
-      ...this.#applyReady(now),
+      ...this.#applyNextSlice(now),
       ...reconciliation.compareWith(merged.peer, now),
     ];
   }
@@ -140,14 +146,14 @@ export class RemoteChanges {
       const isOwn = empty.origin === database.origin; // Only this node writes these versions.
       if (!isOwn && !empty.versions.isEmpty) inbox.offerEmpty(empty, database.held);
     }
-    return this.#applyReady(now);
+    return this.#applyNextSlice(now);
   }
 
   /** Applies the next changes, one slice at a time, so that a backlog never blocks the thread for long. */
-  #applyReady(now: Now, scope: SliceScope = "all"): ReplicaEffect[] {
+  #applyNextSlice(now: Now, scope: SliceScope = "all"): ReplicaEffect[] {
     const { database, config, inbox, early, merge } = this.#shared;
     if (merge.isSweeping) return [];
-    this.#hasGathered = false;
+    this.#hasGatheredChanges = false;
     const maxHlc = early.latestAccepted(now, database.highWater());
     const { applyBytesMax } = config;
     const { arrivals, more, early: tooEarly } = inbox.takeReady(database.held, applyBytesMax, maxHlc, scope);
@@ -157,8 +163,8 @@ export class RemoteChanges {
     if (arrivals.length > 0) effects.push(...this.#apply(changes, empties));
     // After a full slice, other work gets a turn of the event loop before the next one.
     const isFull = changes.reduce((sum, change) => sum + changeBytes(change), 0) >= applyBytesMax;
-    if ((more || isFull) && !this.#isApplyScheduled) {
-      this.#isApplyScheduled = true;
+    if ((more || isFull) && !this.#isApplyingBacklog) {
+      this.#isApplyingBacklog = true;
       effects.push({ kind: "wake", afterMs: 0, timer: { kind: "apply" } });
     }
     // A `fresh` slice has not looked at all origins, so its list of early changes is incomplete.
@@ -168,9 +174,9 @@ export class RemoteChanges {
   #apply(changes: readonly Change[], empties: readonly EmptyVersions[]): ReplicaEffect[] {
     const { database, spread, reconciliation, planner } = this.#shared;
     try {
-      const { newDependencies } = reconciliation;
-      const { rows, quarantined, forked, conflicts } = database.apply(changes, empties, newDependencies);
-      reconciliation.clearNewDependencies();
+      const { dependencies } = reconciliation;
+      const { rows, quarantined, forked, conflicts } = database.apply(changes, empties, dependencies.pending);
+      dependencies.clearPending();
       // Empty versions and changes without a `chain` hash were rebuilt from the peer's current rows, and may omit rows.
       if (empties.length > 0 || changes.some(({ chain }) => chain === undefined)) planner.noteRebuiltChanges();
       return [
@@ -181,7 +187,8 @@ export class RemoteChanges {
         ...(rows.length > 0 ? [event({ kind: "changed", source: "remote", rows })] : []),
       ];
     } catch (thrown) {
-      return databaseErrorEffects(asAppError(thrown, "store-failed")); // The changes were not applied, so a later round fetches them again.
+      // The changes were not applied, so a later round fetches them again.
+      return databaseErrorEffects(asAppError(thrown, "store-failed"));
     }
   }
 }

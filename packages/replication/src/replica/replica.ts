@@ -6,6 +6,9 @@
  *   write ──► database ──► spread (push to the other members immediately)
  *   frames ─► remote changes (put in order) ──► database
  *   rounds ─► reconciliation (fetch missing transactions) ──► merge (read all rows, if that is not enough)
+ *
+ * Each database writes under an id, its origin, and numbers its transactions as versions. A writer's latest version is
+ * its head, and a member's holdings are its version vector: all the versions that it has.
  */
 import { AppError, asAppError, type NodeId, type Now, originNode, Ranges, type Rng } from "@patina/base";
 import { type Frame, Inbox, LINKS_MAX, type UnknownFrame } from "@patina/gossip";
@@ -63,7 +66,7 @@ export class Replica {
   readonly #diskCheck: StaleDiskCheck;
   readonly #writes: LocalWrites;
   readonly #memberWrites: MemberWrites;
-  readonly #remote: RemoteChanges;
+  readonly #remoteChanges: RemoteChanges;
   #syncedMs = -Infinity;
 
   constructor(
@@ -89,7 +92,7 @@ export class Replica {
     this.#planner = new MergePlanner(database, config, this.#merge);
     const parts = { database, config, inbox: this.#inbox, early, diskCheck: this.#diskCheck, planner: this.#planner };
     this.#reconciliation = new Reconciliation({ ...parts, tombstoneGc: this.#tombstoneGc, joining, rng });
-    this.#remote = new RemoteChanges({
+    this.#remoteChanges = new RemoteChanges({
       ...parts,
       merge: this.#merge,
       spread: this.#spread,
@@ -111,6 +114,7 @@ export class Replica {
     return this.#diskCheck.isUnconfirmed;
   }
 
+  /** Whether the check that the disk is not an old copy is unfinished, or writes still wait for it. */
   get defersWrites(): boolean {
     return this.#diskCheck.isPending;
   }
@@ -150,7 +154,7 @@ export class Replica {
 
   /** Whether changes are arriving so fast that they are applied in batches. */
   get isBusy(): boolean {
-    return this.#remote.isBusy;
+    return this.#remoteChanges.isBusy;
   }
 
   /** The nodes that have to confirm this database after a restart. */
@@ -175,11 +179,6 @@ export class Replica {
     return catchDatabaseErrors(() => this.#memberWrites.onRound(seen, now));
   }
 
-  /** Whether the check for a stale disk is unfinished, or writes still wait for it. */
-  get isDeferringWrites(): boolean {
-    return this.#diskCheck.isPending;
-  }
-
   /** Commits the next deferred writes once the disk check allows it. `members` have to confirm the database. */
   releaseWrites(members: readonly NodeId[], now: Now): ReplicaEffect[] {
     return this.#writes.release(members, now);
@@ -199,13 +198,13 @@ export class Replica {
       case "pull":
         return this.#onPullDue(now);
       case "apply":
-        return this.#remote.onSliceDue(now);
+        return this.#remoteChanges.onSliceDue(now);
       case "answer":
         return this.#responder.onStepDue();
       case "gathered":
-        return this.#remote.onGatherDue(now);
+        return this.#remoteChanges.onGatherDue(now);
       case "due":
-        return this.#remote.onEarlyDue(now);
+        return this.#remoteChanges.onEarlyDue(now);
       case "sync":
         return [
           ...this.#syncToDisk(now),
@@ -251,7 +250,7 @@ export class Replica {
   onFrame(from: NodeId, frame: ReplicaFrame, now: Now): ReplicaEffect[] {
     // Only pushed frames may leave received changes waiting. All other frames need the held versions to be up to date.
     const isPush = frame.kind === "changes" || frame.kind === "relay" || frame.kind === "heads";
-    const effects = [...(isPush ? [] : this.#remote.applyGathered(now)), ...this.#dispatch(from, frame, now)];
+    const effects = [...(isPush ? [] : this.#remoteChanges.applyGathered(now)), ...this.#dispatch(from, frame, now)];
     if (this.#diskCheck.takeFork()) this.#planner.noteFork(from);
     return effects;
   }
@@ -261,13 +260,14 @@ export class Replica {
     const isOutdated = this.#announcements.outdates(from);
     switch (frame.kind) {
       case "changes":
-        return isOutdated ? [] : this.#remote.onChanges(from, frame.changes, now);
+        return isOutdated ? [] : this.#remoteChanges.onChanges(from, frame.changes, now);
       case "relay":
-        return [...this.#spread.relay(frame), ...this.#remote.onChanges(from, frame.changes, now)];
+        return [...this.#spread.relay(frame), ...this.#remoteChanges.onChanges(from, frame.changes, now)];
       case "heads":
         return this.#spread.onHeads(from, frame.heads, now);
       case "empty":
-        return isOutdated ? [] : this.#remote.onEmpty(frame.empties, now);
+        return isOutdated ? [] : this.#remoteChanges.onEmpty(frame.empties, now);
+      // Anti-entropy: the peer reports its versions as a hash, in full, or only for recent writers.
       case "sum":
         return this.#reconciliation.onSum(from, frame, now);
       case "holdings":
@@ -276,6 +276,7 @@ export class Replica {
         return catchDatabaseErrors(() => this.#reconciliation.onRecent(from, frame, now));
       case "holdings-want":
         return this.#reconciliation.onHoldingsWant(from, frame);
+      // A `want` requests versions. The response is `repairing`, `changes` and `empty` as needed, then `repaired`.
       case "want":
         return this.#responder.answer(from, frame.wants);
       case "repairing":
@@ -287,8 +288,10 @@ export class Replica {
           ...(isOutdated ? this.#merge.begin(from, "outdated", now) : []),
           ...this.#reconciliation.onRepaired(from, frame, now),
         ];
+      // The peer's hashes of this node's own history (see `greet`).
       case "links":
         return catchDatabaseErrors(() => this.#diskCheck.onLinks(frame.links, now));
+      // Before a response, these three frames announce which tombstones the peer has purged.
       case "horizon":
       case "forgotten":
       case "settled":
@@ -296,10 +299,11 @@ export class Replica {
           this.#announcements.onFrame(from, frame);
           return [];
         });
+      // Merges: a request for a piece of a snapshot, the piece itself, and a peer's request to be merged.
       case "piece-want":
         return catchDatabaseErrors(() => this.#responder.piece(from, frame, now));
       case "piece":
-        return catchDatabaseErrors(() => this.#remote.onSnapshot(from, frame, this.#announcements.take(from), now));
+        return catchDatabaseErrors(() => this.#remoteChanges.onSnapshot(from, frame, this.#announcements.take(from), now));
       case "differs":
         this.#planner.onDiffers(from);
         return [];

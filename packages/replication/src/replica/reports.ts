@@ -11,6 +11,10 @@ import type { DatabasePort } from "../ports.js";
 import type { ReplicaEffect } from "./replica-effect.js";
 import type { DurableHoldings, TombstoneGc } from "./tombstone-gc.js";
 
+/** A peer may respond to a report with one of its own, but never to a reply. */
+export const INVITING_REPLY = { isReply: false } as const;
+export const AS_REPLY = { isReply: true } as const;
+
 export interface ReportsParts {
   readonly database: DatabasePort;
   readonly config: AgentConfig;
@@ -36,7 +40,7 @@ export class Reports {
     this.#reportedRevisions.delete(peer);
   }
 
-  sum(to: NodeId, isReply: boolean): ReplicaEffect {
+  sum(to: NodeId, { isReply }: Pick<Report, "isReply">): ReplicaEffect {
     const { database } = this.#parts;
     const digest = database.comparableDigest() ?? NOT_COMPARABLE;
     return frameTo(to, {
@@ -49,7 +53,7 @@ export class Reports {
   }
 
   /** Reports the versions that are held now, whether or not they are on disk yet. */
-  current(to: NodeId, isReply: boolean): ReplicaEffect {
+  current(to: NodeId, { isReply }: Pick<Report, "isReply">): ReplicaEffect {
     return this.#report(to, { isReply, isDurable: this.#isDurable });
   }
 

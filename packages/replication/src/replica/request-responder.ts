@@ -3,40 +3,27 @@
  * versions (transactions), and a `piece-want` frame asks for the next piece of a snapshot of all rows. If this replica
  * has purged tombstones that the peer may need (forgotten deletions), it announces that before the response.
  */
-import { type Heads, holdingsWithin, type NodeId, type Now, type OriginId } from "@patina/base";
-import { type Frame, NO_CURSOR, type OriginRanges, type SnapshotPiece } from "@patina/gossip";
+import type { Heads, NodeId, Now, OriginId } from "@patina/base";
+import type { OriginRanges } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import type { DatabasePort } from "../ports.js";
+import { purgeFrames } from "./purge-announcements.js";
+import { catchDatabaseErrors, type ReplicaEffect } from "./replica-effect.js";
 import { ResponseDraft } from "./response-draft.js";
-import { appliedIn, missingDependencies } from "./held.js";
-import { event, catchDatabaseErrors, type ReplicaEffect } from "./replica-effect.js";
+import { type PieceWant, SnapshotSender } from "./snapshot-sender.js";
 import type { TombstoneGc } from "./tombstone-gc.js";
-
-/**
- * The last piece that a peer was sent, and this replica's state at that time. The next piece describes only changes.
- */
-interface SentPiece {
-  readonly number: number;
-  readonly revision: number;
-  readonly forgotten: Heads;
-}
-
-type PieceWant = Extract<Frame, { kind: "piece-want" }>;
 
 export class RequestResponder {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
-  readonly #tombstoneGc: TombstoneGc;
-  /** The peers for whose current merge this replica has verified that it has lost no rows. */
-  readonly #verifiedPeers = new Set<NodeId>();
-  readonly #lastSentPieces = new Map<NodeId, SentPiece>();
+  /** The unfinished responses to requests for versions, in the order in which they get their next step. */
   readonly #drafts = new Map<NodeId, ResponseDraft>();
-  #pieceCount = 0;
+  readonly #snapshots: SnapshotSender;
 
   constructor(database: DatabasePort, config: AgentConfig, tombstoneGc: TombstoneGc) {
     this.#database = database;
     this.#config = config;
-    this.#tombstoneGc = tombstoneGc;
+    this.#snapshots = new SnapshotSender(database, config, tombstoneGc);
   }
 
   /**
@@ -64,91 +51,28 @@ export class RequestResponder {
     return catchDatabaseErrors(() => this.#readStep(to, draft.isOutdated ? freshDraft() : draft));
   }
 
+  /** Reads one step of the draft. It sends the response if that is ready, and otherwise schedules the next step. */
+  #readStep(to: NodeId, draft: ResponseDraft): ReplicaEffect[] {
+    const isReady = draft.readStep();
+    if (!isReady) {
+      this.#drafts.set(to, draft);
+      return [{ kind: "wake", afterMs: 0, timer: { kind: "answer" } }];
+    }
+    const response = draft.frames();
+    const { deletions } = this.#database;
+    const purged = forgottenAmong(draft.wants, deletions.forgotten());
+    const announcement = purged.size === 0 ? [] : purgeFrames(purged, deletions.horizon);
+    return [...announcement, ...response].map((frame) => ({ kind: "frame", to, frame }));
+  }
+
   /** Responds with one snapshot piece. Throws `store-failed`, in which case the peer asks again or elsewhere. */
   piece(to: NodeId, want: PieceWant, now: Now): ReplicaEffect[] {
-    const database = this.#database;
-    const { after } = want;
-    const previous = this.#pieceToContinue(to, want);
-    const announcement = previous === undefined ? this.#announce(to) : [];
-    // The peer may treat rows that the snapshot lacks as deleted, so first verify that the disk has not lost any.
-    const isUnchecked = announcement.length > 0 && !this.#verifiedPeers.has(to);
-    if (isUnchecked && !database.merges.hasAllRows()) return [event({ kind: "rows-missing", peer: to })];
-    const { snapshotBytes } = this.#config.gossip;
-    // An empty cursor stands for the start of the snapshot in `after`, and for its end in `next`.
-    const { changes, next = NO_CURSOR } = database.snapshot(after.length === 0 ? undefined : after, snapshotBytes);
-    if (next.length === 0) this.#forgetReader(to);
-    else if (isUnchecked) this.#verifiedPeers.add(to);
-    this.#tombstoneGc.noteRead(to, next.length === 0, now);
-    const piece = { ...this.#stateSince(previous), changes, after, next };
-    const number = ++this.#pieceCount;
-    if (next.length > 0)
-      this.#lastSentPieces.set(to, {
-        number,
-        revision: database.held.revision,
-        forgotten: database.deletions.forgotten(),
-      });
-    const frame = { kind: "piece", number, previous: previous?.number ?? 0, ...piece } as const;
-    return [...announcement, { kind: "frame", to, frame }];
+    return this.#snapshots.sendPiece(to, want, now);
   }
 
   forgetPeer(peer: NodeId): void {
     this.#drafts.delete(peer);
-    this.#forgetReader(peer);
-  }
-
-  #forgetReader(peer: NodeId): void {
-    this.#verifiedPeers.delete(peer);
-    this.#lastSentPieces.delete(peer);
-  }
-
-  /** The last piece, if the peer has merged it and its announcements still hold. */
-  #pieceToContinue(peer: NodeId, want: PieceWant): SentPiece | undefined {
-    const sent = this.#lastSentPieces.get(peer);
-    if (sent?.number !== want.previous) return undefined;
-    // `forgotten` returns the same map object until more tombstones are purged.
-    return sent.forgotten === this.#database.deletions.forgotten() ? sent : undefined;
-  }
-
-  /**
-   * The state to send with a piece. Without a previous piece, that is all holdings and dependencies. A continuation has
-   * no holdings, and lists only the dependencies that have changed or are missing here.
-   */
-  #stateSince(previous: SentPiece | undefined): Pick<SnapshotPiece, "holdings" | "dependencies"> {
-    const database = this.#database;
-    if (previous === undefined) {
-      const holdings = holdingsWithin(appliedIn(database), this.#config.gossip.spansMax);
-      return { holdings, dependencies: database.dependencies() };
-    }
-    const heads = database.held
-      .changedSince(previous.revision)
-      .map((it) => [it, database.held.get(it)?.head ?? 0] as const);
-    return { holdings: new Map(), dependencies: new Map([...heads, ...missingDependencies(database)]) };
-  }
-
-  /**
-   * Returns the frames that announce purged tombstones before a response to `wants`, or before a snapshot piece if
-   * `wants` is undefined. Throws `store-failed`.
-   */
-  #announce(to: NodeId, wants?: readonly OriginRanges[]): ReplicaEffect[] {
-    const { deletions } = this.#database;
-    const heads = wants === undefined ? deletions.forgotten() : forgottenAmong(wants, deletions.forgotten());
-    if (heads.size === 0) return [];
-    const frames: Frame[] = [
-      { kind: "horizon", stamp: deletions.horizon, applied: new Map() },
-      { kind: "forgotten", heads, copy: undefined },
-    ];
-    if (wants === undefined) frames.push({ kind: "settled", heads: deletions.settled() });
-    return frames.map((frame) => ({ kind: "frame", to, frame }));
-  }
-
-  /** Reads one step of the draft. It sends the response if that is ready, and otherwise schedules the next step. */
-  #readStep(to: NodeId, draft: ResponseDraft): ReplicaEffect[] {
-    if (draft.readStep()) {
-      const frames = draft.frames().map((frame): ReplicaEffect => ({ kind: "frame", to, frame }));
-      return [...this.#announce(to, draft.wants), ...frames];
-    }
-    this.#drafts.set(to, draft);
-    return [{ kind: "wake", afterMs: 0, timer: { kind: "answer" } }];
+    this.#snapshots.forgetPeer(peer);
   }
 }
 
@@ -157,7 +81,8 @@ function forgottenAmong(wants: readonly OriginRanges[], forgotten: Heads): Heads
   const heads = new Map<OriginId, number>();
   for (const { origin, versions } of wants) {
     const version = forgotten.get(origin) ?? 0;
-    if ((versions.spans[0]?.[0] ?? Infinity) <= version) heads.set(origin, version);
+    const lowestWanted = versions.spans[0]?.[0];
+    if (lowestWanted !== undefined && lowestWanted <= version) heads.set(origin, version);
   }
   return heads;
 }

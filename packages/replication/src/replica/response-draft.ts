@@ -96,7 +96,7 @@ export class ResponseDraft {
   }
 }
 
-/** Splits versions into parts that the decoder accepts. After many overwrites, each version may be a span of its own. */
+/** Splits versions into parts that the decoder accepts. After many overwrites, each version may be its own span. */
 function partsOf(versions: Ranges, spansMax: number): Ranges[] {
   const parts: Ranges[] = [];
   for (let rest = versions; !rest.isEmpty; rest = rest.subtract(must(parts.at(-1), "a part"))) {

@@ -24,33 +24,26 @@ import type { OriginLink } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import type { DatabasePort } from "../ports.js";
 import type { RenewReason, TicketedWrite } from "../protocol.js";
+import { PeerConfirmations } from "./peer-confirmations.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
 
 export class StaleDiskCheck {
   readonly #database: DatabasePort;
   readonly #config: AgentConfig;
   /** The last version that this database had issued when the process started, or 0 after it has taken a new id. */
-  #issuedBefore: number;
+  #lastVersionAtStart: number;
   #mayWrite: boolean;
   #isCaughtUp = false;
-  /**
-   * When `decide` was first called. This and the next two times are monotonic, and undefined until the event occurs.
-   */
+  /** When `decide` was first called, on the monotonic clock. */
   #startedMs: number | undefined;
-  /** When the first peer confirmed this database. */
-  #firstConfirmedMs: number | undefined;
-  /** When the database last took a new id. */
+  /** When the database last took a new id. Undefined if it has kept its id. */
   #renewedMs: number | undefined;
   /**
    * The nodes that need not confirm. A node that was evicted later may have received versions that this disk has lost.
    */
   readonly #evictedAtStart: ReadonlySet<NodeId>;
   #hasForked = false;
-  readonly #confirmedPeers = new Set<NodeId>();
-  /**
-   * Peers that count as confirming only when their first response is complete, because it may reveal further members.
-   */
-  readonly #awaitedPeers = new Set<NodeId>();
+  readonly #confirmations: PeerConfirmations;
   /** Groups of local writes that wait, in order of arrival. The driver limits their number. */
   readonly #deferred: (readonly TicketedWrite[])[] = [];
   /** Writes are accepted although no peer has confirmed this database. */
@@ -60,10 +53,11 @@ export class StaleDiskCheck {
   constructor(database: DatabasePort, config: AgentConfig, hasPeers: boolean) {
     this.#database = database;
     this.#config = config;
-    this.#issuedBefore = this.#lastIssuedVersion;
+    this.#confirmations = new PeerConfirmations(config);
+    this.#lastVersionAtStart = this.#lastIssuedVersion;
     const isAlone = !hasPeers && database.members.roster().every((node) => node === originNode(database.origin));
     // A database that has issued no versions under its id needs no confirmation.
-    this.#mayWrite = this.#issuedBefore === 0 || isAlone;
+    this.#mayWrite = this.#lastVersionAtStart === 0 || isAlone;
     this.#evictedAtStart = new Set(database.members.evicted());
   }
 
@@ -123,25 +117,25 @@ export class StaleDiskCheck {
    * Handles a peer's report of its versions. `isAsked` means that it was asked for missing versions, and will respond.
    */
   onHoldings(peer: NodeId, theirs: HoldingLookup, isAsked: boolean, now: Now): ReplicaEffect[] {
-    if (isAsked) this.#awaitedPeers.add(peer);
-    else this.#confirm(peer, now);
+    if (isAsked) this.#confirmations.awaitResponse(peer);
+    else this.#confirmations.confirm(peer, now);
     return this.onOwnVersion(theirs.get(this.#database.origin)?.head ?? 0, now);
   }
 
   /** The peer has finished the answer to our first request. */
   onAnswered(peer: NodeId, now: Now): void {
-    if (this.#awaitedPeers.delete(peer)) this.#confirm(peer, now);
+    this.#confirmations.onResponse(peer, now);
   }
 
   onSynced(peer: NodeId, now: Now): void {
     this.#isCaughtUp = true;
     this.isUnconfirmed = false;
-    this.#confirm(peer, now);
+    this.#confirmations.confirm(peer, now);
   }
 
   forgetPeer(peer: NodeId): void {
-    this.#awaitedPeers.delete(peer);
-    if (!this.#mayWrite) this.#confirmedPeers.delete(peer);
+    this.#confirmations.stopAwaiting(peer);
+    if (!this.#mayWrite) this.#confirmations.revoke(peer);
   }
 
   /** Checks a version of this database's origin that a peer knows of, and takes a new id if it is missing here. */
@@ -149,7 +143,8 @@ export class StaleDiskCheck {
     // `VERSION_MAX` is not a real version: earlier releases use it to record a lost writer.
     if (version <= this.#lastIssuedVersion || version === VERSION_MAX) return [];
     // If nothing has been written since the start, no number has been reused yet. Otherwise, the histories have forked.
-    return this.#lastIssuedVersion === this.#issuedBefore ? this.renew("old-copy", now) : this.#onFork(version, now);
+    const hasWrittenSinceStart = this.#lastIssuedVersion !== this.#lastVersionAtStart;
+    return hasWrittenSinceStart ? this.#onFork(version, now) : this.renew("old-copy", now);
   }
 
   /** Compares a peer's hash of this origin's history with the local one. Different hashes reveal a fork. */
@@ -165,43 +160,28 @@ export class StaleDiskCheck {
   decide(members: readonly NodeId[], now: Now): ReplicaEffect[] {
     if (this.#mayWrite) return [];
     this.#startedMs ??= now.monotonicMs;
-    const { aloneAfterMs, confirmAllMs } = this.#config;
-    const hasPassed = (sinceMs: number, ms: number): boolean => now.monotonicMs - sinceMs >= ms;
     if (this.#renewedMs !== undefined) {
       // A new id needs no confirmation. Writes wait only for the database to catch up, and not for ever.
-      this.#mayWrite = this.#isCaughtUp || hasPassed(this.#renewedMs, aloneAfterMs);
+      this.#mayWrite = this.#isCaughtUp || now.monotonicMs - this.#renewedMs >= this.#config.aloneAfterMs;
       return [];
     }
-    if (this.#firstConfirmedMs === undefined) {
-      // No peer has confirmed yet.
-      if (!hasPassed(this.#startedMs, aloneAfterMs)) return [];
-      this.isUnconfirmed = true;
-    } else if (members.every((node) => this.#confirmedPeers.has(node))) {
-      this.#mayWrite = true;
-      return [];
-    } else if (!hasPassed(this.#firstConfirmedMs, confirmAllMs)) {
-      // Some members have confirmed, and the others still have time.
-      return [];
-    }
-    // The wait has timed out, so writing is safe only under a new id.
-    const renewed = this.renew("unconfirmed", now);
+    const state = this.#confirmations.state(members, this.#startedMs, now);
+    if (state === "waiting") return [];
+    if (state === "none-confirmed") this.isUnconfirmed = true;
+    // If the wait has timed out, writing is safe only under a new id.
+    const effects = state === "all-confirmed" ? [] : this.renew("unconfirmed", now);
     this.#mayWrite = true;
-    return renewed;
+    return effects;
   }
 
   get #lastIssuedVersion(): number {
     return this.#database.held.get(this.#database.origin)?.head ?? 0;
   }
 
-  #confirm(peer: NodeId, now: Now): void {
-    this.#confirmedPeers.add(peer);
-    this.#firstConfirmedMs ??= now.monotonicMs;
-  }
-
   /** Switches the database to a new origin id. Throws `store-failed`. */
   renew(reason: RenewReason, now: Now): ReplicaEffect[] {
     this.#database.renew();
-    this.#issuedBefore = 0;
+    this.#lastVersionAtStart = 0;
     this.#renewedMs = now.monotonicMs;
     return [event({ kind: "renewed", origin: this.#database.origin, reason })];
   }
@@ -212,7 +192,8 @@ export class StaleDiskCheck {
    */
   #onFork(version: number, now: Now): ReplicaEffect[] {
     const { lineage, origin } = this.#database;
-    lineage.setForks(new Map(lineage.forks).set(origin, version > this.#issuedBefore ? this.#issuedBefore : 0));
+    const lastSharedVersion = version > this.#lastVersionAtStart ? this.#lastVersionAtStart : 0;
+    lineage.setForks(new Map(lineage.forks).set(origin, lastSharedVersion));
     this.#hasForked = true;
     return this.renew("forked", now);
   }

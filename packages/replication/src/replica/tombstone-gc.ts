@@ -1,8 +1,13 @@
 /**
  * Decides when the database may purge tombstones, the records that keep old writes from bringing deleted rows back. A
- * tombstone can go once every member in the member table (every enlisted member) has the deletion on disk. This class
- * passes the members' reports to `Stability`, which finds the stable versions (transactions) for which that is true. A
- * replica that has missed a purged deletion, such as an evicted one, repairs itself by a merge (`merge.ts`).
+ * tombstone can go once every member in the member table (every enlisted member) has the deletion on disk.
+ *
+ * 1. Members report which versions (transactions) they have on disk: peers via `noteHeld`, this one via `noteDurable`.
+ * 2. `Replica` calls `run` regularly. When a round of reports is over, `Stability` finds the stable versions, which all
+ *    members have. If three members have a writer's versions up to 9, 7 and 8, none after 7 is stable.
+ * 3. The database is told to purge up to the stable versions, as soon as no merge is under way in either direction.
+ *
+ * A replica that has missed a purged deletion, such as an evicted one, repairs itself by merging a peer's snapshot.
  */
 import {
   headsOf,
@@ -48,7 +53,7 @@ export class TombstoneGc {
   /** The latest stable versions, and the replicas that reported them. */
   #stable: { readonly heads: Heads; readonly copies: readonly OriginId[] } = { heads: new Map(), copies: [] };
   /** Whether `#stable` has yet to be passed to the database. */
-  #isDue = false;
+  #isPurgePending = false;
   /** Number of rounds since the start that found stable versions. */
   rounds = 0;
   /** An agent that is still joining purges nothing, because every member would then have to merge its rows. */
@@ -98,7 +103,8 @@ export class TombstoneGc {
    */
   #isThrottled(sinceMs: number, { monotonicMs }: Now): boolean {
     const { restPerOriginMs, gossip } = this.#config;
-    return monotonicMs - sinceMs < (this.#database.held.size - gossip.wholeOriginsMax) * restPerOriginMs;
+    const excessOrigins = this.#database.held.size - gossip.wholeOriginsMax;
+    return monotonicMs - sinceMs < excessOrigins * restPerOriginMs;
   }
 
   /**
@@ -124,22 +130,35 @@ export class TombstoneGc {
   run(now: Now, isMerging = false): void {
     if (this.#durable === undefined) return;
     this.noteHeld(originNode(this.#database.origin), this.#durable.holdings);
-    const copies = this.#database.members.copies();
-    const isRoundEnding = !this.#isThrottled(this.#roundEndedMs, now) && this.#stability.isRoundOver(copies);
-    if (isRoundEnding) this.#roundEndedMs = now.monotonicMs;
-    const stableHeads = isRoundEnding ? this.#stability.advance(copies, now) : undefined;
-    if (stableHeads !== undefined) {
-      this.#database.deletions.noteCaughtUp();
-      this.rounds++;
-      this.#stable = { heads: stableHeads, copies };
-      this.#isDue = true;
-    }
+    const replicas = this.#database.members.copies();
+    this.#endRoundIfOver(replicas, now);
     // Stop waiting for peers that have abandoned their snapshot.
     for (const [peer, untilMs] of this.#readUntilMs) if (untilMs <= now.monotonicMs) this.#readUntilMs.delete(peer);
-    // Discard the result if the members have changed, because a new member may have an older write of a deleted row.
-    this.#isDue &&= copies === this.#stable.copies || copies.join() === this.#stable.copies.join();
-    if (!this.#isDue || isMerging || this.#joining.isWaiting || this.#readUntilMs.size > 0) return;
-    this.#isDue = false;
+    if (!this.#isPurgePending) return;
+    const haveSameMembers = replicas === this.#stable.copies || replicas.join() === this.#stable.copies.join();
+    if (!haveSameMembers) {
+      // Discard the result, because a new member may have an older write of a deleted row.
+      this.#isPurgePending = false;
+      return;
+    }
+    const isAnyMergeRunning = isMerging || this.#readUntilMs.size > 0;
+    if (isAnyMergeRunning || this.#joining.isWaiting) return;
+    this.#isPurgePending = false;
+    this.#allowPurge(this.#durable.holdings, now);
+  }
+
+  #endRoundIfOver(replicas: readonly OriginId[], now: Now): void {
+    if (this.#isThrottled(this.#roundEndedMs, now) || !this.#stability.isRoundOver(replicas)) return;
+    this.#roundEndedMs = now.monotonicMs;
+    const stableHeads = this.#stability.advance(replicas, now);
+    if (stableHeads === undefined) return;
+    this.#database.deletions.noteCaughtUp();
+    this.rounds++;
+    this.#stable = { heads: stableHeads, copies: replicas };
+    this.#isPurgePending = true;
+  }
+
+  #allowPurge(durableHoldings: Holdings, now: Now): void {
     const timestampAgo = (ms: number): Hlc => hlcFromMs(Math.max(0, safeWallMsOf(now) - ms));
     const { tombstoneTtlMs, tombstoneTtlMinMs } = this.#config;
     // Stable tombstones are purged after the normal TTL, or after the minimum TTL if there are very many.
@@ -147,7 +166,7 @@ export class TombstoneGc {
       this.#stable.heads,
       timestampAgo(tombstoneTtlMs),
       timestampAgo(tombstoneTtlMinMs),
-      headsOf(this.#durable.holdings),
+      headsOf(durableHoldings),
     );
   }
 }

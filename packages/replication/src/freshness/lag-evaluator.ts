@@ -1,0 +1,135 @@
+/**
+ * Works out, for `FreshnessMonitor`, which members are late and how fresh the replica is as a result.
+ *
+ * The monitor asks members for the number of their latest transaction, in rounds of about a second. A member has given
+ * a proof once it has responded and that transaction has arrived here. It is late while its proof is overdue. For
+ * example, a member that is asked at 10 s and does not respond becomes late in the round at 12 s.
+ *
+ * `evaluate` collects the members that are measured as late, adds those that peers have reported, lets `verdictOf`
+ * decide whether the whole replica is stale, and publishes the result if it has changed.
+ */
+import { isUpFor, type NodeId } from "@patina/base";
+import type { Member } from "@patina/membership";
+import { isUp } from "../peer-selection.js";
+import type { Effect } from "../protocol.js";
+import type { MeasuredMembers, MeasuringAgent } from "./measured-members.js";
+import { FRESH, type Freshness, isSignificantChange, type LateMember, verdictOf } from "./verdict.js";
+import type { Watermark } from "./watermark.js";
+
+/** A member is late once its proof is this many rounds overdue, so in the second round after the request. */
+export const LATE_AFTER_ROUNDS = 1.5;
+/** How long a peer's report about a third member stays valid. Every peer is asked again within that time. */
+export const REPORT_LIFETIME_ROUNDS = 20;
+/**
+ * A large cluster asks only a sample of its members. Each late member in the sample counts double, so that an unlucky
+ * sample cannot hide a network partition into two halves.
+ */
+const SAMPLE_MARGIN = 2;
+
+export class LagEvaluator {
+  /** The last published result. */
+  freshness: Freshness = FRESH;
+  /** The factor by which an overloaded host lengthens both its rounds and its timeouts. */
+  slowdown = 1;
+  /** When a piece of a peer's snapshot last arrived. A piece counts as progress with every member. */
+  lastSnapshotPieceMs = -Infinity;
+  readonly #agent: MeasuringAgent;
+  readonly #members: MeasuredMembers;
+  /** Members that this agent has no stream to, and that peers have reported as late. */
+  readonly #reportedLate = new Map<NodeId, { readonly currentAtMs: number; readonly untilMs: number }>();
+
+  constructor(agent: MeasuringAgent, members: MeasuredMembers) {
+    this.#agent = agent;
+    this.#members = members;
+  }
+
+  get roundLengthMs(): number {
+    return this.#agent.config.markEveryMs * this.slowdown;
+  }
+
+  /** With the scope `already-late`, a measured member can stop being late, but cannot become late. */
+  evaluate(scope: "all" | "already-late", nowMs: number): Effect[] {
+    const { peers, delivery } = this.#agent;
+    const { watermarks, askable, counted } = this.#members;
+    const late: LateMember[] = [];
+    for (const [node, watermark] of watermarks) {
+      if (scope === "already-late" && !this.freshness.late.has(node)) continue;
+      if (this.#isLate(watermark, nowMs)) late.push(this.#describeLateMember(node, watermark, nowMs));
+    }
+    for (const [node, { currentAtMs, untilMs }] of this.#reportedLate) {
+      if (nowMs > untilMs || watermarks.has(node)) this.#reportedLate.delete(node);
+      else late.push({ node, currentAtMs, kind: "told", isOffered: false, isStalled: false });
+    }
+    // In a large (relayed) cluster, each asked member stands for several. Asking 20 of 100 gives 2 * 100 / 20 = 10.
+    const weight = delivery.isRelayed ? (SAMPLE_MARGIN * peers.up().size) / Math.max(1, askable.size) : 1;
+    const stuck = [...askable].filter((node) => watermarks.get(node)?.isStuck === true);
+    const isUneven = late.length > 0 || [...askable].some((node) => watermarks.get(node)?.isStale);
+    return this.publish({ ...verdictOf(late, { members: counted.length + 1, weight }), stuck, isUneven });
+  }
+
+  #isLate(watermark: Watermark, nowMs: number): boolean {
+    // A replica that cannot write assumes nothing: every member is late until it has given a proof.
+    if (this.#agent.database.refusesWrites === true && watermark.currentAtMs === undefined) return true;
+    return watermark.overdueMs(nowMs, this.roundLengthMs) >= LATE_AFTER_ROUNDS * this.roundLengthMs;
+  }
+
+  #describeLateMember(node: NodeId, watermark: Watermark, nowMs: number): LateMember {
+    const progressMs = Math.max(watermark.progressMs, this.lastSnapshotPieceMs);
+    // Allow half a round to fetch a transaction that a third member has (offers). A replica that is already stale gets
+    // no such grace, or it would count as current the instant that a network partition heals.
+    const isReplicaStale = this.freshness.staleSinceMs !== undefined;
+    const graceMs = isReplicaStale ? 0 : LATE_AFTER_ROUNDS * this.roundLengthMs - this.roundLengthMs;
+    const { offeredSinceMs } = watermark;
+    return {
+      node,
+      currentAtMs: watermark.currentAtMs ?? watermark.assumedMs,
+      kind: this.#classify(node, watermark),
+      isOffered: offeredSinceMs !== undefined && nowMs - offeredSinceMs >= graceMs,
+      isStalled: nowMs - progressMs >= this.#agent.config.stalledAfterMs * this.slowdown,
+    };
+  }
+
+  #classify(node: NodeId, { hasEnded }: Watermark): LateMember["kind"] {
+    const member = this.#findMember(node);
+    if (member === undefined) return "ended";
+    const hasExited = !isUpFor("work", member.state) && hasEnded === true;
+    if (hasExited) return "ended";
+    return this.#members.askable.has(node) && isUp(member) ? "asked" : "silent";
+  }
+
+  #findMember(node: NodeId): Member | undefined {
+    const { peers } = this.#agent;
+    return peers.member(node) ?? peers.former().find(({ nodeId }) => nodeId === node);
+  }
+
+  publish(freshness: Freshness): Effect[] {
+    if (!isSignificantChange(this.freshness, freshness)) return [];
+    const before = this.freshness;
+    this.freshness = freshness;
+    return [{ kind: "event", event: { kind: "freshness", freshness, before } }];
+  }
+
+  /** Handles a peer's report of a late member. This agent checks for itself if it can, and otherwise believes it. */
+  onReportedLate(node: NodeId, currentAtMs: number, nowMs: number): void {
+    if (this.#members.askable.has(node)) this.#members.askNextRound(node);
+    else if (this.#agent.peers.up().has(node))
+      this.#reportedLate.set(node, { currentAtMs, untilMs: nowMs + REPORT_LIFETIME_ROUNDS * this.roundLengthMs });
+  }
+
+  /**
+   * Decides whether a refused connection means that the member's process has exited. An exiting process closes its
+   * streams immediately, so the refusal comes before the member is late. Behind a firewall that rejects packets, the
+   * streams go silent long before a new connection is refused, and the process may still be running.
+   */
+  detectExit(node: NodeId, watermark: Watermark): void {
+    const isProofOutstanding = watermark.outstandingSinceMs !== undefined;
+    const address = isProofOutstanding ? this.#findMember(node)?.address : undefined;
+    if (address === undefined || !this.#agent.streams.hasRefused(address)) {
+      watermark.hasEnded = undefined;
+      return;
+    }
+    const isFirstRefusal = watermark.hasEnded === undefined;
+    const hasNoProof = watermark.currentAtMs === undefined;
+    if (isFirstRefusal) watermark.hasEnded = hasNoProof || !this.freshness.late.has(node);
+  }
+}

@@ -1,0 +1,54 @@
+/**
+ * Times, for `Eviction`, how long other members have been away. There are two degrees:
+ *
+ * - A member is down if it is not among the live members. Downtime is carried over restarts of this agent. Otherwise,
+ *   agents that restart every day would never see an outage last long enough for an eviction.
+ * - A member is absent if it is down or, in a small cluster, if it is suspected or its streams have closed.
+ *
+ * All times are on the monotonic clock.
+ */
+import type { NodeId, Now } from "@patina/base";
+
+export class Absences {
+  readonly absentSince = new Map<NodeId, number>();
+  /**
+   * The nodes whose current absence has been recorded as a departure. If only this member cannot reach a node, the node
+   * withdraws the record, and this member must not write it again.
+   */
+  readonly recorded = new Set<NodeId>();
+  readonly #downSince = new Map<NodeId, number>();
+  /** How long each node had been down when this agent last stopped. */
+  readonly #downAtLastStopMs: Map<NodeId, number>;
+
+  constructor(downAtLastStopMs: ReadonlyMap<NodeId, number>) {
+    this.#downAtLastStopMs = new Map(downAtLastStopMs);
+  }
+
+  /** Undefined if the node is not known to be down. */
+  downForMs(node: NodeId, { monotonicMs }: Now): number | undefined {
+    const sinceMs = this.#downSince.get(node);
+    return sinceMs === undefined ? this.#downAtLastStopMs.get(node) : monotonicMs - sinceMs;
+  }
+
+  /** Starts timing the nodes that have gone down, and forgets the nodes that no longer are down. */
+  updateDown(down: ReadonlySet<NodeId>, live: Iterable<NodeId>, { monotonicMs }: Now): void {
+    for (const node of [...live, ...this.#downSince.keys()]) {
+      if (down.has(node)) continue;
+      this.#downSince.delete(node);
+      this.#downAtLastStopMs.delete(node);
+    }
+    for (const node of down) {
+      if (!this.#downSince.has(node)) this.#downSince.set(node, monotonicMs - (this.#downAtLastStopMs.get(node) ?? 0));
+    }
+  }
+
+  /** Does the same for the absent nodes. */
+  updateAbsent(absent: ReadonlySet<NodeId>, { monotonicMs }: Now): void {
+    for (const node of this.absentSince.keys()) {
+      if (absent.has(node)) continue;
+      this.absentSince.delete(node);
+      this.recorded.delete(node);
+    }
+    for (const node of absent) if (!this.absentSince.has(node)) this.absentSince.set(node, monotonicMs);
+  }
+}

@@ -1,0 +1,58 @@
+/**
+ * Writes the rows of one piece of a peer's snapshot to the database, for `Merge`. The rows are grouped into changes, by
+ * the version (transaction) that wrote them.
+ *
+ * Every merge writes the rows of versions that are new here. A merge that looks for lost rows then also writes those of
+ * versions that were already applied. If that second step changes the digest (the hash of all rows), rows were missing.
+ */
+import type { Change, Heads, Now } from "@patina/base";
+import type { SnapshotPiece } from "@patina/gossip";
+import type { DatabasePort } from "../ports.js";
+import type { EarlyChanges } from "./early-changes.js";
+import { isApplied } from "./held.js";
+import type { MergeProgress } from "./merge-progress.js";
+import { isOutdated } from "./purge-announcements.js";
+import { event, type ReplicaEffect } from "./replica-effect.js";
+
+export class PieceWriter {
+  readonly #database: DatabasePort;
+  readonly #earlyChanges: EarlyChanges;
+
+  constructor(database: DatabasePort, earlyChanges: EarlyChanges) {
+    this.#database = database;
+    this.#earlyChanges = earlyChanges;
+  }
+
+  writeNewVersions(piece: SnapshotPiece, progress: MergeProgress, now: Now): ReplicaEffect[] {
+    const newChanges = piece.changes.filter((it) => !isApplied(this.#database, it));
+    return this.#write(newChanges, piece.dependencies, progress, now);
+  }
+
+  rewriteAppliedVersions(piece: SnapshotPiece, progress: MergeProgress, now: Now): ReplicaEffect[] {
+    const database = this.#database;
+    const purgedByPeer: Heads = progress.senderPurge?.heads ?? new Map();
+    const purgedHere = database.deletions.forgotten();
+    // A peer that missed deletions whose tombstones were purged here may still have the deleted rows. So skip its rows
+    // of the settled versions, which are those that this replica held in full when it purged.
+    const isPeerOutdated = isOutdated(progress.senderHoldings, purgedByPeer, purgedHere);
+    const skipUpTo: Heads = isPeerOutdated ? database.deletions.settled() : new Map();
+    const changes = piece.changes.filter((it) => isApplied(database, it) && it.version > (skipUpTo.get(it.origin) ?? 0));
+    const digestBefore = database.digest();
+    const noDependencies: Heads = new Map();
+    const effects = this.#write(changes, noDependencies, progress, now);
+    progress.hasRecovered ||= database.digest() !== digestBefore;
+    return effects;
+  }
+
+  /** Changes whose timestamp is too far in the future, or which a table rejects, are recorded as skipped. */
+  #write(changes: readonly Change[], dependencies: Heads, progress: MergeProgress, now: Now): ReplicaEffect[] {
+    const latestTimestamp = this.#earlyChanges.latestAccepted(now, this.#database.highWater());
+    const dueChanges = changes.filter(({ hlc }) => hlc <= latestTimestamp);
+    const { rows, quarantined: rejected, conflicts } = this.#database.join(dueChanges, dependencies);
+    for (const { origin, version, hlc } of changes) if (hlc > latestTimestamp) progress.noteSkipped(origin, version);
+    for (const { change } of rejected) progress.noteSkipped(change.origin, change.version);
+    const effects: ReplicaEffect[] = conflicts.map(event);
+    if (rows.length > 0) effects.push(event({ kind: "changed", source: "remote", rows }));
+    return effects;
+  }
+}

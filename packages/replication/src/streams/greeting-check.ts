@@ -1,0 +1,55 @@
+/**
+ * Decides whether `PeerStreams` accepts a greeting, the `hello` frame with which each end of a stream names its
+ * protocol, cluster and node. For example, an agent that missed a restore still names the cluster's old generation.
+ */
+import { type ClusterId, type NodeId, sameCluster } from "@patina/base";
+import { describeProtocol, type Frame, haveCommonVersion, PROTOCOL } from "@patina/gossip";
+import type { StreamFault } from "../protocol.js";
+
+/** What is known about the other end of a stream. */
+export interface GreetingState {
+  readonly direction: "in" | "out";
+  /** The node that was dialed, or that has greeted. */
+  node: NodeId | undefined;
+  /** The node that the transport has authenticated, if it can. */
+  authenticatedNode: NodeId | undefined;
+  /** A greeting has been accepted, so the stream can carry other frames. */
+  isReady: boolean;
+  /** The other end has greeted with this node's own id (see `duplicate-self.ts`). The stream never becomes ready. */
+  hasOwnNodeId: boolean;
+}
+
+export interface Refused {
+  readonly code: StreamFault;
+  readonly reason: string;
+}
+
+/** Returns the reason for rejecting the greeting, or undefined if it is acceptable. */
+export function findGreetingFault(
+  stream: GreetingState,
+  hello: Extract<Frame, { kind: "hello" }>,
+  ownNode: NodeId,
+  ownCluster: ClusterId,
+): Refused | undefined {
+  const { name, generation } = hello.cluster;
+  if (!haveCommonVersion(PROTOCOL, hello.protocol)) {
+    const reason = `it speaks ${describeProtocol(hello.protocol)}, and this member ${describeProtocol(PROTOCOL)}`;
+    return { code: "other-release", reason };
+  }
+  if (!sameCluster(hello.cluster, ownCluster)) {
+    const code = name === ownCluster.name ? "other-generation" : "foreign-cluster";
+    return { code, reason: `cluster ${name} generation ${generation} is not ours` };
+  }
+  if (stream.authenticatedNode !== undefined && stream.authenticatedNode !== hello.node) {
+    return { code: "wrong-node", reason: "its certificate names another node" };
+  }
+  if (hello.node === ownNode && stream.node !== undefined) {
+    return { code: "own-node", reason: "this agent's own node id answers at another member's address" };
+  }
+  if (stream.isReady || stream.hasOwnNodeId) return { code: "second-greeting", reason: "a second greeting" };
+  const hasDialedSpecificNode = stream.direction === "out" && stream.node !== undefined;
+  if (hasDialedSpecificNode && stream.node !== hello.node) {
+    return { code: "wrong-node", reason: "another node answers at this address" };
+  }
+  return undefined;
+}

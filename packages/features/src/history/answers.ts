@@ -5,12 +5,14 @@
  */
 import { changeBetween, type History, type HistoryCoverage, type PastMachines } from "@patina/endpoints";
 import { Slices } from "@patina/system";
-import type { HistoryRange } from "./routes.js";
 import type { HistoryJournal } from "./journal.js";
+import type { HistoryRange } from "./routes.js";
 
 /** A response with more machines is truncated, and has `more` set. */
 const MACHINES_MAX = 10_000;
 const UNDONE_PER_STEP = 2000;
+/** Changes are ordered by their time, and then by their sequence number. */
+const AFTER_ALL_CHANGES = { at: Infinity, seq: Infinity };
 
 const iso = (ms: number): string => new Date(ms).toISOString();
 
@@ -20,6 +22,7 @@ export function changesIn(
   app: string,
   { sinceMs, untilMs, limit }: HistoryRange,
 ): History {
+  // Include every change at `untilMs` itself. One extra change is read to find out whether there are more.
   const entries = journal.changes(app, sinceMs, { at: untilMs, seq: Infinity }, limit + 1);
   const changes = entries
     .slice(0, limit)
@@ -44,11 +47,13 @@ export async function machinesAt(
   const states = new Map(present.map(({ table, id, to }) => [`${table} ${id}`, { id, state: to }]));
   // Page backwards through the changes, letting other work run between pages. A state of null means that the machine
   // did not exist.
-  for (let end = { at: Infinity, seq: Infinity }; ; await slices.next()) {
+  let end = AFTER_ALL_CHANGES;
+  for (;;) {
     const entries = journal.changes(app, atMs + 1, end, UNDONE_PER_STEP);
     for (const { table, id, from } of entries) states.set(`${table} ${id}`, { id, state: from });
     if (entries.length < UNDONE_PER_STEP) break;
     end = entries.at(-1) ?? end;
+    await slices.next();
   }
   const coverage = coverageOf(journal, region, atMs, atMs);
   if (atMs < journal.completeSinceMs) {

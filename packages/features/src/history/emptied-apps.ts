@@ -2,20 +2,17 @@
  * Finds this region's "emptied" apps, which are those that have recently lost their last endpoint, so that `patina
  * status` can report them. It works from the journal, the agent's local history of machine changes. Each change is read
  * once, either on request or in the background after many changes, so writes never wait for this.
+ *
+ * A read has two phases. First, it goes through the new changes by their sequence numbers, and collects the "losses":
+ * apps that have lost an endpoint and gained none since. Second, it looks up whether each of those apps has any
+ * endpoint left. For example, if one of two machines stops, the app has a loss, but is not emptied.
  */
-import { appNameProblem } from "@patina/base";
 import { type Answer, type Api, EMPTIED_APPS_MAX } from "@patina/contract";
-import {
-  type ChangedMachines,
-  countEffect,
-  DEPLOY_PAUSE_MS,
-  effectOnEndpoint,
-  isEndpoint,
-  NONE_CHANGED,
-} from "@patina/endpoints";
+import { isEndpoint } from "@patina/endpoints";
 import { EMPTIED_SHOWN_MS } from "@patina/health";
 import { Slices } from "@patina/system";
-import type { AppChange, HistoryJournal } from "./journal.js";
+import { EndpointLosses, type Loss } from "./endpoint-losses.js";
+import type { HistoryJournal } from "./journal.js";
 
 export interface EmptiedOptions {
   readonly startedState: string | undefined;
@@ -23,31 +20,22 @@ export interface EmptiedOptions {
   readonly isInDemand: (app: string) => boolean;
 }
 
+/** One read covers at most the latest `changesPerQuestion` changes, and lets other work run between its steps. */
 const LIMITS = { changesPerQuestion: 100_000, changesPerStep: 200, apps: EMPTIED_APPS_MAX };
 /** A request can read this many changes without a noticeable delay. */
 const UNREAD_CHANGES_MAX = 1000;
 /** A shorter gap in the journal is harmless, because the agent still learns the true time of each missed deletion. */
 const HARMLESS_GAP_MS = 180_000;
 
-interface Loss {
-  readonly machines: ChangedMachines;
-  readonly atMs: number;
-  /** Undefined until the app's remaining machines have been looked up. */
-  isEmptied?: boolean;
-}
-
 export class EmptiedAppFinder {
   readonly #journal: HistoryJournal;
   readonly #options: EmptiedOptions;
   readonly #limits: typeof LIMITS;
-  /** Apps that have lost an endpoint and gained none since, in the order in which the losses were read. */
-  readonly #losses = new Map<string, Loss>();
+  readonly #losses: EndpointLosses;
   /** The sequence number of the last journal change that has been read. */
   #readUpTo = 0;
   /** The change with the number `#readUpTo`, as JSON. It shows whether the journal has since reused that number. */
-  #lastRead: string | undefined;
-  /** Losses up to this time may be missing, because a limit was reached. */
-  #incompleteUntilMs = -Infinity;
+  #lastReadJson: string | undefined;
   /** The read in progress, which concurrent callers share. */
   #reading: Promise<void> | undefined;
 
@@ -55,9 +43,10 @@ export class EmptiedAppFinder {
     this.#journal = journal;
     this.#options = options;
     this.#limits = limits;
+    this.#losses = new EndpointLosses(options.startedState, limits.apps);
   }
 
-  /** Call this regularly. Otherwise the first `patina status` after 10,000 apps have stopped would time out while they are read. */
+  /** Call this regularly. Otherwise the first `patina status` after 10,000 apps have stopped would time out. */
   async readAhead(nowMs: number): Promise<void> {
     if (this.#journal.sequence.last - this.#readUpTo > UNREAD_CHANGES_MAX) await this.#read(nowMs - EMPTIED_SHOWN_MS);
   }
@@ -67,97 +56,88 @@ export class EmptiedAppFinder {
     await this.#reading; // A read that is under way does not include the latest changes.
     await this.#read(sinceMs);
     const apps = [];
-    for (const [app, { machines, atMs, isEmptied }] of this.#losses) {
-      if (atMs >= sinceMs && isEmptied === true)
+    for (const [app, { machines, atMs, endpointsLeft }] of this.#losses.byApp) {
+      if (atMs >= sinceMs && endpointsLeft === "none")
         apps.push({ app, agoMs: Math.max(0, nowMs - atMs), inDemand: this.#options.isInDemand(app), ...machines });
     }
     // `coveredMs` says how far back the journal is complete, so that a router can prefer the agent that knows most.
     const gap = this.#journal.gaps().findLast(({ from, to }) => to - from > HARMLESS_GAP_MS);
     const coveredMs = nowMs - Math.max(sinceMs, this.#journal.completeSinceMs, gap?.to ?? 0);
-    return { apps, isWhole: this.#incompleteUntilMs < sinceMs, coveredMs };
+    return { apps, isWhole: this.#losses.isCompleteSince(sinceMs), coveredMs };
   }
 
   async #read(sinceMs: number): Promise<void> {
-    await (this.#reading ??= this.#catchUp(sinceMs).finally(() => (this.#reading = undefined)));
+    const reading = this.#reading ?? this.#catchUp(sinceMs).finally(() => (this.#reading = undefined));
+    this.#reading = reading;
+    await reading;
   }
 
   async #catchUp(sinceMs: number): Promise<void> {
-    const { changesPerQuestion, changesPerStep } = this.#limits;
-    const slices = new Slices();
+    const slices = new Slices(); // `slices.next()` lets other work run.
     const { first, last } = this.#journal.sequence;
-    // Start again if the journal has reused its numbers, as it does after dropping unsaved changes or pruning all
-    // changes.
-    if (this.#changeAt(this.#readUpTo) !== this.#lastRead) {
-      this.#losses.clear();
-      this.#readUpTo = 0;
-    }
-    const start = Math.max(first, this.#readUpTo + 1, last - changesPerQuestion + 1);
-    if (start > this.#readUpTo + 1) this.#skipTo(start, sinceMs);
+    this.#restartIfNumbersWereReused();
+    const firstUnread = this.#readUpTo + 1;
+    const firstWithinLimit = last - this.#limits.changesPerQuestion + 1;
+    const start = Math.max(first, firstUnread, firstWithinLimit);
+    if (start > firstUnread) this.#noteSkippedChanges(start - 1, sinceMs);
+
+    const { changesPerStep } = this.#limits;
     for (let from = start; from <= last; from += changesPerStep) {
-      const to = Math.min(last, from + changesPerStep - 1);
-      // A new row matters only to an app that has lost an endpoint, so a bulk load is mostly skipped.
-      const changes = this.#journal.changesOfAll(sinceMs, from, to, this.#losses.size > 0);
-      for (const change of changes.reverse()) this.#add(change);
-      const lastRead = this.#changeAt(to);
-      this.#readUpTo = to;
-      this.#lastRead = lastRead;
+      this.#applyChanges(from, Math.min(last, from + changesPerStep - 1), sinceMs);
       await slices.next();
     }
-    // For each new loss, check whether the app has any endpoint left.
-    let rowsRead = 0;
-    for (const [app, loss] of this.#losses) {
-      if (loss.atMs < sinceMs) this.#losses.delete(app);
-      if (loss.atMs < sinceMs || loss.isEmptied !== undefined) continue;
-      loss.isEmptied = true;
-      for (const machine of this.#journal.machinesOf(app)) {
-        rowsRead++;
-        loss.isEmptied = !isEndpoint(machine, this.#options.startedState);
-        if (!loss.isEmptied) break;
-      }
-      // Let other work run after each step's worth of rows. The app itself counts as a row, since it may have no
-      // machines.
-      if (++rowsRead < changesPerStep) continue;
-      rowsRead = 0;
+
+    let rowsInStep = 0;
+    for (const [app, loss] of this.#losses.byApp) {
+      const isExpired = loss.atMs < sinceMs;
+      if (isExpired) this.#losses.byApp.delete(app);
+      if (isExpired || loss.endpointsLeft !== "unchecked") continue;
+      const machinesRead = this.#checkEndpointsLeft(app, loss);
+      rowsInStep += machinesRead + 1; // The app itself counts as a row, since it may have no machines.
+      if (rowsInStep < changesPerStep) continue;
+      rowsInStep = 0;
       await slices.next();
     }
   }
 
-  #changeAt(number: number): string {
-    return JSON.stringify(this.#journal.changesOfAll(0, number, number));
+  /** The journal reuses sequence numbers after it has dropped unsaved changes, or pruned all changes. */
+  #restartIfNumbersWereReused(): void {
+    if (this.#changeAsJson(this.#readUpTo) === this.#lastReadJson) return;
+    this.#losses.byApp.clear();
+    this.#readUpTo = 0;
   }
 
-  /** Records that changes were skipped. They may have emptied further apps, or given known ones an endpoint again. */
-  #skipTo(start: number, sinceMs: number): void {
-    const [lastSkipped] = this.#journal.changesOfAll(sinceMs, start - 1, start - 1);
-    this.#incompleteUntilMs = Math.max(this.#incompleteUntilMs, lastSkipped?.at ?? -Infinity);
-    for (const loss of this.#losses.values()) delete loss.isEmptied;
+  /** Skipped changes may have emptied further apps, or given tracked apps an endpoint again. */
+  #noteSkippedChanges(lastSkippedSeq: number, sinceMs: number): void {
+    const [lastSkipped] = this.#journal.changesOfAll(sinceMs, lastSkippedSeq, lastSkippedSeq);
+    if (lastSkipped !== undefined) this.#losses.markIncompleteUntil(lastSkipped.at);
+    for (const loss of this.#losses.byApp.values()) loss.endpointsLeft = "unchecked";
   }
 
-  /** Applies one change to `#losses`. `from` is null for a new row, and `to` is null for a deleted one. */
-  #add(change: AppChange): void {
-    const { app, at, to } = change;
-    if (change.from === null && !this.#losses.has(app)) return;
-    const { startedState } = this.#options;
-    const effect = effectOnEndpoint(change, startedState);
-    if (effect === undefined || appNameProblem(app) !== undefined) return;
-    const before = this.#losses.get(app);
-    // If the machine is now an endpoint, the loss is over. Otherwise, the loss is added again as the newest entry.
-    this.#losses.delete(app);
-    if (isEndpoint(to, startedState)) return;
-    const isSameDeploy = before !== undefined && at - before.atMs <= DEPLOY_PAUSE_MS;
-    const machines = countEffect(isSameDeploy ? before.machines : NONE_CHANGED, effect);
-    this.#losses.set(app, { machines, atMs: Math.max(at, before?.atMs ?? at) });
-    if (this.#losses.size > this.#limits.apps) this.#dropOldest();
+  #applyChanges(firstSeq: number, lastSeq: number, sinceMs: number): void {
+    // A new row matters only to an app that has lost an endpoint, so a bulk load is mostly skipped.
+    const withNewRows = this.#losses.byApp.size > 0;
+    const newestFirst = this.#journal.changesOfAll(sinceMs, firstSeq, lastSeq, withNewRows);
+    for (const change of newestFirst.reverse()) this.#losses.apply(change);
+    this.#lastReadJson = this.#changeAsJson(lastSeq);
+    this.#readUpTo = lastSeq;
   }
 
-  /**
-   * Drops the oldest tenth at once, because iterating from the start of a `Map` also has to pass its deleted entries.
-   */
-  #dropOldest(): void {
-    for (const [app, { atMs }] of this.#losses) {
-      if (this.#losses.size <= this.#limits.apps * 0.9) return;
-      this.#losses.delete(app);
-      this.#incompleteUntilMs = Math.max(this.#incompleteUntilMs, atMs);
+  /** Sets `loss.endpointsLeft` from the app's current machines, and returns how many machines it had to read. */
+  #checkEndpointsLeft(app: string, loss: Loss): number {
+    let machinesRead = 0;
+    loss.endpointsLeft = "none";
+    for (const machine of this.#journal.machinesOf(app)) {
+      machinesRead++;
+      if (!isEndpoint(machine, this.#options.startedState)) continue;
+      loss.endpointsLeft = "some";
+      break;
     }
+    return machinesRead;
+  }
+
+  #changeAsJson(seq: number): string {
+    const sinceAnyTime = 0;
+    return JSON.stringify(this.#journal.changesOfAll(sinceAnyTime, seq, seq));
   }
 }

@@ -36,7 +36,8 @@ export function addEmptiedRoute(context: RegionalContext, recorder: Recorder | u
     if (recorder === undefined) throw notConfigured("history", "history.enabled");
     const find = async (journal: HistoryJournal) => finderOf(journal).find(nowMs());
     const { backlog } = recorder;
-    // `ask` records the few waiting changes first. With a backlog, `askAtOnce` reads the journal as it is.
+    // Without a backlog, the journal counts as current, although `ask` can miss the changes of the last 50 ms or so.
+    // With a backlog, `askAtOnce` reads the journal as it is, and the response says that it is incomplete.
     if (backlog === 0) return { ...(await recorder.ask(find)), limitation };
     const behind = `its history is still recording ${backlog.toLocaleString("en-US")} changes`;
     return { ...(await recorder.askAtOnce(find)), isWhole: false, limitation: limitation ?? behind };

@@ -16,7 +16,8 @@ import { bootId } from "@patina/system";
  * - `present` has each machine's current state, and `changes` has its transitions.
  * - `runs` has the periods in which the agent was recording. The times between them are gaps.
  * - `complete` has the time at which the history begins.
- * - `level` has the fingerprint of the replica's rows at the last save, which can spare a restart a full scan.
+ * - `level` has the fingerprint of the replica's rows at the last save: a text that changes whenever any machine
+ *   row does. If the replica has the same fingerprint after a restart, the recorder need not scan it for changes.
  */
 const SCHEMA = `
   CREATE TABLE IF NOT EXISTS present (tbl TEXT, key BLOB, app TEXT, id TEXT, at INTEGER, value TEXT, PRIMARY KEY (tbl, key)) WITHOUT ROWID;
@@ -56,6 +57,7 @@ export interface RowObservation extends RowName {
   readonly row: (MachineState & { readonly app: string }) | undefined;
 }
 
+/** One change of a machine. `from` is null for a new machine, and `to` is null for a removed one. */
 export interface Entry {
   readonly seq: number;
   readonly at: number;
@@ -71,7 +73,7 @@ export interface AppChange extends Pick<Entry, "at" | "from" | "to"> {
 
 export class HistoryJournal {
   readonly #db: Database;
-  readonly #boot: string;
+  readonly #bootId: string;
   readonly #statements = new Map<string, PreparedStatement>();
   /**
    * The fingerprint of the replica's rows that the journal contained when it was opened. If the journal may have been
@@ -84,7 +86,7 @@ export class HistoryJournal {
    * could lose rows but keep the fingerprint.
    */
   constructor(path: string, nowMs: number, boot = bootId() ?? "") {
-    this.#boot = boot;
+    this.#bootId = boot;
     this.#db = new Database(path);
     try {
       // Turn syncing off for the setup. The first commit would sync the new log's header, which protects nothing yet.
@@ -124,7 +126,7 @@ export class HistoryJournal {
     return this.#sql("SELECT since FROM complete").pluck().get() as number;
   }
 
-  /** Returns the periods in which the agent was not recording. */
+  /** Returns the periods in which the agent was not recording: from one run's end to the next run's start. */
   gaps(): { from: number; to: number }[] {
     const sql = `SELECT * FROM (SELECT lag(ended) OVER (ORDER BY rowid) AS "from", began AS "to" FROM runs) WHERE "from" NOT NULL`;
     return this.#sql(sql).all() as { from: number; to: number }[];
@@ -145,7 +147,7 @@ export class HistoryJournal {
   save(nowMs: number, fingerprint: string | undefined): void {
     this.#begin();
     this.#sql("UPDATE runs SET ended = ? WHERE rowid = (SELECT max(rowid) FROM runs)").run(nowMs);
-    const saved = this.#boot + (fingerprint ?? "");
+    const saved = this.#bootId + (fingerprint ?? "");
     this.#sql("REPLACE INTO level (rowid, run, fingerprint) SELECT 1, max(rowid), ? FROM runs").run(saved);
     this.#sql("COMMIT").run();
   }
@@ -173,15 +175,9 @@ export class HistoryJournal {
   changes(app: string, sinceMs: number, end: Pick<Entry, "at" | "seq">, limit: number): Entry[] {
     const sql =
       "SELECT seq, at, tbl, id, before, after FROM changes WHERE app = ? AND at >= ? AND (at, seq) < (?, ?) ORDER BY at DESC, seq DESC LIMIT ?";
-    const rows = this.#sql(sql).raw().all(app, sinceMs, end.at, end.seq, limit) as [
-      number,
-      number,
-      string,
-      string,
-      string | null,
-      string | null,
-    ][];
-    return rows.map(([seq, at, table, id, from, to]) => ({ seq, at, table, id, from: stateIn(from), to: stateIn(to) }));
+    type Row = [seq: number, at: number, table: string, id: string, from: string | null, to: string | null];
+    const rows = this.#sql(sql).raw().all(app, sinceMs, end.at, end.seq, limit) as Row[];
+    return rows.map(([seq, at, table, id, from, to]) => ({ seq, at, table, id, from: parseState(from), to: parseState(to) }));
   }
 
   /** The sequence numbers of the oldest and the newest change. */
@@ -196,22 +192,20 @@ export class HistoryJournal {
     const where = `seq BETWEEN ? AND ? AND at >= ?${withNewRows ? "" : " AND before NOT NULL"}`;
     const sql = `SELECT app, at, before, after FROM changes WHERE ${where} ORDER BY seq DESC`;
     const rows = this.#sql(sql).raw().all(first, last, sinceMs) as [string, number, string | null, string | null][];
-    return rows.map(([app, at, from, to]) => ({ app, at, from: stateIn(from), to: stateIn(to) }));
+    return rows.map(([app, at, from, to]) => ({ app, at, from: parseState(from), to: parseState(to) }));
   }
 
+  /** Returns an app's current machines, with each one's state in `to`. */
   present(app: string, limit: number): Pick<Entry, "table" | "id" | "to">[] {
-    const rows = this.#sql("SELECT tbl, id, value FROM present WHERE app = ? LIMIT ?").raw().all(app, limit) as [
-      string,
-      string,
-      string,
-    ][];
-    return rows.map(([table, id, value]) => ({ table, id, to: stateIn(value) }));
+    type Row = [table: string, id: string, value: string];
+    const rows = this.#sql("SELECT tbl, id, value FROM present WHERE app = ? LIMIT ?").raw().all(app, limit) as Row[];
+    return rows.map(([table, id, value]) => ({ table, id, to: parseState(value) }));
   }
 
   /** Iterates over an app's current machines. Finish or abandon the iteration before using the journal again. */
   *machinesOf(app: string): Iterable<MachineState | null> {
     for (const value of this.#sql("SELECT value FROM present WHERE app = ?").pluck().iterate(app))
-      yield stateIn(value as string);
+      yield parseState(value as string);
   }
 
   get rowCount(): number {
@@ -233,14 +227,19 @@ export class HistoryJournal {
     this.#begin();
     // Keep a row's times in order, because a new owner's write wins even if its clock is behind.
     const at = Math.max(atMs, before?.at ?? 0);
-    const add = this.#sql("INSERT INTO changes VALUES (NULL, ?, ?, ?, ?, ?, ?)");
+    const insertChange = this.#sql("INSERT INTO changes VALUES (NULL, ?, ?, ?, ?, ?, ?)");
     // A row that was deleted, or now belongs to another app, is recorded as a removal from its previous app.
-    if (before !== undefined && before.app !== row?.app) add.run(at, before.app, table, id, before.value, null);
-    if (row === undefined) return void this.#sql("DELETE FROM present WHERE tbl = ? AND key = ?").run(table, key);
+    const hasLeftApp = before !== undefined && before.app !== row?.app;
+    if (hasLeftApp) insertChange.run(at, before.app, table, id, before.value, null);
+    if (row === undefined) {
+      this.#sql("DELETE FROM present WHERE tbl = ? AND key = ?").run(table, key);
+      return;
+    }
+    const staysInApp = before !== undefined && !hasLeftApp;
     // A write from before the history began only sets the present state, and is not listed as a change.
-    if (at >= sinceMs) add.run(at, row.app, table, id, before?.app === row.app ? before.value : null, value);
+    if (at >= sinceMs) insertChange.run(at, row.app, table, id, staysInApp ? before.value : null, value);
     // Prefer UPDATE, which unlike REPLACE does not have to touch the index by app.
-    if (before?.app === row.app)
+    if (staysInApp)
       this.#sql("UPDATE present SET at = ?, value = ? WHERE tbl = ? AND key = ?").run(at, value, table, key);
     else this.#sql("REPLACE INTO present VALUES (?, ?, ?, ?, ?, ?)").run(table, key, row.app, id, at, value);
   }
@@ -261,7 +260,7 @@ export function isDamage(thrown: unknown): boolean {
   return thrown instanceof Database.SqliteError && /^SQLITE_(CORRUPT|NOTADB)/.test(thrown.code);
 }
 
-function stateIn(text: string | null): MachineState | null {
+function parseState(text: string | null): MachineState | null {
   if (text === null) return null;
   try {
     const [state, worker, address] = JSON.parse(text) as [string, string, string];

@@ -44,7 +44,7 @@ export async function fleetTimeline(
     signal.aborted ? `no answer within ${duration(REGION_TIMEOUT_MS)}` : messageOf(thrown);
   const request = async (client: PatinaClient): Promise<Timeline> =>
     client.call(API.getTimeline, { query, signal, timeoutMs: REGION_TIMEOUT_MS });
-  const parts = regions()
+  const regionTimelines = regions()
     .toSorted()
     .map(async (cluster) =>
       agents
@@ -52,7 +52,7 @@ export async function fleetTimeline(
         .ask(cluster, request, ({ gaps }) => gaps.length === 0)
         .catch((thrown: unknown) => ({ missing: [{ cluster, reason: reasonOf(thrown) }] })),
     );
-  return mergeTimelines([...(await Promise.all(parts)), operationsAndOutages(daemon, "region", range)], range.limit);
+  return mergeTimelines([...(await Promise.all(regionTimelines)), operationsAndOutages(daemon, "region", range)], range.limit);
 }
 
 function operationsAndOutages(
@@ -73,6 +73,10 @@ function operationsAndOutages(
   return { entries: [...operations, ...outages] };
 }
 
+/**
+ * Reads the journal from its newest change backwards, and summarises each burst of changes to an app, such as a
+ * deployment, as one entry. `gaps` lists the reasons why entries may be missing.
+ */
 export async function changedApps(
   cluster: string,
   journal: HistoryJournal,
@@ -96,14 +100,13 @@ export async function changedApps(
   const unreadMs = lowestSeq > first ? oldestMs : undefined;
   const ago = (ms: number): string => `${duration(nowMs - ms)} ago`;
   const gap = journal.gaps().findLast(({ to }) => to >= sinceMs);
-  const reasons = [
-    unreadMs !== undefined && `only its latest ${max} changes were read, back to ${ago(unreadMs)}`,
-    journal.completeSinceMs > sinceMs && `its history began ${ago(journal.completeSinceMs)}`,
-    gap !== undefined && `its history has a gap of ${duration(gap.to - gap.from)}, until ${ago(gap.to)}`,
-  ];
+  const reasons: string[] = [];
+  if (unreadMs !== undefined) reasons.push(`only its latest ${max} changes were read, back to ${ago(unreadMs)}`);
+  if (journal.completeSinceMs > sinceMs) reasons.push(`its history began ${ago(journal.completeSinceMs)}`);
+  if (gap !== undefined) reasons.push(`its history has a gap of ${duration(gap.to - gap.from)}, until ${ago(gap.to)}`);
   return {
     entries: bursts.entries(cluster, limit, unreadMs),
     more: { app: Math.max(0, bursts.size - limit) },
-    gaps: reasons.flatMap((reason) => (reason === false ? [] : { cluster, reason })),
+    gaps: reasons.map((reason) => ({ cluster, reason })),
   };
 }

@@ -8,12 +8,18 @@ import type { CorrosionAgent } from "../ports.js";
 import { parseJson } from "./bodies.js";
 import { Exchange, JSON_TYPE, jsonRefusal, Refusal, type Request, type Response } from "./exchange.js";
 import { health } from "./health.js";
-import { query, resubscribe, subscribe, tableStats, transact } from "./sql-routes.js";
+import { query, tableStats, transact } from "./sql-routes.js";
+import { resubscribe, subscribe } from "./subscription-routes.js";
 import type { TableUpdates } from "./table-updates.js";
 import { fullErrorText, otherRefusal } from "./wording.js";
 
-/** A route's method, required permission and handler. `name` is the path segment that matched `:name`. */
-type Route = readonly [method: string, right: "read" | "write", serve: (exchange: Exchange, name: string) => unknown];
+interface Route {
+  readonly method: string;
+  /** The permission that the caller needs. */
+  readonly right: "read" | "write";
+  /** `name` is the path segment that matched `:name`. */
+  readonly handle: (exchange: Exchange, name: string) => unknown;
+}
 
 export function requestListener(
   agent: CorrosionAgent,
@@ -21,24 +27,25 @@ export function requestListener(
 ): (request: Request, response: Response) => void {
   // All requests share this counter, which limits the memory used by partly received bodies.
   const arriving = { bytes: 0 };
-  const withBody = (serve: typeof query): Route[2] => {
+  const withBody = (serve: typeof query): Route["handle"] => {
     return async (exchange) => serve(agent, exchange, parseJson(await exchange.body(agent.limits, arriving)));
   };
   const routes = new Map<string, Route>([
-    ["/v1/transactions", ["POST", "write", withBody(transact)]],
-    ["/v1/queries", ["POST", "read", withBody(query)]],
-    ["/v1/subscriptions", ["POST", "read", withBody(subscribe)]],
-    ["/v1/subscriptions/:name", ["GET", "read", async (exchange, id) => resubscribe(agent, exchange, id)]],
-    ["/v1/updates/:name", ["POST", "read", (exchange, table) => updates.follow(exchange, table)]],
-    ["/v1/table_stats", ["POST", "read", withBody(tableStats)]],
-    ["/v1/health", ["GET", "read", (exchange) => health(agent, exchange)]],
+    ["/v1/transactions", { method: "POST", right: "write", handle: withBody(transact) }],
+    ["/v1/queries", { method: "POST", right: "read", handle: withBody(query) }],
+    ["/v1/subscriptions", { method: "POST", right: "read", handle: withBody(subscribe) }],
+    ["/v1/subscriptions/:name", { method: "GET", right: "read", handle: async (exchange, id) => resubscribe(agent, exchange, id) }],
+    ["/v1/updates/:name", { method: "POST", right: "read", handle: (exchange, table) => updates.follow(exchange, table) }],
+    ["/v1/table_stats", { method: "POST", right: "read", handle: withBody(tableStats) }],
+    ["/v1/health", { method: "GET", right: "read", handle: (exchange) => health(agent, exchange) }],
   ]);
   const serve = async (exchange: Exchange): Promise<void> => {
+    // For example, `/v1/updates/machines` has the base path `/v1/updates` and the name `machines`.
     const [, basePath = "", name] = /^(\/v1\/\w+)(?:\/([^/]+))?$/.exec(exchange.path) ?? [];
     const pattern = name === undefined ? basePath : `${basePath}/:name`;
     const route = routes.get(pattern);
     if (route === undefined) throw new Refusal(404, "", {});
-    const [method, right, handle] = route;
+    const { method, right, handle } = route;
     const isProbe = exchange.caller.method === "HEAD" && pattern === "/v1/health";
     if (exchange.caller.method !== method && !isProbe) throw new Refusal(405, "", { allow: method });
     exchange.lease = await agent

@@ -6,8 +6,9 @@
 import { unsupported } from "../refusals.js";
 import type { Expression, Query } from "../syntax/tree.js";
 import { itemOf, type SqlType } from "../values/sql-types.js";
+import { commonType } from "./common-type.js";
 import { assertWidth, type Column, compile, type Scope } from "./scope.js";
-import { bool, coerce, commonType, condition, jsonAsText, withDefaultType, type Typed, typeOf } from "./typed.js";
+import { bool, coerce, condition, jsonAsText, withDefaultType, type Typed, typeOf } from "./typed.js";
 import { requireStable } from "./volatile.js";
 
 /** The form of the bounds in Grafana's time filter. Such bounds are compared as timestamps even with a text column. */
@@ -32,7 +33,7 @@ function typesFor(rows: readonly (readonly (Typed | Column)[])[]): SqlType[] {
         "Extract a value with ->> or a subscript, and compare that.",
       );
     }
-    const type = commonType(values, true);
+    const type = commonType(values, "comparison");
     return type === "unknown" ? "text" : type;
   });
 }

@@ -2,20 +2,25 @@
  * Translates one expression of a parsed PostgreSQL query into SQLite's SQL, and infers its PostgreSQL type. This is the
  * compiler's central switch. It handles literals, columns, parameters and CASE itself, and delegates calls, casts,
  * comparisons and operators to the neighbouring files.
+ *
+ * The result is a `Typed`, such as `{ sql: "1", type: "bool" }` for TRUE. A string or NULL gets the type `unknown`
+ * until its context needs one. The `scope` holds the names that are visible, and `compile` recurses with a depth limit.
  */
 import { refusal, unsupported } from "../refusals.js";
 import type { Case, Expression } from "../syntax/tree.js";
-import { isNumber, itemOf, type SqlType } from "../values/sql-types.js";
 import { inNumericRange } from "../values/numbers.js";
+import { isNumber, itemOf, type SqlType } from "../values/sql-types.js";
 import { fromText } from "../values/text-forms.js";
 import { intervalOf } from "../values/times.js";
+import { shiftedBy } from "./arithmetic-operators.js";
 import { compileCall } from "./calls.js";
 import { compileCast } from "./casts.js";
+import { oneOf } from "./common-type.js";
 import { comparable, compileBetween, compileInArray, compileInList, compileInQuery, compileIs } from "./comparisons.js";
 import { asNumber } from "./mixed-types.js";
-import { compileOperator, shiftedBy } from "./operators.js";
+import { compileOperator } from "./operators.js";
 import { assertWidth, compile, fieldIn, isSameName, type Scope, tableFrom } from "./scope.js";
-import { bool, coerce, condition, oneOf, SCALE_MAX, withDefaultType, sqlOf, type Typed, typeOf } from "./typed.js";
+import { bool, coerce, condition, SCALE_MAX, withDefaultType, sqlOf, type Typed, typeOf } from "./typed.js";
 import { requireStable } from "./volatile.js";
 
 type Node<Kind> = Extract<Expression, { kind: Kind }>;
@@ -26,7 +31,7 @@ const BARE_CALL = /^(user|session_user|localtime(stamp)?|current_(user|role|sche
 export function compileExpression(node: Expression, scope: Scope): Typed {
   switch (node.kind) {
     case "number":
-      return number(node.text);
+      return compileNumber(node.text);
     case "string":
       return { sql: sqlOf(node.text), type: "unknown", literal: node.text };
     case "blob":
@@ -36,13 +41,13 @@ export function compileExpression(node: Expression, scope: Scope): Typed {
     case "boolean":
       return { sql: node.value ? "1" : "0", type: "bool" };
     case "parameter":
-      return parameter(node.number, scope);
+      return compileParameter(node.number, scope);
     case "column":
-      return column(node, scope);
+      return compileColumn(node, scope);
     case "prefix":
-      return prefix(node.operator, compile(node.operand, scope));
+      return compilePrefix(node.operator, compile(node.operand, scope));
     case "binary":
-      return binary(node, scope);
+      return compileBinary(node, scope);
     case "between":
       return compileBetween(node, scope);
     case "in":
@@ -56,7 +61,7 @@ export function compileExpression(node: Expression, scope: Scope): Typed {
     case "collate":
       return collated(compile(node.operand, scope), node.name);
     case "subscript":
-      return subscript(compile(node.operand, scope), compile(node.index, scope));
+      return compileSubscript(compile(node.operand, scope), compile(node.index, scope));
     case "case":
       return compileCase(node, scope);
     case "call":
@@ -77,7 +82,7 @@ export function compileExpression(node: Expression, scope: Scope): Typed {
   }
 }
 
-function number(text: string): Typed {
+function compileNumber(text: string): Typed {
   if (/^(\d+|0x.*)$/.test(text) && BigInt(text) < 2n ** 63n) return { sql: String(BigInt(text)), type: "int8" };
   const isZero = !/^[^e]*[1-9]/.test(text);
   inNumericRange(Number(text), isZero); // Throws if the literal overflows or underflows a double.
@@ -86,14 +91,14 @@ function number(text: string): Typed {
   return { sql: text, type: "numeric", scale: scale > SCALE_MAX ? undefined : scale };
 }
 
-function parameter(place: number, { context }: Scope): Typed {
+function compileParameter(place: number, { context }: Scope): Typed {
   const shared = context.parameters[place - 1];
   if (shared !== undefined) return { sql: `:p${place}`, type: shared.type, parameter: shared };
   throw refusal("42P02", `there is no parameter $${place}`, "Send the values with the statement, numbered from $1.");
 }
 
 /** Resolves a name: as a column from the innermost query outwards, then as a select alias, then as a bare function. */
-function column({ table, name }: Node<"column">, scope: Scope): Typed {
+function compileColumn({ table, name }: Node<"column">, scope: Scope): Typed {
   for (let at: Scope | undefined = scope; at !== undefined; at = at.outer) {
     const field = fieldIn(at.fields, table, name);
     if (field !== undefined) return field.value;
@@ -113,7 +118,7 @@ function column({ table, name }: Node<"column">, scope: Scope): Typed {
   throw refusal("42703", cause, "Check its name. Text goes in single quotes.");
 }
 
-function prefix(operator: string, value: Typed): Typed {
+function compilePrefix(operator: string, value: Typed): Typed {
   if (operator === "not") return bool(`NOT ${condition(value)}`);
   const given = typeOf(value);
   const typeAfterSign: SqlType = isNumber(given) || given === "interval" ? given : "float8";
@@ -121,7 +126,7 @@ function prefix(operator: string, value: Typed): Typed {
   return { sql: `(${operator}${sql})`, type, scale, loose: asNumber(value).loose };
 }
 
-function binary({ operator, left, right }: Node<"binary">, scope: Scope): Typed {
+function compileBinary({ operator, left, right }: Node<"binary">, scope: Scope): Typed {
   if (operator === "is") return compileIs(left, right, scope);
   if (/^(=|<>|[<>]=?)$/.test(operator))
     return bool(comparable([left, right], scope, /^(=|<>)$/.test(operator)).join(` ${operator} `));
@@ -130,13 +135,9 @@ function binary({ operator, left, right }: Node<"binary">, scope: Scope): Typed 
     return bool(`${condition(first)} ${operator} ${condition(compile(right, scope))}`);
   // Months have no fixed length, so they are supported only in an interval literal that is added to or subtracted from
   // a time.
-  if (
-    /^[-+]$/.test(operator) &&
-    right.kind === "cast" &&
-    right.type.name === "interval" &&
-    right.operand.kind === "string"
-  ) {
-    const { months, micros } = intervalOf(right.operand.text);
+  const intervalText = intervalLiteralText(right);
+  if (/^[-+]$/.test(operator) && intervalText !== undefined) {
+    const { months, micros } = intervalOf(intervalText);
     if (months !== 0) return shiftedBy(first, operator === "-" ? -months : months, `${operator}(${micros})`);
   }
   const second = compile(right, scope);
@@ -148,6 +149,12 @@ function binary({ operator, left, right }: Node<"binary">, scope: Scope): Typed 
   );
 }
 
+/** Returns `1 month` for `interval '1 month'`, which is parsed as a cast, and undefined for anything else. */
+function intervalLiteralText(node: Expression): string | undefined {
+  if (node.kind !== "cast" || node.type.name !== "interval") return undefined;
+  return node.operand.kind === "string" ? node.operand.text : undefined;
+}
+
 function collated(value: Typed, name: string): Typed {
   if (name === "default" || isNumber(typeOf(value))) return value;
   const collation = /^(c|posix)$/i.test(name) ? "binary" : name;
@@ -155,7 +162,7 @@ function collated(value: Typed, name: string): Typed {
   return { sql: `(${coerce(value, "text").sql} COLLATE ${collation})`, type: "text" };
 }
 
-function subscript(array: Typed, index: Typed): Typed {
+function compileSubscript(array: Typed, index: Typed): Typed {
   const type = itemOf(typeOf(array));
   if (type === undefined) throw unsupported(`a subscript of ${typeOf(array)}`, "Use -> for JSON.");
   // PostgreSQL counts from 1 and JSON from 0. An index below 1 gives NULL, where SQLite would count from the end.
@@ -165,16 +172,16 @@ function subscript(array: Typed, index: Typed): Typed {
 function compileCase({ subject, branches, otherwise }: Case, scope: Scope): Typed {
   const whens = branches.map(({ when }) => when);
   // Without a subject, each WHEN is a condition. With a subject, each WHEN is a value to compare with it.
-  const [head, ...tests] =
+  const [subjectSql, ...tests] =
     subject === undefined
       ? ["", ...whens.map((when) => condition(compile(when, scope)))]
       : comparable([subject, ...whens], scope);
   const results = [...branches.map(({ result }) => result), otherwise ?? ({ kind: "null" } as const)];
-  return withDefaultType(
-    oneOf(
-      results.map((result) => compile(result, scope)),
-      (sqls) =>
-        `CASE ${head} ${tests.map((test, i) => `WHEN ${test} THEN ${sqls[i]}`).join(" ")} ELSE ${sqls.at(-1)} END`,
-    ),
-  );
+  const compiledResults = results.map((result) => compile(result, scope));
+  const caseSql = (resultSqls: string[]): string => {
+    const branchSqls = tests.map((test, i) => `WHEN ${test} THEN ${resultSqls[i]}`);
+    return `CASE ${subjectSql} ${branchSqls.join(" ")} ELSE ${resultSqls.at(-1)} END`;
+  };
+  // `oneOf` first converts all results to their common type.
+  return withDefaultType(oneOf(compiledResults, caseSql));
 }

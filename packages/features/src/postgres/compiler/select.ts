@@ -2,21 +2,25 @@
  * Compiles a single SELECT of a PostgreSQL query into SQLite's SQL: the select list, WHERE, GROUP BY, HAVING, WINDOW
  * and ORDER BY. `queries.ts` calls this, and `sources.ts` compiles the FROM clause. In the generated SQL, the result
  * columns are called c0, c1 and so on.
+ *
+ * FROM is compiled first, because it provides the input columns (`fields`) that all other clauses refer to. The
+ * result's SQL is a function of the column types, because the other side of a UNION or an IN may still change them.
  */
 import { AppError } from "@patina/base";
 import { quoteName } from "@patina/database/threads";
 import { refusal, tooComplex } from "../refusals.js";
 import type { Expression, Item, Select, Sort } from "../syntax/tree.js";
-import { assertOrdered, keySql, windowSql } from "./calls.js";
 import { columnNameOf } from "./column-names.js";
 import { inView } from "./mixed-types.js";
 import { type Column, compile, fieldIn, isSameName, type Relation, type Scope } from "./scope.js";
+import { assertOrdered, keySql, windowSql } from "./sort-keys.js";
 import { compileFrom } from "./sources.js";
 import { coerce, condition, jsonAsText, type Typed } from "./typed.js";
 import { requireStable } from "./volatile.js";
 
 /** SQLite's own limit. */
 const COLUMNS_MAX = 2000;
+const NOT_FOUND = -1;
 
 type Output = Typed & Column;
 
@@ -26,10 +30,11 @@ export function compileSelect(select: Select, order: readonly Sort[], outer: Sco
   const scope = { ...scopeBeforeFrom, fields: from.fields };
   const columns: Output[] = [];
   for (const item of select.items) {
-    if (columns.push(...outputsOf(item, scope)) > COLUMNS_MAX) throw tooComplex(`has more than ${COLUMNS_MAX} columns`);
+    if (columns.push(...compileItem(item, scope)) > COLUMNS_MAX) throw tooComplex(`has more than ${COLUMNS_MAX} columns`);
   }
   // A view is compiled only to find its column types, because SQLite runs the view's original SQL.
-  const rest = scope.context.isView ? "" : clausesOf(select, order, columns, { ...scope, items: select.items });
+  const scopeWithAliases = { ...scope, items: select.items };
+  const rest = scope.context.isView ? "" : compileClausesAfterFrom(select, order, columns, scopeWithAliases);
   return {
     columns,
     sql: (types) => {
@@ -40,7 +45,7 @@ export function compileSelect(select: Select, order: readonly Sort[], outer: Sco
 }
 
 /** Compiles one entry of the select list into its result columns. Only `*` produces more than one. */
-function outputsOf(item: Item, scope: Scope): Output[] {
+function compileItem(item: Item, scope: Scope): Output[] {
   if (item.kind === "star") {
     const { table } = item;
     const fields = scope.fields.filter((it) =>
@@ -66,7 +71,7 @@ function outputsOf(item: Item, scope: Scope): Output[] {
   }
 }
 
-function clausesOf(select: Select, order: readonly Sort[], columns: readonly Output[], scope: Scope): string {
+function compileClausesAfterFrom(select: Select, order: readonly Sort[], columns: readonly Output[], scope: Scope): string {
   const sortKey = (node: Expression): string => String(resultPositionOf(node, columns) ?? keySql(compile(node, scope)));
   // In GROUP BY, a name prefers an input column. In ORDER BY, it prefers a result column.
   const groupKey = (node: Expression): string => {
@@ -79,12 +84,12 @@ function clausesOf(select: Select, order: readonly Sort[], columns: readonly Out
   // SQLite may turn DISTINCT with ORDER BY into GROUP BY, which would evaluate a random column twice.
   if (select.isDistinct && order.length > 0)
     for (const { sql } of columns) requireStable(sql, "with DISTINCT and ORDER BY");
-  const test = (node: Expression | undefined, isFilter = false): string[] =>
+  const conditionSql = (node: Expression | undefined, { isFilter }: { isFilter: boolean }): string[] =>
     node === undefined ? [] : [condition(compile(node, { ...scope, isFilter }))];
   const clauses = {
-    WHERE: test(select.where, true),
+    WHERE: conditionSql(select.where, { isFilter: true }),
     "GROUP BY": select.groups.map(groupKey),
-    HAVING: test(select.having),
+    HAVING: conditionSql(select.having, { isFilter: false }),
     WINDOW: select.windows.map(({ name, window }) => `${quoteName(name)} AS ${windowSql(window, scope)}`),
     "ORDER BY": order.map(({ by, direction }) => sortKey(by) + direction),
   };
@@ -95,11 +100,7 @@ function clausesOf(select: Select, order: readonly Sort[], columns: readonly Out
 
 /** Returns the position, counted from 1, of the result column that a name or a number refers to. */
 export function resultPositionOf(node: Expression, columns: readonly Column[]): number | undefined {
-  let at = -1;
-  if (node.kind === "column" && node.table === undefined) {
-    at = columns.findIndex(({ name }) => name === node.name);
-    if (at === -1) at = columns.findIndex(({ name }) => isSameName(name, node.name));
-  } else if (node.kind === "number") at = Number(node.text) - 1;
+  const at = indexOfResultColumn(node, columns);
   const column = columns[at];
   if (column !== undefined) {
     assertOrdered(column.type);
@@ -107,4 +108,12 @@ export function resultPositionOf(node: Expression, columns: readonly Column[]): 
   }
   if (node.kind !== "number") return undefined;
   throw refusal("42P10", `position ${node.text} is not in the select list`, "Count the columns from 1.");
+}
+
+/** The index may be out of range. A name with the exact spelling is preferred to one that differs in case. */
+function indexOfResultColumn(node: Expression, columns: readonly Column[]): number {
+  if (node.kind === "number") return Number(node.text) - 1;
+  if (node.kind !== "column" || node.table !== undefined) return NOT_FOUND;
+  const exact = columns.findIndex(({ name }) => name === node.name);
+  return exact === NOT_FOUND ? columns.findIndex(({ name }) => isSameName(name, node.name)) : exact;
 }

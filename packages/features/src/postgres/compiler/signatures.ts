@@ -1,7 +1,7 @@
 /**
  * Lists the functions that queries on the PostgreSQL listener may call, and the SQLite SQL that each one becomes. Each
- * line has the form `name(argument types) result type = SQL`, and `calls.ts` uses the first line that fits a call's
- * arguments. The notation is:
+ * line has the form `name(argument types) result type = SQL`, and `signature-calls.ts` uses the first line that fits a
+ * call's arguments. The notation is:
  *
  *   a|b    several functions with the same signature
  *   *      any type; the result type `same` is the type of the first argument

@@ -1,7 +1,8 @@
 /**
  * Defines `Typed`, the value that the PostgreSQL-to-SQLite compiler passes around: a fragment of SQLite's SQL together
- * with its PostgreSQL type. This file also has the rules for implicit conversions, and for finding a common type of
- * several values. The type `unknown` belongs to a literal or parameter that takes its type from its context, and `any`
+ * with its PostgreSQL type. This file also has the rules for implicit conversions.
+ *
+ * The type `unknown` belongs to a literal or parameter that takes its type from its context, and `any`
  * to a value whose type is known only at run time.
  */
 import type { SqlValue } from "@patina/base";
@@ -45,9 +46,6 @@ const WIDENING: readonly (readonly SqlType[])[] = [
   ["date", "timestamp", "timestamptz"],
   ["json", "text"],
 ];
-
-/** Text that PostgreSQL may read as a number or a time. */
-const MAY_BE_TYPED = /\d|^\s*([-+]?inf(inity)?|nan|now|today|tomorrow|yesterday|epoch)\s*$/i;
 
 export function sqlOf(value: SqlValue): string {
   if (typeof value === "string") return `'${value.replaceAll("'", "''")}'`;
@@ -110,64 +108,4 @@ export function condition(value: Typed): string {
   const type = typeOf(value);
   if (type === "text" && value.loose !== undefined) return `patina_number(${coerce(value, "any").sql})`;
   return isNumber(type) || type === "any" ? value.sql : coerce(value, "bool").sql;
-}
-
-/** The type that all values convert to; unknown if none has a type yet. */
-export function commonType(values: readonly Omit<Typed, "sql">[], isComparison = false): SqlType {
-  if (isComparison ? isLooseComparison(values) : isLooseChoice(values)) return "any";
-  return values.map(typeOf).reduce((common, type) => {
-    if (type === "unknown") return common;
-    // Text or an untyped value that is compared with a time is read as a time.
-    if (isComparison && [common, type].some((it) => it === "text" || it === "any")) {
-      if (isTime(common) || isTime(type)) return isTime(type) ? type : common;
-    }
-    if (common === "any" || type === "any") return "any";
-    if (widens(common, type)) return type;
-    if (widens(type, common)) return common;
-    const cause = `the types ${common} and ${type} cannot be ${isComparison ? "compared" : "matched"}`;
-    throw refusal(isComparison ? "42883" : "42804", cause, "Cast one of them, as in value::text.");
-  }, "unknown");
-}
-
-const isNumeric = (value: Shape): boolean => isNumber(typeOf(value)) || typeOf(value) === "bool";
-
-/**
- * Whether to compare by SQLite's rules. Text that is not `loose` may not be compared with a number, because SQLite
- * would consider it greater whatever its digits.
- */
-function isLooseComparison(values: readonly Omit<Typed, "sql">[]): boolean {
-  // A time can be compared with `'2026'` or `'2026-03'` as text, because such a prefix sorts before all its days.
-  if (values.map(typeOf).some(isTime)) return values.some(({ literal }) => /^\d{4}(-\d\d)?$/.test(literal ?? ""));
-  // The literal '' counts as loose text, so that a test such as `cpus <> ''` is accepted.
-  const texts = values.filter((value) => typeOf(value) === "text" || value.literal === "");
-  return (
-    values.some(isNumeric) &&
-    texts.length > 0 &&
-    texts.every(({ loose, literal }) => loose !== undefined || literal === "")
-  );
-}
-
-/** Whether alternative values mix text with numbers or times, as in `coalesce(cpus, 'none')`. */
-function isLooseChoice(values: readonly Omit<Typed, "sql">[]): boolean {
-  const types = values.map(typeOf);
-  if (types.includes("text")) return values.some(isNumeric) || types.some(isTime);
-  const hasWord = values.some(({ literal }) => typeof literal === "string" && !MAY_BE_TYPED.test(literal));
-  return hasWord && types.some((type) => isNumber(type) || isTime(type));
-}
-
-/** Returns the type information for a result that may be any one of these values. */
-export function commonShape(values: readonly Omit<Typed, "sql">[]): Omit<Typed, "sql"> {
-  const nonNullValues = values.filter(({ literal }) => literal !== null);
-  const scales = new Set(nonNullValues.map(scaleOf));
-  const scale = scales.size === 1 ? [...scales][0] : undefined;
-  const type = commonType(values);
-  const loose = type === "text" && nonNullValues.every((it) => it.loose === "member") ? "member" : undefined;
-  return { type, loose, scale, isElapsed: nonNullValues.every(({ isElapsed }) => isElapsed === true) };
-}
-
-/** Converts the values to one type, and makes an expression that yields one of them. */
-export function oneOf(values: readonly Typed[], write: (sqls: string[]) => string): Typed {
-  const shape = commonShape(values);
-  const type = shape.type === "unknown" ? "text" : shape.type;
-  return { ...shape, type, sql: write(values.map((value) => coerce(value, type).sql)) };
 }

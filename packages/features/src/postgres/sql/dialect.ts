@@ -2,6 +2,9 @@
  * Runs the queries of PostgreSQL clients, inside one of the agent's query processes. It installs PostgreSQL's functions
  * and catalogs on the SQLite connection, compiles each query into SQLite's SQL, and binds its parameters. Each result
  * cell is formatted as the text that PostgreSQL would send.
+ *
+ * The query process calls `open` for its connection. For a query, it uses `translate` for the check on secrets, `start`
+ * to get the rows, and `line` to encode each row.
  */
 import { must, type SqlValue, type Statement } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -36,7 +39,7 @@ export class PostgresDialect {
     addAggregates(db);
     // The catalogs call `patina_type` to get the type id of the column at a given position in a table.
     db.function("patina_type", { safeIntegers: true }, (table: string, place: bigint) => {
-      return BigInt(announcedFor(schema.known(table)?.columns[Number(place)]?.type ?? "any").oid);
+      return BigInt(announcedFor(schema.cached(table)?.columns[Number(place)]?.type ?? "any").oid);
     });
     db.exec(CATALOG);
   }

@@ -30,13 +30,13 @@ export class Schema {
     this.#version = version;
   }
 
-  /** Loads every table and view into the cache, so that `known` can find it. */
+  /** Loads every table and view into the cache, so that `cached` can find it. */
   readAll(): void {
     for (const name of this.#db.prepare<[], string>("SELECT relname FROM pg_class").pluck().all()) this.tableOf(name);
   }
 
   /** Looks only in the cache. SQL functions use this, because they cannot run a query of their own. */
-  known(name: string): Table | undefined {
+  cached(name: string): Table | undefined {
     return this.#tables.get(foldName(name));
   }
 
@@ -47,22 +47,26 @@ export class Schema {
   tableOf(name: string): Table | undefined {
     const stack = [name];
     const tried = new Set([name]);
-    for (let next = stack.at(-1); next !== undefined && this.known(name) === undefined; next = stack.at(-1)) {
-      const depthBefore = stack.length;
+    while (this.cached(name) === undefined) {
+      const next = stack.at(-1);
+      if (next === undefined) break;
+      const unloadedDependencies: string[] = [];
       const table = this.#read(next, (dependency) => {
-        // Push at most one dependency per read, and never the same one twice, so that a cycle or a missing table cannot
-        // loop for ever.
-        if (stack.length === depthBefore && this.known(dependency) === undefined && !tried.has(dependency)) {
-          stack.push(dependency);
-          tried.add(dependency);
-        }
-        return this.known(dependency);
+        const loaded = this.cached(dependency);
+        if (loaded === undefined) unloadedDependencies.push(dependency);
+        return loaded;
       });
-      if (stack.length > depthBefore) continue;
-      if (table !== undefined) this.#tables.set(foldName(next), table);
-      stack.pop();
+      // Never push the same dependency twice, so that a cycle or a missing table cannot loop for ever.
+      const dependency = unloadedDependencies.find((it) => !tried.has(it));
+      if (dependency === undefined) {
+        if (table !== undefined) this.#tables.set(foldName(next), table);
+        stack.pop();
+      } else {
+        stack.push(dependency);
+        tried.add(dependency);
+      }
     }
-    return this.known(name);
+    return this.cached(name);
   }
 
   #read(name: string, tableOf: (name: string) => Table | undefined): Table | undefined {
@@ -73,6 +77,7 @@ export class Schema {
     const columns = declared.map((column, i): Column => {
       // Inferred types are matched to columns by position, so they are used only if there is one for every column.
       const type = inferred.length === declared.length ? storable(inferred[i]?.type) : undefined;
+      // The scale is the number of decimal places, such as the 2 in `NUMERIC(10, 2)`.
       const scale = /^(?:NUMERIC|DECIMAL) *\(\d+, *(\d\d?)\)$/i.exec(column.type)?.[1];
       // If only the inference says that a column is text, SQLite may return a number in it, as it does with `->>`.
       const needsCast = type === "text" && declaredType(column.type) !== "text";

@@ -2,15 +2,21 @@
  * Parses a query from a PostgreSQL client into the tree defined in `tree.ts`, which the compiler then translates for
  * SQLite. The grammar is the part of PostgreSQL's SELECT that SQLite can run, plus SQLite's own syntax where the two do
  * not conflict. Expressions are parsed by `expressions.ts`, and statements that write are rejected here.
+ *
+ * This is a recursive-descent parser, in which each method reads the part of the grammar that it is named after.
+ *
+ * On the token cursor, `word` peeks, `take` consumes the given tokens if they come next, and `until(end, read)` calls
+ * `read` and then requires the token `end`.
  */
 import { AppError } from "@patina/base";
 import { unsupported } from "../refusals.js";
+import { readCall, readOrder, readWindow } from "./calls.js";
 import { Cursor } from "./cursor.js";
 import { ExpressionReader } from "./expressions.js";
 import type { Alias, Body, Expression, Item, Query, Select, Source } from "./tree.js";
 
 /** The first words of statements that are not read-only queries. */
-const OTHER_VERB = new RegExp(
+const NON_QUERY_VERB = new RegExp(
   `^(${`insert update delete replace merge create alter drop truncate copy listen unlisten notify grant revoke vacuum analyze reindex
         pragma attach detach call do lock comment refresh`.replace(/\s+/g, "|")})$`,
 );
@@ -43,19 +49,19 @@ class QueryReader {
 
   query(): Query {
     return this.#cursor.deeper(() => {
-      const hasNamed = this.#cursor.take("with");
-      const isRecursive = hasNamed && this.#cursor.take("recursive");
-      const named = hasNamed ? this.#cursor.list(() => this.#withQuery()) : [];
+      const hasWith = this.#cursor.take("with");
+      const isRecursive = hasWith && this.#cursor.take("recursive");
+      const named = hasWith ? this.#cursor.list(() => this.#withQuery()) : [];
       // INTERSECT binds more tightly than UNION and EXCEPT.
       const body = this.#setOperations(["union", "except"], () =>
         this.#setOperations(["intersect"], () => this.#body()),
       );
-      return { kind: "query", isRecursive, named, body, order: this.#expressions.order(), ...this.#limitAndOffset() };
+      return { kind: "query", isRecursive, named, body, order: readOrder(this.#expressions), ...this.#limitAndOffset() };
     });
   }
 
   #withQuery(): Query["named"][number] {
-    const alias = { name: this.#cursor.name(), columns: this.#names() };
+    const alias = { name: this.#cursor.name(), columns: this.#columnNames() };
     this.#cursor.expect("as");
     // Skip the planner hints MATERIALIZED and NOT MATERIALIZED.
     if (!this.#cursor.take("materialized")) this.#cursor.take("not", "materialized");
@@ -103,7 +109,7 @@ class QueryReader {
     }
     if (/^(explain|table|declare|fetch|prepare|execute)$/.test(verb))
       throw unsupported(verb.toUpperCase(), "Send a SELECT.");
-    if (!OTHER_VERB.test(verb)) throw this.#cursor.unexpected();
+    if (!NON_QUERY_VERB.test(verb)) throw this.#cursor.unexpected();
     throw new AppError("sql-not-allowed", `a query may not run ${verb.toUpperCase()}`, {
       hint: "Only one read-only SELECT is accepted here; writes go to /v1/transactions.",
     });
@@ -115,13 +121,13 @@ class QueryReader {
     }
     const window = (): Select["windows"][number] => ({
       name: this.#cursor.until("as", () => this.#cursor.name()),
-      window: this.#expressions.window(),
+      window: readWindow(this.#expressions),
     });
     return {
       kind: "select",
       isDistinct: this.#cursor.takeOne("distinct", "all") === "distinct",
-      items: this.#cursor.list(() => this.#item()),
-      from: this.#cursor.take("from") ? this.#cursor.list(() => this.#joined()) : [],
+      items: this.#cursor.list(() => this.#selectItem()),
+      from: this.#cursor.take("from") ? this.#cursor.list(() => this.#sourceWithJoins()) : [],
       where: this.#expressions.after("where"),
       groups: this.#cursor.take("group", "by") ? this.#expressions.list() : [],
       having: this.#expressions.after("having"),
@@ -129,7 +135,7 @@ class QueryReader {
     };
   }
 
-  #item(): Item {
+  #selectItem(): Item {
     if (this.#cursor.take("*")) return { kind: "star", table: undefined };
     // Skip the schema in `public.machines.*`.
     if (this.#cursor.word(3) === "." && this.#cursor.word(4) === "*") this.#cursor.take("public", ".");
@@ -141,7 +147,7 @@ class QueryReader {
     return { kind: "value", value: this.#expressions.read(), alias: this.#aliasName() };
   }
 
-  #joined(): Source {
+  #sourceWithJoins(): Source {
     for (let left = this.#source(); ;) {
       const isNatural = this.#cursor.take("natural");
       const side = this.#cursor.takeOne("inner", "cross", "left", "right", "full");
@@ -150,7 +156,7 @@ class QueryReader {
       this.#cursor.expect("join");
       const right = this.#source();
       const on = this.#expressions.after("on");
-      const using = on === undefined && this.#cursor.take("using") ? this.#names() : [];
+      const using = on === undefined && this.#cursor.take("using") ? this.#columnNames() : [];
       left = { kind: "join", side: side ?? "inner", left, right, on, using: isNatural ? "natural" : using };
     }
   }
@@ -161,7 +167,7 @@ class QueryReader {
       let ahead = 1;
       while (this.#cursor.word(ahead) === "(") ahead++;
       if (!this.#cursor.isAtQuery(ahead))
-        return this.#cursor.inParentheses(() => this.#cursor.deeper(() => this.#joined()));
+        return this.#cursor.inParentheses(() => this.#cursor.deeper(() => this.#sourceWithJoins()));
       return { kind: "query", query: this.#cursor.inParentheses(() => this.query()), alias: this.#alias("") };
     }
     if (!this.#cursor.isAtName()) throw this.#cursor.unexpected();
@@ -170,7 +176,7 @@ class QueryReader {
     let [schema, name]: [string | undefined, string] = [undefined, this.#cursor.name()];
     while (this.#cursor.take(".")) [schema, name] = [name, this.#cursor.name()];
     if (this.#cursor.word() === "(")
-      return { kind: "function", call: this.#expressions.call(name), alias: this.#alias(name) };
+      return { kind: "function", call: readCall(this.#expressions, name), alias: this.#alias(name) };
     // INDEXED is not reserved, so it must not be mistaken for an alias in INDEXED BY.
     const alias =
       this.#cursor.word() === "indexed" && this.#cursor.word(1) === "by" ? { name, columns: [] } : this.#alias(name);
@@ -182,7 +188,7 @@ class QueryReader {
 
   #alias(fallback: string): Alias {
     const name = this.#aliasName();
-    return name === undefined ? { name: fallback, columns: [] } : { name, columns: this.#names() };
+    return name === undefined ? { name: fallback, columns: [] } : { name, columns: this.#columnNames() };
   }
 
   #aliasName(): string | undefined {
@@ -190,7 +196,7 @@ class QueryReader {
   }
 
   /** Parses an optional list of column names in parentheses. */
-  #names(): string[] {
+  #columnNames(): string[] {
     return this.#cursor.word() === "("
       ? this.#cursor.inParentheses(() => this.#cursor.list(() => this.#cursor.name()))
       : [];

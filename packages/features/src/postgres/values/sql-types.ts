@@ -10,6 +10,7 @@
  *   any                      whatever a column without a declared type holds
  *   unknown                  a string literal, NULL or parameter that takes its type from its context
  */
+
 export type Scalar =
   | "bool"
   | "int8"
@@ -33,19 +34,29 @@ export interface Shape {
   readonly scale?: number | undefined;
 }
 
-/**
- * Each entry has PostgreSQL's name, its oid, the oid of its array type, and the compiler's type. If several entries
- * have the same compiler type, clients are told the first.
- */
-// oxfmt-ignore
-const KNOWN: readonly (readonly [string, number, number, Scalar])[] = [
-  ["bool", 16, 1000, "bool"], ["bytea", 17, 1001, "bytea"],
-  ["int8", 20, 1016, "int8"], ["int4", 23, 1007, "int8"], ["int2", 21, 1005, "int8"], ["oid", 26, 1028, "int8"],
-  ["numeric", 1700, 1231, "numeric"], ["float8", 701, 1022, "float8"], ["float4", 700, 1021, "float8"],
-  ["text", 25, 1009, "text"], ["varchar", 1043, 1015, "text"], ["bpchar", 1042, 1014, "text"], ["name", 19, 1003, "text"],
-  ["char", 18, 1002, "text"], ["uuid", 2950, 2951, "text"], ["json", 114, 199, "json"], ["jsonb", 3802, 3807, "json"],
-  ["date", 1082, 1182, "date"], ["timestamp", 1114, 1115, "timestamp"], ["timestamptz", 1184, 1185, "timestamptz"],
-  ["interval", 1186, 1187, "interval"],
+/** `type` is the compiler's type. If several entries share it, clients are told the first. */
+const POSTGRES_TYPES: readonly { name: string; oid: number; arrayOid: number; type: Scalar }[] = [
+  { name: "bool", oid: 16, arrayOid: 1000, type: "bool" },
+  { name: "bytea", oid: 17, arrayOid: 1001, type: "bytea" },
+  { name: "int8", oid: 20, arrayOid: 1016, type: "int8" },
+  { name: "int4", oid: 23, arrayOid: 1007, type: "int8" },
+  { name: "int2", oid: 21, arrayOid: 1005, type: "int8" },
+  { name: "oid", oid: 26, arrayOid: 1028, type: "int8" },
+  { name: "numeric", oid: 1700, arrayOid: 1231, type: "numeric" },
+  { name: "float8", oid: 701, arrayOid: 1022, type: "float8" },
+  { name: "float4", oid: 700, arrayOid: 1021, type: "float8" },
+  { name: "text", oid: 25, arrayOid: 1009, type: "text" },
+  { name: "varchar", oid: 1043, arrayOid: 1015, type: "text" },
+  { name: "bpchar", oid: 1042, arrayOid: 1014, type: "text" },
+  { name: "name", oid: 19, arrayOid: 1003, type: "text" },
+  { name: "char", oid: 18, arrayOid: 1002, type: "text" },
+  { name: "uuid", oid: 2950, arrayOid: 2951, type: "text" },
+  { name: "json", oid: 114, arrayOid: 199, type: "json" },
+  { name: "jsonb", oid: 3802, arrayOid: 3807, type: "json" },
+  { name: "date", oid: 1082, arrayOid: 1182, type: "date" },
+  { name: "timestamp", oid: 1114, arrayOid: 1115, type: "timestamp" },
+  { name: "timestamptz", oid: 1184, arrayOid: 1185, type: "timestamptz" },
+  { name: "interval", oid: 1186, arrayOid: 1187, type: "interval" },
 ];
 
 /** Patterns for the type names in SQLite's table declarations. The first match wins. */
@@ -66,20 +77,21 @@ export function declaredType(name: string): Scalar {
 }
 
 export function typeNamed(name: string): Scalar | undefined {
-  const [, , , type] = KNOWN.find(([known]) => known === name) ?? [];
-  return type;
+  return POSTGRES_TYPES.find((entry) => entry.name === name)?.type;
 }
 
 export function typeWithOid(oid: number): SqlType | undefined {
-  const [, scalarOid, , type] = KNOWN.find(([, scalar, array]) => oid === scalar || oid === array) ?? [];
-  return type === undefined || scalarOid === oid ? type : `${type}[]`;
+  const entry = POSTGRES_TYPES.find((it) => it.oid === oid || it.arrayOid === oid);
+  if (entry === undefined) return undefined;
+  return entry.oid === oid ? entry.type : `${entry.type}[]`;
 }
 
 /** Returns 0 for a type that PostgreSQL lacks, which leaves the choice to the client. */
 export function oidOf(type: SqlType): number {
   const item = itemOf(type);
-  const [, scalarOid, arrayOid] = KNOWN.find(([, , , known]) => known === (item ?? type)) ?? [];
-  return (item === undefined ? scalarOid : arrayOid) ?? 0;
+  const entry = POSTGRES_TYPES.find((it) => it.type === (item ?? type));
+  if (entry === undefined) return 0;
+  return item === undefined ? entry.oid : entry.arrayOid;
 }
 
 /** Returns an array's item type, or undefined if the type is not an array. */

@@ -9,23 +9,24 @@ export const DAY = 86_400n * SECOND;
 /** The epoch of PostgreSQL's binary time formats. */
 export const YEAR_2000 = 10_957n * DAY;
 
+/** Matches `2026-03-01 10:00:30.5+01:00`. Everything after the date is optional. */
 const TIME =
   /^(\d{4}-\d\d-\d\d)(?:[ T](\d\d?):(\d\d)(?::(\d\d)(\.\d+)?)?)? ?(?:Z|UTC|GMT|([-+])(\d\d?)(?::?(\d\d)(?::(\d\d))?)?)?$/i;
 /** The bounds of the supported years, 1 to 9999. */
 const FIRST = -719_162n * DAY;
 const AFTER_LAST = 2_932_897n * DAY;
 
-/** For each interval unit: its spellings, its length in months, and its length in seconds. */
-const UNITS: readonly (readonly [RegExp, number, number])[] = [
-  [/^(y|yrs?|years?)$/, 12, 0],
-  [/^(mons?|months?)$/, 1, 0],
-  [/^(w|weeks?)$/, 0, 604_800],
-  [/^(d|days?)$/, 0, 86_400],
-  [/^(h|hrs?|hours?)$/, 0, 3600],
-  [/^(m|mins?|minutes?)$/, 0, 60],
-  [/^(|s|secs?|seconds?)$/, 0, 1],
-  [/^(ms|milliseconds?)$/, 0, 1e-3],
-  [/^(us|microseconds?)$/, 0, 1e-6],
+/** Each interval unit has a length either in months or in seconds, because months vary in length. */
+const UNITS = [
+  { spellings: /^(y|yrs?|years?)$/, months: 12, seconds: 0 },
+  { spellings: /^(mons?|months?)$/, months: 1, seconds: 0 },
+  { spellings: /^(w|weeks?)$/, months: 0, seconds: 604_800 },
+  { spellings: /^(d|days?)$/, months: 0, seconds: 86_400 },
+  { spellings: /^(h|hrs?|hours?)$/, months: 0, seconds: 3600 },
+  { spellings: /^(m|mins?|minutes?)$/, months: 0, seconds: 60 },
+  { spellings: /^(|s|secs?|seconds?)$/, months: 0, seconds: 1 },
+  { spellings: /^(ms|milliseconds?)$/, months: 0, seconds: 1e-3 },
+  { spellings: /^(us|microseconds?)$/, months: 0, seconds: 1e-6 },
 ];
 /** Matches one part of an interval, with an optional sign: a clock time such as `02:30:00`, or a count and a unit. */
 const INTERVAL_PART = /\s*([-+]?)(?:(\d+):([0-5]\d)(?::([0-5]\d(?:\.\d+)?))?|(\d+(?:\.\d+)?)\s*([a-z]+|$))/gy;
@@ -40,19 +41,20 @@ export function microsOf(text: string, usesZone = true): bigint {
   if (day === undefined)
     throw unsupported(`the time "${text}"`, "Write it as 2026-03-01 10:00:30+00, or cast the column to text.");
   const midnight = new Date(`${day}T00:00:00Z`);
-  const seconds = Number(hour) * 3600 + Number(minute) * 60 + Number(second);
+  const seconds = clockSeconds(hour, minute, second);
   // A date such as 30 February rolls over, which changes its day. 24:00:00 and a leap second are allowed.
-  if (
-    midnight.getUTCDate() !== Number(day.slice(8)) ||
-    seconds > 86_400 ||
-    Number(minute) > 59 ||
-    Number(second) > 60
-  ) {
+  const isBadDate = midnight.getUTCDate() !== Number(day.slice(8));
+  const isBadField = Number(minute) > 59 || Number(second) > 60;
+  if (isBadDate || isBadField || seconds > 86_400) {
     throw refusal("22008", `date/time field value out of range: "${text}"`, "Give a time that exists.");
   }
-  const offset = Number(zone[0] ?? 0) * 3600 + Number(zone[1] ?? 0) * 60 + Number(zone[2] ?? 0);
-  const shift = usesZone ? offset * (sign === "-" ? -1 : 1) : 0;
-  return BigInt(midnight.getTime() / 1000 + seconds - shift) * SECOND + BigInt(Math.round(Number(fraction) * 1e6));
+  const zoneSeconds = clockSeconds(zone[0], zone[1], zone[2]) * (sign === "-" ? -1 : 1);
+  const unixSeconds = midnight.getTime() / 1000 + seconds - (usesZone ? zoneSeconds : 0);
+  return BigInt(unixSeconds) * SECOND + BigInt(Math.round(Number(fraction) * 1e6));
+}
+
+function clockSeconds(hour: string | number = 0, minute: string | number = 0, second: string | number = 0): number {
+  return Number(hour) * 3600 + Number(minute) * 60 + Number(second);
 }
 
 export function timeText(micros: bigint): string {
@@ -94,15 +96,17 @@ export function intervalOf(given: string): { months: number; micros: bigint } {
   let parsedChars = 0;
   for (const [part, sign, hour, minute, second = 0, count, name = ""] of text.matchAll(INTERVAL_PART)) {
     // A clock time or a bare number has an empty unit name, which `UNITS` reads as seconds.
-    const [, unitMonths, unitSeconds] = UNITS.find(([names]) => names.test(name)) ?? [];
-    if (unitMonths === undefined || unitSeconds === undefined) throw unreadable();
-    const units = count === undefined ? Number(hour) * 3600 + Number(minute) * 60 + Number(second) : Number(count);
-    months += (sign === "-" ? -units : units) * unitMonths;
-    micros += Math.round((sign === "-" ? -units : units) * unitSeconds * 1e6);
+    const unit = UNITS.find(({ spellings }) => spellings.test(name));
+    if (unit === undefined) throw unreadable();
+    const amount = count === undefined ? clockSeconds(hour, minute, second) : Number(count);
+    const signedAmount = sign === "-" ? -amount : amount;
+    months += signedAmount * unit.months;
+    micros += Math.round(signedAmount * unit.seconds * 1e6);
     parsedChars += part.length;
   }
-  if (parsedChars === 0 || parsedChars < text.length || !Number.isSafeInteger(months) || !Number.isSafeInteger(micros))
-    throw unreadable();
+  const isFullyParsed = parsedChars > 0 && parsedChars >= text.length;
+  const isExact = Number.isSafeInteger(months) && Number.isSafeInteger(micros);
+  if (!isFullyParsed || !isExact) throw unreadable();
   return { months, micros: BigInt(micros) };
 }
 

@@ -15,22 +15,47 @@ import { Session } from "./session.js";
 /**
  * A connection's first message starts with the protocol version (3.0), or with one of the three request codes below.
  */
-const VERSION = 3 << 16;
+const VERSION = 3 << 16; // The upper 16 bits are the major version, and the lower 16 the minor version.
 const CANCEL = 80_877_102;
 const USE_TLS = 80_877_103;
 const USE_GSSAPI = 80_877_104;
 const [LOGGED_IN, SEND_PASSWORD] = [0, 3];
+const ENCRYPTION_ACCEPTED = "S";
+const ENCRYPTION_DECLINED = "N";
 const KEY_BYTES = 8;
 /** How long a client has to read the final error message before its connection is closed. */
 const FINAL_MESSAGE_MS = 500;
 
-type Request = readonly [code: number, fields: Fields];
+interface Request {
+  readonly code: number;
+  readonly fields: Fields;
+}
 
 export function postgresConnections(agent: PostgresAgent): Protocol["onConnection"] {
   const sessionsByCancelKey = new Map<string, Session>();
-  const serve = async (socket: Socket, wire: Wire, [request, fields]: Request, onLogin: () => void): Promise<void> => {
-    if (request === CANCEL) return sessionsByCancelKey.get(fields.bytes(KEY_BYTES).toString("hex"))?.cancel();
-    await agreeOnVersion(wire, request, fields);
+  // `startTls` is undefined if the listener has no TLS, or if the connection is already encrypted.
+  const handleConnection = async (socket: Socket, startTls: (() => void) | undefined): Promise<void> => {
+    const loginTimeout = setTimeout(() => socket.destroy(), agent.limits.loginMs);
+    socket.once("close", () => clearTimeout(loginTimeout));
+    const wire = new Wire(socket, agent.limits.messageBytesMax);
+    try {
+      const request = await firstRequest(wire, startTls !== undefined);
+      if (request.code === USE_TLS) {
+        // After the handshake, the connection comes back here with a new `Wire`. Plaintext that was sent early is
+        // therefore discarded, and cannot be mistaken for encrypted data.
+        await wire.send(Buffer.from(ENCRYPTION_ACCEPTED));
+        clearTimeout(loginTimeout);
+        return startTls?.();
+      }
+      await serve(socket, wire, request, () => clearTimeout(loginTimeout));
+    } catch (thrown) {
+      if (socket.writable) socket.write(errorMessage(asPostgresError(thrown), "FATAL"));
+    }
+    socket.destroySoon();
+  };
+  const serve = async (socket: Socket, wire: Wire, { code, fields }: Request, onLogin: () => void): Promise<void> => {
+    if (code === CANCEL) return sessionsByCancelKey.get(fields.bytes(KEY_BYTES).toString("hex"))?.cancel();
+    await agreeOnVersion(wire, code, fields);
     const caller: Caller = { password: await passwordOf(agent, wire), socket, held: revocationHandleOf(socket) };
     await agent.admit(caller);
     onLogin();
@@ -42,26 +67,6 @@ export function postgresConnections(agent: PostgresAgent): Protocol["onConnectio
     sessionsByCancelKey.set(key.toString("hex"), session);
     socket.once("close", () => session.cancel());
     await session.serve().finally(() => sessionsByCancelKey.delete(key.toString("hex")));
-  };
-  // `startTls` is undefined if the listener has no TLS, or if the connection is already encrypted.
-  const handleConnection = async (socket: Socket, startTls: (() => void) | undefined): Promise<void> => {
-    const loginTimeout = setTimeout(() => socket.destroy(), agent.limits.loginMs);
-    socket.once("close", () => clearTimeout(loginTimeout));
-    const wire = new Wire(socket, agent.limits.messageBytesMax);
-    try {
-      const request = await firstRequest(wire, startTls !== undefined);
-      if (request[0] === USE_TLS) {
-        // After the handshake, the connection comes back here with a new `Wire`. Plaintext that was sent early is
-        // therefore discarded, and cannot be mistaken for encrypted data.
-        await wire.send(Buffer.from("S"));
-        clearTimeout(loginTimeout);
-        return startTls?.();
-      }
-      await serve(socket, wire, request, () => clearTimeout(loginTimeout));
-    } catch (thrown) {
-      if (socket.writable) socket.write(errorMessage(asPostgresError(thrown), "FATAL"));
-    }
-    socket.destroySoon();
   };
   return (socket, startTls) => void handleConnection(socket, startTls);
 }
@@ -88,10 +93,10 @@ function revocationHandleOf(socket: Socket): RequestHandle {
 async function firstRequest(wire: Wire, hasTls: boolean): Promise<Request> {
   for (;;) {
     const fields = await wire.nextWithoutKind();
-    const request = fields.int32();
-    const isDeclined = request === USE_GSSAPI || (request === USE_TLS && !hasTls);
-    if (!isDeclined) return [request, fields];
-    await wire.send(Buffer.from("N"));
+    const code = fields.int32();
+    const isDeclined = code === USE_GSSAPI || (code === USE_TLS && !hasTls);
+    if (!isDeclined) return { code, fields };
+    await wire.send(Buffer.from(ENCRYPTION_DECLINED));
   }
 }
 

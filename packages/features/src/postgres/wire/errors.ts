@@ -49,3 +49,7 @@ export function asPostgresError(thrown: unknown): PostgresError {
   if (state === "57014") return new PostgresError(state, message, "A query may run for the agent's query.deadline_ms.");
   return new PostgresError(state, message, hint);
 }
+
+export function tooMany(what: string): PostgresError {
+  return new PostgresError("53400", `this connection has too many ${what}`, "Close some of them.");
+}

@@ -1,0 +1,99 @@
+/**
+ * Compiles `+`, `-`, `*`, `/` and `%` on numbers, times and intervals, as part of translating a PostgreSQL query into
+ * SQLite's SQL. SQLite reports neither overflow nor division by zero, so most operators become calls of checked
+ * functions. For example, `a + b` on integers becomes `patina_integer('+', a, b)`.
+ *
+ * A `Typed` is a compiled expression: its SQLite SQL with its PostgreSQL type. The type `unknown` belongs to a literal
+ * or parameter that takes its type from its context, and `any` to a value whose type is known only at run time.
+ */
+import { refusal } from "../refusals.js";
+import { isNumber, isTime, type SqlType } from "../values/sql-types.js";
+import { commonType } from "./common-type.js";
+import { asNumber } from "./mixed-types.js";
+import { coerce, scaleOf, SCALE_MAX, type Typed, typeOf } from "./typed.js";
+
+/** A scale is a number of decimal places. This value tells `patina_decimal` that it could not be inferred. */
+const UNKNOWN_SCALE = -1;
+const MICROS_PER_DAY = 86_400_000_000;
+
+export function compileArithmetic(operator: string, left: Typed, right: Typed): Typed {
+  const types = [typeOf(left), typeOf(right)];
+  if (types.some((type) => isTime(type) || type === "interval")) return timeArithmetic(operator, left, right);
+  // As in SQLite, text may be used as a number. `loose` marks a result that was computed from such text.
+  const [one, other] = [asNumber(left), asNumber(right)];
+  return { ...numberArithmetic(operator, one, other), loose: one.loose ?? other.loose };
+}
+
+function numberArithmetic(operator: string, left: Typed, right: Typed): Typed {
+  const mayBeNumber = (type: SqlType): boolean => isNumber(type) || ["bool", "any", "unknown"].includes(type);
+  if (!mayBeNumber(typeOf(left)) || !mayBeNumber(typeOf(right))) throw noSuchOperator(operator, left, right);
+  const common = commonType([left, right].map((side) => ({ type: typeOf(side) })));
+  if (common === "unknown") throw noSuchOperator(operator, left, right);
+  const type = common === "bool" ? "int8" : common;
+  const [one, other] = [coerce(left, type), coerce(right, type)];
+  const args = `'${operator}', ${one.sql}, ${other.sql}`;
+  if (type === "float8") return { sql: `patina_float(${args})`, type };
+  if (type === "numeric") {
+    const scale = scaleAfter(operator, scaleOf(one), scaleOf(other));
+    return { sql: `patina_decimal(${args}, ${scale ?? UNKNOWN_SCALE})`, type, scale };
+  }
+  const divides = operator === "/" || operator === "%";
+  // Both operands are integers here unless the type is `any`. Dividing by a positive literal needs no checks.
+  if (type !== "any") {
+    const cannotFail = divides && /^[1-9]\d*$/.test(other.sql);
+    return { sql: cannotFail ? `(${one.sql} ${operator} ${other.sql})` : `patina_integer(${args})`, type };
+  }
+  // The types are known only at run time, so use SQLite's own arithmetic, but still reject division by zero.
+  const second = divides ? `patina_divisor(${other.sql})` : other.sql;
+  return {
+    sql: operator === "%" ? `mod(${one.sql}, ${second})` : `(${one.sql} ${operator} ${second})`,
+    type: "float8",
+  };
+}
+
+/** Returns the number of decimal places in a result, or undefined if it is not known. */
+function scaleAfter(operator: string, left: number | undefined, right: number | undefined): number | undefined {
+  if (left === undefined || right === undefined || operator === "/" || left + right > SCALE_MAX) return undefined;
+  return operator === "*" ? left + right : Math.max(left, right);
+}
+
+function timeArithmetic(operator: string, left: Typed, right: Typed): Typed {
+  const [leftType, rightType] = [typeOf(left), typeOf(right)];
+  const isAdditive = operator === "+" || operator === "-";
+  // Swap commutative operands, so that the cases below find the time, or else the interval, on the left.
+  if (operator === "+" && isTime(rightType) && !isTime(leftType)) return timeArithmetic(operator, right, left);
+  if (operator === "*" && leftType !== "interval" && rightType === "interval")
+    return timeArithmetic(operator, right, left);
+  if (leftType === "date" && rightType === "int8" && isAdditive) {
+    return { sql: `date(${left.sql}, (${operator}${right.sql}) || ' days')`, type: "date" };
+  }
+  // An untyped operand is read as an interval after `+`, but as another time after `-`.
+  const isRightInterval = rightType === "interval" || (rightType === "unknown" && operator === "+");
+  if (isTime(leftType) && isAdditive && isRightInterval) {
+    return shiftedBy(left, 0, `${operator}${coerce(right, "interval").sql}`);
+  }
+  // The difference of two dates is a number of days. For other times it is an interval, held as microseconds.
+  if (operator === "-" && (isTime(leftType) || isTime(rightType))) {
+    const type = commonType([left, right], "comparison");
+    const sql = `patina_elapsed(${coerce(left, type).sql}, ${coerce(right, type).sql})`;
+    return type === "date"
+      ? { sql: `(${sql} / ${MICROS_PER_DAY})`, type: "int8" }
+      : { sql, type: "interval", isElapsed: true };
+  }
+  if (isTime(leftType) || isTime(rightType) || operator === "%") throw noSuchOperator(operator, left, right);
+  // What remains is an interval plus or minus another, or an interval multiplied or divided by a number.
+  const [first, second] = [coerce(left, "interval").sql, coerce(right, isAdditive ? "interval" : "float8").sql];
+  const args = `'${operator}', ${first}, ${second}`;
+  const sql = isAdditive ? `patina_integer(${args})` : `patina_cast(patina_float(${args}), 'float8', 'int8', -1)`;
+  return { sql, type: "interval" };
+}
+
+export function shiftedBy(time: Typed, months: number, microsSql: string): Typed {
+  const type = typeOf(time) === "date" || typeOf(time) === "timestamp" ? "timestamp" : "timestamptz";
+  return { sql: `patina_shift(${coerce(time, type).sql}, ${months}, ${microsSql})`, type };
+}
+
+export function noSuchOperator(operator: string, left: Typed, right: Typed): Error {
+  const cause = `operator does not exist: ${typeOf(left)} ${operator} ${typeOf(right)}`;
+  return refusal("42883", cause, "Cast one operand, as in value::bigint or value::timestamptz.");
+}

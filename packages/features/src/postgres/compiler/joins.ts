@@ -1,0 +1,53 @@
+/**
+ * Joins two compiled FROM sources, as part of translating a PostgreSQL query into SQLite's SQL. Besides the SQL, it
+ * works out the `fields`, which are the columns that the rest of the SELECT can refer to.
+ *
+ * USING and NATURAL are rewritten as ON. For example, `a JOIN b USING (id)` becomes `a JOIN b ON a.id = b.id`, and gets
+ * a new field `id`. The original two fields are marked `isMerged`, so that they are found only as `a.id` and `b.id`.
+ */
+import { refusal } from "../refusals.js";
+import type { Join } from "../syntax/tree.js";
+import { commonType, oneOf } from "./common-type.js";
+import { compile, type Field, fieldIn, type Scope } from "./scope.js";
+import { coerce, condition, type Typed } from "./typed.js";
+
+export interface From {
+  readonly sql: string;
+  readonly fields: readonly Field[];
+}
+
+export function joinSources({ side, on, using, ...sources }: Join, left: From, right: From, scope: Scope): From {
+  const isShared = ({ name, isMerged }: Field): boolean =>
+    isMerged !== true && fieldIn(right.fields, undefined, name) !== undefined;
+  const names = using === "natural" ? left.fields.filter(isShared).map(({ name }) => name) : using;
+  const pairs = names.map((name) => [usingColumn(left, name), usingColumn(right, name)] as const);
+  // USING and NATURAL merge each pair of columns into one, whose value comes from the side that keeps all its rows.
+  const merged = pairs.map(([one, other]): Field => {
+    const either = oneOf([one.value, other.value], (sqls) => `coalesce(${sqls.join()})`);
+    const preserved = side === "right" ? other : one;
+    return { table: undefined, name: one.name, value: side === "full" ? either : preserved.value };
+  });
+  const pairedFields = new Set(pairs.flat());
+  const fields = [
+    ...merged,
+    ...[...left.fields, ...right.fields].map((it) => (pairedFields.has(it) ? { ...it, isMerged: true } : it)),
+  ];
+  const tests = pairs.map(([one, other]) => equalitySql(one.value, other.value));
+  if (on !== undefined) tests.push(condition(compile(on, { ...scope, fields, isFilter: true })));
+  const rightSql = sources.right.kind === "join" ? `(${right.sql})` : right.sql;
+  return {
+    sql: `${left.sql} ${side} JOIN ${rightSql}${tests.length === 0 ? "" : ` ON ${tests.join(" AND ")}`}`,
+    fields,
+  };
+}
+
+function usingColumn({ fields }: From, name: string): Field {
+  const field = fieldIn(fields, undefined, name);
+  if (field !== undefined) return field;
+  throw refusal("42703", `column "${name}" of USING does not exist on both sides`, "Join with ON.");
+}
+
+function equalitySql(left: Typed, right: Typed): string {
+  const type = commonType([left, right], "comparison");
+  return `${coerce(left, type).sql} = ${coerce(right, type).sql}`;
+}

@@ -1,0 +1,94 @@
+/**
+ * Compiles a PostgreSQL function call by looking it up in the table of signatures. A signature lists the types that a
+ * function `takes`, its result type, and a template of SQLite SQL. For example, `position(text, text)` has the template
+ * `instr($2, $1)`. A `Typed` is a compiled expression: its SQLite SQL with its PostgreSQL type.
+ *
+ * An exact match of the argument types is preferred, then implicit widening (such as an integer to a float), and
+ * finally reading text as a timestamp or as JSON.
+ */
+import { unsupported } from "../refusals.js";
+import type { Call } from "../syntax/tree.js";
+import type { SqlType } from "../values/sql-types.js";
+import { jsonText } from "./casts.js";
+import { type Signature, SIGNATURES } from "./signatures.js";
+import { coerce, SCALE_MAX, withDefaultType, type Typed, typeOf, widens } from "./typed.js";
+
+/**
+ * A compiled call. For an aggregate, `sql` still has the placeholder `(#)`, and `aggregated` holds the arguments for
+ * it.
+ */
+export type CompiledCall = Typed & { readonly aggregated?: readonly string[] };
+
+type TypeTest = (from: SqlType, to: SqlType) => boolean;
+
+const ANY_TYPE = "*";
+
+/** Converts a call's arguments to the types of the signature that fits them, and fills in that signature's SQL. */
+export function compileBySignature(call: Call, given: readonly Typed[]): CompiledCall {
+  const { takes, result, sql } = signatureFor(call.name, given.map(typeOf));
+  const args = given.map((arg, i) => {
+    const type = parameterType(takes, i);
+    if (type === "json" && typeOf(arg) === "text") return { sql: jsonText(arg.sql), type };
+    return type === ANY_TYPE ? withDefaultType(arg) : coerce(arg, type);
+  });
+  const sqls = args.map((arg) => arg.sql);
+  const [first] = given.map(withDefaultType);
+  const hasTypeOfFirst = result === "same";
+  const shape = {
+    type: hasTypeOfFirst ? (first?.type ?? "text") : result,
+    scale: hasTypeOfFirst ? first?.scale : scaleOfCall(call),
+    isElapsed: hasTypeOfFirst && first?.isElapsed,
+  };
+  if (sql.includes("(#)")) return { ...shape, sql, aggregated: sqls };
+  // `$1` stands for the first argument, and `$*` for all arguments.
+  return { ...shape, sql: sql.replace(/\$(\d|\*)/g, (_, at: string) => sqls[Number(at) - 1] ?? sqls.join()) };
+}
+
+/** Returns the number of decimal places in a call's result, or undefined if the query's text does not determine it. */
+function scaleOfCall({ name, args: [first, second] }: Call): number | undefined {
+  if (name === "extract") return first?.kind === "string" && /^(epoch|second)$/i.test(first.text) ? 6 : 0;
+  if (!/^(round|trunc|ceil|ceiling|floor|sign)$/.test(name)) return undefined;
+  if (second === undefined) return 0;
+  return second.kind === "number" && Number(second.text) <= SCALE_MAX ? Number(second.text) : undefined;
+}
+
+function signatureFor(name: string, types: readonly SqlType[]): Signature {
+  const signatures = SIGNATURES.get(name);
+  if (signatures === undefined) throw unsupported(`the function ${name}`);
+  const firstThatFits = (fits: TypeTest): Signature | undefined =>
+    signatures.find((signature) => accepts(signature, types, fits));
+  // `substring(text, 'pattern')` is PostgreSQL's regular expression variant, which is not supported.
+  const isPattern = name === "substring" && types[1] === "unknown" && types.length === 2;
+  const found = firstThatFits(fitsExactly) ?? firstThatFits(fitsByWidening) ?? firstThatFits(fitsByParsingText);
+  if (found !== undefined && !isPattern) return found;
+  throw unsupported(`${name.replace("operator ", "")}(${types.join(", ")})`, "Cast the arguments, as in value::text.");
+}
+
+function accepts({ takes, repeats }: Signature, types: readonly SqlType[], fits: TypeTest): boolean {
+  const isCountRight = repeats ? types.length >= takes.length : types.length === takes.length;
+  if (!isCountRight) return false;
+  return types.every((type, i) => {
+    const wanted = parameterType(takes, i);
+    return wanted === ANY_TYPE || fits(type, wanted);
+  });
+}
+
+/** Arguments beyond the listed parameters repeat the last type. */
+function parameterType(takes: Signature["takes"], index: number): SqlType | typeof ANY_TYPE {
+  return takes[index] ?? takes.at(-1) ?? ANY_TYPE;
+}
+
+/** A string literal or an untyped parameter has the type `unknown`, and takes whichever type is wanted. */
+function fitsExactly(from: SqlType, to: SqlType): boolean {
+  return from === to || from === "unknown";
+}
+
+/** Every type widens to `any`, but a signature for `any` is meant only for values without a declared type. */
+function fitsByWidening(from: SqlType, to: SqlType): boolean {
+  return to !== "any" && widens(from, to);
+}
+
+function fitsByParsingText(from: SqlType, to: SqlType): boolean {
+  const isParsable = to === "timestamptz" || to === "json";
+  return (from === "text" && isParsable) || fitsByWidening(from, to);
+}

@@ -1,0 +1,89 @@
+/**
+ * Compiles the PostgreSQL functions that need more than a fixed signature to be translated into SQLite's SQL. For
+ * example, `coalesce` returns the common type of its arguments, and `now()` becomes one literal for the whole query.
+ *
+ * A `Typed` is a compiled expression: its SQLite SQL with its PostgreSQL type. `oneOf` converts several of them to
+ * their common type, and passes their SQL to a callback that writes the call.
+ */
+import { refusal, unsupported } from "../refusals.js";
+import type { Call } from "../syntax/tree.js";
+import { isNumber } from "../values/sql-types.js";
+import { castTo } from "./casts.js";
+import { oneOf } from "./common-type.js";
+import { compileOperator } from "./operators.js";
+import type { Scope } from "./scope.js";
+import type { CompiledCall } from "./signature-calls.js";
+import { coerce, condition, withDefaultType, sqlOf, type Typed } from "./typed.js";
+import { requireStable } from "./volatile.js";
+
+/** The offset of `lag` appears twice in the generated SQL, so without a limit each level of nesting would double it. */
+const OFFSET_CHARS_MAX = 10_000;
+
+/** Compiles the functions whose types a fixed signature cannot express. Returns undefined for all others. */
+export function compileSpecialCall({ name }: Call, args: readonly Typed[], { context }: Scope): CompiledCall | undefined {
+  const [first, second, third] = args;
+  if (/^(now|(current|transaction|statement|clock)_timestamp)$/.test(name) && first === undefined)
+    return { sql: sqlOf(context.now), type: "timestamptz" };
+  if (name === "current_date") return { sql: sqlOf(context.now.slice(0, 10)), type: "date" };
+  if (first === undefined) return undefined;
+  if (name === "coalesce" || name === "ifnull") return oneOf(args, (sqls) => `coalesce(${sqls.join()}, NULL)`);
+  if (name === "greatest" || name === "least") return oneOf(args, (sqls) => `patina_${name}(${sqls.join()})`);
+  if (name === "concat") return { sql: `concat(${args.map(outputTextSql).join()})`, type: "text" };
+  if (name === "concat_ws") return { sql: `patina_concat_ws(${args.map(outputTextSql).join()})`, type: "text" };
+  if (name === "format") return compileFormat(first, args.slice(1));
+  // PostgreSQL's `date(x)` is a cast. With 'now', a number or more arguments, the call means SQLite's own `date`.
+  const hasSqliteArguments = second !== undefined || first.literal === "now" || isNumber(first.type);
+  if (name === "date" && !hasSqliteArguments) return castTo(first, "date");
+  if (second === undefined) return undefined;
+  // With several arguments, `min` and `max` are SQLite's scalar functions rather than aggregates.
+  if (/^(nullif|min|max)$/.test(name)) return oneOf(args, (sqls) => `${name}(${sqls.join()})`);
+  if (name === "mod" && third === undefined) return compileOperator("%", first, second);
+  if (/^ii?f$/.test(name) && args.length <= 3) {
+    const results = args.slice(1).map((value) => (typeof value.literal === "string" ? withDefaultType(value) : value));
+    return oneOf(results, (sqls) => `iif(${condition(first)}, ${sqls.join()})`);
+  }
+  const isLagOrLead = name === "lag" || name === "lead";
+  return isLagOrLead && args.length <= 3 ? compileLagOrLead(name, first, second, third) : undefined;
+}
+
+function compileFormat(format: Typed, values: readonly Typed[]): Typed {
+  // A format that is not a literal cannot be checked. A lone `%` stands in for it, so that it is rejected below.
+  const text = format.literal ?? "%";
+  // Only SQLite's `format` has specifiers such as `%d`, so the client must mean that function.
+  if (/%[-+ #,\d.]*[dfegxXoqQc]/.test(text.replaceAll("%%", "")))
+    return { sql: `printf(${[format, ...values].map((value) => withDefaultType(value).sql).join()})`, type: "text" };
+  if (!/^(?:[^%]|%[s%])*$/.test(text)) throw unsupported("this format", "Give a literal with only %s, or use printf.");
+  const placeholderCount = text.replaceAll("%%", "").split("%s").length - 1;
+  if (placeholderCount > values.length)
+    throw refusal("22023", "too few arguments for format()", "Give a value for each %s.");
+  // SQLite's `printf` returns NULL instead of an empty string.
+  return { sql: `coalesce(printf(${[format, ...values].map(outputTextSql).join()}), '')`, type: "text" };
+}
+
+/**
+ * SQLite's `lag` cannot see later rows, so an offset that might be negative is compiled as `lead` with the opposite
+ * sign: `lag(x, n)` becomes `lead(x, -(n))`. The caller replaces `(#)` with the arguments in `aggregated`, and OVER.
+ */
+function compileLagOrLead(name: string, value: Typed, count: Typed, fallback: Typed | undefined): CompiledCall {
+  const offset = coerce(count, "int8").sql;
+  const isUnsignedLiteral = /^\d+$/.test(offset);
+  const aggregated: string[] = [];
+  const result = oneOf(fallback === undefined ? [value] : [value, fallback], ([sql = "", otherwise]) => {
+    aggregated.push(sql, isUnsignedLiteral || name === "lead" ? offset : `-(${offset})`);
+    if (otherwise !== undefined) aggregated.push(isUnsignedLiteral ? otherwise : nullIfOffsetIsNull(offset, otherwise));
+    return `${isUnsignedLiteral ? name : "lead"}(#)`;
+  });
+  return { ...result, aggregated };
+}
+
+/** Makes the default NULL if the offset is NULL. SQLite would otherwise return the default, unlike PostgreSQL. */
+function nullIfOffsetIsNull(offset: string, fallback: string): string {
+  if (offset.length > OFFSET_CHARS_MAX) throw unsupported("an offset this long", "Compute it in a subquery in FROM.");
+  return `iif(${requireStable(offset, "as an offset")} IS NULL, NULL, ${fallback})`;
+}
+
+/** Converts a value to text as `concat` and `format` do, which write booleans as `t` and `f`. */
+function outputTextSql(value: Typed): string {
+  const { sql } = castTo(value, "text");
+  return value.type === "bool" ? `substr(${sql}, 1, 1)` : sql;
+}

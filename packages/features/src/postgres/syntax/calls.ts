@@ -1,0 +1,91 @@
+/**
+ * Parses a function call for the PostgreSQL listener, with the clauses of aggregates and window functions, as in
+ * `count(DISTINCT app) FILTER (WHERE …) OVER (…)`. Special syntax becomes ordinary arguments, so `extract(year FROM t)`
+ * is read as `extract('year', t)`. The query parser also uses this file for its ORDER BY and WINDOW clauses.
+ *
+ * On the token cursor, `word` peeks, `take` consumes the given tokens if they come next, and `until(end, read)` calls
+ * `read` and then requires the token `end`.
+ */
+import { unsupported } from "../refusals.js";
+import type { ExpressionParser } from "./expression-parser.js";
+import { PRECEDENCE } from "./precedence.js";
+import type { Call, Expression, Sort, Window } from "./tree.js";
+
+/** The tokens that a window frame may consist of, as in `ROWS BETWEEN 2 PRECEDING AND CURRENT ROW`. */
+const FRAME =
+  /^(rows|range|groups|between|and|unbounded|preceding|following|current|row|exclude|no|others|group|ties|\d+)$/;
+
+export const call = (name: string, ...args: readonly Expression[]): Call => ({ kind: "call", name, args });
+
+/** Parses a function call, starting at the parenthesis after its name. */
+export function readCall(parser: ExpressionParser, name: string): Call {
+  const { cursor } = parser;
+  const head = cursor.inParentheses(() => readArguments(parser, name));
+  const filter = cursor.take("filter", "(", "where") ? cursor.until(")", () => parser.read()) : undefined;
+  if (cursor.take("within", "group"))
+    throw unsupported("WITHIN GROUP", "Use a window function, such as ntile.");
+  if (!cursor.take("over")) return { ...head, filter };
+  return { ...head, filter, over: cursor.word() === "(" ? readWindow(parser) : cursor.name() };
+}
+
+function readArguments(parser: ExpressionParser, name: string): Call {
+  const { cursor } = parser;
+  if (cursor.take("*") || cursor.word() === ")") return call(name);
+  if (name === "extract")
+    return call(name, { kind: "string", text: cursor.until("from", () => cursor.name()) }, parser.read());
+  if (name === "position")
+    return call(
+      name,
+      cursor.until("in", () => parser.read(PRECEDENCE.miscellaneous)),
+      parser.read(),
+    );
+  if (name === "trim") return readTrim(parser);
+  const isDistinct = cursor.takeOne("distinct", "all") === "distinct";
+  const args = parser.list();
+  if (name === "substring" && args.length === 1) {
+    args.push(parser.after("from") ?? { kind: "number", text: "1" });
+    if (cursor.take("for")) args.push(parser.read());
+  }
+  return { ...call(name, ...args), isDistinct, order: readOrder(parser) };
+}
+
+function readTrim(parser: ExpressionParser): Call {
+  const { cursor } = parser;
+  const side = cursor.takeOne("leading", "trailing", "both") ?? "both";
+  const name = { leading: "ltrim", trailing: "rtrim", both: "btrim" }[side];
+  const first = cursor.word() === "from" ? [] : parser.list();
+  // In `trim('x' FROM name)` the characters come first, whereas the function takes them last.
+  return cursor.take("from") ? call(name, parser.read(), ...first) : call(name, ...first);
+}
+
+export function readOrder(parser: ExpressionParser): Sort[] {
+  const { cursor } = parser;
+  if (!cursor.take("order", "by")) return [];
+  return cursor.list(() => {
+    const by = parser.read();
+    const direction = cursor.takeOne("asc", "desc") === "desc" ? " DESC" : "";
+    const nulls = ["first", "last"].find((place) => cursor.take("nulls", place));
+    return { by, direction: nulls === undefined ? direction : `${direction} NULLS ${nulls}` };
+  });
+}
+
+export function readWindow(parser: ExpressionParser): Window {
+  const { cursor } = parser;
+  return cursor.inParentheses(() => {
+    const hasBase =
+      cursor.isAtName() && cursor.word() !== "partition" && !FRAME.test(cursor.word());
+    const base = hasBase ? cursor.name() : undefined;
+    const partition = cursor.take("partition", "by") ? parser.list() : [];
+    const order = readOrder(parser);
+    let frame = "";
+    const piece = (): string =>
+      cursor.peek()?.kind === "number" ? (cursor.peek()?.value ?? "") : cursor.word();
+    while (FRAME.test(piece())) frame += ` ${cursor.next().value}`;
+    if (frame !== "" && cursor.word() !== ")")
+      throw unsupported(
+        "a frame with anything but plain integers",
+        "For an interval, order by extract(epoch from …).",
+      );
+    return { base, partition, order, frame };
+  });
+}

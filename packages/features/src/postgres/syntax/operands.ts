@@ -1,0 +1,89 @@
+/**
+ * Parses one operand of an expression for the PostgreSQL listener: a literal, parameter, column, function call, CASE,
+ * CAST, anything in parentheses, or a prefix operator with its argument. For example, `-a * f(b)` has the operands `-a`
+ * and `f(b)`. `expressions.ts` calls this, and parses the operators between the operands.
+ *
+ * On the token cursor, `word` peeks, `take` consumes the given tokens if they come next, and `until(end, read)` calls
+ * `read` and then requires the token `end`.
+ */
+import { unsupported } from "../refusals.js";
+import { readCall } from "./calls.js";
+import type { ExpressionParser } from "./expression-parser.js";
+import { PRECEDENCE } from "./precedence.js";
+import type { Case, Expression } from "./tree.js";
+import { readTypeName } from "./type-names.js";
+
+const UNIT = /^(year|month|day|hour|minute|second)$/;
+const TYPE_OF_LITERAL =
+  /^(date|time|timestamp|timestamptz|interval|bool|boolean|text|int|integer|bigint|numeric|jsonb?)$/;
+/** The loosest operators that belong to a prefix operator's argument. `NOT a = b` negates the whole comparison. */
+const LEVEL_AFTER_PREFIX = { not: PRECEDENCE.not, "~": PRECEDENCE.additive, "-": PRECEDENCE.sign, "+": PRECEDENCE.sign };
+
+export function readOperand(parser: ExpressionParser): Expression {
+  const { cursor } = parser;
+  const { kind } = cursor.peek() ?? {};
+  if (kind === "number" || kind === "string" || kind === "blob") return { kind, text: cursor.next().value };
+  if (kind === "parameter") return { kind, number: Number(cursor.next().value) };
+  const operator = cursor.takeOne("not", "-", "+", "~");
+  if (operator !== undefined) return { kind: "prefix", operator, operand: parser.read(LEVEL_AFTER_PREFIX[operator]) };
+  if (cursor.take("(")) return cursor.until(")", () => readParenthesized(parser));
+  if (cursor.take("null")) return { kind: "null" };
+  const truth = cursor.takeOne("true", "false");
+  if (truth !== undefined) return { kind: "boolean", value: truth === "true" };
+  if (cursor.take("case")) return cursor.until("end", () => readCase(parser));
+  if (cursor.take("exists")) return { kind: "exists", query: cursor.inParentheses(parser.readQuery) };
+  if (cursor.take("array", "[")) {
+    return { kind: "array", items: cursor.take("]") ? [] : cursor.until("]", () => parser.list()) };
+  }
+  if (cursor.take("cast", "(")) {
+    const operand = cursor.until("as", () => parser.read());
+    return { kind: "cast", operand, type: cursor.until(")", () => readTypeName(cursor)) };
+  }
+  // A type's name starts a literal only in forms such as `date '…'` or `timestamp with time zone '…'`. Otherwise it
+  // names a column or a function.
+  const hasLiteral =
+    cursor.peek(1)?.kind === "string" ||
+    (cursor.word(1).startsWith("with") && cursor.word(2) === "time");
+  return TYPE_OF_LITERAL.test(cursor.word()) && hasLiteral ? readTypedLiteral(parser) : readColumnOrCall(parser);
+}
+
+function readParenthesized(parser: ExpressionParser): Expression {
+  const { cursor } = parser;
+  if (cursor.isAtQuery()) return { kind: "subquery", query: parser.readQuery() };
+  const first = parser.read();
+  return cursor.take(",") ? { kind: "row", items: [first, ...parser.list()] } : first;
+}
+
+function readTypedLiteral(parser: ExpressionParser): Expression {
+  const { cursor } = parser;
+  const type = readTypeName(cursor);
+  let text = cursor.name();
+  if (type.name === "interval" && UNIT.test(cursor.word())) {
+    if (!/^-?\d+$/.test(text))
+      throw unsupported("a unit after this interval", "Write it inside: interval '90 minutes'.");
+    text += ` ${cursor.name()}`;
+  }
+  return { kind: "cast", operand: { kind: "string", text }, type };
+}
+
+function readColumnOrCall(parser: ExpressionParser): Expression {
+  const { cursor } = parser;
+  // These keywords are reserved, but are also the names of functions.
+  const isCall = /^(left|right|like|glob)$/.test(cursor.word()) && cursor.word(1) === "(";
+  if (!isCall && !cursor.isAtName()) throw cursor.unexpected();
+  // Keep only the last two parts of a qualified name such as `public.machines.id`.
+  let [table, name]: [string | undefined, string] = [undefined, cursor.name()];
+  while (cursor.take(".")) [table, name] = [name, cursor.name()];
+  return cursor.word() === "(" ? readCall(parser, name) : { kind: "column", table, name };
+}
+
+function readCase(parser: ExpressionParser): Case {
+  const { cursor } = parser;
+  const subject = cursor.word() === "when" ? undefined : parser.read();
+  const branches = [];
+  do {
+    cursor.expect("when");
+    branches.push({ when: cursor.until("then", () => parser.read()), result: parser.read() });
+  } while (cursor.word() === "when");
+  return { kind: "case", subject, branches, otherwise: parser.after("else") };
+}

@@ -6,10 +6,12 @@
 import { type PatinaClient, stringifyExactly } from "@patina/api";
 import { AppError, asAppError, messageOf, type SqlValue, valueToJson } from "@patina/base";
 import { API } from "@patina/contract";
-import { parseSchema, quoteName, type TableSchema } from "@patina/database";
+import { parseSchema, quoteName } from "@patina/database";
 import { Database } from "@patina/sqlite";
 import { gapsIn } from "./corrosion-gaps.js";
+import { prune } from "./corrosion-prune.js";
 import { assertRealsAreKept } from "./corrosion-reals.js";
+import { matchTables } from "./corrosion-schema.js";
 import { loadTable, type LoadOptions } from "./load-table.js";
 
 export interface CopiedTable {
@@ -34,7 +36,6 @@ export interface CopyOptions {
 /** Corrosion keeps a table of clocks beside each table that it replicates. */
 const REPLICATED = `SELECT name FROM sqlite_schema AS own WHERE type = 'table'
   AND EXISTS (SELECT 1 FROM sqlite_schema WHERE name = own.name || '__crsql_clock') ORDER BY name`;
-const KEYS_PER_PAGE = 1000;
 
 /** Copies the tables. Nothing is written unless the region has every column, and every number will keep its type. */
 export async function copyCorrosion(
@@ -48,12 +49,12 @@ export async function copyCorrosion(
     const client = await connect();
     const { tables } = parseSchema((await client.call(API.getSchema)).sql);
     const copied: CopiedTable[] = [];
-    const matches = matchAll(db, tablesToCopy(names, options.without), tables);
+    const matches = matchTables(db, tablesToCopy(names, options.without), tables);
     assertRealsAreKept(db, path, matches);
     if (options.isPruned && options.confirm !== undefined) {
       // A first pass only counts the rows to delete, so that the user can confirm before anything is written.
       const deletions = new Map<string, number>();
-      for (const { table } of matches) deletions.set(table.name, await prune(db, table, await connect(), false));
+      for (const { table } of matches) deletions.set(table.name, await prune(db, table, await connect(), "count"));
       if (!(await options.confirm(deletions))) return [];
     }
     for (const { table, columns } of matches) {
@@ -77,7 +78,7 @@ export async function copyCorrosion(
         table: name,
         rows_read: read,
         rows_changed: changed,
-        rows_deleted: options.isPruned ? await prune(db, table, await connect(), true) : 0,
+        rows_deleted: options.isPruned ? await prune(db, table, await connect(), "delete") : 0,
       });
     }
     return copied;
@@ -121,41 +122,6 @@ function tablesToCopy(names: readonly string[], without: readonly string[]): str
   });
 }
 
-interface Match {
-  readonly table: TableSchema;
-  readonly columns: string[];
-}
-
-function matchAll(db: Database, names: readonly string[], tables: readonly TableSchema[]): Match[] {
-  const matches = names.map((name) => match(db, name, tables));
-  const lacking = matches.filter((it) => typeof it === "string");
-  if (lacking.length === 0) return matches.filter((it) => typeof it !== "string");
-  throw new AppError("schema-conflict", `the region lacks ${lacking.join("; ")}`, {
-    hint: "Apply Corrosion's schema first: patina schema apply FILE --region REGION. Corrosion keeps tables that have left its schema: leave those out with --without TABLE.",
-  });
-}
-
-/**
- * Finds the region's table for a Corrosion table, or returns a description of what the region lacks. `table_info`
- * leaves out generated columns, which the region computes itself.
- */
-function match(db: Database, name: string, tables: readonly TableSchema[]): Match | string {
-  const sourceColumns = db.prepare("SELECT name, pk FROM pragma_table_info(?) ORDER BY pk").all(name) as {
-    name: string;
-    pk: bigint;
-  }[];
-  const table = tables.find((it) => it.name === name);
-  const columns = sourceColumns.map((it) => it.name);
-  if (table === undefined) return `the table ${name}`;
-  const missing = columns.filter((column) => !table.columns.some((it) => it.name === column && !it.isGenerated));
-  if (missing.length > 0) return `these columns of ${name}: ${missing.join(", ")}`;
-  const key = sourceColumns
-    .filter(({ pk }) => pk > 0n)
-    .map((it) => it.name)
-    .join(", ");
-  return key === table.key.join(", ") ? { table, columns } : `the primary key (${key}) of ${name}`;
-}
-
 /** Yields a table's rows as lines of JSON, as if they came from an import file. */
 async function* linesOf(db: Database, table: string, columns: readonly string[]): LoadOptions["lines"] {
   let number = 0;
@@ -167,30 +133,5 @@ async function* linesOf(db: Database, table: string, columns: readonly string[])
     const cells = row.map((value, at) => [columns[at], typeof value === "bigint" ? value : valueToJson(value)]);
     const bytes = Buffer.from(stringifyExactly(Object.fromEntries(cells)));
     yield [{ number: ++number, bytes, source: bytes }];
-  }
-}
-
-/**
- * Counts the region's rows that Corrosion does not have, and deletes them if `mayWrite` is set. Keys are transferred as
- * SQL literals, which preserve their types.
- */
-async function prune(db: Database, table: TableSchema, client: PatinaClient, mayWrite: boolean): Promise<number> {
-  const name = quoteName(table.name);
-  const key = table.key.map(quoteName).join(", ");
-  // Each result row is a single text with the whole key, such as `'web', 3`.
-  const select = `SELECT ${table.key.map((column) => `quote(${quoteName(column)})`).join(" || ', ' || ")} FROM ${name}`;
-  let deleted = 0;
-  for (let afterLastKey = ""; ;) {
-    const page = (await client.query(`${select} ${afterLastKey} ORDER BY ${key} LIMIT ${KEYS_PER_PAGE}`)).rows.map(
-      String,
-    );
-    if (page.length === 0) return deleted;
-    const keysToDelete = page.filter(
-      (literal) => db.prepare(`SELECT 1 FROM ${name} WHERE (${key}) = (${literal})`).get() === undefined,
-    );
-    if (mayWrite && keysToDelete.length > 0)
-      await client.transact(keysToDelete.map((literal) => `DELETE FROM ${name} WHERE (${key}) = (${literal})`));
-    deleted += keysToDelete.length;
-    afterLastKey = `WHERE (${key}) > (${page.at(-1)})`;
   }
 }

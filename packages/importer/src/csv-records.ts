@@ -2,6 +2,12 @@
  * A streaming CSV parser for imports, which splits bytes into records and fields. After a quoting mistake, it reports
  * only the record's first line as invalid and continues on the next line, so an unclosed quote does not swallow the
  * following records. Its memory use is bounded by the largest record.
+ *
+ * `CsvReader` appends each chunk to its buffer, and scans one record at a time. A scan has one of three results:
+ *
+ * - Fields, as for the line `a,"b ""c"""`. The record is consumed. Its quoted fields may span several lines.
+ * - A problem, as for the line `a,"b"c`. Only the first line is consumed.
+ * - "incomplete", as when the chunk ends after `a,"b`. The record is scanned again when the next chunk has arrived.
  */
 import { AppError } from "@patina/base";
 
@@ -59,11 +65,17 @@ type Scanned =
   | { readonly problem: string; readonly offset: number }
   | "incomplete";
 
+interface ScannedField extends CsvField {
+  /** The offset in the buffer just after the field. */
+  readonly end: number;
+}
+type SyntaxProblem = string;
+
 export class CsvReader {
   readonly #delimiter: number;
   readonly #isPadded: boolean;
-  #bytes = Buffer.alloc(0);
-  /** The offset in `#bytes` at which the next record begins. */
+  #buffer = Buffer.alloc(0);
+  /** The offset in `#buffer` at which the next record begins. */
   #recordStart = 0;
   /** The number of lines consumed so far. */
   #line = 0;
@@ -76,12 +88,12 @@ export class CsvReader {
 
   /** Returns the records that this chunk completes, and keeps the remaining bytes for the next call. */
   read(chunk: Uint8Array, isLast: boolean, recordsMax = Infinity): CsvRecord[] {
-    this.#bytes = Buffer.concat([this.#bytes.subarray(this.#recordStart), chunk]);
+    this.#buffer = Buffer.concat([this.#buffer.subarray(this.#recordStart), chunk]);
     this.#recordStart = 0;
     this.#isLastChunk = isLast;
     const records: CsvRecord[] = [];
-    while (this.#recordStart < this.#bytes.length && records.length < recordsMax) {
-      const record = this.#next();
+    while (this.#recordStart < this.#buffer.length && records.length < recordsMax) {
+      const record = this.#nextRecord();
       if (record === undefined) break;
       if (record.bytes.length > 0) records.push(record);
     }
@@ -89,54 +101,53 @@ export class CsvReader {
   }
 
   /** Returns the next record, or undefined if more bytes are needed. */
-  #next(): CsvRecord | undefined {
-    const scanned = this.#scan();
+  #nextRecord(): CsvRecord | undefined {
+    const scanned = this.#scanRecord();
     if (scanned === "incomplete") return undefined;
-    if ("fields" in scanned) return this.#take(scanned.end, scanned.fields);
+    if ("fields" in scanned) return this.#consumeRecord(scanned.end, scanned.fields);
     // Only the first line is certain to belong to this record.
     const end = this.#lineEnd();
-    return end === undefined ? undefined : { ...this.#take(end, []), ...scanned };
+    return end === undefined ? undefined : { ...this.#consumeRecord(end, []), ...scanned };
   }
 
   /** Consumes the record that ends at `end`, together with its line ending. */
-  #take(end: number, fields: readonly CsvField[]): CsvRecord {
-    const bytes = this.#bytes.subarray(this.#recordStart, end);
-    const isCrLf = this.#bytes[end] === CARRIAGE_RETURN && this.#bytes[end + 1] === LINE_FEED;
+  #consumeRecord(end: number, fields: readonly CsvField[]): CsvRecord {
+    const bytes = this.#buffer.subarray(this.#recordStart, end);
+    const isCrLf = this.#buffer[end] === CARRIAGE_RETURN && this.#buffer[end + 1] === LINE_FEED;
     this.#recordStart = end + (isCrLf ? 2 : 1);
-    const lineBreaksPerField = fields.map(({ text, isQuoted }) =>
-      isQuoted ? (text.match(/\r\n|\r|\n/g)?.length ?? 0) : 0,
-    );
-    this.#line += lineBreaksPerField.reduce((sum, ends) => sum + ends, 1);
+    this.#line++;
+    for (const { text, isQuoted } of fields) if (isQuoted) this.#line += countLineBreaks(text);
     return { line: this.#line, bytes, fields };
   }
 
   /**
    * Scans the next record without consuming it. Each round of the loop reads one field, and steps over its delimiter.
    */
-  #scan(): Scanned {
+  #scanRecord(): Scanned {
     const delimiter = this.#delimiter;
     const fields: CsvField[] = [];
     for (let at = this.#recordStart; ; at++) {
       at = this.#afterPadding(at);
       const offset = at - this.#recordStart;
-      const field = this.#bytes[at] === QUOTE ? this.#scanQuoted(at) : this.#scanUnquoted(at, delimiter);
+      const field = this.#buffer[at] === QUOTE ? this.#scanQuoted(at) : this.#scanUnquoted(at, delimiter);
       if (typeof field === "string") return { problem: field, offset };
       if (field === undefined || field.end - this.#recordStart > RECORD_BYTES_MAX)
         return this.#incompleteOrTooLong(offset);
       fields.push(field);
       at = this.#afterPadding(field.end);
-      const next = this.#bytes[at];
+      const next = this.#buffer[at];
       if (next === delimiter) continue;
       if (this.#needsMoreBytesAt(at)) return "incomplete";
-      if (next === undefined || next === LINE_FEED || next === CARRIAGE_RETURN) return { fields, end: at };
+      if (endsLine(next)) return { fields, end: at };
       return { problem: "text follows a closing quote: a quote inside a quoted field must be doubled", offset };
     }
   }
 
   /** Scans a quoted field. Returns undefined if more bytes are needed, or a string that describes a syntax error. */
-  #scanQuoted(start: number): (CsvField & { readonly end: number }) | string | undefined {
-    const bytes = this.#bytes;
+  #scanQuoted(start: number): ScannedField | SyntaxProblem | undefined {
+    const bytes = this.#buffer;
     let close = bytes.indexOf(QUOTE, start + 1);
+    // A doubled quote stands for one quote in the text, and does not close the field.
     while (close !== -1 && bytes[close + 1] === QUOTE) close = bytes.indexOf(QUOTE, close + 2);
     if (close === -1) return this.#isLastChunk ? "a quote is not closed" : undefined;
     const text = bytes.toString("utf8", start + 1, close).replaceAll('""', '"');
@@ -144,13 +155,13 @@ export class CsvReader {
   }
 
   /** Scans an unquoted field, with the same results as `#scanQuoted`. */
-  #scanUnquoted(start: number, delimiter: number): (CsvField & { readonly end: number }) | string | undefined {
-    const bytes = this.#bytes;
+  #scanUnquoted(start: number, delimiter: number): ScannedField | SyntaxProblem | undefined {
+    const bytes = this.#buffer;
     for (let end = start; end <= bytes.length; end++) {
       const byte = bytes[end];
       if (byte === QUOTE) return "a field with a quote inside must be quoted, and the quote doubled";
       if (byte === undefined && !this.#isLastChunk) return undefined;
-      if (byte === undefined || byte === delimiter || byte === LINE_FEED || byte === CARRIAGE_RETURN) {
+      if (byte === delimiter || endsLine(byte)) {
         const text = bytes.toString("utf8", start, end);
         return {
           text: this.#isPadded ? text.trimEnd() : text,
@@ -165,14 +176,15 @@ export class CsvReader {
 
   #afterPadding(start: number): number {
     let at = start;
-    while (this.#isPadded && this.#bytes[at] === SPACE) at++;
+    while (this.#isPadded && this.#buffer[at] === SPACE) at++;
     return at;
   }
 
   /** Asks for more bytes, unless the record has already exceeded the size limit. */
   #incompleteOrTooLong(offset: number): Scanned {
-    if (this.#bytes.length - this.#recordStart <= RECORD_BYTES_MAX) return "incomplete";
-    const isOneLine = (this.#lineEnd() ?? Infinity) - this.#recordStart > RECORD_BYTES_MAX;
+    if (this.#buffer.length - this.#recordStart <= RECORD_BYTES_MAX) return "incomplete";
+    const lineEnd = this.#lineEnd();
+    const isOneLine = lineEnd === undefined || lineEnd - this.#recordStart > RECORD_BYTES_MAX;
     return {
       problem: `it has more than ${RECORD_BYTES_MAX} bytes${isOneLine ? "" : ": is a quote not closed?"}`,
       offset,
@@ -181,13 +193,14 @@ export class CsvReader {
 
   /** Whether the buffer ends here, so that the next chunk could still complete a CRLF or a doubled quote. */
   #needsMoreBytesAt(end: number): boolean {
-    const isAtEnd = end >= this.#bytes.length - (this.#bytes[end] === CARRIAGE_RETURN ? 1 : 0);
-    return isAtEnd && !this.#isLastChunk;
+    if (this.#isLastChunk) return false;
+    const decidingByteAt = this.#buffer[end] === CARRIAGE_RETURN ? end + 1 : end;
+    return decidingByteAt >= this.#buffer.length;
   }
 
   /** Returns the end of the current line, or undefined if more bytes are needed. */
   #lineEnd(): number | undefined {
-    const rest = this.#bytes.subarray(this.#recordStart);
+    const rest = this.#buffer.subarray(this.#recordStart);
     const ends = [rest.indexOf(LINE_FEED), rest.indexOf(CARRIAGE_RETURN)].filter((end) => end !== -1);
     const end = this.#recordStart + Math.min(rest.length, ...ends);
     if (!this.#needsMoreBytesAt(end)) return end;
@@ -198,4 +211,13 @@ export class CsvReader {
       details: { line },
     });
   }
+}
+
+/** `byte` is undefined at the end of the input. */
+function endsLine(byte: number | undefined): boolean {
+  return byte === undefined || byte === LINE_FEED || byte === CARRIAGE_RETURN;
+}
+
+function countLineBreaks(text: string): number {
+  return text.match(/\r\n|\r|\n/g)?.length ?? 0;
 }

@@ -5,18 +5,19 @@
  */
 import { AppError, quoted } from "@patina/base";
 import type { TextStream } from "@patina/system";
-import { type ColumnNames, type ImportColumn, namedTwice, plainName } from "./column-names.js";
+import type { ColumnNames, ImportColumn } from "./column-names.js";
+import { columnsFor, matchHeader, notUtf8, REPLACEMENT_CHARACTER } from "./csv-header.js";
 import type { CsvField, CsvRecord } from "./csv-records.js";
 import { assertReadable, atOffset, csvTable, isBlank } from "./csv-table.js";
 import { type CsvStyle, csvValue } from "./csv-value.js";
-import { converted, ENCODING_HINT, type ReadOptions, type SourceLine } from "./source.js";
+import { converted, type ReadOptions, type SourceLine } from "./source.js";
 import { Totals } from "./totals.js";
 
 /** What the header says about the records below it. */
 interface Layout {
   readonly header: CsvRecord;
   /** For each field, the columns that it fills. */
-  readonly targets: readonly (readonly ImportColumn[])[];
+  readonly columnsByField: readonly (readonly ImportColumn[])[];
   readonly style: CsvStyle & ReadOptions;
   /** The name of the primary key's column, or undefined if the key has several columns. */
   readonly key: string | undefined;
@@ -32,7 +33,7 @@ export async function* csvRows(
   const key = names.table.key.length === 1 ? names.table.key[0] : undefined;
   const layout = {
     header,
-    targets: targetsOf(header, names, options),
+    columnsByField: matchHeader(header, names, options),
     style: { ...options, delimiter },
     key,
     totals: new Totals(),
@@ -59,64 +60,27 @@ export async function* csvRows(
 }
 
 /** Whether a record has a `""` that may mean NULL. An exporter that quotes every field writes both in the same way. */
-function hasAmbiguousEmptyField({ fields }: CsvRecord, { targets }: Layout): boolean {
+function hasAmbiguousEmptyField({ fields }: CsvRecord, { columnsByField }: Layout): boolean {
   const acceptsNullAndEmptyText = ({ kind, isNullable }: ImportColumn): boolean => kind === "text" && isNullable;
   return (
     fields.every(({ isQuoted }) => isQuoted) &&
-    fields.some(({ text }, i) => text === "" && targets[i]?.some(acceptsNullAndEmptyText) === true)
-  );
-}
-
-/**
- * Returns the columns that a field fills: those that `--map` assigns to it, and the column of the same name, unless
- * `--map` fills that one.
- */
-function columnsFor(name: string, names: ColumnNames): ImportColumn[] {
-  const mapped = [...names.mapped].flatMap(([column, field]) => (plainName(field) === plainName(name) ? [column] : []));
-  const columnOfSameName = names.find(name);
-  return columnOfSameName === undefined || names.mapped.has(columnOfSameName) ? mapped : [columnOfSameName, ...mapped];
-}
-
-/**
- * Returns the columns for each field of the header. Throws if a name is unknown or repeated, or a needed one is
- * missing.
- */
-function targetsOf(header: CsvRecord, names: ColumnNames, { ignoreUnknown }: ReadOptions): ImportColumn[][] {
-  const filledColumns = new Set<ImportColumn>();
-  const targets = header.fields.map(({ text, offset }) => {
-    const columns = columnsFor(text, names);
-    // A field may fill no column if it has no name, or if `--map` fills its column from another field.
-    const isUnknown = columns.length === 0 && text.trim() !== "" && names.find(text) === undefined;
-    if (isUnknown && text.includes(REPLACEMENT)) throw atOffset(header, offset, notUtf8("the header"));
-    if (isUnknown && ignoreUnknown !== true) throw atOffset(header, offset, names.unknown(text, "bad-request"));
-    if (columns.some((column) => filledColumns.has(column))) throw atOffset(header, offset, namedTwice(text));
-    for (const column of columns) filledColumns.add(column);
-    return columns;
-  });
-  const missingColumn = names.columns.find(
-    (column) => (column.isKey || names.mapped.has(column)) && !filledColumns.has(column),
-  );
-  if (missingColumn === undefined) return targets;
-  const hint = `Add it to the header, or name the field that holds it: --map ${missingColumn.name}=FIELD.`;
-  throw atOffset(
-    header,
-    0,
-    new AppError("bad-request", `the header has no ${names.mapped.get(missingColumn) ?? missingColumn.name}`, { hint }),
+    fields.some(({ text }, i) => text === "" && columnsByField[i]?.some(acceptsNullAndEmptyText) === true)
   );
 }
 
 function rowOf(record: CsvRecord, layout: Layout): Uint8Array {
-  const { header, targets, style } = layout;
+  const { header, columnsByField, style } = layout;
   assertReadable(record, header);
   const values: [string, unknown][] = [];
   record.fields.forEach((field, i) => {
     try {
-      if (header.fields[i]?.text.trim() === "" && !isBlank(field) && style.ignoreUnknown !== true) {
+      const isValueWithoutName = header.fields[i]?.text.trim() === "" && !isBlank(field);
+      if (isValueWithoutName && style.ignoreUnknown !== true) {
         throw new AppError("bad-request", `${quoted(field.text)} is in a column without a name`, {
           hint: "Name the column in the header, or leave it out with --ignore-unknown.",
         });
       }
-      for (const column of targets[i] ?? []) values.push([column.name, valueOf(column, field, layout)]);
+      for (const column of columnsByField[i] ?? []) values.push([column.name, valueOf(column, field, layout)]);
     } catch (thrown) {
       throw atOffset(record, field.offset, thrown);
     }
@@ -129,11 +93,9 @@ function rowOf(record: CsvRecord, layout: Layout): Uint8Array {
   return Buffer.from(JSON.stringify(Object.fromEntries(values)));
 }
 
-/** Decoding replaces invalid bytes by this character. Importing it would lose data unnoticed. */
-const REPLACEMENT = "\uFFFD";
-
 function valueOf(column: ImportColumn, field: CsvField, { key, style }: Layout): unknown {
-  if (field.text.includes(REPLACEMENT)) throw notUtf8(column.name);
+  // Decoding has put this character in place of invalid bytes.
+  if (field.text.includes(REPLACEMENT_CHARACTER)) throw notUtf8(column.name);
   if (column.name === key && field.text === "" && !field.isQuoted) {
     throw new AppError("bad-request", `the key ${key} is empty`, {
       hint: "Fill it in: all rows without a key would replace each other.",
@@ -141,11 +103,4 @@ function valueOf(column: ImportColumn, field: CsvField, { key, style }: Layout):
     });
   }
   return csvValue(column, field, style);
-}
-
-function notUtf8(field: string): AppError {
-  return new AppError("bad-request", `${field}: the text is not UTF-8, or lost characters before it came here`, {
-    hint: ENCODING_HINT,
-    details: { field },
-  });
 }

@@ -32,22 +32,7 @@ const HEADER_WITHIN = 50;
  * that the caller can report its unknown names.
  */
 export function csvTable({ start, chunks }: TextStream, isExpected: (name: string) => boolean): CsvTable {
-  // If the file begins with a line such as `sep=;`, only that separator is tried, and the line itself is skipped.
-  const declaredDelimiter = /^"?sep=([\t!#-~])"?[\r\n]/i.exec(start.toString("latin1", 0, 16))?.[1];
-  const candidates = (declaredDelimiter === undefined ? DELIMITERS : [declaredDelimiter]).flatMap((delimiter) => {
-    const records = new CsvReader({ delimiter, isPadded: true })
-      .read(start, true, HEADER_WITHIN)
-      .slice(declaredDelimiter === undefined ? 0 : 1)
-      .filter((it) => !isEmpty(it));
-    return records.map((header, i) => {
-      const names = new Set(header.fields.map(({ text }) => text).filter(isExpected));
-      return { delimiter, header, above: records.slice(0, i), score: names.size };
-    });
-  });
-  // Ties go to the earlier line, and then to the separator that gives more fields.
-  const [best] = candidates.sort(
-    (a, b) => b.score - a.score || a.header.line - b.header.line || b.header.fields.length - a.header.fields.length,
-  );
+  const [best] = headerCandidates(start, isExpected).sort(bestFirst);
   if (best === undefined)
     throw new AppError("bad-request", "no line names the columns", { hint: "Export the table with its header." });
   const { delimiter, header, above } = best;
@@ -60,6 +45,37 @@ export function csvTable({ start, chunks }: TextStream, isExpected: (name: strin
     titleLines: above.map(({ line }) => line),
     rows: rowsBelow(header, csvRecords(chunks, dialect)),
   };
+}
+
+interface HeaderCandidate {
+  readonly delimiter: string;
+  readonly header: CsvRecord;
+  readonly above: readonly CsvRecord[];
+  readonly expectedNameCount: number;
+}
+
+/** Returns each of the file's first records, as read with each possible separator. */
+function headerCandidates(start: TextStream["start"], isExpected: (name: string) => boolean): HeaderCandidate[] {
+  // If the file begins with a line such as `sep=;`, only that separator is tried, and the line itself is skipped.
+  const declaredDelimiter = /^"?sep=([\t!#-~])"?[\r\n]/i.exec(start.toString("latin1", 0, 16))?.[1];
+  const delimiters = declaredDelimiter === undefined ? DELIMITERS : [declaredDelimiter];
+  const linesToSkip = declaredDelimiter === undefined ? 0 : 1;
+  return delimiters.flatMap((delimiter) => {
+    const isLastChunk = true;
+    const firstRecords = new CsvReader({ delimiter, isPadded: true }).read(start, isLastChunk, HEADER_WITHIN);
+    const records = firstRecords.slice(linesToSkip).filter((it) => !isEmpty(it));
+    return records.map((header, i) => {
+      const expectedNames = new Set(header.fields.map(({ text }) => text).filter(isExpected));
+      return { delimiter, header, above: records.slice(0, i), expectedNameCount: expectedNames.size };
+    });
+  });
+}
+
+/** Ties go to the earlier line, and then to the separator that gives more fields. */
+function bestFirst(a: HeaderCandidate, b: HeaderCandidate): number {
+  if (a.expectedNameCount !== b.expectedNameCount) return b.expectedNameCount - a.expectedNameCount;
+  if (a.header.line !== b.header.line) return a.header.line - b.header.line;
+  return b.header.fields.length - a.header.fields.length;
 }
 
 /** Throws unless the record has a field for each name in the header. */

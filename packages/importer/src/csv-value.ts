@@ -19,7 +19,7 @@ export type CsvStyle = NumberStyle & Pick<ReadFlags, "null">;
 /** Common placeholders for a missing value. In a numeric column, they cause an error that suggests `--null`. */
 const MISSING = /^(null|none|nan|#?n\/?a|\\N|-)$/i;
 
-/** Returns a JSON value, or undefined to leave the column out. Throws `bad-request` if the field does not fit the column. */
+/** Returns a JSON value, or undefined to leave the column out. Throws `bad-request` if the field does not fit. */
 export function csvValue(column: ImportColumn, { text, isQuoted }: Omit<CsvField, "offset">, style: CsvStyle): unknown {
   const { kind, isNullable } = column;
   const nullOrDefault = isNullable ? null : undefined;

@@ -3,6 +3,13 @@
  * accepts an array of objects, a sequence of objects, or an array inside a wrapper object, such as the `items` of
  * `kubectl get -o json`. It only tracks brackets and quotes, and leaves the parsing to the caller. Each object keeps
  * its original text, so that numbers stay exact and rejected rows can be saved as they were.
+ *
+ * The scanner is always between objects, in an object, or in a string. It reads `{"items": [{"id": 1}], "n": 1}` so:
+ *
+ * 1. `{` begins an object, which is assumed to be a row.
+ * 2. `"items": [` shows that the object is a wrapper. The scanner is now between objects again, in the array of rows.
+ * 3. `{"id": 1}` is a row, and is complete when its brackets balance.
+ * 4. `]` closes the array. The rest of the wrapper is scanned like a new object, and then discarded.
  */
 import { AppError, type TextPosition } from "@patina/base";
 import { JSON_HINT } from "@patina/system";
@@ -46,36 +53,36 @@ class ObjectSplitter {
   #line = 1;
   #column = 0;
   /** The offset in `#text` at which the current object starts. */
-  #start = 0;
+  #objectStart = 0;
   /** The line and the column at which the current object starts. */
-  #place: TextPosition = { line: 1, column: 1 };
+  #objectPosition: TextPosition = { line: 1, column: 1 };
   /** The number of open brackets in the current object, or 0 between objects. */
   #depth = 0;
   /** Whether the scanner is outside a string, inside one, or directly after a backslash in one. */
-  #state: "outside" | "string" | "escape" = "outside";
+  #stringState: "outside" | "string" | "escape" = "outside";
   /** Where the latest string began, counted from the object's start. */
   #stringAt = 0;
   /** The property names seen so far in the current top-level object. */
-  #names: string[] = [];
+  #propertyNames: string[] = [];
   /** Whether the scanner is inside the array of rows. */
-  #isInList = false;
+  #isInRowList = false;
   /** Set if the top-level object is not a row, but a wrapper around the array of rows. */
-  #isWrapped = false;
+  #isInWrapper = false;
 
   constructor(isRowList: IsRowList) {
     this.#isRowList = isRowList;
   }
 
   read(chunk: Uint8Array): void {
-    const unfinishedObject = this.#depth === 0 ? "" : this.#text.slice(this.#start);
+    const unfinishedObject = this.#depth === 0 ? "" : this.#text.slice(this.#objectStart);
     if (unfinishedObject.length > LINE_BYTES_MAX)
-      throw broken(this.#place, `the object has more than ${LINE_BYTES_MAX} bytes`, PICK_HINT);
+      throw broken(this.#objectPosition, `the object has more than ${LINE_BYTES_MAX} bytes`, PICK_HINT);
     this.#text = unfinishedObject + Buffer.from(chunk).toString("latin1");
-    this.#start = 0;
+    this.#objectStart = 0;
     for (let at = unfinishedObject.length; at < this.#text.length; at++) {
       const character = this.#text.charAt(at);
       if (character < "\x80" || character >= "\xc0") this.#column++; // UTF-8 continuation bytes do not count.
-      if (this.#state !== "outside") this.#inString(character);
+      if (this.#stringState !== "outside") this.#inString(character);
       else if (character === "\n") {
         this.#line++;
         this.#column = 0;
@@ -86,8 +93,8 @@ class ObjectSplitter {
 
   end(): void {
     const hint = "Export the file again, or add the missing bracket.";
-    if (this.#depth > 0) throw broken(this.#place, "the file ends inside this object", hint);
-    if (this.#isInList) throw broken(this.#here, "the file ends inside its list", hint);
+    if (this.#depth > 0) throw broken(this.#objectPosition, "the file ends inside this object", hint);
+    if (this.#isInRowList) throw broken(this.#here, "the file ends inside its list", hint);
   }
 
   get #here(): TextPosition {
@@ -96,25 +103,22 @@ class ObjectSplitter {
 
   #inString(character: string): void {
     if (character === "\n") throw broken(this.#here, "a quote is not closed", JSON_HINT);
-    if (this.#state === "escape") this.#state = "string";
-    else if (character === "\\") this.#state = "escape";
-    else if (character === '"') this.#state = "outside";
+    if (this.#stringState === "escape") this.#stringState = "string";
+    else if (character === "\\") this.#stringState = "escape";
+    else if (character === '"') this.#stringState = "outside";
   }
 
   #inObject(character: string, at: number): void {
-    const isOutermost = this.#depth === 1 && !this.#isInList;
+    const isOutermost = this.#depth === 1 && !this.#isInRowList;
     if (character === '"') {
-      this.#state = "string";
-      this.#stringAt = at - this.#start;
+      this.#stringState = "string";
+      this.#stringAt = at - this.#objectStart;
     } else if (character === ":" && isOutermost) {
-      const quotedName = this.#bytes(this.#start + this.#stringAt, at)
-        .toString()
-        .trim();
-      this.#names.push(quotedName.slice(1, -1));
-    } else if (character === "[" && isOutermost && this.#isRowList(this.#names.at(-1) ?? "", this.#names)) {
+      this.#recordPropertyName(at);
+    } else if (character === "[" && isOutermost && this.#isLastPropertyRowList()) {
       // The object has turned out to be a wrapper, so its array is read as if it were at the top level.
-      this.#isInList = true;
-      this.#isWrapped = true;
+      this.#isInRowList = true;
+      this.#isInWrapper = true;
       this.#depth = 0;
     } else if (character === "{" || character === "[") {
       this.#depth++;
@@ -122,30 +126,44 @@ class ObjectSplitter {
       this.#depth--;
       if (this.#depth !== 0) return;
       // The object is complete. It is a row, unless this is the end of the wrapper.
-      if (isOutermost && this.#isWrapped) this.#isWrapped = false;
-      else this.objects.push({ bytes: this.#bytes(this.#start, at + 1), place: this.#place });
+      if (isOutermost && this.#isInWrapper) this.#isInWrapper = false;
+      else this.objects.push({ bytes: this.#bytes(this.#objectStart, at + 1), place: this.#objectPosition });
     }
+  }
+
+  #recordPropertyName(colonAt: number): void {
+    const quotedName = this.#bytes(this.#objectStart + this.#stringAt, colonAt).toString();
+    this.#propertyNames.push(quotedName.trim().slice(1, -1));
+  }
+
+  #isLastPropertyRowList(): boolean {
+    return this.#isRowList(this.#propertyNames.at(-1) ?? "", this.#propertyNames);
   }
 
   #betweenObjects(character: string, at: number): void {
     // U+001A is the Ctrl-Z with which old Windows programs end a file.
     if (" \t\r,\u001a".includes(character)) return;
-    // This bracket opens or closes the array of rows.
-    if (character === (this.#isInList ? "]" : "[")) {
-      this.#isInList = !this.#isInList;
-      // After a wrapper's array, the rest of the wrapper is scanned like a new object, and then discarded.
-      if (!this.#isWrapped) return;
-    } else if (character !== "{") {
+    if (character === "{") {
+      this.#beginObject(at);
+    } else if (character === "[" && !this.#isInRowList) {
+      this.#isInRowList = true;
+    } else if (character === "]" && this.#isInRowList) {
+      this.#isInRowList = false;
+      if (this.#isInWrapper) this.#beginObject(at); // Scan the rest of the wrapper.
+    } else {
       throw broken(
         this.#here,
         "a JSON object must begin here",
         `Each row is an object, and JSON has no comments. ${PICK_HINT}`,
       );
     }
-    this.#start = at;
-    this.#place = this.#here;
+  }
+
+  #beginObject(at: number): void {
+    this.#objectStart = at;
+    this.#objectPosition = this.#here;
     this.#depth = 1;
-    this.#names = [];
+    this.#propertyNames = [];
   }
 
   #bytes(start: number, end: number): Buffer {

@@ -5,7 +5,8 @@
  */
 import { defaultApiLimits, type LoadResult, type PatinaClient, type RejectedLine } from "@patina/api";
 import { AppError, asAppError, type ErrorCode } from "@patina/base";
-import { atPlace, type SourceLine, type SourcePlace } from "./source.js";
+import { describeRejection, positionInFile } from "./rejected-rows.js";
+import { atPlace, type SourceLine } from "./source.js";
 
 /**
  * The size of one request. A batch takes well under a second, which bounds the wait when the user stops the import. It
@@ -77,7 +78,7 @@ class TableLoad {
   readonly #options: LoadOptions;
   #client: PatinaClient;
   #batch: SourceLine[] = [];
-  #bytes = 0;
+  #batchBytes = 0;
   #state: LoadState;
 
   constructor(options: LoadOptions, client: PatinaClient) {
@@ -90,57 +91,59 @@ class TableLoad {
     return this.#state;
   }
 
+  get #stopsAtInvalidRow(): boolean {
+    return this.#options.onRejected === undefined;
+  }
+
   /** Adds a row to the batch, and sends the batch once it is full. */
   async take(line: SourceLine): Promise<void> {
     if (this.#options.isStopped()) return;
-    if (line.problem !== undefined && this.#options.onRejected === undefined) throw line.problem;
+    if (line.problem !== undefined && this.#stopsAtInvalidRow) throw line.problem;
     this.#batch.push(line);
-    this.#bytes += Math.max(line.bytes.length, line.source.length) + 1;
-    if (this.#batch.length >= BATCH_ROWS || this.#bytes >= BATCH_BYTES) await this.send();
+    this.#batchBytes += Math.max(line.bytes.length, line.source.length) + 1;
+    if (this.#batch.length >= BATCH_ROWS || this.#batchBytes >= BATCH_BYTES) await this.send();
   }
 
   async send(): Promise<void> {
     const batch = this.#batch;
     this.#batch = [];
-    this.#bytes = 0;
+    this.#batchBytes = 0;
     if (batch.length === 0) return;
     const lineFeed = Buffer.from("\n");
     // An unreadable row is sent as an empty line, so line n of the request is always row n of the batch.
     const text = Buffer.concat(batch.flatMap(({ bytes }) => [bytes, lineFeed]));
     let result: LoadResult;
     try {
-      result = await this.#load(text);
+      result = await this.#sendWithRetries(text);
     } catch (thrown) {
       const error = asAppError(thrown);
       // When invalid rows are being skipped, the error does not say which rows those were. No progress is recorded
       // then, so that a resumed import repeats the whole batch.
-      if (this.#options.onRejected === undefined) this.#advance(batch, doneBefore(error));
+      if (this.#stopsAtInvalidRow) this.#recordProgress(batch, committedBefore(error));
       // Translate the agent's line number within the request to a position in the file.
       const { line } = error.details;
       const row = batch[Number(line) - 1];
-      throw row === undefined ? error : atPlace(placeIn(row, error.details["field"]), error);
+      throw row === undefined ? error : atPlace(positionInFile(row, error.details["field"]), error);
     }
-    const rejected = this.#reject(batch, result.rejected ?? []);
-    this.#advance(batch, result, rejected);
+    const rejected = this.#reportRejectedRows(batch, result.rejected ?? []);
+    this.#recordProgress(batch, result, rejected);
   }
 
   /** Reports the rows that the agent refused, and those that could not be read here. Returns their number. */
-  #reject(batch: readonly SourceLine[], refused: readonly RejectedLine[]): number {
+  #reportRejectedRows(batch: readonly SourceLine[], refused: readonly RejectedLine[]): number {
     const byLine = new Map(refused.map((it) => [it.line, it]));
     let count = 0;
     batch.forEach((row, i) => {
-      const { source, problem } = row;
-      const error = problem === undefined ? byLine.get(i + 1) : rejectedLine(problem);
-      if (error === undefined) return;
+      const rejection = describeRejection(row, byLine.get(i + 1));
+      if (rejection === undefined) return;
       count++;
-      // A problem that was found here already has its position in the file, whereas the agent's error still needs it.
-      this.#options.onRejected?.(problem === undefined ? { ...error, ...placeIn(row, error.field) } : error, source);
+      this.#options.onRejected?.(rejection, row.source);
     });
     return count;
   }
 
   /** Adds the committed part of a batch to the totals, and reports the progress. */
-  #advance(batch: readonly SourceLine[], done: Omit<LoadResult, "versions">, rejected = 0): void {
+  #recordProgress(batch: readonly SourceLine[], done: Omit<LoadResult, "versions">, rejected = 0): void {
     this.#state = {
       line: batch[done.committed_lines - 1]?.number ?? this.#state.line,
       countsObjects: batch[0]?.place !== undefined,
@@ -151,8 +154,8 @@ class TableLoad {
     this.#options.onProgress(this.#state);
   }
 
-  async #load(text: Uint8Array): Promise<LoadResult> {
-    const onError = this.#options.onRejected === undefined ? "stop" : "continue";
+  async #sendWithRetries(text: Uint8Array): Promise<LoadResult> {
+    const onError = this.#stopsAtInvalidRow ? "stop" : "continue";
     for (let retries = 0; ; retries++) {
       try {
         return await this.#client.load(this.#options.table, text, onError, this.#options.types);
@@ -167,28 +170,7 @@ class TableLoad {
 }
 
 /** Reads from an agent's error how much of the batch was committed before the failure. */
-function doneBefore({ details }: AppError): Omit<LoadResult, "versions"> {
+function committedBefore({ details }: AppError): Omit<LoadResult, "versions"> {
   const { committed_lines: lines = 0, rows_read: read = 0, rows_changed: changed = 0 } = details;
   return { committed_lines: Number(lines), rows_read: Number(read), rows_changed: Number(changed) };
-}
-
-function rejectedLine({ code, message, hint = "", details }: AppError): RejectedLine {
-  const { line, column, field } = details;
-  const detail = message.replace(/^line \d+: /, "");
-  return {
-    line: Number(line),
-    code,
-    detail,
-    hint,
-    ...(column === undefined ? {} : { column: Number(column) }),
-    ...(field === undefined ? {} : { field: String(field) }),
-  };
-}
-
-/** Returns a rejected row's position in the file. In NDJSON, it points to the field that the agent rejected. */
-function placeIn({ number: line, place, source }: SourceLine, field: unknown): SourcePlace {
-  const text = Buffer.from(source).toString();
-  const fieldAt = typeof field === "string" ? text.indexOf(`${JSON.stringify(field)}:`) : -1;
-  // Only the objects of a JSON document have a `place`.
-  return place ?? (fieldAt === -1 ? { line } : { line, column: fieldAt + 1 });
 }

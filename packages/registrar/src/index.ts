@@ -17,4 +17,5 @@ export { assertMayRead, compareCatalogs, type Compared, datacentersOf } from "./
 export { isNamedBy } from "./compare/differences.js";
 export { ConsulApi } from "./follow/consul-api.js";
 export { keepClusterRegistered, leaveCluster } from "./registering-cluster.js";
-export { keepRegistered, leave, type Worker } from "./registering.js";
+export { keepRegistered, leave } from "./registering.js";
+export type { Worker } from "./open-sources.js";

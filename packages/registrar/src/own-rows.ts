@@ -8,30 +8,15 @@ import { asAppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { FAILING_TAG, NO_WORKER, rowPrefix } from "@patina/endpoints";
 import { isRefusal } from "./refusal.js";
+import { type Change, planChanges, type Row, type StoredRows } from "./row-changes.js";
 import type { Say } from "./say.js";
 
-export type Row = Readonly<Record<"app" | "state" | "address" | "tags" | "meta", string>>;
-/** The rows by service id, which is the row's id without the prefix. */
-export type StoredRows = ReadonlyMap<string, Readonly<Record<string, unknown>>>;
-
-/** A schema from the first release lacks these columns. */
-const OPTIONAL_COLUMNS = ["tags", "meta"];
 /**
  * The values of `tags` that contain no tag from a user. Dropping them in a table without that column needs no warning.
  */
 const AUTOMATIC_TAGS = ["", JSON.stringify([FAILING_TAG])];
 /** Changes are written in batches of this size. A rejected batch is retried row by row. */
 const ROWS_PER_TRANSACTION = 100;
-const DELETE = "DELETE FROM machines WHERE id = ? AND worker = ?";
-
-interface Change {
-  readonly id: string;
-  /** The text to log once the change is written. */
-  readonly done: string;
-  /** A statement whose parameters are the row's id, the worker, and then `values`. */
-  readonly sql: string;
-  readonly values: readonly string[];
-}
 
 /** Throws to prevent a write. It runs after the rows are read, so it sees every row that the write could delete. */
 type Guard = (columns: readonly string[]) => Promise<void>;
@@ -85,24 +70,10 @@ export class OwnRows {
   async write(wanted: ReadonlyMap<string, Row>, say: Say, onNoneStale?: () => Promise<void>): Promise<string[]> {
     const { columns, rows } = await this.read();
     await this.#guard?.(columns);
-    // `ending` stops or deletes rows, and `moving` changes a started row's address or app. Both are written first.
-    const ending: Change[] = [];
-    const moving: Change[] = [];
-    const others: Change[] = [];
-    for (const [id, row] of wanted) {
-      const stored = rows.get(id);
-      const cells = Object.entries(row).filter(([name]) => columns.includes(name) || !OPTIONAL_COLUMNS.includes(name));
-      if (cells.every(([name, value]) => stored?.[name] === value)) continue;
-      const change = { id, done: `${row.app} is ${row.state} ${row.address}`, ...upsertOf(cells) };
-      if (stored?.["state"] !== "started") others.push(change);
-      else if (row.state !== "started") ending.push(change);
-      else if (stored["address"] === row.address && stored["app"] === row.app) others.push(change);
-      else moving.push(change);
-    }
-    for (const id of rows.keys()) if (!wanted.has(id)) ending.push({ id, done: "removed", sql: DELETE, values: [] });
-    const problems = await this.#inBatches([...ending, ...moving], ROWS_PER_TRANSACTION, say);
+    const { staleRowChanges, otherChanges } = planChanges(wanted, rows, columns);
+    const problems = await this.#writeInBatches(staleRowChanges, ROWS_PER_TRANSACTION, say);
     await onNoneStale?.();
-    problems.push(...(await this.#inBatches(others, ROWS_PER_TRANSACTION, say)));
+    problems.push(...(await this.#writeInBatches(otherChanges, ROWS_PER_TRANSACTION, say)));
     if (!columns.includes("tags") && [...wanted.values()].some(({ tags }) => !AUTOMATIC_TAGS.includes(tags)))
       problems.push("tags are left out, because machines has no such column: see ops/guide/use/register.md");
     return [...problems, ...(await this.#takenByWorkers())];
@@ -121,7 +92,7 @@ export class OwnRows {
   }
 
   /** Writes the changes, and returns a problem for each row that the agent rejects. */
-  async #inBatches(changes: readonly Change[], size: number, say: Say): Promise<string[]> {
+  async #writeInBatches(changes: readonly Change[], size: number, say: Say): Promise<string[]> {
     const problems: string[] = [];
     for (let at = 0; at < changes.length; at += size) {
       const batch = changes.slice(at, at + size);
@@ -130,22 +101,15 @@ export class OwnRows {
           batch.map(({ id, sql, values }) => [sql, [this.idOf(id), this.#worker, ...values]]),
         );
         // The results are in the order of the batch. A statement changes nothing if its row belongs to another worker.
-        for (const [nth, { id, done }] of batch.entries())
-          if (results[nth]?.rows_affected !== 0) say(`${this.idOf(id)}: ${done}`);
+        for (const [nth, { id, logText }] of batch.entries())
+          if (results[nth]?.rows_affected !== 0) say(`${this.idOf(id)}: ${logText}`);
       } catch (thrown) {
         if (!isRefusal(thrown)) throw thrown;
         const { code, message } = asAppError(thrown);
-        if (batch.length > 1) problems.push(...(await this.#inBatches(batch, 1, say)));
+        if (batch.length > 1) problems.push(...(await this.#writeInBatches(batch, 1, say)));
         else problems.push(...batch.map(({ id }) => `${this.idOf(id)} is refused: ${code}: ${message}`));
       }
     }
     return problems;
   }
-}
-
-function upsertOf(cells: readonly (readonly [string, string])[]): Pick<Change, "sql" | "values"> {
-  const names = cells.map(([name]) => name);
-  const sql = `INSERT INTO machines (id, worker, ${names.join()}) VALUES (?, ?${", ?".repeat(names.length)})
-    ON CONFLICT (id) DO UPDATE SET ${names.map((name) => `${name} = excluded.${name}`).join()} WHERE worker = excluded.worker`;
-  return { sql, values: cells.map(([, value]) => value) };
 }

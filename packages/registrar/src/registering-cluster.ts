@@ -11,8 +11,9 @@ import type { ApiServerOptions } from "./kubernetes/api-server.js";
 import { Cluster } from "./kubernetes/cluster.js";
 import { OriginError, refuseForeignRows } from "./kubernetes/origin.js";
 import { Lease } from "./lease.js";
+import type { Worker } from "./open-sources.js";
 import { OwnRows } from "./own-rows.js";
-import { leaveSource, type Worker } from "./registering.js";
+import { leaveSource } from "./registering.js";
 import { Registrar } from "./registrar.js";
 import type { WorkerLocation } from "./worker-address.js";
 

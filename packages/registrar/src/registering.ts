@@ -1,90 +1,54 @@
 /**
- * The entry points of `patina register` on a worker. `keepRegistered` opens the chosen sources of services (Docker,
- * files and Consul), and runs one `Registrar` for each, with shared health checks. `leave` implements `--leave`, which
- * removes everything that was registered.
+ * The entry points of `patina register`, which keeps a row in the `machines` table for each service on a worker (a host
+ * that runs apps). `keepRegistered` starts up in this order:
+ *
+ * 1. Wait for the worker's agent, and open the chosen sources of services: Docker, files and Consul.
+ * 2. Create the shared health checks, and one `Registrar` for each source. A registrar writes its source's rows, and
+ *    renews a lease that tells the agent that those rows are current.
+ * 3. Start tracking the worker's address, and with `--consul`, start serving Consul's API.
+ * 4. Run the registrars. Each source wakes its registrar when its services change.
+ *
+ * `leave` implements `--leave`, which removes everything that was registered.
  */
-import type { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
-import type { Self } from "@patina/consul-protocol";
 import { waitForAgent } from "./agent-wait.js";
 import { HealthChecks } from "./checks/health.js";
 import { TtlReports } from "./checks/ttl-reports.js";
-import { consulListener, ownAgent } from "./consul/catalog-relay.js";
-import { ConsulAgent } from "./consul/consul-agent.js";
 import { Registrations } from "./consul/registrations.js";
-import type { ContainerSettings } from "./containers/container.js";
-import { Docker } from "./containers/docker.js";
-import { ServiceFiles } from "./files/service-files.js";
-import type { ConsulApi } from "./follow/consul-api.js";
-import { FollowedConsul, type Names } from "./follow/followed-consul.js";
-import { chooseConsulSource } from "./follow/switching.js";
 import { Lease } from "./lease.js";
-import { type Source, type SourceName, SOURCES } from "./listing.js";
-import { OwnRows, type StoredRows } from "./own-rows.js";
+import { SOURCES } from "./listing.js";
+import { openSources, type Sources, withCurrentHost, type Worker } from "./open-sources.js";
+import { OwnRows } from "./own-rows.js";
 import { Registrar } from "./registrar.js";
+import type { StoredRows } from "./row-changes.js";
 import { forgetState } from "./state-file.js";
 import { WorkerAddress } from "./worker-address.js";
-import type { Say } from "./say.js";
-
-export interface Worker {
-  /** A client for the worker's own agent. */
-  readonly client: PatinaClient;
-  /** The worker's name and region, and its host at the time when the registrar started. */
-  readonly self: Self;
-  /** True if the operator passed `--address`, so that the host does not follow the agent's advertised address. */
-  readonly isHostFixed: boolean;
-  readonly stateDir: string;
-  readonly say: Say;
-}
-
-export interface Sources {
-  readonly docker: ({ readonly socket: string } & Omit<ContainerSettings, "host">) | undefined;
-  /** The directory of service files. This and the other sources are undefined if they are not in use. */
-  readonly servicesDir: string | undefined;
-  readonly consul: { readonly address: string; readonly catalog: string | undefined } | undefined;
-  /**
-   * This host's real Consul agent, which is to be mirrored. It cannot be combined with `consul`, because both write the
-   * same rows.
-   */
-  readonly fromConsul: ConsulApi | undefined;
-  /** If true, a check with the status `warning` stops its service. */
-  readonly isOnlyPassing: boolean;
-}
-
-interface WatchedSource extends Source {
-  watch?(onChanged: () => void, signal: AbortSignal): Promise<void>;
-}
-
-interface Opened {
-  readonly sources: ReadonlyMap<SourceName, WatchedSource>;
-  /** The server that imitates a local Consul agent, if the registrar runs with `--consul`. */
-  readonly agent: ConsulAgent | undefined;
-  /** The rows of each source at the start. */
-  readonly stored: ReadonlyMap<SourceName, StoredRows>;
-}
 
 /** Runs until `stop`. */
 export async function keepRegistered(worker: Worker, wanted: Sources, stop: AbortSignal): Promise<void> {
   const { client, stateDir, say } = worker;
   const { isOnlyPassing } = wanted;
   const address = new WorkerAddress(client, worker.self.host, worker.isHostFixed);
-  const self = withHostOf(address, worker.self);
+  const self = withCurrentHost(address, worker.self);
   const { node } = self;
   const place = { dir: stateDir, worker: node };
   const opened = await waitForAgent(async () => openSources({ ...worker, self }, wanted, address), say, stop);
   if (opened === undefined) return;
-  const { sources, agent, stored } = opened;
-  const statesIn = (rows: StoredRows): Map<string, string> =>
-    new Map([...rows].map(([id, { state }]) => [id, String(state)]));
-  const earlier = new Map([...stored].map(([name, rows]) => [name, statesIn(rows)]));
+  const { sources, consulServer, rowsAtStart } = opened;
+
+  const statesAtStart = new Map([...rowsAtStart].map(([name, rows]) => [name, statesByServiceId(rows)]));
   // Maintenance mode that was set through the Consul API stays in effect, even if this run has no Consul source.
   const keptMaintenance = sources.has("consul") ? undefined : new Registrations(place).listing().maintenance;
-  const health = new HealthChecks({ worker: address, earlier, keptMaintenance, reports: new TtlReports(place, say) });
+  const reports = new TtlReports(place, say);
+  const health = new HealthChecks({ worker: address, earlier: statesAtStart, keptMaintenance, reports });
   const registrars = [...sources].map(([name, source]) => {
-    const parts = { rows: new OwnRows(client, node, name), lease: new Lease(client, name), health };
-    const options = { name, source, earlier: stored.get(name) ?? new Map(), worker: address, isOnlyPassing, say };
-    return { name, source, registrar: new Registrar({ ...options, ...parts }) };
+    const rows = new OwnRows(client, node, name);
+    const lease = new Lease(client, name);
+    const earlier = rowsAtStart.get(name) ?? new Map();
+    const options = { name, source, earlier, worker: address, isOnlyPassing, say, rows, lease, health };
+    return { name, source, registrar: new Registrar(options) };
   });
+
   try {
     const wakeAll = (): void => registrars.forEach(({ registrar }) => registrar.wake());
     address.onChanged(() => {
@@ -102,7 +66,7 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
     // Consul API requests wait for their rows to be written, but not for Docker, which may be slow to list its
     // containers.
     const awaitedRegistrars = registrars.filter(({ name }) => name !== "docker");
-    const server = await agent?.serve(health, wakeAll, async () => {
+    const server = await consulServer?.serve(health, wakeAll, async () => {
       await Promise.all(awaitedRegistrars.map(async ({ registrar }) => registrar.untilListed()));
     });
     say(`registering for ${node} in ${self.datacenter}, at ${address.host}. The rows stay when this command ends.`);
@@ -117,41 +81,8 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
   }
 }
 
-/**
- * Creates the sources and reads their rows. It starts no background work, so it can be retried while the agent is down.
- */
-async function openSources(
-  { client, self, stateDir, say }: Worker,
-  { docker, servicesDir, consul, fromConsul }: Sources,
-  address: WorkerAddress,
-): Promise<Opened> {
-  const place = { dir: stateDir, worker: self.node };
-  const sources = new Map<SourceName, WatchedSource>();
-  if (docker !== undefined) sources.set("docker", new Docker(docker.socket, withHostOf(address, docker)));
-  if (servicesDir !== undefined) sources.set("file", new ServiceFiles(servicesDir, place, consul !== undefined));
-  if ((consul ?? fromConsul) !== undefined) await chooseConsulSource(client, place, fromConsul !== undefined);
-  const catalog = consul?.catalog === undefined ? ownAgent(client) : consulListener(consul.catalog);
-  const agent = consul && new ConsulAgent({ address: consul.address, catalog, place, self, say });
-  if (agent !== undefined) sources.set("consul", agent);
-  const readConsulRowNames = async (): Promise<Names> => {
-    const { rows } = await new OwnRows(client, self.node, "consul").read();
-    return new Map([...rows].map(([id, { app }]) => [id, String(app)]));
-  };
-  if (fromConsul !== undefined)
-    sources.set("consul", new FollowedConsul(fromConsul, readConsulRowNames, { name: self.node, place: address }));
-  const stored = new Map<SourceName, StoredRows>();
-  for (const name of sources.keys()) stored.set(name, (await new OwnRows(client, self.node, name).read()).rows);
-  return { sources, agent, stored };
-}
-
-/** Copies an object, and adds a `host` getter that always returns the worker's current host. */
-function withHostOf<T extends object>(address: WorkerAddress, others: T): T & { readonly host: string } {
-  return {
-    ...others,
-    get host() {
-      return address.host;
-    },
-  };
+function statesByServiceId(rows: StoredRows): Map<string, string> {
+  return new Map([...rows].map(([id, { state }]) => [id, String(state)]));
 }
 
 /** Removes the worker's registered rows, their leases, and all that the registrar remembers. */

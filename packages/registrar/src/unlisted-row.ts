@@ -5,7 +5,32 @@
  */
 import { readService } from "@patina/consul-protocol";
 import { hasFailingTag } from "@patina/endpoints";
-import type { DiscoveredService } from "./listing.js";
+import type { DiscoveredService, Listing } from "./listing.js";
+import type { StoredRows } from "./row-changes.js";
+
+/** Tracks the rows from before the registrar's start that their source has not listed since. */
+export class UnlistedRows {
+  readonly #rowsAtStart: StoredRows;
+  readonly #workerHostAtStart: string;
+  readonly #unlistedIds: Set<string>;
+
+  constructor(rowsAtStart: StoredRows, workerHostAtStart: string) {
+    this.#rowsAtStart = rowsAtStart;
+    this.#workerHostAtStart = workerHostAtStart;
+    this.#unlistedIds = new Set(rowsAtStart.keys());
+  }
+
+  /** Adds a service for each such row, for as long as the source says that it `mayHave` the service. */
+  addTo(listing: Listing): Listing {
+    for (const { id } of listing.services) this.#unlistedIds.delete(id);
+    for (const id of this.#unlistedIds) if (listing.mayHave?.(id) !== true) this.#unlistedIds.delete(id);
+    const reconstructed = [...this.#unlistedIds].flatMap((id) => {
+      const row = this.#rowsAtStart.get(id) ?? {};
+      return serviceOfRow(id, row, this.#workerHostAtStart) ?? [];
+    });
+    return { ...listing, services: [...listing.services, ...reconstructed] };
+  }
+}
 
 /** Returns undefined if the row is invalid, so that the registrar cannot have written it. */
 export function serviceOfRow(

@@ -8,33 +8,21 @@
  */
 import { EventEmitter, once } from "node:events";
 import { isDeepStrictEqual } from "node:util";
-import type { Check } from "@patina/consul-protocol";
 import { type DiscoveredService, type Listing, nameOf, type SourceName, WHOLE_WORKER } from "../listing.js";
 import type { WorkerLocation } from "../worker-address.js";
-import { type InitialState, RunningCheck, type CheckTarget } from "./running-check.js";
+import { type CheckHistory, initialState } from "./initial-state.js";
+import { type InitialState, RunningCheck } from "./running-check.js";
 import type { Result } from "./tally.js";
 import type { TtlReports } from "./ttl-reports.js";
+import { checkKey, isKeyOfSource, type WantedCheck, wantedChecks } from "./wanted-checks.js";
 
 /** At startup, the registrar waits up to this long for each check's first result before it writes any rows. */
 const FIRST_RESULTS_WITHIN_MS = 4000;
-/**
- * At startup, a check that tolerates several failures gets up to this many quick retries, so that one failed probe does
- * not stop a healthy service.
- */
-const FIRST_RETRIES_MAX = 2;
-
-interface WantedCheck extends CheckTarget {
-  readonly serviceId: string;
-  /**
-   * Whether the check is defined outside any service. It can then apply to a service of another source, or to the whole
-   * worker.
-   */
-  readonly isSeparate: boolean;
-}
 
 export interface WatchedCheck {
   readonly source: SourceName;
   readonly serviceId: string;
+  /** Whether the check is defined outside any service. It can then apply to any source, or to the whole worker. */
   readonly isSeparate: boolean;
   /** Whether the check already existed when the registrar started. */
   readonly existedAtStart: boolean;
@@ -58,12 +46,76 @@ export class HealthChecks {
   readonly #options: HealthOptions;
   readonly #events = new EventEmitter();
   readonly #listings = new Map<SourceName, Listing>();
-  /** The running checks of all sources, by `keyOf`. */
+  /** The running checks of all sources, by `checkKey`. */
   readonly #watched = new Map<string, WatchedCheck>();
   #isStopped = false;
 
   constructor(options: HealthOptions) {
     this.#options = options;
+  }
+
+  /** Starts, restarts and stops checks to match a source's current list of services. */
+  follow(source: SourceName, listing: Listing): void {
+    if (this.#isStopped) return;
+    const previousListing = this.#listings.get(source);
+    const isFirstListing = previousListing === undefined;
+    this.#listings.set(source, listing);
+    const wanted = wantedChecks(source, listing);
+    const isMaintenanceChanged = isFirstListing || !isDeepStrictEqual(previousListing.maintenance, listing.maintenance);
+    const stoppedCount = this.#stopUnwanted(source, wanted);
+    const startedCount = this.#startNewAndEdited(source, wanted, isFirstListing);
+    if (isMaintenanceChanged || stoppedCount + startedCount > 0) this.#events.emit("changed");
+  }
+
+  #stopUnwanted(source: SourceName, wanted: ReadonlyMap<string, WantedCheck>): number {
+    let stoppedCount = 0;
+    for (const [key, watched] of this.#watched) {
+      if (watched.source !== source || wanted.has(key)) continue;
+      watched.running.stop();
+      this.#watched.delete(key);
+      stoppedCount++;
+    }
+    this.#options.reports.forget((key) => isKeyOfSource(key, source) && !wanted.has(key));
+    return stoppedCount;
+  }
+
+  #startNewAndEdited(source: SourceName, wanted: ReadonlyMap<string, WantedCheck>, isFirstListing: boolean): number {
+    let startedCount = 0;
+    for (const [key, target] of wanted) {
+      const existing = this.#watched.get(key)?.running;
+      const isSameAddress = isDeepStrictEqual(existing?.address, target.address);
+      if (isSameAddress && isDeepStrictEqual(existing?.check, target.check)) continue;
+      existing?.stop();
+      // An edited check keeps its status, unless its service's address has changed too.
+      this.#start(source, target, { existedAtStart: isFirstListing, replaced: isSameAddress ? existing : undefined });
+      startedCount++;
+    }
+    return startedCount;
+  }
+
+  #start(source: SourceName, wanted: WantedCheck, history: CheckHistory): void {
+    const { serviceId, isSeparate, check } = wanted;
+    const { existedAtStart } = history;
+    const key = checkKey(source, wanted);
+    let initial = initialState(check, history);
+    if (check.kind === "ttl") {
+      if (existedAtStart) initial = { ...initial, ...this.#ttlStateBeforeRestart(source, wanted) };
+      this.#options.reports.set(key, initial, initial.leftMs);
+    }
+    const running = new RunningCheck(wanted, this.#options.worker, initial, {
+      onChanged: () => void this.#events.emit("changed"),
+      onGivenUp: () => void this.#events.emit("given-up", serviceId),
+    });
+    this.#watched.set(key, { source, serviceId, isSeparate, existedAtStart, running });
+  }
+
+  #ttlStateBeforeRestart(source: SourceName, wanted: WantedCheck): Partial<InitialState> {
+    const saved = this.#options.reports.last(checkKey(source, wanted), wanted.check.intervalMs);
+    if (saved !== undefined) return saved;
+    // Earlier releases saved no TTL states, so fall back on the state of the service's row.
+    const rowState = this.#options.earlier.get(source)?.get(wanted.serviceId);
+    if (rowState === undefined) return {};
+    return { status: rowState === "started" ? "passing" : "critical" };
   }
 
   onChanged(listener: () => void): void {
@@ -106,37 +158,6 @@ export class HealthChecks {
     });
   }
 
-  /**
-   * Starts, restarts and stops checks to match a source's listing. A modified check keeps its status, unless its
-   * service's address has changed too.
-   */
-  follow(source: SourceName, listing: Listing): void {
-    if (this.#isStopped) return;
-    const previousListing = this.#listings.get(source);
-    this.#listings.set(source, listing);
-    const wanted = new Map(wantedBy(source, listing).map((it) => [keyOf(source, it.serviceId, it.check), it]));
-    let isChanged =
-      previousListing === undefined || !isDeepStrictEqual(previousListing.maintenance, listing.maintenance);
-    for (const [key, { source: owner, running }] of this.#watched) {
-      if (owner !== source || wanted.has(key)) continue;
-      running.stop();
-      this.#watched.delete(key);
-      isChanged = true;
-    }
-    // Drop the saved TTL states of this source's removed checks. Each key is a JSON array that starts with the source.
-    this.#options.reports.forget((key) => key.startsWith(`["${source}"`) && !wanted.has(key));
-    for (const [key, it] of wanted) {
-      const existingCheck = this.#watched.get(key)?.running;
-      if (isDeepStrictEqual([existingCheck?.check, existingCheck?.address], [it.check, it.address])) continue;
-      existingCheck?.stop();
-      const isFirstListing = previousListing === undefined;
-      const replaced = isDeepStrictEqual(existingCheck?.address, it.address) ? existingCheck : undefined;
-      this.#start(source, it, isFirstListing, replaced);
-      isChanged = true;
-    }
-    if (isChanged) this.#events.emit("changed");
-  }
-
   /** Applies a service's update to the TTL checks with this id. Returns false if there is no such check. */
   report(id: string, { status, output }: Result): boolean {
     const ttlChecks = [...this.#watched].filter(
@@ -171,69 +192,10 @@ export class HealthChecks {
     for (const { running } of this.#watched.values()) running.stop();
     this.#options.reports.save();
   }
-
-  /** Starts one check. `replaced` is its previous version, whose status it inherits. */
-  #start(source: SourceName, wanted: WantedCheck, existedAtStart: boolean, replaced: RunningCheck | undefined): void {
-    const { serviceId, isSeparate, check } = wanted;
-    const key = keyOf(source, serviceId, check);
-    const fresh: InitialState = {
-      ...(replaced?.result ?? { status: check.initial ?? "critical", output: "" }),
-      // After a restart of the registrar, the first result sets the status regardless of the check's thresholds.
-      // Otherwise that depends on the check's definition, and never applies if the check has inherited a result.
-      isNextFinal: existedAtStart || (replaced?.hasResult !== true && check.isFirstResultFinal),
-      retries: existedAtStart ? Math.min(FIRST_RETRIES_MAX, check.failuresToFail - 1) : 0,
-      leftMs: check.intervalMs,
-    };
-    const initial = check.kind === "ttl" && existedAtStart ? { ...fresh, ...this.#remembered(source, wanted) } : fresh;
-    if (check.kind === "ttl") this.#options.reports.set(key, initial, initial.leftMs);
-    const running = new RunningCheck(wanted, this.#options.worker, initial, {
-      onChanged: () => void this.#events.emit("changed"),
-      onGivenUp: () => void this.#events.emit("given-up", serviceId),
-    });
-    this.#watched.set(key, { source, serviceId, isSeparate, existedAtStart, running });
-  }
-
-  /**
-   * Returns a TTL check's state from before the restart. Earlier releases saved none, in which case the state of the
-   * service's row is used.
-   */
-  #remembered(source: SourceName, { serviceId, check }: WantedCheck): Partial<InitialState> {
-    const state = this.#options.earlier.get(source)?.get(serviceId);
-    const last = this.#options.reports.last(keyOf(source, serviceId, check), check.intervalMs);
-    return last ?? (state === undefined ? {} : { status: state === "started" ? "passing" : "critical" });
-  }
 }
 
 /** Whether a check applies to the service `id` of the source `owner`. */
 export function appliesTo({ source, serviceId, isSeparate }: WatchedCheck, owner: SourceName, id: string): boolean {
-  return isSeparate ? serviceId === WHOLE_WORKER || serviceId === id : source === owner && serviceId === id;
-}
-
-/** Returns the checks to run for a listing: those of its started services, and those defined outside any service. */
-function wantedBy(source: SourceName, { services, checks = [] }: Listing): WantedCheck[] {
-  // Container labels cannot name a host, even though some of their checks have been expanded to full URLs.
-  const namesNoHost = ({ target }: Check): boolean => source === "docker" || target === "" || target.startsWith("/");
-  const running = services.filter(({ state = "started" }) => state === "started");
-  return [
-    ...running.flatMap(({ id, host, port, checks: own }) =>
-      own.map((check) => ({
-        serviceId: id,
-        isSeparate: false,
-        check,
-        address: { host, port },
-        isImplied: host === "" && namesNoHost(check),
-      })),
-    ),
-    ...checks.map(({ serviceId, check }) => ({
-      serviceId,
-      isSeparate: true,
-      check,
-      address: { host: "", port: undefined },
-      isImplied: false,
-    })),
-  ];
-}
-
-function keyOf(source: SourceName, serviceId: string, { id }: Check): string {
-  return JSON.stringify([source, serviceId, id]);
+  if (isSeparate) return serviceId === WHOLE_WORKER || serviceId === id;
+  return source === owner && serviceId === id;
 }

@@ -3,40 +3,17 @@
  * redirects, and its tolerance of malformed responses, so that a service which is healthy in Consul is healthy in
  * Patina too.
  */
-import { once } from "node:events";
-import { type ClientRequest, type IncomingMessage, request as plainRequest } from "node:http";
-import { request as secureRequest } from "node:https";
-import { type Attempt, dial, trustOf } from "./connection.js";
+import type { IncomingMessage } from "node:http";
+import type { Attempt } from "./connection.js";
+import { type CheckRequest, sendRequest } from "./http-request.js";
 import type { Result } from "./tally.js";
 
 /** A check fails if its redirects need more requests than this. */
 const REQUESTS_MAX = 10;
-const DEFAULT_PORTS: Readonly<Record<string, number>> = { "http:": 80, "https:": 443 };
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 const USUAL_HEADERS = { "user-agent": "Consul Health Check", accept: "text/plain, text/*, */*" };
 /** These headers are dropped on a redirect to another host. */
 const PRIVATE_HEADERS = new Set(["authorization", "www-authenticate", "cookie", "cookie2", "host"]);
-
-/** If a response has longer headers, only this much of them is examined. */
-const HEAD_BYTES_MAX = 64 << 10;
-const STATUS_LINE = /^HTTP\/\d\.\d +(\d{3})(?: ([^\r\n]*))?\r?\n/;
-/** Matches informational responses, such as `100 Continue`, that precede the real one. */
-const INTERIM_HEADS = /^(?:HTTP\/\d\.\d +1\d\d[^]*?\n\r?\n)+/;
-
-interface Reply {
-  readonly code: number;
-  readonly phrase: string;
-  readonly location: string | undefined;
-  /** Undefined if Node's parser has rejected the response. */
-  readonly body: IncomingMessage | undefined;
-}
-
-interface CheckRequest {
-  readonly url: URL;
-  readonly method: string;
-  readonly headers: Readonly<Record<string, string>>;
-  readonly body: string;
-}
 
 export async function probeHttp(attempt: Attempt, target: string): Promise<Result> {
   const { check } = attempt;
@@ -46,7 +23,7 @@ export async function probeHttp(attempt: Attempt, target: string): Promise<Resul
   const headers = { ...USUAL_HEADERS, ...Object.fromEntries(checkHeaders) };
   let checkRequest: CheckRequest = { url: new URL(target), method: check.method, headers, body: check.body };
   for (let count = 0; count < REQUESTS_MAX; count++) {
-    const { code, phrase, location, body } = await ask(attempt, checkRequest);
+    const { code, phrase, location, body } = await sendRequest(attempt, checkRequest);
     if (check.redirects === "follow" && REDIRECTS.has(code) && location !== undefined) {
       body?.destroy();
       checkRequest = redirected(checkRequest, code, location);
@@ -63,48 +40,6 @@ export async function probeHttp(attempt: Attempt, target: string): Promise<Resul
     };
   }
   return { status: "critical", output: `stopped after ${REQUESTS_MAX} redirects` };
-}
-
-async function ask(attempt: Attempt, checkRequest: CheckRequest): Promise<Reply> {
-  const { check, signal } = attempt;
-  const { url, method, body } = checkRequest;
-  const headers = { ...checkRequest.headers, ...(body === "" ? {} : { "content-length": Buffer.byteLength(body) }) };
-  const defaultPort = DEFAULT_PORTS[url.protocol];
-  if (defaultPort === undefined) throw new Error(`${url.protocol} is not HTTP`);
-  const socket = await dial(attempt, url.hostname.replace(/^\[|\]$/g, ""), Number(url.port || defaultPort));
-  // A check uses its connection once and forwards nothing, so the lenient parser is safe.
-  const options = { method, headers, signal, defaultPort, insecureHTTPParser: true, maxHeaderSize: HEAD_BYTES_MAX };
-  const tls = { socket, ...(check.tlsName ? { servername: check.tlsName } : {}) };
-  // Unless `servername` is set, Node's HTTPS agent takes the TLS name from the `Host` header.
-  const request =
-    url.protocol === "https:"
-      ? secureRequest(url, { ...options, ...tls, ...trustOf(check), agent: false })
-      : plainRequest(url, { ...options, createConnection: () => socket });
-  request.on("error", () => undefined).end(body); // Closing the connection raises an error.
-  return replyTo(request);
-}
-
-/**
- * Awaits the response. Even Node's lenient parser rejects some that Consul accepts, such as one with two Content-Length
- * headers. In that case the status line is read from the raw bytes.
- */
-async function replyTo(request: ClientRequest): Promise<Reply> {
-  let head = "";
-  request.once("socket", (socket) =>
-    socket.prependListener("data", (bytes: Buffer) => {
-      if (head.length < HEAD_BYTES_MAX) head += bytes.toString("latin1");
-    }),
-  );
-  try {
-    const [body] = (await once(request, "response")) as [IncomingMessage];
-    return { code: body.statusCode ?? 0, phrase: body.statusMessage ?? "", location: body.headers.location, body };
-  } catch (thrown) {
-    head = head.replace(INTERIM_HEADS, "");
-    const [, code, phrase = ""] = STATUS_LINE.exec(head) ?? [];
-    // The error codes of Node's HTTP parser start with `HPE_`. Any other error still fails the check.
-    if (code === undefined || (thrown as NodeJS.ErrnoException).code?.startsWith("HPE_") !== true) throw thrown;
-    return { code: Number(code), phrase, location: /^location: *(\S+)/im.exec(head)?.[1], body: undefined };
-  }
 }
 
 function redirected(before: CheckRequest, code: number, location: string): CheckRequest {

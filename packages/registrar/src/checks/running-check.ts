@@ -49,6 +49,7 @@ export class RunningCheck {
   readonly #worker: WorkerLocation;
   readonly #events: CheckEvents;
   readonly #stopped = new AbortController();
+  /** The status and output, with the number of consecutive successes or failures. */
   #tally: Tally;
   #hasResult: boolean;
   /** The timer for the next probe, or for the expiry of a TTL check. */
@@ -69,10 +70,14 @@ export class RunningCheck {
     this.#events = events;
     this.#tally = firstTally(check, initial, initial.isNextFinal);
     this.#hasResult = check.kind === "ttl";
-    // This starts `#giveUpTimer` if the check is critical from the outset.
-    this.#update(this.#tally, this.#hasResult);
-    if (check.kind !== "ttl") void this.#probe(initial.status === "critical" ? STARTING_TRIES : 0, initial.retries);
-    else if (initial.status !== "critical") this.#later(() => this.report(EXPIRED), initial.leftMs);
+    this.#startOrCancelGiveUpTimer();
+    const isCritical = initial.status === "critical";
+    if (check.kind !== "ttl") {
+      const quickTries = isCritical ? STARTING_TRIES : 0;
+      void this.#probe(quickTries, initial.retries);
+    } else if (!isCritical) {
+      this.#scheduleNext(() => this.report(EXPIRED), initial.leftMs);
+    }
   }
 
   get result(): Result {
@@ -87,8 +92,8 @@ export class RunningCheck {
   /** Applies a service's update to a TTL check, and restarts the TTL. */
   report(result: Result): void {
     this.#nextTimer?.cancel();
-    if (result.status !== "critical") this.#later(() => this.report(EXPIRED), this.check.intervalMs);
-    this.#update({ ...this.#tally, ...result }, true);
+    if (result.status !== "critical") this.#scheduleNext(() => this.report(EXPIRED), this.check.intervalMs);
+    this.#update({ ...this.#tally, ...result });
   }
 
   stop(): void {
@@ -97,19 +102,25 @@ export class RunningCheck {
     this.#giveUpTimer?.cancel();
   }
 
-  #update(tally: Tally, hasResult: boolean): void {
-    const { status, output } = this.#tally;
+  #update(tally: Tally): void {
+    const isFirstResult = !this.#hasResult;
+    const isNewStatus = tally.status !== this.#tally.status;
     // The first output counts as a change, because it explains the status. Later outputs may differ on every probe.
-    const isChanged =
-      tally.status !== status || hasResult !== this.#hasResult || (output === "" && tally.output !== "");
+    const isFirstOutput = this.#tally.output === "" && tally.output !== "";
     this.#tally = tally;
-    this.#hasResult = hasResult;
-    if (tally.status !== "critical") {
+    this.#hasResult = true;
+    this.#startOrCancelGiveUpTimer();
+    if (isFirstResult || isNewStatus || isFirstOutput) this.#events.onChanged();
+  }
+
+  #startOrCancelGiveUpTimer(): void {
+    const { removeAfterMs } = this.check;
+    if (this.#tally.status !== "critical") {
       this.#giveUpTimer?.cancel();
       this.#giveUpTimer = undefined;
-    } else if (this.check.removeAfterMs !== undefined)
-      this.#giveUpTimer ??= new LongTimer(this.#events.onGivenUp, this.check.removeAfterMs);
-    if (isChanged) this.#events.onChanged();
+    } else if (removeAfterMs !== undefined && this.#giveUpTimer === undefined) {
+      this.#giveUpTimer = new LongTimer(this.#events.onGivenUp, removeAfterMs);
+    }
   }
 
   /**
@@ -126,16 +137,15 @@ export class RunningCheck {
     );
     if (this.#stopped.signal.aborted) return;
     if (result.status === "critical" && retries > 0)
-      return this.#later(() => void this.#probe(quickTries, retries - 1), STARTING_EVERY_MS);
+      return this.#scheduleNext(() => void this.#probe(quickTries, retries - 1), STARTING_EVERY_MS);
     const quickTriesLeft = result.status === "critical" ? quickTries - 1 : 0;
-    this.#later(
-      () => void this.#probe(quickTriesLeft),
-      Math.min(this.check.intervalMs, quickTriesLeft > 0 ? STARTING_EVERY_MS : Infinity),
-    );
-    this.#update(addResult(this.check, this.#tally, result), true);
+    const { intervalMs } = this.check;
+    const pauseMs = quickTriesLeft > 0 ? Math.min(intervalMs, STARTING_EVERY_MS) : intervalMs;
+    this.#scheduleNext(() => void this.#probe(quickTriesLeft), pauseMs);
+    this.#update(addResult(this.check, this.#tally, result));
   }
 
-  #later(work: () => void, afterMs: number): void {
+  #scheduleNext(work: () => void, afterMs: number): void {
     this.#nextTimer?.cancel();
     this.#nextTimer = new LongTimer(work, afterMs);
   }

@@ -1,8 +1,11 @@
 /**
  * Compares Consul's service instances with Patina's, for `patina consul compare`. It pairs up the instances of both
- * sides, and reports each difference that a client could notice, with its likely cause. In this file, `theirs` is
- * Consul's instance and `ours` is Patina's.
+ * sides, and reports each difference that a client could notice, with its likely cause.
+ *
+ * There are four cases: a pair differs in a field, only Consul has an instance, only Patina has it, or a name has
+ * several spellings. A difference in the field `passing` covers both health and absence.
  */
+import { pairInstances } from "./pairing.js";
 
 export interface Instance {
   /** The service's name in lower case, because Consul ignores case in names. */
@@ -41,15 +44,6 @@ export interface Worker {
   readonly registrars: Readonly<Record<string, string>>;
 }
 
-/**
- * The keys by which instances are paired, most reliable first. Several are needed, because a Consul node may be named
- * differently from its worker, and a container may have a different id.
- */
-const KEYS: readonly ((it: Instance) => string[])[] = [
-  ({ service, node, id }) => [service, node.toLowerCase(), id],
-  ({ service, address, id }) => [service, address, id],
-  ({ service, address }) => [service, address],
-];
 const NOT_FOLLOWED = "its row does not come from Consul, or its registrar is behind";
 
 /** `workers` is undefined if the datacenter has no region. */
@@ -58,32 +52,23 @@ export function differencesOf(
   patina: readonly Instance[],
   workers: readonly Worker[] | undefined,
 ): Difference[] {
-  // `partners` maps Consul's instances to Patina's, and `unpaired` has the Patina instances that are still available.
-  const partners = new Map<Instance, Instance>();
-  const unpaired = new Set(patina);
-  for (const keyOf of KEYS) {
-    const byKey = new Map([...unpaired].map((it) => [JSON.stringify(keyOf(it)), it]));
-    for (const theirs of consul.filter((it) => !partners.has(it))) {
-      const ours = byKey.get(JSON.stringify(keyOf(theirs)));
-      if (ours !== undefined && unpaired.delete(ours)) partners.set(theirs, ours);
-    }
-  }
-  const consulDifferences = consul.flatMap((theirs) => {
-    const ours = partners.get(theirs);
-    if (ours !== undefined) return pairDifferences(theirs, ours);
+  const { partners, unpaired } = pairInstances(consul, patina);
+  const consulDifferences = consul.flatMap((inConsul) => {
+    const inPatina = partners.get(inConsul);
+    if (inPatina !== undefined) return pairDifferences(inConsul, inPatina);
     // Report a missing instance even if it is failing, because it would still be missing once it recovers. The
     // exception is a node that is down, since Consul keeps listing terminated nodes for days.
-    if (theirs.isNodeDown) return [];
-    return differing(theirs, "passing", [statusOf(theirs), "absent"], whyAbsent(theirs, workers));
+    if (inConsul.isNodeDown) return [];
+    return compareField(inConsul, "passing", [statusOf(inConsul), "absent"], whyAbsent(inConsul, workers));
   });
   const consulNodes = new Map(consul.map(({ service, id, node }) => [`${service} ${id}`, node]));
   const extrasInPatina = [...unpaired].flatMap((it) => {
-    if (!isUsed(it)) return [];
+    if (!getsTraffic(it)) return [];
     const status = statusOf(it);
     const reason = it.failure?.text ?? whyExtra(consulNodes.get(`${it.service} ${it.id}`));
-    return differing(it, "passing", ["absent", status], reason);
+    return compareField(it, "passing", ["absent", status], reason);
   });
-  return [...consulDifferences, ...extrasInPatina, ...otherSpellings(patina.filter(isUsed))];
+  return [...consulDifferences, ...extrasInPatina, ...otherSpellings(patina.filter(getsTraffic))];
 }
 
 /** A final `*` in the pattern stands for any text. */
@@ -96,7 +81,7 @@ function statusOf({ failure }: Instance): string {
 }
 
 /** Whether the instance gets traffic. On both sides, DNS also returns instances with the status `warning`. */
-function isUsed(instance: Instance): boolean {
+function getsTraffic(instance: Instance): boolean {
   return statusOf(instance) !== "critical";
 }
 
@@ -110,49 +95,49 @@ function otherSpellings(patina: readonly Instance[]): Difference[] {
   for (const { service, spelling } of patina)
     if (spelling > (referenceSpellings.get(service) ?? "")) referenceSpellings.set(service, spelling);
   const why = "Patina keeps names apart that differ in case: register all instances with one spelling";
-  return patina.flatMap((it) => differing(it, "name", [referenceSpellings.get(it.service) ?? "", it.spelling], why));
+  return patina.flatMap((it) => compareField(it, "name", [referenceSpellings.get(it.service) ?? "", it.spelling], why));
 }
 
-function healthDifferences(theirs: Instance, ours: Instance): Difference[] {
-  const statuses = [statusOf(theirs), statusOf(ours)] as const;
-  if (statuses[0] !== "warning")
-    return differing(theirs, "passing", statuses, ours.failure?.text ?? `in Consul, ${theirs.failure?.text}`);
+function healthDifferences(inConsul: Instance, inPatina: Instance): Difference[] {
+  const statuses = [statusOf(inConsul), statusOf(inPatina)] as const;
+  if (statusOf(inConsul) !== "warning")
+    return compareField(inConsul, "passing", statuses, inPatina.failure?.text ?? `in Consul, ${inConsul.failure?.text}`);
   // In Consul, each client chooses whether to use an instance with a warning. In Patina the registrar chooses for all,
   // so some clients see a change with either setting.
-  const why = isUsed(ours)
+  const why = getsTraffic(inPatina)
     ? "Consul's ?passing leaves it out, but its registrar lacks --only-passing"
     : "Consul's DNS returns it by default, but Patina stops it, as with --only-passing";
-  return differing(theirs, "passing", statuses, why).map((it) => ({ ...it, name: `warning:${it.service}` }));
+  return compareField(inConsul, "passing", statuses, why).map((it) => ({ ...it, name: `warning:${it.service}` }));
 }
 
 /** Clients filter and route by metadata. Keys that only Patina has, such as `region`, do not count. */
-function metaDifferences(theirs: Instance, ours: Instance): Difference[] {
-  const key = Object.keys(theirs.meta).find((it) => theirs.meta[it] !== ours.meta[it]);
+function metaDifferences(inConsul: Instance, inPatina: Instance): Difference[] {
+  const key = Object.keys(inConsul.meta).find((it) => inConsul.meta[it] !== inPatina.meta[it]);
   if (key === undefined) return [];
   const textOf = ({ meta }: Instance): string => (Object.hasOwn(meta, key) ? `${key}=${meta[key]}` : "absent");
-  return differing(
-    theirs,
+  return compareField(
+    inConsul,
     "meta",
-    [textOf(theirs), textOf(ours)],
+    [textOf(inConsul), textOf(inPatina)],
     `the table machines lacks the column meta, or ${NOT_FOLLOWED}`,
   );
 }
 
 /** Failing instances are compared too, since they get traffic once they recover. */
-function pairDifferences(theirs: Instance, ours: Instance): Difference[] {
+function pairDifferences(inConsul: Instance, inPatina: Instance): Difference[] {
   const whyTags = `Consul's catalog may override them (enable_tag_override), or ${NOT_FOLLOWED}`;
   const whyAddress = "its worker advertises another address than Consul's node: give the registrar --address";
   return [
-    ...healthDifferences(theirs, ours),
-    ...differing(theirs, "address", [theirs.address, ours.address], whyAddress),
-    ...differing(theirs, "tags", [JSON.stringify(theirs.tags), JSON.stringify(ours.tags)], whyTags),
-    ...differing(theirs, "weight", [String(theirs.weight), String(ours.weight)], NOT_FOLLOWED),
-    ...metaDifferences(theirs, ours),
+    ...healthDifferences(inConsul, inPatina),
+    ...compareField(inConsul, "address", [inConsul.address, inPatina.address], whyAddress),
+    ...compareField(inConsul, "tags", [JSON.stringify(inConsul.tags), JSON.stringify(inPatina.tags)], whyTags),
+    ...compareField(inConsul, "weight", [String(inConsul.weight), String(inPatina.weight)], NOT_FOLLOWED),
+    ...metaDifferences(inConsul, inPatina),
   ];
 }
 
 /** Returns one difference if the two sides' values of a field differ, and none if they are equal. */
-function differing(
+function compareField(
   { service, node, id }: Instance,
   field: Difference["field"],
   [consul, patina]: readonly [string, string],

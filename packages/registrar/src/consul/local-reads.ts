@@ -26,6 +26,12 @@ const NO_DEFINITION = {
   DeregisterCriticalServiceAfter: "0s",
 };
 
+interface ServiceHealth {
+  readonly AggregatedStatus: Status;
+  readonly Service: object;
+  readonly Checks: readonly ListedCheck[];
+}
+
 export function addLocalReads(app: Hono, health: HealthChecks, self: Self): void {
   const serviceJson = (service: DiscoveredService): object => ({ ...registered(service), Datacenter: self.datacenter });
   route(app, "GET", "/v1/agent/services", (c) => {
@@ -45,25 +51,21 @@ export function addLocalReads(app: Hono, health: HealthChecks, self: Self): void
       ContentHash: (hash32(JSON.stringify(serviceJson(service)), 0) >>> 0).toString(16),
     });
   });
-  // Add one health route that selects a service by its id, and one that selects all services with a name.
-  for (const [by, field] of [
-    ["id", "id"],
-    ["name", "app"],
-  ] as const) {
+  const serviceHealth = (service: DiscoveredService, allChecks: readonly ListedCheck[]): ServiceHealth => {
+    const applicableChecks = allChecks.filter(({ ServiceID }) => ServiceID === service.id || ServiceID === WHOLE_WORKER);
+    const Checks = applicableChecks.map((check) => ({ ...check, Definition: NO_DEFINITION }));
+    return { AggregatedStatus: worstOf(Checks.map(statusOf)), Service: serviceJson(service), Checks };
+  };
+  // The route by id returns one service, and the route by name returns a list of all services with that name.
+  for (const by of ["id", "name"] as const) {
     route(app, "GET", `/v1/agent/health/service/${by}/:wanted{.+}`, (c) => {
       const wanted = c.req.param("wanted");
       const allChecks = localChecks(health, self.node);
-      const found = localServices(health)
-        .filter((service) => service[field] === wanted)
-        .map((service) => {
-          const applicableChecks = allChecks.filter(
-            ({ ServiceID }) => ServiceID === service.id || ServiceID === WHOLE_WORKER,
-          );
-          const Checks = applicableChecks.map((check) => ({ ...check, Definition: NO_DEFINITION }));
-          return { AggregatedStatus: worstOf(Checks.map(statusOf)), Service: serviceJson(service), Checks };
-        });
-      if (found.length === 0) throw new ConsulError(404, `No service of this worker has the ${by} ${wanted}`);
-      return healthAnswer(c, worstOf(found.map((it) => it.AggregatedStatus)), by === "id" ? found[0] : found);
+      const services = localServices(health).filter((service) => (by === "id" ? service.id : service.app) === wanted);
+      if (services.length === 0) throw new ConsulError(404, `No service of this worker has the ${by} ${wanted}`);
+      const found = services.map((service) => serviceHealth(service, allChecks));
+      const worst = worstOf(found.map((it) => it.AggregatedStatus));
+      return healthAnswer(c, worst, by === "id" ? found[0] : found);
     });
   }
 }

@@ -1,22 +1,26 @@
 /**
- * The registrar's source for `--docker`. It lists the containers of Docker or Podman as services, and follows the event
- * stream to notice changes at once. It sends only GET requests, so it works through a read-only proxy of Docker's
- * socket.
+ * The registrar's source for `--docker`, which lists the containers of Docker or Podman as services. It sends only GET
+ * requests, so it works through a read-only proxy of Docker's socket.
+ *
+ * - `list` fetches the list of containers. Each container's details need a further request, an inspection, so they are
+ *   cached until the container changes.
+ * - `watch` follows the event stream. An event invalidates its container's cache entry, and calls `onChanged`, which
+ *   makes the registrar call `list` again.
+ *
+ * For example, `docker stop` first causes a `kill` event. The signal is recorded in the cache, so the next listing
+ * takes the container out of traffic while it is still running.
  */
-import { once } from "node:events";
-import { get, type IncomingMessage } from "node:http";
 import { createInterface } from "node:readline";
-import { json } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
 import { mapLimited } from "@patina/operator";
 import { systemNow } from "@patina/system";
 import type { Listing, Source } from "../listing.js";
 import { type Container, type ContainerSettings, shortId } from "./container.js";
+import { DockerApi } from "./docker-api.js";
 import { servicesOf } from "./services.js";
 import { isEnding } from "./stop-signal.js";
 
-const TIMEOUT_MS = 10_000;
 /** The pause before a retry, which is also the interval at which Podman is polled. */
 const RETRY_AFTER_MS = 1000;
 const RELEVANT_ACTIONS = /^(create|start|restart|die|stop|kill|pause|unpause|destroy|remove|health_status)/;
@@ -27,7 +31,7 @@ interface DockerEvent {
 }
 
 /** The fields that the registrar uses from an entry of `GET /containers/json`. */
-interface Listed extends Pick<Container, "Id" | "NetworkSettings"> {
+interface ListEntry extends Pick<Container, "Id" | "NetworkSettings"> {
   readonly State?: string;
   readonly Status?: string;
 }
@@ -37,7 +41,7 @@ interface CachedContainer {
    * A summary of the container's list entry when it was last inspected. An event or a failed inspection clears it,
    * which forces a new inspection.
    */
-  outline?: string | undefined;
+  inspectedSummary?: string | undefined;
   /** The result of the last successful inspection. */
   container?: Container | undefined;
   /** Why the last inspection failed, if it did. */
@@ -47,16 +51,15 @@ interface CachedContainer {
 }
 
 export class Docker implements Source {
-  readonly #place: string;
+  readonly #api: DockerApi;
   readonly #settings: ContainerSettings;
   readonly #cache = new Map<string, CachedContainer>();
-  #isPodman = false;
   /** The ids of the running containers in the last listing, joined into one text for comparison. */
-  #running = "";
+  #runningIds = "";
 
   /** `place` is the path of a socket, or a `tcp://` URL. */
   constructor(place: string, settings: ContainerSettings) {
-    this.#place = place.replace(/^unix:(\/\/)?/, "").replace(/^tcp:/, "http:");
+    this.#api = new DockerApi(place);
     this.#settings = settings;
   }
 
@@ -64,9 +67,9 @@ export class Docker implements Source {
   async list(): Promise<Listing> {
     // Collect the ids before the request, so that an entry which an event adds meanwhile is not deleted below.
     const cachedIds = [...this.#cache.keys()];
-    const listed = await this.#read<Listed[]>("/containers/json?all=true");
-    if (!Array.isArray(listed)) throw new Error(`${this.#place} is not Docker's API`);
-    this.#running = runningIn(listed);
+    const listed = await this.#api.read<ListEntry[]>("/containers/json?all=true");
+    if (!Array.isArray(listed)) throw new Error(`${this.#api.address} is not Docker's API`);
+    this.#runningIds = joinRunningIds(listed);
     const ids = new Set(listed.map(({ Id }) => Id));
     for (const id of cachedIds) if (!ids.has(id)) this.#cache.delete(id);
     await mapLimited(listed, async (entry) => this.#inspect(entry));
@@ -85,16 +88,16 @@ export class Docker implements Source {
     await Promise.all([this.#followEvents(onChanged, signal), this.#poll(onChanged, signal)]);
   }
 
-  async #inspect(entry: Listed): Promise<void> {
+  async #inspect(entry: ListEntry): Promise<void> {
     const cached = this.#cacheEntryOf(entry.Id);
-    const outline = outlineOf(entry);
-    if (cached.outline === outline) return;
-    cached.outline = outline; // An event during the inspection clears it again.
+    const summary = summarise(entry);
+    if (cached.inspectedSummary === summary) return;
+    cached.inspectedSummary = summary; // An event during the inspection clears it again.
     try {
-      cached.container = await this.#read<Container>(`/containers/${entry.Id}/json`);
+      cached.container = await this.#api.read<Container>(`/containers/${entry.Id}/json`);
       cached.failure = undefined;
     } catch (thrown) {
-      cached.outline = undefined;
+      cached.inspectedSummary = undefined;
       cached.failure = messageOf(thrown).replace(entry.Id, "ID");
       // Keep the last description, but believe the list if it says that the container is no longer running.
       if (cached.container !== undefined && entry.State !== undefined && entry.State !== "running")
@@ -109,8 +112,8 @@ export class Docker implements Source {
   async #followEvents(onChanged: () => void, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
-        const input = await this.#open(`/events?filters=${encodeURIComponent('{"type":["container"]}')}`, signal);
-        for (const cached of this.#cache.values()) cached.outline = undefined;
+        const input = await this.#api.open(`/events?filters=${encodeURIComponent('{"type":["container"]}')}`, signal);
+        for (const cached of this.#cache.values()) cached.inspectedSummary = undefined;
         onChanged();
         for await (const line of createInterface({ input }))
           if (this.#applyEvent(JSON.parse(line) as DockerEvent)) onChanged();
@@ -128,10 +131,10 @@ export class Docker implements Source {
   async #poll(onChanged: () => void, signal: AbortSignal): Promise<void> {
     for (; !signal.aborted; await delay(RETRY_AFTER_MS, undefined, { signal }).catch(() => undefined)) {
       if ([...this.#cache.values()].some(({ failure }) => failure !== undefined)) onChanged();
-      if (!this.#isPodman) continue;
+      if (!this.#api.isPodman) continue;
       // `list` reports a failure.
-      const running = await this.#read<Listed[]>("/containers/json").catch(() => undefined);
-      if (running === undefined || runningIn(running) !== this.#running) onChanged();
+      const running = await this.#api.read<ListEntry[]>("/containers/json").catch(() => undefined);
+      if (running === undefined || joinRunningIds(running) !== this.#runningIds) onChanged();
     }
   }
 
@@ -139,7 +142,7 @@ export class Docker implements Source {
   #applyEvent({ Action = "", Actor: { ID = "", Attributes } = {} }: DockerEvent): boolean {
     if (!RELEVANT_ACTIONS.test(Action)) return false;
     const cached = this.#cacheEntryOf(ID);
-    cached.outline = undefined;
+    cached.inspectedSummary = undefined;
     // Docker sends a `kill` event for every signal, including those that do not stop the container.
     if (Action === "kill") cached.signals.set(Attributes?.signal ?? "", systemNow().monotonicMs);
     if (Action === "start") cached.signals.clear();
@@ -150,23 +153,6 @@ export class Docker implements Source {
     const cached = this.#cache.get(id) ?? { signals: new Map() };
     this.#cache.set(id, cached);
     return cached;
-  }
-
-  /** Returns undefined for status 404, as when a container has just been removed. */
-  async #read<T>(path: string): Promise<T | undefined> {
-    const response = await this.#open(path, AbortSignal.timeout(TIMEOUT_MS));
-    this.#isPodman ||= "libpod-api-version" in response.headers;
-    if (response.statusCode === 200) return (await json(response)) as T;
-    if (response.resume().statusCode === 404) return undefined;
-    throw new Error(`${this.#place} answers ${path} with status ${response.statusCode}`);
-  }
-
-  async #open(path: string, signal: AbortSignal): Promise<IncomingMessage> {
-    const request = this.#place.startsWith("http:")
-      ? get(new URL(path, this.#place), { signal })
-      : get({ socketPath: this.#place, path, signal });
-    request.on("error", () => undefined); // A later error also ends the response.
-    return ((await once(request, "response")) as [IncomingMessage])[0];
   }
 }
 
@@ -185,10 +171,10 @@ function withStopSignalApplied({ container, signals }: CachedContainer): Contain
  * Summarises a list entry to detect changes. It takes only the health from `Status`, because that text also has the
  * container's age.
  */
-function outlineOf({ State, Status = "", NetworkSettings }: Listed): string {
+function summarise({ State, Status = "", NetworkSettings }: ListEntry): string {
   return JSON.stringify([State, /\(.*health.*\)/.exec(Status)?.[0], NetworkSettings?.Networks]);
 }
 
-function runningIn(listed: readonly Listed[]): string {
+function joinRunningIds(listed: readonly ListEntry[]): string {
   return String(listed.flatMap(({ Id, State }) => (State === "running" ? [Id] : [])).sort());
 }

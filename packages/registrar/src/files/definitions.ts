@@ -34,27 +34,29 @@ const BARE_SERVICE_KEYS = ["name", "id", "port", "address", "tags"];
 export function definitionsIn(document: unknown, format: Format): Definitions | undefined {
   if (Array.isArray(document)) return servicesOf(document, "patina");
   if (!isRecord(document)) throw new Error("it must be an object with a service");
-  // `plainKey` makes keys match regardless of case and underscores, as in Consul.
-  const presentKeys = (keys: readonly string[]): string[] =>
-    Object.keys(document).filter((name) => keys.includes(plainKey(name)));
-  const valuesUnder = (keys: readonly string[]): unknown[] => presentKeys(keys).flatMap((name) => document[name] ?? []);
-  const dialect = format === "toml" ? "patina" : "consul-file";
-  // Without a service key, the file is a single service, or has only checks (except in TOML), or defines nothing.
-  if (presentKeys(SERVICE_KEYS).length === 0) {
-    if (presentKeys(BARE_SERVICE_KEYS).length > 0) return servicesOf([document], format === "hcl" ? dialect : "patina");
-    if (presentKeys(CHECK_KEYS).length === 0 || format === "toml") return undefined;
-  }
-  const { services, problems } = servicesOf(valuesUnder(SERVICE_KEYS), dialect);
+  const serviceKeys = presentKeys(document, SERVICE_KEYS);
+  const isBareService = serviceKeys.length === 0 && presentKeys(document, BARE_SERVICE_KEYS).length > 0;
+  if (isBareService) return servicesOf([document], format === "hcl" ? "consul-file" : "patina");
+
   // In TOML, `[check]` after `[service]` is much more likely a typo for `[service.check]` than a check of the whole
-  // worker.
-  const knownKeys = presentKeys(format === "toml" ? SERVICE_KEYS : [...SERVICE_KEYS, ...CHECK_KEYS]);
-  const separate = checksOf(format === "toml" ? [] : valuesUnder(CHECK_KEYS));
+  // worker, so it is reported like any other unknown key.
+  const checkKeys = format === "toml" ? [] : presentKeys(document, CHECK_KEYS);
+  const knownKeys = [...serviceKeys, ...checkKeys];
+  if (knownKeys.length === 0) return undefined;
+
+  const valuesUnder = (keys: readonly string[]): unknown[] => keys.flatMap((name) => document[name] ?? []);
+  const inServices = servicesOf(valuesUnder(serviceKeys), format === "toml" ? "patina" : "consul-file");
+  const separate = checksOf(valuesUnder(checkKeys));
+  const problems = [...inServices.problems, ...separate.problems];
   const otherKeys = Object.keys(document).filter((name) => !knownKeys.includes(name));
-  const keyWarnings =
-    otherKeys.length === 0
-      ? []
-      : [`keys outside a service are ignored: ${otherKeys.map((it) => quoted(it)).join(", ")}`];
-  return { services, checks: separate.checks, problems: [...problems, ...separate.problems, ...keyWarnings] };
+  if (otherKeys.length > 0)
+    problems.push(`keys outside a service are ignored: ${otherKeys.map((it) => quoted(it)).join(", ")}`);
+  return { services: inServices.services, checks: separate.checks, problems };
+}
+
+/** Returns the document's keys that match one of `keys`, regardless of case and underscores, as in Consul. */
+function presentKeys(document: object, keys: readonly string[]): string[] {
+  return Object.keys(document).filter((name) => keys.includes(plainKey(name)));
 }
 
 function servicesOf(documents: readonly unknown[], dialect: Dialect): Definitions {

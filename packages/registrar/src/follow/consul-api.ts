@@ -3,19 +3,15 @@
  * It takes its address, token and TLS settings from Consul's usual environment variables, such as `CONSUL_HTTP_ADDR`.
  */
 import { once } from "node:events";
-import { readdirSync, statSync } from "node:fs";
 import { type IncomingMessage, request } from "node:http";
-import { Agent, request as requestSecurely } from "node:https";
+import { request as requestSecurely } from "node:https";
 import type { Socket } from "node:net";
-import { join } from "node:path";
 import { assertShallow } from "@patina/api/client";
 import { AppError, messageOf } from "@patina/base";
-import { hostCertificates, interfaceAddresses, isLoopback, readTextFile } from "@patina/system";
+import { interfaceAddresses, isLoopback } from "@patina/system";
 import { z } from "zod";
+import { ConsulSettings, type Environment } from "./consul-settings.js";
 
-type Environment = Readonly<Record<string, string | undefined>>;
-
-const USUAL_ADDRESS = "127.0.0.1:8500";
 /** After this time, Consul counts as down. */
 const ANSWER_WITHIN_MS = 5000;
 /** A longer answer fails the request. */
@@ -25,7 +21,6 @@ const ANSWER_VALUES_MAX = 2_500_000;
 /** How much of Consul's response an error message quotes. */
 const REASON_CHARS_MAX = 200;
 const HINT = "Check CONSUL_HTTP_ADDR, and for TLS CONSUL_HTTP_SSL and CONSUL_CACERT.";
-const FILE_HINT = "Correct the variable CONSUL_* that names it.";
 export const TOKEN_HINT = "Set CONSUL_HTTP_TOKEN or CONSUL_HTTP_TOKEN_FILE to a token that may read all services.";
 
 /** A name that no real service has. A token may read it only if an ACL rule covers all names. */
@@ -61,28 +56,11 @@ export interface Reply {
 }
 
 export class ConsulApi {
-  readonly #env: Environment;
-  readonly #address: string;
-  readonly #place: { readonly url: string; readonly socketPath?: string };
-  /** The HTTPS connection pool, with the contents of the certificate files from which it was created. */
-  #httpsPool: { readonly settings: string; readonly agent: Agent } | undefined;
+  readonly #settings: ConsulSettings;
 
   /** Throws `config-invalid` if `CONSUL_HTTP_ADDR` is malformed. */
   constructor(env: Environment) {
-    const address = env["CONSUL_HTTP_ADDR"] || USUAL_ADDRESS;
-    this.#address = address;
-    const scheme = /^(https?):\/\//.exec(address)?.[1];
-    const isSecure = scheme === undefined ? /^(1|t|true)$/i.test(env["CONSUL_HTTP_SSL"] ?? "") : scheme === "https";
-    const socketPath = /^unix:\/\/(.+)/.exec(address)?.[1];
-    const host = socketPath === undefined ? address.replace(/^https?:\/\//, "").replace(/\/$/, "") : "localhost";
-    // An address with only a port, such as `:8500`, means loopback.
-    const url = `http${isSecure ? "s" : ""}://${/^:\d/.test(host) ? "127.0.0.1" : ""}${host}`;
-    if (!URL.canParse(url) || /@|:\/\//.test(host))
-      throw new AppError("config-invalid", "CONSUL_HTTP_ADDR is not a valid address", {
-        hint: "Write HOST:PORT, https://HOST:PORT or unix:///PATH, without a password.",
-      });
-    this.#env = env;
-    this.#place = { url, ...(socketPath !== undefined && { socketPath }) };
+    this.#settings = new ConsulSettings(env);
   }
 
   /** Throws `consul-unreachable`, `consul-refused` and `config-invalid`. */
@@ -100,14 +78,14 @@ export class ConsulApi {
    * and otherwise throws like `read`.
    */
   async ask(path: string, question?: object): Promise<Reply> {
-    const { url, socketPath } = this.#place;
-    const agent = url.startsWith("https:") ? this.#agent() : undefined;
-    const options = { socketPath, agent, headers: this.#headers(), signal: AbortSignal.timeout(ANSWER_WITHIN_MS) };
+    const { url, socketPath } = this.#settings;
+    const isSecure = url.startsWith("https:");
+    const agent = isSecure ? this.#settings.httpsAgent() : undefined;
+    const headers = this.#settings.authHeaders();
+    const options = { socketPath, agent, headers, signal: AbortSignal.timeout(ANSWER_WITHIN_MS) };
     try {
-      const sent = (agent === undefined ? request : requestSecurely)(url + path, {
-        ...options,
-        method: question ? "POST" : "GET",
-      });
+      const send = isSecure ? requestSecurely : request;
+      const sent = send(url + path, { ...options, method: question ? "POST" : "GET" });
       sent.on("error", () => undefined).end(JSON.stringify(question));
       const [response] = (await once(sent, "response")) as [IncomingMessage];
       const isFiltered = response.headers["x-consul-results-filtered-by-acls"] === "true";
@@ -142,46 +120,7 @@ export class ConsulApi {
   }
 
   #unreachable(why: string): AppError {
-    return new AppError("consul-unreachable", `cannot read Consul at ${this.#address}: ${why}`, { hint: HINT });
-  }
-
-  /**
-   * The token file is read for each request, because programs such as Vault's agent replace it. As in Consul's
-   * commands, it takes precedence over `CONSUL_HTTP_TOKEN`.
-   */
-  #headers(): Record<string, string> {
-    const { CONSUL_HTTP_TOKEN: given = "", CONSUL_HTTP_AUTH: auth } = this.#env;
-    const token = this.#file("CONSUL_HTTP_TOKEN_FILE")?.trim() || given.trim();
-    return {
-      ...(token && { "x-consul-token": token }),
-      ...(auth && { authorization: `Basic ${Buffer.from(auth.includes(":") ? auth : `${auth}:`).toString("base64")}` }),
-    };
-  }
-
-  /** Returns the HTTPS connection pool, which is reused until the certificate files change. */
-  #agent(): Agent {
-    const { CONSUL_CAPATH: dir, CONSUL_TLS_SERVER_NAME: servername, CONSUL_HTTP_SSL_VERIFY: verify = "" } = this.#env;
-    const ca = this.#file("CONSUL_CACERT") ?? (dir ? textsBelow(dir) : undefined);
-    const files = { ca, cert: this.#file("CONSUL_CLIENT_CERT"), key: this.#file("CONSUL_CLIENT_KEY") };
-    const settings = JSON.stringify(files);
-    if (this.#httpsPool?.settings === settings) return this.#httpsPool.agent;
-    this.#httpsPool?.agent.destroy();
-    const agent = new Agent({
-      ...files,
-      ca: ca ?? hostCertificates(),
-      allowPartialTrustChain: true, // Go trusts every certificate in the file, even without its root.
-      ...(servername && { servername }),
-      rejectUnauthorized: !/^(0|f|false)$/i.test(verify),
-      keepAlive: true,
-    });
-    this.#httpsPool = { settings, agent };
-    return agent;
-  }
-
-  /** Reads the file that an environment variable names. Returns undefined if the variable is unset or empty. */
-  #file(variable: string): string | undefined {
-    const path = this.#env[variable];
-    return path ? textOf(path) : undefined;
+    return new AppError("consul-unreachable", `cannot read Consul at ${this.#settings.address}: ${why}`, { hint: HINT });
   }
 }
 
@@ -189,18 +128,4 @@ function remoteIpOf({ remoteAddress: ip, localAddress }: Socket): string | undef
   if (ip === undefined) return undefined;
   const isLocal = ip === localAddress || isLoopback(ip) || interfaceAddresses().includes(ip);
   return isLocal ? undefined : ip;
-}
-
-function textOf(path: string): string {
-  return readTextFile(path, { code: "config-invalid", hint: FILE_HINT });
-}
-
-/** Reads all files in a directory and, as Consul does, in its subdirectories. */
-function textsBelow(dir: string): string[] {
-  try {
-    const paths = readdirSync(dir, { recursive: true, encoding: "utf8" }).map((name) => join(dir, name));
-    return paths.filter((path) => statSync(path).isFile()).map(textOf);
-  } catch (cause) {
-    throw new AppError("config-invalid", `CONSUL_CAPATH: ${messageOf(cause)}`, { cause, hint: FILE_HINT });
-  }
 }

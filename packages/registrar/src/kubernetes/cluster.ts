@@ -2,6 +2,10 @@
  * The registrar's source for `--kubernetes`. It watches one cluster's EndpointSlices to find its pods, and its Services
  * to read their weight annotations. If it has no permission to read Services, it still works, but takes weights only
  * from labels.
+ *
+ * `watch` keeps a cache of each kind up to date, and wakes the registrar after each change. The registrar then calls
+ * `list`, which answers from the caches. If `list` throws, the registrar stops renewing its lease, the heartbeat that
+ * tells agents that the pods' rows are current.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
@@ -30,7 +34,7 @@ const WEIGHTS_WITHIN_MS = 5000;
 const FORBIDDEN_RETRY_MS = 60_000;
 
 export class Cluster implements Source {
-  readonly #place: ApiServerOptions;
+  readonly #apiServer: ApiServerOptions;
   readonly #say: Say;
   readonly #slices: ResourceCache<Slice>;
   readonly #services: ResourceCache<Service>;
@@ -44,7 +48,7 @@ export class Cluster implements Source {
   readonly #weightsLoaded = new Promise<void>((resolve) => (this.#stopWaitingForWeights = resolve));
 
   constructor(place: ApiServerOptions, say: Say) {
-    this.#place = place;
+    this.#apiServer = place;
     this.#say = say;
     const group = "/apis/discovery.k8s.io/v1";
     this.#slices = new ResourceCache(place, { name: "EndpointSlices", group, schema: sliceSchema });
@@ -62,7 +66,7 @@ export class Cluster implements Source {
     if (this.#hasListed) await this.#weightsLoaded;
     const { items, failure } = this.#slices;
     if (items !== undefined && !isLongOutage(failure)) return this.#listingOf(items);
-    throw new AppError("not-ready", `cannot read the EndpointSlices at ${this.#place.url}: ${failure?.reason}`);
+    throw new AppError("not-ready", `cannot read the EndpointSlices at ${this.#apiServer.url}: ${failure?.reason}`);
   }
 
   async watch(onChanged: () => void, stop: AbortSignal): Promise<void> {
@@ -74,11 +78,7 @@ export class Cluster implements Source {
 
   async #watchSlices(notify: () => void, stop: AbortSignal): Promise<void> {
     const onChanged = (): void => {
-      // Mention an empty list, because Kubernetes also returns one for a misspelt namespace.
-      if (!this.#hasListed && this.#slices.items?.size === 0)
-        this.#say(`no Service in ${this.#place.namespace ?? "any namespace"} has the label ${APP_LABEL} yet`);
-      if (!this.#hasListed) void delay(WEIGHTS_WITHIN_MS, undefined, { ref: false }).then(this.#stopWaitingForWeights);
-      this.#hasListed = true;
+      if (!this.#hasListed) this.#onFirstList();
       this.#endFirstTry();
       notify();
     };
@@ -90,6 +90,14 @@ export class Cluster implements Source {
       if (isLongOutage(failure)) notify();
     };
     await this.#slices.run({ onChanged, onFailed }, stop);
+  }
+
+  #onFirstList(): void {
+    // Mention an empty list, because Kubernetes also returns one for a misspelt namespace.
+    if (this.#slices.items?.size === 0)
+      this.#say(`no Service in ${this.#apiServer.namespace ?? "any namespace"} has the label ${APP_LABEL} yet`);
+    void delay(WEIGHTS_WITHIN_MS, undefined, { ref: false }).then(this.#stopWaitingForWeights);
+    this.#hasListed = true;
   }
 
   async #watchServices(notify: () => void, stop: AbortSignal): Promise<void> {
@@ -112,14 +120,16 @@ export class Cluster implements Source {
     const { items: kubernetesServices, failure } = this.#services;
     const { services, problems } = listingOf(slices.values(), kubernetesServices);
     // The namespace is already part of the prefix of the registrar's rows.
-    const namespacePrefix = this.#place.namespace === undefined ? "" : `${this.#place.namespace}/`;
+    const namespacePrefix = this.#apiServer.namespace === undefined ? "" : `${this.#apiServer.namespace}/`;
     const pods = services.map((pod) => ({
       ...pod,
       id: pod.id.slice(namespacePrefix.length),
+      // Record the cluster's CA, so that another cluster with the same name does not delete this row.
       meta: { ...pod.meta, [ORIGIN_KEY]: this.origin.signer },
     }));
     // Report stale weights, unless this installation never had permission to read Services.
-    const isStale = isLongOutage(failure) && (kubernetesServices !== undefined || failure?.isForbidden === false);
+    const neverHadPermission = kubernetesServices === undefined && failure?.isForbidden === true;
+    const isStale = isLongOutage(failure) && !neverHadPermission;
     const staleWarning = `weights in annotations stay as last known, since the Services cannot be read: ${failure?.reason}`;
     return { services: pods, problems: isStale ? [...problems, staleWarning] : problems };
   }

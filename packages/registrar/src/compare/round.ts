@@ -1,0 +1,83 @@
+/**
+ * One round of `patina consul compare`, which checks that clients would get the same instances from Patina as from
+ * Consul. A round reads both catalogs, leaves out the entries that should not be compared, writes the addresses of both
+ * sides in the same form, and lists the differences. The caller repeats rounds to rule out replication lag.
+ */
+import type { PatinaClient } from "@patina/api/client";
+import { API } from "@patina/contract";
+import { isIpv4, isIpv6 } from "@patina/endpoints";
+import { mapLimited } from "@patina/operator";
+import { addressesOfName } from "@patina/system";
+import { z } from "zod";
+import { isPlain } from "../follow/agent-state.js";
+import { readEntries, hostOf, instanceOf, type Read, patinaReader } from "./catalog-entries.js";
+import { type Difference, differencesOf } from "./differences.js";
+import { type Entry, nodeShape, unsupportedFieldDifferences } from "./unsupported.js";
+
+export interface PatinaSide {
+  /** A client for an agent of the region, or undefined if no region corresponds to the datacenter. */
+  readonly region: PatinaClient | undefined;
+  /** Leaves out Patina's machines on hosts that Consul does not know. */
+  readonly isOfConsulNodes: boolean;
+}
+
+export interface Round {
+  /** The number of services on either side. */
+  readonly services: number;
+  /** The number of instances that are healthy in Consul. */
+  readonly instances: number;
+  readonly differences: readonly Difference[];
+  /** The services that were asked for, and that neither side has. */
+  readonly unknown: readonly string[];
+  /** The fields that are set in Consul, and that Patina does not support. */
+  readonly unsupportedFields: readonly Difference[];
+}
+
+/** Reads and compares both sides once. `wanted` has service names in lower case, or is undefined for all services. */
+export async function compareOnce(patina: PatinaSide, readConsul: Read, wanted: ReadonlySet<string> | undefined): Promise<Round> {
+  const { region } = patina;
+  const [consulEntries, patinaEntries, workers] = await Promise.all([
+    readEntries(readConsul, wanted),
+    region === undefined ? [] : readEntries(patinaReader(region), wanted),
+    region?.call(API.listWorkers, { query: { details: true } }),
+  ]);
+  // `isPlain` leaves out the proxies and gateways of Consul's service mesh.
+  const comparedInConsul = consulEntries.filter(({ Service }) => isPlain(Service));
+  const nodes = patina.isOfConsulNodes ? await readConsul("/v1/catalog/nodes", z.array(nodeShape), "nodes") : undefined;
+  const consulHosts = new Set(nodes?.flatMap(nodeNameAndAddress));
+  const comparedInPatina = patinaEntries.filter(
+    ({ Node }) => nodes === undefined || nodeNameAndAddress(Node).some((name) => consulHosts.has(name)),
+  );
+  const ips = await ipsOfNames(comparedInPatina, new Set(comparedInConsul.map(hostOf)));
+  const inConsul = comparedInConsul.map((it) => instanceOf(it, hostOf(it)));
+  const inPatina = comparedInPatina.map((it) => instanceOf(it, ips.get(hostOf(it)) ?? hostOf(it)));
+  const services = new Set([...inConsul, ...inPatina].map(({ service }) => service));
+  return {
+    services: services.size,
+    unknown: [...(wanted ?? [])].filter((name) => !services.has(name)),
+    instances: inConsul.filter(({ failure }) => failure === undefined).length,
+    differences: differencesOf(inConsul, inPatina, workers && (workers.details ?? [])),
+    unsupportedFields: unsupportedFieldDifferences(consulEntries, workers?.region),
+  };
+}
+
+/**
+ * Resolves Patina's host names to the IP addresses that Consul has, because a worker may advertise a name where
+ * Consul's node has an address.
+ */
+async function ipsOfNames(
+  entries: readonly Entry[],
+  consulHosts: ReadonlySet<string>,
+): Promise<Map<string, string | undefined>> {
+  const names = [...new Set(entries.map(hostOf))].filter((host) => !consulHosts.has(host) && !isIpv4(host) && !isIpv6(host));
+  return new Map(
+    await mapLimited(
+      names,
+      async (name) => [name, (await addressesOfName(name)).find((ip) => consulHosts.has(ip))] as const,
+    ),
+  );
+}
+
+function nodeNameAndAddress({ Node, Address }: Entry["Node"]): string[] {
+  return [Node.toLowerCase(), Address];
+}

@@ -1,0 +1,58 @@
+/**
+ * Remembers the last valid definitions of each service file, so that a typo does not take the file's services out of
+ * traffic. `ServiceFiles` passes in each scan of the directory. The definitions are saved, and so survive a restart.
+ *
+ * If a file was already invalid in the very first scan, its content is unknown, and existing rows might belong to it.
+ */
+import { StateFile, type StateLocation } from "../state-file.js";
+import type { Definitions } from "./definitions.js";
+import { type FileResult, NOTHING } from "./read-service-file.js";
+
+export const UNKNOWN_CONTENT = null;
+type FileContent = Definitions | typeof UNKNOWN_CONTENT;
+type ContentByName = ReadonlyMap<string, FileContent>;
+
+export class LastValidDefinitions {
+  /** The ids of the services that an earlier run has saved. */
+  readonly savedServiceIds: ReadonlySet<string>;
+  readonly #stateFile: StateFile<[string, FileContent][]>;
+  /** Undefined before the first scan, unless an earlier run has saved its state. */
+  #contents: ContentByName | undefined;
+
+  /** Throws `config-invalid` if the saved state is unreadable. */
+  constructor(place: StateLocation) {
+    this.#stateFile = new StateFile(place, "files");
+    const saved = this.#stateFile.read();
+    this.#contents = saved && new Map(saved);
+    this.savedServiceIds = new Set(saved?.flatMap(([, file]) => file?.services.map(({ id }) => id) ?? []));
+  }
+
+  /** Returns the definitions to use for each file of a scan: its current ones, or else its last valid ones. */
+  update(readings: ReadonlyMap<string, FileResult>): ContentByName {
+    this.#contents = new Map([...readings].map(([name, reading]) => [name, this.#choose(name, reading)]));
+    return this.#contents;
+  }
+
+  #choose(name: string, { definitions, isMistake }: FileResult): FileContent {
+    if (definitions !== undefined) return definitions;
+    const previous = this.#contents === undefined ? UNKNOWN_CONTENT : this.#contents.get(name);
+    // The content stays unknown for as long as the file is invalid.
+    if (previous === UNKNOWN_CONTENT) return isMistake === true ? UNKNOWN_CONTENT : NOTHING;
+    // A file that first appears in a later scan cannot have any rows yet.
+    return previous ?? NOTHING;
+  }
+
+  /** Saves the last valid definitions. A failure is returned as a problem. */
+  save(): string[] {
+    try {
+      this.#stateFile.write([...(this.#contents ?? [])]);
+      return [];
+    } catch (thrown) {
+      // Use only the code, because the message names a different temporary file each time.
+      const { code = "it fails" } = thrown as NodeJS.ErrnoException;
+      return [
+        `cannot write ${this.#stateFile.path} (${code}), so a restart forgets which rows a file has: set --state`,
+      ];
+    }
+  }
+}

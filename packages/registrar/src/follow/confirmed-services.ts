@@ -1,0 +1,99 @@
+/**
+ * Keeps the list of a Consul agent's services that is safe to copy to Patina's rows. A service can be missing from a
+ * poll although it still exists, for example during a reload, or if the token has lost a permission. To avoid deleting
+ * its row, `update` passes each poll through three filters:
+ *
+ * 1. A missing service or check keeps its last state while `consul reload` could explain the loss.
+ * 2. A service that is still missing is dropped only if Consul, asked directly, says that it is gone.
+ * 3. Any change must appear in two consecutive polls.
+ *
+ * `FollowedConsul` calls the methods one at a time. An "entry" is a service with the results of its checks.
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { AbsenceChecks } from "./absence-checks.js";
+import type { AgentPoller } from "./agent-poller.js";
+import { agreed, type Entries, entriesOf, isAlike, isPlain } from "./agent-state.js";
+import type { ConsulApi } from "./consul-api.js";
+import { SteadyView } from "./reloading.js";
+
+/** The interval between polls while a change is waiting to be confirmed. */
+export const CONFIRM_AFTER_MS = 150;
+/** A listing fails if an existing row's service is neither found nor confirmed as gone after this many polls. */
+const POLLS_MAX = 200;
+
+/** The names of the services that have a row in Patina, by service id. */
+export type Names = ReadonlyMap<string, string>;
+
+export class ConfirmedServices {
+  /** The result, by service id. It stays the same object for as long as nothing changes. */
+  entries: Entries = new Map();
+  /** Whether the last poll left no change waiting to be confirmed. */
+  isSettled = false;
+  readonly #poller: AgentPoller;
+  readonly #viewWithoutReloads = new SteadyView();
+  readonly #absences: AbsenceChecks;
+  /** The entries of the last poll, or undefined before the first. They are confirmed if the next poll agrees. */
+  #polledEntries: Entries | undefined;
+  #rows: Names = new Map();
+
+  constructor(api: ConsulApi, poller: AgentPoller) {
+    this.#poller = poller;
+    this.#absences = new AbsenceChecks(api);
+  }
+
+  /** Polls Consul once, and returns the confirmed entries. */
+  async update(): Promise<Entries> {
+    const view = this.#viewWithoutReloads;
+    const snapshot = await this.#poller.poll();
+    for (const { ID } of snapshot.services) this.#absences.markListed(ID);
+    view.observe(snapshot);
+
+    // `lost` has the missing services that no reload can explain.
+    const goneIds: string[] = [];
+    for (const id of view.lost) {
+      const name = this.entries.get(id)?.service?.app ?? this.#rows.get(id);
+      if (await this.#absences.isGone(id, name)) goneIds.push(id);
+      else view.keep(id);
+    }
+    view.forget(goneIds);
+
+    // Apply only the changes on which the previous poll and this one agree.
+    const { services, checks } = view.snapshot();
+    const polledEntries = entriesOf(services, checks);
+    const agreedEntries = agreed(this.entries, this.#polledEntries ?? new Map(), polledEntries);
+    if (!areAlike(agreedEntries, this.entries)) this.entries = agreedEntries;
+    this.#polledEntries = polledEntries;
+    this.isSettled = !view.hasPendingChanges && areAlike(agreedEntries, polledEntries);
+    return this.entries;
+  }
+
+  /**
+   * Polls until the service of each row is confirmed as either present or gone. After a restart, `entries` is empty,
+   * and copying it at once would delete every row. Later, the regular polls have usually done this work already.
+   */
+  async resolveRows(rows: Names): Promise<void> {
+    this.#rows = rows;
+    this.#absences.forgetDeletedRows(rows);
+    for (let polls = 0; ; polls++) {
+      const unresolved = this.#unresolvedIds(rows);
+      const hasPolled = this.#polledEntries !== undefined;
+      if (unresolved.length === 0 && hasPolled) return;
+      if (polls === POLLS_MAX) throw new Error(`Consul's service ${unresolved[0]} keeps changing`);
+      for (const id of unresolved) this.#viewWithoutReloads.expect(id);
+      await delay(CONFIRM_AFTER_MS);
+      await this.update();
+    }
+  }
+
+  #unresolvedIds(rows: Names): string[] {
+    // Services that are not mirrored, such as proxies, will never be confirmed, so do not wait for them.
+    const { services } = this.#viewWithoutReloads.snapshot();
+    const unmirroredIds = new Set(services.flatMap((it) => (isPlain(it) ? [] : it.ID)));
+    const isConfirmed = (id: string): boolean => this.entries.has(id) || this.#absences.wasConfirmedGone(id);
+    return [...rows.keys()].filter((id) => !isConfirmed(id) && !unmirroredIds.has(id));
+  }
+}
+
+function areAlike(a: Entries, b: Entries): boolean {
+  return a.size === b.size && [...a].every(([id, entry]) => isAlike(entry, b.get(id)));
+}

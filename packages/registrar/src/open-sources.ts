@@ -1,0 +1,102 @@
+/**
+ * Creates the sources of services that the flags of `patina register` choose, and reads the rows that each source
+ * already has in the `machines` table. There are three sources:
+ *
+ * - `docker` lists the host's containers (`--docker`).
+ * - `file` reads a directory of service files (`--services`).
+ * - `consul` either takes the place of the local Consul agent (`--consul`), or mirrors a real one (`--from-consul`).
+ */
+import type { PatinaClient } from "@patina/api/client";
+import type { Self } from "@patina/consul-protocol";
+import { consulListener, ownAgent } from "./consul/catalog-relay.js";
+import { ConsulAgent } from "./consul/consul-agent.js";
+import type { ContainerSettings } from "./containers/container.js";
+import { Docker } from "./containers/docker.js";
+import { ServiceFiles } from "./files/service-files.js";
+import type { ConsulApi } from "./follow/consul-api.js";
+import type { Names } from "./follow/confirmed-services.js";
+import { FollowedConsul } from "./follow/followed-consul.js";
+import { chooseConsulSource } from "./follow/switching.js";
+import type { Source, SourceName } from "./listing.js";
+import { OwnRows } from "./own-rows.js";
+import type { StoredRows } from "./row-changes.js";
+import type { Say } from "./say.js";
+import type { WorkerAddress } from "./worker-address.js";
+
+export interface Worker {
+  /** A client for the worker's own agent. */
+  readonly client: PatinaClient;
+  /** The worker's name and region, and its host at the time when the registrar started. */
+  readonly self: Self;
+  /** True if the operator passed `--address`, so that the host does not follow the agent's advertised address. */
+  readonly isHostFixed: boolean;
+  readonly stateDir: string;
+  readonly say: Say;
+}
+
+export interface Sources {
+  readonly docker: ({ readonly socket: string } & Omit<ContainerSettings, "host">) | undefined;
+  /** The directory of service files. This and the other sources are undefined if they are not in use. */
+  readonly servicesDir: string | undefined;
+  readonly consul: { readonly address: string; readonly catalog: string | undefined } | undefined;
+  /**
+   * This host's real Consul agent, which is to be mirrored. It cannot be combined with `consul`, because both write the
+   * same rows.
+   */
+  readonly fromConsul: ConsulApi | undefined;
+  /** If true, a check with the status `warning` stops its service. */
+  readonly isOnlyPassing: boolean;
+}
+
+interface WatchedSource extends Source {
+  watch?(onChanged: () => void, signal: AbortSignal): Promise<void>;
+}
+
+interface Opened {
+  readonly sources: ReadonlyMap<SourceName, WatchedSource>;
+  /** The server that imitates a local Consul agent, if the registrar runs with `--consul`. */
+  readonly consulServer: ConsulAgent | undefined;
+  /** The rows of each source at the start. */
+  readonly rowsAtStart: ReadonlyMap<SourceName, StoredRows>;
+}
+
+/**
+ * Creates the sources and reads their rows. It starts no background work, so it can be retried while the agent is down.
+ */
+export async function openSources(
+  { client, self, stateDir, say }: Worker,
+  { docker, servicesDir, consul, fromConsul }: Sources,
+  address: WorkerAddress,
+): Promise<Opened> {
+  const place = { dir: stateDir, worker: self.node };
+  const sources = new Map<SourceName, WatchedSource>();
+  if (docker !== undefined) sources.set("docker", new Docker(docker.socket, withCurrentHost(address, docker)));
+  const takesTtlUpdates = consul !== undefined;
+  if (servicesDir !== undefined) sources.set("file", new ServiceFiles(servicesDir, place, takesTtlUpdates));
+
+  // This throws if a switch between the two Consul modes would delete rows that still get traffic.
+  const isMirroring = fromConsul !== undefined;
+  if (consul !== undefined || isMirroring) await chooseConsulSource(client, place, isMirroring);
+  const catalog = consul?.catalog === undefined ? ownAgent(client) : consulListener(consul.catalog);
+  const consulServer = consul && new ConsulAgent({ address: consul.address, catalog, place, self, say });
+  if (consulServer !== undefined) sources.set("consul", consulServer);
+  const readConsulRowNames = async (): Promise<Names> => {
+    const { rows } = await new OwnRows(client, self.node, "consul").read();
+    return new Map([...rows].map(([id, { app }]) => [id, String(app)]));
+  };
+  if (fromConsul !== undefined)
+    sources.set("consul", new FollowedConsul(fromConsul, readConsulRowNames, { name: self.node, place: address }));
+  const rowsAtStart = new Map<SourceName, StoredRows>();
+  for (const name of sources.keys()) rowsAtStart.set(name, (await new OwnRows(client, self.node, name).read()).rows);
+  return { sources, consulServer, rowsAtStart };
+}
+
+/** Copies an object, and adds a `host` getter that always returns the worker's current host. */
+export function withCurrentHost<T extends object>(address: WorkerAddress, others: T): T & { readonly host: string } {
+  return {
+    ...others,
+    get host() {
+      return address.host;
+    },
+  };
+}

@@ -1,0 +1,128 @@
+/**
+ * Makes the rows of the `machines` table match one source of services, such as Docker. `Registrar` calls `pass` after
+ * every change. A pass has four steps:
+ *
+ * 1. List the source's services, and start or stop health checks to match.
+ * 2. Give each service a verdict. For example, a running container whose HTTP check fails is `stopped`.
+ * 3. Write the rows that differ.
+ * 4. Update the lease, a heartbeat that tells the agent that the rows are current. The lease carries a report of the
+ *    failing services and other problems.
+ */
+import { FAILING_TAG, formatAddress } from "@patina/endpoints";
+import { appliesTo, type HealthChecks, type WatchedCheck } from "./checks/health.js";
+import { type Lease, leaseReportOf, shortLine } from "./lease.js";
+import { type DiscoveredService, type Source, type SourceName, WHOLE_WORKER } from "./listing.js";
+import type { OwnRows } from "./own-rows.js";
+import type { Row, StoredRows } from "./row-changes.js";
+import type { Say } from "./say.js";
+import { UnlistedRows } from "./unlisted-row.js";
+import { countsAsFailing, type Reason, reasonText, steadyReason, type Verdict, verdictOn } from "./verdict.js";
+import type { WorkerLocation } from "./worker-address.js";
+
+export interface RowSyncOptions {
+  readonly name: SourceName;
+  readonly source: Source;
+  readonly rows: OwnRows;
+  /** The source's rows as they were when the registrar started. */
+  readonly earlier: StoredRows;
+  readonly health: HealthChecks;
+  readonly lease: Lease;
+  readonly worker: WorkerLocation;
+  /** If true, a check with the status `warning` stops its service. */
+  readonly isOnlyPassing: boolean;
+  readonly say: Say;
+}
+
+interface JudgedService extends Verdict {
+  readonly service: DiscoveredService;
+}
+
+export class RowSync {
+  readonly #options: RowSyncOptions;
+  readonly #unlistedRows: UnlistedRows;
+  /** Why each failing row was stopped in the last pass, by row id. */
+  #reasons = new Map<string, Reason>();
+  /**
+   * The problems of the last write. They are reported until the next write has finished, so that the lease's report
+   * does not flap.
+   */
+  #writeProblems: readonly string[] = [];
+  #hasAwaitedFirstResults = false;
+
+  constructor(options: RowSyncOptions) {
+    this.#options = options;
+    this.#unlistedRows = new UnlistedRows(options.earlier, options.worker.host);
+  }
+
+  /** Brings the rows up to date, and returns the problems to log. Throws if the source or the agent is down. */
+  async pass(stop: AbortSignal): Promise<string[]> {
+    const { name, source, rows, health, lease, say } = this.#options;
+    // A file or container that cannot be read is missing from the source's list, but must not lose its rows.
+    const listing = this.#unlistedRows.addTo(await source.list());
+    health.follow(name, listing);
+    if (!this.#hasAwaitedFirstResults) await health.untilFirstResults(name, stop);
+    this.#hasAwaitedFirstResults = true;
+    if (stop.aborted) return [];
+
+    const checks = health.checks();
+    const judged = health.services(name).map((service) => ({ service, ...this.#judge(service, checks) }));
+    const wantedRows = new Map(judged.map((it) => [it.service.id, this.#buildRow(it.service, it)]));
+    const warnings = judged.flatMap(({ service, warning }) =>
+      warning ? [`${rows.idOf(service.id)}: ${warning}`] : [],
+    );
+    const failing = this.#recordFailures(judged);
+
+    const currentProblems = (): string[] => [
+      ...listing.problems,
+      ...warnings,
+      ...health.sharedIds(name),
+      ...this.#writeProblems,
+    ];
+    // `write` corrects the stale rows, then calls `takeLease`, and only then adds new rows. A row that never had a
+    // lease would stay healthy forever if the registrar died.
+    const takeLease = async (): Promise<void> => lease.take(leaseReportOf(failing, currentProblems()));
+    this.#writeProblems = await rows.write(wantedRows, say, takeLease);
+    lease.renewWith(leaseReportOf(failing, currentProblems()));
+    return currentProblems();
+  }
+
+  /** Decides a service's state from the registrar's checks, the source's own check results, and maintenance mode. */
+  #judge(service: DiscoveredService, allChecks: readonly WatchedCheck[]): Verdict {
+    const { name, health, earlier, isOnlyPassing } = this.#options;
+    const checks = allChecks
+      .filter((it) => appliesTo(it, name, service.id))
+      .map(({ existedAtStart, running }) => ({
+        ...running.result,
+        name: running.check.name || running.check.id,
+        isAwaited: existedAtStart && !running.hasResult,
+      }));
+    checks.push(...(service.results ?? []).map((result) => ({ ...result, isAwaited: false })));
+    const maintenance = health.maintenanceOf(service.id) ?? health.maintenanceOf(WHOLE_WORKER);
+    const state = earlier.get(service.id)?.["state"];
+    return verdictOn({ service, maintenance, checks, earlier: state as string | undefined, isOnlyPassing });
+  }
+
+  #buildRow(service: DiscoveredService, verdict: Verdict): Row {
+    const { app, host, port, meta, isUnreachable = false } = service;
+    const serviceTags = service.tags.filter((tag) => tag !== FAILING_TAG);
+    const tags = countsAsFailing(verdict, service) ? [...serviceTags, FAILING_TAG] : serviceTags;
+    const toCell = (value: object): string => (Object.keys(value).length === 0 ? "" : JSON.stringify(value));
+    const address = isUnreachable ? "" : formatAddress(host || this.#options.worker.host, port);
+    return { app, state: verdict.state, address, tags: toCell(tags), meta: toCell(meta) };
+  }
+
+  /** Returns the reason why each failing row is stopped, by row id, and logs each new cause. */
+  #recordFailures(judged: readonly JudgedService[]): Map<string, string> {
+    const { rows, say } = this.#options;
+    const before = this.#reasons;
+    this.#reasons = new Map();
+    for (const { service, reason } of judged) {
+      const id = rows.idOf(service.id);
+      if (reason === undefined) continue;
+      // While the cause is the same, the first output stays, so that the report does not change with each probe.
+      this.#reasons.set(id, steadyReason(before.get(id), reason));
+      if (before.get(id)?.cause !== reason.cause) say(`${id}: ${shortLine(reasonText(reason))}`);
+    }
+    return new Map([...this.#reasons].map(([id, reason]) => [id, reasonText(reason)]));
+  }
+}

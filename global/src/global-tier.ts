@@ -2,24 +2,25 @@
  * Assembles a router (a global agent) on top of the daemon, and shuts it down in order. It has three main components:
  * - `Rib` builds the map, an in-memory table of which regions run each app (`fib`), from the replicated index.
  * - `RouterDriver` resolves apps, by looking them up in the map and fetching their machines from those regions.
- * - `PublisherAuth` checks that each publication to the index really comes from its region.
+ * - `PublisherAuth` (`borders`) checks that each publication to the index really comes from its region.
+ *
+ * "Switches" are an operator's emergency settings, which turn off features or parts of the index at this router.
  */
 import { serve } from "@patina/api";
 import { API } from "@patina/contract";
-import { type Daemon } from "@patina/daemon";
+import type { Daemon } from "@patina/daemon";
 import { LINK_PATH, linkSocket, streamWatch, Watches, watchSocket } from "@patina/view-io";
-import { defaultRouterConfig, type Feature, gradesOf, type RegionState, Rib } from "@patina/placement";
+import { defaultRouterConfig, type Feature, Rib } from "@patina/placement";
 import { CleanupStack, systemNow } from "@patina/system";
 import { RouterMetrics, watchView } from "@patina/telemetry";
 import { Hono } from "hono";
+import type { RouterMap } from "@patina/view";
 import type { GlobalConfig } from "./config.js";
 import { PublisherAuth } from "./index/publisher-auth.js";
 import { featureContext } from "./feature-context.js";
-import * as features from "./features.js";
 import { RepairRequests } from "./regions/repair-requests.js";
 import { recordOwnName } from "./own-name.js";
-import { introduceRouters, introduceToExistingRegions } from "./regions/introductions.js";
-import { logContacts, recordRegionOutages } from "./regions/outages.js";
+import { introduceToExistingRegions } from "./regions/introductions.js";
 import { RouterDriver } from "./placement/router-driver.js";
 import { Reloads } from "./index/reloads.js";
 import { RibFiles } from "./index/rib-files.js";
@@ -31,6 +32,9 @@ import { addMapRoutes } from "./index/map-routes.js";
 import { addQueryRoutes } from "./query/query-routes.js";
 import { addRetireRoute } from "./index/retire-route.js";
 import { addRouterRoutes } from "./placement/router-routes.js";
+import { watchRegions } from "./regions/region-watch.js";
+
+import * as features from "./features.js";
 
 export class GlobalTier {
   readonly #closing = new CleanupStack();
@@ -38,7 +42,7 @@ export class GlobalTier {
 
   private constructor() {}
 
-  /** Starts serving. From now on this object stops the daemon, even if this throws `config-invalid` or `port-in-use`. */
+  /** Starts serving. This object now stops the daemon, even if this throws `config-invalid` or `port-in-use`. */
   static async start(daemon: Daemon, config: GlobalConfig): Promise<GlobalTier> {
     const tier = new GlobalTier();
     try {
@@ -57,6 +61,8 @@ export class GlobalTier {
 
   async #start(daemon: Daemon, config: GlobalConfig): Promise<void> {
     const { log } = daemon;
+
+    // 1. The map, with its files and the check of publishers.
     const files = new RibFiles(config.node_dir, log);
     this.#closing.add(async () => files.close());
     const rib = openRib(daemon, files, (wrongRow) => repairRequests.tell(wrongRow));
@@ -66,20 +72,18 @@ export class GlobalTier {
       apps: () => rib.fib.size,
       quarantined: () => rib.quarantine.size,
     });
-    const reloads = (this.#reloads = new Reloads(rib));
-    const borders = await openBorders(daemon, config);
+    const reloads = new Reloads(rib);
+    this.#reloads = reloads;
+    const borders = await openPublisherAuth(daemon, config);
     this.#closing.add(() => borders.close());
     watchSkippedItems(daemon, { rib, borders, files });
+
+    // 2. Lookups and watches.
     const { keep, address_column: addressColumn, only, spill: spills } = config.endpoints;
     const rules = { addressColumn, only, spills };
     const isOff = (feature: Feature) => (): boolean => files.switches.features.includes(feature);
     const routerDriver: RouterDriver = new RouterDriver({
-      map: () => {
-        const { fib, regions } = rib;
-        // The index may lack changes if another router's writes are overdue, or if this router cannot save them.
-        const isStale = daemon.freshness.late.size > 0 || daemon.database.refusesWrites;
-        return { fib, regions, complete: daemon.hasSynced && reloads.isLoaded, expected: borders.regions, isStale };
-      },
+      map: () => currentMap(daemon, rib, reloads, borders),
       switches: () => files.switches,
       onWrongRow: (wrongRow) => repairRequests.tell(wrongRow),
       onUpdate: watchView(daemon.metrics.registry, {
@@ -95,10 +99,13 @@ export class GlobalTier {
     const watches: Watches = new Watches({ view: router.view, rules, isOff: isOff("watch") });
     this.#closing.add(() => watches.close());
     rib.follow((app) => router.source.onRoutes(app));
-    // The map is loaded in steps, because loading a large map at once would block the main thread for longer than the
+
+    // 3. Load the map in steps, because loading a large map at once would block the main thread for longer than the
     // watchdog allows. An error while loading makes the process exit.
     reloads.reload().catch(() => undefined);
     files.onSwitched(() => reloads.reload());
+
+    // 4. The API.
     const routes = new Hono();
     addIndexRoutes(routes, { daemon, rib, borders, metrics });
     addAuditRoutes(routes, { index: new IndexRows(daemon.database), rib, reloads });
@@ -109,15 +116,9 @@ export class GlobalTier {
     addQueryRoutes(routes, { rib, router, isOff: isOff("query") });
     serve(routes, API.watchApp, async (c) => streamWatch(c, watches, c.req.param("app")));
     const context = featureContext({ daemon, routes, rib, files, reloads, borders, routerDriver });
-    const sockets = new Map([
-      ["/v1/watch", watchSocket(watches)],
-      [LINK_PATH, linkSocket(router.feed)],
-    ]);
-    await daemon.serve(context, Object.values(features), {
-      sockets,
-      direct,
-      checkSigned: publicationCheck({ borders, metrics }),
-    });
+    const sockets = webSocketRoutes(watches, routerDriver);
+    const checkSigned = publicationCheck({ borders, metrics });
+    await daemon.serve(context, Object.values(features), { sockets, direct, checkSigned });
     // The stack closes in reverse order, so the daemon stops serving before the components above are closed.
     this.#closing.add(() => daemon.stop());
     this.#closing.add(() => reloads.close());
@@ -126,7 +127,28 @@ export class GlobalTier {
   }
 }
 
-async function openBorders(daemon: Daemon, { borders, gossip }: GlobalConfig): Promise<PublisherAuth> {
+/** Creates the map, which is empty until it is loaded. */
+function openRib(daemon: Daemon, files: RibFiles, reportToRegion: RepairRequests["tell"]): Rib {
+  const rib = new Rib({
+    rows: new IndexRows(daemon.database),
+    journal: files.journal,
+    quarantine: files.quarantine,
+    switches: () => files.switches,
+    wallMs: () => systemNow().wallMs,
+    onQuarantined: (row) => {
+      const { table, app, region, reason, origin } = row;
+      daemon.log.error({ table, app, region, reason, origin }, "a row was quarantined: lookups are ignoring it");
+      files.saveQuarantine();
+      setImmediate(() => reportToRegion({ region, reason, ...(app === undefined ? {} : { app }) }));
+    },
+  });
+  daemon.onEvent((event) => {
+    if (event.kind === "changed") rib.onChanged(event.rows);
+  });
+  return rib;
+}
+
+async function openPublisherAuth(daemon: Daemon, { borders, gossip }: GlobalConfig): Promise<PublisherAuth> {
   return PublisherAuth.open({
     authorities: borders.authorities,
     existing: Object.keys(borders.existing_regions),
@@ -153,69 +175,16 @@ function watchSkippedItems(
   });
 }
 
-/** Reports unreachable regions in metrics, findings and logs, and tells regions where the routers are. */
-function watchRegions(
-  daemon: Daemon,
-  {
-    rib,
-    borders,
-    metrics,
-    routerDriver,
-  }: {
-    readonly rib: Rib;
-    readonly borders: PublisherAuth;
-    readonly metrics: RouterMetrics;
-    readonly routerDriver: RouterDriver;
-  },
-): void {
-  const { router } = routerDriver;
-  // A region whose CA has been removed is no longer expected. Its row stays, but its missing heartbeats raise no alert.
-  const expectedRegions = (): RegionState[] =>
-    [...rib.regions.values()].filter(({ region }) => borders.mayPublish(region));
-  metrics.watchRegions(() => gradesOf(expectedRegions(), systemNow(), routerDriver.config));
-  const lostRegions = (): string[] =>
-    expectedRegions().flatMap(({ region }) => (router.links.find(region)?.contact === "lost" ? region : []));
-  watchLost(daemon, lostRegions);
-  logContacts(daemon.log, router.links);
-  recordRegionOutages(daemon, router.links, lostRegions);
-  const planIntroductions = introduceRouters(daemon, expectedRegions);
-  borders.onRead(planIntroductions);
-  rib.followRegions(planIntroductions);
+/** The map, and how far a lookup can rely on it right now. */
+function currentMap(daemon: Daemon, { fib, regions }: Rib, reloads: Reloads, borders: PublisherAuth): RouterMap {
+  // The index may lack changes if another router's writes are overdue, or if this router cannot save them.
+  const isStale = daemon.freshness.late.size > 0 || daemon.database.refusesWrites;
+  return { fib, regions, complete: daemon.hasSynced && reloads.isLoaded, expected: borders.regions, isStale };
 }
 
-/** The delay before `lost-region` is reported, because a restore can make a region unreachable for a moment. */
-const REPORT_LOSS_AFTER_SECONDS = 10;
-
-/**
- * Reports the regions that this router cannot query. Heartbeats would not show this, because a region can send them
- * while its own API is unreachable.
- */
-function watchLost(daemon: Daemon, lostRegions: () => readonly string[]): void {
-  const text = (): string | undefined => {
-    const names = lostRegions();
-    if (names.length === 0) return undefined;
-    return `this router counts ${names.join(", ")} as lost: its agents are unreachable, or most of them are down`;
-  };
-  daemon.watchFinding("lost-region", text, REPORT_LOSS_AFTER_SECONDS);
-}
-
-/** Creates the map, which is empty until it is loaded. */
-function openRib(daemon: Daemon, files: RibFiles, reportToRegion: RepairRequests["tell"]): Rib {
-  const rib = new Rib({
-    rows: new IndexRows(daemon.database),
-    journal: files.journal,
-    quarantine: files.quarantine,
-    switches: () => files.switches,
-    wallMs: () => systemNow().wallMs,
-    onQuarantined: (row) => {
-      const { table, app, region, reason, origin } = row;
-      daemon.log.error({ table, app, region, reason, origin }, "a row was quarantined: lookups are ignoring it");
-      files.saveQuarantine();
-      setImmediate(() => reportToRegion({ region, reason, ...(app === undefined ? {} : { app }) }));
-    },
-  });
-  daemon.onEvent((event) => {
-    if (event.kind === "changed") rib.onChanged(event.rows);
-  });
-  return rib;
+function webSocketRoutes(watches: Watches, { router }: RouterDriver) {
+  return new Map([
+    ["/v1/watch", watchSocket(watches)],
+    [LINK_PATH, linkSocket(router.feed)],
+  ]);
 }

@@ -5,7 +5,6 @@
  * tombstone of an app that has left the region.
  */
 import { serve } from "@patina/api";
-import { amongParts, AppError, INDEX_PARTS_MAX, isPartCount, partOf } from "@patina/base";
 import { API, type GivenAnswer } from "@patina/contract";
 import type { Rib, StoredPlacement } from "@patina/placement";
 import { Slices } from "@patina/system";
@@ -13,6 +12,7 @@ import type { Context, Hono } from "hono";
 import type { Reloads } from "./reloads.js";
 import type { IndexRows, WithdrawnRow } from "./index-rows.js";
 import { INDEX } from "../tier.js";
+import { parseCursor, parsePartCount, parseWantedParts } from "./audit-params.js";
 
 export interface AuditParts {
   readonly index: IndexRows;
@@ -22,14 +22,13 @@ export interface AuditParts {
 
 type IndexPage = GivenAnswer<typeof API.listPlacements>;
 
-/** The cursor of a page of parts. Withdrawn rows are paged by app name, and live rows by SQLite rowid. */
-const CURSOR = /^(?:withdrawn:(?<app>.*)|row:(?<row>-?\d{1,18}))$/s;
+/** The lowest rowid that fits into a cursor, which has at most 18 digits. */
 const BEFORE_ALL_ROWS = 1n - 10n ** 18n;
 
 export function addAuditRoutes(app: Hono, { index, rib, reloads }: AuditParts): void {
   serve(app, API.sumPlacements, (c) => {
     const region = c.req.query("region") ?? "";
-    const count = countIn(c);
+    const count = parsePartCount(c);
     reloads.assertLoaded();
     return { rows: rib.fib.appsIn(region), sums: rib.sumsOf(region, count) };
   });
@@ -44,10 +43,10 @@ export function addAuditRoutes(app: Hono, { index, rib, reloads }: AuditParts): 
 async function partsPage(c: Context, index: IndexRows): Promise<IndexPage> {
   const slices = new Slices();
   const region = c.req.query("region") ?? "";
-  const isWanted = wantedIn(c);
-  const { app, row } = cursorIn(c);
+  const isWanted = parseWantedParts(c);
+  const { app: afterApp, row: afterRowid } = parseCursor(c);
   const { scannedPerStep, scannedPerPageMax, partBytesPerPage } = INDEX;
-  const page = { withdrawn: [] as ReturnType<typeof withdrawnOf>[], rows: [] as ReturnType<typeof rowOf>[] };
+  const page = { withdrawn: [] as ReturnType<typeof withdrawnRowJson>[], rows: [] as ReturnType<typeof liveRowJson>[] };
   let bytes = 0;
   let scanned = 0;
   // Counts one scanned row, and its bytes if it is sent. Returns true if the page must end here.
@@ -56,24 +55,27 @@ async function partsPage(c: Context, index: IndexRows): Promise<IndexPage> {
     return bytes >= partBytesPerPage || ++scanned >= scannedPerPageMax;
   };
   // A cursor with a rowid means that all withdrawn rows have been sent.
-  const withdrawnBatches = row === undefined ? index.withdrawn(region, scannedPerStep, app) : [];
+  const withdrawnBatches = afterRowid === undefined ? index.withdrawn(region, scannedPerStep, afterApp) : [];
   for (const batch of withdrawnBatches) {
     for (const each of batch) {
-      const sent = isWanted(each.app) ? withdrawnOf(each) : undefined;
+      const sent = isWanted(each.app) ? withdrawnRowJson(each) : undefined;
       if (sent !== undefined) page.withdrawn.push(sent);
       if (fillsPage(sent)) return { ...page, next: `withdrawn:${each.app}` };
     }
     await slices.next();
   }
-  for (let after = row === undefined ? BEFORE_ALL_ROWS : BigInt(row); ; await slices.next()) {
+
+  let after = afterRowid === undefined ? BEFORE_ALL_ROWS : BigInt(afterRowid);
+  for (;;) {
     const names = index.namesOf(region, after, scannedPerStep);
     for (const [rowid, name] of names) {
-      const sent = isWanted(name) ? rowOf(index.placementAt(rowid)) : undefined;
+      const sent = isWanted(name) ? liveRowJson(index.placementAt(rowid)) : undefined;
       if (sent !== undefined) page.rows.push(sent);
       if (fillsPage(sent)) return { ...page, next: `row:${rowid}` };
       after = rowid;
     }
     if (names.length < scannedPerStep) return { ...page, next: null };
+    await slices.next();
   }
 }
 
@@ -83,7 +85,7 @@ async function placementsPage(c: Context, index: IndexRows): Promise<IndexPage> 
   // Withdrawn rows are not paged here, and all come with the first page.
   const isWithdrawnAsked = c.req.query("withdrawn") === "true" && after === undefined;
   const withdrawn = isWithdrawnAsked ? await allWithdrawn(index, region) : undefined;
-  const rows = (await index.placementsOf(region, after, INDEX.rowsPerPageMax)).map(rowOf);
+  const rows = (await index.placementsOf(region, after, INDEX.rowsPerPageMax)).map(liveRowJson);
   const next = rows.length < INDEX.rowsPerPageMax ? null : (rows.at(-1)?.app ?? null);
   return { rows, withdrawn, next };
 }
@@ -96,48 +98,16 @@ async function allWithdrawn(index: IndexRows, region: string): Promise<IndexPage
   const slices = new Slices();
   const withdrawn = [];
   for (const batch of index.withdrawn(region, INDEX.rowsPerPageMax)) {
-    withdrawn.push(...batch.map(withdrawnOf));
+    withdrawn.push(...batch.map(withdrawnRowJson));
     await slices.next();
   }
   return withdrawn;
 }
 
-function rowOf({ app, class: cls, epoch, hlc }: StoredPlacement): IndexPage["rows"][number] {
+function liveRowJson({ app, class: cls, epoch, hlc }: StoredPlacement): IndexPage["rows"][number] {
   return { app: String(app), class: String(cls), generation: Number(epoch), high_water: String(hlc) };
 }
 
-function withdrawnOf({ app, epoch, hlc }: WithdrawnRow): NonNullable<IndexPage["withdrawn"]>[number] {
+function withdrawnRowJson({ app, epoch, hlc }: WithdrawnRow): NonNullable<IndexPage["withdrawn"]>[number] {
   return { app, generation: Number(epoch), high_water: String(hlc) };
-}
-
-function countIn(c: Context): number {
-  const text = c.req.query("count") ?? "1";
-  if (isPartCount(Number(text))) return Number(text);
-  throw new AppError("bad-request", `count=${text} is not a number of parts`, {
-    hint: `Use a power of two from 1 to ${INDEX_PARTS_MAX}.`,
-  });
-}
-
-/**
- * Parses `wanted`, a list of part numbers separated by dots. Returns a test of whether an app is in one of those parts.
- */
-function wantedIn(c: Context): (app: string) => boolean {
-  const count = countIn(c);
-  const texts = (c.req.query("wanted") ?? "0").split(".");
-  if (!texts.every((text) => /^\d+$/.test(text) && Number(text) < count)) {
-    throw new AppError("bad-request", `wanted is not a list of parts from 0 to ${count - 1}`, {
-      hint: "Write ?count=8&wanted=0.5.",
-    });
-  }
-  const isAmong = amongParts({ count, wanted: texts.map(Number) });
-  return (app) => isAmong(partOf(app));
-}
-
-function cursorIn(c: Context): { readonly app?: string | undefined; readonly row?: string | undefined } {
-  const after = c.req.query("after");
-  const cursor = after === undefined ? {} : CURSOR.exec(after)?.groups;
-  if (cursor !== undefined) return cursor;
-  throw new AppError("bad-request", "after is not a valid page token", {
-    hint: "Pass the `next` field of the previous page.",
-  });
 }

@@ -20,7 +20,7 @@ export class DirectoryWatch {
   #timer: NodeJS.Timeout | undefined;
   #reloading = Promise.resolve();
   /** True if the pending timer has the short delay, so that further events need not replace it. */
-  #isSoon = false;
+  #hasShortTimer = false;
   #isClosed = false;
 
   /**
@@ -41,9 +41,12 @@ export class DirectoryWatch {
   reloadWithin(delayMs: number): void {
     if (this.#isClosed) return;
     // A short delay replaces a pending long one. In every other case, a pending timer stays.
-    if (delayMs <= GATHER_MS && !this.#isSoon) this.#stopTimer();
-    this.#isSoon ||= delayMs <= GATHER_MS;
-    this.#timer ??= setTimeout(() => {
+    if (delayMs <= GATHER_MS && !this.#hasShortTimer) {
+      this.#stopTimer();
+      this.#hasShortTimer = true;
+    }
+    if (this.#timer !== undefined) return;
+    this.#timer = setTimeout(() => {
       this.#stopTimer();
       this.#watch();
       this.#reloading = this.#reloading.then(async () => (this.#isClosed ? undefined : this.#reload()));
@@ -59,7 +62,7 @@ export class DirectoryWatch {
   #stopTimer(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
-    this.#isSoon = false;
+    this.#hasShortTimer = false;
   }
 
   /** Restarts the watch. This is done for each reload, because the directory itself may have been replaced. */

@@ -5,65 +5,24 @@
  * its error code.
  */
 import { bodyOf, serve } from "@patina/api";
-import { APP_CHARS_MAX, AppError, appNameProblem, asAppError, type RowWrite, usableApi } from "@patina/base";
-import { API, sentStamp } from "@patina/contract";
+import { AppError, asAppError, type RowWrite, usableApi } from "@patina/base";
+import { API } from "@patina/contract";
 import { type Daemon, revokedDigest } from "@patina/daemon";
-import {
-  Admission,
-  heartbeatWrite,
-  lastHeartbeat,
-  placementWrites,
-  type Publication,
-  type Refusal,
-  REGION_NAME,
-  type Rib,
-} from "@patina/placement";
+import { Admission, heartbeatWrite, lastHeartbeat, placementWrites, type Publication, type Refusal, REGION_NAME, type Rib } from "@patina/placement";
 import { systemNow } from "@patina/system";
 import type { RouterMetrics } from "@patina/telemetry";
 import type { Context, Hono } from "hono";
-import { z } from "zod";
 import type { PublisherAuth } from "./publisher-auth.js";
 import { IndexRows } from "./index-rows.js";
-
-/**
- * One published row; a null class withdraws the app. Rows are validated individually, so that one invalid name does not
- * block other apps.
- */
-const placement = z.strictObject({
-  app: z.string().refine((name) => appNameProblem(name) === undefined, {
-    error: ({ input }) => appNameProblem(String(input)) ?? "",
-  }),
-  class: z.enum(["serving", "standby"]).nullable(),
-  high_water: sentStamp(),
-});
+import { validateRows } from "./published-rows.js";
 
 export interface IndexParts {
   readonly daemon: Daemon;
+  /** The router's in-memory map of the index. */
   readonly rib: Rib;
+  /** Verifies a request's signature. In plaintext mode there is none, and the sender is undefined. */
   readonly borders: PublisherAuth;
   readonly metrics: RouterMetrics;
-}
-
-/**
- * Returns a check that rejects an unauthenticated publication before its body is read, in every access mode of the API.
- * The check resolves to the name under which the request counts against the API's limits, so that each region has its
- * own share.
- */
-export function publicationCheck({
-  borders,
-  metrics,
-}: Pick<IndexParts, "borders" | "metrics">): (c: Context) => Promise<string> {
-  return async (c) =>
-    countingRejections(metrics, async () => `region:${(await borders.authenticateHeaders(c))?.region ?? ""}`);
-}
-
-async function countingRejections<T>(metrics: RouterMetrics, work: () => Promise<T>): Promise<T> {
-  try {
-    return await work();
-  } catch (thrown) {
-    metrics.onRefused(asAppError(thrown).code);
-    throw thrown;
-  }
 }
 
 export function addIndexRoutes(app: Hono, parts: IndexParts): void {
@@ -76,23 +35,19 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
   serve(app, API.publish, (c) =>
     countingRejections(metrics, async () => {
       const sender = await parts.borders.authenticate(c);
-      const { region, generation: epoch, rows: sent } = await bodyOf(c, API.publish);
+      const { region, generation, rows: sent } = await bodyOf(c, API.publish);
       const { rows, refused } = validateRows(sent);
       const stamps = rows.map(({ high_water }) => BigInt(high_water));
-      assertAdmitted(parts, admission, sender?.region, { region, generation: epoch, stamps });
-      const written = await writeRows(
-        daemon,
-        placementWrites(
-          region,
-          epoch,
-          rows.map(({ app: name, class: cls, high_water }) => {
-            return { app: name, class: cls ?? undefined, highWater: BigInt(high_water) };
-          }),
-        ),
-      );
+      assertAdmitted(parts, admission, sender?.region, { region, generation, stamps });
+      const published = rows.map((row) => ({
+        app: row.app,
+        class: row.class ?? undefined,
+        highWater: BigInt(row.high_water),
+      }));
+      const written = await writeRows(daemon, placementWrites(region, generation, published));
       rowsWritten += written;
       for (const _ of refused) metrics.onRefused("bad-request");
-      return { written, ...(refused.length === 0 ? {} : { refused }) };
+      return refused.length === 0 ? { written } : { written, refused };
     }),
   );
 
@@ -115,6 +70,28 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
       return { written, revoked: revokedDigest(daemon.access.revocations, region) };
     }),
   );
+}
+
+/**
+ * Returns a check that rejects an unauthenticated publication before its body is read, in every access mode of the API.
+ * The check resolves to the name under which the request counts against the API's limits, so that each region has its
+ * own share.
+ */
+export function publicationCheck({
+  borders,
+  metrics,
+}: Pick<IndexParts, "borders" | "metrics">): (c: Context) => Promise<string> {
+  return async (c) =>
+    countingRejections(metrics, async () => `region:${(await borders.authenticateHeaders(c))?.region ?? ""}`);
+}
+
+async function countingRejections<T>(metrics: RouterMetrics, work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (thrown) {
+    metrics.onRefused(asAppError(thrown).code);
+    throw thrown;
+  }
 }
 
 const HINTS: Partial<Record<Refusal["code"], string>> = {
@@ -140,25 +117,6 @@ function assertAdmitted(
   if (refusal === undefined) return;
   const hint = HINTS[refusal.code];
   throw new AppError(refusal.code, refusal.reason, hint === undefined ? {} : { hint });
-}
-
-interface RefusedRow {
-  readonly app: string;
-  readonly reason: string;
-}
-
-function validateRows(sent: readonly unknown[]): { rows: z.infer<typeof placement>[]; refused: RefusedRow[] } {
-  const rows: z.infer<typeof placement>[] = [];
-  const refused: RefusedRow[] = [];
-  for (const row of sent) {
-    const parsed = placement.safeParse(row);
-    if (parsed.success) rows.push(parsed.data);
-    else {
-      const { app } = (row ?? {}) as { readonly app?: unknown };
-      refused.push({ app: String(app).slice(0, APP_CHARS_MAX), reason: parsed.error.issues[0]?.message ?? "" });
-    }
-  }
-  return { rows, refused };
 }
 
 /** Writes the rows in one transaction, and returns how many have changed. */

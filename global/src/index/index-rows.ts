@@ -8,6 +8,8 @@ import { must, type SqlValue } from "@patina/base";
 import type { PageEnd, PlacementsPage, RibRows, StoredPlacement, StoredRegion } from "@patina/placement";
 import { decodeKey, encodeKey, type ReplicatedDatabase } from "@patina/database";
 import { Slices } from "@patina/system";
+import { readPlacementsFast } from "./fast-placements.js";
+import { RegionNames } from "./region-names.js";
 
 /**
  * Selects one region's tombstones by the end of their encoded key, which is the region. Filtering in SQL avoids
@@ -31,20 +33,6 @@ const CLOCK = `_patina_epoch, _patina_hlc, (SELECT origin FROM _patina_origins W
 const PLACEMENTS = `SELECT app, region, class, ${CLOCK} FROM _patina_rows_placements`;
 const REGIONS = `SELECT region, generation, heartbeat_ms, apis, location, apps, ${CLOCK} FROM _patina_rows_regions`;
 
-const SEPARATOR = "\x1f";
-const FIELDS_PER_ROW = 6;
-const DIGITS = /^\d+$/;
-/**
- * Returns many rows as one string, because passing each value to JavaScript takes twice as long as finding its row. The
- * rows come in key order, since the key's index is used for the range. The count omits damaged rows that have a blob as
- * a name or text as a number, which sort after the given bounds. It then does not match the string, and the caller
- * notices.
- */
-const AS_TEXT = `SELECT count(*) FILTER (WHERE region < x'' AND _patina_epoch < 1e19 AND _patina_hlc < 1e19),
-  group_concat(concat_ws('${SEPARATOR}', app, region, class, _patina_epoch, _patina_hlc, _patina_origin), '${SEPARATOR}')
-  FROM _patina_rows_placements`;
-const ORIGIN = "SELECT origin FROM _patina_origins WHERE idx = ?";
-
 const NAMES = "SELECT rowid, app FROM _patina_rows_placements WHERE region = ? AND rowid > ? ORDER BY rowid LIMIT ?";
 
 /** How many rows of all regions one step scans in search of one region's rows. */
@@ -56,20 +44,17 @@ interface Bound {
   readonly params: readonly SqlValue[];
 }
 
-/** The most region names that are cached. A fleet normally has a few dozen at most. */
-const NAMES_MAX = 1000;
-
 export class IndexRows implements RibRows {
   readonly #database: ReplicatedDatabase;
   /** Millions of rows share a few region names, so each name is stored once. */
-  readonly #regionNames = new Map<SqlValue, string>();
+  readonly #regionNames = new RegionNames();
 
   constructor(database: ReplicatedDatabase) {
     this.#database = database;
   }
 
   placements(app: string): readonly StoredPlacement[] {
-    return this.#database.read(`${PLACEMENTS} WHERE app = ? ORDER BY region`, [app]).map(this.#placementOf);
+    return this.#database.read(`${PLACEMENTS} WHERE app = ? ORDER BY region`, [app]).map(this.#toPlacement);
   }
 
   /**
@@ -77,42 +62,15 @@ export class IndexRows implements RibRows {
    */
   placementsPage(after: PageEnd | undefined, appsMax: number): PlacementsPage {
     const from = after === undefined ? { sql: "TRUE", params: [] } : bound(">", after);
-    const next = this.#endOf(from, appsMax);
+    const next = this.#findPageEnd(from, appsMax);
     if (next === undefined) return { rows: [], next };
     const to = bound("<=", next);
     const range = `${from.sql} AND ${to.sql}`;
     const params = [...from.params, ...to.params];
     const pageSql = `${PLACEMENTS} WHERE ${range} ORDER BY app, region`;
     // A damaged row may have a blob as its app's name, which the fast query cannot return.
-    const rowsFromText = next.isText ? this.#readAsText(range, params) : undefined;
-    return { rows: rowsFromText ?? this.#database.read(pageSql, params).map(this.#placementOf), next };
-  }
-
-  /**
-   * Reads a range with the fast query `AS_TEXT`. Returns undefined if a damaged row cannot be recovered from the
-   * string.
-   */
-  #readAsText(range: string, params: readonly SqlValue[]): StoredPlacement[] | undefined {
-    const [[count, text] = []] = this.#database.read(`${AS_TEXT} WHERE ${range}`, params);
-    const fields = String(text).split(SEPARATOR);
-    if (fields.length !== Number(count) * FIELDS_PER_ROW) return undefined;
-    const origins = new Map<string, SqlValue>();
-    const rows: StoredPlacement[] = [];
-    for (let at = 0; at < fields.length; at += FIELDS_PER_ROW) {
-      const [epoch = "", hlc = "", originIndex = ""] = [fields[at + 3], fields[at + 4], fields[at + 5]];
-      if (!DIGITS.test(epoch) || !DIGITS.test(hlc)) return undefined;
-      if (!origins.has(originIndex))
-        origins.set(originIndex, this.#database.read(ORIGIN, [originIndex])[0]?.[0] ?? null);
-      rows.push({
-        app: fields[at] ?? null,
-        region: this.#internRegion(fields[at + 1] ?? null),
-        class: fields[at + 2] ?? null,
-        epoch: BigInt(epoch),
-        hlc: BigInt(hlc),
-        origin: origins.get(originIndex) ?? null,
-      });
-    }
-    return rows;
+    const rowsFromText = next.isText ? readPlacementsFast(this.#database, range, params, this.#regionNames) : undefined;
+    return { rows: rowsFromText ?? this.#database.read(pageSql, params).map(this.#toPlacement), next };
   }
 
   /**
@@ -124,13 +82,13 @@ export class IndexRows implements RibRows {
     const rows: StoredPlacement[] = [];
     let from: Bound = { sql: `app ${after === undefined ? ">=" : ">"} ?`, params: [after ?? ""] };
     for (; rows.length < rowsMax; await slices.next()) {
-      const end = this.#endOf(from, SCANNED_PER_STEP);
+      const end = this.#findPageEnd(from, SCANNED_PER_STEP);
       if (end === undefined) break;
       const to = bound("<=", end);
       // The unary `+` keeps SQLite from using the index on `region`, so that it scans only this range of apps.
       const pageSql = `${PLACEMENTS} WHERE ${from.sql} AND ${to.sql} AND +region = ? ORDER BY app LIMIT ?`;
       const params = [...from.params, ...to.params, region, BigInt(rowsMax - rows.length)];
-      rows.push(...this.#database.read(pageSql, params).map(this.#placementOf));
+      rows.push(...this.#database.read(pageSql, params).map(this.#toPlacement));
       from = bound(">", end);
     }
     return rows;
@@ -145,7 +103,7 @@ export class IndexRows implements RibRows {
 
   /** Reads the row with a rowid that `namesOf` has just returned. */
   placementAt(rowid: bigint): StoredPlacement {
-    return this.#placementOf(must(this.#database.read(`${PLACEMENTS} WHERE rowid = ?`, [rowid])[0], "a row"));
+    return this.#toPlacement(must(this.#database.read(`${PLACEMENTS} WHERE rowid = ?`, [rowid])[0], "a row"));
   }
 
   /** Yields the region's tombstones that have not been purged yet, in pages. */
@@ -153,6 +111,7 @@ export class IndexRows implements RibRows {
     const keySuffix = encodeKey([region]);
     let after: SqlValue = afterApp === undefined ? new Uint8Array() : encodeKey([afterApp, region]);
     for (let isLast = false; !isLast;) {
+      // A negative position makes `substr` take the end of the key.
       const rows = this.#database.read(WITHDRAWN, [after, BigInt(-keySuffix.length), keySuffix, BigInt(rowsMax)]);
       yield rows.flatMap(([key, epoch = null, hlc = null]) => {
         if (!(key instanceof Uint8Array)) return [];
@@ -169,28 +128,24 @@ export class IndexRows implements RibRows {
       region === undefined
         ? this.#database.read(`${REGIONS} ORDER BY region`)
         : this.#database.read(`${REGIONS} WHERE region = ?`, [region]);
-    return rows.map(regionOf);
+    return rows.map(toRegion);
   }
 
   /** Finds where a page ends: the app of the last of the next `rowsMax` rows. Undefined if no rows remain. */
-  #endOf(from: Bound, rowsMax: number): PageEnd | undefined {
+  #findPageEnd(from: Bound, rowsMax: number): PageEnd | undefined {
     const apps = `FROM _patina_rows_placements WHERE ${from.sql}`;
-    const last = `coalesce((SELECT app ${apps} ORDER BY app LIMIT 1 OFFSET ${rowsMax - 1}), (SELECT max(app) ${apps}))`;
+    const endOfFullPage = `SELECT app ${apps} ORDER BY app LIMIT 1 OFFSET ${rowsMax - 1}`;
+    const endOfTable = `SELECT max(app) ${apps}`;
+    const last = `coalesce((${endOfFullPage}), (${endOfTable}))`;
+    // The name is read as raw bytes with its type, because a damaged name may be a blob or invalid UTF-8.
     const lastApp = `SELECT typeof(app) = 'text', CAST(app AS BLOB) FROM (SELECT ${last} AS app)`;
     const [[isText, name = null] = []] = this.#database.read(lastApp, [...from.params, ...from.params]);
     return name === null ? undefined : { name, isText: isText === 1n };
   }
 
-  readonly #placementOf = ([app, region = null, cls, epoch, hlc, origin]: readonly SqlValue[]): StoredPlacement => {
-    return { app, region: this.#internRegion(region), class: cls, epoch, hlc, origin } as StoredPlacement;
+  readonly #toPlacement = ([app, region = null, cls, epoch, hlc, origin]: readonly SqlValue[]): StoredPlacement => {
+    return { app, region: this.#regionNames.intern(region), class: cls, epoch, hlc, origin } as StoredPlacement;
   };
-
-  #internRegion(region: SqlValue): SqlValue {
-    const known = this.#regionNames.get(region);
-    if (known !== undefined) return known;
-    if (typeof region === "string" && this.#regionNames.size < NAMES_MAX) this.#regionNames.set(region, region);
-    return region;
-  }
 }
 
 /**
@@ -201,7 +156,7 @@ function bound(comparison: ">" | "<=", { name, isText }: PageEnd): Bound {
   return { sql: `app ${comparison} ${isText ? "CAST(? AS TEXT)" : "?"}`, params: [name] };
 }
 
-function regionOf(row: readonly SqlValue[]): StoredRegion {
+function toRegion(row: readonly SqlValue[]): StoredRegion {
   const [region, generation, heartbeatMs, apis, location, apps, epoch, hlc, origin] = row;
   return { region, generation, heartbeatMs, apis, location, apps, epoch, hlc, origin } as StoredRegion;
 }

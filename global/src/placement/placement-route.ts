@@ -48,21 +48,10 @@ export function addPlacementRoute(
 ): DirectRoute {
   const byUrl = new LRUCache<string, MaxAgeEntry | RevalidatedEntry>({
     maxSize: PREPARED_BYTES_MAX,
-    sizeCalculation: (it, url) =>
-      url.length + ("text" in it ? it.text.bytes : it.answer.bytes * REVALIDATED_SIZE_FACTOR),
+    sizeCalculation: (entry, url) => url.length + entryBytes(entry),
   });
-  const revalidate = (url: string, { options, placement: earlier, answer }: RevalidatedEntry, send: Send): void => {
-    const beganMs = monotonicMs();
-    const done = (placement: Placement): void => {
-      // If nothing has changed, the resolver returns the earlier object itself.
-      const sent = placement === earlier ? answer : answerOf(placement);
-      if (!isWorthKeeping(placement)) byUrl.delete(url);
-      else if (placement !== earlier) byUrl.set(url, { options, placement, answer: sent });
-      onAnswered(API.getPlacement.at, sent.status, (monotonicMs() - beganMs) / 1000);
-      send(sent);
-    };
-    routerDriver.ask(earlier.app, options, done, earlier);
-  };
+
+  // The normal route serves the first request for a URL, and fills the cache.
   serve(app, API.getPlacement, async (c) => {
     const name = c.req.param("app");
     const options = resolveOptions((it) => c.req.query(it));
@@ -76,22 +65,46 @@ export function addPlacementRoute(
     }
     const placement = await routerDriver.resolve(name, options);
     // A URL with `wait` refers to one particular write, so it will not be requested again.
-    const isRepeated = options.maxAgeMs === undefined && options.wait === undefined;
-    if (isRepeated && isWorthKeeping(placement))
-      byUrl.set(pathname + search, { options, placement, answer: answerOf(placement) });
+    const canRevalidate = options.maxAgeMs === undefined && options.wait === undefined;
+    if (canRevalidate && isWorthKeeping(placement))
+      byUrl.set(pathname + search, { options, placement, answer: serialize(placement) });
     c.status(PLACEMENT_STATUS[placement.result]);
     return placement;
   });
+
+  const revalidate = (url: string, { options, placement: earlier, answer }: RevalidatedEntry, send: Send): void => {
+    const beganMs = monotonicMs();
+    const done = (placement: Placement): void => {
+      // If nothing has changed, the resolver returns the earlier object itself.
+      const sent = placement === earlier ? answer : serialize(placement);
+      if (!isWorthKeeping(placement)) byUrl.delete(url);
+      else if (placement !== earlier) byUrl.set(url, { options, placement, answer: sent });
+      onAnswered(API.getPlacement.at, sent.status, (monotonicMs() - beganMs) / 1000);
+      send(sent);
+    };
+    routerDriver.ask(earlier.app, options, done, earlier);
+  };
   // The direct route returns a response, a function that sends one later, or undefined to use the normal route.
   return (url) => {
-    const prepared = byUrl.get(url);
-    if (prepared === undefined) return undefined;
-    if (!("text" in prepared)) return (send: Send) => revalidate(url, prepared, send);
-    const ages = prepared.agesAt(monotonicMs());
-    if (ages === undefined) return void byUrl.delete(url);
+    const entry = byUrl.get(url);
+    if (entry === undefined) return undefined;
+    if (!isMaxAgeEntry(entry)) return (send: Send) => revalidate(url, entry, send);
+    const ages = entry.agesAt(monotonicMs());
+    if (ages === undefined) {
+      byUrl.delete(url);
+      return undefined;
+    }
     routerDriver.count("found");
-    return { status: PLACEMENT_STATUS.found, ...prepared.text.at(ages) };
+    return { status: PLACEMENT_STATUS.found, ...entry.text.at(ages) };
   };
+}
+
+function isMaxAgeEntry(entry: MaxAgeEntry | RevalidatedEntry): entry is MaxAgeEntry {
+  return "text" in entry;
+}
+
+function entryBytes(entry: MaxAgeEntry | RevalidatedEntry): number {
+  return isMaxAgeEntry(entry) ? entry.text.bytes : entry.answer.bytes * REVALIDATED_SIZE_FACTOR;
 }
 
 /** Lookups of nonexistent apps must not evict the cached responses of real apps. */
@@ -99,7 +112,7 @@ function isWorthKeeping({ result, complete }: Placement): boolean {
   return result === "found" && complete;
 }
 
-function answerOf(placement: Placement): DirectAnswer {
+function serialize(placement: Placement): DirectAnswer {
   const json = JSON.stringify(placement);
   return { status: PLACEMENT_STATUS[placement.result], json, bytes: Buffer.byteLength(json) };
 }

@@ -3,9 +3,10 @@
  * client as they arrive, each with its region, and the result lists the regions that responded and those that did not.
  * A region that is down, is slow or returns different columns does not affect the others.
  */
-import { AppError, asAppError, messageOf } from "@patina/base";
-import { deadlineSignal, errorOf, PatinaClient } from "@patina/api";
+import { AppError, asAppError } from "@patina/base";
+import { deadlineSignal, PatinaClient } from "@patina/api";
 import { requestAny } from "@patina/view-io";
+import { type QueryEvent, type QueryEvents, RowMerger, throwIfError } from "./row-merger.js";
 
 export interface Target {
   readonly region: string;
@@ -70,7 +71,7 @@ async function queryRegion(
 ): Promise<Failed | undefined> {
   const path = `/v1/queries?timeout=${Math.max(1, Math.ceil(deadlineMs / 1000))}`;
   // Starts the query at one agent, and waits for the first event. `superseded` aborts if another agent responds first.
-  const begin = async (api: string, superseded: AbortSignal): Promise<Events> => {
+  const begin = async (api: string, superseded: AbortSignal): Promise<QueryEvents> => {
     const options = {
       method: "POST",
       body: statement,
@@ -80,80 +81,27 @@ async function queryRegion(
     const events = new PatinaClient(api).events(path, options);
     const first = await events.next();
     if (first.done === true) throw new AppError("agent-unreachable", "its answer was cut off");
-    return startingWith(checked(first.value), events);
+    return startingWith(throwIfError(first.value), events);
   };
   // Only `begin` is retried at another agent. Once rows have been forwarded, a retry would send them twice.
   const isOfOneAgent = (thrown: unknown): boolean =>
     !signal.aborted && AGENT_SPECIFIC_ERRORS.has(asAppError(thrown).code);
   try {
-    await merger.take(region, await requestAny(link, begin, { isOfOneAgent }));
+    await merger.forward(region, await requestAny(link, begin, { isOfOneAgent }));
     return undefined;
   } catch (thrown) {
     const error = signal.aborted
       ? new AppError("sql-deadline", `no answer within ${deadlineMs} ms`)
       : asAppError(thrown);
-    return { region, error, rows: merger.rowsOf(region) };
+    return { region, error, rows: merger.forwardedCount(region) };
   }
 }
 
-type Event = Record<string, unknown>;
-type Events = AsyncGenerator<Event, void, void>;
-
-async function* startingWith(first: Event, rest: Events): Events {
+async function* startingWith(first: QueryEvent, rest: QueryEvents): QueryEvents {
   try {
     yield first;
     yield* rest;
   } finally {
     await rest.return();
-  }
-}
-
-/** Returns the event, or throws if it reports an error. */
-function checked(event: Event): Event {
-  const { error, ...more } = event;
-  if (error !== undefined) throw errorOf({ ...more, detail: error }, messageOf(error));
-  return event;
-}
-
-/** Merges the rows of all regions. The columns of the first region apply to all. */
-class RowMerger {
-  readonly #write: (event: unknown) => Promise<void>;
-  readonly #rowsByRegion = new Map<string, number>();
-  /** The first region's column names as JSON. Undefined until a region has sent them. */
-  #columns: string | undefined;
-  #rows = 0;
-
-  constructor(write: (event: unknown) => Promise<void>) {
-    this.#write = write;
-  }
-
-  rowsOf(region: string): number {
-    return this.#rowsByRegion.get(region) ?? 0;
-  }
-
-  /** Forwards a region's rows. Throws if the region reports an error, has different columns, or breaks off. */
-  async take(region: string, events: Events): Promise<void> {
-    let isWhole = false;
-    for await (const event of events) {
-      // A response consists of the columns, then one `[rowNumber, values]` per row, and finally `eoq` (end of query).
-      const { columns, row, eoq } = checked(event);
-      if (columns !== undefined) await this.#onColumns(columns as readonly string[]);
-      if (row !== undefined) await this.#onRow(region, (row as readonly [number, readonly unknown[]])[1]);
-      isWhole ||= eoq !== undefined;
-    }
-    if (!isWhole) throw new AppError("agent-unreachable", "its answer was cut off");
-  }
-
-  async #onColumns(columns: readonly string[]): Promise<void> {
-    const text = JSON.stringify(columns);
-    if (this.#columns === undefined) {
-      this.#columns = text;
-      await this.#write({ columns: ["region", ...columns] });
-    } else if (this.#columns !== text) throw new AppError("schema-conflict", `its columns are ${columns.join(", ")}`);
-  }
-
-  async #onRow(region: string, values: readonly unknown[]): Promise<void> {
-    this.#rowsByRegion.set(region, this.rowsOf(region) + 1);
-    await this.#write({ row: [++this.#rows, [region, ...values]] });
   }
 }

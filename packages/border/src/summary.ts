@@ -9,99 +9,35 @@
  * The first few agents of the region run this on the same data and have the same state, but only the publisher sends
  * rows. Removals are slow on purpose: each waits for a hold-down period, and the brake stops mass removals. A
  * superfluous row (a "ghost") costs one request to the region, but a missing row makes a running app unfindable.
+ *
+ * In the index, the row with the later timestamp (`highWater`) wins. That timestamp normally comes from the app's data
+ * at this agent, which an audit passes in as `detailHighWater`.
  */
 import { amongParts, assert, type Hlc, type IndexParts, type Now, unreachable } from "@patina/base";
-import { Brake } from "./brake.js";
 import { checkSummaryConfig, type SummaryConfig } from "./config.js";
-import { Damping } from "./damping.js";
 import { Overflow } from "./overflow.js";
 import { type PlacementClass, type Row, Rows } from "./rows.js";
 import { WithdrawnStamps } from "./withdrawn-stamps.js";
+import { PendingRemovals } from "./pending-removals.js";
+import type { IndexRow, SummaryCounts, SummaryEffect, SummaryInput } from "./summary-messages.js";
 
 export type { PlacementClass } from "./rows.js";
+export type { IndexRow, SummaryCounts, SummaryEffect, SummaryInput, SummaryTimer } from "./summary-messages.js";
 
-/** `atMs`: when it is due on the monotonic clock. Only the latest timer counts. */
-export interface SummaryTimer {
-  readonly kind: "due";
-  readonly atMs: number;
-}
-
-export interface IndexRow {
-  readonly app: string;
-  /** Undefined for a removed row whose timestamp is still known. */
-  readonly class: PlacementClass | undefined;
-  /** The row's timestamp in the index, or 0 if it is from an older generation. */
-  readonly highWater?: Hlc;
-  /** The latest timestamp of the app's rows at this agent. If it is lower than `highWater`, this agent is behind. */
-  readonly detailHighWater?: Hlc;
-  /** The row must be published again, even if its class is right. */
-  readonly isOutdated?: boolean;
-}
-
-export type SummaryInput =
-  /**
-   * The app's present class, or undefined if the region lacks it. `deliberate` means that it was deleted on purpose,
-   * and skips the hold-down.
-   */
-  | {
-      readonly kind: "observed";
-      readonly app: string;
-      readonly class: PlacementClass | undefined;
-      readonly highWater: Hlc;
-      readonly deliberate?: boolean;
-    }
-  /**
-   * The region's rows in the index, to be audited regularly and after every change of role. Removed rows are included,
-   * because a change with an earlier timestamp would lose against them. With `parts`, only those parts were read.
-   */
-  | { readonly kind: "index"; readonly rows: readonly IndexRow[]; readonly parts?: IndexParts | undefined }
-  /** Set `publishing` only with complete data, because every row would otherwise look superfluous. */
-  | { readonly kind: "role"; readonly publishing: boolean }
-  | { readonly kind: "wake"; readonly timer: SummaryTimer }
-  | { readonly kind: "confirm-withdrawals" };
-
-export type SummaryEffect =
-  | { readonly kind: "publish"; readonly app: string; readonly class: PlacementClass; readonly highWater: Hlc }
-  | { readonly kind: "withdraw"; readonly app: string; readonly highWater: Hlc }
-  | { readonly kind: "wake"; readonly afterMs: number; readonly timer: SummaryTimer }
-  /**
-   * The brake is holding back the removal of `apps` rows out of `of`, which needs an alert. `apps` is 0 once none is
-   * held.
-   */
-  | { readonly kind: "held"; readonly apps: number; readonly of: number }
-  /** An audit found missing, wrong or outdated rows, and rows of absent apps. */
-  | { readonly kind: "repair"; readonly missing: number; readonly ghosts: number }
-  /** The app is not published, since the region already has `appsMax` rows. */
-  | { readonly kind: "refused"; readonly app: string };
-
-export interface SummaryCounts {
-  /** Published changes. */
-  readonly transitions: number;
-  /** Rows republished after an audit found them missing, wrong, or of an older generation. */
-  readonly repaired: number;
-  /** Cancelled removals of apps that returned. */
-  readonly suppressed: number;
-  /** Removals stopped by the brake. */
-  readonly held: number;
-}
+const NO_TIMER = Infinity;
 
 export class Summary {
   readonly #config: SummaryConfig;
-  readonly #damping: Damping;
-  readonly #brake: Brake;
+  readonly #removals: PendingRemovals;
+  /** The timestamps of removed rows, which a returning app's row must exceed. */
   readonly #withdrawn: WithdrawnStamps;
   readonly #rows: Rows;
   readonly #overflow: Overflow;
-  readonly #holdDown = new Map<Row, number>(); // The end of each hold-down.
-  /** The rows that are ready for removal, and wait only for the brake. */
-  readonly #due = new Set<Row>();
   #effects: SummaryEffect[] = [];
   #isPublishing = false;
-  /** When the latest timer is due, or Infinity without one. */
-  #armedMs = Infinity;
+  /** When the latest timer is due. */
+  #timerDueMs = NO_TIMER;
   #reportedHeldCount = 0;
-  /** When an app last returned while others were held. */
-  #returnedMs = -Infinity;
   #transitions = 0;
   #repaired = 0;
   #suppressed = 0;
@@ -111,8 +47,7 @@ export class Summary {
     this.#config = config;
     this.#rows = new Rows(generation);
     this.#overflow = new Overflow(config.overflowMax);
-    this.#damping = new Damping(config);
-    this.#brake = new Brake(config);
+    this.#removals = new PendingRemovals(config);
     this.#withdrawn = new WithdrawnStamps(config.withdrawnMax);
   }
 
@@ -129,13 +64,13 @@ export class Summary {
         this.#isPublishing = input.publishing;
         break;
       case "wake":
-        if (input.timer.atMs === this.#armedMs) this.#onWake(now);
+        if (input.timer.atMs === this.#timerDueMs) this.#onWake(now);
         break;
       case "confirm-withdrawals":
-        this.#brake.reset();
+        this.#removals.resetBrake();
         this.#withdrawDue(now);
         // Reset again, so that the confirmed removals do not count against later ones.
-        this.#brake.reset();
+        this.#removals.resetBrake();
         this.#reportHeld();
         break;
       default:
@@ -181,7 +116,7 @@ export class Summary {
       transitions: this.#transitions,
       repaired: this.#repaired,
       suppressed: this.#suppressed,
-      held: this.#due.size,
+      held: this.#removals.due.size,
     };
   }
 
@@ -197,12 +132,12 @@ export class Summary {
       return;
     }
     const publishedAt = row.highWater;
-    row.highWater = greater(row.highWater, input.highWater);
+    row.highWater = later(row.highWater, input.highWater);
     if (!row.isObserved) this.#onReturn(row, now);
     if (row.class === input.class) return;
     this.#rows.setClass(row, input.class);
     // The timestamp must increase even without newer data, as when the schema's definition of an app has changed.
-    row.highWater = greater(row.highWater, publishedAt + 1n);
+    row.highWater = later(row.highWater, publishedAt + 1n);
     this.#publish(row);
   }
 
@@ -211,47 +146,39 @@ export class Summary {
       if (this.#overflow.add({ app, class: placement, highWater })) this.#effects.push({ kind: "refused", app });
       return;
     }
-    this.#publish(this.#rows.add(app, placement, this.#withdrawn.next(app, highWater), true));
+    const existsInRegion = true;
+    const timestamp = this.#withdrawn.next(app, highWater);
+    this.#publish(this.#rows.add(app, placement, timestamp, existsInRegion));
   }
 
   #onGone(row: Row, highWater: Hlc, isDeliberate: boolean, now: Now): void {
-    row.highWater = greater(row.highWater, highWater);
+    row.highWater = later(row.highWater, highWater);
     // The app's disappearance is already known, so its hold-down is not restarted.
     if (!row.isObserved && !isDeliberate) return;
     row.isObserved = false;
     if (isDeliberate) {
-      this.#holdDown.delete(row);
-      this.#due.add(row);
-      this.#settle(now);
+      this.#removals.makeDue(row);
+      this.#withdrawIfAllowed(now);
     } else {
-      const untilMs = now.monotonicMs + this.#damping.holdDownMs(row.app, now.monotonicMs);
-      this.#holdDown.set(row, untilMs);
-      this.#arm(untilMs, now);
+      const untilMs = this.#removals.startHoldDown(row, now.monotonicMs);
+      this.#wakeAt(untilMs, now);
     }
   }
 
   #onReturn(row: Row, now: Now): void {
     row.isObserved = true;
     this.#suppressed++;
-    this.#holdDown.delete(row);
-    this.#due.delete(row);
-    if (this.#reportedHeldCount > 0) this.#returnedMs = now.monotonicMs;
+    this.#removals.cancel(row);
+    if (this.#reportedHeldCount > 0) this.#removals.pause(now.monotonicMs);
     // With one removal less, the rest may no longer be a mass removal.
-    if (this.#due.size + this.#reportedHeldCount > 0) this.#settle(now);
+    if (this.#removals.due.size + this.#reportedHeldCount > 0) this.#withdrawIfAllowed(now);
   }
 
   #onWake(now: Now): void {
-    this.#armedMs = Infinity;
-    let nextMs = Infinity;
-    for (const [row, untilMs] of this.#holdDown) {
-      if (untilMs > now.monotonicMs) nextMs = Math.min(nextMs, untilMs);
-      else {
-        this.#holdDown.delete(row);
-        this.#due.add(row);
-      }
-    }
-    this.#arm(nextMs, now);
-    this.#settle(now);
+    this.#timerDueMs = NO_TIMER;
+    const nextMs = this.#removals.expireHoldDowns(now.monotonicMs);
+    this.#wakeAt(nextMs, now);
+    this.#withdrawIfAllowed(now);
   }
 
   /**
@@ -259,58 +186,59 @@ export class Summary {
    * that is newer than this agent's data is left alone, because this agent may be cut off from its region.
    */
   #audit(rows: readonly IndexRow[], parts: IndexParts | undefined, now: Now): void {
-    const isPartRead = parts && amongParts(parts);
     const indexed = new Map(rows.map((row) => [row.app, row]));
+    const missing = this.#republishMissing(indexed, parts);
+    const ghosts = this.#adoptGhosts(indexed);
+    this.#repaired += missing;
+    if (missing + ghosts > 0) this.#effects.push({ kind: "repair", missing, ghosts });
+    this.#withdrawIfAllowed(now);
+  }
+
+  /** Publishes and counts the rows that the index lacks or has wrong, within the hash buckets that were read. */
+  #republishMissing(indexed: ReadonlyMap<string, IndexRow>, parts: IndexParts | undefined): number {
+    const isPartRead = parts && amongParts(parts);
     let missing = 0;
-    let ghosts = 0;
-    // First, publish the rows that are missing or wrong in the index.
     for (const row of this.#rows.values()) {
       if (isPartRead?.(row.part) === false) continue;
       const indexRow = indexed.get(row.app);
-      const needsNoRepair =
-        indexRow !== undefined && indexRow.isOutdated !== true && (indexRow.class === row.class || isAhead(indexRow));
-      if (needsNoRepair) continue;
+      if (!needsRepair(indexRow, row.class)) continue;
       // The row is due for removal, and another agent has already removed it.
       if (!row.isObserved && indexRow?.class === undefined) continue;
-      row.highWater = greater(row.highWater, indexRow?.detailHighWater ?? 0n);
+      row.highWater = later(row.highWater, indexRow?.detailHighWater ?? 0n);
       this.#emitPublish(row);
       missing++;
     }
-    // Then adopt the rows that only the index has, so that they can be withdrawn.
+    return missing;
+  }
+
+  /** Adds and counts the rows that only the index has, so that they can be withdrawn. */
+  #adoptGhosts(indexed: ReadonlyMap<string, IndexRow>): number {
+    let ghosts = 0;
     for (const indexRow of indexed.values()) {
       const { app, class: placement, detailHighWater = 0n } = indexRow;
       if (placement === undefined || this.#rows.has(app) || isAhead(indexRow)) continue;
       if (this.#rows.size >= this.#config.appsMax + this.#config.overflowMax) break;
       // Another publisher may have had room for an app that is in the overflow here. That app keeps its row, despite
       // the limit.
-      const row = this.#rows.add(app, placement, detailHighWater, this.#overflow.remove(app));
-      if (row.isObserved) continue;
-      this.#due.add(row);
+      const existsInRegion = this.#overflow.remove(app);
+      const row = this.#rows.add(app, placement, detailHighWater, existsInRegion);
+      if (existsInRegion) continue;
+      this.#removals.makeDue(row);
       ghosts++;
     }
-    this.#repaired += missing;
-    if (missing + ghosts > 0) this.#effects.push({ kind: "repair", missing, ghosts });
-    this.#settle(now);
+    return ghosts;
   }
 
-  /**
-   * Removes all due rows or none. Rows in hold-down count towards the brake too, because a publisher with bad data
-   * loses its apps one by one, and the first removal must wait until it is clear whether more follow. Likewise, nothing
-   * is removed while held apps are still returning.
-   */
-  #settle(now: Now): void {
-    const gone = this.#due.size + this.#holdDown.size;
-    const returningUntilMs = this.#returnedMs + this.#config.holdDownMs;
-    const isReturning = now.monotonicMs < returningUntilMs;
-    if (!isReturning && this.#brake.allows(gone, this.#rows.size, now.monotonicMs)) this.#withdrawDue(now);
+  /** Removes all due rows or none. If the brake holds them, it reports that, and tries again later. */
+  #withdrawIfAllowed(now: Now): void {
+    if (this.#removals.mayRemoveDue(this.#rows.size, now.monotonicMs)) this.#withdrawDue(now);
     this.#reportHeld();
-    if (this.#due.size > 0) this.#arm(isReturning ? returningUntilMs : this.#brake.reliefMs, now);
+    if (this.#removals.due.size > 0) this.#wakeAt(this.#removals.nextAttemptMs(now.monotonicMs), now);
   }
 
   #withdrawDue(now: Now): void {
-    if (this.#due.size === 0) return;
-    this.#brake.note(this.#due.size, now.monotonicMs);
-    for (const row of this.#due) {
+    if (this.#removals.due.size === 0) return;
+    for (const row of this.#removals.due) {
       assert(!row.isObserved, "an app that is there is not withdrawn");
       this.#rows.delete(row);
       this.#withdrawn.note(row.app, row.highWater);
@@ -318,15 +246,15 @@ export class Summary {
       this.#transitions++;
       this.#effects.push({ kind: "withdraw", app: row.app, highWater: row.highWater });
     }
-    this.#due.clear();
+    this.#removals.onDueRemoved(now.monotonicMs);
     const room = this.#config.appsMax - this.#rows.size;
     for (const waiting of this.#overflow.take(room)) this.#add(waiting.app, waiting.class, waiting.highWater);
   }
 
   #reportHeld(): void {
-    if (this.#due.size === this.#reportedHeldCount) return;
-    this.#reportedHeldCount = this.#due.size;
-    this.#effects.push({ kind: "held", apps: this.#due.size, of: this.#rows.size });
+    if (this.#removals.due.size === this.#reportedHeldCount) return;
+    this.#reportedHeldCount = this.#removals.due.size;
+    this.#effects.push({ kind: "held", apps: this.#removals.due.size, of: this.#rows.size });
   }
 
   #publish(row: Row): void {
@@ -340,12 +268,17 @@ export class Summary {
   }
 
   /** Arms one timer for the next event. */
-  #arm(atMs: number, now: Now): void {
-    if (atMs >= this.#armedMs) return;
-    this.#armedMs = atMs;
+  #wakeAt(atMs: number, now: Now): void {
+    if (atMs >= this.#timerDueMs) return;
+    this.#timerDueMs = atMs;
     const afterMs = Math.max(0, atMs - now.monotonicMs);
     this.#effects.push({ kind: "wake", afterMs, timer: { kind: "due", atMs } });
   }
+}
+
+function needsRepair(indexRow: IndexRow | undefined, expected: PlacementClass): boolean {
+  if (indexRow === undefined || indexRow.isOutdated === true) return true;
+  return indexRow.class !== expected && !isAhead(indexRow);
 }
 
 /** Whether the index has a later timestamp than this agent's data. */
@@ -353,6 +286,6 @@ function isAhead({ highWater = 0n, detailHighWater = 0n }: IndexRow): boolean {
   return highWater > detailHighWater;
 }
 
-function greater(a: Hlc, b: Hlc): Hlc {
+function later(a: Hlc, b: Hlc): Hlc {
   return a > b ? a : b;
 }

@@ -3,14 +3,7 @@
  * `callerList` selects by a client's location and tags. For a large app, the result is cached until the app changes.
  */
 import { hash32 } from "@patina/base";
-import {
-  type Endpoint,
-  endpointOf,
-  type EndpointRules,
-  hasTags,
-  type ListedMachine,
-  listMachines,
-} from "@patina/endpoints";
+import { type Endpoint, endpointOf, type EndpointRules, hasTags, type ListedMachine, listMachines } from "@patina/endpoints";
 import type { PlacedRegion } from "./merge.js";
 
 export interface Candidate extends ListedMachine {
@@ -50,15 +43,24 @@ export function candidatesOf(regions: readonly PlacedRegion[], options: Evaluati
 
 function evaluate(regions: readonly PlacedRegion[], { rules, among, tags = [], seed }: EvaluationOptions): Candidates {
   const machines = listMachines(regions, rules, among, (row) => hasTags(row, tags));
-  const turns = machines.map((machine) => ({
+  const shuffled = machines.map((machine) => ({
     machine,
-    turn: seed === undefined ? 0 : hash32(`${seed} ${machine.id}`),
+    shuffleKey: seed === undefined ? 0 : hash32(`${seed} ${machine.id}`),
   }));
   const byRegion = new Map<string, Candidate[]>();
-  for (const { machine } of turns.sort((a, b) => a.turn - b.turn || (a.machine.id < b.machine.id ? -1 : 1))) {
+  for (const { machine } of shuffled.sort((a, b) => a.shuffleKey - b.shuffleKey || (a.machine.id < b.machine.id ? -1 : 1))) {
     const regionCandidates = byRegion.get(machine.region) ?? [];
     byRegion.set(machine.region, regionCandidates);
     regionCandidates.push({ endpoint: endpointOf(machine, machine.row), ...machine });
   }
   return byRegion;
+}
+
+export function isOfLostRegion({ reason }: Candidate): boolean {
+  return reason === "region-lost";
+}
+
+/** Whether the machine can appear in a list: it gets traffic, or is listed last because its region is lost. */
+export function isListable(machine: Candidate): boolean {
+  return machine.isUsed || isOfLostRegion(machine);
 }

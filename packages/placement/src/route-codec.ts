@@ -24,25 +24,26 @@ interface Kind extends Omit<Route, "highWater"> {
 }
 
 const STAMP_BYTES = 8;
+/** Two views of one buffer, which convert a timestamp (`highWater`) to bytes and back. */
 const stamp = new BigUint64Array(1);
 const stampBytes = new Uint8Array(stamp.buffer);
 /**
  * A kind's number is written as digits in this base, the lowest first. Adding `MORE` to a digit says that another
- * follows.
+ * follows. For example, 5 is the single digit 5, and 0x8005 is `MORE + 5` followed by 2.
  */
 const MORE = 0x4000;
 
 export class RouteCodec {
   readonly #kinds: Kind[] = [];
   readonly #freeNumbers: number[] = [];
-  /** By region, then by `variantOf`. */
+  /** By region, then by `classAndGenerationKey`. */
   readonly #kindsByRegion = new Map<string, Map<number, Kind>>();
 
   /** Call `release` when these bytes are no longer kept. */
   encode(routes: readonly Route[], to: Bytes): void {
     to.length = 0;
     for (const route of routes) {
-      const kind = this.#kindOf(route) ?? this.#add(route);
+      const kind = this.#findKind(route) ?? this.#add(route);
       kind.uses++;
       let { number } = kind;
       for (; number >= MORE; number = Math.floor(number / MORE)) appendLength(to, MORE + (number % MORE));
@@ -56,11 +57,11 @@ export class RouteCodec {
     const routes: Route[] = [];
     for (let at = 0; at < bytes.length;) {
       let number = 0;
-      for (let piece = MORE, weight = 1; piece >= MORE; weight *= MORE) {
-        piece = bytes[at++] ?? 0;
+      for (let digit = MORE, weight = 1; digit >= MORE; weight *= MORE) {
+        digit = bytes[at++] ?? 0;
         // `appendLength` writes a digit below 128 as one byte, and any other as two bytes with the top bit set.
-        if (piece >= 0x80) piece = ((piece & 0x7f) << 8) | (bytes[at++] ?? 0);
-        number += (piece % MORE) * weight;
+        if (digit >= 0x80) digit = ((digit & 0x7f) << 8) | (bytes[at++] ?? 0);
+        number += (digit % MORE) * weight;
       }
       for (let i = 0; i < STAMP_BYTES; i++) stampBytes[i] = bytes[at++] ?? 0;
       const { region, class: cls, generation } = must(this.#kinds[number], "a kind of route");
@@ -70,31 +71,30 @@ export class RouteCodec {
   }
 
   release(route: Route): void {
-    const kind = must(this.#kindOf(route), "a kind of route");
+    const kind = must(this.#findKind(route), "a kind of route");
     if (--kind.uses > 0) return;
     const regionKinds = this.#kindsByRegion.get(route.region);
-    regionKinds?.delete(variantOf(route));
+    regionKinds?.delete(classAndGenerationKey(route));
     if (regionKinds?.size === 0) this.#kindsByRegion.delete(route.region);
     this.#freeNumbers.push(kind.number);
   }
 
-  #kindOf(route: Route): Kind | undefined {
-    return this.#kindsByRegion.get(route.region)?.get(variantOf(route));
+  #findKind(route: Route): Kind | undefined {
+    return this.#kindsByRegion.get(route.region)?.get(classAndGenerationKey(route));
   }
 
   #add(route: Route): Kind {
     const { region, class: cls, generation } = route;
     const kind = { region, class: cls, generation, number: this.#freeNumbers.pop() ?? this.#kinds.length, uses: 0 };
     this.#kinds[kind.number] = kind;
-    this.#kindsByRegion.set(
-      region,
-      (this.#kindsByRegion.get(region) ?? new Map<number, Kind>()).set(variantOf(route), kind),
-    );
+    const regionKinds = this.#kindsByRegion.get(region) ?? new Map<number, Kind>();
+    regionKinds.set(classAndGenerationKey(route), kind);
+    this.#kindsByRegion.set(region, regionKinds);
     return kind;
   }
 }
 
 /** Packs class and generation into one key. Generations are positive, so the sign can hold the class. */
-function variantOf({ class: cls, generation }: Route): number {
+function classAndGenerationKey({ class: cls, generation }: Route): number {
   return cls === "serving" ? generation : -generation;
 }

@@ -20,7 +20,7 @@ export class AuditRounds {
   #rounds: IndexParts[] = [];
   #underWay: AuditRequest | undefined;
   /** The publisher's own checksums at the time when it requested the router's. */
-  #sums: readonly number[] = [];
+  #sumsAtRequest: readonly number[] = [];
   /**
    * The router's row count at the last audit. It keeps the parts small even if the publisher suddenly sees few apps.
    */
@@ -46,12 +46,16 @@ export class AuditRounds {
    */
   request(to: number, summary: Summary): AuditRequest {
     const [parts] = this.#rounds;
-    if (parts !== undefined) return (this.#underWay = { kind: "read-index", to, parts });
+    this.#underWay = parts === undefined ? this.#startAudit(to, summary) : { kind: "read-index", to, parts };
+    return this.#underWay;
+  }
+
+  #startAudit(to: number, summary: Summary): AuditRequest {
     const idealPartCount = Math.max(1, summary.appCount, this.#indexedRowCount) / this.#config.rowsPerPart;
-    // The number of parts must be a power of two.
+    // The number of parts must be a power of two. 1000 apps at 64 rows per part need 15.6 parts, and so get 16.
     const count = Math.min(INDEX_PARTS_MAX, 2 ** Math.max(0, Math.ceil(Math.log2(idealPartCount))));
-    this.#sums = summary.sums(count);
-    return (this.#underWay = { kind: "read-sums", to, count });
+    this.#sumsAtRequest = summary.sums(count);
+    return { kind: "read-sums", to, count };
   }
 
   /**
@@ -59,10 +63,10 @@ export class AuditRounds {
    * again.
    */
   onSums(routerSums: IndexSums, summary: Summary): IndexParts | undefined {
-    const sumsAtRequest = this.#sums;
-    const count = this.#sums.length;
+    const sumsAtRequest = this.#sumsAtRequest;
+    const count = this.#sumsAtRequest.length;
     this.#underWay = undefined;
-    this.#sums = [];
+    this.#sumsAtRequest = [];
     this.#indexedRowCount = routerSums.rows;
     const { rowsPerRound } = this.#config;
     // The parts are far too large to read, so the next request asks for more of them.

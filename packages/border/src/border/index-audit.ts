@@ -37,13 +37,13 @@ export interface IndexAuditParts {
   readonly config: BorderConfig;
 }
 
-/** One of several readings that make up an audit. */
+/** An audit reads the index in rounds, each of which covers some "parts" (hash buckets of app names). */
 export interface Round {
   readonly parts: IndexParts;
   readonly isLast: boolean;
 }
 
-const WHOLE: Round = { parts: { count: 1, wanted: [0] }, isLast: true };
+const SINGLE_ROUND: Round = { parts: { count: 1, wanted: [0] }, isLast: true };
 
 export class IndexAudit {
   readonly #parts: IndexAuditParts;
@@ -84,18 +84,18 @@ export class IndexAudit {
   }
 
   /**
-   * Prepares index rows for `Summary`, which makes the repairs. The `unseen` apps have been unreadable since the start,
-   * so they are left alone.
+   * Prepares index rows for `Summary`, which makes the repairs. The `unreadable` apps have never been read
+   * successfully, so they are left alone.
    */
-  compare(rows: readonly IndexedRow[], unseen: readonly string[], now: Now, { parts, isLast } = WHOLE): IndexRow[] {
+  compare(rows: readonly IndexedRow[], unreadable: readonly string[], now: Now, { parts, isLast } = SINGLE_ROUND): IndexRow[] {
     const { summary, config } = this.#parts;
     const isWanted = amongParts(parts);
     const isInRound = (app: string): boolean => isWanted(partOf(app));
-    const skippedApps = new Set([...this.#justPublished, ...unseen]);
+    const skippedApps = new Set([...this.#justPublished, ...unreadable]);
     // Keep the newer rows of other parts. `#compareRow` adds those of this round.
     const newer = new Map([...this.#newer].filter(([app]) => !isInRound(app)));
-    const judged = rows.filter(({ app }) => isInRound(app) && !skippedApps.has(app));
-    const compared = judged.map((row) => this.#compareRow(row, newer, now));
+    const rowsToCompare = rows.filter(({ app }) => isInRound(app) && !skippedApps.has(app));
+    const compared = rowsToCompare.map((row) => this.#compareRow(row, newer, now));
     this.#newer = newer;
     const isGhost = (row: IndexRow): boolean => row.class !== undefined && summary.advertised(row.app) === undefined;
     const ghosts = [...this.#ghosts.filter(isGhost), ...compared.filter(isGhost)];
@@ -130,24 +130,25 @@ export class IndexAudit {
     const before = this.#newer.get(app);
     const newerRow = before?.highWater === highWater ? before : { highWater, sinceMs: now.monotonicMs };
     newer.set(app, newerRow);
-    const isWrong = this.#isWrong(newerRow, rankOf(localClass) > rankOf(cls), now);
+    const understatesApp = presenceLevel(localClass) > presenceLevel(cls);
+    const isWrong = this.#isWrong(newerRow, understatesApp, now);
     return isWrong ? corrected : { app, class: cls, highWater, detailHighWater };
   }
 
   /**
-   * Whether no change that could explain the row is going to arrive. `isHidden` means that the row understates what is
-   * running here.
+   * Whether no change that could explain the row is going to arrive. `understatesApp` means that the row shows less
+   * than is running here, for example `standby` for an app that is serving.
    */
-  #isWrong({ highWater, sinceMs }: NewerRow, isHidden: boolean, now: Now): boolean {
+  #isWrong({ highWater, sinceMs }: NewerRow, understatesApp: boolean, now: Now): boolean {
     const { view, config } = this.#parts;
     const hasWaited = now.monotonicMs - sinceMs >= config.settledMs;
-    if (!this.#seesEnough()) return isHidden && hasWaited;
+    if (!this.#hasCompleteView()) return understatesApp && hasWaited;
     // There is no need to wait if this agent already has changes that are more than `settledMs` later than the row.
     return hasWaited || hlcToMs(highWater) + config.settledMs < hlcToMs(view.regionHighWater());
   }
 
   /** True if no version is missing, and most of the members that may know more are connected. */
-  #seesEnough(): boolean {
+  #hasCompleteView(): boolean {
     const { view } = this.#parts;
     if (view.hasGaps()) return false;
     const connected = view.members().filter(({ state }) => isUpFor("completeness", state));
@@ -155,7 +156,7 @@ export class IndexAudit {
   }
 }
 
-function rankOf(cls: PlacementClass | undefined): number {
+function presenceLevel(cls: PlacementClass | undefined): number {
   if (cls === undefined) return 0;
   return cls === "standby" ? 1 : 2;
 }

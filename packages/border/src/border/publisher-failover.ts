@@ -23,15 +23,17 @@ export interface PublishedHeartbeat {
 
 /** The interval between checks doubles with each position in the order, up to this position. */
 const RAREST_PLACE = 6;
+/** The time of the next check while this agent makes no checks. */
+const NOT_WATCHING = Infinity;
 
 export class PublisherFailover {
   readonly #config: BorderConfig;
   readonly #api: string;
-  #isNeeded = false;
+  #isStandingIn = false;
   #wasHeartbeatOld = false;
   /** Whether the last heartbeat that was due was replaced by a check. */
-  #isListening = false;
-  #nextCheckMs = Infinity;
+  #skippedLastHeartbeat = false;
+  #nextCheckMs = NOT_WATCHING;
 
   /** `api`: this agent's URL. */
   constructor(config: BorderConfig, api: string) {
@@ -41,12 +43,12 @@ export class PublisherFailover {
 
   /** True if this agent should publish out of turn. */
   get isNeeded(): boolean {
-    return this.#isNeeded;
+    return this.#isStandingIn;
   }
 
   /** True from the first old heartbeat on: this agent may soon have to publish. */
   get isAlarmed(): boolean {
-    return this.#isNeeded || this.#wasHeartbeatOld;
+    return this.#isStandingIn || this.#wasHeartbeatOld;
   }
 
   /** When the next check is due; Infinity without one. */
@@ -56,9 +58,9 @@ export class PublisherFailover {
 
   /** Stops the checks, because this agent may not publish, or is first in the order anyway. */
   reset(): void {
-    this.#isNeeded = false;
+    this.#isStandingIn = false;
     this.#wasHeartbeatOld = false;
-    this.#nextCheckMs = Infinity;
+    this.#nextCheckMs = NOT_WATCHING;
   }
 
   /**
@@ -66,36 +68,36 @@ export class PublisherFailover {
    * heartbeat appears.
    */
   handOver(): void {
-    this.#isNeeded = true;
-    this.#isListening = false;
+    this.#isStandingIn = true;
+    this.#skippedLastHeartbeat = false;
   }
 
   /** `place`: this agent's place in the order, 0 for the first. Returns true when a check is due. */
   isCheckDue(place: number, { monotonicMs }: Now): boolean {
     const everyMs = this.#config.heartbeatMs * 2 ** Math.min(place, RAREST_PLACE);
-    if (this.#nextCheckMs === Infinity) this.#nextCheckMs = monotonicMs + everyMs;
+    if (this.#nextCheckMs === NOT_WATCHING) this.#nextCheckMs = monotonicMs + everyMs;
     if (monotonicMs < this.#nextCheckMs) return false;
     this.#nextCheckMs = monotonicMs + everyMs;
-    // An agent that is already standing in checks between its heartbeats instead (see `isListening`).
-    return !this.#isNeeded;
+    // An agent that is already standing in checks between its heartbeats instead.
+    return !this.#isStandingIn;
   }
 
   /**
    * Call it whenever a heartbeat is due. Returns true if this agent should check for another publisher instead of
    * sending it.
    */
-  isListening(): boolean {
-    this.#isListening = this.#isNeeded && !this.#isListening;
-    return this.#isListening;
+  shouldCheckInsteadOfHeartbeat(): boolean {
+    this.#skippedLastHeartbeat = this.#isStandingIn && !this.#skippedLastHeartbeat;
+    return this.#skippedLastHeartbeat;
   }
 
   /** Handles the result of a check. `heartbeat` is undefined if the router does not know the region. */
   onLastHeartbeat(heartbeat: PublishedHeartbeat | undefined): void {
-    if (this.#nextCheckMs === Infinity) return; // The answer belongs to an earlier check.
+    if (this.#nextCheckMs === NOT_WATCHING) return; // The answer belongs to an earlier check.
     const isOld = heartbeat === undefined || heartbeat.ageMs > this.#config.standInAfterMs;
     // Take over after two old heartbeats in a row, and stop at a recent heartbeat from another agent.
-    if (!this.#isNeeded) this.#isNeeded = isOld && this.#wasHeartbeatOld;
-    else if (!isOld && heartbeat.by !== this.#api) this.#isNeeded = false;
+    if (!this.#isStandingIn) this.#isStandingIn = isOld && this.#wasHeartbeatOld;
+    else if (!isOld && heartbeat.by !== this.#api) this.#isStandingIn = false;
     this.#wasHeartbeatOld = isOld;
   }
 }

@@ -2,6 +2,10 @@
  * Encodes the names in a `NameTable` as bytes that sort in the same order as JavaScript strings. Each UTF-16 code unit
  * is encoded separately, in the way that UTF-8 encodes a character. Real UTF-8 would sort emoji differently, and would
  * give the same bytes to two names with different unpaired surrogates.
+ *
+ *   below 0x80    0xxxxxxx
+ *   below 0x800   110xxxxx 10xxxxxx            for example, é (0xe9) is c3 a9
+ *   otherwise     1110xxxx 10xxxxxx 10xxxxxx
  */
 import { type Bytes, reserve } from "./page.js";
 

@@ -6,7 +6,8 @@
  */
 import { must } from "@patina/base";
 import { decodeName, encodeName } from "./name-bytes.js";
-import { type Bytes, edit, emptyBytes, PageReader, reserve, split } from "./page.js";
+import { type Bytes, emptyBytes, PageReader, reserve } from "./page.js";
+import { edit, split } from "./page-edits.js";
 
 /** A larger page is split. Larger pages have less overhead, and take longer to search. */
 const PAGE_BYTES_MAX = 4096;
@@ -17,17 +18,17 @@ const lastKey = emptyBytes();
 const cursor = new PageReader();
 
 export class NameTable {
-  /** Page `i` holds the names from `#firsts[i]` up to, but not including, `#firsts[i + 1]`. */
-  readonly #firsts = [""];
+  /** Page `i` holds the names from `#firstNames[i]` up to, but not including, `#firstNames[i + 1]`. */
+  readonly #firstNames = [""];
   readonly #pages = [emptyBytes()];
   /** Only the page that was edited last has room to grow. All others have their exact size. */
-  #open: Bytes | undefined;
+  #growablePage: Bytes | undefined;
   #size = 0;
   /**
    * The greatest name in the table, known while names are only being appended. Loading sorted names then needs no
    * search.
    */
-  #last: string | undefined;
+  #greatestName: string | undefined;
 
   get size(): number {
     return this.#size;
@@ -35,7 +36,7 @@ export class NameTable {
 
   /** The result is valid until the table changes. */
   get(name: string): Uint8Array | undefined {
-    const page = this.#page(this.#indexOf(name));
+    const page = this.#page(this.#findPageIndex(name));
     encodeName(name, key);
     return cursor.seek(page, key) ? page.bytes.subarray(cursor.valueAt, cursor.end) : undefined;
   }
@@ -43,24 +44,25 @@ export class NameTable {
   /** Sets the name's value, or removes the name if `value` is undefined. Returns the previous value. */
   set(name: string, value: Bytes | undefined): Uint8Array | undefined {
     // `appendAfter` is set if the name sorts after all others, and can therefore be appended without a search.
-    const appendAfter = this.#last !== undefined && name > this.#last ? this.#last : undefined;
-    const index = appendAfter === undefined ? this.#indexOf(name) : this.#pages.length - 1;
+    const appendAfter = this.#greatestName !== undefined && name > this.#greatestName ? this.#greatestName : undefined;
+    const index = appendAfter === undefined ? this.#findPageIndex(name) : this.#pages.length - 1;
     const page = this.#page(index);
     encodeName(name, key);
     if (appendAfter !== undefined) encodeName(appendAfter, lastKey);
     const isFound = appendAfter === undefined ? cursor.seek(page, key) : cursor.toEnd(page, lastKey, key);
     // The name is the table's greatest if it is the last page's last entry, or is being inserted after that entry.
-    const isLast =
-      index === this.#pages.length - 1 && cursor.end === page.length && (isFound || cursor.at === page.length);
-    this.#last = isLast && value !== undefined ? name : undefined;
+    const endsPage = cursor.end === page.length && (isFound || cursor.at === page.length);
+    const isLast = endsPage && index === this.#pages.length - 1;
+    this.#greatestName = isLast && value !== undefined ? name : undefined;
     const before = isFound ? page.bytes.slice(cursor.valueAt, cursor.end) : undefined;
     if (isSame(before, value)) return before;
     // A value of the same length is overwritten in place, and needs no spare room.
-    if (before?.length !== value?.length) this.#openPage(page);
+    if (before?.length !== value?.length) this.#makeGrowable(page);
     edit(page, cursor, isFound, key, value);
-    this.#size += Number(value !== undefined) - Number(isFound);
+    if (value === undefined) this.#size--;
+    else if (!isFound) this.#size++;
     if (page.length > PAGE_BYTES_MAX) this.#split(index);
-    else if (page.length === 0 && index > 0) for (const list of [this.#firsts, this.#pages]) list.splice(index, 1);
+    else if (page.length === 0 && index > 0) this.#removePage(index);
     return before;
   }
 
@@ -69,17 +71,19 @@ export class NameTable {
     const names: string[] = [];
     const name = emptyBytes();
     encodeName(from, name);
-    const first = this.#indexOf(from);
+    const first = this.#findPageIndex(from);
     // The entry found omits a prefix that it shares with its predecessor. `from` sorts between the two, so `name`
     // already holds that prefix.
     cursor.seek(this.#page(first), name);
-    for (let index = first, { at } = cursor; index < this.#pages.length && names.length < count; index++, at = 0) {
+    let { at } = cursor;
+    for (let index = first; index < this.#pages.length && names.length < count; index++) {
       const { bytes, length } = this.#page(index);
       for (; at < length && names.length < count; at = cursor.end) {
         cursor.read(bytes, at);
         cursor.completeName(bytes, name);
         names.push(decodeName(name));
       }
+      at = 0;
     }
     return names;
   }
@@ -88,20 +92,21 @@ export class NameTable {
     return must(this.#pages[index], "a page");
   }
 
-  #indexOf(name: string): number {
-    let [low, high] = [0, this.#firsts.length - 1];
+  /** Binary search for the last page whose first name is not after `name`. */
+  #findPageIndex(name: string): number {
+    let [low, high] = [0, this.#firstNames.length - 1];
     while (low < high) {
       const middle = (low + high + 1) >> 1;
-      if ((this.#firsts[middle] ?? "") <= name) low = middle;
+      if ((this.#firstNames[middle] ?? "") <= name) low = middle;
       else high = middle - 1;
     }
     return low;
   }
 
   /** Gives this page the buffer with spare room, and shrinks the previously edited page to its exact size. */
-  #openPage(page: Bytes): void {
-    const before = this.#open;
-    this.#open = page;
+  #makeGrowable(page: Bytes): void {
+    const before = this.#growablePage;
+    this.#growablePage = page;
     if (before === page || before === undefined) return;
     const roomy = { bytes: before.bytes, length: 0 };
     before.bytes = before.bytes.slice(0, before.length);
@@ -110,11 +115,16 @@ export class NameTable {
     page.bytes = roomy.bytes;
   }
 
+  #removePage(index: number): void {
+    this.#firstNames.splice(index, 1);
+    this.#pages.splice(index, 1);
+  }
+
   #split(index: number): void {
     // `split` also writes the new page's first name to `key`.
     const second = split(this.#page(index), key);
     if (second === undefined) return;
-    this.#firsts.splice(index + 1, 0, decodeName(key));
+    this.#firstNames.splice(index + 1, 0, decodeName(key));
     this.#pages.splice(index + 1, 0, second);
   }
 }

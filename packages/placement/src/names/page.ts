@@ -1,8 +1,10 @@
 /**
- * Reads and edits one page of a `NameTable`: a sequence of sorted names with their values, packed into bytes. Names are
+ * Reads one page of a `NameTable`: a sequence of sorted names with their values, packed into bytes. Names are
  * prefix-compressed, so each entry omits the prefix that it shares with the previous name:
  *
  *   shared length │ length of the rest │ length of the value │ rest of the name │ value
+ *
+ * For example, `shop` followed by `shot`, each with a 9-byte value, is `0│4│9│shop│…` and `3│1│9│t│…`.
  *
  * A length takes one byte below 128, and otherwise two. The shared prefix is always the longest possible, so a search
  * can skip most entries without comparing their names.
@@ -33,9 +35,9 @@ export class PageReader {
 
   read(bytes: Uint8Array, at: number): void {
     this.at = this.restAt = at;
-    this.shared = this.#length(bytes);
-    const restLength = this.#length(bytes);
-    const valueLength = this.#length(bytes);
+    this.shared = this.#readLength(bytes);
+    const restLength = this.#readLength(bytes);
+    const valueLength = this.#readLength(bytes);
     this.valueAt = this.restAt + restLength;
     this.end = this.valueAt + valueLength;
   }
@@ -52,6 +54,7 @@ export class PageReader {
       this.sharedBefore = matched;
       this.sharedAfter = this.shared;
       if (this.shared < matched) return false;
+      // Skip the bytes that the rest of the name has in common with the key. The first difference decides.
       let next = this.restAt;
       for (; next < this.valueAt && matched < key.length && bytes[next] === key.bytes[matched]; next++) matched++;
       this.sharedAfter = matched;
@@ -79,7 +82,7 @@ export class PageReader {
   }
 
   /** Reads the length at `restAt`, and advances `restAt` past it. */
-  #length(bytes: Uint8Array): number {
+  #readLength(bytes: Uint8Array): number {
     const first = bytes[this.restAt++] ?? 0;
     return first < 0x80 ? first : ((first & 0x7f) << 8) | (bytes[this.restAt++] ?? 0);
   }
@@ -108,75 +111,4 @@ export function appendLength(to: Bytes, length: number): void {
   reserve(to, to.length + 2);
   if (length >= 0x80) to.bytes[to.length++] = 0x80 | (length >> 8);
   to.bytes[to.length++] = length & 0xff;
-}
-
-const reader = new PageReader();
-/** A scratch buffer for the bytes that an edit inserts. */
-const patch = emptyBytes();
-
-/**
- * Inserts, replaces or removes the key's entry. `cursor` must just have searched this page for the key, with the result
- * `isFound`.
- */
-export function edit(page: Bytes, cursor: PageReader, isFound: boolean, key: Bytes, value: Bytes | undefined): void {
-  const { at, sharedBefore } = cursor;
-  patch.length = 0;
-  if (value !== undefined) {
-    appendLengths(sharedBefore, key.length - sharedBefore, value.length);
-    append(patch, key.bytes, sharedBefore, key.length);
-    append(patch, value.bytes, 0, value.length);
-  }
-  let keptFrom = isFound ? cursor.end : at;
-  const isInsertion = !isFound && value !== undefined;
-  const isRemoval = isFound && value === undefined;
-  // An insertion or a removal gives the next entry a new predecessor, and so a new shared prefix.
-  if (keptFrom < page.length && (isInsertion || isRemoval)) {
-    reader.read(page.bytes, keptFrom);
-    keptFrom = reencodePrefix(isFound ? Math.min(sharedBefore, reader.shared) : cursor.sharedAfter, key);
-  }
-  const length = at + patch.length + page.length - keptFrom;
-  reserve(page, length);
-  if (keptFrom < page.length) page.bytes.copyWithin(at + patch.length, keptFrom, page.length);
-  page.length = at;
-  append(page, patch.bytes, 0, patch.length);
-  page.length = length;
-}
-
-/**
- * Splits off and returns the second half of a page, and writes that half's first name to `first`. A page with a single
- * entry is not split.
- */
-export function split(page: Bytes, first: Bytes): Bytes | undefined {
-  for (let at = 0; at < page.length; at = reader.end) {
-    reader.read(page.bytes, at);
-    reader.completeName(page.bytes, first);
-    // Split before the first entry of the second half, or else before the last entry.
-    if (at === 0 || (at < page.length / 2 && reader.end < page.length)) continue;
-    patch.length = 0;
-    const keptFrom = reencodePrefix(0, first);
-    const bytes = new Uint8Array(patch.length + page.length - keptFrom);
-    bytes.set(patch.bytes.subarray(0, patch.length));
-    bytes.set(page.bytes.subarray(keptFrom, page.length), patch.length);
-    page.length = at;
-    return { bytes, length: bytes.length };
-  }
-  return undefined;
-}
-
-/**
- * Re-encodes the start of the reader's entry for a new predecessor, with which it shares `shared` bytes. The new start
- * goes into `patch`, and bytes that are no longer shared are taken from `name`. Returns the offset from which the
- * entry's old bytes can be kept.
- */
-function reencodePrefix(shared: number, name: Bytes): number {
-  const { restAt, valueAt, end, shared: before } = reader;
-  appendLengths(shared, valueAt - restAt + before - shared, end - valueAt);
-  append(patch, name.bytes, shared, Math.max(shared, before));
-  return restAt + Math.max(0, shared - before);
-}
-
-function appendLengths(shared: number, rest: number, value: number): void {
-  appendLength(patch, shared);
-  appendLength(patch, rest);
-  appendLength(patch, value);
 }

@@ -1,0 +1,58 @@
+/**
+ * Reads a page of the global index quickly, for `IndexRows`, while a router loads its millions of rows. Passing each
+ * value from SQLite to JavaScript takes twice as long as finding its row, so SQLite joins the whole page into one
+ * string. With `|` for the separator, two rows look like this:
+ *
+ *   blog|iad|serving|1|7301|2|shop|fra|standby|1|7355|2
+ *
+ * The fields are the app, the region, the class, the timestamp (`epoch` and `hlc`), and the number of the writer
+ * (`origin`).
+ */
+import type { SqlValue } from "@patina/base";
+import type { StoredPlacement } from "@patina/placement";
+import type { ReplicatedDatabase } from "@patina/database";
+import type { RegionNames } from "./region-names.js";
+
+const SEPARATOR = "\x1f";
+const FIELDS_PER_ROW = 6;
+const DIGITS = /^\d+$/;
+/**
+ * Selects the number of intact rows, and the joined fields of all rows. The rows come in key order, since the key's
+ * index is used for the range.
+ *
+ * The filter tests types, because SQLite sorts numbers before text, and text before blobs: `region < x''` is false for
+ * a blob, and `< 1e19` is false for text. With such a damaged row, the count does not match the string.
+ */
+const AS_TEXT = `SELECT count(*) FILTER (WHERE region < x'' AND _patina_epoch < 1e19 AND _patina_hlc < 1e19),
+  group_concat(concat_ws('${SEPARATOR}', app, region, class, _patina_epoch, _patina_hlc, _patina_origin), '${SEPARATOR}')
+  FROM _patina_rows_placements`;
+const ORIGIN = "SELECT origin FROM _patina_origins WHERE idx = ?";
+
+/** `range` is an SQL condition. Returns undefined if a row is damaged, and the caller must use an ordinary query. */
+export function readPlacementsFast(
+  database: ReplicatedDatabase,
+  range: string,
+  params: readonly SqlValue[],
+  regionNames: RegionNames,
+): StoredPlacement[] | undefined {
+  const [[count, text] = []] = database.read(`${AS_TEXT} WHERE ${range}`, params);
+  const fields = String(text).split(SEPARATOR);
+  if (fields.length !== Number(count) * FIELDS_PER_ROW) return undefined;
+  const origins = new Map<string, SqlValue>();
+  const rows: StoredPlacement[] = [];
+  for (let at = 0; at < fields.length; at += FIELDS_PER_ROW) {
+    const [epoch = "", hlc = "", originIndex = ""] = [fields[at + 3], fields[at + 4], fields[at + 5]];
+    if (!DIGITS.test(epoch) || !DIGITS.test(hlc)) return undefined;
+    if (!origins.has(originIndex))
+      origins.set(originIndex, database.read(ORIGIN, [originIndex])[0]?.[0] ?? null);
+    rows.push({
+      app: fields[at] ?? null,
+      region: regionNames.intern(fields[at + 1] ?? null),
+      class: fields[at + 2] ?? null,
+      epoch: BigInt(epoch),
+      hlc: BigInt(hlc),
+      origin: origins.get(originIndex) ?? null,
+    });
+  }
+  return rows;
+}

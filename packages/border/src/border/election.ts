@@ -1,0 +1,73 @@
+/**
+ * Decides, for `Border`, whether this agent should publish its region's apps to the routers. There is no vote: every
+ * agent sorts the running members by rendezvous hash, and so computes the same order.
+ *
+ * - The first agent publishes if it can reach half of the region's members (`voters`), or if the fleet has no routers.
+ * - Any other agent watches the region's heartbeat at a router. `PublisherFailover` makes it a stand-in if that
+ *   heartbeat stops, for example because the first agent's certificate has expired.
+ */
+import { isUpFor, type Now, rendezvous } from "@patina/base";
+import type { BorderConfig } from "./config.js";
+import type { PublisherFailover } from "./publisher-failover.js";
+import { seesHalf } from "./quorum.js";
+import type { RegionView } from "./region-view.js";
+
+interface Situation {
+  readonly isPublishing: boolean;
+  readonly hasRouters: boolean;
+  readonly appCount: number;
+}
+
+interface Decision {
+  readonly isElected: boolean;
+  /** The caller must ask a router for the region's last heartbeat. */
+  readonly isHeartbeatCheckDue: boolean;
+}
+
+export class Election {
+  readonly #view: RegionView;
+  readonly #config: BorderConfig;
+  readonly #failover: PublisherFailover;
+  /** Whether the last review chose this agent as the first in the order, rather than as a stand-in for another. */
+  #wasFirst = false;
+
+  constructor(view: RegionView, config: BorderConfig, failover: PublisherFailover) {
+    this.#view = view;
+    this.#config = config;
+    this.#failover = failover;
+  }
+
+  decide({ isPublishing, hasRouters, appCount }: Situation, now: Now): Decision {
+    const runningNodes = this.#running();
+    const position = rendezvous("border", runningNodes).indexOf(this.#view.nodeId);
+    const isFirst = position === 0;
+    const reachesHalf = seesHalf(this.#view.voters(), new Set(runningNodes));
+    if (!hasRouters || (isFirst && reachesHalf)) {
+      this.#failover.reset();
+      this.#wasFirst = isFirst;
+      return { isElected: isFirst, isHeartbeatCheckDue: false };
+    }
+    // In a large region, keep publishing while the new first agent examines every app.
+    const wasOvertaken = isPublishing && this.#wasFirst && reachesHalf;
+    if (wasOvertaken && appCount >= this.#config.handOverFromApps) this.#failover.handOver();
+    this.#wasFirst = false;
+    const isHeartbeatCheckDue = this.#failover.isCheckDue(position, now);
+    return { isElected: this.#failover.isNeeded, isHeartbeatCheckDue };
+  }
+
+  /**
+   * Whether this agent is among the first in the publishing order. Just after its start it has not heard from the
+   * others, so it assumes that all of them are running.
+   */
+  isAmongFirst(): boolean {
+    const { hasSynced, nodeId } = this.#view;
+    const expected = new Set([...this.#running(), ...(hasSynced ? [] : this.#view.voters())]);
+    return rendezvous("border", expected).indexOf(nodeId) < this.#config.keepersMax;
+  }
+
+  /** The node ids of this agent and of all running members. */
+  #running(): string[] {
+    const running = this.#view.members().filter(({ state }) => isUpFor("presence", state));
+    return [this.#view.nodeId, ...running.map(({ nodeId }) => nodeId)];
+  }
+}

@@ -1,0 +1,108 @@
+/**
+ * Keeps the summary of a region's apps up to date, for `Border`. The summary has one row per app with its class
+ * (serving or standby), and is what the region publishes to the global index. Only the publisher and the next few
+ * agents keep one.
+ *
+ * 1. An app becomes pending when its rows change. All apps do when the summary is new, or the schema redefines apps.
+ * 2. Each `look` timer examines a batch of pending apps, and tells the summary about those whose class has changed.
+ * 3. The rows that the summary then publishes or withdraws go into the outbox, which sends them to a router.
+ */
+import { appNameProblem, type Now } from "@patina/base";
+import type { PlacementClass, SummaryInput } from "../summary.js";
+import type { AuditRounds } from "./audit-rounds.js";
+import type { BorderConfig } from "./config.js";
+import { type PublisherState, newPublisherState } from "./publisher-state.js";
+import type { BorderCounts } from "./messages.js";
+import type { Outbox } from "./outbox.js";
+import type { RegionView } from "./region-view.js";
+import type { EffectQueue } from "./effect-queue.js";
+
+export class SummaryKeeper {
+  readonly #view: RegionView;
+  readonly #generation: number;
+  readonly #config: BorderConfig;
+  readonly #outbox: Outbox;
+  readonly #rounds: AuditRounds;
+  readonly #effects: EffectQueue;
+  /** Set only while this agent is the publisher, or among the next in line. */
+  #state: PublisherState | undefined;
+  /** The counters of summaries that have been discarded, so that the totals never decrease. */
+  readonly #discardedCounts = { transitions: 0, repaired: 0 };
+
+  constructor(view: RegionView, generation: number, config: BorderConfig, outbox: Outbox, rounds: AuditRounds, effects: EffectQueue) {
+    this.#view = view;
+    this.#generation = generation;
+    this.#config = config;
+    this.#outbox = outbox;
+    this.#rounds = rounds;
+    this.#effects = effects;
+  }
+
+  get state(): PublisherState | undefined {
+    return this.#state;
+  }
+
+  get counts(): Pick<BorderCounts, "transitions" | "repaired" | "held"> {
+    const counts = this.#state?.summary.counts;
+    const transitions = this.#discardedCounts.transitions + (counts?.transitions ?? 0);
+    const repaired = this.#discardedCounts.repaired + (counts?.repaired ?? 0);
+    return { transitions, repaired, held: counts?.held ?? 0 };
+  }
+
+  /** The class that the index should have for the app. Without a complete summary, the region's rows are read. */
+  advertised(app: string): PlacementClass | undefined {
+    const summarized = this.#state?.summary.advertised(app);
+    const isSummaryComplete = this.#state?.pending.waiting === 0;
+    if (summarized !== undefined || isSummaryComplete) return summarized;
+    if (appNameProblem(app) !== undefined) return undefined;
+    const cls = this.#view.classOf(app);
+    return cls === "unreadable" ? undefined : cls;
+  }
+
+  /** Begins to build the summary from the region's data, or drops it. */
+  keepSummary(isWanted: boolean, now: Now): void {
+    if (isWanted) this.#state ??= newPublisherState(this.#view, this.#generation, this.#config);
+    else {
+      const { transitions, repaired } = this.counts;
+      Object.assign(this.#discardedCounts, { transitions, repaired });
+      this.#state = undefined;
+    }
+    this.reviewDefinition(now);
+  }
+
+  /** Schedules all apps for examination if the schema's definition of an app has changed. */
+  reviewDefinition(now: Now): void {
+    if (this.#state === undefined) return;
+    const { pending, summary } = this.#state;
+    if (pending.review(summary.apps(), summary.overflow.apps())) this.#effects.wakeAfter("look", this.#config.lookAgainMs, now);
+  }
+
+  /** Examines one batch of pending apps. `highWater` is the latest timestamp of an app's rows. */
+  examineSomeApps(now: Now): void {
+    if (this.#state === undefined) return;
+    const { pending, summary } = this.#state;
+    for (const { app, class: cls } of pending.examine(this.#config.appsPerLook)) {
+      // An absent app is always passed on, because it may still be among the apps beyond the region's limit.
+      const hasChanged = cls === undefined || cls !== summary.classOf(app);
+      if (cls === "unreadable") this.#effects.push({ kind: "unreadable", app });
+      else if (hasChanged)
+        this.stepSummary({ kind: "observed", app, class: cls, highWater: this.#view.highWater(app) }, now);
+    }
+  }
+
+  /** Passes an input to the summary, and queues the rows that it publishes or withdraws. */
+  stepSummary(input: SummaryInput, now: Now): void {
+    if (this.#state === undefined) return;
+    const { summary, indexAudit } = this.#state;
+    for (const effect of summary.handle(input, now)) {
+      if (effect.kind === "publish" || effect.kind === "withdraw") {
+        const { app, highWater } = effect;
+        // An audit's request is in flight, so its response may still show the old row.
+        if (this.#rounds.underWay !== undefined) indexAudit.onPublished(app);
+        this.#outbox.offer({ app, class: effect.kind === "publish" ? effect.class : undefined, highWater });
+      } else if (effect.kind === "wake") {
+        this.#effects.push({ kind: "wake", afterMs: effect.afterMs, timer: { kind: "summary", timer: effect.timer } });
+      } else this.#effects.push(effect);
+    }
+  }
+}

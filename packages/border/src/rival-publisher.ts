@@ -1,0 +1,74 @@
+/**
+ * Detects a "rival": an agent that publishes this region's apps to the routers from the other side of a network
+ * partition. `OtherAgents` passes in the region's last heartbeat, as a router has it. Agents are identified by their
+ * URLs. An agent that is not a live member here is a rival in two cases:
+ *
+ * - The router has seen its heartbeats alternate with another publisher's.
+ * - It sent the last heartbeat, and later sends another. One heartbeat proves nothing, since its sender may have died.
+ */
+
+interface LastHeartbeat {
+  /** Undefined if the router has no heartbeat. */
+  readonly publisher: string | undefined;
+  readonly ageMs: number;
+  readonly alternatesWith: string | undefined;
+}
+
+/**
+ * How long a rival is remembered. Two publishers overwrite each other's heartbeat, so a router of an earlier release
+ * does not show the rival at every check.
+ */
+const REMEMBERED_MS = 60_000;
+
+/** A heartbeat's age is only as exact as two hosts' clocks. */
+const MARGIN_MS = 5000;
+
+export class RivalPublisher {
+  /**
+   * A possible rival. `sinceMs` is when it was first found publishing without being a live member here, and `beatMs` is
+   * the time of its last heartbeat. It counts only once it has sent a further heartbeat after `sinceMs`.
+   */
+  #candidate: { readonly api: string; readonly sinceMs: number; beatMs: number } | undefined;
+  /** When each agent last joined or left, by its URL. Entries older than a minute are dropped. */
+  readonly #metMs = new Map<string, number>();
+  #updatedMs = 0;
+
+  update({ publisher, ageMs, alternatesWith }: LastHeartbeat, liveMembers: ReadonlySet<string>, nowMs: number): void {
+    this.#updatedMs = nowMs;
+    if (this.#candidate !== undefined && liveMembers.has(this.#candidate.api)) this.#candidate = undefined;
+    if (alternatesWith !== undefined) {
+      // A publisher that restarts and then stops or crashes also causes alternating heartbeats, so they prove nothing
+      // about an agent that was just here.
+      const isOnOtherSide = (api = ""): boolean => !liveMembers.has(api) && !this.#wasHereRecently(api, nowMs);
+      const api = [alternatesWith, publisher].find((it) => isOnOtherSide(it));
+      if (api !== undefined) {
+        // The router has already seen several of its heartbeats, so this rival counts at once.
+        this.#candidate = { api, sinceMs: -Infinity, beatMs: nowMs };
+        return;
+      }
+    }
+    if (publisher === undefined || liveMembers.has(publisher)) return;
+    const beatMs = nowMs - ageMs;
+    if (this.#candidate?.api === publisher) this.#candidate.beatMs = beatMs;
+    else this.#candidate = { api: publisher, sinceMs: nowMs, beatMs };
+  }
+
+  /** The rival's URL, if there is a rival. */
+  get confirmed(): string | undefined {
+    if (this.#candidate === undefined) return undefined;
+    const { api, sinceMs, beatMs } = this.#candidate;
+    const hasPublishedAgain = beatMs > sinceMs + MARGIN_MS;
+    const isRecent = this.#updatedMs - beatMs < REMEMBERED_MS;
+    return hasPublishedAgain && isRecent ? api : undefined;
+  }
+
+  /** Call it when a member joins, or a live one leaves. */
+  noteMet(api: string, nowMs: number): void {
+    for (const met of this.#metMs.keys()) if (!this.#wasHereRecently(met, nowMs)) this.#metMs.delete(met);
+    this.#metMs.set(api, nowMs);
+  }
+
+  #wasHereRecently(api: string, nowMs: number): boolean {
+    return nowMs - (this.#metMs.get(api) ?? -Infinity) < REMEMBERED_MS;
+  }
+}

@@ -1,0 +1,67 @@
+/**
+ * The inputs from which an agent builds an endpoint list for one client (the "caller"): what the client selects, what
+ * the agent knows about the app, and where the agent is. For example, `{ near: "fra", tags: ["primary"] }` asks for the
+ * machines with the tag `primary`, nearest to `fra` first. `ListedRegion` is one region's part of the result.
+ */
+import type { Endpoint, EndpointRules, RegionShare } from "@patina/endpoints";
+import type { Placement } from "./merge.js";
+import type { Location, Near } from "./near.js";
+
+/** What a caller selects. */
+export interface Question {
+  /** Where the caller is. A worker defaults to its own region, and a router keeps the placement's order. */
+  readonly near?: Near | undefined;
+  /** The tags, in lower case, that a machine must all have. */
+  readonly tags?: readonly string[];
+  /** Only these regions, or only the first one that would get traffic. */
+  readonly regions?: readonly string[] | "first" | undefined;
+  /** Limits the list to `count` machines. `seed` differs between agents, so that they choose different machines. */
+  readonly nearest?: { readonly count: number; readonly seed: string } | undefined;
+  /** For callers that use every machine that they get: a lost region is left out instead of coming last. */
+  readonly omitsLost?: boolean;
+  /** The machines whose data is older than the caller's `max_age`. */
+  readonly tooOld?: readonly TooOld[];
+}
+
+/** The machines of these workers, or else of the whole region. */
+export interface TooOld {
+  readonly region: string;
+  readonly workers?: readonly string[];
+}
+
+/** An app as an agent knows it. */
+export interface KnownApp {
+  readonly placement: Omit<Placement, "endpoints">;
+  /** The agent's map of apps to regions is incomplete, so the app may run in further regions. */
+  readonly hasPartialMap?: boolean;
+  /**
+   * Although its map is incomplete, the worker still has a router's last response about the app, or the fleet has no
+   * routers. It therefore knows of no further region to wait for.
+   */
+  readonly expectsNoOtherRegion?: boolean | undefined;
+}
+
+/** What the answering agent knows besides the app. */
+export interface Viewpoint {
+  readonly rules: EndpointRules;
+  /** The known regions and their locations. If omitted, any region name is assumed to be valid. */
+  readonly places?: ReadonlyMap<string, Location | undefined>;
+  /** Set on a worker, and undefined on a router. */
+  readonly ownRegion?: string | undefined;
+}
+
+export interface ListedRegion extends RegionShare {
+  /** The machines that take the region's traffic whenever it has a share. */
+  readonly used: readonly Endpoint[];
+  /** Machines that are not used only because the region is lost. */
+  readonly lost: readonly Endpoint[];
+  /** Started machines that are not used because their worker or registrar is unreachable. */
+  readonly silent: readonly Endpoint[];
+  /** Machines that are not used only because their worker is unconfirmed. */
+  readonly demoted: readonly Endpoint[];
+}
+
+/** The regions that the caller has named, or undefined if any region may be chosen. */
+export function requestedRegionNames({ regions }: Question): readonly string[] | undefined {
+  return regions === "first" ? undefined : regions;
+}

@@ -1,0 +1,110 @@
+/**
+ * Ranks an app's regions for one client (the "caller"), and divides the client's traffic among them. `callerList` calls
+ * this with the candidates: the app's machines by region, with their health already evaluated.
+ *
+ * 1. Sort the regions by health, and then by distance from the caller. A "lost" region, with which the routers have no
+ *    contact, ranks behind live ones.
+ * 2. In each region, keep the machines that have the caller's tags.
+ * 3. Keep the regions that the caller asks for, and give each its share of the traffic. Shares are counted in capacity
+ *    slots (`seats`), so a region without seats gets no traffic.
+ */
+import { type EndpointRules, canFailOpen, sharesOf, type SteeredRegion } from "@patina/endpoints";
+import { type Candidate, type Candidates, isOfLostRegion } from "./candidates.js";
+import type { PlacedRegion } from "./merge.js";
+import { contactIn, distanceTo, type Location, nearestFirst } from "./near.js";
+import type { KnownApp, ListedRegion, Question, Viewpoint } from "./caller-question.js";
+
+type RankedRegion = Omit<SteeredRegion, "machines"> & { readonly machines: readonly Candidate[] };
+
+export function listRegions(
+  placement: KnownApp["placement"],
+  candidates: Candidates,
+  question: Question,
+  viewpoint: Viewpoint,
+): ListedRegion[] {
+  const ranked = rankRegions(placement, candidates, question, viewpoint);
+  return withShares(ranked, question, viewpoint.rules);
+}
+
+/** Every region by rank and distance, with the machines that the caller selects. */
+function rankRegions(
+  placement: KnownApp["placement"],
+  candidates: Candidates,
+  question: Question,
+  viewpoint: Viewpoint,
+): RankedRegion[] {
+  const { near = viewpoint.ownRegion } = question;
+  const locationOf = (region: string): Location | undefined => viewpoint.places?.get(region);
+  const ranked = nearestFirst(placement.regions, near, locationOf);
+  const distances = ranked.map(({ region }) => distanceTo(region, near, locationOf));
+  const machinesOf = (region: string) => selectMachines(region, candidates.get(region) ?? [], question);
+  const reported = ranked.map((placed, position) => {
+    const { region, out, grade, source, class: cls } = placed;
+    const isOutdated = grade === "stale" || grade === "expired";
+    return {
+      region,
+      contact: contactIn(placed),
+      isMinority: placed.minority === true,
+      out,
+      isUnheard: isOutdated || placement.missing.some((it) => it.region === region),
+      // The source `index` means that only the global index lists the region, so its machines are unknown.
+      isUncounted: source === "index" && cls === "serving",
+      nearerThan: fartherRegionsBefore(position, ranked, distances),
+      machines: machinesOf(region),
+    };
+  });
+  // A machine that has moved may be in a region that is known only from the record of that move.
+  const moveDestinations = [...candidates.keys()]
+    .filter((region) => !ranked.some((it) => it.region === region))
+    .map((region) => ({ region, isUnheard: true, isUncounted: false, nearerThan: [], machines: machinesOf(region) }));
+  // Of two lost regions, the one with the more recent contact comes first, even if it is farther away.
+  const lostLast = ({ region }: RankedRegion): number => Number(candidates.get(region)?.some(isOfLostRegion) ?? false);
+  return [...reported, ...moveDestinations].sort((a, b) => lostLast(a) - lostLast(b));
+}
+
+/**
+ * The regions that rank before the one at `position` although they are farther from the caller. For a caller in a
+ * lost `fra`, these are the live regions, over which `fra`'s traffic may have to be spread.
+ */
+function fartherRegionsBefore(position: number, ranked: readonly PlacedRegion[], distances: readonly number[]): string[] {
+  const distance = distances[position] ?? 0;
+  const fartherByRoundTrip = ranked[position]?.nearerThan ?? [];
+  const farther = ranked.slice(0, position).filter((other, otherPosition) => {
+    // As when sorting, the router's round-trip times break ties between equal distances.
+    if (distance === distances[otherPosition]) return fartherByRoundTrip.includes(other.region);
+    return distance < (distances[otherPosition] ?? 0);
+  });
+  return farther.map(({ region }) => region);
+}
+
+/**
+ * Filters by tags. A machine whose data is too old is kept but not used, because it still counts towards its region's
+ * capacity.
+ */
+function selectMachines(region: string, all: readonly Candidate[], { tags = [], tooOld }: Question): readonly Candidate[] {
+  const hasTags = ({ endpoint }: Candidate): boolean =>
+    tags.every((wanted) => endpoint.tags?.some((tag) => tag.toLowerCase() === wanted) === true);
+  const tagged = tags.length === 0 ? all : all.filter(hasTags);
+  const old = tooOld?.find((it) => it.region === region);
+  if (old === undefined) return tagged;
+  const isOld = ({ worker = "" }: Candidate): boolean => old.workers?.includes(worker) ?? true;
+  return tagged.map((it) => (isOld(it) ? { ...it, isUsed: false, isTooOld: true } : it));
+}
+
+function withShares(all: readonly RankedRegion[], question: Question, { spills = false }: EndpointRules): ListedRegion[] {
+  const firstWithTraffic = () => sharesOf(all, spills).find(({ seats }) => seats > 0)?.region;
+  const names = question.regions === "first" ? [firstWithTraffic() ?? all[0]?.region] : question.regions;
+  const regions = names === undefined ? all : all.filter(({ region }) => names.includes(region));
+  // `sharesOf` returns one share for each region, in the same order.
+  return sharesOf(regions, spills).map((share, index) => {
+    const machines = regions[index]?.machines ?? [];
+    const unused = machines.filter(({ isStarted, isUsed, isTooOld }) => isStarted && !isUsed && isTooOld !== true);
+    return {
+      used: machines.filter(({ isUsed }) => isUsed).map(({ endpoint }) => endpoint),
+      lost: unused.filter(isOfLostRegion).map(({ endpoint }) => endpoint),
+      silent: unused.filter(({ reason }) => canFailOpen(reason)).map(({ endpoint }) => endpoint),
+      demoted: unused.filter(({ reason }) => reason === "unconfirmed").map(({ endpoint }) => endpoint),
+      ...share,
+    };
+  });
+}

@@ -1,0 +1,75 @@
+/**
+ * Finds out what an endpoint list may be lacking. A proxy drops all its servers when it gets an empty list, but keeps
+ * them when the result is `unknown`. `callerList` chooses between the two with these checks:
+ *
+ * - Is there a region that may have the app, but has never reported its machines? For example, the global index lists
+ *   `shop` in `fra`, and `fra` does not respond.
+ * - Has the client's own selection hidden machines, for example by a misspelt region or a strict `max_age`?
+ *
+ * `hasPartialMap` means that the agent's map of apps to regions is incomplete, so the app may run anywhere.
+ */
+import type { Endpoint } from "@patina/endpoints";
+import { type Candidates, isListable } from "./candidates.js";
+import type { PlacedRegion } from "./merge.js";
+import type { Missing } from "./plan.js";
+import { type KnownApp, type Question, requestedRegionNames, type Viewpoint } from "./caller-question.js";
+
+/**
+ * Checks whether a selected region that may have the app has reported nothing. Returns `known` if the agent knows of
+ * such a region, and `possible` if it only cannot rule one out.
+ */
+export function findUnreportedRegion(
+  { placement, hasPartialMap }: KnownApp,
+  requestedRegions: readonly string[] | undefined,
+  viewpoint: Viewpoint,
+): "none" | "known" | "possible" {
+  const sourceOf = (name: string) => placement.regions.find(({ region }) => region === name)?.source;
+  // `region` is a current response and `kept` a cached one, whereas `index` means that the machines are unknown.
+  const hasReported = (name: string): boolean => sourceOf(name) === "region" || sourceOf(name) === "kept";
+  if (requestedRegions?.every(hasReported) === true) return "none";
+  // A region for which the index is merely unreliable makes the list incomplete, but not unknown. Otherwise, proxies in
+  // the whole fleet would keep using drained machines.
+  const mayHaveApp = (name: string): boolean =>
+    sourceOf(name) === "index" || (name === viewpoint.ownRegion && !hasReported(name));
+  const missing = placement.missing.map(({ region }) => region);
+  const remembered = hasPartialMap === true ? placement.regions.map(({ region }) => region) : [];
+  const isSelected = (name: string): boolean => requestedRegions?.includes(name) ?? true;
+  if ([...missing, ...remembered].some((name) => isSelected(name) && mayHaveApp(name))) return "known";
+  if (hasPartialMap === true) return "possible";
+  // A name in parentheses stands for regions that the agent cannot name.
+  return missing.some((name) => name.startsWith("(")) ? "possible" : "none";
+}
+
+/**
+ * What the list is missing because of the caller's selection. If anything is, the result is `unknown` unless the list
+ * has a healthy machine.
+ */
+export function findOmissions(
+  { regions }: KnownApp["placement"],
+  candidates: Candidates,
+  endpoints: readonly Endpoint[],
+  question: Question,
+  { places }: Viewpoint,
+): Missing[] {
+  const requestedRegions = requestedRegionNames(question);
+  const isKnown = (name: string): boolean => (places?.has(name) ?? true) || regions.some((it) => it.region === name);
+  // An empty list would take all servers from a proxy whose configuration has a typo.
+  if (requestedRegions !== undefined && !requestedRegions.some(isKnown))
+    return requestedRegions.map((region) => ({ region, reason: "no region of this name is known here" }));
+  // A truncated response can be missing healthy machines only if all the machines that it kept are usable.
+  const mayLackPassing = ({ region, instances, leftOut }: PlacedRegion): boolean =>
+    leftOut !== undefined &&
+    (requestedRegions?.includes(region) ?? true) &&
+    (candidates.get(region) ?? []).filter(isListable).length >= instances.length;
+  const truncatedRegions = endpoints.length === 0 ? regions.filter(mayLackPassing) : [];
+  return [
+    ...(question.tooOld ?? []).map(({ region, workers }) => ({
+      region,
+      reason: `its machines ${workers === undefined ? "" : `on ${workers.join(", ")} `}are older than max_age`,
+    })),
+    ...truncatedRegions.map(({ region }) => ({
+      region,
+      reason: "it has more healthy machines than fit into a response",
+    })),
+  ];
+}

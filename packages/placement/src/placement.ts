@@ -1,0 +1,107 @@
+/**
+ * The data of a router's lookup of one app. Each region that is asked gives a `RegionAnswer`. `mergeRegions` turns each
+ * answer into a `PlacedRegion`, and combines those into the app's `Placement`, which `/v1/apps/:app/placement` returns.
+ *
+ * "The index" is the routers' table of which regions run each app. It has no machines. A region's `generation`
+ * increases whenever the region is restored from a backup.
+ */
+import type { Contact, Endpoint, RegionMachines } from "@patina/endpoints";
+import type { PlacementClass } from "./fib.js";
+import type { Grade } from "./grade.js";
+import type { Missing } from "./plan.js";
+
+/** One machine as the region stores it. The router does not read it. */
+export type InstanceRow = Readonly<Record<string, unknown>>;
+
+/** What a region says about an app's machines, apart from its rows. */
+export type RegionDetails = Pick<RegionMachines, "hosts" | "moves" | "out"> & {
+  /** The number of machines that a size limit has left out. */
+  readonly leftOut?: number;
+  /** The rows lack some columns or long values, but have everything that endpoints need. */
+  readonly shortened?: true;
+  /** The region's age applies only to these workers' writes. Its other machines are current. */
+  readonly lateWorkers?: readonly string[];
+};
+
+export type RegionAnswer =
+  | (RegionDetails & {
+      readonly region: string;
+      readonly outcome: "here";
+      readonly generation: number;
+      readonly machines: readonly InstanceRow[];
+      /** 0 unless the answer is cached, or `isBehind`. */
+      readonly ageMs: number;
+      /** The responding agent may lack changes to this app, and no better agent was available. */
+      readonly isBehind?: boolean;
+      /** Why the region may have further machines, on any worker. */
+      readonly lack?: string;
+      /** The region holds the write given by `wait`. */
+      readonly hasWaited?: boolean;
+    })
+  | {
+      readonly region: string;
+      readonly outcome: "not-here";
+      readonly generation: number;
+      readonly hasWaited?: boolean;
+    }
+  | { readonly region: string; readonly outcome: "unreachable"; readonly reason: string; readonly last?: LastAnswer };
+
+/**
+ * What a region reported before it became unreachable. Its machines are probably still running, because often only the
+ * link to it is broken.
+ */
+export interface LastAnswer extends RegionDetails {
+  readonly machines: readonly InstanceRow[];
+  readonly ageMs: number;
+}
+
+export interface PlacedRegion extends RegionDetails {
+  readonly region: string;
+  /** The class from the index; undefined if only the region itself reported the app. */
+  readonly class?: PlacementClass | undefined;
+  readonly grade: Grade;
+  readonly ageMs: number;
+  /** Whether this comes from the region's current response, from a cached response, or from the index alone. */
+  readonly source: "region" | "kept" | "index";
+  /** Empty for a region known only from the index. For an unreachable region, these are its last known machines. */
+  readonly instances: readonly InstanceRow[];
+  /** Missing for a live region. */
+  readonly contact?: Contact;
+  /** Fewer than half of the region's agents are left. See `AS_MINORITY`. */
+  readonly minority?: true;
+  /**
+   * The regions that rank before this one although they are farther away. This region's size then decides how widely
+   * its traffic is spread over them.
+   */
+  readonly nearerThan?: readonly string[];
+  /** A remark about this part of the answer. */
+  readonly note?: string;
+}
+
+export interface Placement {
+  readonly app: string;
+  readonly result: "found" | "absent" | "unknown";
+  /** True when every region that could have the app has answered with all its machines, or is known not to have it. */
+  readonly complete: boolean;
+  /** Regions that answered come first, each group in the plan's order. */
+  readonly regions: readonly PlacedRegion[];
+  /** Regions that did not answer, with the reason. `regions` may show them as well, from the index. */
+  readonly missing: readonly Missing[];
+  /** With `wait`: whether a region that holds the write has answered. Until then the placement is incomplete. */
+  readonly hasWaited?: boolean;
+  /**
+   * Where to connect. Undefined if no region has reported its machines, because an empty list means that none is
+   * running.
+   */
+  readonly endpoints?: readonly Endpoint[];
+}
+
+/**
+ * The index lists an app for a region that does not have it. The router tells the region's publisher, which repairs the
+ * index.
+ */
+export interface Correction {
+  readonly app: string;
+  readonly region: string;
+  readonly generation: number;
+}

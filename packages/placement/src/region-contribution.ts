@@ -1,0 +1,145 @@
+/**
+ * Decides how one region appears in the result of a router's lookup. `mergeRegions` calls this for each planned request
+ * (an `Ask`), `elapsedMs` after the plan was made. The best available source is used:
+ *
+ * 1. The region's answer, unless it is from an old generation, whose data a restore has replaced.
+ * 2. For an unreachable region, its last cached answer (the source `kept`).
+ * 3. The global index, which only says that the region has the app, and names no machines.
+ *
+ * In cases 2 and 3 the region is also reported as missing, so that the client knows that the result is incomplete. If
+ * the data is too old for the client (`maxAgeMs`, `requireLive`), the region is only reported as missing.
+ */
+import { truncateMachines, type EndpointRules } from "@patina/endpoints";
+import { AS_MINORITY } from "./near.js";
+import type { Ask, Missing, Plan } from "./plan.js";
+import type { PlacedRegion, RegionAnswer, RegionDetails } from "./placement.js";
+
+const SHORTENED = "its rows are too large to be sent in full";
+
+const BEHIND = "its agents are still catching up";
+
+/** One region's contribution to a placement. It can be both listed and missing, or neither. */
+type Contribution = { readonly placed?: PlacedRegion; readonly missing?: Missing };
+
+export function contributionFromAnswer(plan: Plan, ask: Ask, answer: RegionAnswer | undefined, elapsedMs: number): Contribution {
+  if (answer === undefined) return contributionFromIndex(plan, ask, "no answer", elapsedMs);
+  if (answer.outcome === "unreachable") {
+    return contributionFromCache(plan, ask, answer) ?? contributionFromIndex(plan, ask, answer.reason, elapsedMs);
+  }
+  if (answer.generation < ask.generation) {
+    const note = `answered from generation ${answer.generation}, which ${ask.generation} has replaced`;
+    return contributionFromIndex(plan, ask, note, elapsedMs);
+  }
+  if (answer.outcome === "not-here") return {};
+  return contributionFromMachines(plan, ask, answer, elapsedMs);
+}
+
+/** The region has the app. Its machines are used if they are recent enough, with a note if anything is lacking. */
+function contributionFromMachines(
+  plan: Plan,
+  ask: Ask,
+  answer: Extract<RegionAnswer, { outcome: "here" }>,
+  elapsedMs: number,
+): Contribution {
+  const { region, machines, ageMs, isBehind = false } = answer;
+  if (isBehind && plan.requireLive) return contributionFromIndex(plan, ask, answer.lack ?? BEHIND, elapsedMs);
+  if (ageMs > plan.maxAgeMs) return { missing: { region, reason: `its answer is ${Math.round(ageMs)} ms old` } };
+  const reported = { region, class: ask.class, ageMs, ...freshnessFields(ageMs, isBehind), instances: machines };
+  const placed = withAtMost(
+    { ...reported, ...presentDetails(answer), ...contactFields(ask, plan) },
+    plan.instancesMax,
+    plan.endpointRules,
+  );
+  const { instances, leftOut, shortened } = placed;
+  // `lack` is the region's own explanation of why it may have further machines.
+  if (answer.lack !== undefined)
+    return { placed: { ...placed, note: answer.lack }, missing: { region, reason: answer.lack } };
+  if (leftOut === undefined) return { placed: shortened === true ? { note: SHORTENED, ...placed } : placed };
+  return { placed: { ...placed, note: `the first ${instances.length} of ${instances.length + leftOut} instances` } };
+}
+
+/**
+ * Uses an unreachable region's last known machines. Returns undefined if there are none, or they are too old for the
+ * caller.
+ */
+function contributionFromCache(
+  plan: Plan,
+  ask: Ask,
+  { reason, last }: Extract<RegionAnswer, { outcome: "unreachable" }>,
+): Contribution | undefined {
+  if (last === undefined || plan.requireLive || last.ageMs > plan.maxAgeMs) return undefined;
+  const { region, class: cls, grade } = ask;
+  const { machines, ageMs } = last;
+  const placed: PlacedRegion = {
+    region,
+    class: cls,
+    grade,
+    ageMs,
+    source: "kept",
+    instances: machines,
+    ...presentDetails(last),
+    ...contactFields(ask, plan),
+    note: reason,
+  };
+  return { placed, missing: { region, reason } };
+}
+
+/** Describes a region that did not respond from its index entry, if the caller accepts that entry's age. */
+export function contributionFromIndex(plan: Plan, ask: Ask, note: string, elapsedMs: number): Contribution {
+  const { region, grade } = ask;
+  // A probed region has no index entry for the app.
+  if (ask.reason === "probe") return { missing: { region, reason: note } };
+  const ageMs = Math.ceil(ask.ageMs + elapsedMs);
+  if (plan.requireLive) return { missing: { region, reason: `${note}; only live answers were asked for` } };
+  if (ageMs > plan.maxAgeMs) {
+    return { missing: { region, reason: `${note}; the index received its last update ${Math.round(ageMs)} ms ago` } };
+  }
+  const placed: PlacedRegion = {
+    region,
+    class: ask.class,
+    grade,
+    ageMs,
+    source: "index",
+    instances: [],
+    note,
+    ...contactFields(ask, plan),
+  };
+  return { placed, missing: { region, reason: note } };
+}
+
+/** Truncates the region to `max` machines, and keeps the healthy ones first. */
+export function withAtMost(placed: PlacedRegion, max: number, rules: EndpointRules): PlacedRegion {
+  const instances = truncateMachines(placed, max, rules);
+  const leftOut = (placed.leftOut ?? 0) + placed.instances.length - instances.length;
+  return instances === placed.instances ? placed : { ...placed, instances, leftOut };
+}
+
+function freshnessFields(ageMs: number, isBehind: boolean): Pick<PlacedRegion, "grade" | "source" | "note"> {
+  if (isBehind) return { grade: "stale", source: "region", note: BEHIND };
+  return ageMs === 0 ? { grade: "live", source: "region" } : { grade: "fresh", source: "kept" };
+}
+
+/** Copies the optional fields that are set, so that the result has no undefined keys. */
+function presentDetails({ hosts, moves, out, leftOut = 0, shortened, lateWorkers }: RegionDetails): RegionDetails {
+  const cuts = { ...(leftOut > 0 && { leftOut }), ...(shortened && { shortened }) };
+  return {
+    ...(hosts && { hosts }),
+    ...(moves && { moves }),
+    ...(out && { out }),
+    ...(lateWorkers && { lateWorkers }),
+    ...cuts,
+  };
+}
+
+function contactFields(
+  { contact, nearerThan, isMinority }: Ask,
+  { endpointRules }: Plan,
+): Pick<PlacedRegion, "contact" | "minority" | "nearerThan"> {
+  // `nearerThan` matters only if traffic can spill over from this region, and is omitted otherwise.
+  const maySpill = contact !== undefined || isMinority === true || endpointRules.spills === true;
+  return {
+    ...(contact && { contact }),
+    ...(isMinority && AS_MINORITY),
+    ...(maySpill && nearerThan && { nearerThan }),
+  };
+}

@@ -1,0 +1,54 @@
+/**
+ * Sorts the regions that a router's lookup will ask (each an `Ask`), best first. `planResolve` calls this. Health
+ * counts first, then distance from the client, then the router's round-trip time. A hash of the app's name breaks ties.
+ *
+ * The age of a heartbeat is ignored, because after a router's restart the first heartbeat to arrive would win.
+ * `contact`, which is undefined for a live region, already says whether a region is responding.
+ */
+import { rendezvous } from "@patina/base";
+import { distanceTo, type Location, type Near, rankOf, rttRank } from "./near.js";
+import type { Ask, RouterView } from "./lookup-plan.js";
+
+/** In each number, lower is better. */
+interface ScoredAsk {
+  readonly ask: Ask;
+  readonly healthRank: number;
+  readonly distance: number;
+  readonly roundTripRank: number;
+  readonly hashPosition: number;
+}
+
+/**
+ * A region that has dropped back because of its health gets `nearerThan`, the farther regions that have overtaken it.
+ * For a client in a lost `fra`, the order may be `iad`, `fra`, and `fra` then has `nearerThan: ["iad"]`.
+ */
+export function sortByPreference(view: RouterView, app: string, asks: readonly Ask[], near: Near | undefined): Ask[] {
+  const locationOf = (region: string): Location | undefined => view.regions.get(region)?.location;
+  const names = asks.map(({ region }) => region);
+  const hashPositions = new Map(rendezvous(app, names).map((region, position) => [region, position]));
+  const scored = asks.map((ask) => ({
+    ask,
+    healthRank: rankOf(ask),
+    distance: distanceTo(ask.region, near, locationOf),
+    roundTripRank: rttRank(view.rttMs?.(ask.region)),
+    hashPosition: hashPositions.get(ask.region) ?? 0,
+  }));
+  scored.sort((a, b) => (isPreferred(a, b) ? -1 : 1));
+  return scored.map((entry, position) => {
+    const { ask } = entry;
+    const hasBestHealth = ask.contact === undefined && ask.class !== "standby";
+    if (hasBestHealth) return ask;
+    const farther = scored.slice(0, position).filter((other) => isNearer(entry, other));
+    return farther.length === 0 ? ask : { ...ask, nearerThan: farther.map((other) => other.ask.region) };
+  });
+}
+
+function isPreferred(a: ScoredAsk, b: ScoredAsk): boolean {
+  return a.healthRank === b.healthRank ? isNearer(a, b) : a.healthRank < b.healthRank;
+}
+
+function isNearer(a: ScoredAsk, b: ScoredAsk): boolean {
+  if (a.distance !== b.distance) return a.distance < b.distance;
+  if (a.roundTripRank !== b.roundTripRank) return a.roundTripRank < b.roundTripRank;
+  return a.hashPosition <= b.hashPosition;
+}

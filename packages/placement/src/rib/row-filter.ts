@@ -1,0 +1,112 @@
+/**
+ * Decides which rows of the global index enter a router's in-memory map (`Fib`). `Rib` asks before it applies a row,
+ * which is either a route (a region runs an app) or a region's heartbeat.
+ *
+ * - A valid row is used.
+ * - A row whose table or writer an operator has switched off is ignored, and the map keeps its present state.
+ * - An invalid row, or a "suspect" that has crashed the process, is quarantined. The map keeps its last valid state.
+ *
+ * In the last two cases the map differs from the table. Regions audit the index by the map's checksums, one for each
+ * "part" (a hash bucket of app names), and would miss such a row. Its part therefore gets no checksum.
+ */
+import { partOf } from "@patina/base";
+import type { Fib, Route } from "../fib.js";
+import type { RegionState } from "../grade.js";
+import type { Quarantine, RowName } from "./quarantine.js";
+import { stateOf } from "./row-state.js";
+import { type Validated, REGION_NAME } from "./rows.js";
+import { switchedOff } from "./switches.js";
+import type { CheckedRow } from "./checked-row.js";
+import type { RibOptions } from "./rib-options.js";
+
+export class RowFilter {
+  readonly #options: RibOptions;
+  readonly #fib: Fib;
+  readonly #quarantine: Quarantine;
+  /**
+   * For each region, the checksum parts that contain a row which is neither applied nor listed in the quarantine. A
+   * reload recomputes them.
+   */
+  #ignoredParts = new Map<string, Set<number>>();
+
+  constructor(options: RibOptions, fib: Fib) {
+    this.#options = options;
+    this.#fib = fib;
+    this.#quarantine = options.quarantine;
+  }
+
+  /** The routes that the map should have for the app, given all of the app's rows. */
+  routesToServe(app: string, rows: readonly CheckedRow<Route>[]): Route[] {
+    const routes: Route[] = [];
+    for (const checkedRow of rows) {
+      const route = this.stateToServe(checkedRow, () =>
+        this.#fib.lookup(app).find(({ region }) => region === checkedRow.region),
+      );
+      if (route !== undefined) routes.push(route);
+    }
+    const switches = this.#options.switches();
+    if (switches.tables.length + switches.origins.length === 0) return routes;
+    // Deletions are ignored too while the table or the region is switched off.
+    const undeletedRoutes = this.#fib.lookup(app).filter(({ region }) => {
+      const isOff = switchedOff(switches, { table: "placements", region, origin: "" }) !== undefined;
+      return isOff && !rows.some((row) => row.region === region);
+    });
+    for (const { region } of undeletedRoutes) this.#noteIgnored({ table: "placements", app, region });
+    return [...routes, ...undeletedRoutes];
+  }
+
+  /** What the map gets for this row: the row, its last valid state, or nothing. */
+  stateToServe<T extends Route | RegionState>(checkedRow: CheckedRow<T>, inMap: () => T | undefined): T | undefined {
+    const { table, app, region, origin, validation } = checkedRow;
+    const isOff = switchedOff(this.#options.switches(), checkedRow) !== undefined;
+    const isSuspect = this.#quarantine.hasSuspects && this.#quarantine.isSuspect(stateOf(checkedRow));
+    if (!isOff && !isSuspect && "good" in validation) {
+      this.#quarantine.release(checkedRow);
+      return validation.good;
+    }
+    // The row cannot be used, so the map keeps what it has. A row that is only switched off is not quarantined.
+    const retainedState = inMap() ?? (this.#quarantine.lastGood(checkedRow) as T | undefined);
+    if (isOff) {
+      if (!hasSameChecksum(validation, retainedState)) this.#noteIgnored(checkedRow);
+      return retainedState;
+    }
+    const reason = !isSuspect && "bad" in validation ? validation.bad : "the process exited while applying this row";
+    const sinceMs = this.#options.wallMs();
+    const row = { table, app, region, reason, state: stateOf(checkedRow), origin, sinceMs, lastGood: retainedState };
+    if (this.#quarantine.put(row)) this.#options.onQuarantined(row);
+    // A full quarantine does not list the row.
+    if (!this.#quarantine.has(checkedRow)) this.#noteIgnored(checkedRow);
+    return retainedState;
+  }
+
+  /**
+   * Records that the map may differ from the table for this placement, so that its part gets no checksum.
+   */
+  #noteIgnored({ app, region }: RowName): void {
+    if (app === undefined || !REGION_NAME.test(region)) return;
+    this.#ignoredParts.set(region, (this.#ignoredParts.get(region) ?? new Set<number>()).add(partOf(app)));
+  }
+
+  /** The map's checksums for the region, with null for each part that has an ignored or quarantined row. */
+  reliableSums(region: string, count: number): (number | null)[] {
+    const sums: (number | null)[] = this.#fib.sumsOf(region, count);
+    for (const part of this.#ignoredParts.get(region) ?? []) sums[part % count] = null;
+    for (const { app, region: rowRegion } of this.#quarantine.list()) {
+      if (rowRegion === region && app !== undefined) sums[partOf(app) % count] = null;
+    }
+    return sums;
+  }
+
+  /** Call it before all rows are loaded again. */
+  forgetIgnoredRows(): void {
+    this.#ignoredParts = new Map();
+  }
+}
+
+/** Whether the row is a valid placement with the same checksum as the route that is already in the map. */
+function hasSameChecksum(validation: Validated<Route | RegionState>, retainedState: Route | RegionState | undefined): boolean {
+  // Only a route has a `class`, which distinguishes it from a region's state.
+  if ("bad" in validation || !("class" in validation.good) || retainedState === undefined || !("class" in retainedState))
+    return false;
+  return validation.good.class === retainedState.class && validation.good.generation === retainedState.generation;
+}

@@ -6,23 +6,10 @@
  * This class chooses the peer for each round and tracks the outstanding requests. `Reconciliation`, in the
  * `replication` package, sends the messages.
  */
-import { type NodeId, type Now, type OriginId, Ranges, type Rng } from "@patina/base";
+import { type NodeId, type Now, type OriginId, type Ranges, type Rng } from "@patina/base";
 import type { GossipConfig } from "./config.js";
 import type { OriginRanges } from "./frame.js";
-
-interface OpenRequest {
-  readonly peer: NodeId;
-  /** The request's sequence number. A peer responds to requests in order. */
-  readonly request: number;
-  readonly versions: Ranges;
-  /** After this time, other peers may be asked for the same versions. */
-  readonly askOthersAtMs: number;
-  /**
-   * After this time, the same peer may be asked again. It can be later than `askOthersAtMs`, as the peer may have a
-   * long queue.
-   */
-  readonly askAgainAtMs: number;
-}
+import { OpenRequests } from "./open-requests.js";
 
 export class AntiEntropy {
   readonly #config: GossipConfig;
@@ -36,8 +23,7 @@ export class AntiEntropy {
    * them.
    */
   readonly #silentPeers = new Set<NodeId>();
-  readonly #openRequests = new Map<OriginId, OpenRequest[]>();
-  #requestCount = 0;
+  readonly #openRequests: OpenRequests;
   /** The number of consecutive rounds in which there was no news and no response was outstanding. */
   #quietRounds = 0;
   /** The round that is waiting for a peer's response, and when it times out. Undefined if no round is waiting. */
@@ -46,6 +32,7 @@ export class AntiEntropy {
   constructor(config: GossipConfig, rng: Rng) {
     this.#config = config;
     this.#rng = rng;
+    this.#openRequests = new OpenRequests(config);
   }
 
   nextRoundAfterMs(): number {
@@ -55,8 +42,11 @@ export class AntiEntropy {
   /** Counts a round, and returns whether to skip it because the cluster has been idle for a long time. */
   skipsRound(hasNews: boolean): boolean {
     const { quietAfterRounds, quietRoundsPerSync } = this.#config;
-    this.#quietRounds = hasNews || this.#round !== undefined ? 0 : this.#quietRounds + 1;
-    return this.#quietRounds > quietAfterRounds && this.#quietRounds % quietRoundsPerSync !== 0;
+    const isQuiet = !hasNews && this.#round === undefined;
+    this.#quietRounds = isQuiet ? this.#quietRounds + 1 : 0;
+    if (this.#quietRounds <= quietAfterRounds) return false;
+    // An idle cluster still runs one round in every `quietRoundsPerSync`.
+    return this.#quietRounds % quietRoundsPerSync !== 0;
   }
 
   /**
@@ -69,16 +59,18 @@ export class AntiEntropy {
       // The previous round has timed out without a response.
       this.#silentPeers.add(this.#round.peer);
     }
-    const byLastTry = connected.toSorted((a, b) => this.#lastTried(a) - this.#lastTried(b));
+    const [leastRecentPeer] = connected.toSorted((a, b) => this.#lastTried(a) - this.#lastTried(b));
     const randomPeer = this.#rng.pick(connected.filter((it) => !this.#silentPeers.has(it)));
-    const peer = this.#rng.chance(0.5) ? (randomPeer ?? byLastTry[0]) : byLastTry[0];
-    if (peer !== undefined) this.#begin(peer, now);
+    const peer = this.#rng.chance(0.5) ? (randomPeer ?? leastRecentPeer) : leastRecentPeer;
+    if (peer !== undefined) this.begin(peer, now);
     return peer;
   }
 
-  /** Starts a round out of turn, for a peer that has just connected or has more to send. */
+  /** Starts a round. It is also called out of turn, for a peer that has just connected or has more to send. */
   begin(peer: NodeId, now: Now): void {
-    this.#begin(peer, now);
+    this.#triedMs.set(peer, now.monotonicMs);
+    const isAwaited = !this.#silentPeers.has(peer);
+    this.#round = isAwaited ? { peer, untilMs: now.monotonicMs + this.#config.syncTimeoutMs } : undefined;
   }
 
   /** Ends the round with this peer. */
@@ -88,69 +80,30 @@ export class AntiEntropy {
     if (this.#round?.peer === peer) this.#round = undefined;
   }
 
-  /** Records the versions requested from a peer, so that no other peer is asked for them at the same time. */
+  /** Records the versions requested from a peer, so that no other peer is asked for them within `timeoutMs`. */
   noteRequested(peer: NodeId, wants: readonly OriginRanges[], now: Now, timeoutMs: number): void {
-    const askOthersAtMs = now.monotonicMs + timeoutMs;
-    const askAgainAtMs = Math.max(askOthersAtMs, now.monotonicMs + this.#config.wantTimeoutMs);
-    const request = ++this.#requestCount;
-    for (const { origin, versions } of wants) {
-      const requests = this.#openRequests.get(origin) ?? [];
-      this.#openRequests.set(origin, [
-        ...requests.filter((it) => it.askAgainAtMs > now.monotonicMs),
-        { peer, request, versions, askOthersAtMs, askAgainAtMs },
-      ]);
-    }
+    this.#openRequests.add(peer, wants, now, timeoutMs);
   }
 
-  /**
-   * Closes the oldest request to a peer that has finished a response, so that versions it did not send can be requested
-   * again. Later requests stay open. If each response closed them all, they would be sent again after every response,
-   * in an endless loop.
-   */
+  /** Called when a peer has finished a response. A peer responds in order, so that ends its oldest request. */
   onRepaired(peer: NodeId): void {
-    let oldest = Infinity;
-    for (const requests of this.#openRequests.values())
-      for (const it of requests) if (it.peer === peer && it.request < oldest) oldest = it.request;
-    this.#closeRequests(peer, oldest);
+    this.#openRequests.closeOldest(peer);
   }
 
-  /** Closes the peer's requests whose sequence number is at most `upTo`. */
-  #closeRequests(peer: NodeId, upTo: number): void {
-    for (const [origin, requests] of this.#openRequests) {
-      if (!requests.some((it) => it.peer === peer)) continue;
-      const rest = requests.filter((it) => it.peer !== peer || it.request > upTo);
-      if (rest.length === 0) this.#openRequests.delete(origin);
-      else this.#openRequests.set(origin, rest);
-    }
-  }
-
-  /**
-   * Returns the origin's versions that have been requested, and should not be requested again yet. `peerToAsk` is the
-   * peer that the caller is about to ask. Earlier requests to that peer count until their later deadline.
-   */
+  /** The origin's versions that are still expected, and which a new request to `peerToAsk` should leave out. */
   requested(origin: OriginId, now: Now, peerToAsk?: NodeId): Ranges {
-    let ranges = Ranges.empty;
-    for (const { peer, versions, askOthersAtMs, askAgainAtMs } of this.#openRequests.get(origin) ?? []) {
-      const expiresAtMs = peer === peerToAsk ? askAgainAtMs : askOthersAtMs;
-      if (expiresAtMs > now.monotonicMs) ranges = ranges.union(versions);
-    }
-    return ranges;
+    return this.#openRequests.expectedVersions(origin, now, peerToAsk);
   }
 
   /** Drops all state of a disconnected peer, including its open requests. */
   forgetPeer(peer: NodeId): void {
-    this.#closeRequests(peer, Infinity);
+    this.#openRequests.closeAll(peer);
     this.#triedMs.delete(peer);
     this.#silentPeers.delete(peer);
     if (this.#round?.peer === peer) this.#round = undefined;
   }
 
-  #begin(peer: NodeId, now: Now): void {
-    this.#triedMs.set(peer, now.monotonicMs);
-    const isAwaited = !this.#silentPeers.has(peer);
-    this.#round = isAwaited ? { peer, untilMs: now.monotonicMs + this.#config.syncTimeoutMs } : undefined;
-  }
-
+  /** A peer that was never tried sorts before all others. */
   #lastTried(peer: NodeId): number {
     return this.#triedMs.get(peer) ?? -Infinity;
   }

@@ -4,7 +4,8 @@
  * Pushing only reduces latency, because a peer fetches anything that it misses in its periodic comparison
  * (anti-entropy).
  *
- *   idle ──offer: send──► open ──offer: collect──► open ──wake: send the collected changes──► open … ──wake: nothing──► idle
+ * For example, with a window of 2 ms, a change at 0 ms is sent at once. Changes at 0.5 ms and 1 ms are sent together at
+ * 2 ms, which starts another window. If that window stays empty, the next change is sent at once again.
  */
 import { type Change, changeBytes } from "@patina/base";
 import type { GossipConfig } from "./config.js";
@@ -17,6 +18,10 @@ export interface BroadcastStep {
   /** Call `onWake` after this delay. Undefined means that no new timer is needed. */
   readonly wakeAfterMs: number | undefined;
 }
+
+const NOTHING: BroadcastStep = { batches: [], isUrgent: false, wakeAfterMs: undefined };
+/** A batch that is sent before the window ends needs no new timer, because the window's timer is still pending. */
+const KEEP_PENDING_TIMER = undefined;
 
 export class Broadcast {
   readonly #config: GossipConfig;
@@ -42,15 +47,15 @@ export class Broadcast {
     for (const change of changes) this.#gatheredBytes += changeBytes(change);
     if (!this.#isWindowOpen) {
       this.#isWindowOpen = true;
-      return this.#take(this.#windowMs);
+      return this.#flush(this.#windowMs);
     }
-    // A batch that is sent before the window ends needs no new timer, because the window's timer is still pending.
-    const isDue = this.#gatheredBytes >= this.#config.coalesceBytesMax || (isUrgent && isBusy);
-    return isDue ? this.#take(undefined) : NOTHING;
+    const isBatchFull = this.#gatheredBytes >= this.#config.coalesceBytesMax;
+    const skipsLongWindow = isUrgent && isBusy;
+    return isBatchFull || skipsLongWindow ? this.#flush(KEEP_PENDING_TIMER) : NOTHING;
   }
 
   onWake(): BroadcastStep {
-    if (this.#gathered.length > 0) return this.#take(this.#windowMs);
+    if (this.#gathered.length > 0) return this.#flush(this.#windowMs);
     this.#isWindowOpen = false;
     return NOTHING;
   }
@@ -59,7 +64,7 @@ export class Broadcast {
     return this.#isBusy ? this.#config.gatherMs : this.#config.coalesceMs;
   }
 
-  #take(wakeAfterMs: number | undefined): BroadcastStep {
+  #flush(wakeAfterMs: number | undefined): BroadcastStep {
     const batches = packChanges(this.#gathered, this.#config.frameBytesMax);
     const isUrgent = this.#isUrgent;
     this.#gathered = [];
@@ -69,21 +74,18 @@ export class Broadcast {
   }
 }
 
-const NOTHING: BroadcastStep = { batches: [], isUrgent: false, wakeAfterMs: undefined };
-
 /** Splits changes into frames of about `bytesMax`. Every frame has at least one change. */
 export function packChanges(changes: readonly Change[], bytesMax: number): Change[][] {
   const frames: Change[][] = [];
-  // The size of the current frame. Infinity makes the first change start a new frame.
-  let bytes = Infinity;
+  let frameBytes = 0;
   for (const change of changes) {
     const size = changeBytes(change);
-    if (bytes + size > bytesMax) {
+    if (frames.length === 0 || frameBytes + size > bytesMax) {
       frames.push([]);
-      bytes = 0;
+      frameBytes = 0;
     }
     frames.at(-1)?.push(change);
-    bytes += size;
+    frameBytes += size;
   }
   return frames;
 }

@@ -2,88 +2,58 @@
  * Encodes and decodes the frames that members exchange on replication streams; `frame.ts` explains what each means. A
  * frame consists of a type byte and a body. PROTOCOL.md specifies the format, and tests pin the exact bytes, because
  * agents of different releases must understand each other.
+ *
+ * `encodeFrame` and `readBody` mirror each other, with one case per kind. Fields have no tags, so the order of the
+ * reader calls, including those within an object literal, is the order on the wire.
  */
 import {
   ByteReader,
   ByteWriter,
-  type Change,
   MalformedError,
-  type NodeId,
-  NODE_ID_LENGTH,
   ORIGIN_ID_LENGTH,
-  readChange,
   readHeads,
   readHlc,
   readHoldings,
-  readRanges,
   unreachable,
-  VERSION_MAX,
-  writeChange,
   writeHeads,
   writeHoldings,
-  writeRanges,
 } from "@patina/base";
 import type { GossipConfig } from "./config.js";
-import type { Frame, OriginLink, OriginRanges, Report, SnapshotPiece, ProcessStart, UnknownFrame } from "./frame.js";
+import {
+  CURSOR_BYTES_MAX,
+  readChanges,
+  readHello,
+  readLink,
+  readNodes,
+  readOriginRanges,
+  readPiece,
+  readReport,
+  readStart,
+  reportFlags,
+  writeChanges,
+  writeHello,
+  writeNodes,
+  writeOriginRanges,
+  writePiece,
+  writeStart,
+} from "./frame-fields.js";
+import { kindOfTypeByte, OPTIONAL_FROM, typeByteOfKind } from "./frame-type-byte.js";
+import type { Frame, UnknownFrame } from "./frame.js";
 import { readMarkFrame, writeMarkFrame } from "./mark-codec.js";
 
-/** The frames that every member must understand. A frame's type byte is its index in this list. */
-const KINDS = [
-  "hello",
-  "changes",
-  "sum",
-  "holdings",
-  "want",
-  "empty",
-  "repaired",
-  "repairing",
-  "relay",
-  "heads",
-  undefined, // The types 10 and 11 belonged to protocol 1, and must not be reused.
-  undefined,
-  "recent",
-  "holdings-want",
-  "piece-want",
-  "piece",
-] as const;
-/** The frames that a release may ignore. A frame's type byte is `OPTIONAL_FROM` plus its index in this list. */
-const OPTIONAL_KINDS = [
-  "start",
-  "outlived",
-  "reach-want",
-  "reach",
-  "forgotten",
-  "horizon",
-  "links",
-  "settled",
-  "differs",
-  "mark-want",
-  "mark",
-  "lapses",
-] as const;
-const OPTIONAL_FROM = 128;
-
+// The lengths, in hex digits, of the hash of a member's versions and of the digest of its rows.
 const HASH_HEX = 16;
 const DIGEST_HEX = 64;
 /** Sent instead of the digest while the sender's rows cannot be compared, for example if a change is in quarantine. */
 export const NOT_COMPARABLE = "0".repeat(DIGEST_HEX);
-const NAME_BYTES_MAX = 256;
-const ADDRESS_BYTES_MAX = 256;
-/**
- * The maximum number of nodes in a `reach-want`. Only clusters that are small enough for a full mesh send that frame.
- */
-const NODES_MAX = 1024;
-const CURSOR_BYTES_MAX = 2 << 20;
 /** The maximum number of entries in a `links` frame, which has one for each database that the receiver has had. */
 export const LINKS_MAX = 16;
-/** Far above the size limit of a transaction. The database validates the content of a change. */
-const CHANGE_BYTES_MAX = 16 << 20;
 
 /** A shared buffer, because allocating one for each frame would take a large part of the encoding time. */
 const scratch = new ByteWriter(4096);
 
 export function encodeFrame(frame: Frame): Uint8Array {
-  const writer = scratch.reset().u8(typeOf(frame.kind));
+  const writer = scratch.reset().u8(typeByteOfKind(frame.kind));
   switch (frame.kind) {
     case "hello":
       return writeHello(writer, frame).done();
@@ -93,15 +63,15 @@ export function encodeFrame(frame: Frame): Uint8Array {
       // The interval's end is exclusive, and can be 2^32. It is sent minus one, so that it fits in 32 bits.
       return writeChanges(writer.u32(frame.interval.low).u32(frame.interval.high - 1), frame.changes).done();
     case "sum":
-      return writer.hex(frame.holdingsHash).hex(frame.digest).u8(flagsOf(frame)).done();
+      return writer.hex(frame.holdingsHash).hex(frame.digest).u8(reportFlags(frame)).done();
     case "holdings":
       writeHoldings(writer, frame.holdings);
-      return writer.u8(flagsOf(frame)).done();
+      return writer.u8(reportFlags(frame)).done();
     case "recent":
       writeHoldings(writer, frame.holdings);
-      return writer.hex(frame.restHash).u8(flagsOf(frame)).done();
+      return writer.hex(frame.restHash).u8(reportFlags(frame)).done();
     case "holdings-want":
-      return writer.u8(flagsOf(frame)).done();
+      return writer.u8(reportFlags(frame)).done();
     case "want":
       return writeOriginRanges(writer, frame.wants).done();
     case "empty":
@@ -148,15 +118,6 @@ export function encodeFrame(frame: Frame): Uint8Array {
   }
 }
 
-function typeOf(kind: Frame["kind"]): number {
-  const optional = (OPTIONAL_KINDS as readonly string[]).indexOf(kind);
-  return optional >= 0 ? OPTIONAL_FROM + optional : (KINDS as readonly string[]).indexOf(kind);
-}
-
-function kindOf(type: number): Frame["kind"] | undefined {
-  return type >= OPTIONAL_FROM ? OPTIONAL_KINDS[type - OPTIONAL_FROM] : KINDS[type];
-}
-
 /** The cursor before the first piece of a snapshot and after the last. */
 export const NO_CURSOR = new Uint8Array();
 
@@ -166,14 +127,16 @@ export function isSameCursor(a: Uint8Array, b: Uint8Array): boolean {
 
 /** The kind of an encoded frame, read from its first byte. Undefined for an unknown type. */
 export function frameKind(bytes: Uint8Array): Frame["kind"] | undefined {
-  return kindOf(bytes[0] ?? -1);
+  const type = bytes[0];
+  return type === undefined ? undefined : kindOfTypeByte(type);
 }
 
 /** Throws `MalformedError`, and nothing else, if the bytes are not a frame. */
 export function decodeFrame(bytes: Uint8Array, config: GossipConfig): Frame | UnknownFrame {
   const reader = new ByteReader(bytes);
   const type = reader.u8();
-  const kind = kindOf(type);
+  const kind = kindOfTypeByte(type);
+  // A newer release may send optional frames that this one does not know. Any other unknown type is an error.
   if (type >= OPTIONAL_FROM && kind === undefined) return { kind: "unknown" };
   const frame = readBody(kind, reader, config);
   if (!reader.isAtEnd) throw new MalformedError(`bytes after a ${frame.kind} frame`);
@@ -182,11 +145,8 @@ export function decodeFrame(bytes: Uint8Array, config: GossipConfig): Frame | Un
 
 function readBody(kind: Frame["kind"] | undefined, reader: ByteReader, config: GossipConfig): Frame {
   switch (kind) {
-    case "hello": {
-      const protocol = { oldest: reader.varint(), newest: reader.varint() };
-      const name = reader.text(NAME_BYTES_MAX);
-      return { kind, protocol, cluster: { name, generation: reader.varint() }, node: reader.hex(NODE_ID_LENGTH) };
-    }
+    case "hello":
+      return readHello(reader);
     case "changes":
       return { kind, changes: readChanges(reader) };
     case "relay":
@@ -243,88 +203,4 @@ function readBody(kind: Frame["kind"] | undefined, reader: ByteReader, config: G
     default:
       return unreachable(kind);
   }
-}
-
-function writeHello(writer: ByteWriter, { protocol, cluster, node }: Extract<Frame, { kind: "hello" }>): ByteWriter {
-  return writer.varint(protocol.oldest).varint(protocol.newest).text(cluster.name).varint(cluster.generation).hex(node);
-}
-
-function writePiece(writer: ByteWriter, piece: SnapshotPiece): ByteWriter {
-  writeHoldings(writer, piece.holdings);
-  writeHeads(writer, piece.dependencies);
-  return writeChanges(writer, piece.changes).bytes(piece.after).bytes(piece.next);
-}
-
-function readPiece(reader: ByteReader, config: GossipConfig): SnapshotPiece {
-  const holdings = readHoldings(reader, config.originsMax, config.spansMax);
-  const dependencies = readHeads(reader, config.originsMax);
-  const changes = readChanges(reader);
-  const after = reader.bytes(CURSOR_BYTES_MAX);
-  return { holdings, dependencies, changes, after, next: reader.bytes(CURSOR_BYTES_MAX) };
-}
-
-function readLink(reader: ByteReader): OriginLink {
-  const origin = reader.hex(ORIGIN_ID_LENGTH);
-  const version = reader.varint();
-  if (version < 1 || version > VERSION_MAX) throw new MalformedError(`version ${version} in a link`);
-  return { origin, version, chain: reader.u64() };
-}
-
-function writeStart(writer: ByteWriter, { boot, address }: ProcessStart): ByteWriter {
-  return writer.varint(boot).text(address);
-}
-
-function readStart(reader: ByteReader): ProcessStart {
-  return { boot: reader.varint(), address: reader.text(ADDRESS_BYTES_MAX) };
-}
-
-function writeNodes(writer: ByteWriter, nodes: readonly NodeId[]): ByteWriter {
-  writer.varint(nodes.length);
-  for (const node of nodes) writer.hex(node);
-  return writer;
-}
-
-function readNodes(reader: ByteReader): NodeId[] {
-  return Array.from({ length: reader.count(NODES_MAX) }, () => reader.hex(NODE_ID_LENGTH));
-}
-
-const REPLY = 1;
-const DURABLE = 2;
-
-function flagsOf({ isReply, isDurable }: Report): number {
-  return (isReply ? REPLY : 0) | (isDurable ? DURABLE : 0);
-}
-
-function readReport(reader: ByteReader): Report {
-  const flags = reader.u8();
-  return { isReply: (flags & REPLY) !== 0, isDurable: (flags & DURABLE) !== 0 };
-}
-
-function writeChanges(writer: ByteWriter, changes: readonly Change[]): ByteWriter {
-  writer.varint(changes.length);
-  for (const change of changes) writeChange(writer, change);
-  return writer;
-}
-
-function readChanges(reader: ByteReader): Change[] {
-  const changes: Change[] = [];
-  for (let left = reader.count(reader.remaining); left > 0; left--) changes.push(readChange(reader, CHANGE_BYTES_MAX));
-  return changes;
-}
-
-function writeOriginRanges(writer: ByteWriter, items: readonly OriginRanges[]): ByteWriter {
-  writer.varint(items.length);
-  for (const { origin, versions } of items) {
-    writer.hex(origin);
-    writeRanges(writer, versions);
-  }
-  return writer;
-}
-
-function readOriginRanges(reader: ByteReader, config: GossipConfig): OriginRanges[] {
-  const items: OriginRanges[] = [];
-  for (let left = reader.count(config.originsMax); left > 0; left--) {
-    items.push({ origin: reader.hex(ORIGIN_ID_LENGTH), versions: readRanges(reader, config.spansMax) });
-  }
-  return items;
 }

@@ -4,7 +4,8 @@
  * so newer releases can add more.
  *
  * An origin is a database that writes, a version is the number of one of its transactions, and its head is its latest
- * version. PROTOCOL.md defines all other terms and the limits.
+ * version. A member's holdings, or version vector, list the versions that it has of each origin. A tombstone records a
+ * row's deletion, and is purged once all members have it. PROTOCOL.md has the details and the limits.
  *
  *   hello ──►           names the cluster, generation and node; no other frame is read before it
  *   ◄── hello

@@ -20,10 +20,14 @@ const SLACK_HIGH = 1.4;
 
 /** A power of two near √N. Keeps `current` while it is about right, so that groups do not flap. */
 export function groupCount(members: number, current: number): number {
-  // A count of g groups is ideal for g²/2 to 2g² members.
-  const isAboutRight = members >= (SLACK_LOW * current ** 2) / 2 && members <= SLACK_HIGH * 2 * current ** 2;
+  // A count of g groups is ideal for g²/2 to 2g² members. For example, 16 groups are chosen for 128 to 512 members,
+  // and are then kept for 90 to 716.
+  const membersMin = (SLACK_LOW * current ** 2) / 2;
+  const membersMax = SLACK_HIGH * 2 * current ** 2;
+  const isAboutRight = members >= membersMin && members <= membersMax;
   if (current > 1 && isAboutRight) return current;
-  return 2 ** Math.max(0, Math.round(Math.log2(Math.sqrt(Math.max(1, members)))));
+  const idealCount = Math.sqrt(Math.max(1, members));
+  return 2 ** Math.round(Math.log2(idealCount));
 }
 
 function placeOf(node: NodeId): number {

@@ -5,8 +5,10 @@
  * this repairs it within tens of milliseconds, whereas the periodic comparison (anti-entropy) would take about a
  * second.
  *
- *   head advanced ──► announced to a few members: once, or three times if others may lack it, too ──► (nothing)
- *   missing version heard of ──20 ms──► ask its holder ──100 ms──► another holder ──300 ms──► left to anti-entropy
+ * The caller runs one timer for each side:
+ * - Announcing: `noteAdvanced` queues an origin, and `takeDue` returns the heads to send when the timer fires.
+ * - Requesting: `noteMissing` records an announced version that is missing here. If it has not arrived after 20 ms,
+ *   `pulls` returns a request for it, and again after 100 ms and 300 ms more. It is then left to anti-entropy.
  */
 import type { Heads, NodeId, Now, OriginId } from "@patina/base";
 import type { GossipConfig } from "./config.js";
@@ -52,10 +54,8 @@ export class HeadGossip {
     const needsTimer = !this.#isScheduled;
     this.#isScheduled = true;
     const wasRequested = (this.#missing.get(origin)?.tries ?? 0) > 0;
-    this.#announcementsLeft.set(
-      origin,
-      isOwn || wasRequested ? this.#config.headsRepeat : (this.#announcementsLeft.get(origin) ?? 1),
-    );
+    if (isOwn || wasRequested) this.#announcementsLeft.set(origin, this.#config.headsRepeat);
+    else if (!this.#announcementsLeft.has(origin)) this.#announcementsLeft.set(origin, 1);
     return needsTimer;
   }
 
@@ -104,7 +104,8 @@ export class HeadGossip {
       if (isHeld(origin, missing.head)) this.#missing.delete(origin);
       else if (missing.dueMs <= now.monotonicMs) this.#ask(origin, missing, pulls, now);
       if (!this.#missing.has(origin)) continue;
-      soonestDelayMs = Math.min(soonestDelayMs ?? Infinity, Math.max(1, missing.dueMs - now.monotonicMs));
+      const delayMs = Math.max(1, missing.dueMs - now.monotonicMs);
+      if (soonestDelayMs === undefined || delayMs < soonestDelayMs) soonestDelayMs = delayMs;
     }
     return { pulls, wakeAfterMs: soonestDelayMs };
   }
@@ -124,6 +125,9 @@ export class HeadGossip {
     missing.holders.add(holder);
     pulls.push({ origin, head: missing.head, from: holder });
     missing.tries++;
-    missing.dueMs = now.monotonicMs + (this.#config.pullAfterMs[missing.tries] ?? this.#config.pullAfterMs.at(-1) ?? 0);
+    const { pullAfterMs } = this.#config;
+    // After the last request, the last delay is used once more, to wait for the response.
+    const delayMs = pullAfterMs[missing.tries] ?? pullAfterMs.at(-1) ?? 0;
+    missing.dueMs = now.monotonicMs + delayMs;
   }
 }

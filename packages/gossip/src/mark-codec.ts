@@ -22,7 +22,8 @@ type MarkFrame = Extract<Frame, { kind: "mark-want" | "mark" | "lapses" }>;
 export const MARKS_MAX = 8;
 /** The maximum number of entries in a `lapses` frame, which must also fit into one packet. */
 export const LAPSES_MAX = 48;
-// The bits of a `mark` frame's flags byte.
+// The bits of a `mark` frame's flags byte. Bits 0 to 2 are booleans, and bits 3 to 6 each stand for an expired lease.
+// For example, 0b0_0010_001 comes from a stale replica whose second lease has expired.
 const STALE = 1;
 const STUCK = 2;
 const PARTIAL = 4;
@@ -40,16 +41,21 @@ export function writeMarkFrame(writer: ByteWriter, frame: MarkFrame): ByteWriter
     for (const { node, leases, ageMs } of frame.lapses) writer.hex(node).u8(leases).varint(ageMs);
     return writer;
   }
-  const lapses = (frame.lapses.isPartial ? PARTIAL : 0) | ((frame.lapses.leases & LEASES.mask) << LEASES.shift);
-  writer.u8((frame.isStale ? STALE : 0) | (frame.isStuck ? STUCK : 0) | lapses).varint(frame.marks.length);
-  for (const { origin, head, ageMs, isLate } of frame.marks)
-    writer
-      .hex(origin)
-      .varint(head)
-      .varint(ageMs)
-      .u8(isLate ? 1 : 0);
+  writer.u8(markFlags(frame)).varint(frame.marks.length);
+  for (const { origin, head, ageMs, isLate } of frame.marks) {
+    const lateByte = isLate ? 1 : 0;
+    writer.hex(origin).varint(head).varint(ageMs).u8(lateByte);
+  }
   writeHeads(writer, frame.heads);
   return writer;
+}
+
+function markFlags({ isStale, isStuck, lapses }: Extract<Frame, { kind: "mark" }>): number {
+  let flags = (lapses.leases & LEASES.mask) << LEASES.shift;
+  if (isStale) flags |= STALE;
+  if (isStuck) flags |= STUCK;
+  if (lapses.isPartial) flags |= PARTIAL;
+  return flags;
 }
 
 export function readMarkFrame(kind: MarkFrame["kind"], reader: ByteReader): MarkFrame {

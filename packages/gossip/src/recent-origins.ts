@@ -10,21 +10,25 @@ import type { GossipConfig } from "./config.js";
 export class RecentOrigins {
   readonly #held: HeldVersions;
   readonly #config: GossipConfig;
-  /** The values of `held.revision` at the start of the previous period and of the current one. */
-  #periodRevisions: readonly [last: number, present: number];
+  /** `held.revision` grows with each change of the vector. These are its values at the start of the two periods. */
+  #previousPeriodRevision: number;
+  #currentPeriodRevision: number;
   #periodBeganMs: number | undefined;
 
   constructor(held: HeldVersions, config: GossipConfig) {
     this.#held = held;
     this.#config = config;
-    this.#periodRevisions = [held.revision, held.revision];
+    this.#previousPeriodRevision = held.revision;
+    this.#currentPeriodRevision = held.revision;
   }
 
   /** Starts a new period if the current one is over. Must be called regularly. */
   age({ monotonicMs }: Now): void {
-    if (monotonicMs - (this.#periodBeganMs ??= monotonicMs) < this.#config.recentPeriodMs) return;
+    this.#periodBeganMs ??= monotonicMs;
+    if (monotonicMs - this.#periodBeganMs < this.#config.recentPeriodMs) return;
     this.#periodBeganMs = monotonicMs;
-    this.#periodRevisions = [this.#periodRevisions[1], this.#held.revision];
+    this.#previousPeriodRevision = this.#currentPeriodRevision;
+    this.#currentPeriodRevision = this.#held.revision;
   }
 
   /**
@@ -39,7 +43,9 @@ export class RecentOrigins {
     if (this.#held.size <= wholeOriginsMax) return undefined;
     // The hash of the unlisted origins is always the current one. A report of an `earlier` copy must therefore list
     // every origin that has changed since that copy.
-    const origins = this.#held.changedSince(Math.min(this.#periodRevisions[0], earlier?.revision ?? Infinity));
+    let sinceRevision = this.#previousPeriodRevision;
+    if (earlier !== undefined) sinceRevision = Math.min(sinceRevision, earlier.revision);
+    const origins = this.#held.changedSince(sinceRevision);
     if (origins.length >= this.#held.size) return undefined;
     const source = earlier?.holdings ?? this.#held;
     const holdings = new Map(origins.map((origin) => [origin, source.get(origin) ?? NO_HOLDING]));

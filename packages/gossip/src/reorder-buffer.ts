@@ -3,6 +3,9 @@
  * It also holds ranges of empty versions, whose rows have all been overwritten since, so that only their numbers need
  * recording. `Inbox` keeps one buffer per origin, and lets the buffers take turns to fill each batch of changes, called
  * a slice.
+ *
+ * For example, a buffer has the changes 5, 9 and 12, and the empty versions 6–8. A turn that starts at version 5 takes
+ * change 5, the range 6–8 and change 9. Change 12 stays until versions 10 and 11 have arrived.
  */
 import { type Change, changeBytes, type Hlc, type OriginId, type Range, Ranges } from "@patina/base";
 import type { OriginRanges } from "./frame.js";
@@ -35,18 +38,19 @@ export interface TurnLimits extends SliceRoom {
 }
 
 export class ReorderBuffer {
-  readonly #origin: OriginId;
+  readonly origin: OriginId;
   /** How many slices the inbox had taken when this buffer was created. */
   readonly createdInSlice: number;
   /** The number of the last slice that took something from this buffer. */
   servedInSlice: number | undefined;
   readonly #changes = new Map<number, Change>();
+  /** The keys of `#changes`, as sorted spans of the form `[low, high]`. */
   #changeVersions = Ranges.empty;
   #empties = Ranges.empty;
   #bytes = 0;
 
   constructor(origin: OriginId, createdInSlice: number) {
-    this.#origin = origin;
+    this.origin = origin;
     this.createdInSlice = createdInSlice;
   }
 
@@ -116,7 +120,8 @@ export class ReorderBuffer {
       for (let old = low; old <= Math.min(high, version - 1); old++) this.#drop(old);
     }
     this.#changeVersions = this.#changeVersions.subtract(below);
-    if ((this.#empties.spans[0]?.[0] ?? version) < version) this.#empties = this.#empties.subtract(below);
+    const firstEmpty = this.#empties.spans[0]?.[0];
+    if (firstEmpty !== undefined && firstEmpty < version) this.#empties = this.#empties.subtract(below);
   }
 
   /**
@@ -128,7 +133,7 @@ export class ReorderBuffer {
     let version = next;
     let bytes = 0;
     let early: Change | undefined;
-    let isFull = false;
+    let hitSizeLimit = false;
     while (version <= last) {
       const change = this.#changes.get(version);
       if (change !== undefined && change.hlc > latest) {
@@ -137,31 +142,32 @@ export class ReorderBuffer {
       }
       const sizeBytes = change === undefined ? 0 : changeBytes(change);
       const isFirstOfSlice = isFirst && bytes === 0;
-      isFull = bytes >= turnBytes || (bytes + sizeBytes > roomBytes && !isFirstOfSlice);
-      if (isFull) break;
-      // A version without a change may lie in a range of empty versions. Otherwise it is missing, which ends the turn.
-      const arrival = change === undefined ? this.#emptyFrom(version, last) : ({ kind: "change", change } as const);
-      if (arrival === undefined) break;
-      arrivals.push(arrival);
-      bytes += sizeBytes;
-      if (arrival.kind === "change") version++;
-      else version = (arrival.empty.versions.spans.at(-1)?.[1] ?? version) + 1;
+      const overflowsSlice = bytes + sizeBytes > roomBytes && !isFirstOfSlice;
+      hitSizeLimit = bytes >= turnBytes || overflowsSlice;
+      if (hitSizeLimit) break;
+
+      if (change !== undefined) {
+        arrivals.push({ kind: "change", change });
+        bytes += sizeBytes;
+        version++;
+        continue;
+      }
+      const emptySpan = this.#emptySpanAt(version);
+      if (emptySpan === undefined) break; // The version has not arrived yet.
+      const [, spanEnd] = emptySpan;
+      const lastEmpty = Math.min(spanEnd, last);
+      arrivals.push({ kind: "empty", empty: { origin: this.origin, versions: Ranges.of(version, lastEmpty) } });
+      version = lastEmpty + 1;
     }
     this.forgetBelow(version);
-    // Once `last` is passed, anything that remains may be ready. Before that, more is ready only if a size limit ended
-    // the turn.
-    const more = version > last ? !this.isEmpty : isFull && this.#isBuffered(version);
+    const wasCutShort = hitSizeLimit && this.#isBuffered(version);
+    // The buffer cannot tell which version is needed after `last`, so anything that remains may then be ready.
+    const more = version > last ? !this.isEmpty : wasCutShort;
     return { arrivals, bytes, early, next: version, more };
   }
 
   #isBuffered(version: number): boolean {
     return this.#changes.has(version) || this.#emptySpanAt(version) !== undefined;
-  }
-
-  #emptyFrom(version: number, last: number): Arrival | undefined {
-    const span = this.#emptySpanAt(version);
-    if (span === undefined) return undefined;
-    return { kind: "empty", empty: { origin: this.#origin, versions: Ranges.of(version, Math.min(span[1], last)) } };
   }
 
   #emptySpanAt(version: number): Range | undefined {

@@ -47,8 +47,8 @@ export class AppTally {
   add(app: string, places: readonly Pick<AppPlace, "region" | "cause">[]): void {
     this.#count++;
     // Until the list is full, the highest code point stands in for its last name, so that every app is added.
-    if (app < (this.#names[NAMED_MAX - 1] ?? "\u{10FFFF}"))
-      this.#names = [...this.#names, app].sort().slice(0, NAMED_MAX);
+    const lastListed = this.#names[NAMED_MAX - 1] ?? "\u{10FFFF}";
+    if (app < lastListed) this.#names = [...this.#names, app].sort().slice(0, NAMED_MAX);
     for (const { region, cause } of places) {
       if (cause === undefined) continue;
       const causeCount = this.#causes.get(`${region} ${cause}`) ?? { region, cause, apps: 0 };

@@ -4,15 +4,11 @@
  * several agents are merged. A finding is only ever nested under one that is at least as severe, so no problem is
  * hidden.
  */
-import { lossOf } from "./conditions.js";
+import { lossFindingName } from "./contact-findings.js";
 import { GLOBAL } from "./facts.js";
-import { type Finding, findingOf, titleOf } from "./finding.js";
-import { type FindingName, kindOf, SEVERITIES } from "./kinds.js";
-import { someOf } from "./words.js";
-
-/** Up to this many unreachable agents are listed separately, because each may have its own cause and remedy. */
-const SEPARATE_UNREACHABLE_MAX = 3;
-const NAMED_MAX = 5;
+import type { Finding } from "./finding.js";
+import { type FindingName, SEVERITIES } from "./kinds.js";
+import { mergeRepeats } from "./repeated-findings.js";
 
 const BACKUP_SYMPTOMS = ["refused-checkpoint", "waiting-changes", "old-checkpoint"] as const;
 /** Pairs of a cause and the findings that it produces in the same cluster. The root causes come first. */
@@ -35,26 +31,66 @@ const REPORTS_OF_LOST_REGION: readonly string[] = ["lost-region", "partial-catal
 
 /** Returns the top-level findings, each with the findings that it causes in `effects`. */
 export function byCause(findings: readonly Finding[], clusters: readonly string[]): Finding[] {
-  // A finding means that a whole cluster is lost only if its subject is the cluster, rather than one agent.
-  const losses = findings.filter(({ name, cluster, subject }) => name === lossOf(cluster) && subject === cluster);
-  const runningClusters = new Set(clusters.filter((cluster) => !losses.some((it) => it.cluster === cluster)));
-  const firstByClusterAndName = new Map(findings.toReversed().map((it) => [`${it.cluster} ${it.name}`, it]));
-  const causeOf = (it: Finding): Finding | undefined => {
-    const inSameCluster = (name: string): Finding | undefined => firstByClusterAndName.get(`${it.cluster} ${name}`);
-    // A lost cluster has only one known cause: its agents are waiting for their data.
-    if (losses.includes(it)) return inSameCluster("waiting-agents");
-    const causes = EFFECTS.flatMap(([cause, effects]) =>
-      cause !== it.name && effects.some((name) => name === it.name) ? (inSameCluster(cause) ?? []) : [],
-    );
-    return [lossBehind(it, losses, runningClusters), ...causes].find(
-      (cause) => cause !== undefined && rankOf(cause) <= rankOf(it),
-    );
+  const index = indexFindings(findings, clusters);
+  const topLevel: Finding[] = [];
+  const effectsByCause = new Map<Finding, Finding[]>();
+  for (const finding of findings) {
+    const cause = findCause(finding, index);
+    if (cause === undefined) {
+      topLevel.push(finding);
+      continue;
+    }
+    const effects = effectsByCause.get(cause) ?? [];
+    effects.push(finding);
+    effectsByCause.set(cause, effects);
+  }
+  const nestEffects = (finding: Finding): Finding => {
+    const effects = effectsByCause.get(finding) ?? [];
+    return { ...finding, effects: effects.map(nestEffects) };
   };
-  // The findings without a cause are collected under the key `undefined`, and become the top level.
-  const effectsByCause = new Map<Finding | undefined, Finding[]>();
-  for (const it of findings) append(effectsByCause, causeOf(it), it);
-  const treeOf = (it: Finding): Finding => ({ ...it, effects: (effectsByCause.get(it) ?? []).map(treeOf) });
-  return joinRepeats((effectsByCause.get(undefined) ?? []).map(treeOf));
+  return mergeRepeats(topLevel.map(nestEffects));
+}
+
+interface FindingIndex {
+  /** The findings that say that a whole cluster is lost, which means that it does not respond. */
+  readonly losses: readonly Finding[];
+  readonly runningClusters: ReadonlySet<string>;
+  readonly firstByClusterAndName: ReadonlyMap<string, Finding>;
+}
+
+function indexFindings(findings: readonly Finding[], clusters: readonly string[]): FindingIndex {
+  // If the subject of `lost-region` is an agent, the finding only says that this agent cannot reach some region.
+  const losses = findings.filter((it) => it.name === lossFindingName(it.cluster) && it.subject === it.cluster);
+  const runningClusters = new Set(clusters.filter((cluster) => !losses.some((it) => it.cluster === cluster)));
+  // A map keeps the last entry for a key, so the list is reversed.
+  const firstByClusterAndName = new Map(findings.toReversed().map((it) => [`${it.cluster} ${it.name}`, it]));
+  return { losses, runningClusters, firstByClusterAndName };
+}
+
+/** Looks for a lost cluster that explains the finding, and then for a cause in the table `EFFECTS`. */
+function findCause(finding: Finding, index: FindingIndex): Finding | undefined {
+  const inSameCluster = (name: FindingName): Finding | undefined =>
+    index.firstByClusterAndName.get(`${finding.cluster} ${name}`);
+  // A lost cluster has only one known cause: its agents are waiting for their data.
+  if (index.losses.includes(finding)) return inSameCluster("waiting-agents");
+
+  const candidates = [findExplainingLoss(finding, index)];
+  for (const [causeName, effectNames] of EFFECTS) {
+    if (causeName === finding.name) continue;
+    if (effectNames.some((name) => name === finding.name)) candidates.push(inSameCluster(causeName));
+  }
+  const isSevereEnough = (cause: Finding): boolean => severityRank(cause) <= severityRank(finding);
+  return candidates.find((cause) => cause !== undefined && isSevereEnough(cause));
+}
+
+function findExplainingLoss(finding: Finding, { losses, runningClusters }: FindingIndex): Finding | undefined {
+  if (EFFECTS_IN_LOST_CLUSTER.includes(finding.name)) return losses.find(({ cluster }) => cluster === finding.cluster);
+  if (finding.name === "unreachable-routers") return losses.find(({ cluster }) => cluster === GLOBAL);
+  if (!REPORTS_OF_LOST_REGION.includes(finding.name)) return undefined;
+  const words = finding.detail.split(/[\s,:;]+/);
+  // If the text also names a running region, the loss explains only part of it, so the finding stays separate.
+  if (words.some((word) => runningClusters.has(word))) return undefined;
+  return losses.find(({ cluster }) => words.includes(cluster));
 }
 
 /** Whether the finding says that the backup is behind, or cannot be used. */
@@ -64,71 +100,6 @@ export function isOfBackup(name: string): boolean {
 }
 
 /** The sort key of a finding's severity. A lower rank is more severe. */
-export function rankOf({ severity }: Pick<Finding, "severity">): number {
+export function severityRank({ severity }: Pick<Finding, "severity">): number {
   return SEVERITIES.indexOf(severity);
-}
-
-/** Finds the loss of a whole cluster that explains the finding, if there is one. */
-function lossBehind(
-  it: Finding,
-  losses: readonly Finding[],
-  runningClusters: ReadonlySet<string>,
-): Finding | undefined {
-  if (EFFECTS_IN_LOST_CLUSTER.includes(it.name)) return losses.find(({ cluster }) => cluster === it.cluster);
-  if (it.name === "unreachable-routers") return losses.find(({ cluster }) => cluster === GLOBAL);
-  if (!REPORTS_OF_LOST_REGION.includes(it.name)) return undefined;
-  // If the text also names a running region, the loss explains only part of it, so the finding stays separate.
-  const words = it.detail.split(/[\s,:;]+/);
-  return words.some((word) => runningClusters.has(word))
-    ? undefined
-    : losses.find(({ cluster }) => words.includes(cluster));
-}
-
-/**
- * Merges findings that differ only in their agent. For example, all agents of a cluster report an expiring token, a
- * failing store or a schema conflict in the same words.
- */
-function joinRepeats(findings: readonly Finding[]): Finding[] {
-  const alike = new Map<string, Finding[]>();
-  for (const it of findings) {
-    // Unreachable agents are grouped whatever their text, which differs in details such as the outage's duration.
-    const isSilent = it.name === "silent-agent";
-    append(alike, `${it.cluster} ${it.name} ${it.severity} ${isSilent ? "" : it.detail || it.text}`, it);
-  }
-  return [...alike.values()].flatMap((group) => {
-    const [first] = group;
-    const separateMax = first?.name === "silent-agent" ? SEPARATE_UNREACHABLE_MAX : 1;
-    return first === undefined || group.length <= separateMax ? group : joined(first, group);
-  });
-}
-
-/** Builds one finding for a group, modelled on the group's first finding. The originals become its `effects`. */
-function joined({ name, cluster, subject, severity, detail, runbook }: Finding, group: readonly Finding[]): Finding {
-  const agents = group.reduce((sum, it) => sum + it.count, 0);
-  const names = someOf(
-    group
-      .filter((it) => it.count === 1)
-      .slice(0, NAMED_MAX)
-      .map((it) => it.subject),
-    agents,
-  );
-  const [, kindTitle] = kindOf(name);
-  const title = titleOf(cluster, subject, agents, kindTitle);
-  const words =
-    name === "silent-agent"
-      ? { text: `${title}: ${names}`, detail: names }
-      : {
-          text: `${cluster} ${names}: ${name === "unready-agent" ? "not ready: " : ""}${detail}`,
-          detail,
-        };
-  return {
-    ...findingOf(name, cluster, { agent: cluster, severity, runbook, count: agents, ...words }),
-    effects: group,
-  };
-}
-
-function append<K>(lists: Map<K, Finding[]>, key: K, finding: Finding): void {
-  const list = lists.get(key);
-  if (list === undefined) lists.set(key, [finding]);
-  else list.push(finding);
 }

@@ -4,8 +4,9 @@
  * intended scale to zero, so the finding is only a note, and expires after 15 minutes.
  */
 import type { ChangedMachines } from "@patina/endpoints";
+import { shellWord } from "./advice.js";
 import { type EmptiedApp, type EmptiedApps, GLOBAL } from "./facts.js";
-import { APPS, type Finding, findingOf, shellWord } from "./finding.js";
+import { APPS, type Finding, findingOf } from "./finding.js";
 import { ago, count, duration, number, someOf } from "./words.js";
 
 export const EMPTIED_SHOWN_MS = 900_000;
@@ -23,7 +24,10 @@ export function joinEmptied(a: EmptiedApp, b: EmptiedApp): EmptiedApp {
   };
 }
 
-/** Puts the likeliest accidents first. An intended scale to zero usually stops the one machine of an app that nobody asks for. */
+/**
+ * Puts the likeliest accidents first. An intended scale to zero usually stops the one machine of an app that nobody
+ * asks for.
+ */
 export function byUrgency(a: EmptiedApp, b: EmptiedApp): number {
   return (
     Number(b.inDemand) - Number(a.inDemand) ||
@@ -54,22 +58,12 @@ export function changedText({ deleted, stopped, addressChanged }: ChangedMachine
  * Builds one finding for all emptied apps. `cluster` is the global tier, or a region if no router could say whether the
  * apps run elsewhere.
  */
-export function ofEmptied(cluster: string, emptied: EmptiedApps | undefined): Finding[] {
+export function emptiedAppFindings(cluster: string, emptied: EmptiedApps | undefined): Finding[] {
   // `emptied.first` lists only the few most urgent of the `emptied.count` apps.
   const mostUrgent = emptied?.first[0];
   if (emptied === undefined || mostUrgent === undefined) return [];
   const where = cluster === GLOBAL ? "" : ` in ${cluster}`;
-  const explain = `run \`${explainCommand(mostUrgent.app)}\``;
-  const details = emptied.first.map((it) => `${it.app} (${changedText(it)} ${ago(it.agoMs)})`);
-  const listAll = cluster === GLOBAL ? "patina apps list --health emptied" : `patina timeline --region ${cluster}`;
-  const many = `${emptied.isWhole ? "" : "At least "}${count(emptied.count, "app")}`;
-  const [title, detail] =
-    emptied.count === 1
-      ? [`${mostUrgent.app} lost its last endpoint${where}`, `${changedText(mostUrgent)} ${ago(mostUrgent.agoMs)}`]
-      : [
-          `${many} lost their last endpoint${where} in the past ${duration(EMPTIED_SHOWN_MS)}`,
-          someOf(details, emptied.count),
-        ];
+  const { title, detail } = emptied.count === 1 ? describeOne(mostUrgent, where) : describeSeveral(emptied, where);
   const finding = findingOf("emptied-apps", cluster, {
     count: emptied.count,
     apps: emptied.first.map(({ app }) => app),
@@ -77,17 +71,37 @@ export function ofEmptied(cluster: string, emptied: EmptiedApps | undefined): Fi
     detail,
     text: `${title}: ${detail}`,
     impact: `Lookups of ${emptied.count === 1 ? "this app" : "these apps"} return no endpoints${where}`,
-    remedy: `If that was not intended, ${explain}${emptied.count > details.length ? `. To see the others, run \`${listAll}\`` : ""}`,
+    remedy: remedyText(cluster, emptied, mostUrgent),
   });
   return [{ ...finding, subject: APPS }];
 }
 
+function describeOne(app: EmptiedApp, where: string): Pick<Finding, "title" | "detail"> {
+  return { title: `${app.app} lost its last endpoint${where}`, detail: `${changedText(app)} ${ago(app.agoMs)}` };
+}
+
+function describeSeveral(emptied: EmptiedApps, where: string): Pick<Finding, "title" | "detail"> {
+  const howMany = `${emptied.isWhole ? "" : "At least "}${count(emptied.count, "app")}`;
+  const examples = emptied.first.map((it) => `${it.app} (${changedText(it)} ${ago(it.agoMs)})`);
+  return {
+    title: `${howMany} lost their last endpoint${where} in the past ${duration(EMPTIED_SHOWN_MS)}`,
+    detail: someOf(examples, emptied.count),
+  };
+}
+
+function remedyText(cluster: string, emptied: EmptiedApps, mostUrgent: EmptiedApp): string {
+  const explain = `If that was not intended, run \`${explainCommand(mostUrgent.app)}\``;
+  if (emptied.count <= emptied.first.length) return explain;
+  const listAll = cluster === GLOBAL ? "patina apps list --health emptied" : `patina timeline --region ${cluster}`;
+  return `${explain}. To see the others, run \`${listAll}\``;
+}
+
 /** Names the regions that could not be checked for emptied apps. Undefined if every region was checked. */
 export function uncheckedText(unchecked: EmptiedApps["unchecked"]): string | undefined {
-  const [mostUrgent] = unchecked;
-  if (mostUrgent === undefined) return undefined;
+  const [first] = unchecked;
+  if (first === undefined) return undefined;
   const names = unchecked.slice(0, NAMED_MAX).map(({ region }) => region);
-  const why = unchecked.length === 1 ? mostUrgent.reason : `${mostUrgent.region}: ${mostUrgent.reason}`;
+  const why = unchecked.length === 1 ? first.reason : `${first.region}: ${first.reason}`;
   return `Apps that have just lost their last endpoint may go unnoticed in ${someOf(names, unchecked.length)} (${why})`;
 }
 

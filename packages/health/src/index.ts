@@ -4,6 +4,8 @@
  * dashboard and the metrics all use this package, so they apply the same rules. It must not contact an agent or print
  * anything.
  */
+export { adviceOf, clusterFlag, remedyIn, shellWord } from "./advice.js";
+export { causeText } from "./app-findings.js";
 export { APP_STATES, type AppPlace, type AppState, appStateOf, AppTally, tallyOf } from "./app-states.js";
 export { isOfBackup } from "./causes.js";
 export { pendingText } from "./conditions.js";
@@ -25,19 +27,8 @@ export {
   GLOBAL,
   type UnhealthyApps,
 } from "./facts.js";
-export {
-  adviceOf,
-  APPS,
-  clusterFlag,
-  type Finding,
-  nextStepOf,
-  remedyIn,
-  runbookIn,
-  shellWord,
-  withEffects,
-  workerOf,
-} from "./finding.js";
-export { causeText, judgeFleet } from "./judge.js";
+export { APPS, type Finding, nextStepOf, runbookIn, withEffects, workerOf } from "./finding.js";
+export { judgeFleet } from "./judge.js";
 export { ALERTED_SEVERITIES, type FindingName, KINDS, SEVERITIES, type Severity, severityOf } from "./kinds.js";
 export { isSupported } from "./releases.js";
 export { factsOfFleet, factsOfRegion, factsOfReport, reportedIn } from "./reports.js";

@@ -3,117 +3,58 @@
  * problems, warnings and notes of each cluster. `patina status`, the dashboard and the metric `patina_conditions` all
  * show this result, and have no rules of their own.
  */
-import { type Cause, CAUSE_TEXTS } from "@patina/endpoints";
-import { byCause, rankOf } from "./causes.js";
+import { unhealthyAppFindings } from "./app-findings.js";
+import { byCause, severityRank } from "./causes.js";
 import { conditionsOf } from "./conditions.js";
-import { explainCommand, ofEmptied } from "./emptied.js";
-import { type Apps, type ClusterFacts, type FleetFacts, GLOBAL, type UnhealthyApps } from "./facts.js";
-import { agreeing, APPS, type Finding, findingOf } from "./finding.js";
-import { type FindingName, kindOf, KINDS } from "./kinds.js";
-import { ofRouterPlacement } from "./router-placement.js";
-import { count, someOf } from "./words.js";
+import { emptiedAppFindings } from "./emptied.js";
+import { type FleetFacts, GLOBAL } from "./facts.js";
+import { type Finding, findingOf } from "./finding.js";
+import { KINDS } from "./kinds.js";
+import { routerPlacementFindings } from "./router-placement.js";
 
-const CAUSES_NAMED_MAX = 3;
-/**
- * With these causes, Patina cannot tell whether the machines are running, so lookups still return them if the app has
- * no others.
- */
-const FAILING_OPEN: readonly string[] = ["worker-down", "registrar-down", "region-lost"] satisfies Cause[];
-const ORDER = new Map(Object.keys(KINDS).map((name, at) => [name, at]));
+const POSITION_BY_KIND = new Map(Object.keys(KINDS).map((name, position) => [name, position]));
+const FIRST_POSITION = -1;
+const LAST_POSITION = POSITION_BY_KIND.size;
 
-/**
- * Returns all findings. Unhealthy apps come first, followed by their possible causes in order of severity, each with
- * its other effects nested under it.
- */
-export function judgeFleet({ clusters, hurt }: FleetFacts): Finding[] {
-  // The fleet-wide summary of unhealthy apps is preferred. Without it, each region's own list is reported.
-  const regionalAppFindings = clusters.flatMap((it) =>
-    it.hurt ? appFindings("hurt-apps", it.cluster, it.hurt, it.hurt.isWhole) : [],
-  );
-  const apps = hurt === undefined ? regionalAppFindings : fleetAppFindings(hurt, clusters);
-  const emptied = [...ofEmptied(GLOBAL, hurt?.emptied), ...clusters.flatMap((it) => ofEmptied(it.cluster, it.emptied))];
-  const uncounted = clusters.flatMap(({ cluster, hurt: regionalList }) => {
-    // The fleet-wide summary names the regions with incomplete counts. Without it, the region's own list says so.
-    const isUncounted = hurt?.uncounted.includes(cluster) ?? regionalList?.isWhole === false;
+/** Returns all findings. Unhealthy apps come first, followed by their possible causes in order of severity. */
+export function judgeFleet(fleet: FleetFacts): Finding[] {
+  const clusterFindings = sortedClusterFindings(fleet);
+  const problems = clusterFindings.filter(({ severity }) => severity === "problem");
+  const warningsAndNotes = clusterFindings.slice(problems.length);
+  // An emptied app has just lost its last endpoint. A platform that scales apps to zero always has some, so they must
+  // not push a problem off the first screen.
+  const emptiedApps = [
+    ...emptiedAppFindings(GLOBAL, fleet.hurt?.emptied),
+    ...fleet.clusters.flatMap(({ cluster, emptied }) => emptiedAppFindings(cluster, emptied)),
+  ];
+  return [...unhealthyAppFindings(fleet), ...problems, ...emptiedApps, ...warningsAndNotes];
+}
+
+/** The findings about clusters and their agents, most severe first. Each has those that it causes nested under it. */
+function sortedClusterFindings(fleet: FleetFacts): Finding[] {
+  const { clusters } = fleet;
+  const all = [...clusters.flatMap(conditionsOf), ...uncountedAppFindings(fleet), ...routerPlacementFindings(clusters)];
+  const clusterNames = clusters.map(({ cluster }) => cluster);
+  const topLevel = byCause(all, clusterNames);
+  return topLevel.sort((a, b) => severityRank(a) - severityRank(b) || positionInSeverity(a) - positionInSeverity(b));
+}
+
+/** One note for each region whose count of unhealthy apps is incomplete. */
+function uncountedAppFindings({ clusters, hurt: fleetSummary }: FleetFacts): Finding[] {
+  return clusters.flatMap(({ cluster, hurt: regionalList }) => {
+    // The fleet-wide summary names those regions. Without it, the region's own list says so.
+    const isUncounted = fleetSummary ? fleetSummary.uncounted.includes(cluster) : regionalList?.isWhole === false;
     if (!isUncounted) return [];
-    const detail = "More apps may be unhealthy there";
     return findingOf("uncounted-apps", cluster, {
-      detail,
+      detail: "More apps may be unhealthy there",
       text: `${cluster} has not counted all its apps, so more of them may be unhealthy`,
     });
   });
-  const names = clusters.map(({ cluster }) => cluster);
-  const causes = byCause([...clusters.flatMap(conditionsOf), ...uncounted, ...ofRouterPlacement(clusters)], names);
-  causes.sort((a, b) => rankOf(a) - rankOf(b) || sortOrderOf(a) - sortOrderOf(b));
-  // A platform that scales apps to zero always has apps that have just lost their last endpoint. They must not push a
-  // problem off the first screen.
-  const problems = causes.filter(({ severity }) => severity === "problem");
-  return [...apps, ...problems, ...emptied, ...causes.slice(problems.length)];
 }
 
-/**
- * The order among findings of equal severity. A lost region comes first, because it explains more than any single
- * agent's finding.
- */
-function sortOrderOf({ name, cluster, subject }: Finding): number {
-  return name === "lost-region" && subject === cluster ? -1 : (ORDER.get(name) ?? ORDER.size);
-}
-
-function fleetAppFindings({ down, degraded, uncounted }: UnhealthyApps, clusters: readonly ClusterFacts[]): Finding[] {
-  const isWhole = uncounted.length === 0;
-  // A region that the routers have lost may still be serving its apps. That is likely if the observer has contacted the
-  // region's agents itself (`isAllAsked`), and found one running.
-  const isOnlyCutOff = ({ region, cause }: Apps["causes"][number]): boolean =>
-    cause === "region-lost" &&
-    clusters.some(
-      (it) => it.cluster === region && it.isAllAsked === true && it.agents.some(({ state }) => state === "running"),
-    );
-  return [
-    ...appFindings("down-apps", GLOBAL, down, isWhole, down.causes.every(isOnlyCutOff) ? "may be down" : undefined),
-    // If a region has not counted its apps, do not claim that other regions serve these: they may be unhealthy there
-    // too.
-    ...appFindings("degraded-apps", GLOBAL, degraded, isWhole, isWhole ? undefined : "is down in one region or more"),
-  ];
-}
-
-/**
- * Builds one finding for a group of unhealthy apps, or none if the group is empty. `isWhole` is false if the count may
- * be too low. `predicate` completes "1 app …", and defaults to the title of the finding's kind.
- */
-function appFindings(
-  name: FindingName,
-  cluster: string,
-  apps: Apps,
-  isWhole: boolean,
-  predicate = kindOf(name)[1],
-): Finding[] {
-  if (apps.count === 0) return [];
-  const where = cluster === GLOBAL ? "" : ` in ${cluster}`;
-  const what = `${count(apps.count, "app")} ${agreeing(predicate, apps.count)}${where}`;
-  const causes = apps.causes.slice(0, CAUSES_NAMED_MAX).map(({ region, cause }) => `in ${region}, ${causeText(cause)}`);
-  const detail = `${someOf(apps.names, apps.count)} (${causes.join("; ")})`;
-  const [title, text] = isWhole ? [what, `${what}: ${detail}`] : [`At least ${what}`, `at least ${what}: ${detail}`];
-  const list = `patina apps list --health ${name === "down-apps" ? "down" : "unhealthy"}`;
-  const others = cluster === GLOBAL && apps.count > apps.names.length ? `. To see the others, run \`${list}\`` : "";
-  const remedy = `For details, run \`${explainCommand(apps.names[0] ?? "")}\`${others}`;
-  const particulars = { count: apps.count, apps: apps.names, title, detail, text, remedy };
-  const impact = name === "down-apps" ? impactOfDown(apps) : undefined;
-  return [{ ...findingOf(name, cluster, { ...particulars, ...(impact !== undefined && { impact }) }), subject: APPS }];
-}
-
-/**
- * Says how down apps affect traffic, or returns undefined for mixed causes. Each app is counted under only one of its
- * machines' causes, so lookups may still return other, unreachable machines. The text therefore says "no healthy
- * endpoints" rather than "none".
- */
-function impactOfDown({ causes }: Apps): string | undefined {
-  const failsOpen = causes.map(({ cause }) => FAILING_OPEN.includes(cause));
-  if (failsOpen.every(Boolean))
-    return "Traffic may be affected: lookups return the last known endpoints, which may still be running";
-  return failsOpen.includes(true) ? undefined : "Traffic is affected: lookups return no healthy endpoints";
-}
-
-/** Describes a cause in words. An unknown cause, from a region of a later release, is shown as it is. */
-export function causeText(cause: string): string {
-  return Object.hasOwn(CAUSE_TEXTS, cause) ? CAUSE_TEXTS[cause as keyof typeof CAUSE_TEXTS] : cause;
+/** Findings of equal severity follow the order of the catalogue `KINDS`, with unknown kinds last. */
+function positionInSeverity({ name, cluster, subject }: Finding): number {
+  // The loss of a whole region explains more than any single agent's finding.
+  if (name === "lost-region" && subject === cluster) return FIRST_POSITION;
+  return POSITION_BY_KIND.get(name) ?? LAST_POSITION;
 }

@@ -214,7 +214,17 @@ export function severityOf(name: FindingName): Severity {
   return severity;
 }
 
+interface KindDefaults {
+  readonly severity: Severity;
+  readonly title: string;
+  readonly remedy: string;
+  readonly runbook: string;
+  readonly impact: string;
+}
+
 /** Looks up a kind. An unknown name, which an agent of another release may report, gets a generic entry. */
-export function kindOf(name: string): Kind {
-  return Object.hasOwn(KINDS, name) ? KINDS[name as FindingName] : KINDS.unnamed;
+export function kindOf(name: string): KindDefaults {
+  const row = Object.hasOwn(KINDS, name) ? KINDS[name as FindingName] : KINDS.unnamed;
+  const [severity, title, remedy, runbook, impact] = row;
+  return { severity, title, remedy, runbook, impact };
 }

@@ -83,40 +83,31 @@ export function reportedIn({ version, findings, warnings = [], problems = [] }: 
   return version === undefined || isSupported(version) ? agentFindings : [oldRelease(version), ...agentFindings];
 }
 
-export function factsOfReport(
-  cluster: string,
-  { by, workers, unwell, notices, checkpoints, routerHosts }: Report,
-): ClusterFacts {
-  const unhealthy = Object.entries(STATES).flatMap(([reportedState, state]): AgentFacts[] => {
-    const named =
-      unwell
-        ?.filter((it) => it.state === reportedState)
-        .map(({ worker, ...rest }) => ({ ...rest, name: worker, state })) ?? [];
-    // The workers that the report counts but does not name are combined into one entry, such as "7 agents".
-    const unnamedCount = (workers[reportedState] ?? 0) - named.length;
-    return unnamedCount <= 0 ? named : [...named, { name: count(unnamedCount, "agent"), state, agents: unnamedCount }];
-  });
+export function factsOfReport(cluster: string, report: Report): ClusterFacts {
   // Skip `unready-agent`, because `unwell` already has those agents and their reasons.
-  const reporting = notices
-    .filter(({ name }) => name !== "unready-agent")
-    .map(
-      ({
-        worker,
-        text,
-        isProblem,
-        name = "unnamed",
-        severity = isProblem === true ? "problem" : "warning",
-        agents,
-      }): AgentFacts => ({
-        name: worker,
-        state: "running",
-        agents,
-        reported: [{ name, severity, text }],
-      }),
-    );
+  const notices = report.notices.filter(({ name }) => name !== "unready-agent");
+  const agents = [...unhealthyAgents(report), ...notices.map(factsOfNotice)];
   // Every supported release sends `unwell`.
-  if (unwell === undefined) reporting.push({ name: by, state: "running", reported: [oldRelease()] });
-  return { cluster, agents: [...unhealthy, ...reporting], backup: checkpoints ?? undefined, routerHosts };
+  if (report.unwell === undefined) agents.push({ name: report.by, state: "running", reported: [oldRelease()] });
+  return { cluster, agents, backup: report.checkpoints ?? undefined, routerHosts: report.routerHosts };
+}
+
+function unhealthyAgents({ workers: countByState, unwell }: Report): AgentFacts[] {
+  const agents: AgentFacts[] = [];
+  for (const [reportedState, state] of Object.entries(STATES)) {
+    const named = unwell?.filter((it) => it.state === reportedState) ?? [];
+    for (const { worker, ...details } of named) agents.push({ ...details, name: worker, state });
+    // The workers that the report counts but does not name are combined into one entry, such as "7 agents".
+    const unnamedCount = (countByState[reportedState] ?? 0) - named.length;
+    if (unnamedCount > 0) agents.push({ name: count(unnamedCount, "agent"), state, agents: unnamedCount });
+  }
+  return agents;
+}
+
+function factsOfNotice(notice: Report["notices"][number]): AgentFacts {
+  const defaultSeverity = notice.isProblem === true ? "problem" : "warning";
+  const { worker, text, agents, name = "unnamed", severity = defaultSeverity } = notice;
+  return { name: worker, state: "running", agents, reported: [{ name, severity, text }] };
 }
 
 /**

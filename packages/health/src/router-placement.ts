@@ -9,6 +9,30 @@ import { type Finding, findingOf } from "./finding.js";
 /** A loopback address says nothing about where a host is. */
 const LOOPBACK = /^(127\.[\d.]+|\[::1\]|(.+\.)?localhost)$/;
 
+/** Warns if the fleet has several regions, exactly one of them hosts routers, and that region hosts all of them. */
+export function routerPlacementFindings(clusters: readonly ClusterFacts[]): Finding[] {
+  const regions = clusters.filter((it) => it.cluster !== GLOBAL && hasStarted(it));
+  if (regions.length < 2) return [];
+  const allRouterHosts = clusters.find(({ cluster }) => cluster === GLOBAL)?.routerHosts ?? [];
+  const regionsWithRouters = regions.filter((it) => allRouterHosts.some((host) => it.routerHosts?.includes(host)));
+  const [region] = regionsWithRouters;
+  if (region === undefined || regionsWithRouters.length > 1) return [];
+  if (!allRouterHosts.every((host) => region.routerHosts?.includes(host))) return [];
+
+  const detail = `If ${region.cluster} fails, the other regions cannot look up apps outside their own region`;
+  const where = `routers run in ${region.cluster}`;
+  return [
+    findingOf("routers-in-one-region", GLOBAL, { title: `All ${where}`, detail, text: `all ${where}. ${detail}` }),
+  ];
+}
+
+/** A region that has not started is ignored, because it has no host on which a router could run. */
+function hasStarted({ unheardMs, isAllAsked: isAgentListComplete, agents }: ClusterFacts): boolean {
+  const hasSentHeartbeat = unheardMs !== null;
+  const hasNoAgents = isAgentListComplete === true && agents.length === 0;
+  return hasSentHeartbeat && !hasNoAgents;
+}
+
 /**
  * Returns those of a cluster's hosts on which a router runs, given its members' URLs. For a region, also pass the
  * routers' URLs. For the global tier, omit them; the result is then undefined unless every member's host is known.
@@ -17,32 +41,17 @@ export function routerHostsAmong(
   members: readonly (string | undefined)[],
   routers?: readonly string[],
 ): string[] | undefined {
-  const hosts = new Set(members.map(hostOf));
-  if (routers === undefined && hosts.has(undefined)) return undefined;
-  const routerHostSet = routers === undefined ? hosts : new Set(routers.map(hostOf));
-  return [...routerHostSet].flatMap((host) => (host !== undefined && hosts.has(host) ? host : [])).sort();
+  const memberHosts = new Set(members.map(hostOf));
+  const isGlobalTier = routers === undefined;
+  const hasUnknownHost = memberHosts.has(undefined);
+  if (isGlobalTier && hasUnknownHost) return undefined;
+  // Every member of the global tier is a router.
+  const routerHosts = isGlobalTier ? memberHosts : new Set(routers.map(hostOf));
+  return [...routerHosts].filter((host): host is string => host !== undefined && memberHosts.has(host)).sort();
 }
 
+/** Extracts `10.0.0.7` from `https://10.0.0.7:7101`. The host is unknown if the URL is missing or a loopback URL. */
 function hostOf(api: string | undefined): string | undefined {
   const host = /^https?:\/\/(\[[^\]]+\]|[^:/]+)/.exec(api?.toLowerCase() ?? "")?.[1];
   return host === undefined || LOOPBACK.test(host) ? undefined : host;
-}
-
-export function ofRouterPlacement(clusters: readonly ClusterFacts[]): Finding[] {
-  const hosts = clusters.find(({ cluster }) => cluster === GLOBAL)?.routerHosts ?? [];
-  // Ignore regions that have not started, because they have no host on which a router could run. Such a region has
-  // never sent a heartbeat (`unheardMs` is null), or has a complete list of agents (`isAllAsked`) that is empty.
-  const regions = clusters.filter(
-    ({ cluster, unheardMs, isAllAsked, agents }) =>
-      cluster !== GLOBAL && unheardMs !== null && (isAllAsked !== true || agents.length > 0),
-  );
-  // Warn only if the fleet has several regions, exactly one of them hosts routers, and that region hosts all of them.
-  const [home, ...others] = regions.filter(({ routerHosts }) => hosts.some((host) => routerHosts?.includes(host)));
-  if (regions.length < 2 || home === undefined || others.length > 0) return [];
-  if (!hosts.every((host) => home.routerHosts?.includes(host))) return [];
-  const detail = `If ${home.cluster} fails, the other regions cannot look up apps outside their own region`;
-  const where = `routers run in ${home.cluster}`;
-  return [
-    findingOf("routers-in-one-region", GLOBAL, { title: `All ${where}`, detail, text: `all ${where}. ${detail}` }),
-  ];
 }

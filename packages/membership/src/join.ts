@@ -50,10 +50,8 @@ export class JoinAddresses {
       return [];
     }
     this.#nextIndex %= candidates.length;
-    const chosen = [...candidates.slice(this.#nextIndex), ...candidates.slice(0, this.#nextIndex)].slice(
-      0,
-      this.#config.joinFanout,
-    );
+    const rotated = [...candidates.slice(this.#nextIndex), ...candidates.slice(0, this.#nextIndex)];
+    const chosen = rotated.slice(0, this.#config.joinFanout);
     this.#nextIndex += chosen.length;
     return chosen;
   }

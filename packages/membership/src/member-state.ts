@@ -1,15 +1,12 @@
 /**
- * The SWIM state machine, which decides whether each other member is alive, suspect, dead or has left. `Membership`
- * feeds it the member records that arrive by gossip (rumours) and this node's own failed probes. To accuse a member
- * means to suspect it and tell it so. A running member refutes the accusation by increasing its incarnation number.
+ * The SWIM state machine, which decides whether each other member is alive, suspect, dead or has left. Its inputs are
+ * the records that members send about themselves and about others (rumours), this node's failed probes, and timers.
+ * It stores each change in the member list (the roster), and gossips it. For example:
  *
- *                        ┌────────── refuted by itself: higher incarnation ──────────┐
- *                        ▼                                                           │
- *   (unknown) ──────► alive ── found silent, or reported suspect or dead ──► suspect ┤
- *                        │                                                           ├── deadline ──► dead
- *                        └── announces it leaves ──► left                            │               │
- *                        ▲                                                           └── leaves      │
- *                        └─────────────── from itself: higher incarnation or new boot ◄──────────────┘
+ * 1. Member B does not respond to this node's probe. This node, the accuser, marks B as suspect and tells B so.
+ * 2. Each further accuser confirms the suspicion, which brings its deadline forward.
+ * 3. If B is running, it refutes the suspicion by raising the incarnation number in its record, and is alive again.
+ * 4. Otherwise B is dead at the deadline, until it refutes that too, or restarts with a higher boot number.
  *
  * A report from another node never makes a live member dead immediately. It counts as one more accusation, with the
  * minimum timeout. Otherwise, the two sides of a network partition would declare each other's members dead as soon as
@@ -23,7 +20,11 @@ import { compareMembers, isGone, type Member } from "./member.js";
 import type { Rumour } from "./message.js";
 import type { Outbox } from "./outbox.js";
 import type { Roster } from "./roster.js";
+import { SelfDefence } from "./self-defence.js";
 import { Suspicions } from "./suspicion.js";
+
+/** Only a suspect has an accuser. This stands in for it with records in any other state. */
+const NO_ACCUSER = undefined;
 
 export class MemberStateMachine {
   readonly #roster: Roster;
@@ -31,6 +32,7 @@ export class MemberStateMachine {
   readonly #outbox: Outbox;
   readonly #flapDetector: FlapDetector;
   readonly #suspicions: Suspicions;
+  readonly #selfDefence: SelfDefence;
 
   constructor(
     config: MembershipConfig,
@@ -44,6 +46,7 @@ export class MemberStateMachine {
     this.#outbox = outbox;
     this.#flapDetector = flapDetector;
     this.#suspicions = new Suspicions(config);
+    this.#selfDefence = new SelfDefence(roster, health, outbox);
   }
 
   accuserOf(node: NodeId): NodeId | undefined {
@@ -55,14 +58,13 @@ export class MemberStateMachine {
    * it, the sender is told, because it cannot refute a record that it does not know about.
    */
   hearSender(sender: Member, now: Now): void {
-    // `true` marks the record as first-hand, which lets it revive a member that was declared dead.
-    const offer = this.#roster.offer({ kind: "rumour", member: sender }, true, now);
-    if (offer.kind === "applied") this.#onApplied(sender, offer.previous, undefined, now);
+    const offer = this.#roster.offer({ kind: "rumour", member: sender }, "first-hand", now);
+    if (offer.kind === "applied") this.#onApplied(sender, offer.previous, NO_ACCUSER, now);
     if (offer.kind !== "stale") return;
     const recorded = this.#roster.get(sender.nodeId)?.member;
-    if (recorded !== undefined && (recorded.state !== "alive" || recorded.boot > sender.boot)) {
-      this.#outbox.accuse(sender.nodeId, this.accuserOf(sender.nodeId), now);
-    }
+    if (recorded === undefined) return;
+    const contradictsSender = recorded.state !== "alive" || recorded.boot > sender.boot;
+    if (contradictsSender) this.#outbox.inviteRefutation(sender.nodeId, this.accuserOf(sender.nodeId), now);
   }
 
   /**
@@ -71,30 +73,33 @@ export class MemberStateMachine {
   hearRumour(rumour: Rumour, reporter: Member, now: Now): boolean {
     const { member, accuser } = rumour;
     if (!this.#roster.isPlausible(member, now)) return false;
-    if (member.nodeId === this.#roster.self.nodeId) return this.#hearAboutSelf(member, reporter, now);
+    if (member.nodeId === this.#roster.self.nodeId) return this.#selfDefence.hear(member, reporter, now);
     if (member.state === "dead" && this.#hearReportedDeath(member, reporter, now)) return true;
-    const offer = this.#roster.offer(rumour, false, now);
+    const offer = this.#roster.offer(rumour, "third-party", now);
     if (offer.kind === "applied") this.#onApplied(member, offer.previous, accuser, now);
     // A known suspicion may come from a new accuser, who thereby confirms it.
-    if (offer.kind === "known" && accuser !== undefined) this.#confirm(member.nodeId, accuser, now);
+    if (offer.kind === "duplicate" && accuser !== undefined) this.#confirm(member.nodeId, accuser, now);
     // A third party says that a dead or departed member is back. Ping that member, so that it can say so itself.
-    if (offer.kind === "unverified") this.#outbox.accuse(member.nodeId, undefined, now);
+    if (offer.kind === "unverified") this.#outbox.inviteRefutation(member.nodeId, NO_ACCUSER, now);
     return true;
   }
 
   /** Suspects a member that did not respond to this node's probe, or confirms an existing suspicion of it. */
-  accuse(silent: Member, now: Now): void {
+  accuse(probed: Member, now: Now): void {
     const self = this.#roster.self.nodeId;
-    const current = this.#roster.get(silent.nodeId)?.member;
-    if (current === undefined || isGone(current) || current.boot !== silent.boot) return;
+    const current = this.#roster.get(probed.nodeId)?.member;
+    if (current === undefined || isGone(current)) return;
+    if (current.boot !== probed.boot) return; // The member has restarted since the probe began.
     if (current.state === "suspect") {
       this.#confirm(current.nodeId, self, now);
       return;
     }
     // If the incarnation has changed since the probe began, the member has just shown that it is running.
-    if (current.incarnation !== silent.incarnation || !this.#health.mayAccuse(now.monotonicMs)) return;
-    this.#install({ ...current, state: "suspect" }, self, now);
-    this.#outbox.accuse(current.nodeId, self, now);
+    if (current.incarnation !== probed.incarnation) return;
+    // If many probes are failing, this node is probably the one that is cut off, so it seldom accuses others.
+    if (!this.#health.mayAccuse(now.monotonicMs)) return;
+    this.#applyDecision({ ...current, state: "suspect" }, self, now);
+    this.#outbox.inviteRefutation(current.nodeId, self, now);
   }
 
   /**
@@ -102,28 +107,32 @@ export class MemberStateMachine {
    * suspect has shown a sign of life, in which case the suspicion starts again (`renewed`).
    */
   onSuspicionWake(node: NodeId, atMs: number, now: Now): void {
-    const known = this.#roster.get(node);
+    const entry = this.#roster.get(node);
     const accuser = this.accuserOf(node);
-    if (known === undefined || accuser === undefined) return;
-    const outcome = this.#suspicions.onWake(node, atMs, known.heardMs, now);
-    if (outcome.kind === "wait") this.#arm(node, outcome.atMs, now);
-    if (outcome.kind === "renewed") {
-      this.#suspect(node, accuser, now);
-      this.#outbox.accuse(node, accuser, now);
+    if (entry === undefined || accuser === undefined) return;
+    const outcome = this.#suspicions.onWake(node, atMs, entry.heardMs, now);
+    switch (outcome.kind) {
+      case "stale": // Another timer has replaced this one.
+        return;
+      case "wait":
+        return this.#setSuspicionTimer(node, outcome.atMs, now);
+      case "renewed":
+        this.#startSuspicion(node, accuser, now);
+        return this.#outbox.inviteRefutation(node, accuser, now);
+      case "dead":
+        this.#applyDecision({ ...entry.member, state: "dead" }, NO_ACCUSER, now);
+        return this.#outbox.inviteRefutation(node, NO_ACCUSER, now);
     }
-    if (outcome.kind !== "dead") return;
-    this.#install({ ...known.member, state: "dead" }, undefined, now);
-    this.#outbox.accuse(node, undefined, now);
   }
 
   /** Extends all suspicion timeouts by the time for which this process was stalled. */
-  extend(lateMs: number): void {
+  extendSuspicions(lateMs: number): void {
     this.#suspicions.extend(lateMs);
   }
 
   /** Applies a state that this node has decided on. */
-  #install(member: Member, accuser: NodeId | undefined, now: Now): void {
-    const offer = this.#roster.offer({ kind: "rumour", member }, true, now);
+  #applyDecision(member: Member, accuser: NodeId | undefined, now: Now): void {
+    const offer = this.#roster.offer({ kind: "rumour", member }, "first-hand", now);
     if (offer.kind === "applied") this.#onApplied(member, offer.previous, accuser, now);
   }
 
@@ -131,54 +140,31 @@ export class MemberStateMachine {
   #onApplied(member: Member, previous: Member | undefined, accuser: NodeId | undefined, now: Now): void {
     const { nodeId } = member;
     if (member.state !== "suspect") this.#suspicions.stop(nodeId);
-    else this.#suspect(nodeId, accuser ?? nodeId, now);
+    else this.#startSuspicion(nodeId, accuser ?? nodeId, now);
     this.#outbox.spread(nodeId, accuser, now);
-    // A change of the incarnation alone is not reported outside the protocol.
-    const isNews =
-      previous === undefined ||
-      previous.state !== member.state ||
-      previous.boot !== member.boot ||
-      previous.address !== member.address ||
-      previous.meta.api !== member.meta.api;
-    if (isNews) this.#outbox.member(member, previous?.state);
+    if (isVisibleChange(previous, member)) this.#outbox.member(member, previous?.state);
     if (previous?.state === "dead" && !isGone(member)) this.#flapDetector.noteReturn(nodeId, now);
   }
 
   /** Treats a report that an alive or suspect member has died as an accusation. Returns false for any other record. */
   #hearReportedDeath(member: Member, reporter: Member, now: Now): boolean {
     const current = this.#roster.get(member.nodeId)?.member;
-    if (current === undefined || isGone(current) || compareMembers(member, current) <= 0) return false;
+    if (current === undefined || isGone(current)) return false;
+    const isOutdatedReport = compareMembers(member, current) <= 0;
+    if (isOutdatedReport) return false;
     const suspect: Member = { ...member, state: "suspect" };
-    if (compareMembers(suspect, current) > 0) this.#install(suspect, reporter.nodeId, now);
+    const isNewSuspicion = compareMembers(suspect, current) > 0;
+    if (isNewSuspicion) this.#applyDecision(suspect, reporter.nodeId, now);
     const atMs = this.#suspicions.useShortestTime(member.nodeId);
-    if (atMs !== undefined) this.#arm(member.nodeId, atMs, now);
-    this.#outbox.accuse(member.nodeId, reporter.nodeId, now);
-    return true;
-  }
-
-  /** Handles a rumour about this node, and refutes it if necessary. Returns false if the rumour is implausible. */
-  #hearAboutSelf(member: Member, reporter: Member, now: Now): boolean {
-    const self = this.#roster.self;
-    if (member.boot > self.boot) {
-      // The others ignore this process in favour of a later start that is gone, so it must restart with a higher boot
-      // number.
-      if (isGone(member)) this.#outbox.outlived(member.boot);
-      // A later start that is still alive must be a clone of this node, and no record from this process could override
-      // it.
-      return isGone(member);
-    }
-    // A record that does not win against this node's own needs no refutation.
-    if (compareMembers(member, self) <= 0 || member.boot < self.boot) return true;
-    this.#health.worsen();
-    this.#roster.refute(member.incarnation);
-    this.#outbox.spread(self.nodeId, undefined, now);
-    this.#outbox.send(reporter.address, [], now); // The header carries our new record, which refutes the accusation.
+    if (atMs !== undefined) this.#setSuspicionTimer(member.nodeId, atMs, now);
+    this.#outbox.inviteRefutation(member.nodeId, reporter.nodeId, now);
     return true;
   }
 
   /** Starts a suspicion timer. An overloaded host uses a longer timeout, because it receives refutations late. */
-  #suspect(node: NodeId, accuser: NodeId, now: Now): void {
-    this.#arm(node, this.#suspicions.start(node, accuser, this.#roster.clusterSize, now, this.#health.slowdown), now);
+  #startSuspicion(node: NodeId, accuser: NodeId, now: Now): void {
+    const deadlineMs = this.#suspicions.start(node, accuser, this.#roster.clusterSize, now, this.#health.slowdown);
+    this.#setSuspicionTimer(node, deadlineMs, now);
   }
 
   /**
@@ -188,11 +174,18 @@ export class MemberStateMachine {
   #confirm(node: NodeId, accuser: NodeId, now: Now): void {
     const atMs = this.#suspicions.confirm(node, accuser);
     if (atMs === undefined) return;
-    this.#arm(node, atMs, now);
+    this.#setSuspicionTimer(node, atMs, now);
     this.#outbox.spread(node, accuser, now);
   }
 
-  #arm(node: NodeId, atMs: number, now: Now): void {
+  #setSuspicionTimer(node: NodeId, atMs: number, now: Now): void {
     this.#outbox.wake({ kind: "suspicion", atMs, node }, now);
   }
+}
+
+/** Whether to report a change outside the protocol. A change of the incarnation alone is not reported. */
+function isVisibleChange(previous: Member | undefined, member: Member): boolean {
+  if (previous === undefined) return true;
+  if (previous.state !== member.state || previous.boot !== member.boot) return true;
+  return previous.address !== member.address || previous.meta.api !== member.meta.api;
 }

@@ -1,7 +1,8 @@
 /** The laws of merging two records, checked on random ones. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { compareMembers, isAddress, isMember, mergeMembers, type Member } from "./member.js";
+import { isAddress } from "./address-syntax.js";
+import { compareMembers, isMember, mergeMembers, type Member } from "./member.js";
 
 const member: fc.Arbitrary<Member> = fc.record({
   nodeId: fc.constant("0".repeat(32)),

@@ -14,6 +14,7 @@
  * This is the order of Das, Gupta and Motivala, "SWIM", 2002, section 4.2, with the boot number added in front.
  */
 import { isNodeId, isUpFor, type MemberState, type NodeId } from "@patina/base";
+import { isAddress } from "./address-syntax.js";
 
 export interface MemberMeta {
   /** Where the node serves HTTP, e.g. `http://127.0.0.1:4001`. */
@@ -58,40 +59,10 @@ export function isGone(member: Member): boolean {
 /** Whether a value read from a file is a valid record. */
 export function isMember(value: unknown): value is Member {
   const { nodeId, boot, incarnation, state, address, meta } = (value ?? {}) as Partial<Record<keyof Member, unknown>>;
-  const isNamed = typeof nodeId === "string" && isNodeId(nodeId) && typeof address === "string" && isAddress(address);
-  const hasApi = typeof meta === "object" && meta !== null && "api" in meta && typeof meta.api === "string";
-  const isState = typeof state === "string" && Object.hasOwn(RANKS, state);
-  return isNamed && hasApi && isState && Number.isSafeInteger(boot) && Number.isSafeInteger(incarnation);
-}
-
-/**
- * Whether `text` is a `host:port` address that all members can use. The host must be an IPv4 address, an IPv6 address
- * in brackets and without a zone, or an ASCII name. The port must be from 1 to 65535. Members put the address into a
- * URL to connect, and URLs accept nothing else.
- */
-export function isAddress(text: string): boolean {
-  const [, v6, host = "", port] = /^(?:\[([^\]]*)\]|([^:]*)):(\d{1,5})$/.exec(text) ?? [];
-  if (port === undefined || Number(port) < 1 || Number(port) > 65_535) return false;
-  return v6 === undefined ? V4.test(host) || isName(host) : isV6(v6);
-}
-
-const V4 = /^((25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(\.(?!$)|$)){4}$/;
-const LABEL = /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?$/i;
-const NAME_CHARACTERS_MAX = 253;
-
-/** Whether `host` is a valid DNS name. Its last label must not be a number, or a URL parser would read it as IPv4. */
-function isName(host: string): boolean {
-  const labels = host.replace(/\.$/, "").split(".");
-  const isNumber = /^(\d+|0x[0-9a-f]*)$/i.test(labels.at(-1) ?? "");
-  return host.length <= NAME_CHARACTERS_MAX && !isNumber && labels.every((label) => LABEL.test(label));
-}
-
-function isV6(host: string): boolean {
-  const trailingV4 = /(?<=:)[^:]*\.[^:]*$/.exec(host)?.[0];
-  if (trailingV4 !== undefined && !V4.test(trailingV4)) return false;
-  const halves = host.replace(/[^:]*\.[^:]*$/, "0:0").split("::"); // The dotted part stands for two groups.
-  const groups = halves.flatMap((half) => (half === "" ? [] : half.split(":")));
-  // An address has eight groups, or fewer if a single `::` stands for the rest.
-  const hasValidGroupCount = halves.length === 1 ? groups.length === 8 : halves.length === 2 && groups.length < 8;
-  return hasValidGroupCount && groups.every((group) => /^[0-9a-f]{1,4}$/i.test(group));
+  if (typeof nodeId !== "string" || !isNodeId(nodeId)) return false;
+  if (typeof address !== "string" || !isAddress(address)) return false;
+  if (typeof state !== "string" || !Object.hasOwn(RANKS, state)) return false;
+  if (!Number.isSafeInteger(boot) || !Number.isSafeInteger(incarnation)) return false;
+  if (typeof meta !== "object" || meta === null) return false;
+  return "api" in meta && typeof meta.api === "string";
 }

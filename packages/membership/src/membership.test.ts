@@ -6,7 +6,7 @@ import { defaultMembershipConfig } from "./config.js";
 import type { Member } from "./member.js";
 import { Membership, type MembershipInput } from "./membership.js";
 import { decodeDatagram, encodeHeader, encodeMessage, type Message } from "./message.js";
-import type { MembershipEffect } from "./outbox.js";
+import type { MembershipEffect } from "./effects.js";
 
 const WALL_MS = 1_700_000_000_000;
 const cluster = { name: "iad", generation: 1 };

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { defaultMembershipConfig, type MembershipConfig, testMembershipConfig } from "./config.js";
 import type { Member } from "./member.js";
 import { Membership, type MembershipInput } from "./membership.js";
-import type { MembershipEffect } from "./outbox.js";
+import type { MembershipEffect } from "./effects.js";
 
 const WALL_MS = 1_700_000_000_000;
 const cluster = { name: "iad", generation: 1 };

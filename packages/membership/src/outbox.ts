@@ -1,43 +1,23 @@
 /**
- * Collects the effects of one step of the membership protocol, such as datagrams to send and timers to set, until
- * `Membership.handle` returns them to the code that does the I/O (the driver). It fills the spare room in each datagram
- * with rumours, which are news about members' states. It also remembers the latest timer of each periodic task, so that
- * superseded timers can be ignored when they fire.
+ * Collects the effects of one step of the membership protocol, until `Membership.handle` drains them and returns them
+ * to the code that does the I/O. The protocol's components queue three kinds of effect here:
+ *
+ * - Events for the rest of the agent, such as "this member is now dead".
+ * - Timers. They cannot be cancelled, so the outbox remembers each periodic task's latest timer, to ignore others.
+ * - Datagrams. Each starts with this node's own record, and its spare room is filled with rumours, which are news about
+ *   members. For example, after `spread(b)`, the next few datagrams to any member also carry b's record.
+ *
+ * The records come from the roster, this node's list of members. An `accuser` is a member that suspects a node.
  */
 import { assert, type ClusterId, type NodeId, type Now, type Rng } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
+import { DatagramBuilder, packRoster } from "./datagram-builder.js";
 import { Dissemination } from "./dissemination.js";
+import type { MembershipEffect, MembershipTimer, PeriodicTask, RefusedReason } from "./effects.js";
 import { isGone, type Member, type MemberState } from "./member.js";
 import { encodeHeader, encodeMessage, type Message } from "./message.js";
+import { RecentPings } from "./recent-pings.js";
 import type { Roster } from "./roster.js";
-
-type Periodic = "probe" | "gossip" | "join" | "reconnect" | "reap";
-
-/** `atMs` is when the timer is due on the monotonic clock. A timer that fires much later reveals a process stall. */
-export type MembershipTimer =
-  | { readonly kind: Periodic; readonly atMs: number }
-  | { readonly kind: "direct" | "relay"; readonly atMs: number; readonly seq: number }
-  | { readonly kind: "suspicion"; readonly atMs: number; readonly node: NodeId };
-
-export type RefusedReason = "foreign-cluster" | "malformed" | "oversized" | "misdirected" | "implausible";
-
-export type MembershipEffect =
-  | { readonly kind: "datagram"; readonly to: string; readonly bytes: Uint8Array }
-  | { readonly kind: "wake"; readonly afterMs: number; readonly timer: MembershipTimer }
-  | { readonly kind: "member"; readonly member: Member; readonly previous: MemberState | undefined }
-  /** The record of a dead or departed node has expired or was dropped for space, so `members()` no longer lists it. */
-  | { readonly kind: "forgotten"; readonly node: NodeId }
-  /** Whether the member may be given work for others, such as relaying. Members are fit until reported otherwise. */
-  | { readonly kind: "fitness"; readonly node: NodeId; readonly isFit: boolean }
-  /** This host's load has changed. Intervals of periodic work should be multiplied by `factor`, which is normally 1. */
-  | { readonly kind: "slowdown"; readonly factor: number }
-  | { readonly kind: "refused"; readonly from: string; readonly reason: RefusedReason }
-  /**
-   * The other members are ignoring this process, because they know of a later start of this node that has since died or
-   * left. This happens when a node starts from an old copy of its disk with a clock that was set back. The driver must
-   * restart the process with a boot number above `boot`.
-   */
-  | { readonly kind: "outlived"; readonly boot: number };
 
 export class Outbox {
   readonly #config: MembershipConfig;
@@ -45,19 +25,16 @@ export class Outbox {
   readonly #roster: Roster;
   readonly #rumours: Dissemination;
   /** When the latest timer of each periodic task is due. A task without an entry has no pending timer. */
-  readonly #currentMs = new Map<Periodic, number>();
+  readonly #timerDueMs = new Map<PeriodicTask, number>();
   #effects: MembershipEffect[] = [];
-  // The next ping's number. It starts at random, so that acks for an earlier process or another node do not match.
-  #seq: number;
-  /** The target of each recent ping, by sequence number. */
-  readonly #pinged = new Map<number, NodeId>();
+  readonly #recentPings: RecentPings;
 
   constructor(config: MembershipConfig, cluster: ClusterId, roster: Roster, rng: Rng) {
     this.#config = config;
     this.#cluster = cluster;
     this.#roster = roster;
     this.#rumours = new Dissemination(config);
-    this.#seq = rng.u32();
+    this.#recentPings = new RecentPings(config.pingsRememberedMax, rng);
   }
 
   get hasRumours(): boolean {
@@ -100,21 +77,21 @@ export class Outbox {
   }
 
   /** Schedules a periodic timer. It replaces the previous one of its kind. */
-  arm(kind: Periodic, afterMs: number, now: Now): void {
+  arm(kind: PeriodicTask, afterMs: number, now: Now): void {
     const atMs = now.monotonicMs + afterMs;
-    this.#currentMs.set(kind, atMs);
+    this.#timerDueMs.set(kind, atMs);
     this.wake({ kind, atMs }, now);
   }
 
   /** Whether this is the most recently scheduled timer of its kind. Returns true only once per timer. */
-  isCurrent(kind: Periodic, atMs: number): boolean {
-    return this.#currentMs.get(kind) === atMs && this.#currentMs.delete(kind);
+  takeIfCurrent(kind: PeriodicTask, atMs: number): boolean {
+    return this.#timerDueMs.get(kind) === atMs && this.#timerDueMs.delete(kind);
   }
 
   /** Queues a rumour about a node, and makes sure that the gossip timer runs. */
   spread(node: NodeId, accuser: NodeId | undefined, now: Now): void {
     this.#rumours.add(node, accuser);
-    if (!this.#currentMs.has("gossip")) this.arm("gossip", this.#config.gossipIntervalMs, now);
+    if (!this.#timerDueMs.has("gossip")) this.arm("gossip", this.#config.gossipIntervalMs, now);
   }
 
   /**
@@ -122,18 +99,12 @@ export class Outbox {
    * also told so, which lets it refute that in its response.
    */
   ping(target: NodeId, address: string, now: Now, accuser?: NodeId): number {
-    const seq = this.#seq;
-    this.#seq = (this.#seq + 1) % 0x1_0000_0000;
-    this.#pinged.set(seq, target);
-    for (const oldest of this.#pinged.keys()) {
-      if (this.#pinged.size <= this.#config.pingsRememberedMax) break;
-      this.#pinged.delete(oldest);
-    }
+    const seq = this.#recentPings.add(target);
     const messages: Message[] = [{ kind: "ping", seq, target, rosterHash: this.#roster.hash }];
     const entry = this.#roster.get(target);
-    if (entry !== undefined) entry.unansweredPings = (entry.unansweredPings ?? 0) + 1;
-    if (entry !== undefined && entry.member.state !== "alive") {
-      messages.push(this.#roster.rumourOf(entry, now, accuser));
+    if (entry !== undefined) {
+      entry.unansweredPings++;
+      if (entry.member.state !== "alive") messages.push(this.#roster.rumourOf(entry, now, accuser));
     }
     this.send(address, messages, now);
     return seq;
@@ -141,7 +112,7 @@ export class Outbox {
 
   /** Whether an ack of this number answers one of our latest pings, and comes from the node that we pinged. */
   isAnswer(seq: number, sender: NodeId): boolean {
-    return this.#pinged.get(seq) === sender;
+    return this.#recentPings.wasSentTo(seq, sender);
   }
 
   /** Sends one datagram with these messages, and fills the rest with rumours. */
@@ -151,7 +122,8 @@ export class Outbox {
       const fits = datagram.add(encodeMessage(message));
       assert(fits, "one step's messages fit into a datagram");
     }
-    const alreadySent = new Set(messages.map((message) => (message.kind === "rumour" ? message.member.nodeId : "")));
+    const alreadySent = new Set<NodeId>();
+    for (const message of messages) if (message.kind === "rumour") alreadySent.add(message.member.nodeId);
     // The callback returns true if the rumour counts as sent, and false if the datagram is full.
     this.#rumours.fill(this.#roster.clusterSize, (node, accuser) => {
       const entry = this.#roster.get(node);
@@ -175,58 +147,21 @@ export class Outbox {
       const entry = this.#roster.get(nodeId);
       return entry === undefined ? [] : [encodeMessage(this.#roster.rumourOf(entry, now))];
     });
-    let extraDatagramsLeft = this.#config.rosterDatagramsMax - 1;
-    let datagram = new DatagramBuilder(header, this.#config.datagramBytesMax);
-    for (const message of [...first.map(encodeMessage), ...encoded]) {
-      if (datagram.add(message)) continue;
-      if (extraDatagramsLeft-- === 0) break;
-      this.#effects.push({ kind: "datagram", to, bytes: datagram.done() });
-      datagram = new DatagramBuilder(header, this.#config.datagramBytesMax);
-      datagram.add(message);
-    }
-    this.#effects.push({ kind: "datagram", to, bytes: datagram.done() });
+    const messages = [...first.map(encodeMessage), ...encoded];
+    for (const bytes of packRoster(header, messages, this.#config)) this.#effects.push({ kind: "datagram", to, bytes });
   }
 
-  /** Tells a node that it is considered suspect or dead, so that it can refute that. This is rate-limited per node. */
-  accuse(node: NodeId, accuser: NodeId | undefined, now: Now): void {
+  /** Sends a node its own record, so that it can refute being suspect or dead. This is rate-limited per node. */
+  inviteRefutation(node: NodeId, accuser: NodeId | undefined, now: Now): void {
     const entry = this.#roster.get(node);
-    if (entry === undefined || !this.#roster.may("accuse", node, this.#config.accusationIntervalMs, now)) return;
-    // A ping carries the accusation with it. A node that is recorded as alive only gets its record, from which an
-    // outdated process learns of a later start.
-    if (entry.member.state === "suspect" || isGone(entry.member)) {
-      this.ping(node, entry.member.address, now, accuser);
-    } else this.send(entry.member.address, [this.#roster.rumourOf(entry, now)], now);
-  }
-}
-
-/** A datagram that is being filled up to its limit. */
-class DatagramBuilder {
-  readonly #bytesMax: number;
-  readonly #parts: Uint8Array[];
-  #length: number;
-
-  constructor(header: Uint8Array, bytesMax: number) {
-    assert(header.length <= bytesMax, "a header fits into a datagram");
-    this.#bytesMax = bytesMax;
-    this.#parts = [header];
-    this.#length = header.length;
-  }
-
-  /** Appends a message. Returns false, and changes nothing, if the message does not fit. */
-  add(message: Uint8Array): boolean {
-    if (this.#length + message.length > this.#bytesMax) return false;
-    this.#parts.push(message);
-    this.#length += message.length;
-    return true;
-  }
-
-  done(): Uint8Array {
-    const bytes = new Uint8Array(this.#length);
-    let at = 0;
-    for (const part of this.#parts) {
-      bytes.set(part, at);
-      at += part.length;
+    if (entry === undefined) return;
+    if (!this.#roster.tryAction("accuse", node, this.#config.accusationIntervalMs, now)) return;
+    const { member } = entry;
+    if (member.state === "suspect" || isGone(member)) {
+      this.ping(node, member.address, now, accuser); // The ping carries the record with it.
+    } else {
+      // The node is recorded as alive. From that record, an outdated process of the node learns of a later start.
+      this.send(member.address, [this.#roster.rumourOf(entry, now)], now);
     }
-    return bytes;
   }
 }

@@ -37,7 +37,9 @@ export class ProbeOrder {
     for (const { nodeId } of present) {
       if (this.#inCycle.has(nodeId)) continue;
       this.#inCycle.add(nodeId);
-      this.#order.splice(this.#nextIndex + this.#rng.below(this.#order.length - this.#nextIndex + 1), 0, nodeId);
+      const remaining = this.#order.length - this.#nextIndex;
+      const position = this.#nextIndex + this.#rng.below(remaining + 1);
+      this.#order.splice(position, 0, nodeId);
     }
   }
 }

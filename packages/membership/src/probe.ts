@@ -87,18 +87,24 @@ export class Probe {
   /** Starts the indirect probe when the direct ack is overdue, because other members may still reach the target. */
   askHelpers(seq: number, now: Now): void {
     const pending = this.#pending.get(seq);
-    if (pending === undefined || pending.answered || pending.helpers.length > 0) return;
+    if (pending === undefined || pending.answered) return;
+    if (pending.helpers.length > 0) return; // They have been asked already.
     const { nodeId: target, address } = pending.target;
-    const others = this.#roster.present().filter(({ nodeId, state }) => state === "alive" && nodeId !== target);
-    // A member with an unanswered probe of its own may also be dead, so it is asked only if there are too few others.
-    const silent = new Set([...this.#pending.values()].flatMap((it) => (it.answered ? [] : [it.target.nodeId])));
-    const rank = ({ nodeId }: Member): number => (silent.has(nodeId) ? 1 : 0);
-    const byLikelihood = this.#rng.shuffle(others).sort((a, b) => rank(a) - rank(b));
-    const helpers = byLikelihood.slice(0, this.#config.helpersMax);
+    const helpers = this.#chooseHelpers(target);
     pending.helpers = helpers.map(({ nodeId }) => nodeId);
     for (const helper of helpers) {
       this.#outbox.send(helper.address, [{ kind: "ping-request", seq, target, address }], now);
     }
+  }
+
+  /** Picks a few random live members to ping the target. */
+  #chooseHelpers(target: NodeId): Member[] {
+    const others = this.#roster.present().filter(({ nodeId, state }) => state === "alive" && nodeId !== target);
+    // A member with an unanswered probe of its own may also be dead, so it is asked only if there are too few others.
+    const silent = new Set([...this.#pending.values()].flatMap((it) => (it.answered ? [] : [it.target.nodeId])));
+    const rank = ({ nodeId }: Member): number => (silent.has(nodeId) ? 1 : 0);
+    const responsiveFirst = this.#rng.shuffle(others).sort((a, b) => rank(a) - rank(b));
+    return responsiveFirst.slice(0, this.#config.helpersMax);
   }
 
   /** Handles a direct ack. Late and misdirected acks are normal with UDP, and are ignored. */

@@ -33,7 +33,7 @@ export class PushPull {
     const { exchangeAnywayMs, exchangeIntervalMs } = this.#config;
     if (rosterHash === this.#roster.hash) return;
     if (this.#outbox.hasRumours && now.monotonicMs - this.#lastExchangeMs < exchangeAnywayMs) return;
-    if (!this.#roster.may("exchange", peer.nodeId, exchangeIntervalMs, now)) return;
+    if (!this.#roster.tryAction("exchange", peer.nodeId, exchangeIntervalMs, now)) return;
     this.#lastExchangeMs = now.monotonicMs;
     this.#sendRoster(peer.address, [{ kind: "roster-request" }], now);
   }
@@ -42,7 +42,7 @@ export class PushPull {
    * Responds to a roster request. The request is ignored if the peer asks too often, or did not fit into the roster.
    */
   answer(peer: Member, now: Now): void {
-    if (this.#roster.may("roster", peer.nodeId, this.#config.rosterIntervalMs, now))
+    if (this.#roster.tryAction("roster", peer.nodeId, this.#config.rosterIntervalMs, now))
       this.#sendRoster(peer.address, [], now);
   }
 

@@ -1,21 +1,19 @@
 /**
- * The membership protocol's in-memory list of all known nodes, including this one. It has one record per node id. A
- * node that is alive or suspect is called present. A node that is dead or has left is gone, and its record stays for a
- * while as a tombstone.
+ * The membership protocol's in-memory list of all known nodes, with one record per node id. A node that is alive or
+ * suspect is called present. A node that is dead or has left is gone, and its record stays for a while as a tombstone,
+ * so that delayed gossip cannot revive it.
  *
- * All records about other nodes enter through `offer`, which keeps the greater record as defined in `member.ts`, with
- * four exceptions:
- * - Implausible: a boot number from the future or a large jump of the incarnation is rejected, because the node could
- *   never refute such a record.
- * - Overtaken: if an accepted boot number now lies in the future, the node's own record replaces it even with a lower
- *   number.
- * - Unverified: a third party's "alive" never revives a dead node with the same boot number. The node itself is asked.
- * - Expired: a tombstone that is older than its lifetime is not added again.
+ * Records about other nodes enter through `offer`, and tombstones leave through `reap`. This node's own record changes
+ * only through `refute` and `leave`. Every change updates a hash, by which two nodes notice that their lists differ.
+ *
+ * A record's `boot` number identifies one start of the node's process. Within a boot, the node raises its `incarnation`
+ * to refute an accusation that it is suspect or dead.
  */
 import { assert, hash32, type NodeId, type Now } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
-import { compareMembers, isGone, type Member } from "./member.js";
+import { isGone, type Member } from "./member.js";
 import type { Rumour } from "./message.js";
+import { isPlausibleRecord, judgeRecord, type RecordSource } from "./record-rules.js";
 import { Rtt } from "./rtt.js";
 
 /** A node's gossiped record, together with this node's local observations of it. */
@@ -26,22 +24,24 @@ export interface RosterEntry {
   /** When the node itself last proved to be alive. */
   heardMs: number;
   /** How many pings were sent to the node since its last datagram arrived. */
-  unansweredPings?: number;
+  unansweredPings: number;
   readonly rtt: Rtt;
   /** When each rate-limited action was last taken for the node. */
-  readonly lastMs: Record<LimitedAction, number>;
+  lastActionMs: Record<LimitedAction, number>;
 }
 
-/** Actions that are limited to one per interval and peer. */
+/** Rate-limited per peer: sending it an accusation, starting an exchange of rosters, and answering its request. */
 export type LimitedAction = "accuse" | "exchange" | "roster";
 
-/**
- * The outcome of `offer`. `known` means that the roster has the same record, `stale` that it has a greater one, and
- * `full` that it has no room. The other rejections are described at the top of this file.
- */
 export type OfferResult =
+  /** The record was stored. `previous` is undefined for a new node. */
   | { readonly kind: "applied"; readonly previous: Member | undefined }
-  | { readonly kind: "known" | "stale" | "unverified" | "implausible" | "expired" | "full" };
+  /** The roster has the same record, or a newer one, or only a third party claims that a gone node is back. */
+  | { readonly kind: "duplicate" | "stale" | "unverified" }
+  /** The record cannot be true, or is a tombstone that is past its lifetime, or the roster has no room. */
+  | { readonly kind: "implausible" | "expired" | "full" };
+
+const NEVER = -Infinity;
 
 export class Roster {
   readonly #config: MembershipConfig;
@@ -98,45 +98,25 @@ export class Roster {
     return (this.#gone ??= this.all().filter(isGone));
   }
 
-  /**
-   * Stores a record if it wins against the current one and passes the rules at the top of this file. `firstHand` means
-   * that it comes from the node itself or from this node's own observation.
-   */
-  offer({ member, ageMs = 0 }: Rumour, firstHand: boolean, now: Now): OfferResult {
+  /** Stores a record if it is new, or wins against the stored one. `ageMs` is how long ago a gone node died or left. */
+  offer({ member, ageMs = 0 }: Rumour, source: RecordSource, now: Now): OfferResult {
     assert(member.nodeId !== this.#self.nodeId, "our own record is never offered");
-    const known = this.#entries.get(member.nodeId);
     if (!this.isPlausible(member, now)) return { kind: "implausible" };
-    if (known === undefined) return this.#add(member, ageMs, now);
-    const order = compareMembers(member, known.member);
-    if (order === 0) {
-      // Keep the earliest reported time of death, so that all members expire the tombstone at about the same time.
-      known.goneSinceMs = Math.min(known.goneSinceMs, now.monotonicMs - ageMs);
-      return { kind: "known" };
-    }
-    // Boot numbers come from the clock. A node that finds its own in the future restarts with a lower number.
-    const isOvertaken = firstHand && this.#isAhead(known.member, now) && !this.#isAhead(member, now);
-    if (order < 0 && !isOvertaken) return { kind: "stale" };
-    const sameBoot = member.boot === known.member.boot;
-    if (!firstHand && sameBoot && isGone(known.member) && !isGone(member)) return { kind: "unverified" };
-    const previous = known.member;
-    // A restarted node is not held to the rate limits of its previous process.
-    if (!sameBoot) for (const action of ["accuse", "exchange", "roster"] as const) known.lastMs[action] = -Infinity;
-    // A tombstone keeps its age when it is updated within the same boot.
-    if (!isGone(previous) || !sameBoot) known.goneSinceMs = now.monotonicMs - ageMs;
-    known.member = member;
-    this.#swapHash(previous, member);
-    return { kind: "applied", previous };
+    const entry = this.#entries.get(member.nodeId);
+    if (entry === undefined) return this.#add(member, ageMs, now);
+
+    const goneSinceMs = now.monotonicMs - ageMs;
+    const verdict = judgeRecord(member, entry.member, source, this.#config, now);
+    if (verdict === "replaces") return this.#replace(entry, member, goneSinceMs);
+    // Keep the earliest reported time of death, so that all members expire the tombstone at about the same time.
+    if (verdict === "duplicate") entry.goneSinceMs = Math.min(entry.goneSinceMs, goneSinceMs);
+    return { kind: verdict };
   }
 
   /** Whether a record could be true. Checked before anything else in its datagram is used. */
   isPlausible(member: Member, now: Now): boolean {
-    const known = member.nodeId === this.#self.nodeId ? this.#self : this.#entries.get(member.nodeId)?.member;
-    // A boot number that was accepted once stays valid if our clock is set back. Otherwise that node could never be declared
-    // dead.
-    if (this.#isAhead(member, now) && member.boot > (known?.boot ?? 0)) return false;
-    // Each boot counts its incarnations from 0.
-    const knownIncarnation = known?.boot === member.boot ? known.incarnation : 0;
-    return member.incarnation - knownIncarnation <= this.#config.incarnationJumpMax;
+    const stored = member.nodeId === this.#self.nodeId ? this.#self : this.#entries.get(member.nodeId)?.member;
+    return isPlausibleRecord(member, stored, this.#config, now);
   }
 
   /** Raises our incarnation above `incarnation`, which refutes all accusations up to it. */
@@ -153,17 +133,17 @@ export class Roster {
   /**
    * Rate-limits an action per node. Returns true, and records the action, if it was not taken in the last `everyMs`.
    */
-  may(action: LimitedAction, node: NodeId, everyMs: number, now: Now): boolean {
-    const known = this.#entries.get(node);
-    if (known === undefined || now.monotonicMs - known.lastMs[action] < everyMs) return false;
-    known.lastMs[action] = now.monotonicMs;
+  tryAction(action: LimitedAction, node: NodeId, everyMs: number, now: Now): boolean {
+    const entry = this.#entries.get(node);
+    if (entry === undefined || now.monotonicMs - entry.lastActionMs[action] < everyMs) return false;
+    entry.lastActionMs[action] = now.monotonicMs;
     return true;
   }
 
   /** Converts an entry to the message that is gossiped to other members. */
-  rumourOf(known: RosterEntry, now: Now, accuser?: NodeId): Rumour {
-    const { member } = known;
-    if (isGone(member)) return { kind: "rumour", member, ageMs: now.monotonicMs - known.goneSinceMs };
+  rumourOf(entry: RosterEntry, now: Now, accuser?: NodeId): Rumour {
+    const { member } = entry;
+    if (isGone(member)) return { kind: "rumour", member, ageMs: now.monotonicMs - entry.goneSinceMs };
     return accuser === undefined ? { kind: "rumour", member } : { kind: "rumour", member, accuser };
   }
 
@@ -172,7 +152,7 @@ export class Roster {
     const expired = [...this.#entries.values()].filter(
       ({ member, goneSinceMs }) => isGone(member) && now.monotonicMs - goneSinceMs >= this.#config.tombstoneMs,
     );
-    for (const known of expired) this.#drop(known);
+    for (const entry of expired) this.#drop(entry);
     return expired.map(({ member }) => member);
   }
 
@@ -183,8 +163,16 @@ export class Roster {
     return forgotten;
   }
 
-  #isAhead({ boot }: Member, { wallMs }: Now): boolean {
-    return boot > wallMs + this.#config.bootAheadMs;
+  #replace(entry: RosterEntry, member: Member, goneSinceMs: number): OfferResult {
+    const previous = entry.member;
+    const hasRestarted = member.boot !== previous.boot;
+    // A restarted node is not held to the rate limits of its previous process.
+    if (hasRestarted) entry.lastActionMs = noActionsYet();
+    // A tombstone keeps its age when it is updated within the same boot.
+    if (!isGone(previous) || hasRestarted) entry.goneSinceMs = goneSinceMs;
+    entry.member = member;
+    this.#onRecordChanged(previous, member);
+    return { kind: "applied", previous };
   }
 
   #add(member: Member, ageMs: number, now: Now): OfferResult {
@@ -193,11 +181,12 @@ export class Roster {
     this.#entries.set(member.nodeId, {
       member,
       goneSinceMs: now.monotonicMs - ageMs,
-      heardMs: -Infinity,
+      heardMs: NEVER,
+      unansweredPings: 0,
       rtt: new Rtt(),
-      lastMs: { accuse: -Infinity, exchange: -Infinity, roster: -Infinity },
+      lastActionMs: noActionsYet(),
     });
-    this.#swapHash(undefined, member);
+    this.#onRecordChanged(undefined, member);
     return { kind: "applied", previous: undefined };
   }
 
@@ -209,19 +198,19 @@ export class Roster {
     return oldest !== undefined;
   }
 
-  #drop(known: RosterEntry): void {
-    this.#entries.delete(known.member.nodeId);
-    this.#forgotten.push(known.member.nodeId);
-    this.#swapHash(known.member, undefined);
+  #drop(entry: RosterEntry): void {
+    this.#entries.delete(entry.member.nodeId);
+    this.#forgotten.push(entry.member.nodeId);
+    this.#onRecordChanged(entry.member, undefined);
   }
 
   #setSelf(self: Member): void {
-    this.#swapHash(this.#self, self);
+    this.#onRecordChanged(this.#self, self);
     this.#self = self;
   }
 
-  /** Updates the hash for a changed record, and clears the cached lists. */
-  #swapHash(before: Member | undefined, after: Member | undefined): void {
+  /** Updates the hash, which is the sum of all records' hashes modulo 2^32, and clears the cached lists. */
+  #onRecordChanged(before: Member | undefined, after: Member | undefined): void {
     const removed = before === undefined ? 0 : recordHash(before);
     const added = after === undefined ? 0 : recordHash(after);
     this.#hash = (this.#hash - removed + added) >>> 0;
@@ -229,7 +218,11 @@ export class Roster {
   }
 }
 
+function noActionsYet(): Record<LimitedAction, number> {
+  return { accuse: NEVER, exchange: NEVER, roster: NEVER };
+}
+
 function recordHash({ nodeId, boot, incarnation, state, address, meta }: Member): number {
-  const settled = state === "suspect" ? "alive" : state;
-  return hash32(`${nodeId}|${boot}|${incarnation}|${settled}|${address}|${meta.api}`);
+  const hashedState = state === "suspect" ? "alive" : state;
+  return hash32(`${nodeId}|${boot}|${incarnation}|${hashedState}|${address}|${meta.api}`);
 }

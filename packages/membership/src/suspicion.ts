@@ -11,6 +11,8 @@
  * With n of the k expected confirmations, the timeout is (Lifeguard, section IV.B):
  *
  *   T(n) = max(min, max − (max − min) · ln(n + 1) / ln(k + 1))
+ *
+ * For example, with min = 5 s, max = 30 s and k = 2, it is 30 s at first, 14 s after one confirmation, and then 5 s.
  */
 import type { NodeId, Now } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
@@ -26,13 +28,13 @@ export type SuspicionOutcome =
 interface Suspicion {
   readonly accuser: NodeId;
   /** The further accusers that have confirmed the suspicion. */
-  readonly others: Set<NodeId>;
-  /** How many confirmations reduce the timeout to `minMs`. */
-  wanted: number;
+  readonly confirmers: Set<NodeId>;
+  /** How many confirmations reduce the timeout to `minMs`. With 0, the timeout is `minMs` from the start. */
+  confirmationsNeeded: number;
   readonly minMs: number;
   startedMs: number;
   /** When the latest timer is due. A timer for any other time is stale. */
-  armedMs: number;
+  timerDueMs: number;
 }
 
 export class Suspicions {
@@ -53,11 +55,11 @@ export class Suspicions {
     const { suspicionMinMs, suspicionPerDecadeMs, confirmations, confirmationsFrom } = this.#config;
     const suspicion: Suspicion = {
       accuser,
-      others: new Set(),
-      wanted: clusterSize < confirmationsFrom ? 0 : confirmations,
+      confirmers: new Set(),
+      confirmationsNeeded: clusterSize < confirmationsFrom ? 0 : confirmations,
       minMs: Math.max(suspicionMinMs, suspicionPerDecadeMs * Math.log10(clusterSize)) * slowdown,
       startedMs: now.monotonicMs,
-      armedMs: 0,
+      timerDueMs: 0,
     };
     this.#running.set(node, suspicion);
     return this.#arm(suspicion);
@@ -69,9 +71,10 @@ export class Suspicions {
    */
   confirm(node: NodeId, accuser: NodeId): number | undefined {
     const suspicion = this.#running.get(node);
-    if (suspicion === undefined || accuser === suspicion.accuser || suspicion.others.has(accuser)) return undefined;
-    if (suspicion.others.size >= suspicion.wanted) return undefined;
-    suspicion.others.add(accuser);
+    if (suspicion === undefined) return undefined;
+    if (accuser === suspicion.accuser || suspicion.confirmers.has(accuser)) return undefined;
+    if (suspicion.confirmers.size >= suspicion.confirmationsNeeded) return undefined;
+    suspicion.confirmers.add(accuser);
     return this.#arm(suspicion);
   }
 
@@ -81,8 +84,8 @@ export class Suspicions {
    */
   useShortestTime(node: NodeId): number | undefined {
     const suspicion = this.#running.get(node);
-    if (suspicion === undefined || suspicion.wanted === 0) return undefined;
-    suspicion.wanted = 0;
+    if (suspicion === undefined || suspicion.confirmationsNeeded === 0) return undefined;
+    suspicion.confirmationsNeeded = 0;
     return this.#arm(suspicion);
   }
 
@@ -101,7 +104,7 @@ export class Suspicions {
   /** Handles the timer that was set for `atMs`. `heardMs` is when the member last showed a sign of life. */
   onWake(node: NodeId, atMs: number, heardMs: number, now: Now): SuspicionOutcome {
     const suspicion = this.#running.get(node);
-    if (suspicion === undefined || suspicion.armedMs !== atMs) return { kind: "stale" };
+    if (suspicion === undefined || suspicion.timerDueMs !== atMs) return { kind: "stale" };
     if (now.monotonicMs < this.#deadlineMs(suspicion)) return { kind: "wait", atMs: this.#arm(suspicion) };
     if (heardMs <= suspicion.startedMs) return { kind: "dead" };
     return { kind: "renewed" };
@@ -109,14 +112,14 @@ export class Suspicions {
 
   /** Recomputes the deadline, and records it as the time of the only valid timer. The caller sets that timer. */
   #arm(suspicion: Suspicion): number {
-    suspicion.armedMs = this.#deadlineMs(suspicion);
-    return suspicion.armedMs;
+    suspicion.timerDueMs = this.#deadlineMs(suspicion);
+    return suspicion.timerDueMs;
   }
 
-  #deadlineMs({ startedMs, others, wanted, minMs }: Suspicion): number {
-    if (wanted === 0) return startedMs + minMs;
+  #deadlineMs({ startedMs, confirmers, confirmationsNeeded, minMs }: Suspicion): number {
+    if (confirmationsNeeded === 0) return startedMs + minMs;
     const maxMs = minMs * this.#config.suspicionMaxFactor;
-    const shortened = ((maxMs - minMs) * Math.log(others.size + 1)) / Math.log(wanted + 1);
+    const shortened = ((maxMs - minMs) * Math.log(confirmers.size + 1)) / Math.log(confirmationsNeeded + 1);
     return startedMs + Math.max(minMs, maxMs - shortened);
   }
 }

@@ -1,17 +1,17 @@
 /**
  * Replaces several files in one directory atomically, such as a certificate and its key. If the power fails at any
- * point, their usual paths lead either to all the old contents or to all the new ones. Readers therefore need no
- * recovery, and need not know about this mechanism.
+ * point, their usual paths lead either to all the old contents or to all the new ones, so readers need no recovery.
  *
  * A rename can replace only one name at a time. Each file therefore briefly becomes a symbolic link that goes through
- * one shared link, `current`, and a single rename of that link switches them all:
+ * one shared link, `current`, in a temporary swap directory. For `member.key` and the swap directory `.iad.swap`:
  *
- *   member.key → .iad.swap/current/member.key
- *   .iad.swap/current → old, and then → new
- *   .iad.swap/old/member.key       a hard link to the old file
- *   .iad.swap/new/member.key
+ * 1. Keep the old file as `.iad.swap/old/member.key`, and point `.iad.swap/current` at `old`.
+ * 2. Write the new content to `.iad.swap/new/member.key`.
+ * 3. Replace `member.key` with a link to `.iad.swap/current/member.key`. Readers still get the old content.
+ * 4. Point `current` at `new`. This one rename switches all the files.
+ * 5. Turn the links back into plain files, and delete the swap directory. After a crash, the next call does this.
  *
- * Afterwards, they are turned back into plain files. If a call is interrupted, the next call cleans up.
+ * An "operator link" is a file that was a symbolic link to begin with, such as `member.key → /vault/key`. It stays one.
  */
 import { chmodSync, existsSync, linkSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
@@ -40,105 +40,113 @@ export function writeTogether(dir: string, set: string, files: readonly NamedFil
   makeDirectoryDurably(dir);
   const swap = new Swap(dir, `.${set}.swap`);
   // Clean up after any earlier call that was interrupted.
-  swap.settle();
+  swap.dismantle();
   const changed = files.filter(({ name, text }) => !hasText(join(dir, name), text));
   // A single changed file needs no swap, because an ordinary replacement is already atomic.
-  const swapped = changed.length > 1 && swap.replace(changed) ? changed : [];
-  // An unchanged file is written too, which corrects its mode.
-  for (const file of files) if (!swapped.includes(file)) writerOf(file.secret)(join(dir, file.name), file.text);
+  const hasSwapped = changed.length > 1 && swap.replace(changed);
+  // Write all other files one by one. An unchanged file is written too, which corrects its mode.
+  for (const file of files) {
+    if (hasSwapped && changed.includes(file)) continue;
+    const write = file.secret ? writeSecret : writePublic;
+    write(join(dir, file.name), file.text);
+  }
 }
 
 /** The swap directory of one group of files. */
 class Swap {
   readonly #dir: string;
-  readonly #name: string;
+  readonly #swapName: string;
 
   constructor(dir: string, name: string) {
     this.#dir = dir;
-    this.#name = name;
+    this.#swapName = name;
   }
 
   /** Returns false, and has changed nothing, if links cannot be made here. */
   replace(files: readonly NamedFile[]): boolean {
     try {
       if (!this.#keepOld(files)) return false;
+      // Step 2. Each new file gets the owner and mode of the file that it replaces.
       for (const { name, text, secret } of files)
-        writeInPlaceOf(join(this.#dir, name), this.#path("new", name), text, secret);
-      // The new links still lead to the old contents, until `current` is switched in the next step.
+        writeInPlaceOf(join(this.#dir, name), this.#swapPath("new", name), text, { secret });
+      // Steps 3 and 4.
       for (const { name } of files) this.#link(this.#throughCurrent(name), join(this.#dir, name));
-      this.#link("new", this.#path("current"));
+      this.#link("new", this.#swapPath("current"));
       return true;
     } finally {
-      this.settle();
+      this.dismantle();
     }
   }
 
-  /** Turns the links back into files with the content that they lead to now. */
-  settle(): void {
-    if (!existsSync(this.#path())) return;
-    for (const name of readdirSync(this.#dir))
-      if (linkTextOf(join(this.#dir, name)) === this.#throughCurrent(name)) this.#settleOne(name);
-    removeDurably(this.#path());
-  }
-
-  #settleOne(name: string): void {
-    const path = join(this.#dir, name);
-    const current = this.#path("current", name);
-    const old = this.#path("old", name);
-    const operatorLink = linkTextOf(old);
-    // If the link leads nowhere, the file did not exist before, and the switch has not happened.
-    if (operatorLink === undefined) return existsSync(current) ? moveDurably(current, path) : removeDurably(path);
-    // The operator had linked this file to another location. Write the new content there, and restore that link.
-    if (linkTextOf(this.#path("current")) === "new") writeInPlaceOf(current, old, readFileSync(current, "utf8"), false);
-    this.#link(isAbsolute(operatorLink) ? operatorLink : operatorLink.slice(UP.length), path);
-  }
-
-  /**
-   * Creates the swap directory, with `current` pointing at the old contents. Returns false if links are not possible.
-   */
+  /** Step 1: creates the swap directory with the old contents. Returns false if links are not possible. */
   #keepOld(files: readonly NamedFile[]): boolean {
     try {
-      for (const directory of [this.#path(), this.#path("old"), this.#path("new")]) {
+      for (const directory of [this.#swapPath(), this.#swapPath("old"), this.#swapPath("new")]) {
         mkdirSync(directory);
         chmodSync(directory, DIRECTORY_MODE);
       }
       for (const { name } of files) {
         const path = join(this.#dir, name);
-        const old = this.#path("old", name);
+        const old = this.#swapPath("old", name);
         const operatorLink = linkTextOf(path);
         // A symbolic link is copied, and a relative target is adjusted for the deeper directory.
         if (operatorLink !== undefined) symlinkSync(isAbsolute(operatorLink) ? operatorLink : UP + operatorLink, old);
         else if (existsSync(path)) linkSync(path, old);
       }
-      symlinkSync("old", this.#path("current"));
+      symlinkSync("old", this.#swapPath("current"));
     } catch (thrown) {
       if (CANNOT_LINK.includes(String((thrown as NodeJS.ErrnoException).code))) return false;
       throw thrown;
     }
-    for (const directory of [this.#path("old"), this.#path(), this.#dir]) syncToDisk(directory);
+    for (const directory of [this.#swapPath("old"), this.#swapPath(), this.#dir]) syncToDisk(directory);
     return true;
   }
 
-  /** Atomically replaces `path` with a symbolic link to `text`. */
-  #link(text: string, path: string): void {
-    const temporaryLink = this.#path("link");
+  /** Step 5: turns the links back into files with the content that they lead to now. */
+  dismantle(): void {
+    if (!existsSync(this.#swapPath())) return;
+    for (const name of readdirSync(this.#dir))
+      if (linkTextOf(join(this.#dir, name)) === this.#throughCurrent(name)) this.#restoreFile(name);
+    removeDurably(this.#swapPath());
+  }
+
+  #restoreFile(name: string): void {
+    const operatorLink = linkTextOf(this.#swapPath("old", name));
+    if (operatorLink !== undefined) return this.#restoreOperatorLink(name, operatorLink);
+    const path = join(this.#dir, name);
+    const current = this.#swapPath("current", name);
+    if (existsSync(current)) moveDurably(current, path);
+    else removeDurably(path); // The file did not exist before, and step 4 has not happened.
+  }
+
+  /** `savedTarget` is the target of the link's copy in `old`. */
+  #restoreOperatorLink(name: string, savedTarget: string): void {
+    const hasSwitched = linkTextOf(this.#swapPath("current")) === "new";
+    if (hasSwitched) {
+      // Writing to the copied link updates the operator's file, which gets the new file's owner and mode as they are.
+      const newFile = this.#swapPath("current", name);
+      writeInPlaceOf(newFile, this.#swapPath("old", name), readFileSync(newFile, "utf8"), { secret: false });
+    }
+    const originalTarget = isAbsolute(savedTarget) ? savedTarget : savedTarget.slice(UP.length);
+    this.#link(originalTarget, join(this.#dir, name));
+  }
+
+  /** Atomically replaces `path` with a symbolic link to `target`. */
+  #link(target: string, path: string): void {
+    const temporaryLink = this.#swapPath("link");
     removeDurably(temporaryLink);
-    symlinkSync(text, temporaryLink);
+    symlinkSync(target, temporaryLink);
     moveDurably(temporaryLink, path);
   }
 
   #throughCurrent(name: string): string {
-    return join(this.#name, "current", name);
+    return join(this.#swapName, "current", name);
   }
 
   /** A path inside the swap directory, or that directory itself if there are no arguments. */
-  #path(...below: readonly string[]): string {
-    return join(this.#dir, this.#name, ...below);
+  #swapPath(...below: readonly string[]): string {
+    return join(this.#dir, this.#swapName, ...below);
   }
-}
-
-function writerOf(isSecret: boolean): typeof writeSecret {
-  return isSecret ? writeSecret : writePublic;
 }
 
 function hasText(path: string, text: string): boolean {

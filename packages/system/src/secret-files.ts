@@ -15,17 +15,18 @@ const PUBLIC_MODE = 0o644;
  */
 const TOO_OPEN = 0o027;
 const GROUP_WRITE = 0o020;
+const PERMISSION_BITS = 0o777;
 
 /**
  * Writes a file that only its owner can read, from the moment that it is created. If it replaces a secret that the
  * group could read, the group keeps that access.
  */
 export function writeSecret(path: string, text: string): void {
-  writeInPlaceOf(path, path, text, true);
+  writeInPlaceOf(path, path, text, { secret: true });
 }
 
 export function writePublic(path: string, text: string): void {
-  writeInPlaceOf(path, path, text, false);
+  writeInPlaceOf(path, path, text, { secret: false });
 }
 
 /**
@@ -36,19 +37,21 @@ export function writePublic(path: string, text: string): void {
 export function undoGroupWrite(dir: string): void {
   for (const name of existsSync(dir) ? readdirSync(dir, { recursive: true, encoding: "utf8" }) : []) {
     const stats = lstatSync(join(dir, name));
-    if (stats.isFile() && stats.uid === process.getuid?.() && (stats.mode & GROUP_WRITE) !== 0)
-      chmodSync(join(dir, name), stats.mode & 0o777 & ~GROUP_WRITE);
+    if (!stats.isFile() || stats.uid !== process.getuid?.()) continue;
+    const isGroupWritable = (stats.mode & GROUP_WRITE) !== 0;
+    if (isGroupWritable) chmodSync(join(dir, name), stats.mode & PERMISSION_BITS & ~GROUP_WRITE);
   }
 }
 
 /** Writes `path` with the owner and mode of the file `replaced`. A secret's mode is tightened if it is too open. */
-export function writeInPlaceOf(replaced: string, path: string, text: string, isSecret: boolean): void {
+export function writeInPlaceOf(replaced: string, path: string, text: string, { secret }: { secret: boolean }): void {
   const target = targetOf(path);
   const replacedStats = statSync(replaced, { throwIfNoEntry: false });
   makeDirectoryDurably(dirname(target));
-  if (replacedStats === undefined) return writeDurably(target, text, isSecret ? SECRET_MODE : PUBLIC_MODE);
+  if (replacedStats === undefined) return writeDurably(target, text, secret ? SECRET_MODE : PUBLIC_MODE);
   const { uid, gid } = replacedStats;
-  const mode = isSecret && (replacedStats.mode & TOO_OPEN) !== 0 ? SECRET_MODE : replacedStats.mode & 0o777;
+  const isExposedSecret = secret && (replacedStats.mode & TOO_OPEN) !== 0;
+  const mode = isExposedSecret ? SECRET_MODE : replacedStats.mode & PERMISSION_BITS;
   try {
     writeDurably(target, text, mode, { uid, gid });
   } catch (thrown) {

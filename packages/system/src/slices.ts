@@ -24,7 +24,8 @@ export function yieldUntilIdle(workedMs: number, resume: () => void, nowMs = mon
   const deadlineMs = nowMs() + Math.min(workedMs, YIELD_MS_MAX);
   const check = (lastCheckMs: number): void => {
     const atMs = nowMs();
-    if (atMs - lastCheckMs < QUIET_TURN_MS || atMs >= deadlineMs) resume();
+    const isIdle = atMs - lastCheckMs < QUIET_TURN_MS;
+    if (isIdle || atMs >= deadlineMs) resume();
     else setImmediate(check, atMs);
   };
   // The first check never counts as idle, because the work may have run after this turn's sockets were read.
@@ -59,12 +60,14 @@ export interface WorkBudget {
 
 /** Calls `step` until it returns false or the budget is used up. The pauses do not keep the process alive. */
 export async function inSlices(step: () => boolean, budget: WorkBudget, nowMs = monotonicMs): Promise<void> {
-  for (let leftMs = budget.workMs; ; await delay(budget.pauseMs, undefined, { ref: false })) {
+  let leftMs = budget.workMs;
+  for (;;) {
     const beganMs = nowMs();
     do {
       if (!step()) return;
     } while (nowMs() - beganMs < SLICE_MS);
     leftMs -= nowMs() - beganMs;
     if (leftMs <= 0) return;
+    await delay(budget.pauseMs, undefined, { ref: false });
   }
 }

@@ -32,8 +32,9 @@ export function parseJsonText(text: string, file: string, code: ErrorCode): unkn
 /** The first mistake in the text, if there is one. */
 export function jsonMistake(text: string): JsonMistake | undefined {
   let firstMistake: JsonMistake | undefined;
-  const noteMistake = (reason: string, offset: number): void =>
-    void (firstMistake ??= { reason, ...textPositionOf(text, offset) });
+  const noteMistake = (reason: string, offset: number): void => {
+    firstMistake ??= { reason, ...textPositionOf(text, offset) };
+  };
   // A stack with the keys that each open object has had so far.
   const keysOfOpenObjects: Set<string>[] = [];
   try {
@@ -46,14 +47,7 @@ export function jsonMistake(text: string): JsonMistake | undefined {
           if (keysOfOpenObjects.at(-1)?.has(name) === true) noteMistake(`${quoted(name)} is named twice`, offset);
           keysOfOpenObjects.at(-1)?.add(name);
         },
-        // Turn the parser's error name into words, such as `CommaExpected` into "comma expected".
-        onError: (error, offset) =>
-          noteMistake(
-            printParseErrorCode(error)
-              .replace(/\B[A-Z]/g, " $&")
-              .toLowerCase(),
-            offset,
-          ),
+        onError: (error, offset) => noteMistake(inWords(printParseErrorCode(error)), offset),
       },
       { disallowComments: true },
     );
@@ -63,4 +57,9 @@ export function jsonMistake(text: string): JsonMistake | undefined {
     noteMistake("it is nested too deeply", 0);
   }
   return firstMistake;
+}
+
+/** Turns the parser's error name into words, such as `CommaExpected` into "comma expected". */
+function inWords(errorName: string): string {
+  return errorName.replace(/\B[A-Z]/g, " $&").toLowerCase();
 }

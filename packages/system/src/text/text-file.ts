@@ -21,16 +21,21 @@ export interface TextOptions {
  * Each pattern captures comments. It also matches strings without capturing them, as they may contain comment markers.
  */
 const COMMENTS = {
+  // """…""" | '''…''' | "…" with escapes | '…' | (# comment)
   toml: /"""[^]*?"""|'{3}[^]*?'{3}|"(?:\\.|[^"\\\n])*"|'[^'\n]*'|(#.*)/g,
+  // '…' | "…" | `…` | […] | (-- comment, or block comment)
   sql: /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|(--.*|\/\*[^]*?\*\/)/g,
+  // Every character outside a BEGIN … END block counts as a comment.
   pem: /-----BEGIN[^]*?-----END|(.)/g,
 } as const;
+
+const STDIN = 0;
 
 /** Reads a file, or standard input if the path is `-`. Errors have the code `options.code`, and name the file. */
 export function readTextFile(path: string, options: TextOptions): string {
   let bytes: Buffer;
   try {
-    bytes = readFileSync(path === "-" ? 0 : path);
+    bytes = readFileSync(path === "-" ? STDIN : path);
   } catch (cause) {
     const { code, hint = "Name a file that exists, and that this user may read." } = options;
     throw new AppError(code, `cannot read ${path}: ${messageOf(cause)}`, { cause, hint });
@@ -72,7 +77,8 @@ function decode(bytes: Uint8Array, { code, comments }: TextOptions): string {
   // with spaces so that positions stay the same.
   const blankComment = (match: string, comment?: string): string =>
     comment === undefined ? match : " ".repeat(match.length);
-  const invalidAt = (comments === undefined ? text : text.replace(COMMENTS[comments], blankComment)).indexOf("\uFFFD");
+  const withoutComments = comments === undefined ? text : text.replace(COMMENTS[comments], blankComment);
+  const invalidAt = withoutComments.indexOf("\uFFFD");
   if (invalidAt === -1) return text;
   throw new AppError(code, `the text is not ${encoding.toUpperCase()}`, {
     hint: "Save the file as UTF-8. `iconv -f windows-1252 -t utf-8` converts what older Windows programs write.",

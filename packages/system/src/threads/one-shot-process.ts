@@ -4,13 +4,12 @@
  * one at a time, because the agent also starts such jobs by itself.
  */
 import { type ChildProcess, fork } from "node:child_process";
-import { Worker } from "node:worker_threads";
 import { AppError } from "@patina/base";
 import pLimit from "p-limit";
 import { raiseConnectAttemptTimeout } from "../connect-timeout.js";
-import { everySeconds } from "../repeat.js";
+import { startHeartbeats, superviseChild } from "./child-supervision.js";
 import { becomeExpendable } from "./expendable.js";
-import { errorOf, replyTo, stoppingError, type ThreadReply, workFailed } from "./reply.js";
+import { errorOf, replyTo, stoppingError, workFailed } from "./reply.js";
 import { lowerHelperThreadPriority, lowerThreadPriority } from "./thread-priority.js";
 
 /** The length of the queue. Further requests are rejected, because they would wait too long. */
@@ -21,8 +20,6 @@ export const REQUESTS_WAITING_MAX = 8;
  */
 const SILENT_SECONDS_MAX = 60;
 
-/** The child runs this script in its own thread, because its main thread may be busy in SQLite for minutes. */
-const HEARTBEAT_SCRIPT = `setInterval(() => require("node:fs").writeSync(1, "."), 500)`;
 /**
  * Terminals and supervisors send these signals to the agent's whole process group, so they mean that it is stopping.
  */
@@ -40,7 +37,7 @@ export class OneShotProcess<Request> {
   readonly #options: OneShotOptions;
   readonly #queue = pLimit(1);
   /** The most recent child process, and a promise that resolves when it has exited. */
-  #latestRun: { readonly child: ChildProcess; readonly ended: Promise<unknown> } | undefined;
+  #latestRun: { readonly child: ChildProcess; readonly exited: Promise<unknown> } | undefined;
   #isClosed = false;
 
   /** `program` must call `serveOneRequest`. `what` describes the job in error messages, as in "this agent is …". */
@@ -70,51 +67,26 @@ export class OneShotProcess<Request> {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#latestRun?.child.kill("SIGKILL");
-    await this.#latestRun?.ended;
+    await this.#latestRun?.exited;
   }
 
   async #perform(request: Request): Promise<unknown> {
     if (this.#isClosed) throw stoppingError();
     const child = fork(this.#program, { serialization: "advanced", stdio: ["ignore", "pipe", "pipe", "ipc"] });
-    const ended = outcomeOf(child, this.#options.silentSecondsMax ?? SILENT_SECONDS_MAX);
-    this.#latestRun = { child, ended };
+    const exited = superviseChild(child, this.#options.silentSecondsMax ?? SILENT_SECONDS_MAX);
+    this.#latestRun = { child, exited };
     // Without a callback, sending to a process that has died would also emit an `error` event.
     if (child.connected) child.send({ request }, () => undefined);
-    const outcome = await ended;
-    // A string is the reason why the process exited without a reply.
-    if (typeof outcome === "string") {
+    const outcome = await exited;
+    if (outcome.kind === "died") {
       await this.#options.cleanUp?.();
-      throw this.#isClosed || STOP_SIGNALS.includes(child.signalCode)
-        ? stoppingError()
-        : workFailed(this.#what, outcome);
+      const isAgentStopping = this.#isClosed || STOP_SIGNALS.includes(child.signalCode);
+      throw isAgentStopping ? stoppingError() : workFailed(this.#what, outcome.reason);
     }
-    if (!outcome.ok) throw errorOf(outcome);
-    return outcome.result;
+    const { reply } = outcome;
+    if (!reply.ok) throw errorOf(reply);
+    return reply.result;
   }
-}
-
-/** Waits until the process has exited. Returns its reply, or the reason why there is none. */
-async function outcomeOf(child: ChildProcess, silentSecondsMax: number): Promise<ThreadReply | string> {
-  let reply: ThreadReply | string | undefined;
-  let silentSeconds = 0;
-  // Any output counts as a heartbeat.
-  child.stdout?.on("data", () => (silentSeconds = 0));
-  const stopWatching = everySeconds(1, () => {
-    if (++silentSeconds <= silentSecondsMax) return;
-    reply ??= `its process gave no sign of life for ${silentSecondsMax} s, and was killed`;
-    child.kill("SIGKILL");
-  });
-  // Copy stderr instead of sharing it, because a child that inherits a pipe makes it blocking for the agent too.
-  child.stderr?.on("data", (text: Buffer) => process.stderr.write(text));
-  child.once("message", (message) => {
-    reply = message as ThreadReply;
-    // The job is done, and the child does not exit by itself.
-    child.kill("SIGKILL");
-  });
-  return new Promise<ThreadReply | string>((resolve) => {
-    child.on("exit", (status, signal) => resolve(reply ?? `its process exited with ${signal ?? `status ${status}`}`));
-    child.on("error", (thrown) => resolve(thrown.message)); // The process never started, so no `exit` event follows.
-  }).finally(stopWatching);
 }
 
 /** The entry point of the child process, which performs the agent's one request at low priority. */
@@ -122,7 +94,7 @@ export function serveOneRequest<Request>(perform: (request: Request) => unknown)
   raiseConnectAttemptTimeout();
   lowerHelperThreadPriority();
   becomeExpendable();
-  new Worker(HEARTBEAT_SCRIPT, { eval: true }).unref();
+  startHeartbeats();
   lowerThreadPriority();
   process.once("message", ({ request }: { request: Request }) => {
     // There is only one request, so the reply's ticket number does not matter.

@@ -1,0 +1,67 @@
+/**
+ * Combines one round of reports for `Stability`, which decides when tombstones may be purged. Each replica reports its
+ * holdings: the versions (numbered transactions) that it has from each writer (origin).
+ *
+ * For example, if one replica holds an origin's versions 1–7, and another holds 1–4 and 9, then `heldByAll` is 4 and
+ * `heldByAny` is 9. Only these two numbers are kept per origin, because a thousand members may report in one round.
+ */
+import { gaplessHead, type HeldVersions, type Holdings, type OriginId } from "@patina/base";
+
+export class ReportRound {
+  readonly heldByAll = new Map<OriginId, number>();
+  readonly heldByAny = new Map<OriginId, number>();
+  readonly #reported = new Set<OriginId>();
+  /** The previous report. In an idle cluster, every report is the same object, so repeats can be skipped. */
+  #last: Holdings | undefined;
+  /** Set once a report has referred to this member's holdings. */
+  #ownHoldings: HeldVersions | undefined;
+
+  note(replica: OriginId, holdings: Holdings): void {
+    if (this.#reported.has(replica)) return;
+    this.#reported.add(replica);
+    this.#add(holdings);
+  }
+
+  /**
+   * Records a report that lists only some origins, and matches this member's holdings for the rest. Holdings only grow,
+   * so this member's holdings at the first such report are a lower bound for the unlisted origins, and those at the end
+   * of the round are an upper bound. Using these bounds can only delay stability, so it is safe.
+   */
+  noteHeldExcept(replica: OriginId, listed: Holdings, mine: HeldVersions): void {
+    if (this.#reported.has(replica)) return;
+    this.#reported.add(replica);
+    if (this.#ownHoldings === undefined) this.#add(mine.all());
+    this.#ownHoldings = mine;
+    for (const [origin, holding] of listed) {
+      if (holding.head > (this.heldByAny.get(origin) ?? 0)) this.heldByAny.set(origin, holding.head);
+      if (gaplessHead(holding) < (this.heldByAll.get(origin) ?? 0)) this.heldByAll.set(origin, gaplessHead(holding));
+    }
+  }
+
+  /** Completes the result. If any report was partial, this adds the upper bound for its unlisted origins. */
+  end(): this {
+    if (this.#ownHoldings !== undefined) this.#add(this.#ownHoldings.all());
+    return this;
+  }
+
+  /** Merges a complete report. The first report sets `heldByAll`, and later reports can only lower it. */
+  #add(holdings: Holdings): void {
+    if (holdings === this.#last) return;
+    const isFirst = this.#last === undefined;
+    this.#last = holdings;
+    for (const [origin, holding] of holdings) {
+      if (isFirst) this.heldByAll.set(origin, gaplessHead(holding));
+      this.heldByAny.set(origin, Math.max(holding.head, this.heldByAny.get(origin) ?? 0));
+    }
+    if (isFirst) return;
+    for (const [origin, head] of this.heldByAll) {
+      const reportedHead = gaplessHead(holdings.get(origin));
+      if (reportedHead < head) this.heldByAll.set(origin, reportedHead);
+    }
+  }
+
+  hasReportsFrom(replicas: readonly OriginId[]): boolean {
+    if (replicas.length === 0 || this.#reported.size < replicas.length) return false;
+    return replicas.every((replica) => this.#reported.has(replica));
+  }
+}

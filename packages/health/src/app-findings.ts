@@ -1,0 +1,104 @@
+/**
+ * Builds the findings (entries of `patina status`) about unhealthy apps, for `judgeFleet`. One finding covers all apps
+ * in the same state, for example "2 apps are down: blog, shop (in iad, …)".
+ *
+ * A fleet-wide summary distinguishes apps that are down everywhere from degraded ones, which another region still
+ * serves. Without that summary, each region's own list of unhealthy apps is reported. The facts call both `hurt`.
+ */
+import { type Cause, CAUSE_TEXTS } from "@patina/endpoints";
+import { explainCommand } from "./emptied.js";
+import { type Apps, type ClusterFacts, type FleetFacts, GLOBAL, type UnhealthyApps } from "./facts.js";
+import { agreeing, APPS, type Finding, findingOf } from "./finding.js";
+import { type FindingName, kindOf } from "./kinds.js";
+import { count, someOf } from "./words.js";
+
+const CAUSES_NAMED_MAX = 3;
+/**
+ * With these causes, Patina cannot tell whether the machines are running, so lookups still return them if the app has
+ * no others.
+ */
+const FAILING_OPEN: readonly string[] = ["worker-down", "registrar-down", "region-lost"] satisfies Cause[];
+
+/** The apps that one finding covers. */
+interface AppGroup {
+  readonly cluster: string;
+  readonly apps: Apps;
+  /** False if the count may be too low. */
+  readonly isComplete: boolean;
+  /** Completes "1 app …". */
+  readonly predicate: string;
+}
+
+export function unhealthyAppFindings({ clusters, hurt: fleetSummary }: FleetFacts): Finding[] {
+  if (fleetSummary !== undefined) return fleetWideFindings(fleetSummary, clusters);
+  const predicate = kindOf("hurt-apps").title;
+  return clusters.flatMap(({ cluster, hurt: apps }) =>
+    apps ? groupFindings("hurt-apps", { cluster, apps, isComplete: apps.isWhole, predicate }) : [],
+  );
+}
+
+function fleetWideFindings(summary: UnhealthyApps, clusters: readonly ClusterFacts[]): Finding[] {
+  const { down, degraded, uncounted: uncountedRegions } = summary;
+  const isComplete = uncountedRegions.length === 0;
+  // A region that the routers have lost, but that was seen running, is probably still serving its apps.
+  const mayBeServed = down.causes.every((it) => it.cause === "region-lost" && wasSeenRunning(it.region, clusters));
+  const downPredicate = mayBeServed ? "may be down" : kindOf("down-apps").title;
+  // If a region has not counted its apps, do not claim that other regions serve these: they may be unhealthy there too.
+  const degradedPredicate = isComplete ? kindOf("degraded-apps").title : "is down in one region or more";
+  return [
+    ...groupFindings("down-apps", { cluster: GLOBAL, apps: down, isComplete, predicate: downPredicate }),
+    ...groupFindings("degraded-apps", { cluster: GLOBAL, apps: degraded, isComplete, predicate: degradedPredicate }),
+  ];
+}
+
+/** Whether the region's agents were contacted directly, and one of them was running. */
+function wasSeenRunning(region: string, clusters: readonly ClusterFacts[]): boolean {
+  return clusters.some(({ cluster, isAllAsked, agents }) => {
+    if (cluster !== region || isAllAsked !== true) return false;
+    return agents.some(({ state }) => state === "running");
+  });
+}
+
+/** Builds one finding for the group, or none if the group is empty. */
+function groupFindings(name: FindingName, { cluster, apps, isComplete, predicate }: AppGroup): Finding[] {
+  if (apps.count === 0) return [];
+  const where = cluster === GLOBAL ? "" : ` in ${cluster}`;
+  const headline = `${count(apps.count, "app")} ${agreeing(predicate, apps.count)}${where}`;
+  const causes = apps.causes.slice(0, CAUSES_NAMED_MAX).map(({ region, cause }) => `in ${region}, ${causeText(cause)}`);
+  const detail = `${someOf(apps.names, apps.count)} (${causes.join("; ")})`;
+  const finding = findingOf(name, cluster, {
+    count: apps.count,
+    apps: apps.names,
+    title: isComplete ? headline : `At least ${headline}`,
+    detail,
+    text: isComplete ? `${headline}: ${detail}` : `at least ${headline}: ${detail}`,
+    remedy: remedyText(name, cluster, apps),
+  });
+  const specificImpact = name === "down-apps" ? impactOfDown(apps) : undefined;
+  return [{ ...finding, subject: APPS, impact: specificImpact ?? finding.impact }];
+}
+
+function remedyText(name: FindingName, cluster: string, apps: Apps): string {
+  const explainFirst = `For details, run \`${explainCommand(apps.names[0] ?? "")}\``;
+  const hasUnnamedApps = apps.count > apps.names.length;
+  if (cluster !== GLOBAL || !hasUnnamedApps) return explainFirst;
+  const listCommand = `patina apps list --health ${name === "down-apps" ? "down" : "unhealthy"}`;
+  return `${explainFirst}. To see the others, run \`${listCommand}\``;
+}
+
+/**
+ * Says how down apps affect traffic, or returns undefined for mixed causes. Each app is counted under only one of its
+ * machines' causes, so lookups may still return other, unreachable machines. The text therefore says "no healthy
+ * endpoints" rather than "none".
+ */
+function impactOfDown({ causes }: Apps): string | undefined {
+  const failsOpen = causes.map(({ cause }) => FAILING_OPEN.includes(cause));
+  if (failsOpen.every(Boolean))
+    return "Traffic may be affected: lookups return the last known endpoints, which may still be running";
+  return failsOpen.includes(true) ? undefined : "Traffic is affected: lookups return no healthy endpoints";
+}
+
+/** Describes a cause in words. An unknown cause, from a region of a later release, is shown as it is. */
+export function causeText(cause: string): string {
+  return Object.hasOwn(CAUSE_TEXTS, cause) ? CAUSE_TEXTS[cause as keyof typeof CAUSE_TEXTS] : cause;
+}

@@ -1,0 +1,115 @@
+/**
+ * The five recurring tasks of the membership protocol. `Membership` calls `run` when a task's timer fires, and the task
+ * then sets its next timer with `outbox.arm`. The roster is this node's list of members.
+ *
+ *   probe       Suspects the members that did not respond in the last round, and pings the next few.
+ *   gossip      Sends queued rumours (news about members) to a few random members. It pauses while there are none.
+ *   join        Asks seeds and former members for their rosters, unless they are live members already.
+ *   reconnect   Contacts one dead or departed member, which reunites the two sides after a network partition.
+ *   reap        Drops the expired records of such members, and checks whether flapping members have become stable.
+ */
+import { type Now, type Rng, unreachable } from "@patina/base";
+import type { MembershipConfig } from "./config.js";
+import type { PeriodicTask } from "./effects.js";
+import type { FlapDetector } from "./flap-detection.js";
+import type { LocalHealth } from "./health.js";
+import type { JoinAddresses } from "./join.js";
+import type { MemberStateMachine } from "./member-state.js";
+import type { Outbox } from "./outbox.js";
+import type { Probe } from "./probe.js";
+import type { Roster } from "./roster.js";
+
+interface Components {
+  readonly config: MembershipConfig;
+  readonly rng: Rng;
+  readonly roster: Roster;
+  readonly outbox: Outbox;
+  readonly health: LocalHealth;
+  readonly memberStates: MemberStateMachine;
+  readonly probe: Probe;
+  readonly joinAddresses: JoinAddresses;
+  readonly flapDetector: FlapDetector;
+}
+
+export class PeriodicTasks {
+  readonly #components: Components;
+
+  constructor(components: Components) {
+    this.#components = components;
+  }
+
+  /** Starts all tasks except gossip, which the first rumour starts. */
+  start(now: Now): void {
+    const { config, outbox, probe } = this.#components;
+    this.#join(now);
+    // No member is suspect yet, so there are no accusers.
+    probe.beginRound(now, () => undefined);
+    outbox.arm("reconnect", config.reconnectIntervalMs, now);
+    outbox.arm("reap", config.reapIntervalMs, now);
+  }
+
+  run(kind: PeriodicTask, now: Now): void {
+    switch (kind) {
+      case "probe":
+        return this.#nextProbeRound(now);
+      case "gossip":
+        return this.#gossip(now);
+      case "join":
+        return this.#join(now);
+      case "reconnect":
+        return this.#reconnect(now);
+      case "reap":
+        return this.#reap(now);
+      default:
+        return unreachable(kind);
+    }
+  }
+
+  #nextProbeRound(now: Now): void {
+    const { memberStates, probe } = this.#components;
+    for (const silent of probe.endRound()) memberStates.accuse(silent, now);
+    probe.beginRound(now, (node) => memberStates.accuserOf(node));
+  }
+
+  #gossip(now: Now): void {
+    const { config, rng, roster, outbox, health } = this.#components;
+    const peers = rng.shuffle(roster.present()).slice(0, config.gossipFanout);
+    // The outbox fills each empty datagram with rumours. Once none are left, the next rumour restarts the timer.
+    for (const { address } of peers) if (outbox.hasRumours) outbox.send(address, [], now);
+    if (!outbox.hasRumours || peers.length === 0) return;
+    outbox.arm("gossip", config.gossipIntervalMs * health.slowdown, now);
+  }
+
+  #join(now: Now): void {
+    const { roster, outbox, joinAddresses } = this.#components;
+    for (const address of joinAddresses.next(roster)) {
+      outbox.send(address, [{ kind: "roster-request" }], now);
+    }
+    outbox.arm("join", joinAddresses.delayMs(), now);
+  }
+
+  /**
+   * Contacts one random dead or departed member, since no other message is sent to such members. A dead member may only
+   * have been unreachable. A departed member may be back with an old disk and a lower boot number, and would be ignored
+   * until it learns of that.
+   */
+  #reconnect(now: Now): void {
+    const { config, rng, roster, outbox } = this.#components;
+    const goneMember = rng.pick(roster.gone());
+    const entry = goneMember === undefined ? undefined : roster.get(goneMember.nodeId);
+    if (entry !== undefined) {
+      const accusation = roster.rumourOf(entry, now);
+      outbox.send(entry.member.address, [accusation, { kind: "roster-request" }], now);
+    }
+    outbox.arm("reconnect", config.reconnectIntervalMs, now);
+  }
+
+  #reap(now: Now): void {
+    const { config, roster, outbox, joinAddresses, flapDetector } = this.#components;
+    const expiredMembers = roster.reap(now);
+    // A partition can outlast a record, so the join task keeps contacting the dead ones among them.
+    joinAddresses.noteForgotten(expiredMembers);
+    flapDetector.review(now);
+    outbox.arm("reap", config.reapIntervalMs, now);
+  }
+}

@@ -1,0 +1,45 @@
+/**
+ * Responds to a rumour about this node itself, such as "this node is suspect". Only the node can refute such a record,
+ * which it does by announcing a higher incarnation number. `MemberStateMachine` handles rumours about all other nodes.
+ *
+ * A record's `boot` number grows with each start of the node's process, and takes precedence over the incarnation.
+ */
+import type { Now } from "@patina/base";
+import type { LocalHealth } from "./health.js";
+import { compareMembers, isGone, type Member } from "./member.js";
+import type { Outbox } from "./outbox.js";
+import type { Roster } from "./roster.js";
+
+export class SelfDefence {
+  readonly #roster: Roster;
+  readonly #health: LocalHealth;
+  readonly #outbox: Outbox;
+
+  constructor(roster: Roster, health: LocalHealth, outbox: Outbox) {
+    this.#roster = roster;
+    this.#health = health;
+    this.#outbox = outbox;
+  }
+
+  /** Handles the record of this node that `reporter` has sent. Returns false if it is rejected as implausible. */
+  hear(claim: Member, reporter: Member, now: Now): boolean {
+    const self = this.#roster.self;
+    if (claim.boot > self.boot) {
+      // A later start that is still alive must be a clone, and no record from this process could override it.
+      if (!isGone(claim)) return false;
+      // The others ignore this process in favour of a later one that is gone. Ask for a restart with a higher number.
+      this.#outbox.outlived(claim.boot);
+      return true;
+    }
+    const overridesOwnRecord = compareMembers(claim, self) > 0;
+    if (overridesOwnRecord) this.#refute(claim, reporter, now);
+    return true;
+  }
+
+  #refute(claim: Member, reporter: Member, now: Now): void {
+    this.#health.worsen(); // Being accused suggests that this node responds too slowly.
+    this.#roster.refute(claim.incarnation);
+    this.#outbox.spread(this.#roster.self.nodeId, undefined, now);
+    this.#outbox.send(reporter.address, [], now); // Even an empty datagram has the new record in its header.
+  }
+}

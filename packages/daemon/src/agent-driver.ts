@@ -1,16 +1,24 @@
 /**
  * Runs the replication logic in a real process. That logic, the class `Agent`, does no I/O: it takes inputs and returns
- * effects. The driver turns everything that happens (a frame on a stream, a message of the membership thread, a timer,
- * a local write) into an input, and performs the returned effects in order. Handling one input is called a _step_. The
- * rest of the daemon uses the driver to write, and to subscribe to the agent's events.
+ * effects. The rest of the daemon uses the driver to write, and to subscribe to the agent's events.
+ *
+ * Everything that happens goes through the same three stages, which together are called a _step_:
+ *
+ * 1. `#enqueue` queues it as an input. Inputs come from _streams_ (the TCP connections between members), from the
+ *    membership thread (which probes members over UDP), from timers, and from local writes.
+ * 2. `#handle` passes the input to the agent.
+ * 3. `#perform` carries out the returned effects in order.
+ *
+ * For example, a local write becomes the input `write`. The agent commits it, and returns the effect `outcome`, which
+ * resolves the caller's promise. The change reaches the peers through `send` effects.
  */
 import { Agent, type AgentEvent, type AgentTimer, type Effect, type Input } from "@patina/replication";
-import { AppError, asAppError, must, Rng, type Write, type WriteOutcome } from "@patina/base";
+import { AppError, must, Rng, type Write, type WriteOutcome } from "@patina/base";
 import type { DataDir } from "@patina/data-dir";
 import type { Member } from "@patina/membership";
 import type { Security } from "@patina/security";
-import type { BucketRow, QuarantineCursor, Repaired, ReplicatedDatabase } from "@patina/database";
-import { everySeconds, newSeed, type Stop, systemNow, Slices } from "@patina/system";
+import type { ReplicatedDatabase } from "@patina/database";
+import { everySeconds, newSeed, type Stop, systemNow } from "@patina/system";
 import { type AgentDriverOptions, seedsOf, startMembership } from "./driver-options.js";
 import { diskRefusal } from "./disk/disk-watch.js";
 import { supersededError } from "./replaced-errors.js";
@@ -21,7 +29,10 @@ import { BlackBox } from "./membership/black-box.js";
 import type { MembershipStatus } from "./membership/protocol.js";
 import type { MembershipThread } from "./membership/thread.js";
 import { type StreamEvents, Streams } from "./io/streams.js";
-import { startSweeping, SWEEP_ENTRIES } from "./log-sweeping.js";
+import { startSweeping } from "./log-sweeping.js";
+import { AgentTimers } from "./agent-timers.js";
+import { DatabaseUpkeep } from "./database-upkeep.js";
+import { joiningRecorder, startsAsNewcomer } from "./newcomer.js";
 
 const REMEMBER_PEERS_EVERY_SECONDS = 30;
 
@@ -31,45 +42,39 @@ export type StepObserver = (input: Input, effects: readonly Effect[]) => void;
 
 export class AgentDriver {
   readonly database: ReplicatedDatabase;
+  /** Repairs and housekeeping, which change the database without a step. */
+  readonly upkeep: DatabaseUpkeep;
   readonly #dataDir: DataDir;
   readonly #agent: Agent;
   readonly #listeners = new Set<AgentListener>();
   readonly #observers = new Set<StepObserver>();
-  readonly #timers = new Set<NodeJS.Timeout>();
+  readonly #timers = new AgentTimers((timer) => this.#onTimer(timer));
   readonly #periodicTasks: Stop[] = [];
+  /** Groups local writes into one input. Each write gets a number (`ticket`), under which its outcome comes back. */
   readonly #writes = new GroupCommit(
     (writes) => this.#handle({ kind: "write", writes }),
     (step) => this.#inputQueue.enqueue(step),
   );
+  /** Shared memory from which a watchdog thread can read the current step. */
   readonly #blackBox: BlackBox;
   readonly #inputQueue = new InputQueue();
+  // `start` opens these three, so they are undefined only until it returns.
   #membership: MembershipThread | undefined;
   #streams: Streams | undefined;
   #flusher: LogFlusher | undefined;
   #isStopped = false;
-  /**
-   * The periodic rounds to run at the next one-second tick. A `sync` round compares versions with a peer, and a `marks`
-   * round measures replication lag.
-   */
-  readonly #dueRounds = new Set<"sync" | "marks">();
   /** True if the database had never caught up with any member when this process started. */
   readonly beganEmpty: boolean;
 
   private constructor({ dataDir, database, gossip, config, blackBox = new BlackBox() }: AgentDriverOptions) {
     this.database = database;
+    this.upkeep = new DatabaseUpkeep(database, (event) => this.#emit(event));
     this.#dataDir = dataDir;
     this.#blackBox = blackBox;
     const remembered = dataDir.rememberedPeers();
-    // A former member or a seed that has restored a checkpoint may be all that is left of its cluster, so it need not
-    // wait to join. Any other host that has only a checkpoint must wait for a member, because its seeds may be wrong.
-    const wasMember = database.held.originsOf(dataDir.identity.nodeId).length > 0;
-    const hasNoKnownCluster = remembered.length === 0 && !wasMember && !gossip.seeds.includes(gossip.advertise);
-    const isNew = database.held.size === 0 || (database.deletions.isFromCheckpoint && hasNoKnownCluster);
-    // `isJoining` is set if an earlier run stopped before it had finished joining.
-    const isNewcomer = isNew || dataDir.isJoining;
+    const isNewcomer = startsAsNewcomer({ dataDir, database, gossip }, remembered.length);
     this.beganEmpty = isNewcomer;
     dataDir.noteJoining(isNewcomer);
-    if (isNewcomer) this.#noteWhenJoined();
     this.#agent = new Agent({
       isNewcomer,
       cluster: database.cluster,
@@ -80,6 +85,7 @@ export class AgentDriver {
       config,
       rng: new Rng(newSeed()),
     });
+    if (isNewcomer) this.observe(joiningRecorder(this.#agent, dataDir));
   }
 
   /** Listens and joins the cluster. Throws `port-in-use` or `config-invalid` when an address cannot be used. */
@@ -88,7 +94,7 @@ export class AgentDriver {
     driver.#streams = await driver.#openStreams(options);
     try {
       driver.#membership = await startMembership(options, driver.#blackBox, {
-        onInput: (input) => driver.#step(input),
+        onInput: (input) => driver.#enqueue(input),
         onEvent: (event) => driver.#emit(event),
       });
     } catch (thrown) {
@@ -96,7 +102,7 @@ export class AgentDriver {
       throw thrown;
     }
     driver.#flusher = new LogFlusher(`${options.dataDir.databasePath}-wal`, options.database);
-    driver.#step({ kind: "start" });
+    driver.#enqueue({ kind: "start" });
     driver.#startPeriodicTasks();
     return driver;
   }
@@ -111,6 +117,7 @@ export class AgentDriver {
     return this.#streams?.slowdown ?? 1;
   }
 
+  /** A read-only view of the replication state. */
   get agent(): Pick<
     Agent,
     | "members"
@@ -151,7 +158,7 @@ export class AgentDriver {
    * from a router, that the cluster has members which this agent has not met.
    */
   setMustJoin(mustJoin: boolean): void {
-    this.#step({ kind: "doubted", isDoubted: mustJoin });
+    this.#enqueue({ kind: "doubted", isDoubted: mustJoin });
   }
 
   members(): readonly Member[] {
@@ -218,7 +225,8 @@ export class AgentDriver {
 
   /** Resolves when all inputs so far are handled, and a write would be committed at once. Rejects like `write`. */
   async earlierWrites(): Promise<void> {
-    // An empty write changes nothing, but waits in the same queues as any other.
+    // An empty write changes nothing, but waits in the same queues as any other. A restarted agent defers writes
+    // while it waits for a peer to confirm its database.
     do await this.write({ kind: "rows", rows: [] });
     while (this.#agent.defersWrites);
   }
@@ -228,37 +236,6 @@ export class AgentDriver {
     await this.#inputQueue.runExclusively(async (full) => untilFull(during(), full));
   }
 
-  /**
-   * Retries every quarantined change in small batches, and emits events for the rows that change. Throws `store-busy`
-   * or `store-failed`, as a write does.
-   */
-  async retryQuarantined(): Promise<{ applied: number; remaining: number }> {
-    let applied = 0;
-    let cursor: QuarantineCursor | undefined;
-    const slices = new Slices();
-    do {
-      const { outcome, next } = this.#reportingFailure(() => this.database.retryQuarantined(cursor));
-      applied += outcome.applied;
-      cursor = next;
-      if (outcome.rows.length > 0) this.#emit({ kind: "changed", source: "remote", rows: outcome.rows });
-      for (const conflict of outcome.conflicts) this.#emit(conflict);
-      await slices.next();
-    } while (cursor !== undefined && !this.#isStopped);
-    return { applied, remaining: this.#isStopped ? 0 : this.database.quarantinedCount() };
-  }
-
-  /** Deletes a quarantined change, or returns false if it does not exist. Throws `store-busy` or `store-failed`. */
-  discardQuarantined(change: QuarantineCursor): boolean {
-    return this.#reportingFailure(() => this.database.discardQuarantined(change));
-  }
-
-  /** Repairs a bucket (one part of a table) with a peer's copy of its rows, and reports the changed rows. */
-  repair(table: string, mine: readonly BucketRow[], theirs: readonly BucketRow[]): Repaired {
-    const repaired = this.#reportingFailure(() => this.database.repairs.repair(table, mine, theirs));
-    if (repaired.rows.length > 0) this.#emit({ kind: "changed", source: "remote", rows: repaired.rows });
-    return repaired;
-  }
-
   /** Commits the accepted writes, leaves the cluster, and closes everything except the database. */
   async stop(): Promise<void> {
     if (this.#isStopped) return;
@@ -266,7 +243,8 @@ export class AgentDriver {
     this.#writes.close(stoppingError());
     const peersSaved = this.#rememberPeers();
     this.#isStopped = true;
-    for (const timer of this.#timers) clearTimeout(timer);
+    this.upkeep.stop();
+    this.#timers.cancelTimeouts();
     for (const stop of this.#periodicTasks) stop();
     await this.#membership?.leave();
     await this.#streams?.stop();
@@ -277,12 +255,12 @@ export class AgentDriver {
   async #openStreams({ gossip, security, tellTime, database }: AgentDriverOptions): Promise<Streams> {
     const events: StreamEvents = {
       onOpened: (stream, direction, node) => {
-        this.#step({ kind: "stream-opened", stream, direction, ...(node === undefined ? {} : { node }) });
+        this.#enqueue({ kind: "stream-opened", stream, direction, ...(node === undefined ? {} : { node }) });
       },
-      onFrame: (stream, bytes) => this.#step({ kind: "stream-frame", stream, bytes }),
-      onFlushed: (stream, bytes) => this.#step({ kind: "stream-flushed", stream, bytes }),
-      onClosed: (stream, reason, isRefused) => this.#step({ kind: "stream-closed", stream, reason, isRefused }),
-      onRefused: (from, reason) => this.#step({ kind: "refused", transport: "stream", from, reason, times: 1 }),
+      onFrame: (stream, bytes) => this.#enqueue({ kind: "stream-frame", stream, bytes }),
+      onFlushed: (stream, bytes) => this.#enqueue({ kind: "stream-flushed", stream, bytes }),
+      onClosed: (stream, reason, isRefused) => this.#enqueue({ kind: "stream-closed", stream, reason, isRefused }),
+      onRefused: (from, reason) => this.#enqueue({ kind: "refused", transport: "stream", from, reason, times: 1 }),
       tellTime,
       cluster: database.cluster,
     };
@@ -290,15 +268,16 @@ export class AgentDriver {
   }
 
   /** Queues an input behind the earlier ones. */
-  #step(input: Input): void {
+  #enqueue(input: Input): void {
     if (this.#isStopped) return;
-    this.#inputQueue.enqueue(() => this.#handle(input), input.kind === "stream-frame" ? input.bytes.length : 0);
+    const queuedBytes = input.kind === "stream-frame" ? input.bytes.length : 0;
+    this.#inputQueue.enqueue(() => this.#handle(input), queuedBytes);
   }
 
   /** Handles an input immediately, without queueing it. */
   #handle(input: Input, now = systemNow()): void {
     if (this.#isStopped) return;
-    this.#noteStep(input);
+    this.#recordForWatchdog(input);
     if (input.kind === "slowdown" && this.#streams !== undefined) this.#streams.slowdown = input.factor;
     const effects = this.#agent.handle(input, now);
     for (const effect of effects) this.#perform(effect);
@@ -318,7 +297,7 @@ export class AgentDriver {
       case "close-stream":
         return this.#streams?.close(effect.stream);
       case "wake":
-        return this.#schedule(effect.timer, effect.afterMs);
+        return this.#timers.schedule(effect.timer, effect.afterMs);
       case "outcome":
         return this.#writes.settle(effect.ticket, this.#withDiskFullError(effect.outcome));
       case "event":
@@ -332,83 +311,40 @@ export class AgentDriver {
    */
   #withDiskFullError(outcome: WriteOutcome): WriteOutcome {
     const { disk } = this.database;
-    if (outcome.ok || outcome.error !== disk.failure || disk.trouble !== "full") return outcome;
+    if (outcome.ok) return outcome;
+    const failedOnFullDisk = outcome.error === disk.failure && disk.trouble === "full";
+    if (!failedOnFullDisk) return outcome;
     return { ok: false, error: diskRefusal(this.#dataDir.path, disk) ?? outcome.error };
   }
 
   /**
-   * Sets one of the agent's timers. A round that is due in about a second uses the tick of all periodic work, which
-   * saves a wake-up. Agents tick at different moments, so the rounds of a cluster are still spread out.
+   * Passes a timer to the agent. Two periodic timers need special care: `marks`, which measures replication lag, and
+   * `sync`, which starts a round of comparing versions with a peer.
    */
-  #schedule(timer: AgentTimer, afterMs: number): void {
-    const isRound = timer.kind === "sync" || timer.kind === "marks";
-    if (isRound && Math.round(afterMs / 1000) === 1) this.#dueRounds.add(timer.kind);
-    else this.#after(afterMs, () => this.#wake(timer));
-  }
-
-  #wakeForRound(): void {
-    const due = [...this.#dueRounds];
-    this.#dueRounds.clear();
-    for (const kind of due) this.#wake({ kind });
-  }
-
-  #wake(timer: AgentTimer): void {
+  #onTimer(timer: AgentTimer): void {
     const input = { kind: "wake", timer } as const;
     // Measuring lag writes nothing, so it can skip the queue while other work has exclusive access to the database.
     // Otherwise the agent would not notice that its replica is becoming stale during that time.
-    if (timer.kind === "marks" && this.#inputQueue.isHeld && !this.#agent.defersWrites) return this.#handle(input);
-    if (timer.kind !== "sync") return this.#step(input);
-    // If the round would sync the disk, a background thread does that first, so that the main thread does not block.
+    const wouldDelayLagCheck = timer.kind === "marks" && this.#inputQueue.isHeld;
+    if (wouldDelayLagCheck && !this.#agent.defersWrites) return this.#handle(input);
+    if (timer.kind !== "sync") return this.#enqueue(input);
+    // If the round would flush the log to disk, a background thread does that first, so that this one does not block.
     this.#inputQueue.enqueue(() => {
       const now = systemNow();
-      if (this.#isStopped || !this.#agent.syncsAt(now)) this.#handle(input, now);
-      else void this.#flusher?.flushBefore(() => this.#handle(input), this.#inputQueue);
+      const needsDiskFlush = !this.#isStopped && this.#agent.syncsAt(now);
+      if (needsDiskFlush) void this.#flusher?.flushBefore(() => this.#handle(input), this.#inputQueue);
+      else this.#handle(input, now);
     });
   }
 
   /** Records the input in shared memory, so that the watchdog can report it if this step blocks the thread. */
-  #noteStep(input: Input): void {
+  #recordForWatchdog(input: Input): void {
     if (input.kind === "stream-frame") this.#blackBox.noteStep(`frame of ${input.stream}`, input.bytes);
     else this.#blackBox.noteStep(input.kind === "wake" ? `wake: ${input.timer.kind}` : input.kind);
   }
 
   #emit(event: AgentEvent): void {
     for (const listener of this.#listeners) listener(event);
-  }
-
-  #after(delayMs: number, work: () => void): void {
-    // `setTimeout` waits at least a millisecond, which would add up when a flood of changes is applied in many steps.
-    if (delayMs === 0) return void setImmediate(work);
-    const timer = setTimeout(() => {
-      this.#timers.delete(timer);
-      work();
-    }, delayMs);
-    this.#timers.add(timer);
-  }
-
-  /**
-   * Runs database work that has no caller to throw to. A failure is emitted like that of a write, and returns
-   * undefined.
-   */
-  #runInBackground<T>(work: () => T): T | undefined {
-    try {
-      return this.#reportingFailure(work);
-    } catch (thrown) {
-      // If the database was busy, the work is retried soon. Any other failure has already been emitted.
-      if (!(thrown instanceof AppError)) throw thrown;
-      return undefined;
-    }
-  }
-
-  /** Runs database work. If that fails for any reason but a busy database, emits `store-failed` before throwing. */
-  #reportingFailure<T>(work: () => T): T {
-    try {
-      return work();
-    } catch (thrown) {
-      const error = asAppError(thrown, "store-failed");
-      if (error.code !== "store-busy") this.#emit({ kind: "store-failed", error });
-      throw error;
-    }
   }
 
   async #rememberPeers(): Promise<void> {
@@ -424,27 +360,14 @@ export class AgentDriver {
       if (this.members().length > lastMemberCount) remember();
       lastMemberCount = this.members().length;
     };
-    const maintain = (): boolean => !this.database.refusesWrites && this.database.maintain(SWEEP_ENTRIES);
-    // Returns whether housekeeping may be left to do. That includes a batch that has failed, or that was skipped
-    // because other work has exclusive access to the database.
-    const sweep = (): boolean => this.#inputQueue.isHeld || this.#runInBackground(maintain) !== false;
+    // While other work has exclusive access to the database, housekeeping is skipped, and reports that work is left.
+    const sweep = (): boolean => this.#inputQueue.isHeld || this.upkeep.sweep();
     this.#periodicTasks.push(
-      everySeconds(1, () => this.#wakeForRound()),
+      everySeconds(1, () => this.#timers.tick()),
       everySeconds(REMEMBER_PEERS_EVERY_SECONDS, remember),
       everySeconds(1, rememberNew),
       startSweeping(sweep),
     );
-  }
-
-  /** Records in the data directory whether the agent is still joining, so that a restart does not end the wait. */
-  #noteWhenJoined(): void {
-    let wasJoining = true;
-    this.observe(() => {
-      const { isJoining } = this.#agent;
-      if (isJoining === wasJoining) return;
-      wasJoining = isJoining;
-      this.#dataDir.noteJoining(isJoining);
-    });
   }
 }
 

@@ -4,40 +4,30 @@
  * tables, routes and optional features, and then calls `serve`. The components are created in `assemble.ts`; this class
  * is the interface through which tiers and features use them.
  */
-import {
-  type AgentPort,
-  agentRoutes,
-  type Requester,
-  type DirectRoute,
-  type ExtraHandlers,
-  httpProtocol,
-} from "@patina/api";
+import type { AgentPort, ExtraHandlers } from "@patina/api";
 import type { Now, Write, WriteOutcome } from "@patina/base";
 import { type DataDir } from "@patina/data-dir";
 import type { FindingName } from "@patina/health";
 import { type LiveQueriesHost, type ReaderPool } from "@patina/queries";
-import { type AgentStore, rewriteAt, SalvageFiles } from "@patina/backup";
+import type { AgentStore } from "@patina/backup";
 import type { Credentials } from "@patina/security";
 import { type ReplicatedDatabase } from "@patina/database";
 import { CleanupStack, systemNow } from "@patina/system";
 import { type AgentMetrics, type Logger } from "@patina/telemetry";
 import type { Hono } from "hono";
-import { largeDeletions } from "./events/large-deletions.js";
 import type { EventRecord } from "./events/event-record.js";
 import type { Feature } from "./feature.js";
 import type { Listener } from "./listeners/listeners.js";
-import { assemble, type DaemonOptions, type DaemonParts, openReaders } from "./assemble.js";
+import { assemble } from "./assemble.js";
+import type { DaemonOptions, DaemonParts } from "./daemon-parts.js";
+import { openReaders } from "./sql-processes.js";
 import { type Access } from "./access/access.js";
 import { type AgentDriver, type AgentListener } from "./agent-driver.js";
 import type { DaemonConfig } from "./config/config.js";
-import { refuseDerived } from "./schema/derived-tables.js";
-import { withoutDroppedIndexes } from "./schema/dropped-indexes.js";
 import { notifySystemd } from "./readiness/notify-systemd.js";
-import { whyUnready } from "./findings/lag.js";
-import { readinessOf } from "./readiness/readiness.js";
-import { connectivityOf } from "./findings/connectivity.js";
 import type { FindingText } from "./findings/reported-findings.js";
-import { digestReport, ownersPort } from "./database-ports.js";
+import { createAgentPort } from "./agent-port.js";
+import { serveApi } from "./serve-api.js";
 
 export class Daemon {
   readonly config: DaemonConfig;
@@ -79,7 +69,10 @@ export class Daemon {
     const dead = remembered.filter(({ state }) => state === "dead");
     this.deadAtLastStop = new Set(dead.map(({ nodeId }) => nodeId));
     this.liveQueries = parts.liveQueries;
-    this.agent = this.#agentPort();
+    this.agent = createAgentPort(parts, {
+      assertMayWrite: (write) => this.#assertMayWrite(write),
+      tierUnreadyReasons: () => this.#tierUnreadyReasons(),
+    });
   }
 
   /** Opens everything except HTTP, which starts with `serve`. Closes what it opened when a step throws. */
@@ -233,50 +226,9 @@ export class Daemon {
     features: readonly Feature<Context>[],
     handlers?: ExtraHandlers,
   ): Promise<void> {
-    const { config, liveQueries, checkpoints, generations, integrity, access } = this.#parts;
-    access.identifyRequests();
-    for (const feature of features) await feature.start(context, config);
-    const monotonicMs = (): number => systemNow().monotonicMs;
-    const ports = {
-      agent: this.agent,
-      liveQueries,
-      checkpoints,
-      generations,
-      integrity,
-      owners: ownersPort(this.database),
-    };
-    const { guard } = access;
-    const { onAnswered } = this.metrics;
-    const app = agentRoutes({
-      ...ports,
-      rewrite: async (batch) => rewriteAt(this.agent, this.hasSynced, batch),
-      salvage: this.#watchSalvage(),
-      hasCaughtUp: () => this.hasSynced,
-      monotonicMs,
-      wallMs: () => systemNow().wallMs,
-      onAnswered,
-      tierRoutes: context.routes,
-      checkSigned: handlers?.checkSigned,
-      access,
-      guard,
-    });
-    // The fast path is skipped until the agent has caught up, because only the normal routes can report that state.
-    const direct: DirectRoute = (url, request) => (this.hasSynced ? handlers?.direct?.(url, request) : undefined);
-    const protocol: Listener["protocol"] = ({ anonymous }) =>
-      httpProtocol(app, { ...handlers, direct, guard, anonymous });
-    const { address, local } = config.api;
-    await this.listen({ name: "the API", address, protocol });
-    if (local !== undefined) {
-      const localAddress = local.address.replace(/^unix:/, "");
-      await this.listen({ name: "api.local", address: localAddress, anonymous: local.right, protocol }).catch(
-        (err: unknown) => {
-          // A Unix socket is a file, which a failed disk cannot create. The agent runs without the socket, and restarts
-          // once the disk works again.
-          if (this.database.disk.trouble !== "doubtful") throw err;
-          this.log.warn({ err }, "cannot open api.local while the disk is not writable");
-        },
-      );
-    }
+    this.access.identifyRequests();
+    for (const feature of features) await feature.start(context, this.config);
+    await serveApi(this.#parts, this.agent, context.routes, handlers);
     if (this.#parts.notifies) this.onStop(notifySystemd(() => this.agent.readiness(), this.log));
   }
 
@@ -298,76 +250,5 @@ export class Daemon {
     const { revoked } = this.access;
     if (revoked !== undefined) throw revoked;
     this.#assertTierAllows(write);
-  }
-
-  /** Records any large deletions of a client's write in the event log, and then returns the outcome unchanged. */
-  #recordDeletions(outcome: WriteOutcome, asker: Requester): WriteOutcome | Promise<WriteOutcome> {
-    const deletions = outcome.ok
-      ? largeDeletions(outcome.rows, (table, app) => this.database.apps.hasRows(table, app))
-      : [];
-    if (deletions.length === 0) return outcome;
-    const recorded = deletions.map(async ({ subject, rows }) =>
-      this.events.count(asker, { action: "delete", subject }, rows),
-    );
-    return Promise.all(recorded).then(() => outcome);
-  }
-
-  /** Reports findings about saved rows, which the agent set aside before a restore replaced its data. */
-  #watchSalvage(): SalvageFiles {
-    const { findings } = this.#parts;
-    const files = new SalvageFiles(this.#dataDir.path, this.database.cluster.name, () => findings.checkAll());
-    findings.watch("salvaged-rows", () => files.fault);
-    findings.watch("rolled-back-rows", () => files.reminder);
-    // Update the findings now, so that even the first response of `/readyz` mentions the saved rows.
-    if ((files.fault ?? files.reminder) !== undefined) findings.checkAll();
-    return files;
-  }
-
-  #agentPort(): AgentPort {
-    const { database, metrics } = this;
-    const driver = this.#driver;
-    const { readers, userWrites, derivedTables, findings } = this.#parts;
-    const start = { boot: this.#dataDir.identity.boot, hasSeeds: this.config.gossip.seeds.length > 0 };
-    const connectivityReasons = (): string[] => whyUnready(connectivityOf(driver), start);
-    return {
-      cluster: database.cluster,
-      nodeId: this.nodeId,
-      fleet: this.#parts.fleet,
-      get origin() {
-        return database.origin;
-      },
-      events: this.events,
-      write: (write, asker) => {
-        refuseDerived(write, derivedTables);
-        this.#assertMayWrite(write);
-        const written = write.kind === "statements" ? userWrites.write(write.statements, asker) : driver.write(write);
-        // `asker` identifies the client. A write without one is not recorded in the event log.
-        return asker === undefined ? written : written.then((outcome) => this.#recordDeletions(outcome, asker));
-      },
-      object: (table, key) => database.readObject(table, key),
-      query: (sql, params, deadlineMs, asker) => readers.query(sql, params, deadlineMs, asker),
-      self: () => driver.membership.self,
-      members: () => driver.members(),
-      digest: (table) => {
-        const report = digestReport(database);
-        // If a table is named, the report also has the digest of each of its parts (buckets).
-        return table === undefined ? report : { ...report, buckets: database.bucketDigests(table) };
-      },
-      schema: () => database.schemas.current(),
-      schemaFiles: () => this.#parts.schemaFiles.now(),
-      planSchema: (sql, ignored) => readers.plan({ sql: withoutDroppedIndexes(sql), ignored, author: this.nodeId }),
-      planDrop: (names) => database.schemas.drop(names),
-      enlisted: () => {
-        const workers = database.workers.all();
-        return database.members.roster().map((nodeId) => ({ nodeId, worker: workers.get(nodeId) ?? null }));
-      },
-      eviction: (node) => database.members.eviction(node),
-      readiness: () => {
-        const otherReasons = [...connectivityReasons(), ...this.#tierUnreadyReasons()];
-        const { shutOut, security, version } = this.#parts;
-        return { ...readinessOf(driver, database, otherReasons, findings, shutOut(), security?.expiredAt), version };
-      },
-      metrics: () => metrics.text(),
-    };
   }
 }

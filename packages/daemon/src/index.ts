@@ -6,13 +6,8 @@
  */
 export { AgentDriver } from "./agent-driver.js";
 export { loadConfig, localConfigOf } from "./config/config-file.js";
-export {
-  addressSchema,
-  agentConfigSchema,
-  listenerTokenSchema,
-  type DaemonConfig,
-  endpointsConfigSchema,
-} from "./config/config.js";
+export { agentConfigSchema, listenerTokenSchema, type DaemonConfig, endpointsConfigSchema } from "./config/config.js";
+export { addressSchema } from "./config/network-sections.js";
 export { Daemon } from "./daemon.js";
 export { Datagrams } from "./io/datagrams.js";
 export { Streams } from "./io/streams.js";

@@ -1,23 +1,18 @@
 /**
- * Sets up access control for an agent's HTTP API when the agent starts. `Access` creates the guard that checks every
- * incoming request, and gives it the data that it needs: the cluster's tokens, its revoked credentials, and the
- * certificate authorities (CAs) of other clusters. It also disconnects revoked hosts, and signs this agent's own
- * requests to other agents.
+ * Sets up access control for an agent's HTTP API when the agent starts. Callers authenticate with a _credential_: a
+ * token, or a certificate from the certificate authority (CA) of this or another cluster. `Access` creates:
+ *
+ * 1. The stores of tokens, join tokens (with which new hosts enrol) and revocations. They share one replicated table.
+ * 2. The background tasks that warn of expiring credentials, and disconnect revoked hosts.
+ * 3. The guard, which checks every incoming request against the stores and the CAs.
+ *
+ * For example, when a host's revocation is replicated to this agent, the guard starts rejecting its certificate, and
+ * the replication driver closes its connections. `Access` also signs this agent's own requests to other agents.
  */
-import { hostname } from "node:os";
-import {
-  type AccessPort,
-  type Caller,
-  Guard,
-  type KeptTokens,
-  nameIn,
-  type StoredToken,
-  type TokenRules,
-  useIdentity,
-} from "@patina/api";
+import { type AccessPort, type Caller, Guard, type KeptTokens, type StoredToken, type TokenRules, useIdentity } from "@patina/api";
 import { AppError, isUpFor, messageOf, type NodeId, type RowWrite } from "@patina/base";
 import { clusterFlag } from "@patina/health";
-import { type Addressee, authoritiesIn, type Credentials, hostId, portOfUrl, sharedNameOf } from "@patina/security";
+import { authoritiesIn, type Credentials, hostId } from "@patina/security";
 import { TOKENS } from "@patina/database";
 import {
   everySeconds,
@@ -36,6 +31,7 @@ import { JoinTokens } from "./join-tokens.js";
 import { MemberIdentity } from "./member-identity.js";
 import { Revocations } from "./revocations.js";
 import { Tokens } from "./tokens.js";
+import { isNeighbour, ownHostNames } from "./own-addresses.js";
 
 /** How often the table of tokens is polled. Polling finds revocations that arrived without a `changed` event. */
 const CHECK_EVERY_SECONDS = 2;
@@ -68,7 +64,7 @@ export class Access implements AccessPort {
   readonly #ownHostId: string;
   readonly #stops: Stop[] = [];
   readonly #parts: AccessParts;
-  readonly #authorities: AuthoritiesWatch;
+  readonly #otherClustersCas: AuthoritiesWatch;
   /** Caches this cluster's parsed CA certificates, together with the PEM text that they were parsed from. */
   #ownCaCache: { readonly ca: string; readonly certificates: ReturnType<typeof authoritiesIn> } | undefined;
 
@@ -77,43 +73,42 @@ export class Access implements AccessPort {
 
   private constructor(parts: AccessParts, authorities: AuthoritiesWatch) {
     this.#parts = parts;
-    this.#authorities = authorities;
-    const { config, driver, metrics, log } = parts;
-    const { access = "open", signed_operators: needsGrants } = config.api;
-    const { name: cluster } = config.cluster;
-    const { database } = driver;
-    const revocations = (this.revocations = new Revocations(database));
+    this.#otherClustersCas = authorities;
+    const { config, driver, metrics, node } = parts;
+    const cluster = config.cluster.name;
+    this.#ownHostId = hostId(cluster, node);
+    this.revocations = new Revocations(driver.database);
     const rules: TokenRules = {
       cluster,
-      needsGrants,
-      authoritiesOf: (other) => (other === cluster ? this.#ownAuthorities() : authorities.of(other)),
-      isRevoked: (id) => revocations.has(id),
+      // A grant is the signature of an operator's certificate on a token.
+      needsGrants: config.api.signed_operators,
+      authoritiesOf: (name) => (name === cluster ? this.#ownAuthorities() : authorities.of(name)),
+      isRevoked: (id) => this.revocations.has(id),
       wallMs: () => systemNow().wallMs,
     };
-    this.#ownHostId = hostId(cluster, parts.node);
-    const host = { id: this.#ownHostId, name: parts.node.slice(0, 8) };
-    const table = { database, rules, commit: async (rows: readonly RowWrite[]) => this.#commit(rows) };
-    const joinTokens = (this.joinTokens = new JoinTokens(table));
-    const isJoinToken = (id: string): boolean => joinTokens.list().some((it) => it.id === id);
-    const tokens = (this.tokens = new Tokens({ ...table, revocations, host, isJoinToken }));
-    const members = (): number => driver.members().filter(({ state }) => isUpFor("work", state)).length;
-    const endings = (this.endings = new ExpiryWatch({ ...table, tokens, joinTokens, members }));
-    const onError = (err: unknown): void => log.debug({ err }, "cannot record which credentials are in use");
-    this.#stops.push(everySecondsWithoutOverlap(CHECK_EVERY_SECONDS, async () => endings.update().catch(onError)));
-    this.#watchRevocations();
-    this.guard = new Guard({
-      ...rules,
-      mode: access,
-      shutOut: () => this.revoked,
-      names: namesOf(config),
-      isNeighbour: (addressee) => isNeighbour(config.api, addressee),
-      tokenOf: (id) => this.tokens.find(id),
-      onUsed: (used) => endings.note(used),
-      now: systemNow,
-      onRefused: (code) => metrics.onApiRefused(code),
-      onUnfit: (caller) => log.warn(caller, "a caller of the API would be rejected if api.access were enforce"),
-      onOperated: (operated) => log.info({ audit: operated }, "a request that needs the operate permission"),
+
+    const commit = async (rows: readonly RowWrite[]): Promise<void> => this.#commit(rows);
+    const tokenTable = { database: driver.database, rules, commit };
+    this.joinTokens = new JoinTokens(tokenTable);
+    this.tokens = new Tokens({
+      ...tokenTable,
+      revocations: this.revocations,
+      host: { id: this.#ownHostId, name: node.slice(0, 8) },
+      isJoinToken: (id) => this.joinTokens.list().some((it) => it.id === id),
     });
+    this.endings = new ExpiryWatch({
+      ...tokenTable,
+      tokens: this.tokens,
+      joinTokens: this.joinTokens,
+      liveMemberCount: () => driver.members().filter(({ state }) => isUpFor("work", state)).length,
+    });
+
+    this.#updateExpiryWarningsRegularly();
+    this.#disconnectRevokedHosts();
+    this.#reloadWhenTableChanges();
+    this.#saveMissingRevocationsRegularly();
+
+    this.guard = this.#createGuard(rules);
     metrics.watchUnfitCallers(() => this.unfit.list().length);
   }
 
@@ -137,8 +132,8 @@ export class Access implements AccessPort {
   /** The text of the finding `open-api`: other clusters' CAs cannot be read, or the API is open to the network. */
   get fault(): string | undefined {
     const { access = "open", address, local } = this.#parts.config.api;
-    if (this.#authorities.fault !== undefined)
-      return `members of other clusters are refused: ${this.#authorities.fault}`;
+    if (this.#otherClustersCas.fault !== undefined)
+      return `members of other clusters are refused: ${this.#otherClustersCas.fault}`;
     if (access !== "open" || isLoopback(parseAddress(address).host)) return undefined;
     const place = local === undefined ? "" : ` (api.local is separate)`;
     return `every host that reaches ${address} can change data and settings${place}: set api.access. See ops/guide/operate/security.md#who-may-call-the-api`;
@@ -185,40 +180,71 @@ export class Access implements AccessPort {
   identifyRequests(): void {
     const { security } = this.#parts;
     if (security === undefined) return;
-    const otherClustersCas = (): string => this.#authorities.texts;
+    const otherClustersCas = (): string => this.#otherClustersCas.texts;
     this.#releaseIdentity = useIdentity(new MemberIdentity(() => security.credentials, otherClustersCas));
   }
 
   close(): void {
     this.#releaseIdentity();
-    this.#authorities.close();
+    this.#otherClustersCas.close();
     for (const stop of this.#stops) stop();
   }
 
-  /** Keeps revoked hosts disconnected, and refreshes the cached tokens and revocations when their table changes. */
-  #watchRevocations(): void {
-    const { config, driver, log } = this.#parts;
+  #updateExpiryWarningsRegularly(): void {
+    const onError = (err: unknown): void => this.#parts.log.debug({ err }, "cannot record which credentials are in use");
+    const update = async (): Promise<void> => this.endings.update().catch(onError);
+    this.#stops.push(everySecondsWithoutOverlap(CHECK_EVERY_SECONDS, update));
+  }
+
+  /** Disconnects the hosts that are revoked now, and again whenever revocations are added. */
+  #disconnectRevokedHosts(): void {
+    const { config, driver } = this.#parts;
     const { revocations } = this;
     const shutOut = (): void => driver.shutOut(revocations.hostsOf(config.cluster.name));
     revocations.onGrown(shutOut);
     shutOut();
-    driver.onEvent((event) => {
+  }
+
+  #reloadWhenTableChanges(): void {
+    this.#parts.driver.onEvent((event) => {
       if (event.kind !== "changed" || !event.rows.some(({ table }) => table === TOKENS.table)) return;
       this.tokens.invalidate();
       this.endings.invalidate();
-      revocations.reload();
+      this.revocations.reload();
     });
-    // Write again any revocation whose row has disappeared. A revoked host no longer receives changes, so it also
-    // writes its own revocation once a peer has rejected it as revoked (`isShutOut`).
+  }
+
+  /**
+   * Writes again any revocation whose row has disappeared. A revoked host no longer receives changes, so it also writes
+   * its own revocation once a peer has rejected it as revoked (`isShutOut`).
+   */
+  #saveMissingRevocationsRegularly(): void {
+    const { driver, log } = this.#parts;
     const writeMissing = async (): Promise<void> => {
-      const missing = [
-        ...revocations.findMissingRows(),
-        ...revocations.rowsToRevoke(driver.isShutOut ? [this.#ownHostId] : [], "a peer"),
-      ];
+      const lostRows = this.revocations.findMissingRows();
+      const ownRevocation = driver.isShutOut ? this.revocations.rowsToRevoke([this.#ownHostId], "a peer") : [];
+      const missing = [...lostRows, ...ownRevocation];
       if (missing.length > 0) await this.#commit(missing);
     };
     const onError = (thrown: unknown): void => log.warn({ error: messageOf(thrown) }, "cannot save the revocations");
     this.#stops.push(everySeconds(CHECK_EVERY_SECONDS, () => void writeMissing().catch(onError)));
+  }
+
+  #createGuard(rules: TokenRules): Guard {
+    const { config, metrics, log } = this.#parts;
+    return new Guard({
+      ...rules,
+      mode: config.api.access ?? "open",
+      shutOut: () => this.revoked,
+      names: ownHostNames(config),
+      isNeighbour: (addressee) => isNeighbour(config.api, addressee),
+      tokenOf: (id) => this.tokens.find(id),
+      onUsed: (used) => this.endings.note(used),
+      now: systemNow,
+      onRefused: (code) => metrics.onApiRefused(code),
+      onUnfit: (caller) => log.warn(caller, "a caller of the API would be rejected if api.access were enforce"),
+      onOperated: (operated) => log.info({ audit: operated }, "a request that needs the operate permission"),
+    });
   }
 
   async #commit(rows: readonly RowWrite[]): Promise<void> {
@@ -232,22 +258,4 @@ export class Access implements AccessPort {
     if (this.#ownCaCache?.ca !== ca) this.#ownCaCache = { ca, certificates: authoritiesIn({ ca }) };
     return this.#ownCaCache.certificates;
   }
-}
-
-/**
- * Whether a signed request was addressed to another port of this agent's host, where an agent of the other tier may
- * listen. Only the advertised host name counts: under any other name, the port may belong to a load balancer in front
- * of this agent.
- */
-function isNeighbour({ advertise, address }: DaemonConfig["api"], { host, port }: Addressee): boolean {
-  if (advertise === undefined || port === undefined) return false;
-  const advertised = new URL(advertise);
-  return host === advertised.hostname && port !== portOfUrl(advertised) && !address.endsWith(`:${port}`);
-}
-
-/** The host names by which clients may call this agent. */
-function namesOf({ api, gossip, cluster }: DaemonConfig): ReadonlySet<string> {
-  const advertised = api.advertise === undefined ? [] : [new URL(api.advertise).host];
-  const hosts = [...advertised, api.address, gossip.advertise, hostname(), sharedNameOf(cluster.name), ...api.hosts];
-  return new Set(hosts.flatMap((host) => nameIn(host) ?? []));
 }

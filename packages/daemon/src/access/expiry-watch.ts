@@ -1,32 +1,19 @@
 /**
- * Finds the tokens, join tokens and client certificates that expire soon, so that `patina status` can warn about them.
- * Tokens and certificates cause a warning only if a client still uses them. An agent that sees such a credential late
- * in its lifetime therefore writes one replicated _use record_. The warnings are computed from these records, so they
- * are the same at every agent and survive restarts.
+ * Lets `patina status` warn about tokens, join tokens and client certificates that expire soon. Tokens and certificates
+ * cause a warning only if a client still uses them. Suppose that a proxy calls with a token that expires tomorrow:
+ *
+ * 1. The API's guard calls `note`, which remembers the token in memory.
+ * 2. A later `update` sees that this is a _late use_, one near the expiry, and writes a replicated _use record_.
+ * 3. Every agent computes its warnings from these records, so they are the same everywhere and survive restarts.
+ * 4. Some time after the expiry, an `update` deletes the record.
  */
-import {
-  countsAsUse,
-  type ExpiringCredential,
-  expiryWarningsText,
-  isNearExpiry,
-  type ValidityPeriod,
-  type TokenRules,
-  type UsedCredential,
-  WARN_BEFORE_MS,
-} from "@patina/api";
+import { type ExpiringCredential, expiryWarningsText, isNearExpiry, type TokenRules, type UsedCredential, WARN_BEFORE_MS } from "@patina/api";
 import { Rng, type RowWrite, safeWallMsOf } from "@patina/base";
-import {
-  ACCESS_RECORDS,
-  type DetailsOf,
-  readRecords,
-  recordDeletion,
-  recordRow,
-  recordsById,
-  type ReplicatedDatabase,
-} from "@patina/database";
+import { ACCESS_RECORDS, readRecords, recordDeletion, recordRow, recordsById, type ReplicatedDatabase } from "@patina/database";
 import { newSeed, systemNow } from "@patina/system";
 import type { JoinTokens } from "./join-tokens.js";
 import type { Tokens } from "./tokens.js";
+import { expiringInUse, isWorthRecording, tokenValidity, useKey, type UseRecord } from "./use-records.js";
 
 const { use: USE, extension: EXTENSION } = ACCESS_RECORDS;
 /** The warnings are recomputed after this time, even if the table of tokens has not changed. */
@@ -40,8 +27,7 @@ const WRITERS = 10;
 const ROWS_AT_ONCE_MAX = 100;
 /** The most credentials that can wait for the next round. Others are ignored until a later request uses them. */
 const SEEN_MAX = 10_000;
-
-type UseRecord = DetailsOf<typeof USE>;
+const NEVER = -Infinity;
 
 export interface ExpiryWatchParts {
   readonly database: Pick<ReplicatedDatabase, "read">;
@@ -49,8 +35,7 @@ export interface ExpiryWatchParts {
   readonly rules: TokenRules;
   readonly tokens: Pick<Tokens, "find" | "check">;
   readonly joinTokens: Pick<JoinTokens, "list">;
-  /** Returns the number of members that are alive. */
-  readonly members: () => number;
+  readonly liveMemberCount: () => number;
 }
 
 export class ExpiryWatch {
@@ -62,7 +47,7 @@ export class ExpiryWatch {
   #uses: ReadonlyMap<string, UseRecord> = new Map();
   #obsoleteRecordDeletions: readonly RowWrite[] = [];
   #expiring: readonly ExpiringCredential[] = [];
-  #lastReloadMs = -Infinity;
+  #lastReloadMs = NEVER;
 
   constructor(parts: ExpiryWatchParts) {
     this.#parts = parts;
@@ -75,7 +60,7 @@ export class ExpiryWatch {
 
   /** Makes the next `update` read the records again. Call it when the table of tokens has changed. */
   invalidate(): void {
-    this.#lastReloadMs = -Infinity;
+    this.#lastReloadMs = NEVER;
   }
 
   /** Returns a warning about the credentials of these kinds that expire soon, or undefined if there are none. */
@@ -93,89 +78,61 @@ export class ExpiryWatch {
    * seconds.
    */
   async update(): Promise<void> {
-    const { rules, members, commit } = this.#parts;
+    const { rules, liveMemberCount, commit } = this.#parts;
     const nowMs = Math.floor(rules.wallMs());
     if (Math.abs(nowMs - this.#lastReloadMs) >= FRESH_MS) this.#reload(nowMs);
-    // Continue with a probability of `WRITERS` divided by the number of members.
-    if (this.#rng.float() * members() > WRITERS) return;
-    const rows = [...this.#newUses(nowMs), ...this.#obsoleteRecordDeletions.slice(0, ROWS_AT_ONCE_MAX)];
+    // With 200 members, for example, each agent is chosen with a probability of 10 in 200.
+    const isChosenToWrite = this.#rng.float() * liveMemberCount() <= WRITERS;
+    if (!isChosenToWrite) return;
+    const rows = [...this.#takeNewUseRows(nowMs), ...this.#obsoleteRecordDeletions.slice(0, ROWS_AT_ONCE_MAX)];
     this.#obsoleteRecordDeletions = [];
     if (rows.length > 0) await commit(rows);
   }
 
   /** Reads the records, and works out which credentials need a warning and which records are obsolete. */
   #reload(nowMs: number): void {
-    const { database, rules, tokens, joinTokens } = this.#parts;
+    const { database, joinTokens } = this.#parts;
     this.#lastReloadMs = nowMs;
     this.#uses = recordsById(database, USE);
-    const uses = [...this.#uses.values()];
-    // `countsAsUse` is true for a request that came late enough in the credential's lifetime to justify a warning.
-    const expiringUses = uses.filter((use) => countsAsUse(use, use.at) && isNearExpiry(use, nowMs));
+    // A join token with a `defect`, such as a replaced CA, is invalid whatever its expiry.
     const expiringJoinTokens = joinTokens.list().filter((it) => it.defect === undefined && isNearExpiry(it, nowMs));
     this.#expiring = [
       ...expiringJoinTokens.map(({ id, fromMs, endMs }) => ({ kind: "join token" as const, id, fromMs, endMs })),
-      ...expiringUses.flatMap((use): ExpiringCredential[] => {
-        // A token that was extended or revoked since the record was written needs no warning.
-        if (use.kind === "token") return this.#validityOf(use.id)?.endMs === use.endMs ? [use] : [];
-        // A certificate needs no warning if it was revoked, or if a later one with the same name is in use.
-        const isReplaced = uses.some((it) => haveSameCertificateName(it, use) && it.endMs > use.endMs);
-        return isReplaced || rules.isRevoked(use.id) ? [] : [{ ...use, id: use.name }];
-      }),
+      ...expiringInUse([...this.#uses.values()], this.#parts, nowMs),
     ];
-    // Warnings continue for up to `WARN_BEFORE_MS` after an expiry, so records are kept for that long.
-    const obsoleteBeforeMs = safeWallMsOf(systemNow()) - WARN_BEFORE_MS;
-    // Replication may deliver an extension before its token, so an extension without a token is deleted only after it
-    // has expired.
-    const isOrphaned = ([id = ""]: readonly string[], endMs = Infinity): boolean =>
-      endMs < obsoleteBeforeMs && tokens.find(id) === undefined;
-    this.#obsoleteRecordDeletions = [
-      ...[...this.#uses].flatMap(([key, { endMs }]) => (endMs < obsoleteBeforeMs ? recordDeletion(USE, [key]) : [])),
-      ...readRecords(database, EXTENSION).flatMap(({ parts, details }) =>
-        isOrphaned(parts, details?.expiresMs) ? recordDeletion(EXTENSION, parts) : [],
-      ),
-    ];
+    this.#obsoleteRecordDeletions = this.#findObsoleteRecords();
   }
 
-  /**
-   * Returns use records for the credentials that were seen late in their lifetime. A new certificate is recorded right
-   * away if it replaces a recorded one of the same name, because that clears the warning about the old certificate.
-   */
-  #newUses(nowMs: number): RowWrite[] {
+  /** Returns the deletions of old use records, and of old _extensions_ (records that postpone a token's expiry). */
+  #findObsoleteRecords(): RowWrite[] {
+    const { database, tokens } = this.#parts;
+    // Warnings continue for up to `WARN_BEFORE_MS` after an expiry, so records are kept for that long.
+    const obsoleteBeforeMs = safeWallMsOf(systemNow()) - WARN_BEFORE_MS;
+    const deletions: RowWrite[] = [];
+    for (const [key, { endMs }] of this.#uses) {
+      if (endMs < obsoleteBeforeMs) deletions.push(recordDeletion(USE, [key]));
+    }
+    // Replication may deliver an extension before its token, so an extension without a token is deleted only after it
+    // has expired.
+    for (const { parts: key, details: extension } of readRecords(database, EXTENSION)) {
+      const [tokenId = ""] = key;
+      const hasExpired = extension !== undefined && extension.expiresMs < obsoleteBeforeMs;
+      if (hasExpired && tokens.find(tokenId) === undefined) deletions.push(recordDeletion(EXTENSION, key));
+    }
+    return deletions;
+  }
+
+  /** Takes credentials out of `#recentlyUsed`, and returns the use records to write for them. */
+  #takeNewUseRows(nowMs: number): RowWrite[] {
     const rows: RowWrite[] = [];
     for (const [id, used] of this.#recentlyUsed) {
       if (rows.length >= ROWS_AT_ONCE_MAX) break;
       this.#recentlyUsed.delete(id);
-      const validity = used.kind === "token" ? this.#validityOf(id) : used;
+      const validity = used.kind === "token" ? tokenValidity(this.#parts.tokens, id) : used;
       if (validity === undefined) continue;
       const use = { ...validity, kind: used.kind, id, at: nowMs };
-      const key = `${id}:${use.endMs}`;
-      const storedUse = this.#uses.get(key);
-      const isRecordedLate = storedUse !== undefined && countsAsUse(storedUse, storedUse.at);
-      const isFirstLateUse = countsAsUse(use, nowMs) && !isRecordedLate;
-      const replacesCertificate =
-        storedUse === undefined &&
-        [...this.#uses.values()].some((it) => haveSameCertificateName(it, use) && it.endMs < use.endMs);
-      if (isFirstLateUse || replacesCertificate) rows.push(recordRow(USE, [key], use));
+      if (isWorthRecording(use, this.#uses)) rows.push(recordRow(USE, [useKey(use)], use));
     }
     return rows;
   }
-
-  /**
-   * Returns a token's validity period, or undefined if extending the token would not help, as after a revocation. A
-   * token whose creation time was not recorded is treated as long-lived.
-   */
-  #validityOf(id: string): (ValidityPeriod & { readonly name: string }) | undefined {
-    const { tokens } = this.#parts;
-    const token = tokens.find(id);
-    if (token === undefined) return undefined;
-    const { endMs, defect } = tokens.check(token);
-    const { name, origin, extension } = token;
-    // The period starts at the extension if that is in effect, and otherwise at the token's creation.
-    const fromMs = extension?.expiresMs === endMs ? extension.at : (origin?.at ?? 0);
-    return defect() === undefined ? { name, fromMs, endMs } : undefined;
-  }
-}
-
-function haveSameCertificateName(one: UseRecord, other: UseRecord): boolean {
-  return one.kind === "certificate" && other.kind === "certificate" && one.name === other.name;
 }

@@ -42,7 +42,7 @@ export function extensionFor(token: Extendable, wanted: WantedExtension, rules: 
   }
   // `termOf` lists a signer only if the signature is valid. The old expiry is passed as 0, so that the extension always
   // counts as later, and its signature is always checked.
-  const { signers } = termOf(id, 0, extension, true, rules);
+  const { signers } = termOf(id, 0, extension, needsSignature, rules);
   if (signers.length > 0 && !signers.some(rules.isRevoked)) return extension;
   throw new AppError("bad-request", "the extension's signature is not that of a valid operator", {
     hint: SIGNING_HINT,

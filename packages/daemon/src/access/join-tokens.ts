@@ -41,9 +41,10 @@ export class JoinTokens implements JoinTokensPort {
   /** Lists the join tokens, latest expiry first. Revoked tokens are omitted, as in the list of API tokens. */
   list(): ListedJoinToken[] {
     const { isRevoked } = this.#parts.rules;
-    const authorities = this.#authorities();
+    const validCaIds = this.#validCaIds();
     return [...this.#records()]
-      .flatMap(([id, details]) => (isRevoked(tokenId(id)) ? [] : this.#listEntryOf(id, details, authorities)))
+      .filter(([id]) => !isRevoked(tokenId(id)))
+      .map(([id, details]) => this.#describe(id, details, validCaIds))
       .toSorted((a, b) => b.endMs - a.endMs);
   }
 
@@ -52,7 +53,7 @@ export class JoinTokens implements JoinTokensPort {
    * record, so an extension counts only if an operator has signed it.
    */
   endOf({ id, expiresMs }: { readonly id: string; readonly expiresMs: number }): number {
-    return this.#termOf(id, expiresMs).endMs;
+    return this.#effectiveExpiry(id, expiresMs).endMs;
   }
 
   /** Stores the record of a new join token. Recording the same token again changes nothing. */
@@ -67,7 +68,7 @@ export class JoinTokens implements JoinTokensPort {
     const details = records.get(id) ?? { expiresMs, networks, authority, at: Math.floor(rules.wallMs()) };
     if (!records.has(id))
       await commit([...this.#deletionsToMakeRoom([...records.keys()]), recordRow(JOIN, [id], details)]);
-    return this.#listEntryOf(id, details, this.#authorities());
+    return this.#describe(id, details, this.#validCaIds());
   }
 
   /** Extends a join token. Returns undefined if there is no record of it. */
@@ -75,14 +76,14 @@ export class JoinTokens implements JoinTokensPort {
     const { database, commit, rules } = this.#parts;
     const details = this.#records().get(id);
     if (details === undefined) return undefined;
-    const authorities = this.#authorities();
+    const validCaIds = this.#validCaIds();
     const extension = extensionFor(
-      { ...this.#listEntryOf(id, details, authorities), needsSignature: true },
+      { ...this.#describe(id, details, validCaIds), needsSignature: true },
       wanted,
       rules,
     );
     await commit(extensionRows(database, id, extension));
-    return this.#listEntryOf(id, details, authorities);
+    return this.#describe(id, details, validCaIds);
   }
 
   #records(): Map<string, JoinRecord> {
@@ -90,7 +91,7 @@ export class JoinTokens implements JoinTokensPort {
   }
 
   /** The ids of the region's unexpired CAs, in the form in which a record names the CA that signed its token. */
-  #authorities(): ReadonlySet<string> {
+  #validCaIds(): ReadonlySet<string> {
     const { authoritiesOf, cluster, wallMs } = this.#parts.rules;
     const unexpired = authoritiesOf(cluster).filter((ca) => wallMs() < expiryOf(ca));
     return new Set(unexpired.map(({ publicKey }) => nodeOfKey(publicKey)));
@@ -109,34 +110,36 @@ export class JoinTokens implements JoinTokensPort {
   }
 
   /**
-   * Applies a token's extension, unless the certificate that signed the extension has been revoked. `at` is the time of
-   * the extension, and is set only if the extension counts.
+   * Applies a token's extension, unless the certificate that signed the extension has been revoked. `extendedMs` is the
+   * time of the extension, and is set only if the extension counts.
    */
-  #termOf(
+  #effectiveExpiry(
     id: string,
     expiresMs: number,
-  ): Pick<ListedJoinToken, "endMs" | "signers"> & { readonly at?: number | undefined } {
+  ): Pick<ListedJoinToken, "endMs" | "signers"> & { readonly extendedMs?: number | undefined } {
     const { database, rules } = this.#parts;
     const extension = readExtension(database, id);
-    const term = termOf(id, expiresMs, extension, true, rules);
+    const needsSignature = true;
+    // `signers` has the id of the signing certificate, and is empty unless the signature is valid.
+    const term = termOf(id, expiresMs, extension, needsSignature, rules);
     const isValidlySigned = term.signers.length > 0 && !term.signers.some(rules.isRevoked);
-    return isValidlySigned ? { ...term, at: extension?.at } : { endMs: expiresMs, signers: [] };
+    return isValidlySigned ? { ...term, extendedMs: extension?.at } : { endMs: expiresMs, signers: [] };
   }
 
   /**
    * Builds a token's entry in the list. `problem` is any reason why it is invalid, and `defect` one other than expiry.
    */
-  #listEntryOf(
+  #describe(
     id: string,
-    { expiresMs, networks, authority, at }: JoinRecord,
-    authorities: ReadonlySet<string>,
+    { expiresMs, networks, authority, at: createdMs }: JoinRecord,
+    validCaIds: ReadonlySet<string>,
   ): ListedJoinToken {
     const { isRevoked, wallMs } = this.#parts.rules;
-    // The validity period starts at the extension if there is one, and otherwise at the token's creation.
-    const { endMs, signers, at: fromMs = at } = this.#termOf(id, expiresMs);
-    const caDefect = authorities.has(authority) ? undefined : "the token's CA was replaced or has expired";
+    const { endMs, signers, extendedMs } = this.#effectiveExpiry(id, expiresMs);
+    const fromMs = extendedMs ?? createdMs;
+    const caDefect = validCaIds.has(authority) ? undefined : "the token's CA was replaced or has expired";
     const defect = isRevoked(tokenId(id)) ? "the token was revoked" : caDefect;
     const problem = wallMs() >= endMs ? `the token has expired at ${new Date(endMs).toISOString()}` : defect;
-    return { id, networks, createdMs: at, fromMs, endMs, signers, defect, problem };
+    return { id, networks, createdMs, fromMs, endMs, signers, defect, problem };
   }
 }

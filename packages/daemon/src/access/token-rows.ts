@@ -23,12 +23,12 @@ const { token: TOKEN, origin: ORIGIN, revocation: REVOCATION, extension: EXTENSI
 const ALL_TOKENS = `SELECT id, name, scope, hash, expires FROM ${TOKENS.rows} WHERE ${TOKEN.key.sql}`;
 
 export function readToken(database: ReadableDatabase, id: string): StoredToken | undefined {
-  return database.read(`${ALL_TOKENS} AND id = ?`, [id]).map((row) => tokenIn(database, row))[0];
+  return database.read(`${ALL_TOKENS} AND id = ?`, [id]).map((row) => tokenFromRow(database, row))[0];
 }
 
 /** Reads all tokens, sorted by their original expiry time, latest first. Extensions do not affect the order. */
 export function readTokens(database: ReadableDatabase): StoredToken[] {
-  return database.read(`${ALL_TOKENS} ORDER BY expires DESC, id`).map((row) => tokenIn(database, row));
+  return database.read(`${ALL_TOKENS} ORDER BY expires DESC, id`).map((row) => tokenFromRow(database, row));
 }
 
 /** Reads all revocations. A record with invalid details still counts, so that its credential stays revoked. */
@@ -76,7 +76,7 @@ export function revocationRow({ id, by, atMs }: Revocation): RowWrite {
   return recordRow(REVOCATION, [id], { by, at: Math.floor(atMs) });
 }
 
-function tokenIn(database: ReadableDatabase, [id, name, right, hash, expires]: readonly unknown[]): StoredToken {
+function tokenFromRow(database: ReadableDatabase, [id, name, right, hash, expires]: readonly unknown[]): StoredToken {
   const expiresMs = Math.min(Math.max(Number(expires), 0), TIME_MS_MAX);
   const token = { id: String(id), name: String(name), right: String(right), hash: String(hash), expiresMs };
   return { ...token, origin: readRecord(database, ORIGIN, token.id), extension: readExtension(database, token.id) };

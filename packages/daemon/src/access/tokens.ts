@@ -2,6 +2,10 @@
  * Creates, finds, extends and revokes the API's bearer tokens. The database stores only their hashes, so a copy of the
  * database grants no access. Each token records its _issuers_: the credential that created it, and that credential's
  * own issuers. Revoking an issuer also revokes its tokens, unless the operator asks to keep them.
+ *
+ * A token's `right` is its permission. A cluster can require that a token with the permission `operate` has a _grant_,
+ * the signature of an operator's certificate. Issuers and revocations use _credential ids_, which can also name a
+ * certificate or a host; `tokenId` converts the id of a token to that form.
  */
 import {
   type Caller,
@@ -21,19 +25,15 @@ import { grantedBy, tokenId } from "@patina/security";
 import type { ReplicatedDatabase } from "@patina/database";
 import { monotonicMs, newBytes } from "@patina/system";
 import type { Revocations } from "./revocations.js";
-import { extensionFor, SIGNING_HINT, type WantedExtension } from "./extending.js";
-import { extensionRows, originRow, readToken, readTokens, tokenDeletions, tokenRows } from "./token-rows.js";
+import { extensionFor, type WantedExtension } from "./extending.js";
+import { extensionRows, readToken, readTokens, tokenDeletions, tokenRows } from "./token-rows.js";
+import { limitIssuers, transferRow } from "./token-issuers.js";
 
 /**
  * A cached token is read again after this time, even if no change of the table was reported. The guard then verifies
  * its signatures again, and so notices a CA that has expired or was replaced.
  */
 const CACHE_FOR_MS = 1000;
-/**
- * The most issuers that a token records. A longer chain keeps its original issuer (a person or a host) and the most
- * recent ones.
- */
-const ISSUERS_MAX = 32;
 
 export interface TokensParts {
   readonly database: Pick<ReplicatedDatabase, "read">;
@@ -45,7 +45,7 @@ export interface TokensParts {
   readonly host: { readonly id: string; readonly name: string };
 }
 
-type Wanted = Parameters<TokensPort["create"]>[0];
+type TokenRequest = Parameters<TokensPort["create"]>[0];
 
 export class Tokens implements TokensPort {
   readonly #parts: TokensParts;
@@ -77,6 +77,7 @@ export class Tokens implements TokensPort {
     return readTokens(this.#parts.database);
   }
 
+  /** Reports a token's expiry (`endMs`), and any other reason why it is invalid (`defect`). */
   check(token: StoredToken): ReturnType<TokensPort["check"]> {
     return checkToken(token, this.#parts.rules);
   }
@@ -85,15 +86,15 @@ export class Tokens implements TokensPort {
    * Creates a token. In a `signed` request, the operator has generated the secret, and sends only its id, its hash and
    * a signature. The returned `token` text is then undefined.
    */
-  async create(wanted: Wanted, caller: Caller): ReturnType<TokensPort["create"]> {
+  async create(request: TokenRequest, caller: Caller): ReturnType<TokensPort["create"]> {
     const { rules, host, commit } = this.#parts;
-    const { name, right, apps, expires_in_seconds: seconds, signed } = wanted;
-    const { id, token } = signed === undefined ? newTokenText(newBytes) : { id: signed.id, token: undefined };
+    const { name, right, apps, expires_in_seconds: seconds, signed } = request;
+    const { id, hash, token } = secretFor(signed);
     const at = signed?.at ?? Math.floor(rules.wallMs());
-    const { ids = [host.id], name: by = `a caller without a credential at ${host.name}` } = caller;
+    const issuers = limitIssuers(caller.ids ?? [host.id]);
+    const by = caller.name ?? `a caller without a credential at ${host.name}`;
     const grant = signed && { certificate: signed.certificate, signature: signed.signature, at };
-    const hash = signed?.hash ?? hashOf(token ?? "");
-    const origin = { by, issuers: limitIssuers(ids), at, grant };
+    const origin = { by, issuers, at, grant };
     const stored = { id, name, right: scopeText(right, apps), hash, expiresMs: at + seconds * 1000, origin };
     this.#checkSignature(stored);
     await commit(tokenRows(stored));
@@ -110,20 +111,22 @@ export class Tokens implements TokensPort {
       return this.#parts.isJoinToken(id) ? this.revokeCredential(tokenId(id), caller) : undefined;
     // Only an operator's token can have created other tokens. Some of those may not have been replicated to this agent
     // yet, so deleting rows is not enough, and a permanent revocation is recorded.
-    if (token.right === "operate" && !keepsIssued)
-      return (await this.revokeCredential(tokenId(id), caller)).filter((it) => it.id !== id);
+    if (token.right === "operate" && !keepsIssued) {
+      const revokedTokens = await this.revokeCredential(tokenId(id), caller);
+      return revokedTokens.filter((it) => it.id !== id);
+    }
     await this.#parts.commit(tokenDeletions(this.#parts.database, token));
     return [];
   }
 
-  async extend(id: string, wanted: WantedExtension): Promise<StoredToken | undefined> {
+  async extend(id: string, request: WantedExtension): Promise<StoredToken | undefined> {
     const { database, rules, commit } = this.#parts;
     const token = readToken(database, id);
     if (token === undefined) return undefined;
     const { endMs, defect } = this.check(token);
     const extension = extensionFor(
       { id, endMs, defect: defect(), needsSignature: needsGrant(token, rules) },
-      wanted,
+      request,
       rules,
     );
     await commit(extensionRows(database, id, extension));
@@ -136,55 +139,27 @@ export class Tokens implements TokensPort {
    * transferred to the caller in the same transaction, so that no agent rejects them in between.
    */
   async revokeCredential(id: string, caller: Caller, kept: KeptTokens = []): Promise<readonly StoredToken[]> {
-    const { database, revocations, commit } = this.#parts;
-    const keptById = new Map(kept.map((it) => [it.id, it]));
-    // `ids` has a token's own id and those of its issuers. The revoked token itself can never be kept.
+    const { database, revocations, commit, rules, host } = this.#parts;
+    const keepRequests = new Map(kept.map((it) => [it.id, it]));
+    const isToBeKept = (token: StoredToken): boolean => {
+      const isRevokedItself = tokenId(token.id) === id;
+      return keepRequests.has(token.id) && !isRevokedItself;
+    };
+    // `ids` has a token's own credential id and those of its issuers.
     const affectedTokens = this.list().filter((token) => this.check(token).ids.includes(id));
-    const revokedTokens = affectedTokens.filter((token) => !keptById.has(token.id) || tokenId(token.id) === id);
+    const revokedTokens = affectedTokens.filter((token) => !isToBeKept(token));
     // If the credential was already revoked, nothing is transferred, because that would make its tokens valid again.
-    const transferredTokens = revocations.has(id)
-      ? []
-      : affectedTokens.filter((token) => !revokedTokens.includes(token));
+    const transferredTokens = revocations.has(id) ? [] : affectedTokens.filter(isToBeKept);
+    const callerIds = caller.ids ?? [host.id];
+    const transferRows = transferredTokens.map((token) =>
+      transferRow(token, { revokedId: id, callerIds, signed: keepRequests.get(token.id)?.signed }, rules),
+    );
     await commit([
-      ...transferredTokens.map((token) => this.#transferRow(token, id, caller, keptById.get(token.id)?.signed)),
+      ...transferRows,
       ...revocations.rowsToRevoke([id], caller.name ?? "anonymous"),
       ...revokedTokens.flatMap((token) => tokenDeletions(database, token)),
     ]);
     return revokedTokens;
-  }
-
-  /**
-   * Returns the row that replaces the token's issuer `from` with the caller. Throws `bad-request` if the token would
-   * not stay valid for as long as before.
-   */
-  #transferRow(token: StoredToken, from: string, caller: Caller, signed: KeptTokens[number]["signed"]): RowWrite {
-    const { rules, host } = this.#parts;
-    const { ids = [host.id] } = caller;
-    const { by = "", at = 0, issuers = [], grant } = token.origin ?? {};
-    const keeper = signed && {
-      certificate: signed.certificate,
-      signature: signed.signature,
-      at: signed.at,
-      expiresMs: signed.expires_ms,
-    };
-    const newIssuers = [...new Set([...issuers.filter((it) => it !== from), ...ids])];
-    // `keeper` is the new operator's signature, and `grant` is the original one. Earlier releases ignore `keeper`, and
-    // reject a token whose `grant` comes from a revoked certificate, so both are omitted unless they are required.
-    const origin = {
-      by,
-      at,
-      issuers: limitIssuers(newIssuers),
-      ...(needsGrant(token, rules) ? { grant, keeper } : {}),
-    };
-    const before = this.check(token);
-    const after = this.check({ ...token, origin });
-    const survivesRevocation =
-      !after.ids.includes(from) && after.endMs >= before.endMs && after.defect() === before.defect();
-    if (survivesRevocation) return originRow(token.id, origin);
-    const why = ids.includes(from)
-      ? "the caller's own credential would be revoked too"
-      : "it needs another operator's signature";
-    throw new AppError("bad-request", `the token ${token.id} cannot be kept: ${why}`, { hint: SIGNING_HINT });
   }
 
   /** Throws if a new token lacks an operator's signature (`grant`) that it needs, or has an invalid one. */
@@ -210,7 +185,9 @@ export class Tokens implements TokensPort {
   }
 }
 
-/** Shortens a list of issuers, which runs from the most recent to the original, by dropping those before the last. */
-function limitIssuers(ids: readonly string[]): readonly string[] {
-  return ids.length > ISSUERS_MAX ? ids.toSpliced(ISSUERS_MAX - 1, ids.length - ISSUERS_MAX) : ids;
+/** Generates a new token's secret text, unless an operator has done so and has sent only its id and its hash. */
+function secretFor(signed: TokenRequest["signed"]): { id: string; hash: string; token: string | undefined } {
+  if (signed !== undefined) return { id: signed.id, hash: signed.hash, token: undefined };
+  const { id, token } = newTokenText(newBytes);
+  return { id, hash: hashOf(token), token };
 }

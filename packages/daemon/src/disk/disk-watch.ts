@@ -46,13 +46,14 @@ export class DiskWatch {
   get fault(): string | undefined {
     const { dataDir, database } = this.#options;
     const { trouble, failure } = database.disk;
-    // `trouble` is undefined while the database can write. Another file in the directory may still have failed to save.
-    const reason = this.#probeError ?? (trouble === undefined ? dataDir.whyUnsaved : failure?.message);
+    const canDatabaseWrite = trouble === undefined;
+    // Even if the database can write, another file in the directory may have failed to save.
+    const writeError = canDatabaseWrite ? dataDir.whyUnsaved : failure?.message;
+    const reason = this.#probeError ?? writeError;
     if (reason === undefined) return undefined;
-    const effect =
-      trouble === undefined
-        ? "this agent may soon have to refuse writes"
-        : "this agent refuses writes, and its answers are becoming outdated";
+    const effect = canDatabaseWrite
+      ? "this agent may soon have to refuse writes"
+      : "this agent refuses writes, and its answers are becoming outdated";
     return `the disk of ${dataDir.path} is not writable (${reason}), so ${effect}. ${REMEDY}: the agent then recovers by itself`;
   }
 
@@ -65,7 +66,10 @@ export class DiskWatch {
     const { dataDir, database, onFatal } = this.#options;
     // A disk without a known fault gets only an occasional cheap check. The test write follows if that check fails.
     if (this.fault === undefined) {
-      if (++this.#healthySeconds % CHECK_SPACE_EVERY_SECONDS !== 0 || (await looksWritable(dataDir.path))) return;
+      this.#healthySeconds++;
+      const isSpaceCheckDue = this.#healthySeconds % CHECK_SPACE_EVERY_SECONDS === 0;
+      if (!isSpaceCheckDue) return;
+      if (await looksWritable(dataDir.path)) return;
     }
     this.#probeError = await whyUnwritable(dataDir.path);
     if (this.#isClosed) return;

@@ -1,8 +1,8 @@
 /**
  * Prepares the data directory of a starting agent, before its database is opened. It restores a checkpoint if
  * necessary, rejects a database that belongs elsewhere, and locks the directory. SQLite cannot open a database on an
- * unwritable disk, so in that case the agent gets a temporary copy of the database (`standIn`), from which it can still
- * serve reads.
+ * unwritable disk, so in that case the agent gets a temporary copy of the database (`fallbackCopy`), from which it can
+ * still serve reads.
  */
 import { AppError } from "@patina/base";
 import { DataDir, FallbackCopy } from "@patina/data-dir";
@@ -20,41 +20,57 @@ import type { Logger } from "@patina/telemetry";
 import type { DaemonConfig } from "../config/config.js";
 import { askGeneration } from "../io/generation-question.js";
 
+interface OpenedData {
+  /** Tracks which object store holds the cluster's checkpoints. Undefined if none is configured. */
+  readonly agentStore: AgentStore | undefined;
+  /** The client of that store. */
+  readonly objects: AgentStore["objects"] | undefined;
+  /** The cluster's generation, a number that rises with each restore. */
+  readonly generation: number;
+  /** The result of checking whether a restore was needed. */
+  readonly restoreCheck: Omit<Awaited<ReturnType<typeof restoreIfNecessary>>, "generation">;
+  readonly dataDir: DataDir;
+  readonly fallbackCopy: FallbackCopy | undefined;
+}
+
 export async function openData(
   { config, log, closing }: { readonly config: DaemonConfig; readonly log: Logger; readonly closing: CleanupStack },
   security: Security | undefined,
-) {
+): Promise<OpenedData> {
   const credentials = security?.credentials;
   const { checkpoint } = config;
   const agentStore = checkpoint && (await AgentStore.open({ ...config, checkpoint }, log));
   closing.add(() => agentStore?.close());
   const objects = agentStore?.objects;
+
   const copy = await FallbackCopy.ifNecessary(config.node_dir);
   closing.add(async () => copy?.remove());
+
   const { store = "", keyFile } = agentStore?.location ?? {};
   // Restore from the store that the agent uses now, which may differ from the one in its configuration.
   const effectiveConfig = { ...config, checkpoint: checkpoint && { ...checkpoint, store, key_file: keyFile } };
-  const { generation, ...atStart } = await restoreIfNecessary(effectiveConfig, credentials, log, {
+  const { generation, ...restoreCheck } = await restoreIfNecessary(effectiveConfig, credentials, log, {
     databasePath: copy?.databasePath,
     generationAtSeeds: async () => askGeneration(config.gossip.seeds, config.cluster.name, credentials),
   });
+
   // If the generation has changed, a restore has just succeeded. The disk then works again, and the copy is outdated.
-  const standIn = copy !== undefined && generationIn(copy.databasePath) === generation ? copy : undefined;
-  await refuseForeignDatabase(config, credentials, objects, standIn?.databasePath);
-  const dataDir = new DataDir(config.node_dir, systemNow().wallMs, credentials?.self.node, standIn?.databasePath);
+  const fallbackCopy = copy !== undefined && generationIn(copy.databasePath) === generation ? copy : undefined;
+  await refuseForeignDatabase(config, credentials, objects, fallbackCopy?.databasePath);
+  const dataDir = new DataDir(config.node_dir, systemNow().wallMs, credentials?.self.node, fallbackCopy?.databasePath);
   closing.add(() => dataDir.close());
   await Promise.all([removeLeftovers(dataDir.path), removeCheckpointTempFiles(dataDir.path)]).catch((err: unknown) =>
     log.warn({ err }, "cannot remove the files of an interrupted checkpoint"),
   );
-  return { agentStore, objects, generation, atStart, dataDir, standIn };
+  return { agentStore, objects, generation, restoreCheck, dataDir, fallbackCopy };
 }
 
 /**
  * Call this before the first write. It normally moves the write-ahead log into the database file. For a temporary copy
  * it disables writes instead, because the real database would later issue the same version numbers again.
  */
-export function prepareForWrites(database: ReplicatedDatabase, standIn: FallbackCopy | undefined): void {
-  if (standIn !== undefined) return database.disk.giveUp(new AppError("store-failed", standIn.reason));
+export function prepareForWrites(database: ReplicatedDatabase, fallbackCopy: FallbackCopy | undefined): void {
+  if (fallbackCopy !== undefined) return database.disk.giveUp(new AppError("store-failed", fallbackCopy.reason));
   try {
     database.emptyLog();
   } catch (thrown) {

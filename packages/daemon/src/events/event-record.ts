@@ -1,7 +1,10 @@
 /**
  * Writes and reads the cluster's event log, the replicated record of who did what, which `patina events` shows. An
  * event has one row for the start of an action, such as a drain, and one for its outcome. A failure to record an event
- * never keeps an operator from acting. `EventsPort` documents the methods that routes call.
+ * never keeps an operator from acting.
+ *
+ * A client can mark several requests as one _operation_ by sending the same operation id with each. Such requests
+ * share an event, so a drain that fails and is then retried appears once, with the outcome of the retry.
  */
 import { createHash } from "node:crypto";
 import type { Actor, RecordedAction, ActionOutcome, EventsPort } from "@patina/api";
@@ -19,6 +22,7 @@ import {
 import { newDbId, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.js";
+import { RunningTotals } from "./running-totals.js";
 
 /**
  * How long an action waits for its event to be written. An agent that has restarted without peers defers its writes;
@@ -27,29 +31,19 @@ import type { AgentDriver } from "../agent-driver.js";
 const WRITTEN_WITHIN_MS = 1000;
 /** Requests with the same operation id share one event for at most this long, in case a client never changes the id. */
 const OPERATION_MS_MAX = 24 * 3_600_000;
-/** `count` adds up a caller's rows in one event for this long. */
-const COUNTED_FOR_MS = 60_000;
-/**
- * The most running totals that are kept. Beyond this, the oldest is dropped, and its caller's next rows start a new
- * event.
- */
-const COUNTS_MAX = 1000;
 
 /** The actor of the actions that agents take automatically. */
 export const PATINA: Actor = { caller: { name: "patina" } };
 
-/** The running total of one caller's rows, and the event in which it is recorded. */
-interface Count {
-  readonly start: EventStart;
-  readonly sinceMs: number;
-  rows: number;
-}
+/** A failure can be replaced by the outcome of a retry. A success is final, unless a running total is updated. */
+type WriteMode = "keep-success" | "replace-success";
 
 export class EventRecord implements EventsPort {
   readonly #driver: Pick<AgentDriver, "database" | "write">;
   readonly #agent: string;
   readonly #log: Pick<Logger, "warn">;
-  readonly #counts = new Map<string, Count>();
+  readonly #totals = new RunningTotals();
+  readonly #read: Parameters<typeof readEvents>[0] = (sql, params) => this.#driver.database.read(sql, params);
 
   constructor(driver: Pick<AgentDriver, "database" | "write">, agent: string, log: Pick<Logger, "warn">) {
     this.#driver = driver;
@@ -58,7 +52,7 @@ export class EventRecord implements EventsPort {
   }
 
   list(filter: EventFilter): ReturnType<EventsPort["list"]> {
-    return readEvents(this.#read, filter).map(documentOf);
+    return readEvents(this.#read, filter).map(toApiEvent);
   }
 
   /** Records the start of an action, runs `work`, and then records whether it has succeeded. */
@@ -68,8 +62,8 @@ export class EventRecord implements EventsPort {
     work: () => Promise<T> | T,
     detailOf?: (result: T) => string,
   ): Promise<T> {
-    const start = this.#startOf(actor, recorded);
-    await this.#tryWrite(start, undefined);
+    const start = this.#newStart(actor, recorded);
+    await this.#tryWrite(start);
     let result: T;
     try {
       result = await work();
@@ -86,36 +80,22 @@ export class EventRecord implements EventsPort {
    * fails.
    */
   async report(actor: Actor, recorded: RecordedAction, end: ActionOutcome | undefined): Promise<string> {
-    const start = this.#startOf(actor, recorded);
+    const start = this.#newStart(actor, recorded);
     await this.#write(start, end);
     return start.key;
   }
 
+  /** Records an action that has already succeeded. A failed write is only logged. */
   async done(actor: Actor, recorded: RecordedAction, detail?: string): Promise<void> {
-    await this.#tryWrite(this.#startOf(actor, recorded), { outcome: "done", detail });
+    await this.#tryWrite(this.#newStart(actor, recorded), { outcome: "done", detail });
   }
 
   /** Adds rows to the caller's running total for this action, and updates the total's event. */
   async count(actor: Actor, recorded: RecordedAction, rows: number): Promise<void> {
-    const { monotonicMs: nowMs } = systemNow();
-    const totalKey = JSON.stringify([
-      actor.caller?.name,
-      actor.from,
-      actor.operation,
-      recorded.action,
-      recorded.subject,
-    ]);
-    // Drop expired totals, and also the oldest one if the map is full.
-    for (const [other, { sinceMs }] of this.#counts)
-      if (nowMs - sinceMs > COUNTED_FOR_MS || this.#counts.size >= COUNTS_MAX) this.#counts.delete(other);
-    const count = this.#counts.get(totalKey) ?? {
-      start: { ...this.#startOf(actor, recorded), key: newDbId() },
-      sinceMs: nowMs,
-      rows: 0,
-    };
-    this.#counts.set(totalKey, count);
-    count.rows += rows;
-    await this.#tryWrite(count.start, { outcome: "done", detail: `${count.rows} rows` }, true);
+    const newEvent = (): EventStart => ({ ...this.#newStart(actor, recorded), key: newDbId() });
+    const total = this.#totals.findOrStart(actor, recorded, systemNow().monotonicMs, newEvent);
+    total.rows += rows;
+    await this.#tryWrite(total.start, { outcome: "done", detail: `${total.rows} rows` }, "replace-success");
   }
 
   /**
@@ -126,27 +106,27 @@ export class EventRecord implements EventsPort {
     await this.#tryWrite({ ...start, agent: this.#agent }, { outcome: "done", detail });
   }
 
-  readonly #read: Parameters<typeof readEvents>[0] = (sql, params) => this.#driver.database.read(sql, params);
-
-  /**
-   * Builds the start of an event. Requests of one operation get the same key, and so share the event. The key includes
-   * the caller's name, so that no caller can finish or replace another caller's event.
-   */
-  #startOf({ caller, from, operation }: Actor, { action, subject }: RecordedAction): EventStart {
+  /** Builds the start of an event. `operation` is a query string such as `id=7f3a&user=ann&reason=upgrade`. */
+  #newStart({ caller, from, operation }: Actor, { action, subject }: RecordedAction): EventStart {
     const operationFields = new URLSearchParams(operation);
     const by = caller?.name ?? "anonymous";
     const atMs = systemNow().wallMs;
     const [id, user, reason] = ["id", "user", "reason"].map((name) => operationFields.get(name) ?? undefined);
-    const sharedKey = id === undefined ? undefined : hashOf([by, id, action, subject]);
-    const beganMs = sharedKey === undefined ? undefined : readEvent(this.#read, sharedKey)?.atMs;
-    const isSharedEventTooOld = beganMs !== undefined && atMs - beganMs > OPERATION_MS_MAX;
-    const key = sharedKey === undefined || isSharedEventTooOld ? newDbId() : sharedKey;
+    // The hash includes the caller's name, so that no caller can finish or replace another caller's event.
+    const key = id === undefined ? newDbId() : this.#reuseUnlessTooOld(hashOf([by, id, action, subject]), atMs);
     return { key, atMs, action, subject, by, user, from, agent: this.#agent, reason };
   }
 
+  /** Returns the key that an operation's requests share, or a new random key if their event has become too old. */
+  #reuseUnlessTooOld(sharedKey: string, nowMs: number): string {
+    const beganMs = readEvent(this.#read, sharedKey)?.atMs;
+    const isTooOld = beganMs !== undefined && nowMs - beganMs > OPERATION_MS_MAX;
+    return isTooOld ? newDbId() : sharedKey;
+  }
+
   /** Like `#write`, but only logs a failure, and waits for at most `WRITTEN_WITHIN_MS`. */
-  async #tryWrite(start: EventStart, end: ActionOutcome | undefined, replacesEnd = false): Promise<void> {
-    const written = this.#write(start, end, replacesEnd).catch((thrown: unknown) =>
+  async #tryWrite(start: EventStart, end?: ActionOutcome, mode: WriteMode = "keep-success"): Promise<void> {
+    const written = this.#write(start, end, mode).catch((thrown: unknown) =>
       this.#log.warn({ event: { ...start, ...end }, error: messageOf(thrown) }, "cannot record an event"),
     );
     let timer: NodeJS.Timeout | undefined;
@@ -155,15 +135,16 @@ export class EventRecord implements EventsPort {
   }
 
   /** Writes the event's start unless it is already stored, and its outcome if `end` is given. */
-  async #write(start: EventStart, end: ActionOutcome | undefined, replacesEnd = false): Promise<void> {
+  async #write(start: EventStart, end?: ActionOutcome, mode: WriteMode = "keep-success"): Promise<void> {
     const storedEvent = readEvent(this.#read, start.key);
     // `surplusEvents` returns the deletions that make room in the log for a new event.
     const rows: RowWrite[] = storedEvent === undefined ? [...surplusEvents(this.#read), eventStartRow(start)] : [];
-    // A failure can be replaced by the outcome of a retry. A success is final, unless a running total is updated.
-    if (end !== undefined && (replacesEnd || storedEvent?.end?.outcome !== "done"))
+    const isStoredOutcomeFinal = mode === "keep-success" && storedEvent?.end?.outcome === "done";
+    if (end !== undefined && !isStoredOutcomeFinal)
       rows.push(eventEndRow(start.key, { ...end, atMs: systemNow().wallMs }));
-    const outcome = rows.length === 0 ? undefined : await this.#driver.write({ kind: "rows", rows });
-    if (outcome?.ok === false) throw outcome.error;
+    if (rows.length === 0) return;
+    const outcome = await this.#driver.write({ kind: "rows", rows });
+    if (!outcome.ok) throw outcome.error;
   }
 }
 
@@ -171,7 +152,7 @@ function hashOf(parts: readonly string[]): string {
   return createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, 16);
 }
 
-function documentOf(event: StoredEvent): ReturnType<EventsPort["list"]>[number] {
+function toApiEvent(event: StoredEvent): ReturnType<EventsPort["list"]>[number] {
   const { key: id, atMs, action, subject, by, user, from, agent, reason, end } = event;
   const ended = end && new Date(end.atMs).toISOString();
   const outcome = end?.outcome ?? ("unfinished" as const);

@@ -22,20 +22,39 @@ export function largeDeletions(
   hasRows: (table: string, app: string) => boolean,
 ): Deletion[] {
   if (changed.length < LAST_ROWS_OF_APP) return [];
-  // Count the deleted rows by table and app. Rows that belonged to no app are counted under undefined.
-  const byTable = new Map<string, Map<string | undefined, number>>();
+  const deletions: Deletion[] = [];
+  for (const [table, byApp] of countDeletedRows(changed)) {
+    const rows = [...byApp.values()].reduce((sum, count) => sum + count, 0);
+    const isLarge = rows >= LARGE_DELETION_ROWS || emptiesAnApp(byApp, (app) => hasRows(table, app));
+    if (isLarge) deletions.push({ subject: subjectText(table, byApp), rows });
+  }
+  return deletions;
+}
+
+/** The number of deleted rows of each app. Rows that belonged to no app are counted under undefined. */
+type CountsByApp = Map<string | undefined, number>;
+
+function countDeletedRows(changed: readonly ChangedRow[]): Map<string, CountsByApp> {
+  const byTable = new Map<string, CountsByApp>();
   for (const { table, kind, appBefore } of changed) {
     if (kind !== "delete") continue;
     const byApp = byTable.get(table) ?? new Map<string | undefined, number>();
-    byTable.set(table, byApp.set(appBefore, (byApp.get(appBefore) ?? 0) + 1));
+    byApp.set(appBefore, (byApp.get(appBefore) ?? 0) + 1);
+    byTable.set(table, byApp);
   }
-  return [...byTable].flatMap(([table, byApp]) => {
-    const rows = [...byApp.values()].reduce((sum, count) => sum + count, 0);
-    const isEmptied = ([app, count]: [string | undefined, number]): boolean =>
-      app !== undefined && count >= LAST_ROWS_OF_APP && !hasRows(table, app);
-    if (rows < LARGE_DELETION_ROWS && ![...byApp].some(isEmptied)) return [];
-    const apps = [...byApp.keys()].filter((app) => app !== undefined).sort();
-    const appsSuffix = apps.length === 0 || apps.length > APPS_NAMED_MAX ? "" : ` of ${apps.join(", ")}`;
-    return [{ subject: table + appsSuffix, rows }];
-  });
+  return byTable;
+}
+
+function emptiesAnApp(byApp: CountsByApp, hasRowsLeft: (app: string) => boolean): boolean {
+  for (const [app, count] of byApp) {
+    if (app === undefined) continue;
+    if (count >= LAST_ROWS_OF_APP && !hasRowsLeft(app)) return true;
+  }
+  return false;
+}
+
+function subjectText(table: string, byApp: CountsByApp): string {
+  const apps = [...byApp.keys()].filter((app) => app !== undefined).sort();
+  if (apps.length === 0 || apps.length > APPS_NAMED_MAX) return table;
+  return `${table} of ${apps.join(", ")}`;
 }

@@ -11,6 +11,7 @@ import { defaultMembershipConfig, type Member } from "@patina/membership";
 /** What an agent currently knows about its connections to the other members. */
 export interface Connectivity {
   readonly self: NodeId;
+  /** How up to date the replica is. Its `stalled` lists the members whose changes have stopped arriving. */
   readonly freshness: Freshness;
   readonly members: readonly Member[];
   /** Members with an open stream. */
@@ -27,9 +28,9 @@ export interface Connectivity {
 const NAMED_MAX = 5;
 
 const CAUSES = {
-  small:
+  onlySmallPackets:
     "small packets arrive, but no changes: check the path's MTU, this host's disk, and their certificates and clocks",
-  datagrams: "datagrams arrive, but no connection opens: check that the gossip port is open for TCP",
+  onlyDatagrams: "datagrams arrive, but no connection opens: check that the gossip port is open for TCP",
   nothing: "nothing arrives: check their hosts and the network, or remove them if they are permanently gone",
 } as const;
 
@@ -40,21 +41,21 @@ const CAUSES = {
 export function stalledFault(connectivity: Connectivity): string | undefined {
   const { freshness, members, reachable, unheard, accepts, now } = connectivity;
   if (freshness.stalled.length === 0) return undefined;
-  const causeOf = (node: NodeId): keyof typeof CAUSES => {
+  const likelyCause = (node: NodeId): keyof typeof CAUSES => {
     const member = members.find(({ nodeId }) => nodeId === node);
     if (member === undefined || member.state === "dead") return "nothing";
-    if (reachable.includes(node) || accepts(member.address)) return "small";
-    return unheard.includes(node) ? "nothing" : "datagrams";
+    if (reachable.includes(node) || accepts(member.address)) return "onlySmallPackets";
+    return unheard.includes(node) ? "nothing" : "onlyDatagrams";
   };
-  const parts = Object.entries(CAUSES).flatMap(([cause, text]) => {
-    const nodes = freshness.stalled.filter((node) => causeOf(node) === cause);
-    return nodes.length === 0 ? [] : `From ${namesOf(nodes, connectivity)}, ${text}`;
+  const sentences = Object.entries(CAUSES).flatMap(([cause, text]) => {
+    const nodes = freshness.stalled.filter((node) => likelyCause(node) === cause);
+    return nodes.length === 0 ? [] : `From ${listMembers(nodes, connectivity)}, ${text}`;
   });
   // `late` has the time since which each member's changes have been missing. `staleSinceMs` is set if the replica as a
   // whole counts as stale.
   const sinceMs = Math.min(...freshness.stalled.map((node) => freshness.late.get(node) ?? now.monotonicMs));
   const what = freshness.staleSinceMs === undefined ? "the rows that they write" : "this agent's answers";
-  return `replication from some members has made no progress, so ${what} may be up to ${secondsSince(sinceMs, now)} s old. ${parts.join(". ")}`;
+  return `replication from some members has made no progress, so ${what} may be up to ${secondsSince(sinceMs, now)} s old. ${sentences.join(". ")}`;
 }
 
 /**
@@ -66,7 +67,7 @@ export function datagramFault(connectivity: Connectivity): string | undefined {
     (node) => connectivity.reachable.includes(node) && !connectivity.freshness.late.has(node),
   );
   if (nodes.length === 0) return undefined;
-  return `no UDP packets are arriving from ${namesOf(nodes, connectivity)}, although changes are: check that the gossip port is open for UDP in both directions`;
+  return `no UDP packets are arriving from ${listMembers(nodes, connectivity)}, although changes are: check that the gossip port is open for UDP in both directions`;
 }
 
 /**
@@ -83,7 +84,7 @@ export function whyCutOff({ self, freshness, members, reachable, now }: Connecti
 }
 
 export interface AgentStart {
-  /** The number of this start: the time in milliseconds, or one more than the last number if the clock was ahead before. */
+  /** The number of this start: the time in milliseconds, or the last number plus one if the clock was ahead before. */
   readonly boot: number;
   /** Seeds are configured, so other members should exist. */
   readonly hasSeeds: boolean;
@@ -111,7 +112,7 @@ function secondsSince(atMs: number, { monotonicMs }: Now): number {
   return Math.round((monotonicMs - atMs) / 1000);
 }
 
-function namesOf(nodes: readonly NodeId[], { members, workerOf }: Connectivity): string {
+function listMembers(nodes: readonly NodeId[], { members, workerOf }: Connectivity): string {
   const names = nodes.slice(0, NAMED_MAX).map((node) => {
     const address = members.find(({ nodeId }) => nodeId === node)?.address;
     return `${workerOf(node) ?? node}${address === undefined ? "" : ` (${address})`}`;

@@ -2,7 +2,7 @@
 import { defaultAgentConfig } from "@patina/replication";
 import { afterEach, expect, test, vi } from "vitest";
 import { Region } from "../testing/region.js";
-import { watchFindings } from "./reported-findings.js";
+import { watchFindings } from "./agent-findings.js";
 
 let region: Region;
 afterEach(async () => region.close());

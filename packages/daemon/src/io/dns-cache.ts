@@ -8,19 +8,14 @@
  * A member whose name has both an IPv4 and an IPv6 address may listen at only one of them. Datagrams are sent to both
  * addresses until the member has sent a datagram from one.
  */
-import { type LookupOneOptions, V4MAPPED } from "node:dns";
-import { lookup as systemLookup } from "node:dns/promises";
 import { isIP } from "node:net";
-import { sourceTowards } from "@patina/system";
-
-/** The IP version of a socket. `both` means an IPv6 socket that listens at every address, including IPv4 addresses. */
-export type Family = 4 | 6 | "both";
+import { type Family, lookUpAddresses } from "./dns-lookup.js";
 
 /** `done` gets at most one address of each family, and none when there is no answer. */
 export type Lookup = (host: string, family: Family, done: (...addresses: string[]) => void) => void;
 
 export interface DnsCacheOptions {
-  /** The family of the sending socket. An IPv6 socket reaches IPv4 addresses as well. */
+  /** The IP version of the sending socket: 4, 6 or `both`. An IPv6 socket reaches IPv4 addresses as well. */
   readonly family: Family;
   readonly monotonicMs: () => number;
   readonly lookup?: Lookup;
@@ -29,9 +24,8 @@ export interface DnsCacheOptions {
 interface CacheEntry {
   addresses: readonly string[];
   /** When the last lookup finished. */
-  askedMs: number;
-  /** Whether a lookup is in progress. */
-  isAsked: boolean;
+  lookedUpMs: number;
+  isLookingUp: boolean;
   /** The callbacks that are waiting for the name's first address. */
   readonly waiting: ((address: string) => void)[];
 }
@@ -42,13 +36,14 @@ const RETRY_MS = 2000;
 const NAMES_MAX = 4096;
 const LOOKUPS_MAX = 2;
 const WAITING_MAX = 64;
+const NEVER = -Infinity;
 
 export class DnsCache {
   readonly #options: DnsCacheOptions;
   readonly #lookup: Lookup;
   readonly #entries = new Map<string, CacheEntry>();
   /** When a datagram last came from these addresses. */
-  readonly #heardMs = new Map<string, number>();
+  readonly #lastDatagramMs = new Map<string, number>();
   #runningLookups = 0;
 
   constructor(options: DnsCacheOptions) {
@@ -56,29 +51,41 @@ export class DnsCache {
     this.#lookup = options.lookup ?? lookUp;
   }
 
-  /** Calls `use` with each address to send to: at once if it is cached, after the lookup otherwise, and never if the lookup fails. */
+  /**
+   * Calls `use` with each address to send to: at once if it is cached, after the lookup otherwise, and never if the
+   * lookup fails.
+   */
   resolve(host: string, use: (address: string) => void): void {
-    if (isIP(host) !== 0) return use(this.#forSocket(host));
-    const entry = this.#entry(host);
-    const ageMs = this.#options.monotonicMs() - entry.askedMs;
-    const isDue = ageMs > (entry.addresses.length === 0 ? RETRY_MS : FRESH_MS);
-    if (isDue && !entry.isAsked && this.#runningLookups < LOOKUPS_MAX) this.#startLookup(host, entry);
-    if (entry.addresses.length > 0) for (const address of this.#addressesToUse(entry)) use(address);
-    else if (entry.isAsked && entry.waiting.length < WAITING_MAX) entry.waiting.push(use);
+    const isIpAddress = isIP(host) !== 0;
+    if (isIpAddress) return use(this.#forSocket(host));
+    const entry = this.#findOrAddEntry(host);
+    if (this.#shouldLookUp(entry)) this.#startLookup(host, entry);
+    if (entry.addresses.length > 0) {
+      for (const address of this.#addressesToUse(entry)) use(address);
+    } else if (entry.isLookingUp && entry.waiting.length < WAITING_MAX) {
+      entry.waiting.push(use);
+    }
   }
 
   /** Notes that a datagram has arrived from `address`, written as the socket reports it (IPv4 as `::ffff:a.b.c.d`). */
   noteHeard(address: string): void {
     if (this.#options.family !== "both") return;
-    if (this.#heardMs.size >= NAMES_MAX && !this.#heardMs.has(address)) this.#heardMs.clear();
-    this.#heardMs.set(address, this.#options.monotonicMs());
+    if (this.#lastDatagramMs.size >= NAMES_MAX && !this.#lastDatagramMs.has(address)) this.#lastDatagramMs.clear();
+    this.#lastDatagramMs.set(address, this.#options.monotonicMs());
+  }
+
+  #shouldLookUp(entry: CacheEntry): boolean {
+    const ageMs = this.#options.monotonicMs() - entry.lookedUpMs;
+    const ageLimitMs = entry.addresses.length === 0 ? RETRY_MS : FRESH_MS;
+    const canStart = !entry.isLookingUp && this.#runningLookups < LOOKUPS_MAX;
+    return ageMs > ageLimitMs && canStart;
   }
 
   /** Returns the address from which a datagram has arrived recently, or else all the name's addresses. */
   #addressesToUse({ addresses }: CacheEntry): readonly string[] {
     if (addresses.length < 2) return addresses;
     const sinceMs = this.#options.monotonicMs() - FRESH_MS;
-    const heard = addresses.find((address) => (this.#heardMs.get(address) ?? -Infinity) > sinceMs);
+    const heard = addresses.find((address) => (this.#lastDatagramMs.get(address) ?? NEVER) > sinceMs);
     return heard === undefined ? addresses : [heard];
   }
 
@@ -87,23 +94,23 @@ export class DnsCache {
     return isIP(ip) === 4 && this.#options.family !== 4 ? `::ffff:${ip}` : ip;
   }
 
-  #entry(host: string): CacheEntry {
+  #findOrAddEntry(host: string): CacheEntry {
     const found = this.#entries.get(host);
     if (found !== undefined) return found;
     const [oldest] = this.#entries.keys();
     if (this.#entries.size >= NAMES_MAX && oldest !== undefined) this.#entries.delete(oldest);
-    const entry: CacheEntry = { addresses: [], askedMs: -Infinity, isAsked: false, waiting: [] };
+    const entry: CacheEntry = { addresses: [], lookedUpMs: NEVER, isLookingUp: false, waiting: [] };
     this.#entries.set(host, entry);
     return entry;
   }
 
   #startLookup(host: string, entry: CacheEntry): void {
     this.#runningLookups++;
-    entry.isAsked = true;
+    entry.isLookingUp = true;
     this.#lookup(host, this.#options.family, (...addresses) => {
       this.#runningLookups--;
-      entry.isAsked = false;
-      entry.askedMs = this.#options.monotonicMs();
+      entry.isLookingUp = false;
+      entry.lookedUpMs = this.#options.monotonicMs();
       // After a failed lookup, the previous addresses stay in use.
       if (addresses.length > 0) entry.addresses = addresses.map((ip) => this.#forSocket(ip));
       const waiting = entry.waiting.splice(0);
@@ -113,26 +120,5 @@ export class DnsCache {
 }
 
 const lookUp: Lookup = (host, family, done) => {
-  void (async () => done(...(await addressesFor(host, family))))();
+  void lookUpAddresses(host, family).then((addresses) => done(...addresses));
 };
-
-/**
- * Returns an empty list if the lookup fails. To membership, the host then looks like a member that does not respond.
- */
-async function addressesFor(host: string, family: Family): Promise<string[]> {
-  if (family !== "both") return firstAddress(host, { family, ...(family === 6 ? { hints: V4MAPPED } : {}) });
-  const routed: string[] = [];
-  // Each family is looked up separately, because a combined lookup may return only the name's first line in /etc/hosts.
-  // Addresses to which this host has no route are left out.
-  for (const ipVersion of [4, 6])
-    for (const ip of await firstAddress(host, { family: ipVersion }))
-      if ((await sourceTowards(ip)) !== undefined) routed.push(ip);
-  return routed;
-}
-
-async function firstAddress(host: string, options: LookupOneOptions): Promise<string[]> {
-  return systemLookup(host, options).then(
-    ({ address }) => [address],
-    () => [],
-  );
-}

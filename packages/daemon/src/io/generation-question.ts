@@ -1,7 +1,7 @@
 /**
  * Asks running members which generation their cluster is in, with an HTTP request to their gossip port. The generation
  * is a number that increases with each restore of the cluster, and members reject data from older generations. A new
- * agent therefore needs the number before it can create its database. `streams.ts` serves the request.
+ * agent therefore needs the number before it can create its database. `gossip-server.ts` serves the request.
  */
 import { request } from "node:http";
 import { connect, type Socket } from "node:net";
@@ -49,12 +49,14 @@ export async function askGeneration(
 }
 
 async function generationAt(question: Question): Promise<number | undefined> {
-  const [, name, generation] = /^(\S+) ([1-9]\d{0,9})$/.exec((await headerAt(question)) ?? "") ?? [];
+  const header = (await fetchHeader(question)) ?? "";
+  // For example `iad 3`.
+  const [, name, generation] = /^(\S+) ([1-9]\d{0,9})$/.exec(header) ?? [];
   return name === question.cluster ? Number(generation) : undefined;
 }
 
 /** Sends the request, and returns the response's generation header. Throws if the member does not respond. */
-async function headerAt({ dial, signal }: Question): Promise<string | undefined> {
+async function fetchHeader({ dial, signal }: Question): Promise<string | undefined> {
   const socket = dial();
   return new Promise<string | undefined>((resolve, reject) => {
     const httpRequest = request({ path: GENERATION_PATH, createConnection: () => socket, signal }, ({ headers }) =>

@@ -13,7 +13,7 @@ const WRITES_PER_GROUP = 256;
 
 export class GroupCommit {
   readonly #commit: (writes: readonly TicketedWrite[]) => void;
-  readonly #inTurn: (step: () => void) => void;
+  readonly #enqueue: (step: () => void) => void;
   readonly #queued: TicketedWrite[] = [];
   /** The resolver of each write that has no outcome yet, whether or not it is still queued. */
   readonly #resolversByTicket = new Map<number, (outcome: WriteOutcome) => void>();
@@ -21,12 +21,12 @@ export class GroupCommit {
   #isCommitScheduled = false;
 
   /**
-   * The owner must call `settle` for each write that `commit` receives, immediately or later. `inTurn` queues a step
+   * The owner must call `settle` for each write that `commit` receives, immediately or later. `enqueue` queues a step
    * behind the agent's other inputs. The group is formed only when that step runs, so that writes which arrive during
    * the wait do not each need their own sync.
    */
-  constructor(commit: (writes: readonly TicketedWrite[]) => void, inTurn: (step: () => void) => void) {
-    this.#inTurn = inTurn;
+  constructor(commit: (writes: readonly TicketedWrite[]) => void, enqueue: (step: () => void) => void) {
+    this.#enqueue = enqueue;
     this.#commit = commit;
   }
 
@@ -68,7 +68,7 @@ export class GroupCommit {
       this.#commitQueued();
       if (this.#queued.length > 0) this.#scheduleCommit();
     };
-    setImmediate(this.#inTurn, step);
+    setImmediate(this.#enqueue, step);
   }
 
   #commitQueued(): void {

@@ -3,6 +3,13 @@
  * piece of work is a _step_. A step normally runs immediately. It waits here, in order, if earlier steps have just used
  * up their time slice, or if another thread needs exclusive access to the database. The main thread keeps serving
  * requests meanwhile, whereas a step that waited for a lock inside SQLite would block the whole thread.
+ *
+ * The queue is in one of four states, which `#mayRun` tells apart:
+ *
+ * - Normal: steps run at once, until together they have taken `SLICE_MS`.
+ * - Yielding: steps wait while the event loop handles other input, unless the queue is full.
+ * - Exclusive: steps wait for the work of `runExclusively`, such as a user's transaction in a child process.
+ * - Drained: the agent is stopping, and no step waits any more.
  */
 import { AppError } from "@patina/base";
 import { yieldUntilIdle, monotonicMs, SLICE_MS } from "@patina/system";

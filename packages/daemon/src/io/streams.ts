@@ -1,54 +1,38 @@
 /**
  * Opens and accepts the _streams_ over which members replicate their changes. A stream is a WebSocket that carries
  * frames in order, either in plaintext or over mutually authenticated TLS. `AgentDriver` refers to each stream by a
- * string id, and receives its events through `StreamEvents`. The same port also answers plain HTTP requests for the
- * time and for the cluster's generation.
+ * string id, and receives its events through `StreamEvents`.
+ *
+ * 1. A stream begins with `dial`, or with `#accept`, which gives it an id such as `in-7`.
+ * 2. `#register` forwards its events: `onOpened` after the handshake, and then `onFrame` for each message.
+ * 3. It ends with `onClosed`: if either end closes it, pings go unanswered, or the peer is no longer trusted.
  */
-import { createServer, type IncomingMessage, type RequestListener, type Server } from "node:http";
-import { createServer as createSecureServer, type Server as SecureServer } from "node:https";
+import type { IncomingMessage, Server } from "node:http";
+import type { Server as SecureServer } from "node:https";
 import { connect, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { X509Certificate } from "node:crypto";
 import { TLSSocket } from "node:tls";
-import { type ClusterId, messageOf, type NodeId } from "@patina/base";
+import { messageOf, type NodeId } from "@patina/base";
 import { type Credentials, dialRefusalOf, MemberTls, refusalOf } from "@patina/security";
 import { type ClientOptions, type RawData, WebSocket, WebSocketServer } from "ws";
-import { everySeconds, listenError, parseAddress, type Stop, unmapped } from "@patina/system";
-import { GENERATION_HEADER, GENERATION_PATH, generationHeaderOf } from "./generation-question.js";
-import { KeepAlive, type KeepAliveLimits } from "./keep-alive.js";
-import { TIME_HEADER } from "./time-question.js";
+import { listenError, parseAddress, unmapped } from "@patina/system";
+import { CONNECTIONS_MAX, createGossipServer, type GossipAnswers, HANDSHAKE_TIMEOUT_MS } from "./gossip-server.js";
+import { ConnectAttempts } from "./connect-attempts.js";
+import { defaultPings, type PingLimits, StreamPinger } from "./stream-pinger.js";
 
 /**
  * The limit is larger than any valid frame. A batch of changes stays far below it, unless it is one very large change.
  */
 const FRAME_BYTES_MAX = 32 << 20;
-/** This timeout can be short, because the other host's kernel accepts a TCP connection however busy that host is. */
-const CONNECT_TIMEOUT_MS = 3000;
-/**
- * This timeout is long, because a busy host may have dozens of handshakes to do, and a retry would only add to them.
- */
-const HANDSHAKE_TIMEOUT_MS = 20_000;
 /** The HTTP status that tells a connecting member that it has been revoked. */
 const REVOKED = 410;
-export interface PingLimits extends KeepAliveLimits {
-  /** Calls `tick` once per unit of time, until it is stopped. */
-  readonly eachUnit: (tick: () => void) => Stop;
-}
-
-const defaultPings: PingLimits = {
-  eachUnit: (tick) => everySeconds(1, tick),
-  silentUnits: 3,
-  unansweredMax: 3,
-  idlePingsPerUnit: 1,
-};
-/** The limit is higher than the largest cluster needs. Further connections are closed immediately. */
-const CONNECTIONS_MAX = 16_384;
-const FRAMES = {
+const FRAME_OPTIONS = {
   maxPayload: FRAME_BYTES_MAX,
   perMessageDeflate: false,
   /**
-   * One frame per turn of the event loop. Otherwise timers, datagrams and writes would wait for the dozens of frames that one
-   * read can bring.
+   * One frame per turn of the event loop. Otherwise timers, datagrams and writes would wait for the dozens of frames
+   * that one read can bring.
    */
   allowSynchronousEvents: false,
   /**
@@ -57,11 +41,12 @@ const FRAMES = {
    */
   closeTimeout: 1000,
 } as const;
+const DIAL_OPTIONS: ClientOptions = { ...FRAME_OPTIONS, handshakeTimeout: HANDSHAKE_TIMEOUT_MS };
 
 /** Clients mask frames to keep proxies from misreading them (RFC 6455, 10.3). TLS already hides frames from proxies. */
 const noMask = (mask: Buffer): void => void mask.fill(0);
 
-export interface StreamEvents {
+export interface StreamEvents extends GossipAnswers {
   /** `node` is the member that the other end's certificate names. */
   readonly onOpened: (stream: string, direction: "in" | "out", node: NodeId | undefined) => void;
   readonly onFrame: (stream: string, bytes: Uint8Array) => void;
@@ -70,30 +55,21 @@ export interface StreamEvents {
   readonly onClosed: (stream: string, reason: string, isRefused: boolean) => void;
   /** Is called if one end has rejected the other end's certificate, or has received no certificate. */
   readonly onRefused: (from: string, reason: string) => void;
-  /** Returns the value of `TIME_HEADER`, for a member that asks for the time. */
-  readonly tellTime?: (() => string) | undefined;
-  /** The cluster's name and generation, for a new agent that asks for the generation. */
-  readonly cluster?: ClusterId;
 }
 
 export class Streams {
   readonly #listener: Server | SecureServer;
-  readonly #upgrades = new WebSocketServer({ noServer: true, ...FRAMES });
+  readonly #upgrades = new WebSocketServer({ noServer: true, ...FRAME_OPTIONS });
   readonly #memberTls: MemberTls | undefined;
   readonly #events: StreamEvents;
   readonly #sockets = new Map<string, WebSocket>();
-  readonly #keepAlives = new Map<WebSocket, KeepAlive>();
   /** The other ends' certificates. */
   readonly #certificates = new Map<WebSocket, X509Certificate>();
-  /** Addresses whose last connection was accepted. Beyond `CONNECTIONS_MAX`, the oldest is forgotten. */
-  readonly #acceptingAddresses = new Set<string>();
-  readonly #stopPinging: Stop;
+  readonly #connectAttempts = new ConnectAttempts();
+  readonly #pinger: StreamPinger;
   #incomingCount = 0;
   /** True once a member with a valid certificate has responded that this node is revoked. */
   isShutOut = false;
-  /** The factor by which an overloaded host pings less often, and waits longer for the replies. */
-  slowdown = 1;
-  #unitsSincePingCheck = 0;
 
   private constructor(
     listener: Server | SecureServer,
@@ -104,7 +80,7 @@ export class Streams {
     this.#listener = listener;
     this.#memberTls = memberTls;
     this.#events = events;
-    this.#stopPinging = pings.eachUnit(() => this.#pingSilent(pings));
+    this.#pinger = new StreamPinger(pings);
     listener.on("upgrade", (request, socket, head) => this.#accept(request, socket, head));
     listener.on("tlsClientError", (thrown: NodeJS.ErrnoException, socket: TLSSocket) => {
       events.onRefused(addressOf(socket), refusalOf(thrown, socket));
@@ -120,7 +96,7 @@ export class Streams {
   ): Promise<Streams> {
     const { host, port } = parseAddress(address);
     const memberTls = credentials === undefined ? undefined : new MemberTls(credentials);
-    const listener = createListener(memberTls, events);
+    const listener = createGossipServer(memberTls, events);
     listener.maxConnections = CONNECTIONS_MAX;
     await new Promise<void>((resolve, reject) => {
       listener.once("error", (thrown) => reject(listenError(thrown, "gossip", address)));
@@ -135,23 +111,29 @@ export class Streams {
    */
   dial(stream: string, node: NodeId | undefined, address: string): void {
     try {
-      this.#dial(stream, node, address);
+      if (this.#memberTls === undefined) this.#dialPlaintext(stream, address);
+      else this.#dialTls(stream, node, address, this.#memberTls);
     } catch (thrown) {
-      setImmediate(() => this.#events.onClosed(stream, messageOf(thrown), false));
+      const isRefused = false;
+      setImmediate(() => this.#events.onClosed(stream, messageOf(thrown), isRefused));
     }
   }
 
-  #dial(stream: string, node: NodeId | undefined, address: string): void {
-    const options: ClientOptions = { ...FRAMES, handshakeTimeout: HANDSHAKE_TIMEOUT_MS };
-    const memberTls = this.#memberTls;
-    if (memberTls === undefined) {
-      const createConnection = () => this.#watch(address, connect(parseAddress(address)));
-      return this.#adopt(stream, new WebSocket(`ws://${address}/`, { ...options, createConnection }), () => undefined);
-    }
+  #dialPlaintext(stream: string, address: string): void {
+    const createConnection = () => this.#connectAttempts.watch(address, connect(parseAddress(address)));
+    const socket = new WebSocket(`ws://${address}/`, { ...DIAL_OPTIONS, createConnection });
+    const noAuthenticatedNode = (): undefined => undefined;
+    this.#register(stream, socket, noAuthenticatedNode);
+  }
+
+  #dialTls(stream: string, node: NodeId | undefined, address: string, memberTls: MemberTls): void {
+    // The WebSocket calls `createConnection`. The listeners below need that connection for the peer's certificate.
     let tlsSocket: TLSSocket | undefined;
-    const createConnection = () =>
-      (tlsSocket = this.#watch(address, memberTls.dial({ ...parseAddress(address), node })));
-    const socket = new WebSocket(`wss://${address}/`, { ...options, createConnection, generateMask: noMask });
+    const createConnection = () => {
+      tlsSocket = this.#connectAttempts.watch(address, memberTls.dial({ ...parseAddress(address), node }));
+      return tlsSocket;
+    };
+    const socket = new WebSocket(`wss://${address}/`, { ...DIAL_OPTIONS, createConnection, generateMask: noMask });
     socket.on("error", (thrown) => {
       const refused = dialRefusalOf(thrown, tlsSocket);
       if (refused !== undefined) this.#events.onRefused(address, refused);
@@ -160,7 +142,7 @@ export class Streams {
       this.isShutOut ||= statusCode === REVOKED;
       socket.terminate();
     });
-    this.#adopt(stream, socket, () => node ?? memberAt(memberTls, tlsSocket));
+    this.#register(stream, socket, () => node ?? nodeInPeerCertificate(memberTls, tlsSocket));
     socket.on("open", () => this.#noteCertificate(socket, tlsSocket));
   }
 
@@ -168,19 +150,16 @@ export class Streams {
    * Whether the host accepted the last TCP connection to it. That needs only small packets, and no work by its agent.
    */
   accepts(address: string): boolean {
-    return this.#acceptingAddresses.has(address);
+    return this.#connectAttempts.wasLastAccepted(address);
   }
 
-  /** Records for `accepts` whether this socket connects, and applies the connect timeout. */
-  #watch<T extends Socket>(address: string, socket: T): T {
-    const onFailed = (): boolean => this.#acceptingAddresses.delete(address);
-    socket.once("close", onFailed).once("connect", () => {
-      socket.off("close", onFailed);
-      this.#acceptingAddresses.add(address);
-      const [oldest = ""] = this.#acceptingAddresses;
-      if (this.#acceptingAddresses.size > CONNECTIONS_MAX) this.#acceptingAddresses.delete(oldest);
-    });
-    return limitConnecting(socket);
+  /** The factor by which an overloaded host pings less often, and waits longer for the replies. */
+  get slowdown(): number {
+    return this.#pinger.slowdown;
+  }
+
+  set slowdown(factor: number) {
+    this.#pinger.slowdown = factor;
   }
 
   send(stream: string, bytes: Uint8Array): void {
@@ -217,7 +196,7 @@ export class Streams {
   }
 
   async stop(): Promise<void> {
-    this.#stopPinging();
+    this.#pinger.stop();
     for (const socket of this.#sockets.values()) socket.terminate();
     this.#listener.closeAllConnections();
     await new Promise<void>((resolve) => this.#listener.close(() => resolve()));
@@ -235,8 +214,8 @@ export class Streams {
     }
     this.#upgrades.handleUpgrade(request, socket, head, (accepted) => {
       const stream = `in-${++this.#incomingCount}`;
-      this.#keepAlives.set(accepted, new KeepAlive(request.socket));
-      this.#adopt(stream, accepted, () => admitted.node);
+      this.#pinger.add(accepted, request.socket);
+      this.#register(stream, accepted, () => admitted.node);
       this.#noteCertificate(accepted, socket);
       this.#events.onOpened(stream, "in", admitted.node);
     });
@@ -252,25 +231,14 @@ export class Streams {
     if (this.#memberTls?.isRevoked(certificate)) socket.terminate(); // The revocation arrived after the handshake.
   }
 
-  #pingSilent(limits: KeepAliveLimits): void {
-    if (++this.#unitsSincePingCheck < this.slowdown) return;
-    this.#unitsSincePingCheck = 0;
-    for (const [socket, keepAlive] of this.#keepAlives) {
-      if (socket.readyState !== WebSocket.OPEN) continue;
-      const due = keepAlive.tick(limits, this.#keepAlives.size);
-      if (due === "close") socket.terminate();
-      else if (due === "ping") socket.ping();
-    }
-  }
-
   /** Registers a WebSocket under its stream id, and forwards its events to `StreamEvents`. */
-  #adopt(stream: string, socket: WebSocket, authenticatedNode: () => NodeId | undefined): void {
+  #register(stream: string, socket: WebSocket, authenticatedNode: () => NodeId | undefined): void {
     this.#sockets.set(stream, socket);
     let reason = "closed";
     let isRefused = false;
     // Does not fire for an accepted stream, which is already open.
     socket.on("open", () => this.#events.onOpened(stream, "out", authenticatedNode()));
-    socket.on("upgrade", (response) => this.#keepAlives.set(socket, new KeepAlive(response.socket)));
+    socket.on("upgrade", (response) => this.#pinger.add(socket, response.socket));
     socket.on("message", (data: RawData) => this.#events.onFrame(stream, data as Buffer));
     socket.on("error", (thrown: NodeJS.ErrnoException) => {
       reason = messageOf(thrown); // The "close" event follows and reports the reason.
@@ -278,40 +246,16 @@ export class Streams {
     });
     socket.on("close", () => {
       this.#sockets.delete(stream);
-      this.#keepAlives.delete(socket);
+      this.#pinger.remove(socket);
       this.#certificates.delete(socket);
       this.#events.onClosed(stream, reason, isRefused);
     });
   }
 }
 
-function limitConnecting<T extends Socket>(socket: T): T {
-  const giveUp = (): void => void (socket.connecting && socket.destroy(new Error("the connection timed out")));
-  // After the process has stalled, Node runs timers before it learns that the connection was accepted long ago.
-  // `setImmediate` lets it handle that event first.
-  const timer = setTimeout(() => setImmediate(giveUp), CONNECT_TIMEOUT_MS);
-  for (const event of ["connect", "close"]) socket.once(event, () => clearTimeout(timer));
-  return socket;
-}
-
-function memberAt(memberTls: MemberTls, socket: TLSSocket | undefined): NodeId | undefined {
+function nodeInPeerCertificate(memberTls: MemberTls, socket: TLSSocket | undefined): NodeId | undefined {
   const admitted = socket === undefined ? undefined : memberTls.authenticate(socket);
   return admitted !== undefined && "node" in admitted ? admitted.node : undefined;
-}
-
-function createListener(memberTls: MemberTls | undefined, { tellTime, cluster }: StreamEvents): Server | SecureServer {
-  /** This port serves only streams, the time and the generation. */
-  const answer: RequestListener = ({ url }, response) => {
-    if (url === "/time" && tellTime !== undefined)
-      response.writeHead(204, { connection: "close", [TIME_HEADER]: tellTime() }).end();
-    else if (url === GENERATION_PATH && cluster !== undefined)
-      response.writeHead(204, { connection: "close", [GENERATION_HEADER]: generationHeaderOf(cluster) }).end();
-    else response.writeHead(426, { connection: "close" }).end();
-  };
-  const limits = { headersTimeout: HANDSHAKE_TIMEOUT_MS, requestTimeout: HANDSHAKE_TIMEOUT_MS };
-  if (memberTls === undefined) return createServer(limits, answer);
-  const options = { ...memberTls.serverOptions(), ...limits, handshakeTimeout: HANDSHAKE_TIMEOUT_MS };
-  return createSecureServer(options, answer);
 }
 
 function addressOf({ remoteAddress, remotePort }: Socket): string {

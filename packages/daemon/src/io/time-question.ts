@@ -34,13 +34,14 @@ export async function askTime(address: string, tls: MemberTls | undefined, signa
   socket.once(tls === undefined ? "connect" : "secureConnect", () => (sentMs = monotonicMs()));
   return new Promise<TimeAnswer>((resolve) => {
     const httpRequest = request({ path: "/time", createConnection: () => socket, signal }, ({ headers }) =>
-      resolve(answerIn(headers[TIME_HEADER], sentMs)),
+      resolve(parseTimeHeader(headers[TIME_HEADER], sentMs)),
     );
     httpRequest.on("error", () => resolve(undefined)).end();
   }).finally(() => socket.destroy());
 }
 
-function answerIn(header: string | string[] | undefined, sentMs: number): TimeAnswer {
+function parseTimeHeader(header: string | string[] | undefined, sentMs: number): TimeAnswer {
+  // For example `9f2c 1798761600000 1798761599200`, where the last number is optional.
   const [, process, clock, trusted] = /^(\w+) (\d{1,14})(?: (\d{1,14}))?/.exec(String(header)) ?? [];
   const nowMs = monotonicMs();
   if (process === undefined || nowMs - sentMs > ROUND_TRIP_MAX_MS) return undefined;

@@ -1,7 +1,7 @@
 /**
  * Decides who may use one of an agent's listeners, such as the HTTP API or the Corrosion-compatible API. A listener
  * admits the callers that the API's guard admits. It can also have its own permission for anonymous callers, and a
- * fixed token from the configuration. The code calls a permission a `right`.
+ * fixed token from the configuration. The code calls a permission a `right` or a `Level`.
  */
 import { timingSafeEqual } from "node:crypto";
 import {
@@ -62,7 +62,7 @@ export class ListenerAuth {
   readonly anonymous: Level | undefined;
   readonly #parts: AuthParts;
   readonly #access: ListenerAccess;
-  readonly #tokenHash: Buffer | undefined;
+  readonly #fixedTokenHash: Buffer | undefined;
 
   constructor(parts: AuthParts, access: ListenerAccess) {
     this.#parts = parts;
@@ -70,11 +70,11 @@ export class ListenerAuth {
     const right = anonymousRight(parts.api, access);
     this.anonymous = right === "none" ? undefined : right;
     const token = access.token?.text;
-    this.#tokenHash = token === undefined ? undefined : Buffer.from(hashOf(token));
+    this.#fixedTokenHash = token === undefined ? undefined : Buffer.from(hashOf(token));
   }
 
   get needsCredential(): boolean {
-    return this.#tokenHash !== undefined || (this.#parts.guard.isEnforced && this.anonymous === undefined);
+    return this.#fixedTokenHash !== undefined || (this.#parts.guard.isEnforced && this.anonymous === undefined);
   }
 
   /**
@@ -94,35 +94,40 @@ export class ListenerAuth {
    * own token, the caller must use `admit`.
    */
   isReader(request: ApiRequest): boolean {
-    return this.#tokenHash === undefined && this.#parts.guard.isReader(request);
+    return this.#fixedTokenHash === undefined && this.#parts.guard.isReader(request);
   }
 
-  /** Checks a request's credential and permission. Throws like `Guard.admit`. */
+  /** Checks a request's credential and permission, and throws if it is rejected. The result names the caller. */
   async admit(request: Omit<ApiRequest, "anonymous">, requestedAccess: RequestedAccess): Promise<Lease> {
-    const { right } = requestedAccess;
     // The guard does not know the listener's token, so its holder is passed on as an anonymous caller that may write.
-    const presented = this.#hasToken(request.authorization)
+    const presented = this.#presentsFixedToken(request.authorization)
       ? { authorization: undefined, anonymous: "write" as const }
       : { anonymous: this.anonymous };
-    const isStrict = this.#tokenHash !== undefined;
+    const isStrict = this.#fixedTokenHash !== undefined;
     const lease = await this.#parts.guard.admit({ ...request, ...presented }, { ...requestedAccess, isStrict });
-    // `level` is the caller's permission, if it has one. `name` is undefined unless it presented a valid credential.
-    const { level, name } = lease.caller;
-    if (!isStrict || (level !== undefined && mayCall(lease.caller, requestedAccess))) return lease;
+    if (!isStrict) return lease;
     // The guard admits everybody unless `api.access` is enforced, so a listener with a token rejects the caller itself.
-    const unidentifiedCode = request.authorization === undefined ? "credential-missing" : "credential-refused";
-    const code = name === undefined ? unidentifiedCode : "right-missing";
+    const { caller } = lease;
+    const hasAnyPermission = caller.level !== undefined;
+    if (hasAnyPermission && mayCall(caller, requestedAccess)) return lease;
+    const code = refusalCode(caller, request.authorization);
     this.#parts.onRefused(code);
-    throw new AppError(code, `this request needs a token with the ${right} permission`, {
+    throw new AppError(code, `this request needs a token with the ${requestedAccess.right} permission`, {
       hint: `Send \`Authorization: Bearer TOKEN\` with ${this.#access.token?.key}, or with a token from \`patina token create --region REGION --right read\`.`,
     });
   }
 
-  #hasToken(authorization = ""): boolean {
-    if (this.#tokenHash === undefined) return false;
+  #presentsFixedToken(authorization = ""): boolean {
+    if (this.#fixedTokenHash === undefined) return false;
     const token = /^bearer +(\S+)$/i.exec(authorization)?.[1];
-    return token !== undefined && timingSafeEqual(Buffer.from(hashOf(token)), this.#tokenHash);
+    return token !== undefined && timingSafeEqual(Buffer.from(hashOf(token)), this.#fixedTokenHash);
   }
+}
+
+function refusalCode(caller: Lease["caller"], authorization: string | undefined): AppError["code"] {
+  const hasValidCredential = caller.name !== undefined;
+  if (hasValidCredential) return "right-missing";
+  return authorization === undefined ? "credential-missing" : "credential-refused";
 }
 
 function isLocal(address: string): boolean {

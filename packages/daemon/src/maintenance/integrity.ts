@@ -34,11 +34,11 @@ export class Integrity implements IntegrityPort {
   }
 
   async retryQuarantined(): ReturnType<IntegrityPort["retryQuarantined"]> {
-    return this.#driver.retryQuarantined();
+    return this.#driver.upkeep.retryQuarantined();
   }
 
   discardQuarantined(...change: Parameters<IntegrityPort["discardQuarantined"]>): boolean {
-    return this.#driver.discardQuarantined(...change);
+    return this.#driver.upkeep.discardQuarantined(...change);
   }
 
   /**
@@ -57,17 +57,17 @@ export class Integrity implements IntegrityPort {
   }
 
   async bucket(table: string, bucket: number): Promise<BucketDocument> {
-    return documentOf(await this.#maintenance.readBucket(table, bucket));
+    return encodeBucket(await this.#maintenance.readBucket(table, bucket));
   }
 
   /** Repairs a bucket from a peer. In the report, `sound` means that its rows are all correct and match the digest. */
   async repair(table: string, bucket: number): Promise<RepairReport> {
     // Throws `table-unknown` for a wrong name, which would otherwise be reported as a failure of every peer.
     this.#driver.database.bucketDigests(table);
-    const { from, rows: peerRows } = await this.#fetch(table, bucket);
+    const { from, rows: peerRows } = await this.#fetchFromPeer(table, bucket);
     const localBucket = await this.#maintenance.readBucket(table, bucket);
-    const { rows, unresolved } = this.#driver.repair(table, localBucket.rows, peerRows);
-    const sound = unresolved === 0 && (await this.#settleDigest(table, bucket));
+    const { rows, unresolved } = this.#driver.upkeep.repair(table, localBucket.rows, peerRows);
+    const sound = unresolved === 0 && (await this.#correctDigest(table, bucket));
     return { repaired: rows.length, unresolved, from, sound };
   }
 
@@ -75,7 +75,7 @@ export class Integrity implements IntegrityPort {
    * Is called once the bucket's rows are correct. If the stored digest still differs from them, the digest itself is
    * replaced. Returns whether the two now match.
    */
-  async #settleDigest(table: string, bucket: number): Promise<boolean> {
+  async #correctDigest(table: string, bucket: number): Promise<boolean> {
     for (let tries = 0; tries < REBASES_MAX; tries++) {
       const reading = await this.#maintenance.readBucket(table, bucket);
       // `expected` is the stored digest, and `found` is computed from the rows. `rebase` replaces the stored digest.
@@ -86,13 +86,13 @@ export class Integrity implements IntegrityPort {
   }
 
   /** Fetches the bucket's rows from the first peer that responds. */
-  async #fetch(table: string, bucket: number): Promise<{ from: string; rows: BucketRow[] }> {
+  async #fetchFromPeer(table: string, bucket: number): Promise<{ from: string; rows: BucketRow[] }> {
     const failures: string[] = [];
     for (const { state, meta, nodeId } of this.#driver.members()) {
       if (!isUpFor("work", state)) continue;
       try {
         const client = new PatinaClient(meta.api, { timeoutMs: BUCKET_TIMEOUT_MS });
-        return { from: nodeId, rows: rowsOf(await client.call(API.getBucket, { path: { table, bucket } })) };
+        return { from: nodeId, rows: decodeBucketRows(await client.call(API.getBucket, { path: { table, bucket } })) };
       } catch (thrown) {
         failures.push(`${meta.api}: ${messageOf(thrown)}`);
       }
@@ -107,7 +107,7 @@ export class Integrity implements IntegrityPort {
   }
 }
 
-function documentOf({ rows }: Bucket): BucketDocument {
+function encodeBucket({ rows }: Bucket): BucketDocument {
   return {
     rows: rows.map(({ key, state, stamp, isSound }) => ({
       key: Buffer.from(key).toString("base64"),
@@ -118,7 +118,7 @@ function documentOf({ rows }: Bucket): BucketDocument {
   };
 }
 
-function rowsOf({ rows }: BucketDocument): BucketRow[] {
+function decodeBucketRows({ rows }: BucketDocument): BucketRow[] {
   return rows.map(({ key, state, stamp, is_sound: isSound }) => ({
     key: Buffer.from(key, "base64"),
     state: Buffer.from(state, "base64"),

@@ -1,9 +1,14 @@
 /**
- * The background thread that `Maintenance` uses for slow work on the SQLite file, one request at a time. It writes the
- * write-ahead log back to the database (a WAL checkpoint), restarts the log, and checks the stored rows for damage.
+ * The background thread that `Maintenance` uses for slow work on the SQLite file, one request at a time. It checks the
+ * stored rows for damage, and keeps the write-ahead log short by _writing it back_ to the database (a WAL checkpoint).
  *
- * The first commit after a complete write-back restarts the log, and has to sync the log's header. This thread ensures
- * that it makes that commit itself. Otherwise the main thread would wait for the disk, and serve no requests meanwhile.
+ * The first commit after a complete write-back restarts the log, and has to sync the log's header. If the main thread
+ * made that commit, it would wait for the disk, and serve no requests meanwhile. Two requests prevent that:
+ *
+ * 1. `write-back` copies the log's pages while writes continue. It leaves a read transaction open, the _pin_, which
+ *    keeps writers from restarting the log.
+ * 2. `start-over` follows once the main thread has paused its writes. It releases the pin, copies the last pages, and
+ *    makes the first commit in this thread.
  */
 import { workerData } from "node:worker_threads";
 import { must } from "@patina/base";
@@ -31,15 +36,37 @@ const READER_PAUSE_MS = 10;
 /** Nothing ever changes this value, so `Atomics.wait` on it is a blocking sleep. */
 const pause = new Int32Array(new SharedArrayBuffer(4));
 
-/** Writes the log back without blocking anyone. */
+interface LogState {
+  /** The number of pages in the log, and how many of them are already in the database. */
+  readonly log: number;
+  readonly checkpointed: number;
+}
+
+async function perform(request: MaintenanceRequest): Promise<unknown> {
+  switch (request.kind) {
+    case "write-back":
+      return writeBack();
+    case "start-over":
+      unpin();
+      return startOver(db, request.truncates ? "TRUNCATE" : "RESTART");
+    case "start-over-other":
+      return startOverOther(request.path);
+    case "scrub": {
+      const { scrub } = await import("@patina/database"); // Loaded on demand, since most agents only write the log back.
+      return { findings: scrub(db) };
+    }
+    case "read-bucket": {
+      const { readBucket } = await import("@patina/database");
+      return readBucket(db, request.table, request.bucket);
+    }
+  }
+}
+
+/** Writes the log back without blocking anyone. If that succeeds, the log stays pinned until `start-over`. */
 function writeBack(): WrittenBack {
   let mustStartOver = false;
   try {
-    let pages = pass().log;
-    for (let passes = 1, newPages = pages; passes < PASSES_MAX && newPages > FEW_PAGES; passes++) {
-      newPages = pass().log - pages;
-      pages += newPages;
-    }
+    const pages = catchUpWithWriters();
     // While a reader still needs old pages, the log cannot start over, so blocking writers would be useless.
     mustStartOver = writeBackUpTo(pages);
     return { mustStartOver };
@@ -48,13 +75,24 @@ function writeBack(): WrittenBack {
   }
 }
 
+/** Repeats the write-back until few pages arrive between two passes. Returns the number of pages in the log. */
+function catchUpWithWriters(): number {
+  let pages = 0;
+  for (let passes = 0; passes < PASSES_MAX; passes++) {
+    const pagesBefore = pages;
+    pages = pinAndWriteBack().log;
+    if (pages - pagesBefore <= FEW_PAGES) break;
+  }
+  return pages;
+}
+
 /**
  * Writes back the log's first `pages` pages. Every writer and short query prevents that for a moment, so it retries.
  * Returns false if a reader keeps needing older pages.
  */
 function writeBackUpTo(pages: number): boolean {
   for (let waitedMs = 0; waitedMs < TURN_WAIT_MS; waitedMs += READER_PAUSE_MS) {
-    const { log, checkpointed } = pass();
+    const { log, checkpointed } = pinAndWriteBack();
     if (checkpointed >= Math.min(pages, log)) return true;
     Atomics.wait(pause, 0, 0, READER_PAUSE_MS);
   }
@@ -65,7 +103,7 @@ function writeBackUpTo(pages: number): boolean {
  * Renews the pin, and writes back as many pages as possible. The pin is renewed only while pages are pending, because a
  * read that begins after a complete write-back does not use the log, and would pin nothing.
  */
-function pass(): LogState {
+function pinAndWriteBack(): LogState {
   const before = checkpoint(db, "NOOP");
   if (before.checkpointed >= before.log) return before;
   unpin();
@@ -79,15 +117,16 @@ function unpin(): void {
 }
 
 /**
- * Writes back the last pages while writers are paused, and makes the first commit, which changes nothing. A log that is not truncated is
- * used again from its start: such a commit is synced in 0.17 ms on the reference host, and in 0.28 ms when the file has to grow.
+ * Writes back the last pages while writers are paused, and makes the first commit, which changes nothing. `RESTART`
+ * reuses the file from its start, whereas `TRUNCATE` empties it. On the reference host, a commit is synced in 0.17 ms
+ * in a reused file, and in 0.28 ms when the file has to grow.
  */
-function startOver(connection: Database, truncates: boolean): void {
+function startOver(connection: Database, mode: "RESTART" | "TRUNCATE"): void {
   const rewriteHeader = (): unknown =>
     connection.pragma(`user_version = ${Number(connection.pragma("user_version", { simple: true }))}`);
   connection.pragma(`busy_timeout = ${TURN_WAIT_MS}`);
   try {
-    checkpoint(connection, truncates ? "TRUNCATE" : "RESTART");
+    checkpoint(connection, mode);
     connection.transaction(rewriteHeader).immediate();
   } finally {
     connection.pragma("busy_timeout = 0");
@@ -97,41 +136,15 @@ function startOver(connection: Database, truncates: boolean): void {
 function startOverOther(otherPath: string): void {
   const other = new Database(otherPath, { fileMustExist: true });
   try {
-    startOver(other, false);
+    startOver(other, "RESTART");
   } finally {
     other.close();
   }
 }
 
-interface LogState {
-  /** The number of pages in the log, and how many of them are already in the database. */
-  readonly log: number;
-  readonly checkpointed: number;
-}
-
 function checkpoint(connection: Database, mode: "NOOP" | "PASSIVE" | "RESTART" | "TRUNCATE"): LogState {
   const [state] = connection.pragma(`wal_checkpoint(${mode})`) as LogState[];
   return must(state, "the result of a WAL checkpoint");
-}
-
-async function perform(request: MaintenanceRequest): Promise<unknown> {
-  switch (request.kind) {
-    case "write-back":
-      return writeBack();
-    case "start-over":
-      unpin();
-      return startOver(db, request.truncates);
-    case "start-over-other":
-      return startOverOther(request.path);
-    case "scrub": {
-      const { scrub } = await import("@patina/database"); // Loaded on demand, since most agents only write the log back.
-      return { findings: scrub(db) };
-    }
-    case "read-bucket": {
-      const { readBucket } = await import("@patina/database");
-      return readBucket(db, request.table, request.bucket);
-    }
-  }
 }
 
 serveRequests(perform);

@@ -3,7 +3,9 @@
  * watchdog in the membership thread can still read when its next heartbeat was due, its last input, and the last row
  * that it merged. The memory has this layout:
  *
- *   beatNs i64 │ step: length u32, text ≤ 64 · length u32, bytes ≤ 4,096 │ row: length u32, table ≤ 256 · length u32, key ≤ 1,024
+ *   heartbeat (8 bytes) │ step name │ input bytes │ table name │ row key
+ *
+ * Each field after the heartbeat has a fixed offset (`…_AT`). It consists of its length and its truncated content.
  *
  * There are no locks, because the record is read only while its writer is blocked, and a half-written record does no
  * harm.
@@ -15,11 +17,12 @@ const INPUT_BYTES_MAX = 4096;
 const TABLE_BYTES_MAX = 256;
 const KEY_BYTES_MAX = 1024;
 
+const LENGTH_BYTES = 4;
 const STEP_AT = 8;
-const INPUT_AT = STEP_AT + 4 + TEXT_BYTES_MAX;
-const TABLE_AT = INPUT_AT + 4 + INPUT_BYTES_MAX;
-const KEY_AT = TABLE_AT + 4 + TABLE_BYTES_MAX;
-const SIZE = KEY_AT + 4 + KEY_BYTES_MAX;
+const INPUT_AT = STEP_AT + LENGTH_BYTES + TEXT_BYTES_MAX;
+const TABLE_AT = INPUT_AT + LENGTH_BYTES + INPUT_BYTES_MAX;
+const KEY_AT = TABLE_AT + LENGTH_BYTES + TABLE_BYTES_MAX;
+const SIZE = KEY_AT + LENGTH_BYTES + KEY_BYTES_MAX;
 
 const NOTHING: Uint8Array = new Uint8Array();
 
@@ -77,18 +80,18 @@ export class BlackBox {
 
   /** Writes a field at the offset `at`: its length in four bytes, followed by at most `max` bytes of text. */
   #putText(at: number, text: string, max: number): void {
-    const length = this.#bytes.write(text, at + 4, max);
+    const length = this.#bytes.write(text, at + LENGTH_BYTES, max);
     this.#bytes.writeUInt32LE(length, at);
   }
 
   #put(at: number, bytes: Uint8Array, max: number): void {
     const part = bytes.length > max ? bytes.subarray(0, max) : bytes;
-    this.#bytes.set(part, at + 4);
+    this.#bytes.set(part, at + LENGTH_BYTES);
     this.#bytes.writeUInt32LE(part.length, at);
   }
 
   /** Returns a copy. */
   #get(at: number): Buffer {
-    return Buffer.from(this.#bytes.subarray(at + 4, at + 4 + this.#bytes.readUInt32LE(at)));
+    return Buffer.from(this.#bytes.subarray(at + LENGTH_BYTES, at + LENGTH_BYTES + this.#bytes.readUInt32LE(at)));
   }
 }

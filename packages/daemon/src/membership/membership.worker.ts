@@ -1,8 +1,13 @@
 /**
  * The thread that runs the membership protocol, which detects failed members with UDP probes. It is separate so that a
  * busy main thread never delays the reply to a probe, which would make this agent look dead. The class `Membership` has
- * the logic; this file gives it a socket and timers, and sends its results to the main thread (`thread.ts`). The thread
- * is also the main thread's watchdog, and aborts the process if that thread stays blocked.
+ * the logic and does no I/O; this file gives it a socket and timers.
+ *
+ * 1. `start` opens the socket, and reports `ready` or `cannot-listen` to the main thread.
+ * 2. Each datagram, timer or command then becomes an input for `step`. `perform` carries out the resulting effects: it
+ *    sends datagrams, sets timers, and tells the main thread news such as the death of a member.
+ * 3. Once a second, `checkMainThread` acts as a watchdog, and aborts the process if the main thread stays blocked.
+ * 4. `leave` announces that this member is leaving, and exits the thread.
  */
 import { parentPort, workerData } from "node:worker_threads";
 import type { MemberInput } from "@patina/replication";
@@ -17,34 +22,65 @@ import { Refusals } from "./refusals.js";
 import { SilentSeeds } from "./silent-seeds.js";
 import { Watchdog } from "./watchdog.js";
 import { recordWedge } from "./wedge-record.js";
+import { SocketBacklog } from "./socket-backlog.js";
 
 const port = must(parentPort, "a parent thread");
 const data = workerData as MembershipThreadData;
-/**
- * The most event-loop iterations for which a timer waits until the socket is empty. One iteration reads up to 32
- * datagrams.
- */
-const DRAIN_TURNS_MAX = 64;
 
 const { cluster, self, seeds, remembered, config } = data;
 const membership = new Membership({ cluster, self, seeds, remembered, config, rng: new Rng(data.randomSeed) });
+/** Shared memory with the main thread's heartbeat and its current work. */
 const blackBox = new BlackBox(data.blackBox);
+/** Shared memory with the members that the main thread has heard from, and with this thread's byte counts. */
 const noticeBoard = new NoticeBoard(data.noticeBoard);
 const watchdog = new Watchdog({ ...data.watchdog, everyMs: config.reconnectIntervalMs });
+/** Counts rejected datagrams, and reports them in batches. */
 const refusals = new Refusals((inputs) => postToMain({ kind: "inputs", inputs }));
 let datagrams: Datagrams | undefined;
+/** Tracks which of the configured addresses for joining have never responded. */
 const silentSeeds = new SilentSeeds({
   seeds,
   self: self.address,
   resolve: (seed, use) => datagrams?.resolve(seed, use),
   onOwn: (seed) => postToMain({ kind: "inputs", inputs: [{ kind: "own-seed", seed }] }),
 });
-let receivedCount = 0;
+const backlog = new SocketBacklog();
 let isWatchdogActive = true;
 let postedStatus = "";
 
-function postToMain(message: FromMembership): void {
-  port.postMessage(message);
+port.on("message", onCommand);
+await start();
+
+async function start(): Promise<void> {
+  try {
+    datagrams = await Datagrams.open(data.address, { onDatagram, onRefused }, data.seal);
+    postToMain({ kind: "ready" });
+    step({ kind: "start" });
+    postStatusIfChanged();
+  } catch (thrown) {
+    const { code, message, hint } = asAppError(thrown);
+    postToMain({ kind: "cannot-listen", code, message, hint });
+  }
+}
+
+function onCommand(message: ToMembership): void {
+  if (message.kind === "unreachable" || message.kind === "call") step(message);
+  else if (message.kind === "keys") datagrams?.replaceKeys(message.keyring);
+  else if (message.kind === "revoked") datagrams?.shutOut(message.nodes);
+  else if (message.kind === "round-trips") postToMain({ kind: "round-trips", byNode: membership.roundTripsMs() });
+  else void leave();
+}
+
+function onDatagram(from: string, bytes: Uint8Array): void {
+  backlog.noteReceived();
+  noticeBoard.addTraffic(0, bytes.length);
+  silentSeeds.onHeard(from);
+  step({ kind: "datagram", from, bytes });
+}
+
+function onRefused(from: string, reason: string): void {
+  backlog.noteReceived();
+  refusals.note(from, reason);
 }
 
 /** Handles one input, after passing on the signs of life that the main thread has noted since the last step. */
@@ -62,12 +98,13 @@ function perform(effects: readonly MembershipEffect[]): void {
         datagrams?.send(effect.to, effect.bytes);
         break;
       case "wake":
-        setTimeout(() => whenSocketEmpty(() => onTimer(effect.timer)), effect.afterMs);
+        setTimeout(() => backlog.whenEmpty(() => onTimer(effect.timer)), effect.afterMs);
         break;
       case "refused":
         refusals.note(effect.from, effect.reason);
         break;
       case "outlived":
+        // The cluster has seen a later start of this node, and ignores this process.
         postToMain({ kind: "event", event: effect });
         break;
       default:
@@ -78,14 +115,28 @@ function perform(effects: readonly MembershipEffect[]): void {
   if (inputs.length > 0) postToMain({ kind: "inputs", inputs });
 }
 
-/**
- * Runs `work` once the datagrams that have already arrived are handled. Node runs timers before it reads sockets, so a
- * probe could otherwise time out although its reply is waiting in the socket.
- */
-function whenSocketEmpty(work: () => void, turns = DRAIN_TURNS_MAX): void {
-  // The socket is empty if no datagram arrives during one iteration of the event loop.
-  const before = receivedCount;
-  setImmediate(() => (receivedCount === before || turns === 0 ? work() : whenSocketEmpty(work, turns - 1)));
+/** The `reconnect` timer fires every second, so the watchdog uses it too, and needs no wake-up of its own. */
+function onTimer(timer: MembershipTimer): void {
+  step({ kind: "wake", timer });
+  if (timer.kind === "reconnect" && isWatchdogActive) checkMainThread();
+}
+
+function checkMainThread(): void {
+  const { lagMs, isWedged } = watchdog.round(systemNow().monotonicMs, blackBox.silentMs);
+  step({ kind: "lag", lagMs });
+  postStatusIfChanged();
+  if (!isWedged) return;
+  isWatchdogActive = false;
+  // The main thread has been blocked for too long. Write a diagnostic file, and abort.
+  void recordWedge(data.recordDir, lagMs, blackBox.read()).finally(() => process.kill(process.pid, "SIGABRT"));
+}
+
+async function leave(): Promise<void> {
+  isWatchdogActive = false;
+  step({ kind: "leave" });
+  await datagrams?.close();
+  postToMain({ kind: "left" });
+  process.exit();
 }
 
 function postStatusIfChanged(): void {
@@ -103,53 +154,6 @@ function postStatusIfChanged(): void {
   postToMain({ kind: "status", ...status });
 }
 
-/** The `reconnect` timer fires every second, so the watchdog uses it too, and needs no wake-up of its own. */
-function onTimer(timer: MembershipTimer): void {
-  step({ kind: "wake", timer });
-  if (timer.kind === "reconnect" && isWatchdogActive) checkMainThread();
-}
-
-function checkMainThread(): void {
-  const { lagMs, isWedged } = watchdog.round(systemNow().monotonicMs, blackBox.silentMs);
-  step({ kind: "lag", lagMs });
-  postStatusIfChanged();
-  if (!isWedged) return;
-  isWatchdogActive = false;
-  void recordWedge(data.recordDir, lagMs, blackBox.read()).finally(() => process.kill(process.pid, "SIGABRT"));
-}
-
-async function leave(): Promise<void> {
-  isWatchdogActive = false;
-  step({ kind: "leave" });
-  await datagrams?.close();
-  postToMain({ kind: "left" });
-  process.exit();
-}
-
-port.on("message", (message: ToMembership) => {
-  if (message.kind === "unreachable" || message.kind === "call") step(message);
-  else if (message.kind === "keys") datagrams?.replaceKeys(message.keyring);
-  else if (message.kind === "revoked") datagrams?.shutOut(message.nodes);
-  else if (message.kind === "round-trips") postToMain({ kind: "round-trips", byNode: membership.roundTripsMs() });
-  else void leave();
-});
-
-try {
-  const onDatagram = (from: string, bytes: Uint8Array): void => {
-    receivedCount++;
-    noticeBoard.addTraffic(0, bytes.length);
-    silentSeeds.onHeard(from);
-    step({ kind: "datagram", from, bytes });
-  };
-  const onRefused = (from: string, reason: string): void => {
-    receivedCount++; // Rejected datagrams count too, because `whenSocketEmpty` uses this counter.
-    refusals.note(from, reason);
-  };
-  datagrams = await Datagrams.open(data.address, { onDatagram, onRefused }, data.seal);
-  postToMain({ kind: "ready" });
-  step({ kind: "start" });
-  postStatusIfChanged();
-} catch (thrown) {
-  const { code, message, hint } = asAppError(thrown);
-  postToMain({ kind: "cannot-listen", code, message, hint });
+function postToMain(message: FromMembership): void {
+  port.postMessage(message);
 }

@@ -13,6 +13,7 @@ import { NODE_ID_LENGTH, type NodeId } from "@patina/base";
  * have to show that those members are alive.
  */
 const NOTES_MAX = 2048;
+/** Byte offsets in the shared memory. */
 const COUNT_AT = 16;
 const RING_AT = 24;
 
@@ -44,7 +45,7 @@ export class NoticeBoard {
 
   /** Only the main thread calls this. */
   noteHeard(node: NodeId): void {
-    this.#ring.write(node, (Atomics.load(this.#count, 0) % NOTES_MAX) * NODE_ID_LENGTH, NODE_ID_LENGTH, "latin1");
+    this.#ring.write(node, slotOffset(Atomics.load(this.#count, 0)), NODE_ID_LENGTH, "latin1");
     Atomics.add(this.#count, 0, 1);
   }
 
@@ -57,9 +58,15 @@ export class NoticeBoard {
     // `>>> 0` keeps the arithmetic correct after the 32-bit counter has wrapped around.
     const length = Math.min((count - this.#takenCount) >>> 0, NOTES_MAX);
     this.#takenCount = count;
+    const firstUnread = count - length;
     return Array.from({ length }, (_, n) => {
-      const at = (((count - length + n) >>> 0) % NOTES_MAX) * NODE_ID_LENGTH;
+      const at = slotOffset((firstUnread + n) >>> 0);
       return this.#ring.toString("latin1", at, at + NODE_ID_LENGTH);
     });
   }
+}
+
+/** The byte offset of a note in the ring. Note 2,048 overwrites note 0. */
+function slotOffset(noteNumber: number): number {
+  return (noteNumber % NOTES_MAX) * NODE_ID_LENGTH;
 }

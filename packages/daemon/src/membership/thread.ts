@@ -12,6 +12,8 @@ import type { BlackBox } from "./black-box.js";
 import { NoticeBoard } from "./notice-board.js";
 import type { FromMembership, MembershipStatus, MembershipThreadData, PostedStatus, ToMembership } from "./protocol.js";
 
+const NEXT_BEAT_IN_MS = 1000;
+
 export type MembershipSetup = Omit<MembershipThreadData, "blackBox" | "noticeBoard">;
 
 export interface MembershipListener {
@@ -22,6 +24,7 @@ export interface MembershipListener {
 export class MembershipThread {
   readonly #worker: Worker;
   readonly #stopBeating: Stop;
+  /** Shared memory for updates that are too frequent for messages. */
   readonly #noticeBoard = new NoticeBoard();
   #status: PostedStatus;
 
@@ -32,9 +35,8 @@ export class MembershipThread {
       silentSeeds: [],
       unheard: [],
     };
-    // The argument is the number of milliseconds until the next heartbeat is due.
-    blackBox.beat(1000);
-    this.#stopBeating = everySeconds(1, () => blackBox.beat(1000));
+    blackBox.beat(NEXT_BEAT_IN_MS);
+    this.#stopBeating = everySeconds(1, () => blackBox.beat(NEXT_BEAT_IN_MS));
     const workerData: MembershipThreadData = {
       ...data,
       blackBox: blackBox.memory,

@@ -36,16 +36,16 @@ export function readinessOf(
     const { code, message, hint = "" } = shutOut;
     return { ready: false, reasons: [message], code, hint };
   }
-  const unsynced = driver.agent.hasSynced ? [] : ["not caught up with any peer since the start"];
-  const joining = driver.agent.isJoining ? [JOINING] : [];
-  const { unadopted } = database.schemas;
-  const schemaReasons =
-    unadopted === undefined ? [] : [`this agent cannot apply the cluster's schema: ${unadopted.message}`];
-  const expired =
-    certificateEnded === undefined
-      ? []
-      : [`its certificate has expired at ${certificateEnded}, so other agents and HTTPS clients refuse it`];
-  const reasons = [...expired, ...unsynced, ...joining, ...schemaReasons, ...otherReasons];
+
+  const reasons: string[] = [];
+  if (certificateEnded !== undefined)
+    reasons.push(`its certificate has expired at ${certificateEnded}, so other agents and HTTPS clients refuse it`);
+  if (!driver.agent.hasSynced) reasons.push("not caught up with any peer since the start");
+  if (driver.agent.isJoining) reasons.push(JOINING);
+  const schemaError = database.schemas.unadopted;
+  if (schemaError !== undefined) reasons.push(`this agent cannot apply the cluster's schema: ${schemaError.message}`);
+  reasons.push(...otherReasons);
+
   // The database is unconfirmed if no peer has checked since the start that its disk was not reset to an older state.
   const isUnconfirmed = driver.agent.isUnconfirmed;
   const findings = [...reported.found].map(([name, text]) => {
@@ -57,8 +57,9 @@ export function readinessOf(
       ...runbookIn(text),
     };
   });
+  // `warnings` has the texts of all findings, and `problems` only the severe ones. Empty fields are omitted.
   const warnings = findings.map(({ text }) => text);
-  const problems = findings.flatMap(({ severity, text }) => (severity === "problem" ? text : []));
+  const problems = findings.filter(({ severity }) => severity === "problem").map(({ text }) => text);
   return {
     ready: reasons.length === 0,
     reasons,

@@ -6,6 +6,12 @@
 import { AppError } from "@patina/base";
 import { isWord, nameOf, tokenize } from "@patina/database";
 
+type Tokens = ReturnType<typeof tokenize>;
+
+const CREATE_INDEX = ["CREATE", "INDEX"];
+const IF_NOT_EXISTS = ["IF", "NOT", "EXISTS"];
+const DROP_INDEX = ["DROP", "INDEX", "IF", "EXISTS"];
+
 /**
  * Removes the statements but keeps their line breaks, so that later errors name the right line. Throws `schema-invalid`
  * if the schema also creates a dropped index.
@@ -13,30 +19,54 @@ import { isWord, nameOf, tokenize } from "@patina/database";
 export function withoutDroppedIndexes(sql: string): string {
   if (!/\bDROP\b/i.test(sql)) return sql;
   const tokens = tokenize(sql);
-  const isAt = (at: number, ...words: string[]): boolean => words.every((word, i) => isWord(tokens[at + i], word));
-  const isStatementBoundary = (at: number): boolean => (tokens[at]?.text ?? ";") === ";";
-  const nameAt = (at: number): string | undefined => nameOf(tokens[at])?.toLowerCase();
-  // The name follows either `CREATE INDEX` or `CREATE INDEX IF NOT EXISTS`.
-  const created = new Set(
-    tokens.flatMap((_, at) => (isAt(at, "CREATE", "INDEX") ? [nameAt(at + (isAt(at + 2, "IF") ? 5 : 2))] : [])),
-  );
-  let keptSql = "";
+  const createdNames = createdIndexNames(tokens);
+  let result = "";
   let copiedUpTo = 0;
-  for (const [at, { start }] of tokens.entries()) {
-    // Match only a whole statement: four keywords, the name at `at + 4`, and then a semicolon or the end of the text.
-    if (!isAt(at, "DROP", "INDEX", "IF", "EXISTS") || !isStatementBoundary(at - 1) || !isStatementBoundary(at + 5))
-      continue;
-    const name = nameAt(at + 4);
-    if (name === undefined) continue;
-    if (created.has(name)) {
+  for (const { name, start, end } of dropStatements(tokens)) {
+    if (createdNames.has(name)) {
       const line = sql.slice(0, start).split("\n").length;
       throw new AppError("schema-invalid", `line ${line}: the schema both creates and drops the index ${name}`, {
         hint: "Keep one of the two statements. A changed CREATE INDEX replaces its index.",
       });
     }
-    const end = (tokens[at + 5] ?? tokens[at + 4])?.end ?? start;
-    keptSql += sql.slice(copiedUpTo, start) + sql.slice(start, end).replace(/[^\n]/g, "");
+    const lineBreaks = sql.slice(start, end).replace(/[^\n]/g, "");
+    result += sql.slice(copiedUpTo, start) + lineBreaks;
     copiedUpTo = end;
   }
-  return keptSql + sql.slice(copiedUpTo);
+  return result + sql.slice(copiedUpTo);
+}
+
+function createdIndexNames(tokens: Tokens): Set<string> {
+  const names = new Set<string>();
+  for (const at of tokens.keys()) {
+    if (!hasWordsAt(tokens, at, CREATE_INDEX)) continue;
+    let nameAt = at + CREATE_INDEX.length;
+    if (isWord(tokens[nameAt], "IF")) nameAt += IF_NOT_EXISTS.length;
+    const name = nameOf(tokens[nameAt]);
+    if (name !== undefined) names.add(name.toLowerCase());
+  }
+  return names;
+}
+
+/** Finds each whole statement `DROP INDEX IF EXISTS name;`. `start` and `end` are its offsets in the SQL text. */
+function* dropStatements(tokens: Tokens): Generator<{ name: string; start: number; end: number }> {
+  for (const [at, { start }] of tokens.entries()) {
+    if (!hasWordsAt(tokens, at, DROP_INDEX)) continue;
+    const nameAt = at + DROP_INDEX.length;
+    const nameToken = tokens[nameAt];
+    const terminator = tokens[nameAt + 1];
+    if (!isStatementBoundary(tokens[at - 1]) || !isStatementBoundary(terminator)) continue;
+    const name = nameOf(nameToken);
+    if (nameToken === undefined || name === undefined) continue;
+    yield { name: name.toLowerCase(), start, end: (terminator ?? nameToken).end };
+  }
+}
+
+function hasWordsAt(tokens: Tokens, at: number, words: readonly string[]): boolean {
+  return words.every((word, i) => isWord(tokens[at + i], word));
+}
+
+/** A statement is bounded by a semicolon, or by the start or end of the text. */
+function isStatementBoundary(token: Tokens[number] | undefined): boolean {
+  return token === undefined || token.text === ";";
 }

@@ -36,50 +36,65 @@ export interface FileFaults {
 export function fileFaults({ paths, sql, error }: FilesNow, inUse: SchemaInUse): FileFaults {
   const { cluster, version, refused } = inUse;
   const isBuiltIn = paths.length === 0;
+  const hasAppliedSchema = version !== undefined;
   // A host without schema files is expected to follow the schema that was applied to its cluster.
-  if (isBuiltIn && version !== undefined) return {};
+  if (isBuiltIn && hasAppliedSchema) return {};
   const filesLabel = isBuiltIn ? "Patina's built-in schema" : `the schema in ${paths.join(", ")}`;
   if (sql === undefined) {
     return {
       differs: `${filesLabel} cannot be read, so this agent uses the schema of its database: ${error ?? ""}. Correct the files, since a new host cannot start with them`,
     };
   }
-  if (sql === inUse.sql || normalise(sql) === normalise(inUse.sql)) return unplacedFault(inUse);
+  if (sql === inUse.sql || normalise(sql) === normalise(inUse.sql)) return undefinedDataFault(inUse);
 
   const difference = compareFiles(parseSchema(inUse.sql), parseSchema(sql));
-  const inUseLabel = version === undefined ? "this agent's database" : `version ${version} of the cluster's schema`;
+  const inUseLabel = hasAppliedSchema ? `version ${version} of the cluster's schema` : "this agent's database";
   const notInUseText = `${filesLabel} is not in use, since it differs from ${inUseLabel}`;
   const details = differenceText(difference);
   const cause = details === "" ? notInUseText : `${notInUseText}: its files ${details}`;
-  const showCommand = remedyIn(cluster, "patina schema show CLUSTER --sql");
-  const applyCommand = (what: string): string => remedyIn(cluster, `patina schema apply CLUSTER ${what}`);
-  const keepAdvice = isBuiltIn
-    ? `To keep the schema in use for the whole cluster, run \`${showCommand} > schema.sql && ${applyCommand("schema.sql")}\``
-    : `To keep the schema in use, replace the files with the output of \`${showCommand}\``;
+  const keepAdvice = howToKeepSchemaInUse(cluster, paths);
+
   // Applying the files is not suggested if they conflict with the schema in use, or with the existing rows.
   if (difference.conflicts.length > 0) return { differs: notInUseText, conflicts: `${cause}. ${keepAdvice}` };
-  if (version === undefined && refused?.sql === sql) {
+  if (!hasAppliedSchema && refused?.sql === sql) {
     return { differs: notInUseText, conflicts: `${cause}, but ${refused.reason}. ${keepAdvice}` };
   }
   if (isBuiltIn) return { differs: `${cause}. ${keepAdvice}` };
-  // `lacks` names the parts of the schema in use that the files do not define.
-  const { lacks } = difference;
-  const ignore = lacks.length === 0 || lacks.length > IGNORED_MAX ? [] : ["--ignore", lacks.join(",")];
-  const command = applyCommand([...paths, ...ignore].map(shellWord).join(" "));
-  const hiding = lacks.length === 0 ? "" : " and hide what they lack";
-  return { differs: `${cause}. ${keepAdvice}. To use the files everywhere${hiding}, run \`${command}\`` };
+  return { differs: `${cause}. ${keepAdvice}. ${howToApplyFiles(cluster, paths, difference.lacks)}` };
+}
+
+function howToKeepSchemaInUse(cluster: string, paths: readonly string[]): string {
+  // `remedyIn` replaces `CLUSTER` with the flag that selects the cluster, such as `--region iad`.
+  const show = remedyIn(cluster, "patina schema show CLUSTER --sql");
+  if (paths.length > 0) return `To keep the schema in use, replace the files with the output of \`${show}\``;
+  const apply = applyCommand(cluster, "schema.sql");
+  return `To keep the schema in use for the whole cluster, run \`${show} > schema.sql && ${apply}\``;
+}
+
+/** `missingNames` are the parts of the schema in use that the files do not define. */
+function howToApplyFiles(cluster: string, paths: readonly string[], missingNames: readonly string[]): string {
+  const areIncomplete = missingNames.length > 0;
+  const args = [...paths];
+  if (areIncomplete && missingNames.length <= IGNORED_MAX) args.push("--ignore", missingNames.join(","));
+  const command = applyCommand(cluster, args.map(shellWord).join(" "));
+  const hiding = areIncomplete ? " and hide what they lack" : "";
+  return `To use the files everywhere${hiding}, run \`${command}\``;
+}
+
+function applyCommand(cluster: string, args: string): string {
+  return remedyIn(cluster, `patina schema apply CLUSTER ${args}`);
 }
 
 /**
  * Reports replicated data that this agent's schema lacks. A host that has copied its data from a peer has never seen
  * the peer's schema files, so only the data can reveal that its own files are incomplete.
  */
-function unplacedFault({ cluster, version, unplaced }: SchemaInUse): FileFaults {
+function undefinedDataFault({ cluster, version, unplaced }: SchemaInUse): FileFaults {
   if (version !== undefined || unplaced.length === 0) return {};
   const tables = someOf(unplaced.slice(0, TABLES_NAMED_MAX), unplaced.length);
-  const applyCommand = remedyIn(cluster, "patina schema apply CLUSTER FILE");
+  const command = applyCommand(cluster, "FILE");
   return {
-    differs: `other agents have written rows or columns of ${tables} that this agent's schema lacks. It keeps them, but cannot show them. Give this host their schema files and restart its agent, or apply those files with \`${applyCommand}\``,
+    differs: `other agents have written rows or columns of ${tables} that this agent's schema lacks. It keeps them, but cannot show them. Give this host their schema files and restart its agent, or apply those files with \`${command}\``,
   };
 }
 
@@ -89,9 +104,12 @@ function unplacedFault({ cluster, version, unplaced }: SchemaInUse): FileFaults 
  */
 function normalise(sql: string): string {
   // Statements are separated by NUL, so that a semicolon inside a string does not split one.
-  const words = tokenize(sql).map(({ text, kind, value }) =>
-    text === ";" ? "\0" : ` ${kind === "word" ? value : text}`,
-  );
+  const words = tokenize(sql).map(({ text, kind, value }) => {
+    if (text === ";") return "\0";
+    return kind === "word" ? ` ${value}` : ` ${text}`;
+  });
+  const statements = words.join("").split("\0");
+  // An annotation is a comment line of the form `-- @name column`.
   const annotations = [...sql.matchAll(/^[ \t]*--\s*(@\w+)\s+(\S+)/gm)].map(([, name, column]) => `${name} ${column}`);
-  return [...words.join("").split("\0"), ...annotations].sort().join("");
+  return [...statements, ...annotations].sort().join("");
 }

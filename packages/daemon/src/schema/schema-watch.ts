@@ -37,23 +37,21 @@ export class SchemaWatch {
     this.#filesReadMs = -Infinity;
     const previous = this.#latest;
     const { history, hash } = this.#database.schemas.current();
-    const sameVersion = history.find(({ version }) => version === previous?.version);
     this.#latest = history[0];
-    const self = originNode(this.#database.origin);
-    // This agent wrote the previous version, but the history now has different SQL under that version's number.
-    if (
-      previous !== undefined &&
-      previous.author === self &&
-      sameVersion !== undefined &&
-      sameVersion.sql !== previous.sql
-    ) {
-      const fields = { version: previous.version, by: sameVersion.author };
-      this.#log.warn(
-        fields,
-        "another agent applied a schema with the same version, and it replaced this one: update the file and apply it again",
-      );
-    }
+    if (previous !== undefined) this.#warnIfReplaced(previous, history);
     this.#log.info({ version: this.#latest?.version, by: this.#latest?.author, hash }, "schema adopted");
+  }
+
+  /** If two agents each apply a version 5 before they hear of the other's, one wins. The loser's agent warns here. */
+  #warnIfReplaced(previous: SchemaVersion, history: readonly SchemaVersion[]): void {
+    const wasAppliedHere = previous.author === originNode(this.#database.origin);
+    if (!wasAppliedHere) return;
+    const winner = history.find(({ version }) => version === previous.version);
+    if (winner === undefined || winner.sql === previous.sql) return;
+    this.#log.warn(
+      { version: previous.version, by: winner.author },
+      "another agent applied a schema with the same version, and it replaced this one: update the file and apply it again",
+    );
   }
 
   /** Returns the findings about the schema files. The result is empty while the files match the schema in use. */

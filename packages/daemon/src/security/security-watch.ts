@@ -1,11 +1,14 @@
 /**
- * Reloads an agent's certificates and keys when their files change, so that a renewal needs no restart. Unusable files
- * are reported once, and the agent keeps what it has loaded. A certificate that is not currently valid never replaces a
- * valid one. The class also warns, in the log and through findings, before the agent's certificate or a CA expires.
+ * Reloads an agent's certificates and keys when their files change, so that a renewal needs no restart. Every two
+ * seconds, `check` compares the files' fingerprint with the last one, reads them if it differs, and hands the result to
+ * the agent. Unusable files are reported once, and the agent keeps what it has loaded. A certificate that is not
+ * currently valid, such as one that starts tomorrow, never replaces a valid one.
+ *
+ * `Security` consists of the TLS `credentials` and of a `keyring`, whose keys encrypt ("seal") datagrams and are
+ * numbered by _epoch_. The class also reports when the loaded certificate or a CA is about to expire.
  */
 import { isDeepStrictEqual } from "node:util";
 import { AppError, messageOf, type NodeId, type Now } from "@patina/base";
-import { clusterFlag } from "@patina/health";
 import {
   type Credentials,
   newestEpoch,
@@ -18,6 +21,8 @@ import {
 } from "@patina/security";
 import { everySecondsWithoutOverlap, type Stop } from "@patina/system";
 import type { Logger, SecurityStatus } from "@patina/telemetry";
+import { earlyCaExpiryText, urgentExpiryText } from "./expiry-findings.js";
+import { ExpiryLog } from "./expiry-log.js";
 
 export interface SecurityWatchOptions {
   readonly paths: SecurityPaths;
@@ -32,34 +37,15 @@ export interface SecurityWatchOptions {
 
 /** The files are polled, because checking four small files is cheap, and also works for symbolic links. */
 const CHECK_EVERY_SECONDS = 2;
-const WARN_BEFORE_MS = 30 * 86_400_000;
-/**
- * An enrolled host warns later, because its certificate lasts at most 30 days, and is renewed automatically with 20
- * days left.
- */
-const WARN_ENROLLED_BEFORE_MS = 14 * 86_400_000;
-/**
- * An expiry is urgent from this long before, as in the alert PatinaCertificateExpires. For a short-lived certificate,
- * it is urgent only in the last `URGENT_SHARE` of its lifetime.
- */
-const URGENT_MS = 14 * 86_400_000;
-const URGENT_SHARE = 0.1;
-/**
- * Matches the alert PatinaAuthorityExpires. The warning comes early, because rotating a CA takes three deliveries of
- * files to the hosts, and clients need the new ca.crt too.
- */
-const WARN_OF_AUTHORITY_MS = 90 * 86_400_000;
-const WARN_EVERY_MS = 86_400_000;
 
 export class SecurityWatch {
   readonly #options: SecurityWatchOptions;
   #security: Security;
-  /** Identifies the files that `#security` was read from, because reading them at every check would take milliseconds. */
+  /** Identifies the files that `#security` was read from, because reading them at every check takes milliseconds. */
   #fingerprint: string | undefined;
   /** Why the files could not be loaded at the last check. Undefined if they could. */
   #problem: string | undefined;
-  /** The last warning about each certificate. Its time is monotonic, since the wall clock may be wrong. */
-  readonly #lastWarnings = new Map<string, { readonly stage: Stage; readonly atMs: number }>();
+  readonly #expiryLog: ExpiryLog;
   readonly #stopChecking: Stop;
   #isClosed = false;
   readonly #renewalListeners: ((credentials: Credentials) => void)[] = [];
@@ -67,7 +53,8 @@ export class SecurityWatch {
   constructor(options: SecurityWatchOptions) {
     this.#options = options;
     this.#security = options.security;
-    this.#warnOfExpiry();
+    this.#expiryLog = new ExpiryLog(options.log, options.now);
+    this.#expiryLog.warnIfDue(this.credentials);
     this.#stopChecking = everySecondsWithoutOverlap(CHECK_EVERY_SECONDS, async () => this.check());
   }
 
@@ -92,33 +79,14 @@ export class SecurityWatch {
     };
   }
 
-  /**
-   * The text of the finding `expiring-certificate`, if this agent's certificate or a CA is about to expire. The
-   * threshold is lower for certificates that last only days, because they are renewed closer to their expiry.
-   */
+  /** The text of the finding `expiring-certificate`, if this agent's certificate or a CA is about to expire. */
   get fault(): string | undefined {
-    const { validFromMs, expiresMs, authorityExpiresMs, isEnrolled } = this.#security.credentials;
-    const { wallMs } = this.#options.now();
-    const expiryText = (atMs: number): string =>
-      `${atMs < wallMs ? "expired" : "expires"} at ${new Date(atMs).toISOString()}`;
-    if (authorityExpiresMs - wallMs < URGENT_MS)
-      return `a CA of this cluster ${expiryText(authorityExpiresMs)}: replace it with \`patina fleet rotate ${clusterFlag(this.#options.cluster)}\``;
-    if (expiresMs - wallMs >= Math.min(URGENT_MS, (expiresMs - validFromMs) * URGENT_SHARE)) return undefined;
-    const remedy = isEnrolled
-      ? "it renews itself once a signer is reachable and accepts this host"
-      : "renew it with `patina fleet renew`";
-    return `this agent's certificate ${expiryText(expiresMs)}: ${remedy}`;
+    return urgentExpiryText(this.credentials, this.#options.cluster, this.#options.now().wallMs);
   }
 
-  /**
-   * The text of the finding `expiring-authority`, if a CA expires within 90 days. In the last two weeks, `fault`
-   * reports it instead.
-   */
+  /** The text of the finding `expiring-authority`, an earlier warning about a CA. */
   get authorityWarning(): string | undefined {
-    const { authorityExpiresMs } = this.#security.credentials;
-    const leftMs = authorityExpiresMs - this.#options.now().wallMs;
-    if (leftMs < URGENT_MS || leftMs >= WARN_OF_AUTHORITY_MS) return undefined;
-    return `a CA of this cluster expires at ${new Date(authorityExpiresMs).toISOString()}, with all its certificates: replace it with \`patina fleet rotate ${clusterFlag(this.#options.cluster)}\``;
+    return earlyCaExpiryText(this.credentials, this.#options.cluster, this.#options.now().wallMs);
   }
 
   /** The time at which the certificate expired, in ISO 8601. Undefined if it has not expired. */
@@ -151,7 +119,7 @@ export class SecurityWatch {
         log.warn({ problem }, "cannot load the security files: the agent keeps using the loaded ones");
       this.#problem = problem;
     }
-    this.#warnOfExpiry();
+    this.#expiryLog.warnIfDue(this.credentials);
   }
 
   /**
@@ -175,45 +143,8 @@ export class SecurityWatch {
     onReplaced(security);
     this.#security = security;
     for (const listener of this.#renewalListeners) listener(credentials);
-    this.#lastWarnings.clear();
+    this.#expiryLog.reset();
     const expires = new Date(credentials.expiresMs).toISOString();
     log.info({ expires, sealingEpoch: keyring.primary, newestEpoch: newestEpoch(keyring) }, "security files replaced");
   }
-
-  #warnOfExpiry(): void {
-    const { wallMs } = this.#options.now();
-    const { credentials } = this.#security;
-    const early = wallMs < credentials.validFromMs;
-    const warnMs = credentials.isEnrolled ? WARN_ENROLLED_BEFORE_MS : WARN_BEFORE_MS;
-    if (early) this.#warn("the certificate", "early", credentials.validFromMs);
-    else this.#warn("the certificate", stageOf(credentials.expiresMs - wallMs, warnMs), credentials.expiresMs);
-    this.#warn("a CA", stageOf(credentials.authorityExpiresMs - wallMs), credentials.authorityExpiresMs);
-  }
-
-  /**
-   * Warns when the stage changes, and then once a day. `atMs` is the certificate's expiry or, in the `early` stage, the
-   * start of its validity.
-   */
-  #warn(what: string, stage: Stage, atMs: number): void {
-    const { log, now } = this.#options;
-    const { monotonicMs } = now();
-    const lastWarning = this.#lastWarnings.get(what);
-    if (stage === lastWarning?.stage && monotonicMs < lastWarning.atMs + WARN_EVERY_MS) return;
-    this.#lastWarnings.set(what, { stage, atMs: monotonicMs });
-    const at = new Date(atMs).toISOString();
-    if (stage === "soon")
-      log.warn({ expires: at }, `${what} expires soon: other members will refuse new connections after that`);
-    if (stage === "over")
-      log.error({ expires: at }, `${what} has expired: other members refuse new connections until it is renewed`);
-    if (stage === "early")
-      log.error({ from: at }, `${what} is not valid yet, and other members refuse new connections: is a clock wrong?`);
-  }
-}
-
-/** Where a certificate is in its lifetime: not valid yet, valid, expiring soon, or expired. */
-type Stage = "early" | "good" | "soon" | "over";
-
-function stageOf(leftMs: number, warnMs = WARN_BEFORE_MS): Stage {
-  if (leftMs <= 0) return "over";
-  return leftMs <= warnMs ? "soon" : "good";
 }

@@ -47,8 +47,14 @@ export async function callSigner(call: SignerCall): Promise<unknown> {
  * URLs. Returns an empty list if the member does not respond.
  */
 export async function askForSigners(call: Omit<SignerCall, "body">): Promise<string[]> {
-  const refusal = await exchange(call, (leaf) => must(leaf, "a certificate")).then(() => undefined, asAppError);
-  return signerUrls.safeParse(String(refusal?.details?.["signers"]).split(" ")).data ?? [];
+  const acceptAnyCertificate = (leaf: X509Certificate | undefined): X509Certificate => must(leaf, "a certificate");
+  try {
+    await exchange(call, acceptAnyCertificate);
+    return [];
+  } catch (thrown) {
+    const spaceSeparatedUrls = String(asAppError(thrown).details?.["signers"]);
+    return signerUrls.safeParse(spaceSeparatedUrls.split(" ")).data ?? [];
+  }
 }
 
 /** Connects, and sends the request only if `check` accepts the server's certificate. `check` rejects it by throwing. */
@@ -71,7 +77,8 @@ async function exchange(
   try {
     socket.on("error", () => undefined); // Each step below notices a socket error itself.
     await once(socket, "secureConnect");
-    const [name = hostname] = hostNamesOf(check(socket.getPeerX509Certificate()));
+    const certificate = check(socket.getPeerX509Certificate());
+    const [name = hostname] = hostNamesOf(certificate);
     const body = (await call.body?.(socket.localAddress ?? "")) ?? "";
     // The `Host` header uses a name from the certificate, because the agent rejects unknown names, such as a proxy's.
     return await post(socket, formatAddress(name, socket.remotePort ?? 0), call, body);

@@ -18,6 +18,7 @@ const LIVE_ROWS_SHARE = 1 / 4;
  * The most transactions that can wait for the writer process. It equals the limit of the queue for ordinary commits.
  */
 const WRITES_QUEUED_MAX = 4096;
+const MIB = 2 ** 20;
 
 export interface SqlLimits {
   readonly readers: typeof defaultReaderPoolConfig;
@@ -26,14 +27,12 @@ export interface SqlLimits {
 }
 
 export function sqlLimits(query: DaemonConfig["query"], machineBytes = machineMemory()): SqlLimits {
-  const mibMax = (defaultBytes: number): number =>
-    query.memory_mib ?? Math.floor(Math.min(defaultBytes, machineBytes * MEMORY_SHARE) / 2 ** 20);
-  const memoryBytesMax = mibMax(defaultReaderPoolConfig.memoryBytesMax) * 2 ** 20;
+  const memoryBytesMax = processMemoryLimit(query, defaultReaderPoolConfig.memoryBytesMax, machineBytes);
   const readers = { ...defaultReaderPoolConfig, workers: query.readers, deadlineMs: query.deadline_ms, memoryBytesMax };
   // The deadline includes the time in the queue, so it must let a write wait behind another that uses all its time.
   const deadlineMs = Math.max(defaultReaderPoolConfig.deadlineMs, query.deadline_ms, 2 * query.write_deadline_ms);
   // `runBytesMax` limits the memory for running a live query, and `bytesTotalMax` the rows of all live queries.
-  const runBytesMax = mibMax(defaultLiveQueriesConfig.runBytesMax) * 2 ** 20;
+  const runBytesMax = processMemoryLimit(query, defaultLiveQueriesConfig.runBytesMax, machineBytes);
   const processBytes = query.memory_mib === undefined ? machineBytes * MEMORY_SHARE : runBytesMax;
   const bytesTotalMax = Math.min(defaultLiveQueriesConfig.bytesTotalMax, Math.floor(processBytes * LIVE_ROWS_SHARE));
   return {
@@ -41,6 +40,13 @@ export function sqlLimits(query: DaemonConfig["query"], machineBytes = machineMe
     writer: { ...readers, workers: 1, spareWorkers: 0, queriesQueuedMax: WRITES_QUEUED_MAX, deadlineMs },
     live: { ...defaultLiveQueriesConfig, runBytesMax, bytesTotalMax },
   };
+}
+
+/** The configured limit in bytes, or else the default. A host with 512 MiB caps the default at 128 MiB. */
+function processMemoryLimit(query: DaemonConfig["query"], defaultBytes: number, machineBytes: number): number {
+  if (query.memory_mib !== undefined) return query.memory_mib * MIB;
+  const bytes = Math.min(defaultBytes, machineBytes * MEMORY_SHARE);
+  return Math.floor(bytes / MIB) * MIB;
 }
 
 /**

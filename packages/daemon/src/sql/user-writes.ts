@@ -1,9 +1,13 @@
 /**
- * Runs users' SQL transactions under a deadline and a memory limit, although the main thread cannot interrupt SQLite. A
- * _countable_ transaction is simple enough for the database to count the rows that it visits; it runs in the main
+ * Runs users' SQL transactions under a deadline and a memory limit, although the main thread cannot interrupt SQLite.
+ *
+ * A _countable_ transaction is simple enough for the database to count the rows that it visits. It runs in the main
  * thread, and shares a commit with other writes. Any other transaction, or one that turns out to be too costly, gets a
- * trial run (a _rehearsal_) in a child process that can be killed. That process records the changed rows and rolls
- * back, and the main thread then writes those rows.
+ * trial run (a _rehearsal_) in a child process that can be killed:
+ *
+ * 1. It waits for the previous rehearsal, and then all other writes are paused.
+ * 2. The child process runs the statements, records the changed rows, and rolls back.
+ * 3. The main thread commits those rows, and other writes resume.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { asAppError, type Statement, type WriteOutcome } from "@patina/base";
@@ -28,8 +32,8 @@ export class UserWrites {
   readonly #writer: ReaderPool;
   readonly #runMs: number;
   /** The monotonic time before which no transaction may start in the child process. See `REST_SHARE`. */
-  #restsUntilMs = 0;
-  #commitBeganMs: number | undefined;
+  #nextRehearsalMs = 0;
+  readonly #isCommitLate = commitDeadline();
   /**
    * The previous transaction, for which the next one waits. The pool's queue is not enough, because a killed process
    * frees its place in the pool immediately, but releases SQLite's write lock a moment later.
@@ -44,45 +48,35 @@ export class UserWrites {
   }
 
   /** Like `AgentDriver.write`. The outcome may also be `sql-deadline` or `sql-memory`. */
-  async write(statements: readonly Statement[], asker: Requester | undefined): Promise<WriteOutcome> {
+  async write(statements: readonly Statement[], client: Requester | undefined): Promise<WriteOutcome> {
     const driver = this.#driver;
     if (driver.database.isCountable(statements)) {
-      const outcome = await driver.write({ kind: "statements", statements, isLate: this.#isLate });
+      const outcome = await driver.write({ kind: "statements", statements, isLate: this.#isCommitLate });
       // Here, `sql-deadline` means that the transaction was too costly for the main thread, so it is rehearsed instead.
       if (outcome.ok || outcome.error.code !== "sql-deadline") return outcome;
     }
     // A restarted agent defers writes for a while. Wait here, so that this does not count against the deadline.
     if (driver.agent.defersWrites) await driver.earlierWrites();
     try {
+      // `rehearsing` waits for the child process, and passes the function that runs statements in it.
       return await this.#writer.rehearsing(async (rehearse) => {
-        const outcome = this.#previousTransaction.then(async () => this.#writeAlone(statements, rehearse));
+        const outcome = this.#previousTransaction.then(async () => this.#rehearseAndCommit(statements, rehearse));
         this.#previousTransaction = outcome.catch(() => undefined);
         return outcome;
-      }, asker);
+      }, client);
     } catch (thrown) {
       return { ok: false, error: asAppError(thrown) };
     }
   }
 
-  /**
-   * Whether the current commit has used up `COUNTED_MS`. The first call starts the clock. A commit is synchronous, so
-   * the microtask resets the clock only after the commit has finished.
-   */
-  readonly #isLate = (): boolean => {
-    if (this.#commitBeganMs !== undefined) return monotonicMs() - this.#commitBeganMs > COUNTED_MS;
-    this.#commitBeganMs = monotonicMs();
-    queueMicrotask(() => (this.#commitBeganMs = undefined));
-    return false;
-  };
-
   /** Rehearses the transaction while all other writes wait, and then commits the rows that it changed. */
-  async #writeAlone(statements: readonly Statement[], rehearse: Rehearse): Promise<WriteOutcome> {
-    if (this.#restsUntilMs > monotonicMs()) await delay(this.#restsUntilMs - monotonicMs());
+  async #rehearseAndCommit(statements: readonly Statement[], rehearse: Rehearse): Promise<WriteOutcome> {
+    if (this.#nextRehearsalMs > monotonicMs()) await delay(this.#nextRehearsalMs - monotonicMs());
     const beganMs = monotonicMs();
     let rowsAffected: readonly number[] = [];
     try {
-      const outcome = await this.#driver.writeAlone(async (full) => {
-        const rehearsed = await rehearse(statements, this.#runMs, full);
+      const outcome = await this.#driver.writeAlone(async (queueFull) => {
+        const rehearsed = await rehearse(statements, this.#runMs, queueFull);
         rowsAffected = rehearsed.rowsAffected;
         return { kind: "statements", statements: rehearsed.statements };
       });
@@ -90,7 +84,21 @@ export class UserWrites {
       return outcome.ok ? { ...outcome, rowsAffected } : outcome;
     } finally {
       const tookMs = monotonicMs() - beganMs;
-      if (tookMs > LONG_MS) this.#restsUntilMs = monotonicMs() + tookMs * REST_SHARE;
+      if (tookMs > LONG_MS) this.#nextRehearsalMs = monotonicMs() + tookMs * REST_SHARE;
     }
   }
+}
+
+/**
+ * Returns a function that tells whether the current commit has used up `COUNTED_MS`. Its first call starts the clock. A
+ * commit is synchronous, so the microtask resets the clock only after the commit has finished.
+ */
+function commitDeadline(): () => boolean {
+  let beganMs: number | undefined;
+  return () => {
+    if (beganMs !== undefined) return monotonicMs() - beganMs > COUNTED_MS;
+    beganMs = monotonicMs();
+    queueMicrotask(() => (beganMs = undefined));
+    return false;
+  };
 }

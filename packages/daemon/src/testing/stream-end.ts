@@ -1,6 +1,7 @@
 /** One end of streams on a real socket, with a log of its events. */
 import type { Credentials } from "@patina/security";
-import { type PingLimits, Streams } from "../io/streams.js";
+import type { PingLimits } from "../io/stream-pinger.js";
+import { Streams } from "../io/streams.js";
 
 export class End {
   static readonly #open: End[] = [];

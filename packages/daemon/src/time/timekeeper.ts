@@ -1,8 +1,11 @@
 /**
- * Protects an agent from a wrong system clock, which would give its writes wrong timestamps. It asks a few other
- * members for their time, and passes the responses to `TrustedClock`, which corrects the time for the whole process. It
- * asks at startup, after the host's clock has jumped, after the other members had lost contact with this host, and
- * every ten minutes.
+ * Protects an agent from a wrong system clock, which would give its writes wrong timestamps. The later timestamp wins a
+ * conflict, so a clock that is a day ahead could write rows that beat correct writes.
+ *
+ * 1. `open` runs a first _round_: it asks a few members for their time, and passes the responses to `TrustedClock`,
+ *    which corrects the time for the whole process. The time is _confirmed_ once other agents agree with it.
+ * 2. `limitTimestamps` caps the timestamps of writes until then.
+ * 3. `run` repeats the round every ten minutes, and sooner while the time is uncertain.
  */
 import { AppError, asAppError, type ClockFault, hlcToMs, isUpFor, Rng, TrustedClock } from "@patina/base";
 import type { DataDir } from "@patina/data-dir";
@@ -11,6 +14,7 @@ import { type Credentials, MemberTls } from "@patina/security";
 import { everySeconds, hostNow, newNodeId, newSeed, type Stop, systemNow, useClock } from "@patina/system";
 import type { AgentDriver } from "../agent-driver.js";
 import { askTime, timeHeaderOf } from "../io/time-question.js";
+import { RoundSchedule } from "./round-schedule.js";
 
 export interface RunningParts {
   readonly driver: AgentDriver;
@@ -26,8 +30,6 @@ const PEERS_ASKED_MAX = 4;
 /** How long a starting agent waits for members to respond. */
 const START_WITHIN_MS = 1500;
 const ANSWER_WITHIN_MS = 5000;
-/** The pause between rounds. While the time is uncertain, it doubles from `min` to `max`; otherwise it is `settled`. */
-const PAUSE_MS = { min: 1000, max: 16_000, settled: 600_000 } as const;
 /**
  * Until its time is confirmed, a restarted agent's timestamps may begin at most this far after its last timestamp. The
  * margin is large enough not to affect an ordinary restart.
@@ -42,27 +44,19 @@ export class Timekeeper {
    */
   readonly #processId = newNodeId();
   readonly #rng = new Rng(newSeed());
-  readonly #knownAddresses: readonly string[];
+  readonly #fallbackAddresses: readonly string[];
   readonly #stops: Stop[];
-  #lastRoundMs = -Infinity;
-  /** The pause between rounds while the time is uncertain. Setting it to 0 makes such a round due immediately. */
-  #pauseMs: number = PAUSE_MS.min;
+  readonly #schedule = new RoundSchedule();
   #isAsking = false;
-  /**
-   * While a host is paused, both its wall clock and its monotonic clock stop, so only other members can tell the time.
-   */
-  #mayHaveBeenPaused = false;
-  #lastIncarnation: number | undefined;
-  #lastFault: ClockFault["kind"] | undefined;
 
-  /** `known` are the gossip addresses of seeds and former members. */
-  private constructor(known: readonly string[]) {
-    this.#knownAddresses = [...new Set(known)];
+  /** `addresses` are the gossip addresses of seeds and former members. */
+  private constructor(addresses: readonly string[]) {
+    this.#fallbackAddresses = [...new Set(addresses)];
     this.#stops = [useClock(this.#clock)];
   }
 
-  static async open(known: readonly string[], credentials: Credentials | undefined): Promise<Timekeeper> {
-    const keeper = new Timekeeper(known);
+  static async open(addresses: readonly string[], credentials: Credentials | undefined): Promise<Timekeeper> {
+    const keeper = new Timekeeper(addresses);
     await keeper.#ask([], credentials, START_WITHIN_MS);
     return keeper;
   }
@@ -81,42 +75,52 @@ export class Timekeeper {
    * that has never had other members gets no limit, because nobody could confirm its clock.
    */
   limitTimestamps(database: AgentDriver["database"], isJoining: boolean, certifiedMs: number): void {
-    const knownMs = Math.max(hlcToMs(database.highWater()), certifiedMs);
-    if (knownMs > 0 && (isJoining || hasOthers(database)))
-      this.#clock.limitTo(knownMs + UNCONFIRMED_ADVANCE_MS, hostNow());
+    const lastTimestampMs = hlcToMs(database.highWater());
+    const latestPastMs = Math.max(lastTimestampMs, certifiedMs);
+    const hasEvidenceOfTime = latestPastMs > 0;
+    if (!hasEvidenceOfTime) return;
+    if (isJoining || hasOtherMembers(database))
+      this.#clock.limitTo(latestPastMs + UNCONFIRMED_ADVANCE_MS, hostNow());
   }
 
   /** Starts the periodic rounds. Call it once the agent's driver is running. */
   run(parts: RunningParts): void {
     parts.driver.onEvent((event) => {
-      // Changes with future timestamps can reveal a pause that was so long that the members have forgotten this host.
-      if (event.kind === "clock-ahead") this.#mayHaveBeenPaused = true;
-      const hasMemberToAsk =
-        event.kind === "synced" || (event.kind === "member" && isUpFor("work", event.member.state));
-      if (event.kind !== "clock-ahead" && !hasMemberToAsk) return;
-      this.#pauseMs = 0;
-      this.#askIfDue(parts);
+      const isMemberUp = event.kind === "member" && isUpFor("work", event.member.state);
+      const hasMemberToAsk = isMemberUp || event.kind === "synced";
+      if (event.kind === "clock-ahead") {
+        // Changes with future timestamps can reveal a suspension so long that the members have forgotten this host.
+        this.#schedule.suspectSuspension();
+        this.#askIfDue(parts);
+      } else if (hasMemberToAsk) {
+        this.#schedule.resetBackoff();
+        this.#askIfDue(parts);
+      }
     });
     this.#stops.push(everySeconds(1, () => this.#askIfDue(parts)));
     // If no member has confirmed the time, the object store's clock shows how long this agent was down. Errors are
     // ignored here, because another finding reports a failing store.
-    if (systemNow().safeWallMs !== undefined) this.#askStore(parts).catch(() => undefined);
+    const areTimestampsLimited = systemNow().safeWallMs !== undefined;
+    if (areTimestampsLimited) this.#raiseLimitToStoreTime(parts).catch(() => undefined);
   }
 
   /**
    * Raises the limit on timestamps (`safeWallMs`) to the object store's time, if there still is a limit and it is
    * lower.
    */
-  async #askStore({ objects }: RunningParts): Promise<void> {
+  async #raiseLimitToStoreTime({ objects }: RunningParts): Promise<void> {
     const storeMs = (await objects?.now()) ?? 0;
-    if (storeMs > (systemNow().safeWallMs ?? Infinity)) this.#clock.limitTo(storeMs, hostNow());
+    const limitMs = systemNow().safeWallMs;
+    if (limitMs !== undefined && storeMs > limitMs) this.#clock.limitTo(storeMs, hostNow());
   }
 
   /** Returns the text of a finding if the clock has a fault of one of these kinds. */
   faultText(...kinds: readonly ClockFault["kind"][]): string | undefined {
     const fault = this.#clock.fault(hostNow());
     if (fault === undefined || !kinds.includes(fault.kind)) return undefined;
-    const offsetText = `this host's clock is ${Math.abs(Math.round(fault.aheadMs / 1000))} s ${fault.aheadMs > 0 ? "ahead of" : "behind"}`;
+    const seconds = Math.abs(Math.round(fault.aheadMs / 1000));
+    const direction = fault.aheadMs > 0 ? "ahead of" : "behind";
+    const offsetText = `this host's clock is ${seconds} s ${direction}`;
     return {
       wrong: `${offsetText} its cluster's time, which the agent uses instead. Correct the clock`,
       disputed: `${offsetText} another member's, and no majority says which is right. Check the clocks of this cluster`,
@@ -130,26 +134,17 @@ export class Timekeeper {
 
   #askIfDue({ driver, dataDir, credentials, onFatal }: RunningParts): void {
     const host = hostNow();
-    // Members reject a start number from the future. Once the time is confirmed, restart to get a correct number.
+    // Each start of an agent is numbered with its time (`boot`), and members reject a number from the future. Once the
+    // time is confirmed, restart to get a correct number.
     const isStartNumberAhead = dataDir.identity.boot > systemNow().wallMs + defaultMembershipConfig.bootAheadMs;
     if (isStartNumberAhead && this.#clock.isConfirmed) return onFatal(resetStartNumber(dataDir));
     // Nobody could confirm the clock of a cluster's only member, so remove the limit on its timestamps.
-    if (!driver.agent.isJoining && !hasOthers(driver.database)) this.#clock.limitTo(undefined, host);
-    const fault = this.#clock.fault(host)?.kind;
-    if (fault !== this.#lastFault) {
-      this.#lastFault = fault;
-      this.#pauseMs = 0;
-    }
-    // A member raises its incarnation number when it learns that the others had lost contact with it.
-    const { incarnation } = driver.membership.self;
-    if (this.#lastIncarnation !== undefined && incarnation !== this.#lastIncarnation) {
-      this.#mayHaveBeenPaused = true;
-      this.#pauseMs = 0;
-    }
-    this.#lastIncarnation = incarnation;
-    const isSettled = this.#clock.isConfirmed && fault === undefined && !this.#mayHaveBeenPaused;
-    if (this.#isAsking || host.monotonicMs - this.#lastRoundMs < (isSettled ? PAUSE_MS.settled : this.#pauseMs)) return;
-    this.#pauseMs = Math.min(PAUSE_MS.max, Math.max(PAUSE_MS.min, 2 * this.#pauseMs));
+    if (!driver.agent.isJoining && !hasOtherMembers(driver.database)) this.#clock.limitTo(undefined, host);
+
+    this.#schedule.noteFault(this.#clock.fault(host)?.kind);
+    this.#schedule.noteIncarnation(driver.membership.self.incarnation);
+    if (this.#isAsking || !this.#schedule.isDue(host.monotonicMs, this.#clock.isConfirmed)) return;
+    this.#schedule.onRoundStarted();
     const liveAddresses = driver.members().flatMap(({ state, address }) => (isUpFor("work", state) ? address : []));
     this.#isAsking = true;
     void this.#ask(liveAddresses, credentials(), ANSWER_WITHIN_MS).finally(() => (this.#isAsking = false));
@@ -157,20 +152,18 @@ export class Timekeeper {
 
   /** Runs one round. It asks some live members for the time or, if there are none, some seeds and former members. */
   async #ask(liveAddresses: readonly string[], credentials: Credentials | undefined, withinMs: number): Promise<void> {
-    const addresses = this.#rng
-      .shuffle([...(liveAddresses.length > 0 ? liveAddresses : this.#knownAddresses)])
-      .slice(0, PEERS_ASKED_MAX);
+    const candidates = liveAddresses.length > 0 ? liveAddresses : this.#fallbackAddresses;
+    const addresses = this.#rng.shuffle([...candidates]).slice(0, PEERS_ASKED_MAX);
     const tls = credentials && new MemberTls(credentials);
     const signal = AbortSignal.timeout(withinMs);
     // Errors are ignored here, because the finding `silent-seeds` reports unusable seeds.
     const answers = await Promise.all(
       addresses.map(async (address) => askTime(address, tls, signal).catch(() => undefined)),
     );
-    const peerTimes = new Map(answers.flatMap((it) => (it === undefined ? [] : [[it.process, it] as const])));
+    const peerTimes = new Map(answers.filter((it) => it !== undefined).map((it) => [it.process, it]));
     peerTimes.delete(this.#processId);
     const host = hostNow();
-    this.#lastRoundMs = host.monotonicMs;
-    if (peerTimes.size > 0) this.#mayHaveBeenPaused = false;
+    this.#schedule.onRoundFinished(host.monotonicMs, peerTimes.size);
     // The host's clock is accepted only if there is nobody to ask. If live members cannot be asked, the clock may be
     // wrong, because TLS uses it to check their certificates.
     if (peerTimes.size === 0 && liveAddresses.length === 0) this.#clock.followHost(host);
@@ -178,7 +171,7 @@ export class Timekeeper {
   }
 }
 
-function hasOthers({ members, owners }: AgentDriver["database"]): boolean {
+function hasOtherMembers({ members, owners }: AgentDriver["database"]): boolean {
   return members.roster().some((node) => node !== owners.self.node);
 }
 

@@ -1,0 +1,66 @@
+/**
+ * Maintains a token's _issuers_: the credential that created it, and that credential's own issuers. Revoking any
+ * issuer revokes the token, unless the token is _transferred_. For example, Ann created a proxy's token, and has left.
+ * Bob revokes her certificate but asks to keep the token, so his credential replaces hers among its issuers.
+ */
+import { checkToken, type KeptTokens, needsGrant, type StoredToken, type TokenOrigin, type TokenRules } from "@patina/api";
+import { AppError, type RowWrite } from "@patina/base";
+import { SIGNING_HINT } from "./extending.js";
+import { originRow } from "./token-rows.js";
+
+/**
+ * The most issuers that a token records. A longer chain keeps its original issuer (a person or a host) and the most
+ * recent ones.
+ */
+const ISSUERS_MAX = 32;
+
+interface Transfer {
+  /** The issuer that is being revoked. */
+  readonly revokedId: string;
+  /** The caller's credential and its issuers, which take the token over. */
+  readonly callerIds: readonly string[];
+  /** The caller's signature of the token, if the caller has sent one. */
+  readonly signed: KeptTokens[number]["signed"];
+}
+
+/** Returns the row that transfers a token. Throws `bad-request` if it would not stay valid for as long as before. */
+export function transferRow(token: StoredToken, transfer: Transfer, rules: TokenRules): RowWrite {
+  const { revokedId, callerIds } = transfer;
+  const origin = originAfterTransfer(token, transfer, rules);
+  const before = checkToken(token, rules);
+  const after = checkToken({ ...token, origin }, rules);
+  const dependsOnRevoked = after.ids.includes(revokedId);
+  // `defect` returns any reason, other than its expiry, why the token is invalid.
+  const isAsValidAsBefore = (): boolean => after.endMs >= before.endMs && after.defect() === before.defect();
+  if (!dependsOnRevoked && isAsValidAsBefore()) return originRow(token.id, origin);
+  const why = callerIds.includes(revokedId)
+    ? "the caller's own credential would be revoked too"
+    : "it needs another operator's signature";
+  throw new AppError("bad-request", `the token ${token.id} cannot be kept: ${why}`, { hint: SIGNING_HINT });
+}
+
+/** A token's `origin` is the record of who created it (`by`) and when (`at`), with its issuers and signatures. */
+function originAfterTransfer(token: StoredToken, transfer: Transfer, rules: TokenRules): TokenOrigin {
+  const { revokedId, callerIds, signed } = transfer;
+  const { by = "", at = 0, issuers = [], grant } = token.origin ?? {};
+  const remainingIssuers = issuers.filter((issuer) => issuer !== revokedId);
+  const newIssuers = [...new Set([...remainingIssuers, ...callerIds])];
+  const unsigned = { by, at, issuers: limitIssuers(newIssuers) };
+  // `keeper` is the new operator's signature, and `grant` is the original one. Earlier releases ignore `keeper`, and
+  // reject a token whose `grant` comes from a revoked certificate, so both are omitted unless they are required.
+  if (!needsGrant(token, rules)) return unsigned;
+  const keeper = signed && {
+    certificate: signed.certificate,
+    signature: signed.signature,
+    at: signed.at,
+    expiresMs: signed.expires_ms,
+  };
+  return { ...unsigned, grant, keeper };
+}
+
+export function limitIssuers(ids: readonly string[]): readonly string[] {
+  if (ids.length <= ISSUERS_MAX) return ids;
+  const mostRecent = ids.slice(0, ISSUERS_MAX - 1);
+  const original = ids.slice(-1);
+  return [...mostRecent, ...original];
+}

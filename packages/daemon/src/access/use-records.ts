@@ -1,0 +1,72 @@
+/**
+ * The rules for _use records_, from which `ExpiryWatch` computes its warnings. A use record says that a client used a
+ * token or a certificate at the time `at`, and that the credential is valid from `fromMs` to `endMs`. A use is _late_
+ * if it is close enough to the expiry to justify a warning.
+ */
+import { countsAsUse, type ExpiringCredential, isNearExpiry, type ValidityPeriod, type TokenRules } from "@patina/api";
+import { ACCESS_RECORDS, type DetailsOf } from "@patina/database";
+import type { Tokens } from "./tokens.js";
+
+export type UseRecord = DetailsOf<typeof ACCESS_RECORDS.use>;
+type TokenLookup = Pick<Tokens, "find" | "check">;
+
+/** Includes the expiry, so that an extended token gets a new record. */
+export function useKey({ id, endMs }: UseRecord): string {
+  return `${id}:${endMs}`;
+}
+
+/**
+ * A credential's first late use is recorded. A new certificate is recorded right away if it replaces a recorded one,
+ * because that clears the warning about the old certificate.
+ */
+export function isWorthRecording(use: UseRecord, storedByKey: ReadonlyMap<string, UseRecord>): boolean {
+  const stored = storedByKey.get(useKey(use));
+  if (stored !== undefined) return isLate(use) && !isLate(stored);
+  return isLate(use) || [...storedByKey.values()].some((older) => replacesCertificate(use, older));
+}
+
+/** Returns the recorded credentials that need a warning. A certificate is listed under its name. */
+export function expiringInUse(
+  uses: readonly UseRecord[],
+  { tokens, rules }: { readonly tokens: TokenLookup; readonly rules: TokenRules },
+  nowMs: number,
+): ExpiringCredential[] {
+  const expiring: ExpiringCredential[] = [];
+  for (const use of uses) {
+    if (!isLate(use) || !isNearExpiry(use, nowMs)) continue;
+    if (use.kind === "token") {
+      const wasExtendedOrRevoked = tokenValidity(tokens, use.id)?.endMs !== use.endMs;
+      if (!wasExtendedOrRevoked) expiring.push(use);
+    } else {
+      const isReplaced = uses.some((newer) => replacesCertificate(newer, use));
+      if (!isReplaced && !rules.isRevoked(use.id)) expiring.push({ ...use, id: use.name });
+    }
+  }
+  return expiring;
+}
+
+/**
+ * Returns a token's validity period, or undefined if extending the token would not help, as after a revocation. A
+ * token whose creation time was not recorded is treated as long-lived.
+ */
+export function tokenValidity(
+  tokens: TokenLookup,
+  id: string,
+): (ValidityPeriod & { readonly name: string }) | undefined {
+  const token = tokens.find(id);
+  if (token === undefined) return undefined;
+  const { endMs, defect } = tokens.check(token);
+  const { name, origin, extension } = token;
+  // The period starts at the extension if that is in effect, and otherwise at the token's creation.
+  const fromMs = extension?.expiresMs === endMs ? extension.at : (origin?.at ?? 0);
+  return defect() === undefined ? { name, fromMs, endMs } : undefined;
+}
+
+function isLate(use: UseRecord): boolean {
+  return countsAsUse(use, use.at);
+}
+
+function replacesCertificate(newer: UseRecord, older: UseRecord): boolean {
+  if (newer.kind !== "certificate" || older.kind !== "certificate") return false;
+  return newer.name === older.name && newer.endMs > older.endMs;
+}

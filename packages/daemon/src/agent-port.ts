@@ -1,0 +1,85 @@
+/**
+ * Builds the `AgentPort`, the interface through which the HTTP routes and optional features read and write an agent's
+ * data. Most methods delegate to one component: the database, the replication driver, or the query processes
+ * (`readers`). Only `write` and `readiness` combine several.
+ */
+import type { AgentPort, Requester } from "@patina/api";
+import type { Write, WriteOutcome } from "@patina/base";
+import { largeDeletions } from "./events/large-deletions.js";
+import type { DaemonParts } from "./daemon-parts.js";
+import { refuseDerived } from "./schema/derived-tables.js";
+import { withoutDroppedIndexes } from "./schema/dropped-indexes.js";
+import { whyUnready } from "./findings/lag.js";
+import { readinessOf } from "./readiness/readiness.js";
+import { connectivityOf } from "./findings/connectivity.js";
+import { digestReport } from "./database-ports.js";
+
+/** The checks to which the agent's tier (regional agent or router) can add its own conditions. */
+interface Guards {
+  readonly assertMayWrite: (write: Write) => void;
+  readonly tierUnreadyReasons: () => readonly string[];
+}
+
+export function createAgentPort(parts: DaemonParts, guards: Guards): AgentPort {
+  const { database, metrics, driver, readers, userWrites, derivedTables, findings } = parts;
+  const { nodeId, boot } = parts.dataDir.identity;
+  const start = { boot, hasSeeds: parts.config.gossip.seeds.length > 0 };
+  const connectivityReasons = (): string[] => whyUnready(connectivityOf(driver), start);
+  return {
+    cluster: database.cluster,
+    nodeId,
+    fleet: parts.fleet,
+    get origin() {
+      return database.origin;
+    },
+    events: parts.events,
+    write: (write, client) => {
+      // Derived tables are computed by Patina, so clients may not write them.
+      refuseDerived(write, derivedTables);
+      guards.assertMayWrite(write);
+      const written = write.kind === "statements" ? userWrites.write(write.statements, client) : driver.write(write);
+      // A write without a client is not recorded in the event log.
+      return client === undefined ? written : written.then((outcome) => recordLargeDeletions(parts, outcome, client));
+    },
+    object: (table, key) => database.readObject(table, key),
+    query: (sql, params, deadlineMs, client) => readers.query(sql, params, deadlineMs, client),
+    self: () => driver.membership.self,
+    members: () => driver.members(),
+    digest: (table) => {
+      const report = digestReport(database);
+      // If a table is named, the report also has the digest of each of its parts (buckets).
+      return table === undefined ? report : { ...report, buckets: database.bucketDigests(table) };
+    },
+    schema: () => database.schemas.current(),
+    schemaFiles: () => parts.schemaFiles.now(),
+    planSchema: (sql, ignored) => readers.plan({ sql: withoutDroppedIndexes(sql), ignored, author: nodeId }),
+    planDrop: (names) => database.schemas.drop(names),
+    // The members that the database lists, whether or not they are running.
+    enlisted: () => {
+      const workers = database.workers.all();
+      return database.members.roster().map((node) => ({ nodeId: node, worker: workers.get(node) ?? null }));
+    },
+    eviction: (node) => database.members.eviction(node),
+    readiness: () => {
+      const otherReasons = [...connectivityReasons(), ...guards.tierUnreadyReasons()];
+      const { shutOut, security, version } = parts;
+      return { ...readinessOf(driver, database, otherReasons, findings, shutOut(), security?.expiredAt), version };
+    },
+    metrics: () => metrics.text(),
+  };
+}
+
+/** Records any large deletions of a client's write in the event log, and then returns the outcome unchanged. */
+function recordLargeDeletions(
+  { database, events }: DaemonParts,
+  outcome: WriteOutcome,
+  client: Requester,
+): WriteOutcome | Promise<WriteOutcome> {
+  if (!outcome.ok) return outcome;
+  const deletions = largeDeletions(outcome.rows, (table, app) => database.apps.hasRows(table, app));
+  if (deletions.length === 0) return outcome;
+  const recorded = deletions.map(async ({ subject, rows }) =>
+    events.count(client, { action: "delete", subject }, rows),
+  );
+  return Promise.all(recorded).then(() => outcome);
+}

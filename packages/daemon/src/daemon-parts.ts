@@ -1,0 +1,90 @@
+/**
+ * The input and the result of starting an agent. A regional agent or a router passes `DaemonOptions` to `Daemon.start`,
+ * which creates the `DaemonParts`: the components that the running agent consists of.
+ */
+import type { FleetPort } from "@patina/api";
+import type { AppError } from "@patina/base";
+import type { DataDir } from "@patina/data-dir";
+import type { LiveQueriesHost, ReaderPool } from "@patina/queries";
+import type { AgentStore, Checkpoints, GenerationWatch } from "@patina/backup";
+import type { ReplicatedDatabase } from "@patina/database";
+import type { CleanupStack } from "@patina/system";
+import type { AgentMetrics, Logger } from "@patina/telemetry";
+import type { Listeners } from "./listeners/listeners.js";
+import type { Access } from "./access/access.js";
+import type { AgentDriver } from "./agent-driver.js";
+import type { EventRecord } from "./events/event-record.js";
+import type { Maintenance } from "./maintenance/maintenance.js";
+import type { DaemonConfig } from "./config/config.js";
+import type { Integrity } from "./maintenance/integrity.js";
+import type { SchemaFiles } from "./schema/schema-files.js";
+import type { ReportedFindings } from "./findings/reported-findings.js";
+import type { watchSecurity } from "./security/transport.js";
+import type { UserWrites } from "./sql/user-writes.js";
+import type { Timekeeper } from "./time/timekeeper.js";
+
+/** What differs between the two tiers, regional agents and routers, while an agent is assembled. */
+export interface Tier {
+  readonly role: "regional" | "global";
+  /** The tier's built-in schema, which is used unless `schema.paths` is configured. */
+  readonly schemaSql: string;
+  /** Returns the API URLs of the routers to which a regional agent publishes. */
+  readonly globalApis?: () => readonly string[];
+  readonly isStandalone?: () => boolean;
+  /** Tables that only the tier's own routes may write, because their rows are computed. */
+  readonly derivedTables?: readonly string[];
+}
+
+export interface DaemonOptions {
+  /** The value of `NOTIFY_SOCKET`, which systemd sets if it waits for the agent to report that it has started. */
+  readonly notifySocket?: string | undefined;
+  readonly config: DaemonConfig;
+  readonly tier: Tier;
+  readonly version: string;
+  /** Is called when the process must exit, for example because its database is damaged. */
+  readonly onFatal: (error: AppError) => void;
+}
+
+export interface DaemonParts {
+  readonly version: string;
+  readonly config: DaemonConfig;
+  readonly log: Logger;
+  readonly dataDir: DataDir;
+  readonly database: ReplicatedDatabase;
+  readonly schemaFiles: SchemaFiles;
+  /** Replicates the database, and commits local writes. */
+  readonly driver: AgentDriver;
+  /** The child processes that run users' queries. */
+  readonly readers: ReaderPool;
+  readonly userWrites: UserWrites;
+  readonly liveQueries: LiveQueriesHost;
+  readonly checkpoints: Checkpoints;
+  /** The object store for checkpoints. Undefined if none is configured. */
+  readonly agentStore: AgentStore | undefined;
+  /** Notices restores of the cluster, each of which starts a new generation. Undefined without an object store. */
+  readonly generations: GenerationWatch | undefined;
+  /** Returns an error once this agent knows that its host was revoked, or was left out of a rotation of the keys. */
+  readonly shutOut: () => AppError | undefined;
+  /** Finds and repairs damaged rows. */
+  readonly integrity: Integrity;
+  /** Keeps SQLite's write-ahead log short. */
+  readonly maintenance: Maintenance;
+  readonly metrics: AgentMetrics;
+  readonly apiUrl: string;
+  /** The current certificates and keys. Undefined if the cluster uses plaintext. */
+  readonly security: ReturnType<typeof watchSecurity> | undefined;
+  readonly access: Access;
+  /** The cluster's record of who did what. */
+  readonly events: EventRecord;
+  readonly listeners: Listeners;
+  /** What the API reports about the deployment: this agent's tier, the routers and the object store. */
+  readonly fleet: FleetPort;
+  readonly derivedTables: readonly string[];
+  /** Whether systemd must be notified when the agent has started. */
+  readonly notifies: boolean;
+  readonly time: Timekeeper;
+  /** The problems that this agent reports to `patina status`. */
+  readonly findings: ReportedFindings;
+  /** The cleanup steps, which run in reverse order when the agent stops. */
+  readonly closing: CleanupStack;
+}

@@ -1,0 +1,79 @@
+/**
+ * Changes the database outside of replication: operators' repairs, housekeeping, and work on the _quarantine_, which
+ * holds replicated changes that could not be applied. This work bypasses the replication logic, so the class emits the
+ * agent's events itself: `changed` for rows, which live queries need, and `store-failed` for a database error.
+ */
+import type { AgentEvent } from "@patina/replication";
+import { AppError, asAppError } from "@patina/base";
+import type { BucketRow, QuarantineCursor, Repaired, ReplicatedDatabase } from "@patina/database";
+import { Slices } from "@patina/system";
+import { SWEEP_ENTRIES } from "./log-sweeping.js";
+
+export class DatabaseUpkeep {
+  readonly #database: ReplicatedDatabase;
+  readonly #emit: (event: AgentEvent) => void;
+  #isStopped = false;
+
+  constructor(database: ReplicatedDatabase, emit: (event: AgentEvent) => void) {
+    this.#database = database;
+    this.#emit = emit;
+  }
+
+  /**
+   * Retries every quarantined change in small batches, and emits events for the rows that change. Throws `store-busy`
+   * or `store-failed`, as a write does.
+   */
+  async retryQuarantined(): Promise<{ applied: number; remaining: number }> {
+    let applied = 0;
+    let cursor: QuarantineCursor | undefined;
+    const slices = new Slices();
+    do {
+      const { outcome, next } = this.#reportingFailure(() => this.#database.retryQuarantined(cursor));
+      applied += outcome.applied;
+      cursor = next;
+      if (outcome.rows.length > 0) this.#emit({ kind: "changed", source: "remote", rows: outcome.rows });
+      for (const conflict of outcome.conflicts) this.#emit(conflict);
+      await slices.next();
+    } while (cursor !== undefined && !this.#isStopped);
+    return { applied, remaining: this.#isStopped ? 0 : this.#database.quarantinedCount() };
+  }
+
+  /** Deletes a quarantined change, or returns false if it does not exist. Throws `store-busy` or `store-failed`. */
+  discardQuarantined(change: QuarantineCursor): boolean {
+    return this.#reportingFailure(() => this.#database.discardQuarantined(change));
+  }
+
+  /** Repairs a bucket (one part of a table) with a peer's copy of its rows, and reports the changed rows. */
+  repair(table: string, localRows: readonly BucketRow[], peerRows: readonly BucketRow[]): Repaired {
+    const repaired = this.#reportingFailure(() => this.#database.repairs.repair(table, localRows, peerRows));
+    if (repaired.rows.length > 0) this.#emit({ kind: "changed", source: "remote", rows: repaired.rows });
+    return repaired;
+  }
+
+  /** Runs one small batch of housekeeping. Returns whether work may be left, as it is after a failed batch. */
+  sweep(): boolean {
+    try {
+      return this.#reportingFailure(() => !this.#database.refusesWrites && this.#database.maintain(SWEEP_ENTRIES));
+    } catch (thrown) {
+      // If the database was busy, the work is retried soon. Any other failure has already been emitted.
+      if (!(thrown instanceof AppError)) throw thrown;
+      return true;
+    }
+  }
+
+  /** Makes a running `retryQuarantined` return without another batch, because the database is about to close. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Runs database work. If that fails for any reason but a busy database, emits `store-failed` before throwing. */
+  #reportingFailure<T>(work: () => T): T {
+    try {
+      return work();
+    } catch (thrown) {
+      const error = asAppError(thrown, "store-failed");
+      if (error.code !== "store-busy") this.#emit({ kind: "store-failed", error });
+      throw error;
+    }
+  }
+}

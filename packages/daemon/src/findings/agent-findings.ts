@@ -1,0 +1,86 @@
+/**
+ * Lists the checks of replication and checkpoints (backups) that every agent runs, and words their messages. Each check
+ * belongs to one _finding_, a named problem that `patina status` shows. It returns the message, or undefined while the
+ * problem does not exist. A component's `fault` property follows the same convention.
+ */
+import { originNode, usableApi } from "@patina/base";
+import { type AgentStore, type CheckpointService, futureStampsFault } from "@patina/backup";
+import { systemNow } from "@patina/system";
+import type { AgentDriver } from "../agent-driver.js";
+import type { DaemonConfig } from "../config/config.js";
+import { datagramFault, stalledFault } from "./lag.js";
+import { connectivityOf } from "./connectivity.js";
+import { ReportedFindings, type ReportedFindingsOptions } from "./reported-findings.js";
+
+/** Overload is reported only after this time, because an agent is briefly busy while it catches up after its start. */
+const OVERLOADED_AFTER_SECONDS = 30;
+/** Missing datagrams are reported only after this time, by which a member that has simply died is declared dead. */
+const NO_DATAGRAMS_AFTER_SECONDS = 20;
+
+interface AddressConfig {
+  readonly gossip: Pick<DaemonConfig["gossip"], "address" | "advertise">;
+  readonly api: { readonly advertise?: string | undefined };
+}
+
+type CheckpointMonitors = Pick<
+  CheckpointService,
+  "separateStore" | "ownership" | "status" | "generations" | "clock" | "shutOut" | "upkeep" | "lostWrites"
+>;
+
+/** Starts the checks. `checkpoints` and `agentStore` are undefined if no object store is configured. */
+export function watchFindings(
+  { gossip, api }: AddressConfig,
+  driver: Pick<AgentDriver, "accepts" | "agent" | "members" | "membership" | "slowdown" | "database">,
+  checkpoints: CheckpointMonitors | undefined,
+  log: ReportedFindingsOptions["log"],
+  agentStore?: AgentStore,
+): ReportedFindings {
+  const findings = new ReportedFindings({
+    self: gossip.advertise ?? gossip.address,
+    members: () => driver.members(),
+    silentSeeds: () => driver.membership.silentSeeds,
+    others: {
+      "separate-store": () => checkpoints?.separateStore.fault,
+      "foreign-store": () => checkpoints?.ownership.fault,
+      "shut-out": () => checkpoints?.shutOut.fault,
+      "future-stamps": () =>
+        futureStampsFault(driver.database, Math.max(systemNow().wallMs, checkpoints?.clock.estimateMs() ?? 0)),
+      "unreadable-store": () => checkpoints?.generations.fault ?? agentStore?.watch.fault,
+      "failing-checkpoints": () => checkpoints?.status.fault,
+      "refused-checkpoint": () => checkpoints?.status.refusal,
+      "overwriting-store": () => agentStore?.createOnly.fault,
+      "former-store": () => agentStore?.outdatedSetting,
+      "ignored-proxy": () => agentStore?.ignoredProxy,
+      "unrestorable-backup": () => checkpoints?.lostWrites.fault ?? checkpoints?.upkeep.fault,
+      "unusable-api": () => apiFault(api.advertise),
+      "stalled-replication": () => stalledFault(connectivityOf(driver)),
+      "overdue-changes": () => overdueFault(driver.agent.overdue(systemNow())),
+      "quarantined-changes": () => quarantineFault(driver.database.quarantinedCount()),
+    },
+    log,
+  });
+  findings.watch("overloaded-host", () => overloadFault(driver.slowdown), OVERLOADED_AFTER_SECONDS);
+  findings.watch("blocked-datagrams", () => datagramFault(connectivityOf(driver)), NO_DATAGRAMS_AFTER_SECONDS);
+  return findings;
+}
+
+function overloadFault(slowdown: number): string | undefined {
+  if (slowdown === 1) return undefined;
+  return `this host is overloaded, so its agent needs up to ${slowdown} times as long to notice a dead worker: give the agent more processor time, or split the region`;
+}
+
+function apiFault(advertise: string | undefined): string | undefined {
+  if (advertise === undefined || usableApi(advertise) !== undefined) return undefined;
+  return "routers cannot use this agent's api.advertise, and ask the region's other agents: write it as http://HOST:PORT, without credentials, query and fragment";
+}
+
+function overdueFault(overdue: ReturnType<AgentDriver["agent"]["overdue"]>): string | undefined {
+  if (overdue === undefined) return undefined;
+  return `other agents have had changes of node ${originNode(overdue.origin)} for ${Math.round(overdue.forMs / 1000)} s that are still missing here, so some rows are outdated: check that node's clock, and this host's network and disk`;
+}
+
+function quarantineFault(changes: number): string | undefined {
+  if (changes === 0) return undefined;
+  const what = changes === 1 ? "1 change of another agent" : `${changes} changes of other agents`;
+  return `${what} cannot be applied here, so some rows may be outdated: \`patina quarantine list\` shows the reasons`;
+}

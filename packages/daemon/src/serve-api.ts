@@ -1,0 +1,71 @@
+/**
+ * Opens an agent's HTTP API, as the last step of its start. The routes that all agents have are combined with those of
+ * the agent's tier (regional agent or router). They are served at `api.address` and, if it is configured, at
+ * `api.local`, a second listener for clients on this host.
+ */
+import { type AgentPort, agentRoutes, type DirectRoute, type ExtraHandlers, httpProtocol } from "@patina/api";
+import { rewriteAt, SalvageFiles } from "@patina/backup";
+import { systemNow } from "@patina/system";
+import type { Hono } from "hono";
+import type { Listener } from "./listeners/listeners.js";
+import type { DaemonParts } from "./daemon-parts.js";
+import { ownersPort } from "./database-ports.js";
+
+/** Throws `port-in-use` or `config-invalid`. */
+export async function serveApi(
+  parts: DaemonParts,
+  agent: AgentPort,
+  tierRoutes: Hono,
+  handlers: ExtraHandlers | undefined,
+): Promise<void> {
+  const { config, database, driver, access, listeners, log } = parts;
+  const { guard } = access;
+  const hasCaughtUp = (): boolean => driver.agent.hasSynced;
+  const app = agentRoutes({
+    agent,
+    liveQueries: parts.liveQueries,
+    checkpoints: parts.checkpoints,
+    generations: parts.generations,
+    integrity: parts.integrity,
+    owners: ownersPort(database),
+    rewrite: async (batch) => rewriteAt(agent, hasCaughtUp(), batch),
+    salvage: watchSavedRows(parts),
+    hasCaughtUp,
+    monotonicMs: () => systemNow().monotonicMs,
+    wallMs: () => systemNow().wallMs,
+    onAnswered: parts.metrics.onAnswered,
+    tierRoutes,
+    checkSigned: handlers?.checkSigned,
+    access,
+    guard,
+  });
+  // `direct` is the tier's fast path around the routes. It is skipped until the agent has caught up with its peers,
+  // because only the normal routes can report that state.
+  const direct: DirectRoute = (url, request) => (hasCaughtUp() ? handlers?.direct?.(url, request) : undefined);
+  const protocol: Listener["protocol"] = ({ anonymous }) =>
+    httpProtocol(app, { ...handlers, direct, guard, anonymous });
+
+  const { address, local } = config.api;
+  await listeners.listen({ name: "the API", address, protocol });
+  if (local === undefined) return;
+  const localAddress = local.address.replace(/^unix:/, "");
+  try {
+    await listeners.listen({ name: "api.local", address: localAddress, anonymous: local.right, protocol });
+  } catch (err) {
+    // A Unix socket is a file, which a failed disk cannot create. The agent runs without the socket, and restarts
+    // once the disk works again.
+    const hasDiskFailed = database.disk.trouble === "doubtful";
+    if (!hasDiskFailed) throw err;
+    log.warn({ err }, "cannot open api.local while the disk is not writable");
+  }
+}
+
+/** Reports findings about saved rows, which the agent set aside before a restore replaced its data. */
+function watchSavedRows({ findings, dataDir, database }: DaemonParts): SalvageFiles {
+  const files = new SalvageFiles(dataDir.path, database.cluster.name, () => findings.checkAll());
+  findings.watch("salvaged-rows", () => files.fault);
+  findings.watch("rolled-back-rows", () => files.reminder);
+  // Update the findings now, so that even the first response of `/readyz` mentions the saved rows.
+  if ((files.fault ?? files.reminder) !== undefined) findings.checkAll();
+  return files;
+}

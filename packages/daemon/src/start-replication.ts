@@ -1,0 +1,83 @@
+/**
+ * The three steps that take a starting agent to a replicating database, in the order in which `assemble` calls them:
+ * check the clock, open the database, and start the driver that exchanges changes with other members. The database and
+ * the driver share a `blackBox`, in which they record their current work for the watchdog thread.
+ */
+import { defaultAgentConfig } from "@patina/replication";
+import { isUpFor } from "@patina/base";
+import { DataDir } from "@patina/data-dir";
+import type { Security } from "@patina/security";
+import { ReplicatedDatabase } from "@patina/database";
+import { type CleanupStack, newDbId } from "@patina/system";
+import { AgentDriver } from "./agent-driver.js";
+import type { BlackBox } from "./membership/black-box.js";
+import { defaultWatchdogConfig } from "./membership/watchdog.js";
+import type { DaemonConfig } from "./config/config.js";
+import type { SchemaFiles } from "./schema/schema-files.js";
+import { Timekeeper } from "./time/timekeeper.js";
+
+/** Checks this host's clock against the seeds, and against the members that were alive when this agent last ran. */
+export async function openTime(
+  config: DaemonConfig,
+  security: Security | undefined,
+  closing: CleanupStack,
+): Promise<Timekeeper> {
+  const peerAddresses = DataDir.peersIn(config.node_dir).flatMap(({ state, address }) =>
+    isUpFor("work", state) ? address : [],
+  );
+  const time = await Timekeeper.open([...config.gossip.seeds, ...peerAddresses], security?.credentials);
+  closing.add(() => time.close());
+  return time;
+}
+
+export function openDatabase(parts: {
+  readonly config: DaemonConfig;
+  readonly schemaFiles: SchemaFiles;
+  readonly dataDir: DataDir;
+  readonly blackBox: BlackBox;
+  /** The cluster's generation, which rises with each restore. It is used if the database has to be created. */
+  readonly generation: number;
+}): ReplicatedDatabase {
+  const { config, schemaFiles, dataDir, blackBox, generation } = parts;
+  return new ReplicatedDatabase({
+    path: dataDir.databasePath,
+    cluster: { name: config.cluster.name, generation },
+    node: dataDir.identity.nodeId,
+    worker: config.worker ?? dataDir.identity.nodeId,
+    newDbId,
+    // A clone runs at another address or in another directory, so a change of this text reveals it.
+    place: `${config.gossip.advertise ?? config.gossip.address} ${dataDir.inode}`,
+    schemaSql: () => schemaFiles.read(),
+    // `Maintenance` writes the log back in a background thread instead.
+    walAutocheckpointPages: 0,
+    onRow: (table, key) => blackBox.noteRow(table, key),
+  });
+}
+
+export async function startDriver(parts: {
+  readonly config: DaemonConfig;
+  readonly dataDir: DataDir;
+  readonly database: ReplicatedDatabase;
+  readonly apiUrl: string;
+  readonly blackBox: BlackBox;
+  readonly security: Security | undefined;
+  readonly time: Timekeeper;
+}): Promise<AgentDriver> {
+  const { config, dataDir, database, apiUrl, blackBox, security, time } = parts;
+  const hasNoChanges = database.held.size === 0;
+  const isJoining = dataDir.isJoining || hasNoChanges;
+  // A clock that no member has confirmed yet must not give the first writes timestamps in the far future.
+  time.limitTimestamps(database, isJoining, security?.credentials.validFromMs ?? 0);
+  const { address, advertise = address, seeds } = config.gossip;
+  return AgentDriver.start({
+    dataDir,
+    database,
+    gossip: { address, advertise, seeds },
+    api: apiUrl,
+    config: defaultAgentConfig,
+    blackBox,
+    tellTime: time.header,
+    watchdog: { ...defaultWatchdogConfig, abortAfterMs: config.watchdog.abort_after_ms },
+    ...(security === undefined ? {} : { security }),
+  });
+}

@@ -8,6 +8,7 @@ import { connect, isIP, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { ConnectionOptions } from "node:tls";
 import { isUntrusted } from "./client-errors.js";
+import { SpareConnections } from "./client-spares.js";
 
 const CONNECT_WITHIN_MS = 10_000;
 /** An idle connection is closed after this time, or a second before the time that the server has named. */
@@ -35,11 +36,8 @@ export interface Target extends ClientRequestArgs {
 
 export class Connections extends Agent {
   readonly #trust: Trust | undefined;
-  /**
-   * For each server, one connection that opened only after its request was aborted, kept for the next request. Without
-   * it, requests with a short timeout would never get a connection to a distant server.
-   */
-  readonly #spare = new Map<string, Socket>();
+  /** Connections that opened only after their request was aborted, and wait for the next request. */
+  readonly #spares = new SpareConnections(CONNECT_WITHIN_MS);
 
   /** With `trust`, the connections use TLS. */
   constructor(trust?: Trust) {
@@ -51,24 +49,15 @@ export class Connections extends Agent {
   override createConnection(target: Target, done?: (error: Error | null, socket: Duplex) => void): undefined {
     const serverKey = `${target.socketPath} ${target.host} ${target.port}`;
     const fail = (error: Error): void => (done as ((error: Error) => void) | undefined)?.(error);
-    const spare = this.#spare.get(serverKey);
-    this.#spare.delete(serverKey);
-    const opened = spare?.readyState === "open" ? Promise.resolve(spare.ref().setTimeout(0)) : this.#open(target);
+    const spare = this.#spares.take(serverKey);
+    const opened = spare === undefined ? this.#open(target) : Promise.resolve(spare);
     const deliver = (socket: Socket): void => {
       if (target.isAbandoned?.() !== true) return done?.(null, socket);
-      this.#keepAsSpare(serverKey, socket);
+      this.#spares.keep(serverKey, socket);
       fail(new Error("the request was given up"));
     };
     opened.then(deliver, fail);
     return undefined;
-  }
-
-  #keepAsSpare(serverKey: string, socket: Socket): void {
-    this.#spare.get(serverKey)?.destroy();
-    this.#spare.set(serverKey, socket);
-    const isSpare = (): boolean => this.#spare.get(serverKey) === socket;
-    socket.once("close", () => isSpare() && this.#spare.delete(serverKey));
-    socket.unref().setTimeout(CONNECT_WITHIN_MS, () => isSpare() && socket.destroy());
   }
 
   async #open({ socketPath, host: given, port }: Target): Promise<Socket> {
@@ -77,9 +66,11 @@ export class Connections extends Agent {
     const address = { host, port: Number(port), ...TCP };
     if (this.#trust === undefined) return whenOpen(connect(address), "connect");
     const { default: tls } = await import("node:tls");
+    // TLS allows only a host name as the server name (SNI), and no IP address.
+    const serverName = isIP(host) === 0 ? { servername: host } : {};
     let untrustedError: unknown;
     for (const trust of this.#trust()) {
-      const socket = tls.connect({ ...address, ...(isIP(host) === 0 && { servername: host }), ...trust });
+      const socket = tls.connect({ ...address, ...serverName, ...trust });
       try {
         return await whenOpen(socket.setNoDelay().setKeepAlive(true, TCP.keepAliveInitialDelay), "secureConnect");
       } catch (thrown) {

@@ -1,12 +1,17 @@
 /**
- * `PatinaClient` is the API client that Patina itself uses, in commands, in regional agents and in routers. The
- * published client library makes the calls, and handles their deadlines and failover. This class adds the credentials
- * of this process, and takes the types of requests and responses from the routes' declarations.
+ * `PatinaClient` is the API client that Patina itself uses, in commands, in regional agents and in routers:
+ *
+ *   const { members } = await new PatinaClient(urls).call(API.listMembers);
+ *
+ * `call` takes a route's declaration, which gives the request and the response their types. The other methods are
+ * shortcuts, or handle bodies that are not one JSON document. The published client library (`@patina/client`) sends the
+ * requests, and handles their deadlines and failover. This class adds the credentials of this process, and converts the
+ * library's `PatinaError` to the `AppError` that the rest of Patina uses.
  */
 import { AppError } from "@patina/base";
 import {
   Agents,
-  type Answer as Answered,
+  type Answer as RawResponse,
   type Ask,
   call,
   errorIn,
@@ -33,7 +38,7 @@ import { appErrorOf, brokenOff, isMissingRoute, missingRoute, notJson } from "./
 import { identifiedFetch, type Sign } from "./client-fetch.js";
 import { deadlineSignal } from "./deadline.js";
 
-export { assertShallow } from "./bodies/exact-json.js";
+export { assertShallow } from "./bodies/json-limits.js";
 export { isUntrusted } from "./client-errors.js";
 export { dropOpeningConnections } from "./client-connections.js";
 export { authorizedFetch, type Sign, trustingFetch } from "./client-fetch.js";
@@ -64,7 +69,7 @@ export interface RequestOptions extends CallOptions {
 }
 
 /** A route without parameters in its path and without a body needs no options. */
-type Rest<R extends Route> =
+type OptionsArgument<R extends Route> =
   object extends Arguments<R> ? [options?: Arguments<R> & CallOptions] : [options: Arguments<R> & CallOptions];
 
 /** How a call is retried, and how its response is interpreted. */
@@ -72,8 +77,8 @@ interface CallHandling<T> {
   /** Set if the request must not run twice, so that it is never retried. */
   readonly isWrite?: boolean;
   /** Whether a response with an error status is a valid result nevertheless. */
-  readonly isAnswer?: (answer: Answered) => boolean;
-  readonly read: (answer: Answered) => T;
+  readonly isAnswer?: (answer: RawResponse) => boolean;
+  readonly read: (answer: RawResponse) => T;
 }
 
 export type TransactionResult = Answer<typeof API.transact>;
@@ -82,6 +87,9 @@ type Written = Omit<Answer<typeof API.putObjects>, "version" | "actor_id">;
 export type LoadResult = Written & Required<Pick<Written, "committed_lines" | "rows_read" | "versions">>;
 export type RejectedLine = NonNullable<Written["rejected"]>[number];
 
+const NO_TIMEOUT = 0;
+/** The status that the client library gives an error if no response has arrived. */
+const NO_RESPONSE = 0;
 const TIMEOUT_MS = 10_000;
 /** Enough for a few thousand objects on a slow disk. */
 const LOAD_TIMEOUT_MS = 120_000;
@@ -114,16 +122,16 @@ export class PatinaClient {
    * Calls a declared route. Throws the agent's error, or `agent-unreachable`. If a request that is not repeatable may
    * have been applied, the error's message says so.
    */
-  async call<R extends Route>(route: R, ...[options]: Rest<R>): Promise<Answer<R>> {
-    return (await this.#call(route, options)) as Answer<R>;
+  async call<R extends Route>(route: R, ...[options]: OptionsArgument<R>): Promise<Answer<R>> {
+    return (await this.#callRoute(route, options)) as Answer<R>;
   }
 
   /**
    * Like `call`, but returns undefined if the agent lacks the route, as a router lacks the routes of workers. Other
    * 404s are thrown.
    */
-  async callIfThere<R extends Route>(route: R, ...[options]: Rest<R>): Promise<Answer<R> | undefined> {
-    return (await this.#call(route, options, true)) as Answer<R> | undefined;
+  async callIfThere<R extends Route>(route: R, ...[options]: OptionsArgument<R>): Promise<Answer<R> | undefined> {
+    return (await this.#callRoute(route, options, "return-undefined")) as Answer<R> | undefined;
   }
 
   /**
@@ -132,24 +140,28 @@ export class PatinaClient {
    */
   async readiness(knownVersion?: string): Promise<Answer<typeof API.getReadiness>> {
     const readiness = await this.call(API.getReadiness);
-    const metrics = async (): Promise<string> => this.text(API.getMetrics.path).catch(() => "");
-    const version =
-      readiness.version ?? knownVersion ?? /^patina_info\{.*version="([^"]*)"/m.exec(await metrics())?.[1];
+    const version = readiness.version ?? knownVersion ?? (await this.#versionFromMetrics());
     return version === undefined ? readiness : { ...readiness, version };
   }
 
+  /** Reads the version from a line such as `patina_info{version="0.4.0"} 1`. */
+  async #versionFromMetrics(): Promise<string | undefined> {
+    const metrics = await this.text(API.getMetrics.path).catch(() => "");
+    return /^patina_info\{.*version="([^"]*)"/m.exec(metrics)?.[1];
+  }
+
   async transact(statements: readonly unknown[]): Promise<TransactionResult> {
-    return (await this.#call(API.transact, { body: statements })) as TransactionResult;
+    return (await this.#callRoute(API.transact, { body: statements })) as TransactionResult;
   }
 
   /** Returns all rows of a query at once, for small results. */
   async query(statement: unknown): Promise<{ columns: string[]; rows: unknown[][] }> {
-    return this.#fetch(API.query.path, { method: "POST", body: statement }, { read: resultIn });
+    return this.#sendConvertingErrors(API.query.path, { method: "POST", body: statement }, { read: resultIn });
   }
 
   /**
-   * Writes the objects of an NDJSON text. Errors have `committed_lines` in their details, and `line` if one line is at fault. With
-   * `continue`, invalid lines are left out, and the result lists them.
+   * Writes the objects of an NDJSON text. Errors have `committed_lines` in their details, and `line` if one line
+   * is at fault. With `continue`, invalid lines are left out, and the result lists them.
    */
   async load(
     table: string,
@@ -158,9 +170,10 @@ export class PatinaClient {
     types: "checked" | "sqlite" = "checked",
   ): Promise<LoadResult> {
     const options = { path: { table }, query: { on_error: onError, types }, lines, timeoutMs: LOAD_TIMEOUT_MS };
-    return (await this.#call(API.putObjects, options)) as LoadResult;
+    return (await this.#callRoute(API.putObjects, options)) as LoadResult;
   }
 
+  /** Collects an app's history, which arrives as one line per change, and a last line with the field `end`. */
   async history(app: string, query: Readonly<Record<string, string>>, timeoutMs = this.#timeoutMs): Promise<History> {
     const changes: HistoryChange[] = [];
     for await (const line of this.events(urlOf(API.getHistory, { path: { app }, query }), { timeoutMs })) {
@@ -175,26 +188,28 @@ export class PatinaClient {
    * retried.
    */
   async request<T>(path: string, options: RequestOptions = {}): Promise<T> {
-    return this.#fetch(path, options, {
+    return this.#sendConvertingErrors(path, options, {
       isWrite: (options.method ?? "GET") !== "GET",
       isAnswer: ({ status }) => options.accept?.includes(status) === true,
-      read: (answer) => this.#documentOf(answer, path) as T,
+      read: (answer) => this.#parseJson(answer, path) as T,
     });
   }
 
   /** Returns a response as text, such as the metrics. Throws like `call`. */
   async text(path: string, options: CallOptions = {}): Promise<string> {
-    return this.#fetch(path, options, { read: ({ text }) => text });
+    return this.#sendConvertingErrors(path, options, { read: ({ text }) => text });
   }
 
   /** Yields the NDJSON events of the first agent as they arrive. After a cancellation it throws the given reason. */
   async *events(path: string, options: RequestOptions = {}): AsyncGenerator<Record<string, unknown>, void, void> {
     const { url } = this;
     const { timeoutMs = this.#timeoutMs, signal } = options;
-    const controller = new LinkedController(signal, timeoutMs === 0 ? undefined : deadlineSignal(timeoutMs));
+    const deadline = timeoutMs === NO_TIMEOUT ? undefined : deadlineSignal(timeoutMs);
+    // The controller aborts with either signal, until it is released.
+    const controller = new LinkedController(signal, deadline);
     let response: Response;
     try {
-      response = await this.#agents.fetch(url, this.#requestOf(path, options), controller.signal);
+      response = await this.#agents.fetch(url, encodeRequest(path, options), controller.signal);
       if (!response.ok) throw errorIn(response, await response.text());
     } catch (thrown) {
       controller.release();
@@ -202,7 +217,7 @@ export class PatinaClient {
     }
     try {
       for await (const lines of linesOf(response))
-        for (const text of lines) yield this.#documentOf({ text }, path) as Record<string, unknown>;
+        for (const text of lines) yield this.#parseJson({ text }, path) as Record<string, unknown>;
     } catch (thrown) {
       throw signal?.aborted === true || thrown instanceof AppError ? thrown : brokenOff(url, thrown);
     } finally {
@@ -210,57 +225,58 @@ export class PatinaClient {
     }
   }
 
-  /** With `mayLackRoute`, returns undefined instead of throwing if the agent does not have the route. */
-  async #call(route: Route, options: UrlParameters & RequestOptions = {}, mayLackRoute = false): Promise<unknown> {
+  async #callRoute(route: Route, options: UrlParameters & RequestOptions = {}, ifRouteMissing: "throw" | "return-undefined" = "throw"): Promise<unknown> {
     const { method, isRepeatable, answers = {}, knownBy } = route;
     const path = urlOf(route, options);
     // A route can declare error statuses that carry a normal result, such as 503 from `/readyz`. Only such a result has
     // the field that `knownBy` names, which distinguishes it from a real error with the same status.
-    const isAnswer = ({ status, text }: Answered): boolean => status in answers && hasField(text, knownBy);
-    const read = (answer: Answered): unknown => this.#documentOf(answer, path);
+    const isAnswer = ({ status, text }: RawResponse): boolean => status in answers && hasField(text, knownBy);
+    const read = (answer: RawResponse): unknown => this.#parseJson(answer, path);
     try {
       return await this.#send(path, { ...options, method }, { isWrite: !isRepeatable, isAnswer, read });
     } catch (thrown) {
-      if (isMissingRoute(thrown)) {
-        if (mayLackRoute) return undefined;
-        throw missingRoute(this.url, thrown);
-      }
-      throw appErrorOf(thrown, this.url, path);
+      if (!isMissingRoute(thrown)) throw appErrorOf(thrown, this.url, path);
+      if (ifRouteMissing === "return-undefined") return undefined;
+      throw missingRoute(this.url, thrown);
     }
   }
 
   async #send<T>(path: string, options: RequestOptions, { isWrite = false, ...handling }: CallHandling<T>): Promise<T> {
-    const { timeoutMs: wantedMs = this.#timeoutMs, signal } = options;
-    const timeoutMs = wantedMs === 0 ? Infinity : wantedMs;
+    const { timeoutMs: requestedMs = this.#timeoutMs, signal } = options;
+    const timeoutMs = requestedMs === NO_TIMEOUT ? Infinity : requestedMs;
     const caller = { agents: this.#agents, timeoutMs, deadlineMs: timeoutMs + DEADLINE_MARGIN_MS, signal };
-    // A read goes on to the next agent if it got no response (status 0), or if the agent was unable to serve it. A
-    // write never fails over, because the worker of the agent that receives it becomes the owner of new rows.
-    const goesOn = (error: PatinaError): boolean => !isWrite && (error.status === 0 || isRefusal(error));
-    return call(caller, { ...this.#requestOf(path, options), ...(isWrite && { isWrite }), goesOn, ...handling });
+    const shouldFailOver = (error: PatinaError): boolean => {
+      // A write never fails over, because the worker of the agent that receives it becomes the owner of new rows.
+      if (isWrite) return false;
+      // A refusal means that the agent was unable to serve the request.
+      return error.status === NO_RESPONSE || isRefusal(error);
+    };
+    const request = { ...encodeRequest(path, options), goesOn: shouldFailOver, ...handling };
+    return call(caller, isWrite ? { ...request, isWrite } : request);
   }
 
   /** Like `#send`, but converts the client library's errors to `AppError`. */
-  async #fetch<T>(path: string, options: RequestOptions, handling: CallHandling<T>): Promise<T> {
+  async #sendConvertingErrors<T>(path: string, options: RequestOptions, handling: CallHandling<T>): Promise<T> {
     return this.#send(path, options, handling).catch((thrown: unknown) => {
       throw appErrorOf(thrown, this.url, path);
     });
   }
 
-  #requestOf(path: string, { method = "GET", body, lines }: RequestOptions): Ask {
-    const ask = { path, method };
-    const bytes = lines ?? (body === undefined ? undefined : new TextEncoder().encode(stringifyExactly(body)));
-    if (bytes === undefined) return ask;
-    const headers = { "content-type": lines === undefined ? "application/json" : NDJSON };
-    return { ...ask, bytes: bytes as Uint8Array<ArrayBuffer>, headers };
-  }
-
-  #documentOf({ text }: Pick<Answered, "text">, path: string): unknown {
+  #parseJson({ text }: Pick<RawResponse, "text">, path: string): unknown {
     try {
       return text === "" ? undefined : JSON.parse(text);
     } catch {
       throw notJson(this.url, path);
     }
   }
+}
+
+function encodeRequest(path: string, { method = "GET", body, lines }: RequestOptions): Ask {
+  if (lines !== undefined)
+    return { path, method, bytes: lines as Uint8Array<ArrayBuffer>, headers: { "content-type": NDJSON } };
+  if (body === undefined) return { path, method };
+  const bytes = new TextEncoder().encode(stringifyExactly(body));
+  return { path, method, bytes, headers: { "content-type": "application/json" } };
 }
 
 function hasField(text: string, field: string | undefined): boolean {

@@ -4,8 +4,11 @@
  * interfaces called _ports_, which the daemon implements. They must not open the database, or make any decision about
  * replication.
  */
-export { ACCESS_MODES, type ApiRequest, type RequestedAccess, Guard, rightMissing } from "./access/guard.js";
-export { hashOf, idInToken, newTokenText, type UsedCredential } from "./access/identify.js";
+export { rightMissing } from "./access/access-errors.js";
+export type { ApiRequest, RequestedAccess } from "./access/api-request.js";
+export { ACCESS_MODES, Guard } from "./access/guard.js";
+export type { UsedCredential } from "./access/credential-rules.js";
+export { hashOf, idInToken, newTokenText } from "./access/token-text.js";
 export type { RequestHandle, Lease } from "./access/lease.js";
 export { assertOwnApp, leaseOf } from "./access/middleware.js";
 export {
@@ -36,12 +39,13 @@ export type {
   ListedJoinToken,
   Revocation,
   TokensPort,
-} from "./routes/access-routes.js";
+} from "./routes/access-ports.js";
 export { agentRoutes, defaultApiLimits } from "./routes/agent-routes.js";
 export { changesIn } from "./routes/schema-routes.js";
 export { serve } from "./serve.js";
 export { socketOptions } from "./socket-options.js";
-export { JSON_DEPTH_MAX, LongNumber, parseExactly, parseKeepingReals, stringifyExactly } from "./bodies/exact-json.js";
+export { JSON_DEPTH_MAX } from "./bodies/json-limits.js";
+export { LongNumber, parseExactly, parseKeepingReals, stringifyExactly } from "./bodies/exact-json.js";
 export { assertFewStatements } from "./bodies/statement.js";
 export { jsonBody } from "./bodies/json-body.js";
 export { bodyOf, LIST_ITEMS_MAX } from "./bodies/declared-body.js";
@@ -66,8 +70,10 @@ export type {
 } from "./ports.js";
 export { errorOf, problemOf, problemResponse } from "./problem.js";
 export type { DirectAnswer, DirectRoute } from "./server/direct-route.js";
-export { type Certificate, openPort, type Port, type Protocol } from "./server/port.js";
+export type { Certificate } from "./server/optional-tls.js";
+export { openPort, type Port, type Protocol } from "./server/port.js";
 export { type ExtraHandlers, httpProtocol, serveApi } from "./server/server.js";
-export type { ApiSocket, SocketHandler } from "./server/sockets.js";
+export type { ApiSocket } from "./server/api-socket.js";
+export type { SocketHandler } from "./server/sockets.js";
 export { defaultServerLimits } from "./server/server-limits.js";
 export { defaultBodyBudget } from "./server/body-budget.js";

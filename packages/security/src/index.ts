@@ -73,6 +73,8 @@ export {
   type AuthoritiesOf,
   type CertificateOwner,
   verifyCertificate,
+} from "./requests/certificate-owner.js";
+export {
   isIdentity,
   type Addressee,
   portOfUrl,

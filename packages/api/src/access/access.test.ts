@@ -1,11 +1,14 @@
 /** Decisions of the guard: foreign pages and names, the three modes, limits, and what a caller is told. */
 import { describe, expect, test } from "vitest";
 import { asAppError } from "@patina/base";
-import { Guard, type ApiRequest, type GuardOptions, type AuditEntry } from "./guard.js";
-import { ANONYMOUS, hashOf } from "./identify.js";
+import { Guard, type GuardOptions } from "./guard.js";
+import { ANONYMOUS } from "./identify.js";
 import { foreignProblem, isSafeName, nameIn } from "./origin.js";
 import { UnfitCallers } from "./refusals.js";
 import type { StoredToken } from "./token-check.js";
+import type { ApiRequest } from "./api-request.js";
+import type { AuditEntry } from "./audit-entry.js";
+import { hashOf } from "./token-text.js";
 
 describe("a request from a browser", () => {
   const isOurs = (name: string): boolean => isSafeName(name) || name === "worker-1.internal";
@@ -144,8 +147,8 @@ test("after a thousand failures in a minute an address is told to wait, and othe
 
 test("the audit line names the caller and the path, without the query", () => {
   const door = new Door("enforce");
-  door.guard.operated(request, { name: "alice", level: "operate", isMember: false }, 200);
-  door.guard.operated({ ...request, from: undefined }, ANONYMOUS, 401);
+  door.guard.audit(request, { name: "alice", level: "operate", isMember: false }, 200);
+  door.guard.audit({ ...request, from: undefined }, ANONYMOUS, 401);
   const [method, path] = ["POST", "/v1/schema"];
   expect(door.operated).toEqual([
     { who: "alice", from: "10.0.0.9", method, path, status: 200 },

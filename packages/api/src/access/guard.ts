@@ -1,65 +1,30 @@
 /**
- * Authorises the requests of the HTTP API. The guard identifies each caller, and checks that it has the permission
- * (`right`) which the route needs. The setting `api.access` selects the mode: `open` admits everybody, `enforce`
- * rejects callers without the permission, and `report` admits those _unfit_ callers but lists them. Requests from web
- * pages of other sites are rejected in every mode.
+ * Decides whether a request may use the agent's API. Listeners call `Guard.admit` before a route runs, which does this:
+ *
+ * 1. It rejects requests from web pages of other sites.
+ * 2. It identifies the caller by its token, signed header or certificate.
+ * 3. It checks that the caller has the permission (`right`) which the route needs.
+ * 4. It returns a _lease_, which tells the route who is calling for as long as the request runs.
+ *
+ * The setting `api.access` selects the mode of step 3. Suppose that a caller with a `read` token sends a write.
+ * `enforce` rejects the write, and `open` admits it. `report` admits it too, but lists the caller as _unfit_, so that
+ * an operator can fix such callers before switching to `enforce`.
  */
-import type { X509Certificate } from "node:crypto";
-import type { Socket } from "node:net";
-import { AppError, ERRORS, type Now } from "@patina/base";
-import { ANONYMOUS, type Identified, Identifier, type IdentifierOptions } from "./identify.js";
-import { foreignProblem, isSafeName, nameIn } from "./origin.js";
+import { type AppError, ERRORS, type Now } from "@patina/base";
+import { ANONYMOUS, Identifier } from "./identify.js";
 import { FailureLimiter, UnfitCallers } from "./refusals.js";
-import { type RequestHandle, type Lease, leaseOn, Leases } from "./lease.js";
-import { noteCaller } from "./connection-slots.js";
-import { type Caller, hasRight, type Level, mayCall, type Need } from "../rights.js";
+import { type Lease, leaseOn } from "./lease.js";
+import { claimSlot } from "./socket-slots.js";
+import { type Caller, mayCall, type Need } from "../rights.js";
+import { listenerFullError, permissionError, rateLimitError } from "./access-errors.js";
+import { type ApiRequest, IPV4_MAPPED_PREFIX, type RequestedAccess } from "./api-request.js";
+import { type AuditEntry, auditEntry } from "./audit-entry.js";
+import { CredentialWatcher } from "./credential-watcher.js";
+import { HostCheck } from "./host-check.js";
+import type { Identified, IdentifierOptions } from "./credential-rules.js";
 
 export const ACCESS_MODES = ["open", "report", "enforce"] as const;
 export type AccessMode = (typeof ACCESS_MODES)[number];
-
-/** The prefix with which a listener for both IPv4 and IPv6 reports an IPv4 address. */
-const MAPPED = /^::ffff:/;
-
-export interface ApiRequest {
-  readonly method: string;
-  /** Path and query. */
-  readonly url: string;
-  readonly host: string | undefined;
-  readonly origin: string | undefined;
-  readonly userAgent: string | undefined;
-  readonly authorization: string | undefined;
-  readonly certificate: X509Certificate | undefined;
-  /** The header that groups several requests into one entry of the event log. */
-  readonly operation?: string | undefined;
-  /** The client's IP address (`from`) and this agent's (`to`). Both are undefined for a Unix socket. */
-  readonly from: string | undefined;
-  readonly to: string | undefined;
-  /** What callers without a credential may do at the listener that took the request. */
-  readonly anonymous: Level | undefined;
-  /** The connection on which the request arrived. */
-  readonly socket?: Socket | undefined;
-  /** The response or connection to destroy if the credential becomes invalid while the request is running. */
-  readonly held?: RequestHandle | undefined;
-}
-
-/** The access that a request needs. */
-export interface RequestedAccess extends Need {
-  /** Method and route, for the list of unfit callers. */
-  readonly route: string;
-  /** Set if the listener requires credentials regardless of `api.access`. */
-  readonly isStrict?: boolean;
-}
-
-/** What is logged about a request that needed the `operate` permission. */
-export interface AuditEntry {
-  readonly who: string;
-  readonly from: string;
-  readonly method: string;
-  readonly path: string;
-  readonly status: number;
-  /** What the route adds, such as a new token's id. */
-  readonly detail?: string;
-}
 
 export interface GuardOptions extends IdentifierOptions {
   readonly mode: AccessMode;
@@ -73,35 +38,28 @@ export interface GuardOptions extends IdentifierOptions {
   readonly shutOut?: () => AppError | undefined;
   readonly onRefused: (code: string) => void;
   readonly onUnfit: (caller: { readonly from: string; readonly problem: string }) => void;
-  readonly onOperated: (operated: AuditEntry) => void;
+  /** Receives each line of the audit log. */
+  readonly onOperated: (entry: AuditEntry) => void;
 }
 
-/** Longer paths are truncated in the audit log. */
-const PATH_CHARS_MAX = 200;
-const RESOLVING: Need = { right: "discover" };
-
-const HINTS = {
-  "credential-missing":
-    "Send `Authorization: Bearer TOKEN`. `patina token create --region REGION --right read` makes tokens; the patina command reads PATINA_TOKEN.",
-  "credential-refused":
-    "Make a new token with `patina token create --region REGION --right read`, or renew the certificate. To accept members of another cluster, an agent needs that cluster's ca.crt in borders.authorities or api.authorities.",
-  "right-missing": "Use a token or a certificate with this permission.",
-} as const;
+const LOOKUP_PERMISSION: Need = { right: "discover" };
 
 export class Guard {
   readonly #options: GuardOptions;
   readonly #identifier: Identifier;
+  readonly #hostCheck: HostCheck;
   readonly #failures = new FailureLimiter();
-  readonly #leases: Leases;
+  readonly #credentialWatcher: CredentialWatcher;
   readonly unfit = new UnfitCallers();
 
   constructor(options: GuardOptions) {
     this.#options = options;
     this.#identifier = new Identifier(options);
-    this.#leases = new Leases(
-      () => options.shutOut?.() !== undefined,
-      () => options.onRefused("credential-ended"),
-    );
+    this.#hostCheck = new HostCheck(options);
+    this.#credentialWatcher = new CredentialWatcher({
+      isAgentRevoked: () => options.shutOut?.() !== undefined,
+      onRequestClosed: () => options.onRefused("credential-ended"),
+    });
   }
 
   get isEnforced(): boolean {
@@ -116,25 +74,22 @@ export class Guard {
    */
   async admit(request: ApiRequest, access: RequestedAccess): Promise<Lease> {
     const { mode } = this.#options;
-    const { right, route } = access;
-    const from = request.from?.replace(MAPPED, "") ?? "this host";
-    if (route !== "GET /readyz") this.assertServes();
-    const originRefusal = this.#foreignRefusal(request, mode === "enforce");
-    if (originRefusal !== undefined) throw this.#refuse(originRefusal, request, ANONYMOUS, access);
-    const isCalled = (host: string): boolean => this.#isCalled(host, request);
-    const identified = await this.#identifier.identify({ ...request, isCalled });
-    const caller = callerOf(identified, request);
-    if (mode === "open") return this.#lease(request, caller, access);
-    // Under `report`, a client that uses an unknown host name is admitted, but listed, because `enforce` would reject
-    // it.
-    const unknownHostRefusal = mode === "report" ? this.#foreignRefusal(request, true) : undefined;
-    const refusal = unknownHostRefusal ?? refusalOf(identified, caller, access);
-    if (refusal === undefined) return this.#lease(request, caller, access);
-    if (mode === "enforce") throw this.#refuse(refusal, request, caller, access);
-    const { wallMs } = this.#options.now();
-    const isNew = this.unfit.note({ from, name: caller.name, right, problem: refusal.message, route, lastMs: wallMs });
-    if (isNew) this.#options.onUnfit({ from, problem: refusal.message });
-    return this.#lease(request, caller, access);
+    if (access.route !== "GET /readyz") this.assertServes();
+    const originRefusal = this.#hostCheck.refusal(request, mode === "enforce" ? "all-clients" : "browsers-only");
+    if (originRefusal !== undefined) throw this.#recordRejection(originRefusal, request, ANONYMOUS, access);
+
+    const isThisAgent = (host: string): boolean => this.#hostCheck.isThisAgent(host, request);
+    const identified = await this.#identifier.identify({ ...request, isThisAgent });
+    const caller = effectiveCaller(identified, request);
+    if (mode === "open") return this.#grantLease(request, caller, access);
+
+    // `enforce` would have rejected an unknown host name above, so `report` has to list such a caller too.
+    const unknownHostRefusal = mode === "report" ? this.#hostCheck.refusal(request, "all-clients") : undefined;
+    const refusal = unknownHostRefusal ?? permissionError(identified, caller, access);
+    if (refusal === undefined) return this.#grantLease(request, caller, access);
+    if (mode === "enforce") throw this.#recordRejection(refusal, request, caller, access);
+    this.#listAsUnfit(request, caller, access, refusal);
+    return this.#grantLease(request, caller, access);
   }
 
   /** Throws `agent-unreachable` if this agent's host has been revoked. */
@@ -148,147 +103,88 @@ export class Guard {
    * rejection: the caller must then use `admit`, which does the full check and explains any error.
    */
   isReader(request: ApiRequest): boolean {
-    const { host, origin, userAgent, authorization, certificate, socket, from } = request;
-    const { mode } = this.#options;
+    const { origin, socket, from } = request;
     if (origin !== undefined || this.#options.shutOut?.() !== undefined) return false;
-    const isStrict = mode !== "open";
-    if (foreignProblem({ host, origin, userAgent }, (name) => this.#isOurs(name), isStrict) !== undefined) return false;
-    const isCalled = (name: string): boolean => this.#isCalled(name, request);
+    const isOpen = this.#options.mode === "open";
+    if (this.#hostCheck.problem(request, isOpen ? "browsers-only" : "all-clients") !== undefined) return false;
     // In `open` mode, everybody may resolve apps, so a credential is not even examined.
-    const identified = isStrict ? this.#identifier.identifySync({ authorization, certificate, isCalled }) : ANONYMOUS;
-    if (identified === undefined) return false;
-    const caller = callerOf(identified, request);
-    if (isStrict && !mayCall(caller, RESOLVING)) return false;
-    // `noteCaller` claims one of the listener's connection slots, and returns false if it gets none.
-    return socket === undefined || noteCaller(socket, shareOf(caller, from));
+    const caller = isOpen ? ANONYMOUS : this.#callerWhoMayLookUp(request);
+    if (caller === undefined) return false;
+    return socket === undefined || claimSlot(socket, shareKey(caller, from));
   }
 
-  /** Writes the audit line of a request that needed `operate`. A token that was sent in the path by mistake stays out of the log. */
-  operated(request: ApiRequest, caller: Caller, status: number, detail?: string): void {
-    const { method, url, from = "this host" } = request;
-    const [fullPath = "/"] = url.split("?");
-    const path = fullPath.replaceAll(/(patina_[0-9a-f]{16}_)[\w-]+/g, "$1…").slice(0, PATH_CHARS_MAX);
-    const who = caller.name ?? "anonymous";
-    this.#options.onOperated({ who, from, method, path, status, ...(detail === undefined ? {} : { detail }) });
+  /** Writes the audit line of a request that needed `operate`. */
+  audit(request: ApiRequest, caller: Caller, status: number, detail?: string): void {
+    this.#options.onOperated(auditEntry(request, caller, status, detail));
+  }
+
+  /** Undefined if the caller may not resolve all apps, or cannot be identified synchronously. */
+  #callerWhoMayLookUp(request: ApiRequest): Caller | undefined {
+    const { authorization, certificate } = request;
+    const isThisAgent = (host: string): boolean => this.#hostCheck.isThisAgent(host, request);
+    const identified = this.#identifier.identifySync({ authorization, certificate, isThisAgent });
+    if (identified === undefined) return undefined;
+    const caller = effectiveCaller(identified, request);
+    return mayCall(caller, LOOKUP_PERMISSION) ? caller : undefined;
   }
 
   /**
-   * Creates the lease of an admitted request. It also claims a connection slot, and has the request closed if its
-   * credential becomes invalid. Throws `too-many` if there is no slot.
+   * Creates the lease of an admitted request. It also claims one of the listener's limited connections (a _slot_), and
+   * has the request closed if its credential becomes invalid. Throws `too-many` if there is no slot.
    */
-  #lease({ socket, held, from, operation }: ApiRequest, identifiedCaller: Caller, access: RequestedAccess): Lease {
+  #grantLease(request: ApiRequest, identifiedCaller: Caller, access: RequestedAccess): Lease {
+    const { socket, held: response, from, operation } = request;
+    // A strict listener requires credentials in every mode.
     const isEnforcing = this.isEnforced || access.isStrict === true;
     // A token's restriction to certain apps applies only if access is enforced.
     const caller = isEnforcing ? identifiedCaller : { ...identifiedCaller, apps: undefined };
-    const share = shareOf(caller, from);
-    // A caller without any permission gets no connection slot. Otherwise anybody could take slots by calling a public
-    // route.
-    const mayTakeSlot = !isEnforcing || caller.name !== undefined || caller.level !== undefined;
-    if (mayTakeSlot && socket !== undefined && !noteCaller(socket, share)) throw listenerFullError();
-    if (access.right !== "public" && held !== undefined)
-      this.#leases.watch(held, socket, isEnforcing ? caller.whyEnded : undefined);
-    const mayReadSecrets = !isEnforcing || caller.isMember || caller.level === "operate";
-    return leaseOn(held, { caller, share, mayReadSecrets, from: from?.replace(MAPPED, ""), operation });
+    const share = shareKey(caller, from);
+
+    // A stranger gets no slot. Otherwise anybody could use up the slots by calling a public route.
+    const isStranger = caller.name === undefined && caller.level === undefined;
+    const mayTakeSlot = !isEnforcing || !isStranger;
+    if (mayTakeSlot && socket !== undefined) {
+      const hasSlot = claimSlot(socket, share);
+      if (!hasSlot) throw listenerFullError();
+    }
+
+    if (access.right !== "public" && response !== undefined) {
+      const recheckCredential = isEnforcing ? caller.whyEnded : undefined;
+      this.#credentialWatcher.watch(response, socket, recheckCredential);
+    }
+
+    const isPrivileged = caller.isMember || caller.level === "operate";
+    const mayReadSecrets = !isEnforcing || isPrivileged;
+    return leaseOn(response, { caller, share, mayReadSecrets, from: from?.replace(IPV4_MAPPED_PREFIX, ""), operation });
+  }
+
+  #listAsUnfit(request: ApiRequest, caller: Caller, access: RequestedAccess, refusal: AppError): void {
+    const { right, route } = access;
+    const from = request.from?.replace(IPV4_MAPPED_PREFIX, "") ?? "this host";
+    const { wallMs } = this.#options.now();
+    const isNew = this.unfit.note({ from, name: caller.name, right, problem: refusal.message, route, lastMs: wallMs });
+    if (isNew) this.#options.onUnfit({ from, problem: refusal.message });
   }
 
   /** Counts a rejection, and returns the error to throw. A rate-limited address gets no more lines in the audit log. */
-  #refuse(refusal: AppError, request: ApiRequest, caller: Caller, { right }: Need): AppError {
+  #recordRejection(refusal: AppError, request: ApiRequest, caller: Caller, { right }: Need): AppError {
     const { now, onRefused } = this.#options;
     const waitMs = this.#failures.count(request.from ?? "this host", now().monotonicMs);
-    const error = waitMs === undefined ? refusal : tooMany(waitMs);
+    const isRateLimited = waitMs !== undefined;
+    const error = isRateLimited ? rateLimitError(waitMs) : refusal;
     onRefused(error.code);
-    if (right === "operate" && waitMs === undefined) this.operated(request, caller, ERRORS[error.code].http);
+    if (right === "operate" && !isRateLimited) this.audit(request, caller, ERRORS[error.code].http);
     return error;
-  }
-
-  /**
-   * Returns an error for a request from another site's page, or for an unknown host name. Without `isStrict`, the host
-   * name is checked only for browsers.
-   */
-  #foreignRefusal(request: ApiRequest, isStrict: boolean): AppError | undefined {
-    const problem = foreignProblem(request, (name) => this.#isOurs(name), isStrict);
-    if (problem === undefined) return undefined;
-    const hint = "If this name belongs to the agent, add it to api.hosts in its configuration.";
-    return new AppError("origin-refused", `request refused: ${problem}`, { hint });
-  }
-
-  #isOurs(name: string): boolean {
-    return isSafeName(name) || this.#options.names.has(name);
-  }
-
-  /**
-   * Whether a signed header that names `host` was meant for this agent. This is stricter than `#isOurs`, which accepts
-   * any IP address, because a header that was signed for another agent's address must not work here.
-   */
-  #isCalled(host: string, { to }: ApiRequest): boolean {
-    const name = nameIn(host) ?? "";
-    return name === to || name === to?.replace(MAPPED, "") || this.#options.names.has(name);
   }
 }
 
 /** The key under which a caller's use of shared limits is counted: its credential's id, or else its address. */
-function shareOf({ ids }: Caller, from: string | undefined): string {
+function shareKey({ ids }: Caller, from: string | undefined): string {
   return ids?.[0] ?? from ?? "this host";
 }
 
 /** A caller without a credential gets the listener's anonymous permission. One with a rejected credential gets none. */
-function callerOf(identified: Identified, { anonymous }: ApiRequest): Caller {
+function effectiveCaller(identified: Identified, { anonymous }: ApiRequest): Caller {
   if ("refused" in identified) return ANONYMOUS;
   return identified.name === undefined ? { ...ANONYMOUS, level: anonymous } : identified;
-}
-
-/** Returns the error with which `enforce` rejects the request, or undefined if the caller may make it. */
-function refusalOf(identified: Identified, caller: Caller, need: Need): AppError | undefined {
-  const { right } = need;
-  if (right === "public") return undefined;
-  const details = { right };
-  if ("refused" in identified) {
-    return new AppError("credential-refused", `this request needs the ${right} permission, but ${identified.refused}`, {
-      hint: HINTS["credential-refused"],
-      details,
-    });
-  }
-  if (mayCall(caller, need)) return undefined;
-  if (caller.name === undefined) {
-    return new AppError("credential-missing", `this request needs the ${right} permission, but has no credential`, {
-      hint: HINTS["credential-missing"],
-      details,
-    });
-  }
-  return rightMissing(caller, need);
-}
-
-/** Explains why a known caller may not make the request. */
-export function rightMissing(caller: Caller, need: Need): AppError {
-  const { name, isGuest, apps = [] } = caller;
-  const { right, app } = need;
-  const details = { right };
-  // If the caller has the permission, the cause must be its token's restriction to certain apps.
-  if (hasRight(caller, need)) {
-    const scopeOfRequest =
-      app === undefined ? "this route is about all apps" : `this request is about ${app.slice(0, PATH_CHARS_MAX)}`;
-    return new AppError("right-missing", `${name} is limited to ${apps.join(", ")}, and ${scopeOfRequest}`, {
-      hint: "Use the routes of one app or of single rows, or a token without --apps.",
-      details,
-    });
-  }
-  const why = isGuest === true ? `and ${name} is a member of another cluster` : `which ${name} does not have`;
-  return new AppError("right-missing", `this request needs the ${right} permission, ${why}`, {
-    hint: HINTS["right-missing"],
-    details,
-  });
-}
-
-function listenerFullError(): AppError {
-  return new AppError("too-many", "this listener is full, and this caller has its share of the connections", {
-    hint: "Close some connections, or ask another agent.",
-  });
-}
-
-function tooMany(waitMs: number): AppError {
-  const seconds = Math.ceil(waitMs / 1000);
-  return new AppError("too-many", `too many refused requests came from this address: wait ${seconds} s`, {
-    hint: "Correct the credential first.",
-    details: { retry_after: seconds },
-  });
 }

@@ -17,7 +17,7 @@ test("the fingerprint of a certificate that was accepted earlier is not a creden
     tokenOf: () => undefined,
     wallMs: () => NOW_MS,
   });
-  const request = { method: "GET", url: "/v1/members", isCalled: () => true };
+  const request = { method: "GET", url: "/v1/members", isThisAgent: () => true };
   expect(await identifier.identify({ ...request, certificate, authorization: undefined })).toMatchObject({
     isMember: true,
   });

@@ -9,7 +9,8 @@ import type { Tier } from "@patina/contract";
 import type { Context, MiddlewareHandler } from "hono";
 import { matchedRoutes } from "hono/route";
 import { declarationOf } from "../serve.js";
-import { type Guard, rightMissing } from "./guard.js";
+import { rightMissing } from "./access-errors.js";
+import type { Guard } from "./guard.js";
 import { ANONYMOUS } from "./identify.js";
 import { type Lease, leaseOn } from "./lease.js";
 import { apiRequestOf } from "./node-request.js";
@@ -22,11 +23,12 @@ export interface ServerBindings {
   readonly anonymous?: Level;
 }
 
-const LEASE = "patina-lease";
-const IS_READER = "patina-is-reader";
-const AUDIT = "patina-audit";
+// The keys under which this file stores values in a request's context.
+const LEASE_KEY = "patina-lease";
+const IS_READER_KEY = "patina-is-reader";
+const AUDIT_DETAIL_KEY = "patina-audit";
 /** Matches the routes that concern a single app. */
-const OF_ONE_APP = /^\/v1\/apps\/:app\//;
+const SINGLE_APP_ROUTE = /^\/v1\/apps\/:app\//;
 
 export interface TierAccess {
   /**
@@ -44,14 +46,16 @@ export function guardRoutes(guard: Guard, tier: Tier, { checkSigned }: TierAcces
     if (declared === undefined) return c.notFound(); // The request's body is never read.
     const { at: route, path, right, isSigned, checksApps, guestsAt } = declared;
     const { incoming, outgoing, anonymous } = c.env as ServerBindings;
+
+    // The sender signs each request to such a route, and the tier verifies that signature in place of the guard.
     if (isSigned === true) {
       guard.assertServes();
       const share = await must(checkSigned, `a check of ${route}`)(c);
-      c.set(LEASE, leaseOn(outgoing, { caller: ANONYMOUS, share, mayReadSecrets: false }));
+      c.set(LEASE_KEY, leaseOn(outgoing, { caller: ANONYMOUS, share, mayReadSecrets: false }));
       return next();
     }
     const request = apiRequestOf(incoming, anonymous, outgoing);
-    const app = OF_ONE_APP.test(path) ? appIn(c) : undefined;
+    const app = SINGLE_APP_ROUTE.test(path) ? appParameter(c) : undefined;
     const lease = await guard.admit(request, {
       right,
       route,
@@ -60,11 +64,14 @@ export function guardRoutes(guard: Guard, tier: Tier, { checkSigned }: TierAcces
       // Guests are members of other clusters. `guestsAt` names the tier whose agents let them use this route.
       isForGuests: guestsAt === tier,
     });
-    c.set(LEASE, lease);
-    if (right === "public")
-      c.set(IS_READER, !guard.isEnforced || mayCall(lease.caller, { right: "read", isForGuests: true }));
+    c.set(LEASE_KEY, lease);
+    if (right === "public") {
+      // Anybody may call a public route, but `/readyz`, for example, shows its details only to callers who may read.
+      const mayRead = !guard.isEnforced || mayCall(lease.caller, { right: "read", isForGuests: true });
+      c.set(IS_READER_KEY, mayRead);
+    }
     await next();
-    if (right === "operate") guard.operated(request, lease.caller, c.res.status, c.get(AUDIT) as string | undefined);
+    if (right === "operate") guard.audit(request, lease.caller, c.res.status, c.get(AUDIT_DETAIL_KEY) as string | undefined);
     return undefined;
   };
 }
@@ -73,7 +80,7 @@ export function guardRoutes(guard: Guard, tier: Tier, { checkSigned }: TierAcces
  * Reads the `app` parameter exactly as the route will. Hono gives a middleware none of the route's parameters, so this
  * briefly points the request at the route.
  */
-function appIn(c: Context): string | undefined {
+function appParameter(c: Context): string | undefined {
   const middlewareIndex = c.req.routeIndex;
   c.req.routeIndex = matchedRoutes(c).findIndex(({ method }) => method !== "ALL");
   const app = c.req.param("app");
@@ -83,7 +90,7 @@ function appIn(c: Context): string | undefined {
 
 /** Returns the request's lease. If the API has no guard, every request gets an anonymous, unrestricted lease. */
 export function leaseOf(c: Context): Lease {
-  const lease = c.get(LEASE) as Lease | undefined;
+  const lease = c.get(LEASE_KEY) as Lease | undefined;
   return lease ?? { caller: ANONYMOUS, share: "", mayReadSecrets: true, signal: c.req.raw.signal };
 }
 
@@ -98,10 +105,10 @@ export function assertOwnApp(caller: Caller, app: string | undefined): void {
 
 /** Adds a detail, such as a new token's id, to the request's line in the audit log. */
 export function audit(c: Context, detail: string): void {
-  c.set(AUDIT, detail);
+  c.set(AUDIT_DETAIL_KEY, detail);
 }
 
 /** Tells a public route whether its caller may also read the cluster's data. Always true unless access is enforced. */
 export function isReader(c: Context): boolean {
-  return c.get(IS_READER) !== false;
+  return c.get(IS_READER_KEY) !== false;
 }

@@ -7,7 +7,7 @@ import type { X509Certificate } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { TLSSocket } from "node:tls";
 import { OPERATION_HEADER } from "@patina/contract";
-import type { ApiRequest } from "./guard.js";
+import type { ApiRequest } from "./api-request.js";
 import type { RequestHandle } from "./lease.js";
 import type { Level } from "../rights.js";
 

@@ -23,7 +23,8 @@ export function foreignProblem(
 ): string | undefined {
   const hostName = nameIn(host);
   const isOfBrowser = origin !== undefined || userAgent.startsWith("Mozilla/");
-  if ((isStrict || isOfBrowser) && hostName !== undefined && !isOurs(hostName))
+  const mustCheckHost = hostName !== undefined && (isStrict || isOfBrowser);
+  if (mustCheckHost && !isOurs(hostName))
     return `${hostName} is not a known host name of this agent`;
   if (origin === undefined) return undefined;
   const originHost = /^https?:\/\/(.+)$/.exec(origin)?.[1];
@@ -35,7 +36,7 @@ export function isSafeName(name: string): boolean {
   return isIP(name) !== 0 || name === "localhost" || name.endsWith(".localhost");
 }
 
-/** The host's name or address in lower case, without brackets and port. */
+/** The host's name or address in lower case, without brackets and port: `[::1]:7101` gives `::1`. */
 export function nameIn(host: string | undefined): string | undefined {
   const [, bracketed, plain] = /^(?:\[([^\]]*)\]|([^:]*))(?::\d*)?$/.exec(host?.toLowerCase() ?? "") ?? [];
   return (bracketed ?? plain) || undefined;

@@ -1,8 +1,13 @@
 /**
- * Decides whether a stored API token is still valid. A token is invalid if it has expired, or if it or one of its
- * _issuers_ (the chain of credentials that created it) has been revoked. With `api.signed_operators`, a token with the
- * `operate` permission also needs a _grant_, which is a signature by an operator's certificate. Any member can write a
- * token's row, but cannot forge a grant.
+ * Decides whether a stored API token is still valid. A token is invalid in three cases:
+ *
+ * - It has expired. An _extension_ moves the expiry to a later time.
+ * - It has been revoked, or one of its _issuers_ (the chain of credentials that created it) has.
+ * - It lacks a required _grant_, which is a signature by an operator's certificate. With `api.signed_operators`, tokens
+ *   with the `operate` permission need one, because any member can write a token's row, but cannot forge a grant.
+ *
+ * For example, revoking Alice's certificate also invalidates the token that she created for a deploy job. To keep that
+ * token, Bob can sign a _takeover_, which makes him its signer in her place.
  */
 import { createHash } from "node:crypto";
 import { type AuthoritiesOf, extensionOf, type Grant, grantedBy, takeoverOf, tokenId } from "@patina/security";
@@ -70,27 +75,36 @@ export interface CheckedToken {
   readonly defect: () => string | undefined;
 }
 
+/** An expiry time in Unix milliseconds, and the id of the certificate that signed it, if a signature is required. */
+export interface Term {
+  readonly endMs: number;
+  readonly signers: readonly string[];
+}
+
 /** Verifies the token's signatures against the CAs that are valid now, so the result must be cached only briefly. */
 export function checkToken(stored: StoredToken, rules: TokenRules): CheckedToken {
-  const { cluster, authoritiesOf, isRevoked, wallMs } = rules;
-  const { grant, issuers = [] } = stored.origin ?? {};
+  const { isRevoked, wallMs } = rules;
   const isGrantNeeded = needsGrant(stored, rules);
-  const signer =
-    grant === undefined ? { refused: "it has none" } : grantedBy(grant, stored, cluster, authoritiesOf, wallMs());
-  const takeover = takeoverTermOf(stored, rules);
-  // An operator who has taken the token over replaces the original signer, whose revocation then no longer affects it.
-  const signers = takeover?.signers ?? ("refused" in signer ? [] : [signer.id]);
-  const term = termOf(stored.id, takeover?.endMs ?? stored.expiresMs, stored.extension, isGrantNeeded, rules);
-  const { endMs } = term;
+  const grantSigner = verifyGrant(stored, rules);
+
+  // The token's first term is replaced by any takeover, and then prolonged by any extension.
+  const firstTerm = { endMs: stored.expiresMs, signers: "refused" in grantSigner ? [] : [grantSigner.id] };
+  const baseTerm = takeoverTermOf(stored, rules) ?? firstTerm;
+  const extendedTerm = termOf(stored.id, baseTerm.endMs, stored.extension, isGrantNeeded, rules);
+  const { endMs } = extendedTerm;
+
   // The signers count as issuers too, because a member could falsify the row's list of issuers, but not a signature.
-  const ids = [...new Set([tokenId(stored.id), ...signers, ...term.signers, ...issuers])];
+  const ownId = tokenId(stored.id);
+  const { issuers = [] } = stored.origin ?? {};
+  const ids = [...new Set([ownId, ...baseTerm.signers, ...extendedTerm.signers, ...issuers])];
+
   const defect = (): string | undefined => {
-    const revoked = ids.find(isRevoked);
-    if (revoked !== undefined)
-      return revoked === ids[0] ? "the token was revoked" : `the token's issuer ${revoked} was revoked`;
-    return isGrantNeeded && "refused" in signer
-      ? `the token needs an operator's signature, and ${signer.refused}`
-      : undefined;
+    const revokedId = ids.find(isRevoked);
+    if (revokedId === ownId) return "the token was revoked";
+    if (revokedId !== undefined) return `the token's issuer ${revokedId} was revoked`;
+    if (isGrantNeeded && "refused" in grantSigner)
+      return `the token needs an operator's signature, and ${grantSigner.refused}`;
+    return undefined;
   };
   const problem = (): string | undefined =>
     wallMs() >= endMs ? `the token has expired at ${new Date(endMs).toISOString()}` : defect();
@@ -101,15 +115,16 @@ export function needsGrant({ right }: StoredToken, { needsGrants }: TokenRules):
   return needsGrants === true && parseScope(right).right === "operate";
 }
 
+/** Returns the operator who signed the token at its creation, or why the token has no valid signature. */
+function verifyGrant(stored: StoredToken, rules: TokenRules): ReturnType<typeof grantedBy> {
+  const grant = stored.origin?.grant;
+  if (grant === undefined) return { refused: "it has none" };
+  return grantedBy(grant, stored, rules.cluster, rules.authoritiesOf, rules.wallMs());
+}
+
 /** Identifies a token's text in the data that an operator signs. The fingerprint itself grants no access. */
 export function fingerprintOf({ hash }: StoredToken): string {
   return createHash("sha256").update(hash).digest("hex");
-}
-
-/** An expiry time in Unix milliseconds, and the id of the certificate that signed it, if a signature is required. */
-export interface Term {
-  readonly endMs: number;
-  readonly signers: readonly string[];
 }
 
 /**

@@ -3,7 +3,8 @@ import { AppError, asAppError, type ErrorCode, type RowWrite, type Write, type W
 import fc from "fast-check";
 import pLimit from "p-limit";
 import { describe, expect, test } from "vitest";
-import { BulkLoad, type BulkLimits, defaultBulkLimits, type OnError } from "./bulk-load.js";
+import { type BulkLimits, defaultBulkLimits } from "./bulk-limits.js";
+import { BulkLoad, type OnError } from "./bulk-load.js";
 
 const LIMITS: BulkLimits = {
   ...defaultBulkLimits,
@@ -47,7 +48,7 @@ class Rows {
 }
 
 function loadInto(rows: Rows, onError: OnError = "stop"): BulkLoad {
-  return new BulkLoad({ table: "t", row: {}, write: rows.write, turns: pLimit(1), limits: LIMITS, onError });
+  return new BulkLoad({ table: "t", row: {}, write: rows.write, writeQueue: pLimit(1), limits: LIMITS, onError });
 }
 
 async function run(rows: Rows, text: string | Buffer, cuts: readonly number[] = [], onError: OnError = "stop") {

@@ -7,7 +7,7 @@ import { AppError, must } from "@patina/base";
 import type { Body, Route } from "@patina/contract";
 import type { Context } from "hono";
 import { z } from "zod";
-import type { ListLimit } from "./exact-json.js";
+import type { ListLimit } from "./json-limits.js";
 import { jsonBody } from "./json-body.js";
 
 /**
@@ -47,19 +47,23 @@ export function checked<R extends Route>(route: R, value: unknown): Body<R> {
 
 type ListRoute<Item> = Omit<Route, "body"> & { readonly body: () => z.ZodType<Item[]> };
 
-/** Like `checked`, for a route that takes one item or a list of any length. The error describes only the first wrong item. */
+/**
+ * Like `checked`, for a route that takes one item or a list of any length. The error describes only the first wrong
+ * item.
+ */
 export function checkedItems<Item>(route: ListRoute<Item>, value: unknown): Item[] {
   const schema = route.body();
   const parts = Array.isArray(value) && value.length > 0 ? inParts(value) : [value];
   return parts.flatMap((part, partIndex) => {
     const parsed = schema.safeParse(part);
     if (parsed.success) return parsed.data;
-    const wrongAt = Array.isArray(part) ? part.findIndex((item) => !schema.safeParse([item]).success) : -1;
-    // The value is not a list, or no single item is at fault.
-    if (wrongAt === -1) throw mismatch(route, parsed.error);
+    if (!Array.isArray(part)) throw mismatch(route, parsed.error);
+    const invalidIndex = part.findIndex((item) => !schema.safeParse([item]).success);
+    // No single item is at fault.
+    if (invalidIndex === -1) throw mismatch(route, parsed.error);
     // Validate again from the start of the whole list, so that the error has the item's real index.
-    const upToWrong = (value as unknown[]).slice(0, partIndex * CHECKED_AT_ONCE + wrongAt + 1);
-    throw mismatch(route, must(schema.safeParse(upToWrong).error, "the mistake of an item"));
+    const upToInvalidItem = (value as unknown[]).slice(0, partIndex * CHECKED_AT_ONCE + invalidIndex + 1);
+    throw mismatch(route, must(schema.safeParse(upToInvalidItem).error, "the mistake of an item"));
   });
 }
 

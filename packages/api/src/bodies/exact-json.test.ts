@@ -3,7 +3,7 @@ import type { Write, WriteOutcome } from "@patina/base";
 import fc from "fast-check";
 import { Hono } from "hono";
 import { expect, test } from "vitest";
-import { defaultBulkLimits } from "./bulk-load.js";
+import { defaultBulkLimits } from "./bulk-limits.js";
 import { LongNumber, parseExactly, stringifyExactly } from "./exact-json.js";
 import { addObjectRoutes } from "../routes/object-routes.js";
 import { problemResponse } from "../problem.js";

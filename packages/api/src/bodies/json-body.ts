@@ -4,7 +4,8 @@
  */
 import { AppError } from "@patina/base";
 import type { Context } from "hono";
-import { type ListLimit, parseExactly } from "./exact-json.js";
+import { parseExactly } from "./exact-json.js";
+import type { ListLimit } from "./json-limits.js";
 
 const utf8 = new TextDecoder("utf-8", { fatal: true });
 

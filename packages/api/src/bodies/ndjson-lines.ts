@@ -14,44 +14,50 @@ export interface Line {
 const LINE_FEED = 0x0a;
 
 /**
- * Yields the complete lines of each chunk. Text after the last line end counts as a line. A line that is too long is dropped and
- * passed to `onTooLong` as a `row-too-large` error, after the lines before it were yielded. By default this ends the stream.
+ * Yields the complete lines of each chunk. Text after the last line end counts as a line. For example, the chunks `a⏎b`
+ * and `c⏎d` give the lines `a`, `bc` and `d`.
+ *
+ * A line that is too long is dropped and passed to `onTooLong` as a `row-too-large` error, after the lines before it
+ * were yielded. By default this ends the stream.
  */
 export async function* linesOf(
   chunks: AsyncIterable<Uint8Array>,
   lineBytesMax: number,
   onTooLong: (error: AppError) => void = fail,
 ): AsyncGenerator<readonly Line[], void, void> {
-  // `rest` is the unfinished line from earlier chunks. `isDropping` is true while the rest of an overlong line is
-  // skipped.
-  let rest: Uint8Array = new Uint8Array(0);
-  let number = 0;
+  let unfinishedLine: Uint8Array = new Uint8Array(0);
+  let lineCount = 0;
+  // True while the remainder of an overlong line, which was already reported, is being skipped.
   let isDropping = false;
   for await (const chunk of chunks) {
+    // First, take the lines that end in this chunk.
     let lines: Line[] = [];
     let start = 0;
     for (let end = chunk.indexOf(LINE_FEED); end !== -1; end = chunk.indexOf(LINE_FEED, start)) {
-      const bytes = rest.length === 0 ? chunk.subarray(start, end) : Buffer.concat([rest, chunk.subarray(start, end)]);
-      rest = new Uint8Array(0);
+      const piece = chunk.subarray(start, end);
+      const bytes = unfinishedLine.length === 0 ? piece : Buffer.concat([unfinishedLine, piece]);
+      unfinishedLine = new Uint8Array(0);
       start = end + 1;
       if (isDropping) isDropping = false;
-      else if (bytes.length <= lineBytesMax) lines.push({ number: ++number, bytes });
+      else if (bytes.length <= lineBytesMax) lines.push({ number: ++lineCount, bytes });
       else {
         if (lines.length > 0) yield lines;
         lines = [];
-        onTooLong(lineTooLong(++number, lineBytesMax));
+        onTooLong(lineTooLong(++lineCount, lineBytesMax));
       }
     }
     if (lines.length > 0) yield lines;
+
+    // Then keep the chunk's tail, unless its line is already too long.
     if (isDropping) continue;
     // `concat` copies the bytes, so that the large chunk can be freed.
-    rest = Buffer.concat([rest, chunk.subarray(start)]);
-    if (rest.length <= lineBytesMax) continue;
-    rest = new Uint8Array(0);
+    unfinishedLine = Buffer.concat([unfinishedLine, chunk.subarray(start)]);
+    if (unfinishedLine.length <= lineBytesMax) continue;
+    unfinishedLine = new Uint8Array(0);
     isDropping = true;
-    onTooLong(lineTooLong(++number, lineBytesMax));
+    onTooLong(lineTooLong(++lineCount, lineBytesMax));
   }
-  if (rest.length > 0) yield [{ number: number + 1, bytes: rest }];
+  if (unfinishedLine.length > 0) yield [{ number: lineCount + 1, bytes: unfinishedLine }];
 }
 
 function fail(error: AppError): never {

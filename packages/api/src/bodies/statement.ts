@@ -6,7 +6,8 @@
 import { AppError, quoted, type SqlValue, type Statement } from "@patina/base";
 import { API, type Body } from "@patina/contract";
 import { checked, mismatch } from "./declared-body.js";
-import { type ListLimit, LongNumber, stringifyExactly } from "./exact-json.js";
+import { LongNumber, stringifyExactly } from "./exact-json.js";
+import type { ListLimit } from "./json-limits.js";
 
 /** The most statements in one transaction. This is twice the number of rows that a transaction may change. */
 const STATEMENTS_MAX = 100_000;

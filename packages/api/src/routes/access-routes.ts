@@ -2,80 +2,20 @@
  * The API routes with which operators manage credentials. They create, list, extend and revoke API tokens, record the
  * join tokens with which hosts enrol, and revoke certificates and hosts. One more route lists the callers that enforced
  * access would reject. The daemon does the work behind the `…Port` interfaces; the routes format the responses, and
- * record each change in the event log.
+ * record each change in the cluster's event log (`events.done`). `audit` adds a detail to this agent's own audit
+ * log, and `leaseOf(c)` says who is calling.
  */
 import { AppError } from "@patina/base";
-import { API, type Body, type GivenAnswer } from "@patina/contract";
+import { API, type GivenAnswer } from "@patina/contract";
 import type { Hono } from "hono";
-import { idInToken } from "../access/identify.js";
+import { idInToken } from "../access/token-text.js";
 import { audit, leaseOf } from "../access/middleware.js";
-import type { UnfitCallers } from "../access/refusals.js";
 import { type CheckedToken, fingerprintOf, type StoredToken } from "../access/token-check.js";
 import { bodyOf } from "../bodies/declared-body.js";
 import type { EventsPort } from "../events-port.js";
-import { type Caller, parseScope } from "../rights.js";
+import { parseScope } from "../rights.js";
 import { serve } from "../serve.js";
-
-export interface TokensPort {
-  list(): readonly StoredToken[];
-  check(token: StoredToken): CheckedToken;
-  /**
-   * Stores the hash of a new token. Returns the token's text, unless the operator generated it and sent only the hash.
-   */
-  create(
-    wanted: Body<typeof API.createToken>,
-    by: Caller,
-  ): Promise<{ readonly stored: StoredToken; readonly token: string | undefined }>;
-  /**
-   * Revokes a token. Returns the other tokens that were revoked with it, or undefined if there is no token with this
-   * id.
-   */
-  revoke(id: string, by: Caller, keepsIssued: boolean): Promise<readonly StoredToken[] | undefined>;
-  /** Undefined if there is no token with this id. */
-  extend(id: string, wanted: Body<typeof API.extendToken>): Promise<StoredToken | undefined>;
-}
-
-/** A join token as operators see it. All times are in Unix milliseconds. */
-export interface ListedJoinToken {
-  readonly id: string;
-  readonly networks: readonly string[];
-  readonly createdMs: number;
-  /** When the token was recorded or last extended. */
-  readonly fromMs: number;
-  readonly endMs: number;
-  /** The id of the certificate that signed the token's extension, if it has one. */
-  readonly signers: readonly string[];
-  /** Why the token is invalid regardless of its expiry. `problem` also covers the expiry. */
-  readonly defect: string | undefined;
-  readonly problem: string | undefined;
-}
-
-export interface JoinTokensPort {
-  list(): readonly ListedJoinToken[];
-  record(token: Body<typeof API.recordJoinToken>): Promise<ListedJoinToken>;
-  /** Undefined if there is no join token with this id. */
-  extend(id: string, wanted: Body<typeof API.extendToken>): Promise<ListedJoinToken | undefined>;
-}
-
-/** The tokens that stay valid although the credential that created them is being revoked. */
-export type KeptTokens = NonNullable<Body<typeof API.revoke>["keep"]>;
-
-export interface Revocation {
-  readonly id: string;
-  readonly by: string;
-  /** When the credential was revoked, in Unix milliseconds. */
-  readonly atMs: number;
-}
-
-export interface AccessPort {
-  readonly tokens: TokensPort;
-  readonly joinTokens: JoinTokensPort;
-  readonly revocations: { list(): readonly Revocation[] };
-  /** Revokes a credential of any kind, and returns the tokens that were revoked with it. */
-  revoke(id: string, by: Caller, kept?: KeptTokens): Promise<readonly StoredToken[]>;
-  /** The callers that were admitted under `api.access = "report"`, but that `enforce` would reject. */
-  readonly unfit: Pick<UnfitCallers, "list" | "leftOut">;
-}
+import type { AccessPort, KeptTokens, ListedJoinToken } from "./access-ports.js";
 
 export function addAccessRoutes(app: Hono, access: AccessPort, events: EventsPort): void {
   addTokenRoutes(app, access, events);
@@ -87,13 +27,8 @@ export function addAccessRoutes(app: Hono, access: AccessPort, events: EventsPor
     const { id, keep } = await bodyOf(c, API.revoke);
     audit(c, keep === undefined ? id : `${id}, keeping ${keep.length} of its tokens`);
     const revokedTokens = await access.revoke(id, leaseOf(c).caller, keep);
-    const kept = keep?.length ? `kept the tokens ${keep.map((it) => it.id).join(", ")}` : undefined;
-    // The credential itself is the event's subject, so the detail names only the other tokens.
-    const detail = [revokedTokensText(revokedTokens.filter((it) => `token:${it.id}` !== id)), kept]
-      .filter((it) => it !== undefined)
-      .join("; ");
-    await events.done(leaseOf(c), { action: "revoke", subject: id }, detail || undefined);
-    return { revoked: id, tokens: revokedTokens.map((it) => documentOf(it, access.tokens.check(it))) };
+    await events.done(leaseOf(c), { action: "revoke", subject: id }, revocationDetail(id, revokedTokens, keep));
+    return { revoked: id, tokens: revokedTokens.map((it) => tokenDocument(it, access.tokens.check(it))) };
   });
   serve(app, API.listCallers, () => {
     const callers = access.unfit.list().map(({ lastMs, name, ...rest }) => {
@@ -104,20 +39,20 @@ export function addAccessRoutes(app: Hono, access: AccessPort, events: EventsPor
 }
 
 function addTokenRoutes(app: Hono, { tokens, joinTokens }: AccessPort, events: EventsPort): void {
-  const shown = (token: StoredToken): TokenDocument => documentOf(token, tokens.check(token));
+  const describeToken = (token: StoredToken): TokenDocument => tokenDocument(token, tokens.check(token));
   serve(app, API.listTokens, () => {
     const listed = tokens.list().map((it) => {
       const checked = tokens.check(it);
-      return { ...documentOf(it, checked), problem: checked.problem(), fingerprint: fingerprintOf(it) };
+      return { ...tokenDocument(it, checked), problem: checked.problem(), fingerprint: fingerprintOf(it) };
     });
-    return { tokens: listed, join_tokens: joinTokens.list().map(joinDocumentOf) };
+    return { tokens: listed, join_tokens: joinTokens.list().map(joinTokenDocument) };
   });
   serve(app, API.createToken, async (c) => {
     const { stored, token } = await tokens.create(await bodyOf(c, API.createToken), leaseOf(c).caller);
     audit(c, `token ${stored.id} may ${stored.right}`);
     const detail = `may ${stored.right} until ${new Date(stored.expiresMs).toISOString()}`;
     await events.done(leaseOf(c), { action: "issue", subject: `token:${stored.id} ${stored.name}`.trim() }, detail);
-    return { ...shown(stored), token };
+    return { ...describeToken(stored), token };
   });
   serve(app, API.revokeToken, async (c) => {
     // The path may contain either a token's id or its full text.
@@ -126,7 +61,7 @@ function addTokenRoutes(app: Hono, { tokens, joinTokens }: AccessPort, events: E
     const revokedTokens = await tokens.revoke(id, leaseOf(c).caller, c.req.query("issued") === "keep");
     if (revokedTokens === undefined) throw unknownTokenError(id);
     await events.done(leaseOf(c), { action: "revoke", subject: `token:${id}` }, revokedTokensText(revokedTokens));
-    return { revoked: id, tokens: revokedTokens.map(shown) };
+    return { revoked: id, tokens: revokedTokens.map(describeToken) };
   });
   serve(app, API.extendToken, async (c) => {
     const idOrToken = c.req.param("id");
@@ -134,9 +69,14 @@ function addTokenRoutes(app: Hono, { tokens, joinTokens }: AccessPort, events: E
     const wanted = await bodyOf(c, API.extendToken);
     // The id belongs either to an API token or to a join token.
     const token = await tokens.extend(id, wanted);
-    const joinToken = token === undefined ? await joinTokens.extend(id, wanted) : undefined;
-    const extended = (token && shown(token)) ?? (joinToken && joinDocumentOf(joinToken));
-    if (extended === undefined) throw unknownTokenError(id);
+    let extended: TokenDocument;
+    if (token === undefined) {
+      const joinToken = await joinTokens.extend(id, wanted);
+      if (joinToken === undefined) throw unknownTokenError(id);
+      extended = joinTokenDocument(joinToken);
+    } else {
+      extended = describeToken(token);
+    }
     audit(c, `token ${id} lasts until ${extended.expires}`);
     await events.done(
       leaseOf(c),
@@ -148,7 +88,7 @@ function addTokenRoutes(app: Hono, { tokens, joinTokens }: AccessPort, events: E
   serve(app, API.recordJoinToken, async (c) => {
     const recorded = await joinTokens.record(await bodyOf(c, API.recordJoinToken));
     audit(c, `join token ${recorded.id}`);
-    const document = joinDocumentOf(recorded);
+    const document = joinTokenDocument(recorded);
     await events.done(
       leaseOf(c),
       { action: "issue", subject: `token:${recorded.id}` },
@@ -156,6 +96,14 @@ function addTokenRoutes(app: Hono, { tokens, joinTokens }: AccessPort, events: E
     );
     return document;
   });
+}
+
+/** Describes what a revocation did to other tokens, if anything. The credential `id` itself is the event's subject. */
+function revocationDetail(id: string, revoked: readonly StoredToken[], kept: KeptTokens = []): string | undefined {
+  const revokedText = revokedTokensText(revoked.filter((token) => `token:${token.id}` !== id));
+  if (kept.length === 0) return revokedText;
+  const keptText = `kept the tokens ${kept.map((token) => token.id).join(", ")}`;
+  return revokedText === undefined ? keptText : `${revokedText}; ${keptText}`;
 }
 
 function revokedTokensText(revokedTokens: readonly StoredToken[]): string | undefined {
@@ -170,13 +118,13 @@ function unknownTokenError(id: string): AppError {
 
 type TokenDocument = GivenAnswer<typeof API.createToken>;
 
-function documentOf({ id, name, right, origin }: StoredToken, { ids, endMs }: CheckedToken): TokenDocument {
+function tokenDocument({ id, name, right, origin }: StoredToken, { ids, endMs }: CheckedToken): TokenDocument {
   // `ids` starts with the token's own id, which is followed by those of its issuers.
   const creationFields = origin && { created: new Date(origin.at).toISOString(), by: origin.by, issuers: ids.slice(1) };
   return { id, name, ...parseScope(right), expires: new Date(endMs).toISOString(), ...creationFields };
 }
 
-function joinDocumentOf({ id, networks, createdMs, endMs, signers, problem }: ListedJoinToken): TokenDocument {
+function joinTokenDocument({ id, networks, createdMs, endMs, signers, problem }: ListedJoinToken): TokenDocument {
   const created = new Date(createdMs).toISOString();
   const expires = new Date(endMs).toISOString();
   return { id, name: "", right: "join", networks, created, expires, issuers: signers, problem };

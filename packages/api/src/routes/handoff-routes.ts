@@ -1,7 +1,7 @@
 /**
  * The API routes that change which worker owns a row. In a table with an owner column, only the owner may write a row.
  * A _handoff_ either gives the row to another worker (`to`), or claims it for this agent's worker. A row's `key` can be
- * a single value, a list of values in key order, or an object by column name.
+ * a single value, a list of values in key order, or an object by column name. Its `epoch` counts its changes of owner.
  */
 import { type Handoff, type SqlValue, valueToJson } from "@patina/base";
 import { API, type Body, type GivenAnswer } from "@patina/contract";
@@ -20,14 +20,14 @@ export function addHandoffRoutes(
   agent: Pick<AgentPort, "origin" | "write"> & { readonly events: Pick<AgentPort["events"], "count"> },
   owners: OwnersPort,
 ): void {
-  serve(app, API.listHandoffs, () => reportOf(owners));
+  serve(app, API.listHandoffs, () => conflictReport(owners));
   serve(app, API.handOff, async (c) => {
     const handoffs = checkedItems(API.handOff, await jsonBody(c, INNER_LISTS)).map(toHandoff);
     const outcome = await agent.write({ kind: "handoffs", handoffs });
     if (!outcome.ok) throw outcome.error;
-    const rows = outcome.rows.map(({ table, key: at }) => {
-      const { owner = null, epoch = null } = owners.ownership(table, at) ?? {};
-      return { table, key: at.map(valueToJson), owner, epoch };
+    const rows = outcome.rows.map(({ table, key }) => {
+      const { owner = null, epoch = null } = owners.ownership(table, key) ?? {};
+      return { table, key: key.map(valueToJson), owner, epoch };
     });
     // A handoff without `to` is a claim. Only claims are recorded in the event log, with one total for each table.
     const claimedTables = new Set(handoffs.filter(({ to }) => to === undefined).map(({ table }) => table));
@@ -52,16 +52,16 @@ function toKey(given: RequestedHandoff["key"]): readonly SqlValue[] | Record<str
  * Lists the rows that two workers have claimed (`doubtful`), and this agent's writes that lost to another owner
  * (`fenced`).
  */
-function reportOf(owners: OwnersPort): GivenAnswer<typeof API.listHandoffs> {
+function conflictReport(owners: OwnersPort): GivenAnswer<typeof API.listHandoffs> {
   const { doubtful, fenced } = owners.conflicts();
   return {
     worker: owners.worker,
     counts: { doubtful: doubtful.length, fenced: fenced.length },
-    doubtful: doubtful.map(({ table, key: at, epoch, owner, other }) => {
-      return { table, key: at.map(valueToJson), epoch, owner: owner ?? null, other: other ?? null };
+    doubtful: doubtful.map(({ table, key, epoch, owner, other }) => {
+      return { table, key: key.map(valueToJson), epoch, owner: owner ?? null, other: other ?? null };
     }),
-    fenced: fenced.map(({ table, key: at, version, owner, epoch }) => {
-      return { table, key: at.map(valueToJson), version, owner: owner ?? null, epoch };
+    fenced: fenced.map(({ table, key, version, owner, epoch }) => {
+      return { table, key: key.map(valueToJson), version, owner: owner ?? null, epoch };
     }),
   };
 }

@@ -3,8 +3,9 @@
  * tell commands which routers and object store this agent uses, so that a command can reach the whole fleet from one
  * agent. The cluster keeps a _roster_ of its members (`enlisted`), and waits for each of them until it is evicted.
  */
-import { AppError, isUpFor } from "@patina/base";
+import { AppError, isUpFor, type NodeId } from "@patina/base";
 import { API } from "@patina/contract";
+import type { Member } from "@patina/membership";
 import type { Hono } from "hono";
 import { leaseOf } from "../access/middleware.js";
 import { bodyOf } from "../bodies/declared-body.js";
@@ -18,24 +19,16 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
     // These nodes are on the roster but unknown to gossip, which forgets a member after two days, and never learns of
     // members from before a restore. The cluster still waits for them.
     const unheard = agent.enlisted().filter(({ nodeId }) => !gossipedNodes.has(nodeId));
-    // These members are dead or have left, and are no longer on the roster. `eviction` only prepares a write, and
-    // returns undefined for a node that is not on the roster.
-    const evicted = members
-      .filter((it) => !isUpFor("presence", it.state) && agent.eviction(it.nodeId) === undefined)
-      .map(({ nodeId }) => nodeId);
-    // In the global tier, the roster's `worker` field holds the router's name.
-    const routers = agent.fleet.role === "global" ? agent.enlisted() : [];
-    const named = routers.flatMap(({ nodeId, worker }) => (worker === null ? [] : [[nodeId, worker] as const]));
-    const names = named.length === 0 ? {} : { names: Object.fromEntries(named) };
-    return { cluster: agent.cluster, self: agent.self(), members, unheard, evicted, ...names };
+    const evicted = stoppedNodes(members).filter((node) => !isOnRoster(agent, node));
+    const routerNames = agent.fleet.role === "global" ? namesOnRoster(agent) : [];
+    const list = { cluster: agent.cluster, self: agent.self(), members, unheard, evicted };
+    return routerNames.length === 0 ? list : { ...list, names: Object.fromEntries(routerNames) };
   });
 
   serve(app, API.getFleet, async () => {
     const { role, globalApis, isStandalone, store } = agent.fleet;
     const storeFields = { checkpoints: store?.location.store ?? null, checkpoint_keys: (await store?.keyIds()) ?? [] };
-    const gone = agent.members().filter(({ state }) => !isUpFor("presence", state));
-    // The cluster waits for these members until they are evicted.
-    const down = gone.map(({ nodeId }) => nodeId).filter((node) => agent.eviction(node) !== undefined);
+    const down = stoppedNodes(agent.members()).filter((node) => isOnRoster(agent, node));
     const standalone = isStandalone?.() === true ? { standalone: true } : {};
     return { cluster: agent.cluster.name, role, global: globalApis(), ...standalone, ...storeFields, down };
   });
@@ -72,4 +65,19 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
     });
     return { evicted: node };
   });
+}
+
+/** The members that are dead or have left. */
+function stoppedNodes(members: readonly Member[]): NodeId[] {
+  return members.filter(({ state }) => !isUpFor("presence", state)).map(({ nodeId }) => nodeId);
+}
+
+/** `eviction` only prepares a write, and returns undefined for a node that is not on the roster. */
+function isOnRoster(agent: AgentPort, node: NodeId): boolean {
+  return agent.eviction(node) !== undefined;
+}
+
+/** In the global tier, the roster's `worker` field holds the router's name. */
+function namesOnRoster(agent: AgentPort): (readonly [node: NodeId, name: string])[] {
+  return agent.enlisted().flatMap(({ nodeId, worker }) => (worker === null ? [] : [[nodeId, worker] as const]));
 }

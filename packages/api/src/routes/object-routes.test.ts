@@ -2,7 +2,7 @@
 import { AppError, type Write, type WriteOutcome } from "@patina/base";
 import { Hono } from "hono";
 import { expect, test } from "vitest";
-import { defaultBulkLimits } from "../bodies/bulk-load.js";
+import { defaultBulkLimits } from "../bodies/bulk-limits.js";
 import { addObjectRoutes, type ObjectsPort } from "./object-routes.js";
 import { problemResponse } from "../problem.js";
 

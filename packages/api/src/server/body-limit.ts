@@ -39,6 +39,7 @@ export function limitBodies(
       // A chunked body has no declared length. It reserves the maximum while it is arriving, and its real size
       // afterwards.
       const sizeOrRejection = await inBudget(c, bytesMax, async () => {
+        // Hono's middleware runs here without a next handler, only to read the body up to the limit.
         const refused = await limitChunked(c, async () => undefined);
         return refused ?? (await c.req.arrayBuffer()).byteLength;
       });
@@ -55,7 +56,9 @@ async function withArrivalDeadline<T>(c: Context, work: () => Promise<T>): Promi
   const incoming = (c.env as { readonly incoming?: IncomingMessage } | undefined)?.incoming;
   // The client may have disconnected while it waited for the budget, and reading its body would then never finish.
   if (incoming?.socket.destroyed === true) throw new AppError("bad-request", "the client closed the connection");
-  const deadlineTimer = setTimeout(() => void (incoming?.complete === false && incoming.destroy()), ARRIVES_WITHIN_MS);
+  const deadlineTimer = setTimeout(() => {
+    if (incoming?.complete === false) incoming.destroy();
+  }, ARRIVES_WITHIN_MS);
   try {
     return await work();
   } finally {

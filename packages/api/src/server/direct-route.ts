@@ -5,6 +5,7 @@
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { destroyOnError } from "./port.js";
+import { isSimpleGet } from "./simple-get.js";
 
 export interface DirectAnswer {
   readonly status: number;
@@ -40,54 +41,13 @@ export function withFastPath(
   isReader: (request: IncomingMessage) => boolean = () => true,
 ): Listener {
   return (request, response) => {
-    const isDirect = isPlain(request) && isReader(request);
-    if (!isDirect || !attempt(direct, request, response)) void framework(request, response);
+    const isDirect = isSimpleGet(request) && isReader(request);
+    if (!isDirect || !tryDirectRoute(direct, request, response)) void framework(request, response);
   };
 }
 
-/**
- * Node sends the headers and the body as one string if it knows the length in advance, and both have the same encoding.
- * A body that is all ASCII is therefore sent as latin1, like the headers.
- */
-function send(response: ServerResponse, { status, json, bytes, headers = [] }: DirectAnswer): void {
-  if (status === 304) return void response.writeHead(status, [...headers]).end();
-  response.writeHead(status, ["Content-Type", "application/json", "Content-Length", String(bytes), ...headers]);
-  response.end(json, bytes === json.length ? "latin1" : "utf8");
-}
-
-/** Headers that announce a body. */
-const BODY_HEADERS = ["content-length", "transfer-encoding"];
-
-/**
- * True for a GET that has no body, no malformed `Host` and no repeated header, which the normal route might read
- * differently. Reads the raw headers, because creating an object of them would take a tenth of the request's time.
- */
-function isPlain({ method, httpVersion, rawHeaders }: IncomingMessage): boolean {
-  if (method !== "GET" || httpVersion !== "1.1") return false;
-  const names = new Set<string>();
-  for (let i = 0; i < rawHeaders.length; i += 2) {
-    const name = (rawHeaders[i] ?? "").toLowerCase();
-    if (names.has(name) || BODY_HEADERS.includes(name)) return false;
-    if (name === "host" && !isWellFormedHost(rawHeaders[i + 1] ?? "")) return false;
-    names.add(name);
-  }
-  return true;
-}
-
-/** Most requests have the same `Host`, so remembering one saves parsing it each time. */
-let lastWellFormedHost: string | undefined;
-
-/** True if a URL parser reads the header as this very host name, with an optional port, as the framework requires. */
-function isWellFormedHost(host: string): boolean {
-  if (host === lastWellFormedHost) return true;
-  const url = `http://${host}`;
-  if (!URL.canParse(url) || new URL(url).hostname !== host.replace(/:\d+$/, "").toLowerCase()) return false;
-  lastWellFormedHost = host;
-  return true;
-}
-
 /** Tries the direct route. Returns false if the request is left to the normal route. */
-function attempt(direct: DirectRoute, request: IncomingMessage, response: ServerResponse): boolean {
+function tryDirectRoute(direct: DirectRoute, request: IncomingMessage, response: ServerResponse): boolean {
   let answer: ReturnType<DirectRoute>;
   try {
     answer = direct(request.url ?? "/", request);
@@ -102,4 +62,15 @@ function attempt(direct: DirectRoute, request: IncomingMessage, response: Server
   }
   if (answer !== undefined) send(response, answer);
   return answer !== undefined;
+}
+
+/**
+ * Node sends the headers and the body as one string if it knows the length in advance, and both have the same encoding.
+ * A body that is all ASCII is therefore sent as latin1, like the headers.
+ */
+function send(response: ServerResponse, { status, json, bytes, headers = [] }: DirectAnswer): void {
+  if (status === 304) return void response.writeHead(status, [...headers]).end();
+  response.writeHead(status, ["Content-Type", "application/json", "Content-Length", String(bytes), ...headers]);
+  const isAscii = bytes === json.length;
+  response.end(json, isAscii ? "latin1" : "utf8");
 }

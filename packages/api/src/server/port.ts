@@ -7,15 +7,13 @@ import { once } from "node:events";
 import { chmodSync, lstatSync, mkdirSync, rmSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { dirname } from "node:path";
-import { createServer as createTlsServer, type SecureContextOptions, type Server as TlsServer } from "node:tls";
-import { noteConnection, ConnectionSlots } from "../access/connection-slots.js";
+import { registerConnection } from "../access/socket-slots.js";
+import { ConnectionSlots } from "../access/connection-slots.js";
 import { defaultServerLimits } from "./server-limits.js";
 import { UnreadBytes } from "./unread-bytes.js";
+import { type Certificate, OptionalTls, type ProtocolTls } from "./optional-tls.js";
 
 export type ListenAt = { readonly host: string; readonly port: number } | { readonly path: string };
-
-/** The server's certificate and key, and the CAs whose client certificates it requests, all as PEM. */
-export type Certificate = Pick<SecureContextOptions, "cert" | "key" | "ca">;
 
 export interface Protocol {
   /**
@@ -31,14 +29,6 @@ export interface Protocol {
   readonly lastAnswersMs: number;
   /** Is called when the port is closed, and also if it cannot be opened. */
   readonly close?: () => void;
-}
-
-interface ProtocolTls {
-  /** The protocol's names in the handshake (ALPN). */
-  readonly names: readonly string[];
-  readonly asksForCertificate?: boolean;
-  /** A client is disconnected if it needs longer for its first byte, or for the handshake. */
-  readonly silentMs: number;
 }
 
 export interface PortOptions {
@@ -63,8 +53,6 @@ export interface Port {
 
 /** TCP keep-alive detects clients that have vanished without closing an idle stream, such as a watch. */
 const TCP = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000 } as const;
-/** The first byte of a TLS connection. No plaintext protocol of Patina begins with it. */
-const HANDSHAKE = 22;
 /** Only the agent's user and group may connect to a Unix socket. */
 const SOCKET_MODE = 0o660;
 
@@ -74,23 +62,27 @@ export async function openPort(
   protocol: Protocol,
   { certificate, onError, isShared = false }: PortOptions = {},
 ): Promise<Port> {
+  // Closes the connections of clients that have stopped reading large responses.
   const unread = new UnreadBytes();
   const onConnection: Protocol["onConnection"] = (socket, startTls) => {
     unread.watch(socket);
     destroyOnError(socket, () => protocol.onConnection(socket, startTls));
   };
   const tls = certificate && protocol.tls && new OptionalTls(certificate, protocol.tls, onConnection);
+
+  // A shared port enforces its limit through `slots`. Any other port leaves that to Node.
   const { connectionsMax = defaultServerLimits.connectionsMax } = protocol;
   const slots = isShared ? new ConnectionSlots<Socket>(connectionsMax) : undefined;
   const sockets = new Set<Socket>();
   const server = createServer(TCP, (socket) => {
     sockets.add(socket);
     socket.on("error", () => socket.destroy()).once("close", () => sockets.delete(socket));
-    if (slots !== undefined) noteConnection(slots, socket);
+    if (slots !== undefined) registerConnection(slots, socket);
     if (tls === undefined) onConnection(socket);
     else tls.accept(socket);
   });
   if (slots === undefined) server.maxConnections = connectionsMax;
+
   const close = async (): Promise<void> => {
     const closed = new Promise((resolve) => server.close(resolve));
     const destroyTimer = setTimeout(() => sockets.forEach((socket) => socket.destroy()), protocol.lastAnswersMs);
@@ -122,47 +114,8 @@ export function destroyOnError(connection: { destroy(): unknown }, work: () => v
   }
 }
 
-/** Tells TLS from plaintext by a connection's first byte, and passes both on as plain streams. */
-class OptionalTls {
-  readonly #server: TlsServer;
-  readonly #silentMs: number;
-  readonly #onConnection: Protocol["onConnection"];
-
-  constructor(certificate: Certificate, tls: ProtocolTls, onConnection: Protocol["onConnection"]) {
-    this.#silentMs = tls.silentMs;
-    this.#onConnection = onConnection;
-    this.#server = createTlsServer({
-      ...certificate,
-      ALPNProtocols: [...tls.names],
-      handshakeTimeout: tls.silentMs,
-      requestCert: tls.asksForCertificate === true,
-      rejectUnauthorized: false, // The access guard verifies certificates instead, and can explain a rejection.
-    });
-    this.#server.on("secureConnection", (socket) => onConnection(socket.on("error", () => socket.destroy())));
-    this.#server.on("tlsClientError", (_error, socket) => socket.destroy());
-  }
-
-  renew(certificate: Certificate): void {
-    this.#server.setSecureContext(certificate);
-  }
-
-  accept(socket: Socket): void {
-    const drop = (): void => void socket.destroy();
-    const startTls = (): void => void this.#server.emit("connection", socket);
-    socket.setTimeout(this.#silentMs, drop).once("data", (first: Buffer) => {
-      // The first chunk is only inspected, and is put back for TLS or the protocol to read.
-      socket.pause();
-      socket.setTimeout(0).removeListener("timeout", drop);
-      socket.unshift(first);
-      if (first[0] === HANDSHAKE) startTls();
-      else this.#onConnection(socket, startTls);
-      process.nextTick(() => socket.resume());
-    });
-  }
-}
-
 async function bind(server: Server, at: ListenAt): Promise<void> {
-  if ("path" in at) await clearPath(at.path);
+  if ("path" in at) await removeStaleSocket(at.path);
   await once(server.listen({ ...at }), "listening");
   if ("path" in at) chmodSync(at.path, SOCKET_MODE);
 }
@@ -171,7 +124,7 @@ async function bind(server: Server, at: ListenAt): Promise<void> {
  * Removes the socket file that a killed agent has left behind. A socket that is in use, or any other file, is left
  * alone.
  */
-async function clearPath(path: string): Promise<void> {
+async function removeStaleSocket(path: string): Promise<void> {
   mkdirSync(dirname(path), { recursive: true });
   if (lstatSync(path, { throwIfNoEntry: false })?.isSocket() === true && !(await isListening(path))) rmSync(path);
 }

@@ -3,7 +3,7 @@
  * optional fast path that serves frequent lookups before Hono sees them. The server does not listen itself: `openPort`
  * accepts the connections, handles TLS, and passes them in.
  */
-import { createServer, type IncomingMessage } from "node:http";
+import { createServer, type IncomingMessage, type RequestListener } from "node:http";
 import type { Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
 import type { Hono } from "hono";
@@ -51,16 +51,10 @@ export async function serveApi(app: Hono, at: ListenAt, extra: ExtraHandlers & P
 }
 
 export function httpProtocol(app: Hono, extra: ExtraHandlers = {}): Protocol {
-  const { sockets = new Map<string, SocketHandler>(), direct = () => undefined, guard, anonymous } = extra;
-  // This function is deliberately not async, so that a response which is ready at once is sent without further delay.
-  const answer: Parameters<typeof getRequestListener>[0] =
-    anonymous === undefined ? app.fetch : (request, env) => app.fetch(request, { ...env, anonymous });
-  const framework = getRequestListener(answer, { hostname: "localhost" });
-  const isReader = (request: IncomingMessage): boolean =>
-    guard === undefined || guard.isReader(quickRequestOf(request, anonymous));
+  const { sockets = new Map<string, SocketHandler>(), guard, anonymous } = extra;
   const limits = { ...defaultServerLimits, ...extra.limits };
-  const listener = withFastPath(direct, limitPipelining(framework, limits.pipelinedMax), isReader);
-  const admit: AdmitSocket = async (request, path, need) =>
+  const listener = requestListener(app, extra, limits);
+  const admitSocket: AdmitSocket = async (request, path, need) =>
     guard?.admit(apiRequestOf(request, anonymous, request.socket), { ...need, route: `GET ${path}` });
   const { headerBytesMax } = limits;
   const server = createServer(
@@ -68,7 +62,7 @@ export function httpProtocol(app: Hono, extra: ExtraHandlers = {}): Protocol {
     (request, response) => destroyOnError(request.socket, () => listener(request, response)),
   );
   server.on("clientError", (error: Error, stream: Socket) => refuseUnreadable(error, stream, headerBytesMax));
-  const closeSockets = serveSockets(server, sockets, admit, limits);
+  const closeSockets = serveSockets(server, sockets, admitSocket, limits);
   server.emit("listening"); // Node starts to time out stalled requests only after this event.
   return {
     onConnection: (socket) => void server.emit("connection", socket),
@@ -80,4 +74,17 @@ export function httpProtocol(app: Hono, extra: ExtraHandlers = {}): Protocol {
       server.close(); // Also ends idle connections.
     },
   };
+}
+
+/** Offers each request to the fast path (`direct`) if its caller may resolve apps, and passes the rest to Hono. */
+function requestListener(app: Hono, extra: ExtraHandlers, { pipelinedMax }: ServerLimits): RequestListener {
+  const { direct = () => undefined, guard, anonymous } = extra;
+  // The access middleware reads `anonymous` from Hono's `env`. This function is deliberately not async, so that a
+  // response which is ready at once is sent without further delay.
+  const fetchFromApp: Parameters<typeof getRequestListener>[0] =
+    anonymous === undefined ? app.fetch : (request, env) => app.fetch(request, { ...env, anonymous });
+  const honoListener = getRequestListener(fetchFromApp, { hostname: "localhost" });
+  const mayResolveApps = (request: IncomingMessage): boolean =>
+    guard === undefined || guard.isReader(quickRequestOf(request, anonymous));
+  return withFastPath(direct, limitPipelining(honoListener, pipelinedMax), mayResolveApps);
 }

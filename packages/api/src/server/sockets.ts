@@ -6,7 +6,7 @@
 import { type IncomingMessage, type Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { AppError } from "@patina/base";
-import { type RawData, WebSocket, WebSocketServer } from "ws";
+import { WebSocketServer } from "ws";
 import { ConnectionSlots } from "../access/connection-slots.js";
 import type { Lease } from "../access/lease.js";
 import type { Caller, Need } from "../rights.js";
@@ -14,19 +14,7 @@ import { destroyOnError } from "./port.js";
 import { refuse } from "./refusal.js";
 import type { ServerLimits } from "./server-limits.js";
 import { takeUpgrades } from "./upgrades.js";
-
-/** One client's socket. */
-export interface ApiSocket {
-  /** Bytes sent but not yet read by the client. */
-  readonly waitingBytes: number;
-  send(text: string): void;
-  /** Closes at once, and drops unread messages. */
-  end(): void;
-  /** Resolves when at most this many bytes are unread, or the socket is closed. */
-  drained(bytesMax: number): Promise<void>;
-  onMessage(listener: (text: string) => void): void;
-  onClose(listener: () => void): void;
-}
+import { type ApiSocket, wrapWebSocket } from "./api-socket.js";
 
 /**
  * Handles a newly opened socket. `caller` is undefined if the API has no access guard, and `share` is the key under
@@ -43,7 +31,14 @@ export type AdmitSocket = (request: IncomingMessage, path: string, need: Need) =
 
 /** The default limit on an incoming message. It is small, because a request names an app and little more. */
 const MESSAGE_BYTES_MAX = 4096;
-const POLL_EVERY_MS = 10;
+/** Without an access guard, all callers count as one. */
+const UNGUARDED_SHARE = "";
+
+/** The open WebSockets of one path. Each takes one of the path's _slots_, which are shared fairly among callers. */
+interface SocketEndpoint {
+  readonly webSockets: WebSocketServer;
+  readonly slots: ConnectionSlots<Socket>;
+}
 
 /** The returned function closes every socket. */
 export function serveSockets(
@@ -55,33 +50,36 @@ export function serveSockets(
   // Without a listener Node ignores upgrade offers, and answers such requests normally.
   if (handlers.size === 0) return () => undefined;
   // Each path has its own limit, so that the connections of workers cannot crowd out clients' watches.
-  const servers = new Map(
-    [...handlers].map(([path, { messageBytesMax: maxPayload = MESSAGE_BYTES_MAX }]) => [
-      path,
-      { sockets: new WebSocketServer({ noServer: true, maxPayload }), places: new ConnectionSlots<Socket>(socketsMax) },
-    ]),
-  );
-  const closeWaiting = takeUpgrades(server, upgradeWaitMs, async (request, stream, head) => {
+  const endpoints = new Map<string, SocketEndpoint>();
+  for (const [path, { messageBytesMax = MESSAGE_BYTES_MAX }] of handlers) {
+    const webSockets = new WebSocketServer({ noServer: true, maxPayload: messageBytesMax });
+    endpoints.set(path, { webSockets, slots: new ConnectionSlots<Socket>(socketsMax) });
+  }
+
+  const onUpgrade = async (request: IncomingMessage, stream: Socket, head: Buffer): Promise<void> => {
     const [path = "/"] = (request.url ?? "/").split("?");
     const handler = handlers.get(path);
-    const pathServer = servers.get(path);
-    if (handler === undefined || pathServer === undefined || !isWebSocketUpgrade(request))
-      return answerWithoutUpgrade(server, request, stream);
+    const endpoint = endpoints.get(path);
+    const isSocketPath = handler !== undefined && endpoint !== undefined;
+    if (!isSocketPath || !isWebSocketUpgrade(request)) return answerWithoutUpgrade(server, request, stream);
     try {
       const lease = await admit(request, path, handler.need ?? { right: "read" });
-      if (!takeSlot(pathServer.places, stream, lease?.share ?? "")) throw tooMany(socketsMax);
-      pathServer.sockets.handleUpgrade(request, stream, head, (socket) =>
-        destroyOnError(stream, () => handler(apiSocketOf(socket, stream), lease?.caller, lease?.share ?? "")),
+      const share = lease?.share ?? UNGUARDED_SHARE;
+      if (!takeSlot(endpoint.slots, stream, share)) throw tooMany(socketsMax);
+      endpoint.webSockets.handleUpgrade(request, stream, head, (socket) =>
+        destroyOnError(stream, () => handler(wrapWebSocket(socket, stream), lease?.caller, share)),
       );
     } catch (thrown) {
       await refuse(thrown, stream);
     }
-  });
+  };
+  const closeUpgradedStreams = takeUpgrades(server, upgradeWaitMs, onUpgrade);
+
   return () => {
-    closeWaiting();
-    for (const { sockets } of servers.values()) {
-      for (const socket of sockets.clients) socket.terminate();
-      sockets.close();
+    closeUpgradedStreams();
+    for (const { webSockets } of endpoints.values()) {
+      for (const socket of webSockets.clients) socket.terminate();
+      webSockets.close();
     }
   };
 }
@@ -90,15 +88,16 @@ export function serveSockets(
  * Claims a slot for a new socket, if necessary by closing one of the caller with the most. Returns false if all slots
  * are taken and this caller already has its fair share.
  */
-function takeSlot(places: ConnectionSlots<Socket>, stream: Socket, share: string): boolean {
+function takeSlot(slots: ConnectionSlots<Socket>, stream: Socket, share: string): boolean {
   if (stream.destroyed) return false;
-  stream.once("close", () => places.close(stream));
+  stream.once("close", () => slots.close(stream));
   // `open` and `admit` each return the connection that must make room, if there is one. `admit` returns the new
   // connection itself if it gets no slot.
-  places.open(stream)?.destroy();
-  const loser = places.admit(stream, share);
-  if (loser !== stream) loser?.destroy();
-  return loser !== stream;
+  slots.open(stream)?.destroy();
+  const streamToClose = slots.admit(stream, share);
+  if (streamToClose === stream) return false;
+  streamToClose?.destroy();
+  return true;
 }
 
 function tooMany(socketsMax: number): AppError {
@@ -129,33 +128,4 @@ function answerWithoutUpgrade(server: Server, request: IncomingMessage, stream: 
   response.assignSocket(stream);
   response.once("finish", () => stream.end(() => stream.destroy()));
   server.emit("request", request, response);
-}
-
-function apiSocketOf(socket: WebSocket, stream: Socket): ApiSocket {
-  socket.on("error", () => socket.terminate()); // A message was invalid or too large. `close` follows.
-  return {
-    get waitingBytes() {
-      return socket.bufferedAmount;
-    },
-    end: () => socket.terminate(),
-    send: (text) => {
-      if (socket.readyState === WebSocket.OPEN) socket.send(text);
-    },
-    drained: async (bytesMax) => {
-      while (socket.readyState === WebSocket.OPEN && socket.bufferedAmount > bytesMax) {
-        await new Promise((resolve) => setTimeout(resolve, POLL_EVERY_MS));
-      }
-    },
-    onMessage: (listener) => {
-      socket.on("message", (data: RawData) => destroyOnError(stream, () => listener(textOf(data))));
-    },
-    onClose: (listener) => {
-      socket.on("close", () => destroyOnError(stream, listener));
-    },
-  };
-}
-
-function textOf(data: RawData): string {
-  if (Array.isArray(data)) return Buffer.concat(data).toString();
-  return data instanceof ArrayBuffer ? Buffer.from(data).toString() : data.toString();
 }

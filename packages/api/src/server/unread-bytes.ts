@@ -45,34 +45,50 @@ export class UnreadBytes {
 
   watch(socket: Socket): void {
     this.#sockets.add(socket);
-    this.#timer ??= setInterval(() => this.#closeStalled(), this.#limits.lookEveryMs).unref();
+    this.#timer ??= setInterval(() => this.#check(), this.#limits.lookEveryMs).unref();
     socket.once("close", () => {
       this.#sockets.delete(socket);
       this.#backlogs.delete(socket);
     });
   }
 
-  #closeStalled(): void {
-    const { bytesMax, patienceMs, hardBytesMax, lookEveryMs } = this.#limits;
-    const nowMs = (this.#clockMs += lookEveryMs);
+  #check(): void {
+    this.#clockMs += this.#limits.lookEveryMs;
     let stalledBytes = 0;
     for (const socket of this.#sockets) {
-      // `sent` is undefined for a small backlog, which is ignored. A client that has made progress since the last check
-      // moves to the end of `#backlogs`.
-      const sent = socket.writableLength < BYTES_MIN ? undefined : socket.bytesWritten - socket.writableLength;
-      const isStalled = sent !== undefined && sent === this.#backlogs.get(socket)?.sent;
+      const isStalled = this.#updateBacklog(socket);
       if (isStalled) stalledBytes += socket.writableLength;
-      else this.#backlogs.delete(socket);
-      if (!isStalled && sent !== undefined) this.#backlogs.set(socket, { sent, sinceMs: nowMs });
     }
-    for (const [socket, { sinceMs }] of this.#backlogs) {
-      const limit = nowMs - sinceMs >= patienceMs ? bytesMax : hardBytesMax;
-      if (stalledBytes <= limit) break;
-      stalledBytes -= socket.writableLength;
-      socket.destroy();
-    }
+    this.#closeUntilWithinLimit(stalledBytes);
     if (this.#sockets.size > 0) return;
     clearInterval(this.#timer);
     this.#timer = undefined;
+  }
+
+  /** Returns true if the client is stalled: it has a large backlog, and has read nothing since the last check. */
+  #updateBacklog(socket: Socket): boolean {
+    const unreadBytes = socket.writableLength;
+    if (unreadBytes < BYTES_MIN) {
+      this.#backlogs.delete(socket);
+      return false;
+    }
+    const sent = socket.bytesWritten - unreadBytes;
+    if (sent === this.#backlogs.get(socket)?.sent) return true;
+    // The backlog is new, or the client has made progress, so it moves to the end of the map.
+    this.#backlogs.delete(socket);
+    this.#backlogs.set(socket, { sent, sinceMs: this.#clockMs });
+    return false;
+  }
+
+  #closeUntilWithinLimit(stalledBytes: number): void {
+    const { bytesMax, patienceMs, hardBytesMax } = this.#limits;
+    let remainingBytes = stalledBytes;
+    for (const [socket, { sinceMs }] of this.#backlogs) {
+      const hasStalledLong = this.#clockMs - sinceMs >= patienceMs;
+      const limit = hasStalledLong ? bytesMax : hardBytesMax;
+      if (remainingBytes <= limit) return;
+      remainingBytes -= socket.writableLength;
+      socket.destroy();
+    }
   }
 }

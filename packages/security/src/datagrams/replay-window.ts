@@ -8,16 +8,17 @@
 export const REPLAY_WINDOW = 1024;
 
 const WORD_BITS = 32;
+const BEFORE_FIRST_COUNTER = -1;
 
 export class ReplayWindow {
   readonly #seenBits = new Uint32Array(REPLAY_WINDOW / WORD_BITS);
-  #greatestCounter = -1;
+  #greatestCounter = BEFORE_FIRST_COUNTER;
 
   /** Whether the datagram is new. Call `accept` only after it has also been authenticated. */
   isFresh(counter: number): boolean {
     if (counter > this.#greatestCounter) return true;
     if (counter <= this.#greatestCounter - REPLAY_WINDOW) return false;
-    return (this.#word(counter) & bitOf(counter)) === 0;
+    return (this.#word(counter) & bitMask(counter)) === 0;
   }
 
   /**
@@ -26,7 +27,7 @@ export class ReplayWindow {
    */
   accept(counter: number): void {
     if (counter > this.#greatestCounter) this.#advance(counter);
-    this.#seenBits[indexOf(counter)] = this.#word(counter) | bitOf(counter);
+    this.#seenBits[wordIndex(counter)] = this.#word(counter) | bitMask(counter);
   }
 
   /** Moves the window forward. The bitmap is a ring, so the bits that the new counters reuse must be cleared. */
@@ -34,19 +35,20 @@ export class ReplayWindow {
     if (counter - this.#greatestCounter >= REPLAY_WINDOW) this.#seenBits.fill(0);
     else
       for (let next = this.#greatestCounter + 1; next <= counter; next++)
-        this.#seenBits[indexOf(next)] = this.#word(next) & ~bitOf(next);
+        this.#seenBits[wordIndex(next)] = this.#word(next) & ~bitMask(next);
     this.#greatestCounter = counter;
   }
 
   #word(counter: number): number {
-    return this.#seenBits[indexOf(counter)] ?? 0;
+    return this.#seenBits[wordIndex(counter)] ?? 0;
   }
 }
 
-function indexOf(counter: number): number {
+/** For example, counter 1094 has position 70 in the ring of 1024 bits, which is bit 6 of word 2. */
+function wordIndex(counter: number): number {
   return Math.floor((counter % REPLAY_WINDOW) / WORD_BITS);
 }
 
-function bitOf(counter: number): number {
+function bitMask(counter: number): number {
   return 1 << (counter % WORD_BITS);
 }

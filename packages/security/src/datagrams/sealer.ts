@@ -1,10 +1,9 @@
 /**
- * Seals (encrypts) the membership datagrams that this node sends, and opens (decrypts) those that it receives, with
- * AES-256-GCM.
+ * Seals (encrypts) the membership datagrams that this node sends, and opens (decrypts) those that it receives.
  *
- * Each sender has its own key for each start of its process (boot), derived from the cluster's key by HKDF-SHA256 (RFC
- * 5869). It uses its datagram counter as the nonce, so no two datagrams ever share a key and a nonce. With one shared
- * key and random nonces, a thousand nodes would reach NIST's limit (SP 800-38D §8.3) within days.
+ * A datagram's clear header has the sender's node id, its _boot_ (the start time of its process), the _epoch_ (the
+ * number of the cluster key), and a counter. The first three determine the key. The boot and the counter reveal a
+ * replay, which has an earlier boot than the sender's latest, or a counter that was already seen.
  *
  * Replayed datagrams are rejected as long as their sender is remembered. There are two exceptions, and the membership
  * protocol tolerates both:
@@ -13,19 +12,12 @@
  * - A datagram that was captured on its way to another member may be accepted at any time, because a seal does not name
  *   the receiver. Membership counts a datagram as a sign of life only if it names this member or answers its ping.
  */
-import { createCipheriv, createDecipheriv, createSecretKey, hkdfSync, type KeyObject } from "node:crypto";
-import { assert, ByteWriter, type ClusterId, clusterTag, must, type NodeId } from "@patina/base";
+import type { KeyObject } from "node:crypto";
+import { assert, type ClusterId, clusterTag, must, type NodeId } from "@patina/base";
 import { acceptedKey, type Keyring } from "../keyring/keyring.js";
-import {
-  decodePacketHeader,
-  encodePacketHeader,
-  HEADER_BYTES,
-  PACKET_BYTES_MAX,
-  type PacketHeader,
-  SEAL_BYTES,
-  TAG_BYTES,
-} from "./packet.js";
+import { decodePacketHeader, encodePacketHeader, PACKET_BYTES_MAX, type PacketHeader, SEAL_BYTES } from "./packet.js";
 import { type Sender, Senders } from "./senders.js";
+import { decrypt, deriveSenderKey, encrypt } from "./packet-cipher.js";
 
 /** Plain data, so that it can be passed to another thread. */
 export interface SealerOptions {
@@ -113,9 +105,7 @@ export class Sealer {
       boot,
       counter,
     });
-    const cipher = createCipheriv("aes-256-gcm", this.#sealingKey, nonceOf(counter), { authTagLength: TAG_BYTES });
-    cipher.setAAD(header);
-    return Buffer.concat([header, cipher.update(bytes), cipher.final(), cipher.getAuthTag()]);
+    return encrypt(this.#sealingKey, counter, header, bytes);
   }
 
   /** Returns the decrypted content, or the reason for rejecting the datagram. A rejected datagram changes no state. */
@@ -127,11 +117,11 @@ export class Sealer {
     const refused = this.#refusalWithoutKey(header, sender, wallMs);
     if (refused !== undefined) return { refused };
     const cachedKey = sender?.boot === boot ? sender.keys.get(epoch) : undefined;
-    const key = cachedKey ?? this.#keyOf(epoch, node, boot);
+    const key = cachedKey ?? this.#deriveKey(epoch, node, boot);
     if (key === undefined) return { refused: "unknown-epoch" };
     const bytes = decrypt(key, counter, packet);
     if (bytes === undefined) return { refused: "forged" };
-    this.#senders.heard(node, boot, counter, epoch, key);
+    this.#senders.recordDatagram(node, boot, counter, epoch, key);
     return { bytes };
   }
 
@@ -143,44 +133,24 @@ export class Sealer {
     if (this.#revoked.has(node)) return "revoked";
     if (boot > wallMs + bootAheadMs) return "boot-ahead";
     if (node === self && boot === ownBoot) return "reflected";
-    // A new sender or a later start cannot be a replay. The remembered boot number may also lie in the future, if it
-    // was accepted while this clock was ahead. It must not block the sender's next start, which has a lower number.
-    if (sender === undefined || boot > sender.boot || sender.boot > wallMs + bootAheadMs) return undefined;
-    return boot < sender.boot || !sender.window.isFresh(counter) ? "replayed" : undefined;
+    if (sender === undefined) return undefined;
+    // A later start replaces the remembered one. So does any start if the remembered boot lies in the future, because
+    // it was accepted while this clock was ahead. Otherwise it would block the sender's next, lower boot number.
+    const replacesRememberedBoot = boot > sender.boot || sender.boot > wallMs + bootAheadMs;
+    if (replacesRememberedBoot) return undefined;
+    if (boot < sender.boot) return "replayed";
+    return sender.window.isFresh(counter) ? undefined : "replayed";
   }
 
   #deriveSealingKey(): KeyObject {
     const { node, boot } = this.#options;
-    return must(this.#keyOf(this.#keyring.primary, node, boot), "the keyring has its primary");
+    return must(this.#deriveKey(this.#keyring.primary, node, boot), "the keyring has its primary");
   }
 
   /** Derives the key for one start of a node. Undefined if the keyring has no cluster key of this epoch. */
-  #keyOf(epoch: number, node: NodeId, boot: number): KeyObject | undefined {
+  #deriveKey(epoch: number, node: NodeId, boot: number): KeyObject | undefined {
     const clusterKey = acceptedKey(this.#keyring, epoch);
     if (clusterKey === undefined) return undefined;
-    const { name, generation } = this.#options.cluster;
-    const info = new ByteWriter().text("swim").text(name).varint(generation).hex(node).u64(BigInt(boot)).view();
-    return createSecretKey(Buffer.from(hkdfSync("sha256", clusterKey, "patina", info, 32)));
+    return deriveSenderKey(clusterKey, this.#options.cluster, node, boot);
   }
-}
-
-function decrypt(key: KeyObject, counter: number, packet: Uint8Array): Uint8Array | undefined {
-  const tagStart = packet.length - TAG_BYTES;
-  const decipher = createDecipheriv("aes-256-gcm", key, nonceOf(counter), { authTagLength: TAG_BYTES });
-  decipher.setAAD(packet.subarray(0, HEADER_BYTES));
-  decipher.setAuthTag(packet.subarray(tagStart));
-  const bytes = decipher.update(packet.subarray(HEADER_BYTES, tagStart));
-  try {
-    decipher.final();
-  } catch {
-    return undefined; // final() fails only if the tag is wrong.
-  }
-  return bytes;
-}
-
-/** 96 bits: 32 zero bits and the counter. */
-function nonceOf(counter: number): Uint8Array {
-  const nonce = Buffer.alloc(12);
-  nonce.writeBigUInt64BE(BigInt(counter), 4);
-  return nonce;
 }

@@ -36,9 +36,9 @@ export class Senders {
    * Records an authentic datagram. A different boot gets a new window, because its counters are unrelated to the old
    * ones.
    */
-  heard(node: NodeId, boot: number, counter: number, epoch: number, key: KeyObject): void {
-    const known = this.#byNode.get(node);
-    const sender = known?.boot === boot ? known : { boot, window: new ReplayWindow(), keys: new Map() };
+  recordDatagram(node: NodeId, boot: number, counter: number, epoch: number, key: KeyObject): void {
+    const previous = this.#byNode.get(node);
+    const sender = previous?.boot === boot ? previous : { boot, window: new ReplayWindow(), keys: new Map() };
     sender.keys.set(epoch, key);
     sender.window.accept(counter);
     this.#byNode.delete(node); // Moves the sender to the end, since a Map keeps the order of insertion.

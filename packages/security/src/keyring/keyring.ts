@@ -73,10 +73,9 @@ export function useNewestKey(ring: Keyring): Keyring {
  * Whether `ring` is at an earlier rotation step than `other`. It compares what `install`, `use` and `remove` change.
  */
 export function isEarlierRing(ring: Keyring, other: Keyring): boolean {
-  // The first difference decides. The numbers of keys are compared in reverse, because `remove` reduces them.
-  const ahead =
-    lastEpoch(ring) - lastEpoch(other) || ring.primary - other.primary || other.keys.length - ring.keys.length;
-  return ahead < 0;
+  if (lastEpoch(ring) !== lastEpoch(other)) return lastEpoch(ring) < lastEpoch(other); // `install` raises it.
+  if (ring.primary !== other.primary) return ring.primary < other.primary; // `use` raises it.
+  return ring.keys.length > other.keys.length; // `remove` reduces the number of keys.
 }
 
 /** Deletes all keys but the one in use. Throws `bad-request` if a newer one is not in use yet. */

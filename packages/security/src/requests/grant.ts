@@ -7,7 +7,7 @@ import { createPrivateKey, sign, verify, X509Certificate } from "node:crypto";
 import { messageOf } from "@patina/base";
 import type { KeyPair } from "../certificates/authority.js";
 import { expiryOf } from "../certificates/credentials.js";
-import { type AuthoritiesOf, type CertificateOwner, verifyCertificate } from "./identity.js";
+import { type AuthoritiesOf, type CertificateOwner, verifyCertificate } from "./certificate-owner.js";
 
 /** The properties of a token that the signature covers. */
 export interface GrantedToken {

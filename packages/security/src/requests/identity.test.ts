@@ -3,7 +3,8 @@ import { X509Certificate } from "node:crypto";
 import { expect, test } from "vitest";
 import { HOUR_MS, Issuer } from "../testing/issuer.js";
 import { extensionOf, grantedBy, signGrant } from "./grant.js";
-import { signIdentity, verifyCertificate, verifyIdentity } from "./identity.js";
+import { verifyCertificate } from "./certificate-owner.js";
+import { signIdentity, verifyIdentity } from "./identity.js";
 import { signRequest, verifyRequest } from "./signed-request.js";
 
 const NOW = 1_800_000_000_000;

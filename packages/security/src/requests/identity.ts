@@ -1,85 +1,24 @@
 /**
- * Authenticates callers of the HTTP API by their certificates. Over HTTPS, a caller can present its certificate in the
- * TLS handshake. Over any transport, it can instead send an `authorization` header with a JSON Web Signature (RFC
- * 7515). The signature names the target host, so that the receiving agent cannot reuse it elsewhere. It is valid for a
- * minute, and receivers cache the result of verifying it.
+ * Signs and verifies the _identity header_, an `authorization` header with which an API caller proves that it owns a
+ * certificate. Unlike a TLS client certificate, it works over any transport.
+ *
+ * The header is a JSON Web Signature (RFC 7515) with the certificate in `x5c`. It covers the target host and the time
+ * (`at`), so the receiving agent cannot reuse it elsewhere. It is valid for any requests within a minute, and receivers
+ * cache the result of verifying it.
  */
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { decodeProtectedHeader } from "jose/decode/protected_header";
 import { CompactSign } from "jose/jws/compact/sign";
 import { compactVerify } from "jose/jws/compact/verify";
-import { messageOf, must, type NodeId } from "@patina/base";
+import { messageOf } from "@patina/base";
 import type { Credentials } from "../certificates/credentials.js";
-import { clientNameOf, clientUri, isSignersAuthority, memberNameOf, memberUri } from "../certificates/member-name.js";
-import { certificateId, hostId } from "./credential-ids.js";
-import { leafOf, SCHEME, validityProblemOf } from "./signed-request.js";
-
-/** The owner of a verified certificate: either a cluster member or an API client. */
-export interface CertificateOwner {
-  readonly name: string;
-  /** A client's permission. Undefined for a member. */
-  readonly right: string | undefined;
-  readonly cluster: string;
-  /** A member's node id. Undefined for a client. */
-  readonly node: NodeId | undefined;
-  /** The id by which this credential can be revoked. See `credential-ids.ts`. */
-  readonly id: string;
-  /** The fingerprint of the certificate authority (CA) that signed the certificate. */
-  readonly authority: string;
-  /** When the certificate becomes valid, in Unix milliseconds. */
-  readonly validFromMs: number;
-  /** When the certificate or its CA expires, whichever is earlier. */
-  readonly expiresMs: number;
-}
-
-export type AuthoritiesOf = (cluster: string) => readonly X509Certificate[];
+import { leafOf, SCHEME } from "./signed-request.js";
+import { type AuthoritiesOf, type CertificateOwner, verifyCertificate } from "./certificate-owner.js";
 
 const ALGORITHM = "ES256";
 const TYPE = "patina-identity";
 const VALID_MS = 60_000;
 const TOKEN_CHARS_MAX = 8192;
-
-/** Returns the certificate's owner if it is valid and signed by a trusted CA, or else the reason for rejecting it. */
-export function verifyCertificate(
-  leaf: X509Certificate,
-  authoritiesOf: AuthoritiesOf,
-  nowMs: number,
-): CertificateOwner | { readonly refused: string } {
-  const member = memberNameOf(leaf);
-  const client = clientNameOf(leaf);
-  const cluster = member?.cluster ?? client?.cluster;
-  if (cluster === undefined) return { refused: "its certificate names neither a member nor a client" };
-  const issuer = authoritiesOf(cluster).find((each) => leaf.checkIssued(each) && leaf.verify(each.publicKey));
-  if (issuer === undefined) return { refused: `its certificate is not signed by a known CA of ${cluster}` };
-  // The key of the signers' CA is stored on the workers that enrol hosts, so it must grant no more than a worker has.
-  if (isSignersAuthority(issuer) && member?.role !== "regional")
-    return { refused: "its certificate is signed by the signers' CA, which is valid only for workers" };
-  const [problem] = [leaf, issuer].flatMap((each) => validityProblemOf(each, nowMs) ?? []);
-  if (problem !== undefined) return { refused: problem };
-  const expiresMs = Math.min(Date.parse(leaf.validTo), Date.parse(issuer.validTo));
-  const commonFields = {
-    cluster,
-    authority: issuer.fingerprint256,
-    validFromMs: Date.parse(leaf.validFrom),
-    expiresMs,
-  };
-  if (member !== undefined)
-    return {
-      ...commonFields,
-      name: memberUri(member),
-      right: undefined,
-      node: member.node,
-      id: hostId(cluster, member.node),
-    };
-  const { right, name } = must(client, "a client's name");
-  return {
-    ...commonFields,
-    name: clientUri({ cluster, right, name }),
-    right,
-    node: undefined,
-    id: certificateId(leaf.serialNumber),
-  };
-}
 
 /**
  * Returns an `authorization` header that can be used for requests to `host` for half a minute. Members also pass
@@ -121,12 +60,12 @@ export function portOfUrl({ port, protocol }: URL): number {
 }
 
 /**
- * Verifies a header from `signIdentity`. `isOurs` decides whether its target is this agent. `untilMs` in the result
- * says until when the result may be cached, and `host` is the target that the header names.
+ * Verifies a header from `signIdentity`. `untilMs` in the result says until when the result may be cached, and
+ * `host` is the target that the header names.
  */
 export async function verifyIdentity(
   authorization: string,
-  isOurs: (addressee: Addressee, signer: CertificateOwner) => boolean,
+  isMeantForThisAgent: (addressee: Addressee, signer: CertificateOwner) => boolean,
   authoritiesOf: AuthoritiesOf,
   nowMs: number,
 ): Promise<(CertificateOwner & { readonly host: string; readonly untilMs: number }) | { readonly refused: string }> {
@@ -138,9 +77,11 @@ export async function verifyIdentity(
     if ("refused" in owner) return owner;
     const { payload } = await compactVerify(token, leaf.publicKey, { algorithms: [ALGORITHM] });
     const { host, port, at } = JSON.parse(new TextDecoder().decode(payload)) as Record<string, unknown>;
-    if (typeof host !== "string" || !isOurs({ host, port: typeof port === "number" ? port : undefined }, owner))
+    const signedPort = typeof port === "number" ? port : undefined;
+    if (typeof host !== "string" || !isMeantForThisAgent({ host, port: signedPort }, owner))
       return { refused: "its credential is for another host" };
-    if (typeof at !== "number" || !(Math.abs(nowMs - at) <= VALID_MS)) {
+    const isRecent = typeof at === "number" && Math.abs(nowMs - at) <= VALID_MS;
+    if (!isRecent) {
       return { refused: `its credential was not made within ${VALID_MS / 1000} s of now: is a clock wrong?` };
     }
     return { ...owner, host, untilMs: Math.min(at + VALID_MS, owner.expiresMs) };

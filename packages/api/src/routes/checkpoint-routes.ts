@@ -1,0 +1,24 @@
+/**
+ * The API routes for a cluster's backups, called _checkpoints_. They list, create and verify checkpoints, and run a
+ * test restore (`drill`). The last two routes detect a restore of the cluster, which starts a new, numbered
+ * _generation_. `generations` is undefined if the agent has no object store.
+ */
+import { API } from "@patina/contract";
+import type { Hono } from "hono";
+import { serve } from "../serve.js";
+import type { CheckpointsPort, GenerationsPort } from "../ports.js";
+
+export function addCheckpointRoutes(app: Hono, checkpoints: CheckpointsPort, generations: GenerationsPort | undefined): void {
+  serve(app, API.listCheckpoints, async () => ({ checkpoints: await checkpoints.list() }));
+  serve(app, API.createCheckpoint, async () => checkpoints.create());
+  serve(app, API.getCheckpoint, async (c) => checkpoints.show(c.req.param("id")));
+  serve(app, API.verifyCheckpoint, async (c) => {
+    return await checkpoints.verify(c.req.param("id"), c.req.query("data") !== "false");
+  });
+  serve(app, API.drillCheckpoint, async (c) => checkpoints.drill(c.req.param("id")));
+  serve(app, API.listCheckpointNotes, () => ({ notes: checkpoints.notes(), waitingMs: checkpoints.waitingMs() }));
+  serve(app, API.countBeyondCheckpoint, async (c) => ({ rows: await checkpoints.beyond(c.req.param("id")) }));
+  serve(app, API.probeStore, async () => ({ key: await checkpoints.probe() }));
+  serve(app, API.getPendingRestore, async () => ({ pending: (await generations?.pending()) ?? null }));
+  serve(app, API.checkGeneration, async () => ({ generation: await generations?.check() }));
+}

@@ -1,0 +1,85 @@
+/**
+ * Handles the requests that stream rows into a table, one JSON object per line. Such a request is a _load_, and
+ * `BulkLoad` writes it in many small transactions. This file limits how many loads run at an agent, and builds each
+ * load's response. For example, if line 250 is invalid, the error has `committed_lines: 249`, so that the client knows
+ * where to continue.
+ */
+import { AppError, asAppError } from "@patina/base";
+import type { Context } from "hono";
+import pLimit from "p-limit";
+import { leaseOf } from "../access/middleware.js";
+import type { BulkLimits } from "../bodies/bulk-limits.js";
+import { BulkLoad, type OnError } from "../bodies/bulk-load.js";
+import { conditionOf, refuseTagsOfMany } from "../bodies/condition.js";
+import type { AgentPort } from "../ports.js";
+import { problemResponse } from "../problem.js";
+import { bodyChunks } from "./body-chunks.js";
+import { parseOnError, type RowAction, rowOptions, type Written } from "./write-options.js";
+
+type RowWriter = Pick<AgentPort, "write" | "origin">;
+
+/** The loads in progress at this agent. */
+export class RunningLoads {
+  readonly #agent: RowWriter;
+  readonly #limits: BulkLimits;
+  /** Makes the loads take turns, so that only one of them is writing at a time. */
+  readonly #writeQueue = pLimit(1);
+  /** One entry for each running load: the key that identifies its caller (`share`). */
+  readonly #runningCallers: string[] = [];
+
+  constructor(agent: RowWriter, limits: BulkLimits) {
+    this.#agent = agent;
+    this.#limits = limits;
+  }
+
+  async run(c: Context, action: RowAction): Promise<Written | Response> {
+    const limits = this.#limits;
+    const condition = conditionOf(c);
+    refuseTagsOfMany(condition);
+    const onError = parseOnError(c);
+    const { share } = leaseOf(c);
+    // A caller's first load may exceed the limit, so that one caller's loads cannot lock out all other callers.
+    const callerHasLoad = this.#runningCallers.includes(share);
+    const loadsMax = callerHasLoad ? limits.loadsMax : 2 * limits.loadsMax;
+    if (this.#runningCallers.length >= loadsMax) {
+      throw new AppError("too-many", `${this.#runningCallers.length} loads are under way on this agent`, {
+        hint: "Wait for one of them, or ask another agent.",
+      });
+    }
+    const { apps } = leaseOf(c).caller;
+    const load = new BulkLoad({
+      table: c.req.param("table") ?? "",
+      row: rowOptions(c, action, condition),
+      write: (write) => this.#agent.write(write.kind === "rows" ? { ...write, apps } : write, leaseOf(c)),
+      writeQueue: this.#writeQueue,
+      limits,
+      onError,
+    });
+    const summary = (): Written => ({ ...progressFields(load, onError), actor_id: this.#agent.origin });
+    this.#runningCallers.push(share);
+    try {
+      await load.run(bodyChunks(c, limits.idleMs));
+      return summary();
+    } catch (thrown) {
+      const error = asAppError(thrown);
+      const line = error.details["line"];
+      const messageWithLine = line === undefined ? error.message : `line ${String(line)}: ${error.message}`;
+      // Earlier transactions of the load stay committed, so the error also reports how far the load got.
+      return problemResponse(error, { detail: messageWithLine, ...summary() });
+    } finally {
+      this.#runningCallers.splice(this.#runningCallers.indexOf(share), 1);
+    }
+  }
+}
+
+function progressFields({ progress, rejected }: BulkLoad, onError: OnError): Omit<Written, "actor_id"> {
+  const { count, lines } = rejected;
+  return {
+    committed_lines: progress.committedLines,
+    rows_read: progress.rowsRead,
+    rows_changed: progress.rowsChanged,
+    versions: progress.versions,
+    version: progress.lastVersion,
+    ...(onError === "stop" ? {} : { rows_rejected: count, rejected: lines, left_out: count - lines.length }),
+  };
+}

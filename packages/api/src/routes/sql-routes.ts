@@ -1,0 +1,73 @@
+/**
+ * The API routes that run SQL on this agent's replica, in Corrosion's formats for compatibility. `/v1/transactions`
+ * commits a list of statements as one transaction. `/v1/queries` streams one query's result as JSON lines: first the
+ * column names, then the rows, and last `eoq` (end of query). `leaseOf(c)` identifies the caller, whose limits apply.
+ */
+import { AppError, shortened, type WriteOutcome } from "@patina/base";
+import { API, type GivenAnswer, NDJSON } from "@patina/contract";
+import { type Context, type Hono } from "hono";
+import { stream } from "hono/streaming";
+import { leaseOf } from "../access/middleware.js";
+import { serve } from "../serve.js";
+import { jsonBody } from "../bodies/json-body.js";
+import type { AgentPort } from "../ports.js";
+import { problemOf, problemResponse } from "../problem.js";
+import { parseStatement, parseTransaction, STATEMENT_LIST } from "../bodies/statement.js";
+
+export function addSqlRoutes(app: Hono, agent: AgentPort, monotonicMs: () => number, parametersMax: number): void {
+  serve(app, API.transact, async (c) => {
+    const startedMs = monotonicMs();
+    const statements = parseTransaction(await jsonBody(c, STATEMENT_LIST), parametersMax);
+    const outcome = await agent.write({ kind: "statements", statements }, leaseOf(c));
+    return transactionAnswer(outcome, agent.origin, (monotonicMs() - startedMs) / 1000);
+  });
+
+  serve(app, API.query, async (c) => {
+    const startedMs = monotonicMs();
+    // At a router, the tier's own route handles a query with `scope`, so such a query gets here only at a worker.
+    if (c.req.query("scope") !== undefined)
+      throw new AppError("bad-request", "a worker cannot query other regions", {
+        hint: "Ask a router, or leave scope out.",
+      });
+    const { sql, params } = parseStatement(await jsonBody(c), parametersMax);
+    const { columns, batches } = await agent.query(sql, params, timeoutMs(c), leaseOf(c));
+    c.header("content-type", NDJSON);
+    return stream(c, async (out) => {
+      out.onAbort(() => void batches.return());
+      await out.write(`${JSON.stringify({ columns })}\n`);
+      try {
+        for await (const lines of batches) await out.write(lines);
+        await out.write(`${JSON.stringify({ eoq: { time: (monotonicMs() - startedMs) / 1000 } })}\n`);
+      } catch (thrown) {
+        // The status has already been sent, so the error becomes the stream's last line instead of `eoq` (end of
+        // query).
+        const { detail, code, hint } = problemOf(thrown);
+        await out.write(`${JSON.stringify({ error: detail, code, hint })}\n`);
+      }
+    });
+  });
+}
+
+function transactionAnswer(
+  outcome: WriteOutcome,
+  origin: string,
+  time: number,
+): GivenAnswer<typeof API.transact> | Response {
+  if (!outcome.ok) return problemResponse(outcome.error, { results: [{ error: shortened(outcome.error.message) }] });
+  return {
+    results: outcome.rowsAffected.map((rows) => ({ rows_affected: rows, time })),
+    time,
+    version: outcome.change?.version ?? null,
+    actor_id: origin,
+  };
+}
+
+function timeoutMs(c: Context): number | undefined {
+  const text = c.req.query("timeout");
+  if (text === undefined) return undefined;
+  const seconds = Number(text);
+  if (seconds > 0 && seconds <= 3600) return seconds * 1000;
+  throw new AppError("bad-request", `timeout=${text} is not a number of seconds up to 3600`, {
+    hint: "Write ?timeout=30.",
+  });
+}

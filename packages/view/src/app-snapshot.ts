@@ -43,8 +43,8 @@ export interface Composed {
   /** When the snapshot has to be rebuilt even if nothing changes, for example because a wait times out. */
   readonly expiresAtMs: number;
   /**
-   * How far out of date the data may be now, in all regions or in the given ones. Late workers are ignored in the
-   * regions in `withoutLate`.
+   * How far out of date the data may be now, in all regions or in the given ones. Late workers, whose changes have not
+   * all reached the sending agent, are ignored in the regions in `withoutLate`.
    */
   readonly ageMs: (nowMs: number, regions?: readonly string[], withoutLate?: readonly string[]) => number;
 }
@@ -75,11 +75,11 @@ export interface ViewSource {
 /** The view's record of one app and need. */
 export interface SnapshotOwner {
   /** Whether this snapshot may still be served. The call counts as a request for the app. */
-  isPresent(snapshot: AppSnapshot, nowMs: number): boolean;
+  mayServe(snapshot: AppSnapshot, nowMs: number): boolean;
   /** Rebuilds the app if this snapshot was invalidated by a change that may turn out not to affect it. */
   tryToRenew(snapshot: AppSnapshot): void;
   /** The current snapshot, or undefined if the app has changed since it was built. */
-  readonly seen: AppSnapshot | undefined;
+  readonly snapshot: AppSnapshot | undefined;
   readonly dependents: Set<(change: AppChangeKind | "dropped") => void>;
   /** When a client last requested the app. */
   askedMs: number;
@@ -153,15 +153,15 @@ export class AppSnapshot implements Composed {
 
   /** Whether `View.poll` would return this snapshot now. The call counts as a request, so the app stays subscribed. */
   isCurrent(nowMs: number): boolean {
-    return this.#owner.isPresent(this, nowMs);
+    return this.#owner.mayServe(this, nowMs);
   }
 
   /**
-   * Whether the app is unchanged. Unlike `isCurrent`, this does not count as a request, and makes no exception for
-   * large apps.
+   * Whether the app is unchanged. Unlike `isCurrent`, this does not count as a request, and is false for the outdated
+   * snapshot of a large app that polling clients still get for a moment.
    */
   isLatest(nowMs: number): boolean {
-    return this.#owner.seen === this && nowMs < this.expiresAtMs;
+    return this.#owner.snapshot === this && nowMs < this.expiresAtMs;
   }
 
   /** Like `isLatest`, but it takes the time to find out whether a change concerned only other columns. */
@@ -188,21 +188,19 @@ export class AppSnapshot implements Composed {
    * Returns whether it did.
    */
   renew(later: Composed, columns: Columns): boolean {
-    const factsOf = ({
-      placement: { complete, result },
-      isPending,
-      hasPartialMap,
-      expectsNoOtherRegion,
-      names,
-      expiresAtMs,
-    }: Composed): string =>
-      JSON.stringify([complete, result, isPending, hasPartialMap, expectsNoOtherRegion, names, String(expiresAtMs)]);
-    // `patchOf` returns undefined if the two placements do not differ in these columns.
-    if (factsOf(this) !== factsOf(later) || patchOf(this.placement, later.placement, columns) !== undefined)
-      return false;
+    if (statusFingerprint(this) !== statusFingerprint(later)) return false;
+    const differsInColumns = patchOf(this.placement, later.placement, columns) !== undefined;
+    if (differsInColumns) return false;
     this.placement = later.placement;
     this.#ageMs = later.ageMs;
     this.#currentAtMs = undefined;
     return true;
   }
+}
+
+/** The fields other than the regions. The expiry is a string, because JSON cannot express Infinity. */
+function statusFingerprint(composed: Composed): string {
+  const { isPending, hasPartialMap, expectsNoOtherRegion, names, expiresAtMs } = composed;
+  const { complete, result } = composed.placement;
+  return JSON.stringify([complete, result, isPending, hasPartialMap, expectsNoOtherRegion, names, String(expiresAtMs)]);
 }

@@ -2,6 +2,10 @@
  * One entry of the view, an agent's in-memory cache of subscribed apps. There is an entry for each app and level of
  * detail (`Need`). It holds the app's current snapshot and the listeners that wait for changes. A change only
  * invalidates the snapshot, and the next request builds a new one.
+ *
+ * Interfaces cache their formatted responses per snapshot, so two rules let a larger app keep its snapshot for longer:
+ * - Renewal: if a change affects only columns that endpoints do not use, the outdated snapshot becomes current again.
+ * - Pinning: polling clients get the same snapshot of a very large app for a moment, whatever changes meanwhile.
  */
 import { callerList } from "@patina/placement";
 import {
@@ -37,11 +41,11 @@ export class Entry implements SnapshotOwner {
   /** Some region is known to have the app. */
   isKnown = false;
   /** The current snapshot, or undefined if the app has changed since it was built. */
-  seen: AppSnapshot | undefined;
+  snapshot: AppSnapshot | undefined;
   /** The invalidated snapshot, kept in case the change turns out not to affect it. */
   #outdated: AppSnapshot | undefined;
   /** The pinned snapshot of a large app, and when the pin expires. */
-  #pin: { readonly seen: AppSnapshot; readonly untilMs: number } | undefined;
+  #pin: { readonly snapshot: AppSnapshot; readonly untilMs: number } | undefined;
   /** The regions and their locations when the last snapshot was built. */
   #regions: ViewSource["regions"] | undefined;
   /** A snapshot has been ready before. From then on, an app with endpoints does not wait for an additional region. */
@@ -58,7 +62,7 @@ export class Entry implements SnapshotOwner {
   }
 
   /** Whether this snapshot may still be served. The call counts as a request for the app. */
-  isPresent(snapshot: AppSnapshot, nowMs: number): boolean {
+  mayServe(snapshot: AppSnapshot, nowMs: number): boolean {
     this.askedMs = nowMs;
     if (this.pinned(nowMs) === snapshot) return true;
     return snapshot.recheck(nowMs);
@@ -68,26 +72,27 @@ export class Entry implements SnapshotOwner {
     if (this.#outdated === snapshot) this.#refresh(this);
   }
 
+  /** Caches that were built from the snapshot. Unlike `listeners`, they do not keep the entry from being dropped. */
   get dependents(): SnapshotOwner["dependents"] {
-    return (this.#dependents ??= new Set());
+    this.#dependents ??= new Set();
+    return this.#dependents;
   }
 
   /** The snapshot that polling clients still get, whatever has changed since. */
   pinned(nowMs: number): AppSnapshot | undefined {
     if (this.#pin !== undefined && nowMs >= this.#pin.untilMs) this.#pin = undefined;
-    return this.#pin?.seen;
+    return this.#pin?.snapshot;
   }
 
   /**
    * Pins the snapshot that a polling client has received, if the app is large and the snapshot is current and ready.
    */
-  notePolled(seen: AppSnapshot, nowMs: number): void {
-    const machines = machineCount(seen.placement);
-    if (machines < POLLED.machinesMin || seen.isPending || this.need === "rows" || seen !== this.seen) return;
-    this.#pin = {
-      seen,
-      untilMs: Math.min(seen.expiresAtMs, nowMs + Math.min(POLLED.msMax, machines * POLLED.msEach)),
-    };
+  notePolled(snapshot: AppSnapshot, nowMs: number): void {
+    const machines = machineCount(snapshot.placement);
+    if (machines < POLLED.machinesMin || this.need === "rows") return;
+    if (snapshot.isPending || snapshot !== this.snapshot) return;
+    const pinMs = Math.min(POLLED.msMax, machines * POLLED.msEach);
+    this.#pin = { snapshot, untilMs: Math.min(snapshot.expiresAtMs, nowMs + pinMs) };
   }
 
   /** Builds the app's current snapshot, or reuses the outdated one if no relevant column has changed. */
@@ -97,32 +102,35 @@ export class Entry implements SnapshotOwner {
     // same.
     const outdated = this.#regions === source.regions ? this.#outdated : undefined;
     this.#regions = source.regions;
-    const isServing = (known: Composed): boolean =>
-      this.#hasSettled && (callerList(known, {}, { rules: source.rules }).endpoints?.length ?? 0) > 0;
-    const present = composed.isPending && isServing(composed) ? { ...composed, isPending: false } : composed;
+    const present = this.#withoutNeedlessWait(composed, source);
     this.#outdated = undefined;
     this.#hasSettled ||= !present.isPending;
-    this.seen =
-      outdated?.renew(present, source.columns) === true
-        ? outdated
-        : new AppSnapshot(present, this, source.rules, nowMs);
-    return this.seen;
+    const isRenewed = outdated?.renew(present, source.columns) === true;
+    this.snapshot = isRenewed ? outdated : new AppSnapshot(present, this, source.rules, nowMs);
+    return this.snapshot;
+  }
+
+  /** If an app that is already being served spreads to another region, its clients do not wait for that region. */
+  #withoutNeedlessWait(composed: Composed, source: ViewSource): Composed {
+    if (!composed.isPending || !this.#hasSettled) return composed;
+    const { endpoints = [] } = callerList(composed, {}, { rules: source.rules });
+    return endpoints.length > 0 ? { ...composed, isPending: false } : composed;
   }
 
   invalidate(nowMs: number, kind: AppChangeKind = "content"): void {
     // Dependents learn of every change, because they may still be serving a snapshot whose age alone had changed.
     for (const dependent of this.#dependents ?? []) dependent(kind);
-    const { seen } = this;
-    if (seen === undefined) return;
-    if (seen === this.#pin?.seen) seen.beginAgeing(nowMs);
-    this.seen = undefined;
-    if (this.need !== "rows" && machineCount(seen.placement) >= RENEWED_MACHINES_MIN) this.#outdated = seen;
+    const { snapshot } = this;
+    if (snapshot === undefined) return;
+    if (snapshot === this.#pin?.snapshot) snapshot.beginAgeing(nowMs);
+    this.snapshot = undefined;
+    if (this.need !== "rows" && machineCount(snapshot.placement) >= RENEWED_MACHINES_MIN) this.#outdated = snapshot;
     for (const listener of this.listeners ?? []) listener();
   }
 
   /** Call it when the view drops this entry. */
   end(): void {
-    this.seen = undefined;
+    this.snapshot = undefined;
     this.#outdated = undefined;
     this.#pin = undefined;
     for (const dependent of this.#dependents ?? []) dependent("dropped");

@@ -2,58 +2,34 @@
  * The view is an agent's in-memory cache of the apps that clients look up. The first request for an app subscribes to
  * it, after which its changes are pushed to the agent. An app that nobody requests any more is dropped. Every interface
  * formats its responses from the view's `AppSnapshot`, and may cache them while that snapshot is current.
+ *
+ * `peek` and `poll` return at once, even if the snapshot `isPending` because a region has yet to send the app.
+ * `settled` waits for that region, and `watch` reports later changes. Each takes the caller's need: the endpoints of
+ * this region only (`own`), those of all regions (`endpoints`), or every column (`rows`).
  */
-import { AppError, appNameProblem } from "@patina/base";
+import { AppError } from "@patina/base";
 import type { EndpointRules } from "@patina/endpoints";
 import { appNamed, type Location } from "@patina/placement";
-import type { Cancel, Clock } from "./clock.js";
-import type { ViewConfig } from "./config.js";
-import { Entry } from "./entry.js";
-import type { AppChangeKind, Need, AppSnapshot, ViewSource } from "./app-snapshot.js";
+import type { Cancel } from "./clock.js";
+import { Entries, type ViewOptions } from "./entries.js";
+import type { Need, AppSnapshot } from "./app-snapshot.js";
 import { columnsOf, hasColumns } from "./wire/parts.js";
-
-export interface ViewOptions {
-  readonly clock: Clock;
-  readonly config: ViewConfig;
-  readonly source: ViewSource;
-}
-
-/** The levels of detail at which an app can be cached, with the highest first. */
-const NEEDS: readonly Need[] = ["rows", "endpoints", "own"];
-const SWEEP_EVERY_MS = 1000;
-/** Only one in this many sweeps checks all apps for idleness. */
-const IDLE_EVERY_SWEEPS = 10;
-/** A full view drops this share at once, since finding the oldest takes a sort. */
-const DROPPED_SHARE = 1 / 8;
 
 export class View {
   readonly #options: ViewOptions;
-  readonly #entries: Readonly<Record<Need, Map<string, Entry>>> = {
-    own: new Map(),
-    endpoints: new Map(),
-    rows: new Map(),
-  };
-  readonly #refresh = (entry: Entry): void => void this.#compose(entry);
-  /** Entries of unknown names, without listeners. */
-  readonly #unknown = new Set<Entry>();
-  /** Watched entries whose snapshots can expire, at which point their listeners have to be notified. */
-  readonly #expiring = new Set<Entry>();
-  #cancelSweep: Cancel | undefined;
-  #size = 0;
-  #sweeps = 0;
+  /** Holds the cached apps, subscribes to new ones, and drops idle ones. */
+  readonly #entries: Entries;
   #waitingRequests = 0;
   #isInBackground = false;
 
   constructor(options: ViewOptions) {
     this.#options = options;
-    options.source.onChanged((app, kind) =>
-      app === undefined ? this.#invalidateUnknown() : this.#onChanged(app, kind),
-    );
+    this.#entries = new Entries(options);
   }
 
   /** The number of subscribed apps, including unknown names. */
   get size(): number {
-    return this.#size;
+    return this.#entries.size;
   }
 
   /** The known regions, with their locations. */
@@ -73,21 +49,21 @@ export class View {
 
   /** Whether a caller watches the app, or has asked for it recently. */
   isFollowed(app: string): boolean {
-    return this.#needOf(app) !== undefined;
+    return this.#entries.highestNeed(app) !== undefined;
   }
 
   /** Adds an entry for an app to which the source has already subscribed. Throws like `peek`. */
   adopt(app: string, need: Need): void {
-    this.#entryOf(app, need);
+    this.#entries.getOrAdd(app, need);
   }
 
   /** The app as it is known now. Throws `bad-request` for a name that no app can have, and `too-many`. */
   peek(app: string, need: Need = "rows"): AppSnapshot {
-    const entry = this.#entryOf(app, need);
+    const entry = this.#entries.getOrAdd(app, need);
     const nowMs = this.#options.clock.monotonicMs();
     if (!this.#isInBackground) entry.askedMs = nowMs;
-    // `entry.seen` is the entry's cached snapshot.
-    const snapshot = entry.seen !== undefined && nowMs < entry.seen.expiresAtMs ? entry.seen : this.#compose(entry);
+    const cached = entry.snapshot;
+    const snapshot = cached !== undefined && nowMs < cached.expiresAtMs ? cached : this.#entries.buildSnapshot(entry);
     // Only the other region can tell whether a machine that moves still counts here.
     const isMoving = need === "own" && Object.keys(snapshot.placement.regions[0]?.moves ?? {}).length > 0;
     return isMoving ? this.peek(app, "endpoints") : snapshot;
@@ -96,7 +72,7 @@ export class View {
   /** Like `peek`, for clients that poll. The snapshot of a large app that changes constantly may be slightly older. */
   poll(app: string, need: Need): AppSnapshot {
     if (this.#isInBackground) return this.peek(app, need);
-    const entry = this.#entryOf(app, need);
+    const entry = this.#entries.getOrAdd(app, need);
     const nowMs = this.#options.clock.monotonicMs();
     const pinned = entry.pinned(nowMs);
     if (pinned !== undefined) return pinned;
@@ -127,12 +103,17 @@ export class View {
     const hasLowerCaseApp = placement.regions.length > 0;
     // Without a router, other spellings are unknown, but an app that is subscribed under exactly this name can still be
     // found.
-    const isFollowed = (): boolean =>
-      this.#needOf(name) !== undefined && this.peek(name, need).placement.regions.length > 0;
-    if (name !== lower && placement.result === "unknown" && isFollowed()) return name;
+    const mayBeOtherSpelling = name !== lower && placement.result === "unknown";
+    if (mayBeOtherSpelling && this.#isFollowedAndFound(name, need)) return name;
     // An exact match is final even while regions are awaited, because no other spelling could be preferred to it.
-    const isSure = !isPending || (hasLowerCaseApp && name === lower) || names?.others?.includes(name) === true;
-    return isSure ? appNamed(name, hasLowerCaseApp, names) : undefined;
+    const isLowerCaseMatch = hasLowerCaseApp && name === lower;
+    const isExactMatch = isLowerCaseMatch || names?.others?.includes(name) === true;
+    if (isPending && !isExactMatch) return undefined;
+    return appNamed(name, hasLowerCaseApp, names);
+  }
+
+  #isFollowedAndFound(app: string, need: Need): boolean {
+    return this.isFollowed(app) && this.peek(app, need).placement.regions.length > 0;
   }
 
   /**
@@ -145,6 +126,7 @@ export class View {
     const stopWaiting = this.admitWaiting();
     const { clock } = this.#options;
     const waitsFor = need === "own" ? "endpoints" : need;
+    // Check again after each change, and when the snapshot expires, which is when it stops waiting for a region.
     let cancel: Cancel | undefined;
     const checkAfter = (ms: number): void => {
       cancel?.();
@@ -176,119 +158,10 @@ export class View {
    * `peek`.
    */
   watch(app: string, listener: () => void, need: Exclude<Need, "own"> = "rows"): () => void {
-    const entry = this.#entryOf(app, need);
-    // The wrapper lets the same listener be added twice, and removed separately.
-    const uniqueListener = (): void => listener();
-    (entry.listeners ??= new Set()).add(uniqueListener);
-    this.#classify(entry, entry.isKnown);
-    return () => {
-      entry.listeners?.delete(uniqueListener);
-      if (entry.listeners?.size === 0) entry.listeners = undefined;
-      entry.askedMs = this.#options.clock.monotonicMs();
-      this.#classify(entry, entry.isKnown);
-    };
+    return this.#entries.addListener(this.#entries.getOrAdd(app, need), listener);
   }
 
   close(): void {
-    this.#cancelSweep?.();
-  }
-
-  /** The highest need for which the app has an entry, or undefined if it is not subscribed. */
-  #needOf(app: string): Need | undefined {
-    return NEEDS.find((need) => this.#entries[need].has(app));
-  }
-
-  *#allEntries(): Iterable<Entry> {
-    for (const need of NEEDS) yield* this.#entries[need].values();
-  }
-
-  /** Returns the app's entry for this need. If there is none, it creates the entry and subscribes to the app. */
-  #entryOf(app: string, need: Need): Entry {
-    const known = this.#entries[need].get(app);
-    if (known !== undefined) return known;
-    const { clock, source } = this.#options;
-    if (this.#needOf(app) === undefined) this.#makeRoomFor(app);
-    const entry = new Entry(app, need, clock.monotonicMs(), this.#refresh);
-    this.#entries[need].set(app, entry);
-    source.want(app, this.#needOf(app));
-    this.#classify(entry, source.isKnown(app));
-    this.#cancelSweep ??= clock.after(SWEEP_EVERY_MS, () => this.#sweep());
-    return entry;
-  }
-
-  /** Validates a new app's name, and counts the app in `#size`. A full view drops unknown names first. */
-  #makeRoomFor(app: string): void {
-    const { config } = this.#options;
-    const problem = appNameProblem(app);
-    if (problem !== undefined) throw new AppError("bad-request", `no app has this name: ${problem}`);
-    if (this.#unknown.size >= config.unknownNamesMax) this.#dropOldest(this.#unknown);
-    if (this.#size >= config.appsMax && this.#unknown.size > 0) this.#dropOldest(this.#unknown);
-    // An app frees its place only once its entries for all needs have been dropped.
-    for (let left = NEEDS.length; left > 0 && this.#size >= config.appsMax; left--)
-      this.#dropOldest(this.#allEntries());
-    if (this.#size >= config.appsMax)
-      throw new AppError("too-many", `${config.appsMax} apps are watched here`, { hint: "Ask another agent." });
-    this.#size++;
-  }
-
-  #compose(entry: Entry): AppSnapshot {
-    const { clock, source } = this.#options;
-    const snapshot = entry.compose(source, clock.monotonicMs());
-    this.#classify(entry, snapshot.placement.regions.length > 0 || source.isKnown(entry.app));
-    return snapshot;
-  }
-
-  /** Adds the entry to `#unknown` and `#expiring`, or removes it, according to its present state. */
-  #classify(entry: Entry, isKnown: boolean): void {
-    entry.isKnown = isKnown;
-    if (isKnown || entry.listeners !== undefined) this.#unknown.delete(entry);
-    else this.#unknown.add(entry);
-    if (entry.listeners !== undefined && entry.seen?.expiresAtMs !== Infinity) this.#expiring.add(entry);
-    else this.#expiring.delete(entry);
-  }
-
-  #onChanged(app: string, kind?: AppChangeKind): void {
-    for (const need of NEEDS) {
-      const entry = this.#entries[need].get(app);
-      if (entry?.isKnown === false && this.#options.source.isKnown(app)) this.#classify(entry, true);
-      entry?.invalidate(this.#options.clock.monotonicMs(), kind);
-    }
-  }
-
-  #invalidateUnknown(): void {
-    const nowMs = this.#options.clock.monotonicMs();
-    for (const entry of this.#allEntries())
-      if (!entry.isKnown || entry.seen?.hasPartialMap === true || entry.seen?.placement.regions.length === 0)
-        entry.invalidate(nowMs);
-  }
-
-  #sweep(): void {
-    const { clock, config, source } = this.#options;
-    const nowMs = clock.monotonicMs();
-    for (const entry of this.#expiring) if (nowMs >= (entry.seen?.expiresAtMs ?? Infinity)) entry.invalidate(nowMs);
-    if (source.machines > config.machinesMax) this.#dropOldest(this.#allEntries());
-    for (const entry of ++this.#sweeps % IDLE_EVERY_SWEEPS === 0 ? this.#allEntries() : []) {
-      const isIdle = nowMs - entry.askedMs > (entry.isKnown ? config.idleMs : config.unknownIdleMs);
-      // An idle app stays if its machines could not be fetched again, because their sender is unreachable.
-      if (isIdle && entry.listeners === undefined && !source.isLastKnown(entry.app)) this.#drop(entry);
-    }
-    this.#cancelSweep = this.#size === 0 ? undefined : clock.after(SWEEP_EVERY_MS, () => this.#sweep());
-  }
-
-  #dropOldest(entries: Iterable<Entry>): void {
-    const unwatched = [...entries]
-      .filter(({ listeners }) => listeners === undefined)
-      .sort((a, b) => a.askedMs - b.askedMs);
-    for (const entry of unwatched.slice(0, Math.ceil(unwatched.length * DROPPED_SHARE))) this.#drop(entry);
-  }
-
-  #drop(entry: Entry): void {
-    const { app, need } = entry;
-    entry.end();
-    this.#entries[need].delete(app);
-    this.#unknown.delete(entry);
-    const remainingNeed = this.#needOf(app);
-    if (remainingNeed === undefined) this.#size--;
-    this.#options.source.want(app, remainingNeed);
+    this.#entries.close();
   }
 }

@@ -1,11 +1,11 @@
 /**
  * Lists the machines of all apps, for interfaces that serve everything at once, such as the Consul API and Prometheus
  * discovery. The catalog subscribes to every app on each region's link, and reads the machines from the links' caches
- * instead of keeping its own copy. Each region has a status, which becomes `known` from any other status once every app
- * has arrived:
+ * instead of keeping its own copy.
  *
- *   loading ──every app has arrived──► known ──unreachable for keepMs──► lost
- *      └──failed──► unknown ──────────keepMs after the start──────────────┘
+ * When an app changes in a region, the catalog recounts its machines, gives it a new version, and notifies the
+ * listeners. The app's list is built when it is next read. A region that stays unreachable, or has too many machines,
+ * is unlisted, which removes all its apps in the same way.
  */
 import {
   type EndpointRules,
@@ -13,13 +13,13 @@ import {
   hasUnconfirmed,
   listMachines,
   type MachineRow,
-  type RegionMachines,
 } from "@patina/endpoints";
 import { appNamed, AppNames } from "@patina/placement";
 import type { Cancel, Clock } from "../clock.js";
-import { machinesIn, type RegionLink } from "../sources/region-answers.js";
-import type { RegionPart } from "../wire/messages.js";
+import type { RegionLink } from "../sources/region-answers.js";
 import type { BorrowedRegion } from "../worker/borrowed-region.js";
+import { RegionListing, type RegionStatus } from "./region-listing.js";
+import { RegionReader } from "./region-reader.js";
 
 export const defaultCatalogLimits = {
   /** A region that would take the catalog over this limit is rejected, and then ages like an unreachable region. */
@@ -36,30 +36,14 @@ export interface CatalogOptions {
   readonly machinesMax: number;
 }
 
-export type RegionStatus = "loading" | "unknown" | "known" | "lost";
-
 interface Region {
-  readonly link: RegionLink;
-  /** On a worker, the apps that it reads through a router while its own replica is stale. */
-  readonly borrowed: BorrowedRegion | undefined;
-  readonly addedMs: number;
-  /** The number of machines of each app. */
+  readonly reader: RegionReader;
+  /** Decides whether the region's machines are listed. */
+  readonly listing: RegionListing;
+  /** The number of machines of each listed app. */
   readonly sizes: Map<string, number>;
   /** The apps that have more machines than an agent sends. */
-  readonly cutOff: Set<string>;
-  status: RegionStatus;
-  /**
-   * The region is `unknown`, but is responding now. The apps that have arrived are listed while large ones are still
-   * loading.
-   */
-  isArriving: boolean;
-  /** The link's contact state when the lists were built. */
-  contact: RegionLink["contact"];
-  /** When the region's machines were requested. Undefined once they have arrived. */
-  askedMs: number | undefined;
-  /** Set if the region was rejected for its size. It is not requested again before this time. */
-  retryMs: number | undefined;
-  wasRefused: boolean;
+  readonly truncatedApps: Set<string>;
 }
 
 interface App {
@@ -69,20 +53,13 @@ interface App {
 }
 
 const CHECK_EVERY_MS = 500;
-/** The pause between the requests of `whenCurrent`. */
-const ASK_AGAIN_MS = 5;
-/**
- * The pause before retrying a region that was too large, and will probably send all its machines in vain again. It is a
- * multiple of the last load's duration, so that a slow connection stays free for the index.
- */
-const RETRY_TOO_MANY = { minMs: 60_000, maxMs: 3_600_000, timesLoad: 20 } as const;
 
 export class Catalog {
   readonly #options: CatalogOptions;
   readonly #regions = new Map<string, Region>();
   readonly #apps = new Map<string, App>();
   readonly #names = new AppNames();
-  readonly #followers = new Set<(app: string) => void>();
+  readonly #listeners = new Set<(app: string) => void>();
   #cancelCheck: Cancel | undefined;
   #machineCount = 0;
   #version: number;
@@ -93,17 +70,44 @@ export class Catalog {
     this.#checkRegions();
   }
 
+  /** Adds or replaces a region, or removes it if there is no link. A stale worker gets some apps from `borrowed`. */
+  setRegion(name: string, link: RegionLink | undefined, borrowed?: BorrowedRegion): void {
+    const { clock, keepMs } = this.#options;
+    this.#regions.get(name)?.listing.end();
+    this.#regions.delete(name);
+    if (link === undefined) return;
+    const region: Region = {
+      reader: new RegionReader(name, link, borrowed, clock),
+      listing: new RegionListing(link, clock.monotonicMs(), keepMs, () => this.#updateAllApps(region)),
+      sizes: new Map(),
+      truncatedApps: new Set(),
+    };
+    this.#regions.set(name, region);
+    // These listeners cannot be removed, so they do nothing once the region has been replaced.
+    const isPresent = (): boolean => this.#regions.get(name) === region;
+    const onAppChanged = (app: string): void => {
+      if (isPresent() && region.listing.isListed) this.#updateApp(region, app);
+    };
+    link.mirror.onChanged(onAppChanged);
+    borrowed?.onChanged(onAppChanged);
+    link.onStatusChange(() => {
+      if (isPresent()) this.#checkRegion(region);
+    });
+    link.followAll(true);
+  }
+
   /**
    * Increases with every change. It is based on the wall clock in milliseconds, so it also increases across restarts.
    */
   version(app?: string): number {
-    return (app === undefined ? undefined : this.#apps.get(app)?.version) ?? this.#version;
+    if (app === undefined) return this.#version;
+    return this.#apps.get(app)?.version ?? this.#version;
   }
 
   /** All regions, or only those with one of these statuses. */
   regions(...statuses: readonly RegionStatus[]): string[] {
     return [...this.#regions]
-      .filter(([, it]) => statuses.length === 0 || statuses.includes(it.status))
+      .filter(([, { listing }]) => statuses.length === 0 || statuses.includes(listing.status))
       .map(([name]) => name);
   }
 
@@ -126,20 +130,24 @@ export class Catalog {
     if (appEntry === undefined) return [];
     const isUnfiltered = region === undefined && isAccepted === undefined;
     if (isUnfiltered && appEntry.machines !== undefined) return appEntry.machines;
-    const parts = [...this.#regions].flatMap(([name, it]) => (it.sizes.has(app) ? (partOf(name, it, app) ?? []) : []));
+    const byRegion = [...this.#regions.values()].flatMap(({ sizes, reader }) =>
+      sizes.has(app) ? (reader.machines(app) ?? []) : [],
+    );
     const list = (): ListedMachine[] =>
-      listMachines(parts, this.#options.rules, region, isAccepted)
+      listMachines(byRegion, this.#options.rules, region, isAccepted)
         .filter((it) => this.#regions.has(it.region)) // The copy of a moved machine may name any region.
         .sort((a, b) => compare(a.region, b.region) || compare(a.id, b.id));
     // Only the unfiltered list is cached. `isAccepted` has no effect unless a worker is unconfirmed, so that list
     // usually serves such callers too.
-    return isUnfiltered || (region === undefined && !hasUnconfirmed(parts)) ? (appEntry.machines ??= list()) : list();
+    if (region !== undefined) return list();
+    if (isAccepted !== undefined && hasUnconfirmed(byRegion)) return list();
+    appEntry.machines ??= list();
+    return appEntry.machines;
   }
 
-  /** The address of a machine's worker. Undefined if it is the machine's own, or the region's agent is of an earlier release. */
+  /** The address of a machine's worker. Undefined if it is the machine's own, or an earlier release sent the app. */
   nodeHost(app: string, { region, worker = "" }: ListedMachine): string | undefined {
-    const regionEntry = this.#regions.get(region);
-    const nodes = regionEntry && cachedStateOf(regionEntry, app)?.nodes;
+    const nodes = this.#regions.get(region)?.reader.part(app)?.nodes;
     return nodes !== undefined && Object.hasOwn(nodes, worker) ? nodes[worker] : undefined;
   }
 
@@ -150,92 +158,42 @@ export class Catalog {
 
   /** Whether long values were omitted from the app's rows, in any region or in the given one. */
   isShortened(app: string, region?: string): boolean {
-    return [...this.#regions].some(
-      ([name, it]) => (region === undefined || region === name) && cachedStateOf(it, app)?.shortened === true,
-    );
+    if (region !== undefined) return this.#regions.get(region)?.reader.part(app)?.shortened === true;
+    return [...this.#regions.values()].some(({ reader }) => reader.part(app)?.shortened === true);
   }
 
   /** How far out of date this app, or any app, may be. It is 0 while all its regions are current. */
   ageMs(app?: string): number {
-    let ageMs = 0;
-    for (const { link, sizes, borrowed } of this.#regions.values()) {
-      if (!(app === undefined ? sizes.size > 0 : sizes.has(app))) continue;
-      const mirrorEntry = app === undefined ? undefined : link.mirror.get(app);
-      const nowMs = this.#options.clock.monotonicMs();
-      // A worker with a stale replica may be serving the app as a router relays it, in which case that age applies.
-      const relayed = app === undefined ? undefined : borrowed?.replacementFor(app, mirrorEntry?.part);
-      if (relayed !== undefined) {
-        ageMs = Math.max(ageMs, relayed.staleMs, relayed.part.age_ms ?? 0, relayed.ageMs(nowMs));
-        continue;
-      }
-      // The age is the largest of three delays: the time since the link last had the app current (none if `sinceMs` is
-      // Infinity), the age that the sending agent reported for the app, and the staleness of that agent's whole
-      // replica.
-      const sinceMs =
-        mirrorEntry?.staleSinceMs ??
-        mirrorEntry?.lateSinceMs ??
-        (link.failure === undefined ? Infinity : link.mirror.currentAtMs);
-      const behindMs = mirrorEntry?.part?.age_ms === undefined ? 0 : mirrorEntry.part.age_ms + nowMs - mirrorEntry.atMs;
-      ageMs = Math.ceil(Math.max(ageMs, nowMs - sinceMs, behindMs, link.staleness.msAt(nowMs)));
+    let oldestMs = 0;
+    for (const { reader, sizes } of this.#regions.values()) {
+      const isRelevant = app === undefined ? sizes.size > 0 : sizes.has(app);
+      if (isRelevant) oldestMs = reader.ageMs(app, oldestMs);
     }
-    return ageMs;
+    return oldestMs;
   }
 
-  /** Calls `done` once the region has confirmed that all of the app's changes up to now have arrived, or gives up after `withinMs`. */
+  /** Calls `done` once the region confirms that the app's changes up to now have arrived, or after `withinMs`. */
   whenCurrent(region: string, app: string, withinMs: number, done: () => void): void {
-    const { clock } = this.#options;
-    const link = this.#regions.get(region)?.link;
-    const sinceMs = clock.monotonicMs();
-    if (link === undefined) return done();
-    const check = (): void => {
-      const mirrorEntry = link.mirror.get(app);
-      const currentAtMs = mirrorEntry === undefined ? link.mirror.currentAtMs : link.mirror.currentAtOf(mirrorEntry);
-      // Each response of the region advances `currentAtMs`, even if the request names no app.
-      if (currentAtMs > sinceMs || clock.monotonicMs() - sinceMs >= withinMs) done();
-      else clock.after(ASK_AGAIN_MS, () => link.ask(undefined, check));
-    };
-    check();
+    const reader = this.#regions.get(region)?.reader;
+    const nowMs = this.#options.clock.monotonicMs();
+    if (reader === undefined) return done();
+    reader.whenCurrent(app, nowMs, withinMs, done);
   }
 
   /** Describes what the catalog is missing. */
   gaps(): string[] {
-    return [...this.#regions].flatMap(([name, region]) => [
-      ...(isListed(region) && !region.isArriving ? [] : [`region ${name} (${this.#whyMissing(region)})`]),
-      ...[...region.cutOff].map((app) => `some machines of ${app} in ${name} (too many)`),
-    ]);
+    const gaps: string[] = [];
+    for (const [name, region] of this.#regions) {
+      const { status } = region.listing;
+      if (status === "unknown" || status === "lost") gaps.push(`region ${name} (${this.#whyMissing(region)})`);
+      for (const app of region.truncatedApps) gaps.push(`some machines of ${app} in ${name} (too many)`);
+    }
+    return gaps;
   }
 
   /** The listener is also called with the name in lower case when an app with capitals changes. */
   follow(onChanged: (app: string) => void): void {
-    this.#followers.add(onChanged);
-  }
-
-  /** Without a link, the region is removed. */
-  setRegion(name: string, link: RegionLink | undefined, borrowed?: BorrowedRegion): void {
-    const before = this.#regions.get(name);
-    if (before !== undefined) this.#setStatus(name, before, "lost");
-    this.#regions.delete(name);
-    if (link === undefined) return;
-    const addedMs = this.#options.clock.monotonicMs();
-    const region: Region = {
-      link,
-      borrowed,
-      addedMs,
-      sizes: new Map(),
-      cutOff: new Set(),
-      status: "loading",
-      isArriving: false,
-      contact: link.contact,
-      askedMs: addedMs,
-      retryMs: undefined,
-      wasRefused: false,
-    };
-    this.#regions.set(name, region);
-    const isPresent = (): boolean => this.#regions.get(name) === region;
-    for (const source of [link.mirror, borrowed])
-      source?.onChanged((app) => (isPresent() && isListed(region) ? this.#updateApp(name, region, app) : undefined));
-    link.onStatusChange(() => (isPresent() ? this.#updateStatus(name, region) : undefined));
-    link.followAll(true);
+    this.#listeners.add(onChanged);
   }
 
   close(): void {
@@ -243,105 +201,63 @@ export class Catalog {
   }
 
   #checkRegions(): void {
-    for (const [name, region] of this.#regions) this.#updateStatus(name, region);
+    for (const region of this.#regions.values()) this.#checkRegion(region);
     this.#cancelCheck = this.#options.clock.after(CHECK_EVERY_MS, () => this.#checkRegions());
   }
 
-  #updateStatus(name: string, region: Region): void {
-    const { clock, keepMs } = this.#options;
-    const { link, addedMs, status, retryMs } = region;
-    const nowMs = clock.monotonicMs();
-    if (region.contact !== link.contact) {
-      region.contact = link.contact;
-      for (const app of region.sizes.keys()) this.#noteChange(app, true);
-    }
-    if (retryMs !== undefined && nowMs < retryMs) return;
-    if (retryMs !== undefined) {
-      region.askedMs = nowMs;
-      region.retryMs = undefined;
-    }
-    link.followAll(true);
-    const isLost = link.failure !== undefined && nowMs - Math.max(addedMs, link.mirror.currentAtMs) > keepMs;
-    // `isWhole` means that every app of the region has arrived at least once.
-    if (isLost && link.mirror.isWhole) {
-      // Subscribe anew, so that the region has to send everything again.
-      link.followAll(false);
-      link.followAll(true);
-    }
-    if (isLost) this.#setStatus(name, region, "lost");
-    else if (link.mirror.isWhole) this.#setStatus(name, region, "known");
-    else if (status === "loading" && (link.failure !== undefined || link.isBehind))
-      this.#setStatus(name, region, "unknown");
-    // A region that was rejected for its size is not listed early, or it would appear and disappear with every retry.
-    else if (status === "unknown" && !region.wasRefused)
-      this.#setStatus(name, region, "unknown", link.failure === undefined && !link.isBehind);
-    if (region.status === "known") region.askedMs = undefined;
-  }
-
-  #setStatus(name: string, region: Region, status: RegionStatus, isArriving = false): void {
-    const wasListed = isListed(region);
-    region.status = status;
-    region.isArriving = isArriving;
-    // If the region has just become listed or unlisted, all its apps have to be added or removed.
-    if (isListed(region) === wasListed) return;
-    for (const app of [...(wasListed ? region.sizes.keys() : region.link.mirror.apps())])
-      this.#updateApp(name, region, app);
-  }
-
-  #updateApp(name: string, region: Region, app: string): void {
-    const part = isListed(region) ? partOf(name, region, app) : undefined;
-    if (part === undefined && !region.sizes.has(app)) return;
-    this.#machineCount += (part?.instances.length ?? 0) - (region.sizes.get(app) ?? 0);
-    if (part === undefined) region.sizes.delete(app);
-    else region.sizes.set(app, part.instances.length);
-    if (part?.leftOut === undefined) region.cutOff.delete(app);
-    else region.cutOff.add(app);
-    this.#noteChange(app, part !== undefined || [...this.#regions.values()].some(({ sizes }) => sizes.has(app)));
-    if (part !== undefined && this.#machineCount > this.#options.machinesMax) this.#refuse(name, region);
-  }
-
-  #refuse(name: string, region: Region): void {
+  #checkRegion({ reader, listing, sizes }: Region): void {
     const nowMs = this.#options.clock.monotonicMs();
-    const { minMs, maxMs, timesLoad } = RETRY_TOO_MANY;
-    region.wasRefused = true;
-    region.retryMs = nowMs + Math.min(maxMs, Math.max(minMs, timesLoad * (nowMs - (region.askedMs ?? nowMs))));
-    this.#setStatus(name, region, nowMs - region.addedMs > this.#options.keepMs ? "lost" : "unknown");
-    region.link.followAll(false);
+    // The lists depend on whether the region is lost or returning (its `contact`), so a change invalidates them.
+    if (reader.contact !== reader.link.contact) {
+      reader.contact = reader.link.contact;
+      for (const app of sizes.keys()) this.#noteChange(app, "present");
+    }
+    listing.update(nowMs);
   }
 
-  #noteChange(app: string, isThere: boolean): void {
+  /** Adds or removes all apps of a region that has just become listed or unlisted. */
+  #updateAllApps(region: Region): void {
+    const apps = region.listing.isListed ? region.reader.link.mirror.apps() : region.sizes.keys();
+    for (const app of [...apps]) this.#updateApp(region, app);
+  }
+
+  #updateApp(region: Region, app: string): void {
+    const { reader, listing, sizes, truncatedApps } = region;
+    const { clock, machinesMax } = this.#options;
+    const machines = listing.isListed ? reader.machines(app) : undefined;
+    if (machines === undefined) return this.#removeApp(region, app);
+    this.#machineCount += machines.instances.length - (sizes.get(app) ?? 0);
+    sizes.set(app, machines.instances.length);
+    if (machines.leftOut === undefined) truncatedApps.delete(app);
+    else truncatedApps.add(app);
+    this.#noteChange(app, "present");
+    if (this.#machineCount > machinesMax) listing.refuse(clock.monotonicMs());
+  }
+
+  #removeApp({ sizes, truncatedApps }: Region, app: string): void {
+    const size = sizes.get(app);
+    if (size === undefined) return;
+    this.#machineCount -= size;
+    sizes.delete(app);
+    truncatedApps.delete(app);
+    const runsElsewhere = [...this.#regions.values()].some((other) => other.sizes.has(app));
+    this.#noteChange(app, runsElsewhere ? "present" : "gone");
+  }
+
+  /** Gives the app a new version, which discards its cached list, and notifies the listeners. */
+  #noteChange(app: string, presence: "present" | "gone"): void {
+    const isThere = presence === "present";
     this.#version = Math.max(this.#version + 1, Math.floor(this.#options.clock.now().wallMs));
     if (isThere !== this.#apps.has(app)) this.#names.set(app, isThere);
     if (isThere) this.#apps.set(app, { version: this.#version });
     else this.#apps.delete(app);
-    for (const name of new Set([app, app.toLowerCase()])) for (const onChanged of this.#followers) onChanged(name);
+    for (const name of new Set([app, app.toLowerCase()])) for (const onChanged of this.#listeners) onChanged(name);
   }
 
-  #whyMissing({ link, retryMs }: Region): string {
-    if (retryMs === undefined) return link.failure ?? "its agents are still catching up";
+  #whyMissing({ reader, listing }: Region): string {
+    if (!listing.isRefused) return reader.link.failure ?? "its agents are still catching up";
     return `the catalog holds at most ${this.#options.machinesMax} machines: point your tools at each region's own agents`;
   }
-}
-
-function isListed({ status, isArriving }: Region): boolean {
-  return status === "known" || status === "loading" || isArriving;
-}
-
-function cachedStateOf({ link, borrowed }: Region, app: string): RegionPart | undefined {
-  const part = link.mirror.get(app)?.part;
-  return borrowed?.replacementFor(app, part)?.part ?? part;
-}
-
-/** Undefined for an app without machines and moves. */
-function partOf(region: string, it: Region, app: string): (RegionMachines & { readonly leftOut?: number }) | undefined {
-  const part = cachedStateOf(it, app);
-  const { contact } = it;
-  if (part === undefined) return undefined;
-  const { machines, ...more } = machinesIn(part);
-  const instances = machines.filter(({ state }) => state !== "destroyed");
-  return instances.length === 0 && more.moves === undefined
-    ? undefined
-    : { ...more, ...(contact && { contact }), region, instances };
 }
 
 function compare(a: string, b: string): number {

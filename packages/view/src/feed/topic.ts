@@ -1,41 +1,24 @@
 /**
- * A topic is one app in one format, shared by all of a feed's subscribers ("readers") that want it in that format. The
- * topic reads the app once per change, and serialises each message once, however many subscribers there are. A
- * subscriber that holds an earlier version gets a patch, and any other gets the whole state.
+ * A topic is one app in one format, shared by all of a feed's subscribers ("readers") that want it in that format. It
+ * reads the app once per change, however many subscribers there are.
+ *
+ * 1. After a change, the feed calls `read`. The source replies with the app's state (`part`) or with a `failure`.
+ * 2. If subscribers would see a difference, the reply becomes the topic's present version.
+ * 3. Each subscriber's outbox calls `next` with the version that it has delivered. It gets a patch if both versions are
+ *    "bases", which subscribers store for that purpose. Otherwise it gets the whole state.
  */
 import { messageOf } from "@patina/base";
-import type { AnyPart, AppReply, PartPatch } from "../wire/messages.js";
-import { hasAge, machineCount, legacyPart, shortPart } from "../wire/parts.js";
+import type { AnyPart, AppReply } from "../wire/messages.js";
+import { hasAge, machineCount } from "../wire/parts.js";
 import { patchOf } from "../wire/patch.js";
 import type { FeedOptions, AppFormat } from "./source.js";
+import { type AppVersion, type OutgoingUpdate, TopicMessages } from "./topic-messages.js";
 
-/** A message: either one line, or the lines that carry the pieces of a long message, without the closing line. */
-export type Text = string | readonly string[];
-
-/** One version of the app's state, which differs from the previous version. */
-export interface AppVersion {
-  reply: AppReply<AnyPart>;
-  /** The subscriber keeps this version, so the next one can be sent as a patch. */
-  readonly isBase: boolean;
-}
-
-export interface OutgoingUpdate {
-  readonly text: Text;
-  /** The version that the subscriber has after this message. */
-  readonly version: AppVersion;
-  /** The message holds an earlier version, so a patch has to follow. */
-  readonly isEarlier: boolean;
-}
-
-/** A longer line is split into pieces, so that other apps' updates can be sent in between. */
-export const PIECE_CHARS = 16 << 10;
 /**
  * An app with fewer machines is always sent whole. The limit is higher if only subscribers to all apps want it, because
  * patches would require the feed to keep every app in memory.
  */
 const BASE_MACHINES_MIN = { followed: 3, listed: 33 };
-/** Subscribers that arrive within this time share the pieces of one version, even if the app changes meanwhile. */
-const PIECES_KEEP_MS = 10_000;
 
 export class Topic<Reader> {
   readonly app: string;
@@ -50,16 +33,13 @@ export class Topic<Reader> {
   readonly #options: FeedOptions;
   #present: AppVersion | undefined;
   #readMs = -Infinity;
-  /** Cached messages for the present version: the whole state, and the patches from earlier versions. */
-  #whole: Text | undefined;
-  #patches: WeakMap<AppVersion, Text> | undefined;
-  /** A long whole state that new subscribers share for `PIECES_KEEP_MS`. It may belong to an earlier version. */
-  #pieces: OutgoingUpdate | undefined;
+  readonly #messages: TopicMessages;
 
   constructor(app: string, format: AppFormat, options: FeedOptions) {
     this.app = app;
     this.format = format;
     this.#options = options;
+    this.#messages = new TopicMessages(app, format, options.clock);
   }
 
   /** False until the source has supplied the app's first state. */
@@ -86,38 +66,40 @@ export class Topic<Reader> {
 
   /** Whether its first state is likely to need pieces. */
   isLarge(): boolean {
-    // This call makes sure that the app has been read.
-    this.versionToSend(undefined, true);
+    this.#readIfNeeded();
     return this.machines >= BASE_MACHINES_MIN.listed;
   }
 
-  /**
-   * The present version. Undefined if the source has none yet, or if the subscriber already `has` it and `mustSend` is
-   * false.
-   */
-  versionToSend(has: AppVersion | undefined, mustSend: boolean): AppVersion | undefined {
-    const last = this.#present?.reply;
-    // A failure, or a state that includes an age, is valid only at the moment of its reading, and must be read again.
-    const isOutdated = last?.part === undefined || hasAge(last.part);
-    if (last === undefined || (isOutdated && this.#options.clock.monotonicMs() > this.#readMs)) this.read();
-    return this.#present === has && !mustSend ? undefined : this.#present;
+  /** The present version. Undefined if there is none yet, or if it was already delivered and `mustSend` is false. */
+  versionToSend(delivered: AppVersion | undefined, mustSend: boolean): AppVersion | undefined {
+    this.#readIfNeeded();
+    return this.#present === delivered && !mustSend ? undefined : this.#present;
   }
 
-  /** The message that brings a subscriber from the version that it `has` to the present one. */
-  next(has: AppVersion | undefined, mustSend: boolean): OutgoingUpdate | undefined {
+  /** The message that brings a subscriber from the delivered version to the present one. */
+  next(delivered: AppVersion | undefined, mustSend: boolean): OutgoingUpdate | undefined {
     const { clock } = this.#options;
-    const present = this.versionToSend(has, mustSend);
+    const present = this.versionToSend(delivered, mustSend);
     if (present === undefined) return undefined;
     const beganMs = clock.monotonicMs();
     try {
-      if (has?.isBase === true && present.isBase) return this.#sending(this.#patchText(has, present), present);
-      return this.#wholeOf(present);
+      if (delivered?.isBase === true && present.isBase)
+        return this.#messages.patch(delivered, present, this.readers.size);
+      return this.#messages.wholeState(present, this.readers.size);
     } catch (thrown) {
       const failed = this.#fail(thrown);
-      return this.#sending(JSON.stringify(failed.reply), failed);
+      return { text: JSON.stringify(failed.reply), version: failed, isEarlier: false };
     } finally {
       this.workedMs += clock.monotonicMs() - beganMs;
     }
+  }
+
+  #readIfNeeded(): void {
+    if (this.#present === undefined) return this.read();
+    const { part } = this.#present.reply;
+    // A failure, or a state that includes an age, is valid only at the moment of its reading, and must be read again.
+    const isMomentary = part === undefined || hasAge(part);
+    if (isMomentary && this.#options.clock.monotonicMs() > this.#readMs) this.read();
   }
 
   /** Makes the source's reply the present version. `reply` is undefined while the source is waiting for the app. */
@@ -126,16 +108,24 @@ export class Topic<Reader> {
     if (reply === undefined) return;
     const before = this.#present;
     const { part } = reply;
-    // A reply has either a state (`part`) or a failure. Two states are the same if there is no patch between them, and
-    // two failures if their texts are equal.
-    const patch = before?.reply.part && part && patchOf(before.reply.part, part, this.format.columns);
-    const isSame = part ? before?.reply.part !== undefined && !patch : before?.reply.failure === reply.failure;
-    // The new rows replace the equal old ones, so that the next comparison finds the same objects.
-    if (before !== undefined && isSame) return void (before.reply = reply);
-    const machinesMin = BASE_MACHINES_MIN[this.followers > 0 ? "followed" : "listed"];
-    const isBase = !this.format.isLegacy && part !== undefined && machineCount(part) >= machinesMin;
+    const partBefore = before?.reply.part;
+    const patch = partBefore && part ? patchOf(partBefore, part, this.format.columns) : undefined;
+    // Two states are the same if there is no patch between them, and two failures if their texts are equal.
+    const isSame = part ? partBefore !== undefined && !patch : before?.reply.failure === reply.failure;
+    if (before !== undefined && isSame) {
+      // The new rows replace the equal old ones, so that the next comparison finds the same objects.
+      before.reply = reply;
+      return;
+    }
+    const isBase = part !== undefined && this.#isWorthPatching(part);
     this.#setPresent({ reply, isBase });
-    if (before?.isBase === true && isBase) this.#patches = new WeakMap([[before, this.#textOf({ patch })]]);
+    if (before?.isBase === true && isBase) this.#messages.storePatch(before, patch);
+  }
+
+  #isWorthPatching(part: AnyPart): boolean {
+    if (this.format.isLegacy) return false; // Subscribers of 0.2.0 accept no patches.
+    const machinesMin = this.followers > 0 ? BASE_MACHINES_MIN.followed : BASE_MACHINES_MIN.listed;
+    return machineCount(part) >= machinesMin;
   }
 
   #fail(thrown: unknown): AppVersion {
@@ -144,55 +134,7 @@ export class Topic<Reader> {
 
   #setPresent(version: AppVersion): AppVersion {
     this.#present = version;
-    this.#whole = undefined;
-    this.#patches = undefined;
+    this.#messages.invalidate();
     return version;
   }
-
-  #sending(text: Text, version: AppVersion): OutgoingUpdate {
-    return { text, version, isEarlier: false };
-  }
-
-  #patchText(has: AppVersion, present: AppVersion): Text {
-    const before = has.reply.part;
-    const after = present.reply.part;
-    const text =
-      this.#patches?.get(has) ??
-      this.#textOf({ patch: (before && after && patchOf(before, after, this.format.columns)) ?? {} });
-    // The text is cached only if another subscriber could use it.
-    if (this.readers.size > 1) (this.#patches ??= new WeakMap()).set(has, text);
-    else this.#patches = undefined;
-    return text;
-  }
-
-  /**
-   * Returns the message with the whole state. Cached pieces of an earlier version are used if a patch can follow them.
-   */
-  #wholeOf(present: AppVersion): OutgoingUpdate {
-    const pieces = this.#pieces;
-    if (pieces !== undefined && present.isBase) return { ...pieces, isEarlier: pieces.version !== present };
-    const { part, failure } = present.reply;
-    const fields = { part: part && inFormat(part, this.format), failure, base: present.isBase || undefined };
-    const sending = this.#sending(this.#whole ?? this.#textOf(fields), present);
-    if (this.readers.size < 2) return sending;
-    if (typeof sending.text === "string" || !present.isBase) this.#whole = sending.text;
-    else {
-      this.#pieces = sending;
-      this.#options.clock.after(PIECES_KEEP_MS, () => (this.#pieces = undefined));
-    }
-    return sending;
-  }
-
-  #textOf(fields: { readonly patch: PartPatch | undefined } | { readonly part: AnyPart | undefined }): Text {
-    const line = JSON.stringify({ app: this.app, ...fields });
-    if (line.length <= PIECE_CHARS || this.format.isLegacy) return line;
-    return Array.from({ length: Math.ceil(line.length / PIECE_CHARS) }, (_, n) =>
-      JSON.stringify({ piece: this.app, text: line.slice(n * PIECE_CHARS, (n + 1) * PIECE_CHARS) }),
-    );
-  }
-}
-
-export function inFormat(part: AnyPart, { columns, isLegacy }: AppFormat): AnyPart {
-  if (isLegacy) return legacyPart(part);
-  return columns === undefined ? part : shortPart(part, columns);
 }

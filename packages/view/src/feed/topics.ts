@@ -1,7 +1,11 @@
 /**
- * Holds a feed's topics, each of which is one app in one format, and decides when their subscribers are notified of a
- * change. After an update, an app has a cooldown in proportion to the work that the update took. A large app that
- * changes constantly therefore slows only itself.
+ * Holds a feed's topics, each of which is one app in one format, and decides when their subscribers ("readers") are
+ * notified of a change:
+ *
+ * 1. `changed` puts the app into a backlog.
+ * 2. When the backlog reaches the app, its topics read it again, and their subscribers queue an update.
+ * 3. The app then has a cooldown in proportion to the work that this took. After 50 ms of work, further changes wait
+ *    for 200 ms. A large app that changes constantly therefore slows only itself.
  */
 import { Backlog } from "../backlog.js";
 import type { FeedOptions, AppFormat } from "./source.js";
@@ -23,12 +27,15 @@ const COOLDOWN_MIN_MS = 20;
 const COOLDOWN_MAX_MS = { usual: 400, large: 4000 };
 const LARGE_MACHINES = 5000;
 
+/** The value of an app in `#coolingDown` until it changes again. */
+const NO_CHANGE_WAITING = undefined;
+
 export class Topics {
   /** The subscribers to all apps. */
   readonly listers = new Set<TopicReader>();
   readonly #options: FeedOptions;
   readonly #byApp = new Map<string, readonly Topic<TopicReader>[]>();
-  readonly #changed: Backlog;
+  readonly #backlog: Backlog;
   /** The apps in their cooldown, each with the time of its first waiting change, if it has one. */
   readonly #coolingDown = new Map<string, number | undefined>();
   /**
@@ -39,7 +46,7 @@ export class Topics {
 
   constructor(options: FeedOptions) {
     this.#options = options;
-    this.#changed = new Backlog({
+    this.#backlog = new Backlog({
       clock: options.clock,
       rests: true,
       work: (app, sinceMs) => this.#passOnChange(app, sinceMs, false),
@@ -48,7 +55,7 @@ export class Topics {
 
   /** How long the oldest change has waited, apart from those of `waiting`. */
   get lagMs(): number {
-    return this.#changed.lagMs;
+    return this.#backlog.lagMs;
   }
 
   /** The apps that are cooling down or withheld, each with the time of its first waiting change. */
@@ -80,7 +87,7 @@ export class Topics {
     // On a router, an app's initial state arrives as a change, and must not wait for a pause.
     for (const { isRead, readers } of topics) if (!isRead) for (const reader of readers) reader.mayBegin(app);
     if (this.listers.size === 0 && !topics.some(({ isRead }) => isRead)) return;
-    if (!this.#coolingDown.has(app)) this.#changed.add(app);
+    if (!this.#coolingDown.has(app)) this.#backlog.add(app);
     else this.#coolingDown.set(app, this.#coolingDown.get(app) ?? this.#options.clock.monotonicMs());
   }
 
@@ -90,12 +97,12 @@ export class Topics {
 
   /** Passes on a waiting change immediately, because a subscriber has asked for the app's current state. */
   flush(app: string): void {
-    const sinceMs = this.#changed.take(app) ?? this.#coolingDown.get(app);
+    const sinceMs = this.#backlog.take(app) ?? this.#coolingDown.get(app);
     if (sinceMs !== undefined) this.#passOnChange(app, sinceMs, true);
   }
 
   close(): void {
-    this.#changed.clear();
+    this.#backlog.clear();
     this.#coolingDown.clear();
   }
 
@@ -112,13 +119,17 @@ export class Topics {
     if (!topics.some(({ isRead, isWithheld }) => isRead && isWithheld)) this.#withheld.delete(app);
     else if (!this.#withheld.has(app)) this.#withheld.set(app, sinceMs);
     for (const reader of this.listers) reader.changed(app, sinceMs, isLate);
+    this.#startCooldown(app, topics, workMs);
+  }
+
+  #startCooldown(app: string, topics: readonly Topic<TopicReader>[], workMs: number): void {
     const size = topics.some(({ machines }) => machines >= LARGE_MACHINES) ? "large" : "usual";
     const cooldownMs = Math.min(COOLDOWN_MAX_MS[size], workMs * COOLDOWN_FACTOR);
     const wasCoolingDown = this.#coolingDown.has(app);
-    // Undefined means that no change is waiting. If `flush` has interrupted a cooldown, its timer is still running.
-    if (wasCoolingDown || cooldownMs >= COOLDOWN_MIN_MS) this.#coolingDown.set(app, undefined);
-    if (!wasCoolingDown && cooldownMs >= COOLDOWN_MIN_MS)
-      this.#options.clock.after(cooldownMs, () => this.#endCooldown(app));
+    if (!wasCoolingDown && cooldownMs < COOLDOWN_MIN_MS) return;
+    this.#coolingDown.set(app, NO_CHANGE_WAITING);
+    // If `flush` has interrupted a cooldown, its timer is still running.
+    if (!wasCoolingDown) this.#options.clock.after(cooldownMs, () => this.#endCooldown(app));
   }
 
   #endCooldown(app: string): void {

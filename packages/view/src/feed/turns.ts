@@ -5,9 +5,12 @@
  */
 import type { Clock } from "../clock.js";
 
+/** An `urgent` turn is for changes and first lookups, and a `bulk` turn is for initial loads and long messages. */
+export type TurnKind = "urgent" | "bulk";
+
 export interface TurnTaker {
-  /** Does a little of its work, and asks for another turn if more is left. In an urgent turn it loads nothing. */
-  takeTurn(isUrgent: boolean): void;
+  /** Does a little of its work, and asks for another turn if more is left. */
+  takeTurn(kind: TurnKind): void;
 }
 
 const SLICE_MS = 5;
@@ -17,7 +20,7 @@ const LOADING_EVERY_TURNS = 8;
 export class Turns {
   readonly #clock: Clock;
   readonly #urgent = new Set<TurnTaker>();
-  readonly #loading = new Set<TurnTaker>();
+  readonly #bulk = new Set<TurnTaker>();
   #isScheduled = false;
   #turnCount = 0;
 
@@ -25,14 +28,15 @@ export class Turns {
     this.#clock = clock;
   }
 
-  ask(taker: TurnTaker, isUrgent: boolean): void {
-    (isUrgent ? this.#urgent : this.#loading).add(taker);
+  ask(taker: TurnTaker, kind: TurnKind): void {
+    const queue = kind === "urgent" ? this.#urgent : this.#bulk;
+    queue.add(taker);
     if (!this.#isScheduled) this.#clock.after(0, () => this.#run());
     this.#isScheduled = true;
   }
 
   leave(taker: TurnTaker): void {
-    for (const queue of [this.#urgent, this.#loading]) queue.delete(taker);
+    for (const queue of [this.#urgent, this.#bulk]) queue.delete(taker);
   }
 
   #run(): void {
@@ -40,18 +44,18 @@ export class Turns {
     try {
       while (this.#takeOne() && this.#clock.monotonicMs() < endMs);
     } finally {
-      this.#isScheduled = this.#urgent.size + this.#loading.size > 0;
+      this.#isScheduled = this.#urgent.size + this.#bulk.size > 0;
       if (this.#isScheduled) this.#clock.after(0, () => this.#run());
     }
   }
 
   #takeOne(): boolean {
-    const isLoadingDue = ++this.#turnCount % LOADING_EVERY_TURNS === 0 && this.#loading.size > 0;
-    const queue = this.#urgent.size > 0 && !isLoadingDue ? this.#urgent : this.#loading;
+    const isLoadingDue = ++this.#turnCount % LOADING_EVERY_TURNS === 0 && this.#bulk.size > 0;
+    const queue = this.#urgent.size > 0 && !isLoadingDue ? this.#urgent : this.#bulk;
     const [taker] = queue;
     if (taker === undefined) return false;
     queue.delete(taker);
-    taker.takeTurn(queue === this.#urgent);
+    taker.takeTurn(queue === this.#urgent ? "urgent" : "bulk");
     return true;
   }
 }

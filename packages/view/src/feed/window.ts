@@ -5,7 +5,7 @@
  * acknowledgements return promptly.
  */
 import type { Clock } from "../clock.js";
-import { PIECE_CHARS } from "./topic.js";
+import { PIECE_CHARS } from "./topic-messages.js";
 
 const WINDOW_MIN = 2 * PIECE_CHARS;
 const WINDOW_MAX = 4 << 20;
@@ -19,12 +19,12 @@ export class SendWindow {
   /** The send time of each unacknowledged mark, by its position in the stream, with the oldest first. */
   readonly #marks = new Map<number, number>();
   #size = WINDOW_MIN;
-  #sent = 0;
+  #sentChars = 0;
   /**
    * The position of the last mark. The very first line gets a mark, to measure the round trip of an idle connection.
    */
-  #marked = -Infinity;
-  #acknowledged = 0;
+  #lastMark = -Infinity;
+  #acknowledgedChars = 0;
   #acknowledgedMs = -Infinity;
   #quickestMs = Infinity;
 
@@ -34,18 +34,18 @@ export class SendWindow {
 
   /** Characters that may still be sent. Negative beyond the window. */
   get room(): number {
-    return this.#size - (this.#sent - this.#acknowledged);
+    return this.#size - (this.#sentChars - this.#acknowledgedChars);
   }
 
   /** Returns the mark that has to follow these characters, if one is due. */
   count(chars: number): number | undefined {
-    this.#sent += chars;
-    if (this.#sent - this.#marked < PIECE_CHARS) return undefined;
+    this.#sentChars += chars;
+    if (this.#sentChars - this.#lastMark < PIECE_CHARS) return undefined;
     const nowMs = this.#clock.monotonicMs();
     if (this.#marks.size === 0 && nowMs - this.#acknowledgedMs > IDLE_MS) this.#size = WINDOW_MIN;
-    this.#marked = this.#sent;
-    this.#marks.set(this.#marked, nowMs);
-    return this.#sent;
+    this.#lastMark = this.#sentChars;
+    this.#marks.set(this.#lastMark, nowMs);
+    return this.#sentChars;
   }
 
   /** Handles an acknowledgement. Marks must be acknowledged in order, and any other number is ignored. */
@@ -56,9 +56,9 @@ export class SendWindow {
     this.#acknowledgedMs = this.#clock.monotonicMs();
     const [, sentMs] = oldest;
     const tookMs = this.#acknowledgedMs - sentMs;
-    const chars = mark - this.#acknowledged;
+    const chars = mark - this.#acknowledgedChars;
     const wasFull = this.room < this.#size / 2;
-    this.#acknowledged = mark;
+    this.#acknowledgedChars = mark;
     this.#quickestMs = Math.min(this.#quickestMs, tookMs);
     // The window shrinks if data is queuing up. Otherwise it grows, provided that more than half of it was in use.
     if (tookMs > this.#quickestMs + QUEUE_MS) this.#size = Math.max(WINDOW_MIN, this.#size - chars / 2);

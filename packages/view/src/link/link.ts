@@ -1,87 +1,98 @@
 /**
- * A link connects a router to a region, or a worker to the routers, and fails over between the agents at the other end.
- * One of these agents, the primary, sends the subscribed apps, which the link caches in its `mirror`. Each request (a
- * `Round`) goes to the primary first, and also to another agent if the response is late. The link judges the agents'
- * health only by these responses, so a failure that one caller runs into spares all later callers.
+ * A link connects a router to a region, or a worker to the routers, and fails over between the agents ("peers") at the
+ * other end. One peer, the primary, sends the subscribed apps, which the link caches in its `mirror`. `Part` is the
+ * type of one app's state.
+ *
+ * `Pinger` and callers start requests, and `Rounds` tries each request at one peer after another. This file reacts to
+ * the outcomes. It judges health only by them, so a failure that one caller runs into spares all later callers.
  *
  *   no primary ──an agent responds──► primary ──closed, or unresponsive while another responds──► the next primary
  *        └──a request gets no response at all──► failed, until any agent responds
+ *
+ * For example, if the primary iad-1 freezes, the pings also go to iad-2. After `leaveAfterMs`, a response of iad-2
+ * makes it the primary, and the mirror requests all apps from it again.
  */
 import type { Contact } from "@patina/endpoints";
-import type { Cancel } from "../clock.js";
+import type { Answer, LinkReply, LinkRequest } from "../wire/messages.js";
 import { ContactWatch } from "./contact.js";
-import { Latency } from "./latency.js";
-import type { Answer, Connect, LinkReply, LinkRequest } from "../wire/messages.js";
 import { type MirrorEntry, type SavedEntry, Mirror } from "./mirror.js";
 import type { LinkOptions } from "./options.js";
-import { Peer, type PeerEvents } from "./peer.js";
+import type { Peer } from "./peer.js";
+import { Peers, SILENT } from "./peers.js";
+import { Pinger } from "./pinger.js";
+import type { Caller, Round } from "./round.js";
+import { Rounds } from "./rounds.js";
 import { Staleness } from "./staleness.js";
-import { type Caller, Round, type AskResult, resultsOf } from "./round.js";
 
-/** The fraction of a request's deadline that an agent may spend waiting for a write. */
-const WAIT_SHARE = 0.8;
-const SILENT = "it does not answer";
+/** The last failed request of a link on which no agent is responding. */
+interface Outage {
+  readonly reason: string;
+  readonly atMs: number;
+  readonly kind: "timed-out" | "refused";
+}
+
 const REPLACED = "a healthier agent has replaced it";
 
 export class Link<Part> {
   readonly mirror: Mirror<Part>;
   readonly #options: LinkOptions<Part>;
-  readonly #peers = new Map<string, Peer<Part>>();
-  readonly #rounds = new Map<number, Round<Part>>();
-  readonly #latency = new Latency();
+  readonly #peers: Peers<Part>;
+  readonly #rounds: Rounds<Part>;
+  readonly #pinger: Pinger<Part>;
+  /** How far the primary says that its replica lags behind its own cluster. */
   readonly staleness = new Staleness();
   /** Decides whether the region is lost. Only a router's link to a region has it. */
   readonly #contact: ContactWatch | undefined;
   readonly #listeners = new Set<() => void>();
-  readonly #events: PeerEvents<Part> = {
-    onReply: (peer, reply) => this.#onReply(peer, reply),
-    onActivity: (peer) => (peer.heardMs = this.#options.clock.monotonicMs()),
-    onClosed: (peer, reason) => this.#fail(peer, reason),
-  };
-  readonly #connect: Connect<Part> = (api, events) => {
-    const channel = this.#options.connect(api, events);
-    channel.send({ columns: [...this.#options.columns] });
-    return channel;
-  };
-  #primary: Peer<Part> | undefined;
+  #outage: Outage | undefined;
   /**
    * The previous primary, which stopped responding. It may only have paused, so it stays connected until its successor
    * has sent every app.
    */
-  #former: Peer<Part> | undefined;
-  /** The callers that will share the next request. */
-  #callers: Caller<Part>[] = [];
-  #lastRequestNumber = 0;
-  #cancelPing: Cancel | undefined;
-  #isIdle = true;
-  #isClosed = false;
-  #failure: string | undefined;
-  #failedMs = -Infinity;
-  #comparedMs = -Infinity;
-  #isSilent = false;
+  #formerPrimary: Peer<Part> | undefined;
   /** The newest generation passed to `handoverEndMs`, and when it was first passed. */
-  #newest = { generation: 0, sinceMs: -Infinity };
+  #handover = { generation: 0, sinceMs: -Infinity };
 
   constructor(options: LinkOptions<Part>) {
     this.#options = options;
     this.#contact = options.isRegionSilent === undefined ? undefined : new ContactWatch(options.config);
-    const tellAll = (request: LinkRequest): void => [this.#primary, this.#former].forEach((it) => it?.send(request));
+    const tellAll = (request: LinkRequest): void =>
+      [this.#primary, this.#formerPrimary].forEach((it) => it?.send(request));
     this.mirror = new Mirror({ ...options, tellAll, resumingMax: options.config.resumingMax });
+    this.#peers = new Peers(options, {
+      onReply: (peer, reply) => this.#onReply(peer, reply),
+      onActivity: (peer) => (peer.heardMs = this.#options.clock.monotonicMs()),
+      onClosed: (peer, reason) => this.#failPeer(peer, reason),
+    });
+    this.#rounds = new Rounds(options, this.#peers, this.mirror, (round) => this.#onExhausted(round));
+    this.#pinger = new Pinger({
+      clock: options.clock,
+      config: options.config,
+      mirror: this.mirror,
+      peers: this.#peers,
+      rounds: this.#rounds,
+      beforePing: (nowMs) => this.#doUpkeep(nowMs),
+      disconnect: () => this.#disconnect(),
+    });
+  }
+
+  get #primary(): Peer<Part> | undefined {
+    return this.#peers.primary;
   }
 
   /** Why no agent is responding. Undefined while one is, and before the first request. */
   get failure(): string | undefined {
-    return this.#failure;
+    return this.#outage?.reason;
   }
 
   /**
    * The link has failed through timeouts rather than refused connections, so a request would take its whole deadline.
    */
   get isSilent(): boolean {
-    return this.#failure !== undefined && this.#isSilent;
+    return this.#outage?.kind === "timed-out";
   }
 
-  /** Undefined while its region counts as live. */
+  /** Whether the region is `lost` or `returning`. Undefined while it counts as live. */
   get contact(): Contact | undefined {
     return this.#contact?.verdict;
   }
@@ -91,6 +102,7 @@ export class Link<Part> {
     return this.#contact?.heardForMs(this.#options.clock.monotonicMs()) ?? 0;
   }
 
+  /** The region is live, but only a minority of its agents is left. */
   get isMinority(): boolean {
     return this.#contact?.isMinority === true;
   }
@@ -102,59 +114,59 @@ export class Link<Part> {
 
   /** The region's entries in the index may be outdated, even if its heartbeats are fresh. */
   get isIndexUnreliable(): boolean {
-    return this.isSilent || this.staleness.sinceMs !== undefined || this.#primary?.isUneven === true;
+    const hasLaggingMember = this.staleness.sinceMs !== undefined || this.#primary?.isUneven === true;
+    return this.isSilent || hasLaggingMember;
   }
 
   /** The primary is responding, and reports that it lacks nothing. */
   get isCurrent(): boolean {
     const primary = this.#primary;
-    return this.#failure === undefined && primary?.isBehind === false && !primary.isStale && primary.unreached === 0;
+    if (this.#outage !== undefined || primary === undefined) return false;
+    return !primary.isBehind && !primary.isStale && primary.unreached === 0;
   }
 
-  /** See `AgentStatus.excluded`. Undefined until a primary has reported it. */
+  /** The workers that were most recently drained or removed. Undefined until a primary has reported them. */
   get excluded(): readonly string[] | undefined {
     return this.#primary?.excluded;
   }
 
   /** Undefined before the first answer. */
   get rttMs(): number | undefined {
-    return this.#latency.shortestMs;
+    return this.#peers.latency.shortestMs;
   }
 
-  /** Calls the listener when the link fails or recovers, when its `contact` or `staleness` changes, and when all apps have arrived. */
+  /** Calls the listener when `failure` comes or goes, `contact` or `staleness` changes, or all apps have arrived. */
   onStatusChange(listener: () => void): void {
     this.#listeners.add(listener);
   }
 
   /** The agents, the most promising first. */
   agents(): string[] {
-    return this.#inOrder().map(({ api }) => api);
+    return this.#peers.inOrder().map(({ api }) => api);
   }
 
-  /**
-   * Subscribes to the app, unless it is already subscribed in this format. `kept` is a state that an earlier process
-   * saved.
-   */
-  follow(app: string, wantsRows: boolean, kept?: SavedEntry<Part>): void {
+  /** Subscribes to the app, unless it is already subscribed in this format. `saved` comes from an earlier process. */
+  follow(app: string, wantsRows: boolean, saved?: SavedEntry<Part>): void {
     if (this.mirror.follows(app, wantsRows)) return;
-    this.mirror.follow(app, wantsRows, this.#options.clock.monotonicMs(), kept);
+    this.mirror.follow(app, wantsRows, this.#options.clock.monotonicMs(), saved);
     this.wake();
     // Retry a failed link at once: the agents may be back, and a refused connection takes no time.
-    if (kept === undefined && this.#failure !== undefined && !this.#isSilent)
+    if (saved === undefined && this.#outage?.kind === "refused")
       this.ask(undefined, () => this.mirror.notify(app));
   }
 
   /** Whether the app's initial state may still arrive. */
   isAwaited({ part, failure, atMs }: Readonly<MirrorEntry<Part>>): boolean {
+    if (part !== undefined || failure !== undefined) return false;
+    if (this.#outage === undefined) return true;
     // After refused connections, an app that was requested since the failure still has the chance of a retry.
-    const mayAnswer = this.#failure === undefined || (!this.#isSilent && atMs > this.#failedMs);
-    return part === undefined && failure === undefined && mayAnswer;
+    return this.#outage.kind === "refused" && atMs > this.#outage.atMs;
   }
 
   /** Why the app's changes are not arriving. Undefined while they are, and during a short switch to another agent. */
   whyStale({ failure, staleSinceMs }: Readonly<MirrorEntry<Part>>, nowMs: number): string | undefined {
     const isOverdue = staleSinceMs !== undefined && nowMs - staleSinceMs > this.#options.config.failAfterMs;
-    return this.#failure ?? failure ?? (isOverdue ? "no agent has confirmed it yet" : undefined);
+    return this.failure ?? failure ?? (isOverdue ? "no agent has confirmed it yet" : undefined);
   }
 
   /**
@@ -163,8 +175,8 @@ export class Link<Part> {
    */
   handoverEndMs(generation: number): number {
     const { clock, config } = this.#options;
-    if (generation > this.#newest.generation) this.#newest = { generation, sinceMs: clock.monotonicMs() };
-    return this.#newest.sinceMs + config.handoverMs;
+    if (generation > this.#handover.generation) this.#handover = { generation, sinceMs: clock.monotonicMs() };
+    return this.#handover.sinceMs + config.handoverMs;
   }
 
   followAll(isAll: boolean): void {
@@ -174,9 +186,7 @@ export class Link<Part> {
 
   /** Connects an idle link, or checks its agent. */
   wake(): void {
-    if (!this.#isIdle) return;
-    this.#isIdle = false;
-    this.#pingAfter(0);
+    this.#pinger.wake();
   }
 
   /**
@@ -184,150 +194,37 @@ export class Link<Part> {
    * the agent must have first, and gives the caller a request of its own. `done` is never called before this returns.
    */
   ask(app: string | undefined, done: Caller<Part>["done"], wait?: string): void {
-    const { clock, config } = this.#options;
     this.wake();
-    if (wait !== undefined) {
-      const waiting = { wait, wait_ms: Math.floor(config.askTimeoutMs * WAIT_SHARE) };
-      clock.after(0, () => this.#begin(new Round(++this.#lastRequestNumber, [{ app, done }], waiting)));
-    } else if (this.#callers.push({ app, done }) === 1) clock.after(0, () => this.#askCallers());
+    if (wait === undefined) this.#rounds.askInBatch({ app, done });
+    else this.#rounds.askAfterWrite({ app, done }, wait);
   }
 
   close(): void {
-    this.#isClosed = true;
-    this.#cancelPing?.();
+    this.#pinger.close();
     this.#disconnect();
-    for (const round of this.#rounds.values()) this.#end(round, () => ({ failure: "this agent is stopping" }));
+    this.#rounds.close();
   }
 
-  #askCallers(): void {
-    const { askAppsMax } = this.#options.config;
-    const callers = this.#callers.splice(0);
-    for (let at = 0; at < callers.length; at += askAppsMax)
-      this.#begin(new Round(++this.#lastRequestNumber, callers.slice(at, at + askAppsMax)));
-  }
-
-  #pingAfter(ms: number): void {
-    this.#cancelPing?.();
-    this.#cancelPing = this.#isClosed ? undefined : this.#options.clock.after(ms, () => this.#ping());
-  }
-
-  #ping(): void {
-    const { clock, config } = this.#options;
-    const nowMs = clock.monotonicMs();
-    for (const peer of this.#peers.values()) {
-      const isDead = peer.unansweredForMs(nowMs) > config.closeAfterMs && nowMs - peer.heardMs > config.closeAfterMs;
-      if (isDead) this.#fail(peer, SILENT);
-    }
+  #doUpkeep(nowMs: number): void {
+    this.#peers.disconnectSilent(nowMs);
     // Once the new primary has sent every app, the former one is no longer needed.
     if (this.mirror.hasResumed) this.#setFormer(undefined);
     this.mirror.retry(nowMs);
-    this.#isIdle = !this.mirror.isInUse && this.#rounds.size === 0 && this.#callers.length === 0;
-    const pauseMs = this.#isIdle ? config.idlePingEveryMs : config.pingEveryMs;
-    // Without an interval for idle pings, an idle link closes until it is needed again.
-    if (pauseMs === undefined) return this.#disconnect();
-    this.#pingAfter(pauseMs);
-    // After a switch, `recent` asks which apps have changed lately, so that these can be requested first.
-    this.#begin(new Round(++this.#lastRequestNumber, [], this.mirror.isResuming ? { recent: true } : {}));
-    this.#compare(nowMs);
-  }
-
-  /**
-   * Periodically asks another agent while the primary is isolated or stale. Such a primary still responds in time, so
-   * normal requests would never find a better agent.
-   */
-  #compare(nowMs: number): void {
-    const primary = this.#primary;
-    if (primary === undefined) return;
-    // `flawedSinceMs` is Infinity for a healthy primary, so no comparison is ever due.
-    const isDue = nowMs - Math.max(primary.flawedSinceMs, this.#comparedMs) >= this.#options.config.compareEveryMs;
-    if (!isDue || this.#candidates().length < 2) return;
-    this.#comparedMs = nowMs;
-    const round = new Round<Part>(++this.#lastRequestNumber, []);
-    // Marking the primary as tried sends the request to another agent.
-    round.tried.add(primary);
-    this.#begin(round);
   }
 
   #disconnect(): void {
-    for (const peer of this.#peers.values()) peer.close();
+    this.#peers.disconnectAll();
     this.#setPrimary(undefined);
-    this.#former = undefined;
-    this.#failure = undefined;
+    this.#formerPrimary = undefined;
+    this.#outage = undefined;
   }
 
-  #begin(round: Round<Part>): void {
-    const { clock, config } = this.#options;
-    if (this.#isClosed) return this.#end(round, () => ({ failure: "this agent is stopping" }));
-    this.#leaveUnlisted();
-    this.#rounds.set(round.question.ask, round);
-    // A thread that was blocked runs its timers first, although the answer may have arrived.
-    round.cancelDeadline = clock.after(config.askTimeoutMs, () => clock.after(0, () => this.#giveUp(round)));
-    this.#askNext(round);
-  }
-
-  /**
-   * Drops the agents that their cluster no longer lists, because they may be isolated from it. A region's primary stays
-   * until a better agent responds. The two halves of a split region take turns at listing their own agents, and
-   * endpoint lists would otherwise flip between them.
-   */
-  #leaveUnlisted(): void {
-    const listed = this.#candidates();
-    for (const [api, peer] of this.#peers) {
-      if (listed.includes(api)) continue;
-      this.#peers.delete(api);
-      this.#fail(peer, "its cluster no longer names it");
-    }
-  }
-
-  /** The agents that may be asked. A link to a region includes its primary even if unlisted, and updates that flag. */
-  #candidates(): readonly string[] {
-    const listed = this.#options.agents();
-    if (this.#primary === undefined || this.#contact === undefined) return listed;
-    this.#primary.isUnlisted = !listed.includes(this.#primary.api);
-    return this.#primary.isUnlisted ? [this.#primary.api, ...listed] : listed;
-  }
-
-  /** The primary first, and then the agents whose last failure was longest ago. */
-  #inOrder(): Peer<Part>[] {
-    const peers = this.#candidates().map((api) => {
-      const peer = this.#peers.get(api) ?? new Peer<Part>(api);
-      this.#peers.set(api, peer);
-      return peer;
-    });
-    const first = (peer: Peer<Part>): number => Number(peer === this.#primary);
-    // Two agents that have never failed both have -Infinity, and `|| 0` turns the resulting NaN into a tie.
-    return peers.sort((a, b) => first(b) - first(a) || Math.sign(a.failedMs - b.failedMs) || 0);
-  }
-
-  /** Sends the request to one more agent. It gives up if none is left to try, and none may still respond. */
-  #askNext(round: Round<Part>): void {
-    const { clock, config, mayHedge } = this.#options;
-    const nowMs = clock.monotonicMs();
-    const untried = round.tried.size < config.attemptsMax ? this.#inOrder().filter((it) => !round.tried.has(it)) : [];
-    const peer = untried.find((it) => it.mayBeAsked(nowMs, round.callers.length > 0, config));
-    if (peer === undefined) {
-      if (round.open.size > 0) return;
-      round.reasons.push(...untried.slice(0, config.attemptsMax).map(({ api, failure }) => `${api}: ${failure}`));
-      return this.#giveUp(round);
-    }
-    const hedgeMs = this.#latency.hedgeMs(config);
-    // If this agent is already overdue with an earlier request, the next agent is asked without waiting.
-    const isLate = peer.unansweredForMs(nowMs) > hedgeMs && nowMs - peer.heardMs > hedgeMs;
-    round.tried.add(peer);
-    round.open.add(peer);
-    peer.open(this.#connect, this.#events);
-    peer.ask(round.question, nowMs);
-    round.cancelHedge?.();
-    // Even with hedging switched off, the link's own pings are hedged, so that it still detects an unresponsive agent.
-    if (round.callers.length > 0 && mayHedge?.() === false) return;
-    round.cancelHedge = clock.after(isLate ? 0 : hedgeMs, () => this.#askNext(round));
-  }
-
+  /** A reply is a response to a request (`answered`), an app's state (`app`), or the end of all apps (`whole`). */
   #onReply(peer: Peer<Part>, reply: LinkReply<Part>): void {
     // `onActivity` has just set `heardMs` to the current time.
     const nowMs = peer.heardMs;
     if ("answered" in reply) return this.#onAnswer(peer, reply, nowMs);
-    if (peer === this.#former && "app" in reply) return this.mirror.takeFromFormer(reply, nowMs);
+    if (peer === this.#formerPrimary && "app" in reply) return this.mirror.takeFromFormer(reply, nowMs);
     if (peer !== this.#primary) return;
     if ("app" in reply) {
       this.#options.onUpdate?.();
@@ -343,71 +240,51 @@ export class Link<Part> {
     if (request === undefined) return;
     const wanted = this.#options.generation?.() ?? 0;
     if (answer.generation < wanted) {
-      return this.#fail(peer, `it answered from generation ${answer.generation}, which ${wanted} has replaced`);
+      return this.#failPeer(peer, `it answered from generation ${answer.generation}, which ${wanted} has replaced`);
     }
-    const round = this.#rounds.get(answer.answered);
+    const round = this.#rounds.find(answer.answered);
     // A request that waited for a write says nothing about the round-trip time, and a finished round may have been one.
-    if (request.isTypical && round !== undefined && round.question.wait === undefined)
-      this.#latency.note(nowMs - request.sentMs);
+    const mayHaveWaited = round === undefined || round.question.wait !== undefined;
+    if (request.isTypical && !mayHaveWaited) this.#peers.latency.note(nowMs - request.sentMs);
     if (answer.regions !== undefined) this.#options.onRegions?.(answer.regions);
     peer.noteStatus(answer, nowMs);
-    if (peer === this.#primary || this.#isBetter(peer, nowMs)) this.#acceptAsPrimary(peer, answer, request.sentMs);
-    if (round?.open.has(peer) !== true) return;
-    if (answer.failure === undefined && !peer.isBehind) return this.#deliver(round, peer, answer);
-    // The response of an agent that has not caught up is kept, in case no better one arrives.
-    if (answer.failure === undefined) round.secondBest ??= { peer, answer, sentMs: request.sentMs };
-    round.giveUpOn(peer, answer.failure ?? "it has not caught up");
-    this.#askNext(round);
+    if (peer === this.#primary || this.#peers.shouldReplacePrimary(peer, nowMs))
+      this.#acceptAsPrimary(peer, answer, request.sentMs);
+    if (round !== undefined) this.#rounds.takeAnswer(round, peer, answer, request.sentMs);
   }
 
-  /** Whether this agent, which has just answered, should replace the primary. */
-  #isBetter(peer: Peer<Part>, nowMs: number): boolean {
-    const primary = this.#primary;
-    const { leaveAfterMs, compareEveryMs } = this.#options.config;
-    if (peer.isBehind) return false;
-    if (primary === undefined || primary.isBehind || !this.#isPrimaryResponsive(nowMs, leaveAfterMs)) return true;
-    return peer.flaws < primary.flaws && nowMs - primary.flawedSinceMs >= compareEveryMs;
-  }
-
-  /**
-   * Whether there is a primary that has no unanswered request, or has sent something within this time plus a round
-   * trip.
-   */
-  #isPrimaryResponsive(nowMs: number, withinMs: number): boolean {
-    const primary = this.#primary;
-    if (primary === undefined) return false;
-    const patienceMs = withinMs + (this.rttMs ?? 0);
-    // An idle link receives nothing for seconds, so the silence counts from the oldest unanswered request.
-    const sinceLastByteMs = nowMs - primary.heardMs;
-    const silentMs = Math.min(sinceLastByteMs, primary.unansweredForMs(nowMs) + this.#options.config.pingEveryMs);
-    return silentMs <= patienceMs;
-  }
-
+  /** Makes or keeps the peer as the primary. Its response updates the ages of the cached apps, and ends any outage. */
   #acceptAsPrimary(peer: Peer<Part>, answer: Answer<Part>, sentMs: number): void {
     if (peer !== this.#primary) this.#switchTo(peer);
     this.mirror.prioritize(answer.recent ?? []);
     this.mirror.confirm(sentMs, answer);
-    const hasChanged = this.staleness.take(sentMs, answer) || this.#failure !== undefined;
-    this.#failure = undefined;
+    const hasChanged = this.staleness.take(sentMs, answer) || this.#outage !== undefined;
+    this.#outage = undefined;
     if (this.#updateContact() || hasChanged) this.#notify();
   }
 
   #switchTo(peer: Peer<Part>): void {
     const previous = this.#primary;
     peer.isUnlisted = false;
-    if (peer === this.#former) this.#former = undefined;
+    if (peer === this.#formerPrimary) this.#formerPrimary = undefined;
     this.#setPrimary(peer);
+    if (previous !== undefined) this.#retire(previous);
+    if (this.mirror.isResuming) this.#pinger.pingSoon();
+  }
+
+  /** Disconnects the previous primary, unless its only fault was that it stopped responding. */
+  #retire(previous: Peer<Part>): void {
+    if (previous.isBehind) return this.#failPeer(previous, "it has not caught up");
     // Do not keep an agent that is still sending all apps. If the link switched back to it, the end of that load would
     // be mistaken for the end of the next one.
-    if (previous?.isBehind === false && previous.flaws === 0 && !previous.isLoading) this.#setFormer(previous);
-    else if (previous !== undefined) this.#fail(previous, previous.isBehind ? "it has not caught up" : REPLACED);
-    if (this.mirror.isResuming) this.#pingAfter(0);
+    if (previous.flaws !== 0 || previous.isLoading) return this.#failPeer(previous, REPLACED);
+    this.#setFormer(previous);
   }
 
   /** Replaces the former primary. The old one is disconnected, which ends its subscriptions. */
   #setFormer(peer: Peer<Part> | undefined): void {
-    if (this.#former !== undefined) this.#fail(this.#former, REPLACED);
-    this.#former = peer;
+    if (this.#formerPrimary !== undefined) this.#failPeer(this.#formerPrimary, REPLACED);
+    this.#formerPrimary = peer;
     if (peer !== undefined) peer.failedMs = this.#options.clock.monotonicMs();
   }
 
@@ -416,8 +293,8 @@ export class Link<Part> {
     const { contact, isMinority } = this;
     const { clock, config } = this.#options;
     // If an agent responds but cannot represent its region, the trouble is there and not at this router.
-    const isRegionAtFault = (): boolean => this.#failure === undefined || this.#options.isRegionSilent?.() === true;
-    if (this.#failure === undefined && this.#primary?.speaksForRegion === true)
+    const isRegionAtFault = (): boolean => this.#outage === undefined || this.#options.isRegionSilent?.() === true;
+    if (this.#outage === undefined && this.#primary?.speaksForRegion === true)
       this.#contact?.noteContact(clock.monotonicMs(), this.#primary.hasRollCall);
     else this.#contact?.noteNoContact(clock.monotonicMs(), this.isSilent ? config.failAfterMs : 0, isRegionAtFault);
     return this.contact !== contact || this.isMinority !== isMinority;
@@ -425,58 +302,50 @@ export class Link<Part> {
 
   #setPrimary(peer: Peer<Part> | undefined): void {
     if (this.#primary !== undefined) this.mirror.detach();
-    this.#primary = peer;
+    this.#peers.primary = peer;
     if (peer !== undefined) this.mirror.attach((request) => peer.send(request));
   }
 
-  #fail(peer: Peer<Part>, reason: string): void {
+  #failPeer(peer: Peer<Part>, reason: string): void {
     peer.fail(reason, this.#options.clock.monotonicMs());
-    if (peer === this.#former) this.#former = undefined;
+    if (peer === this.#formerPrimary) this.#formerPrimary = undefined;
     if (peer === this.#primary) {
       this.#setPrimary(undefined);
-      this.#pingAfter(0);
+      this.#pinger.pingSoon();
     }
-    for (const round of [...this.#rounds.values()]) if (round.giveUpOn(peer, reason)) this.#askNext(round);
-  }
-
-  #deliver(round: Round<Part>, peer: Peer<Part>, answer: Answer<Part>): void {
-    this.#end(round, resultsOf(peer.api, answer, peer === this.#primary ? this.mirror : undefined));
+    this.#rounds.retryWithout(peer, reason);
   }
 
   /** Ends a round that got no good response. The link itself fails only if its primary is unresponsive too. */
-  #giveUp(round: Round<Part>): void {
-    if (!this.#rounds.has(round.question.ask)) return;
+  #onExhausted(round: Round<Part>): void {
     const { clock, config } = this.#options;
     const nowMs = clock.monotonicMs();
-    // `isLate` means that the round timed out, rather than being refused: an agent has yet to respond, or all
-    // connections were closed for their silence.
-    const isLate = round.open.size > 0 || (this.isSilent && [...round.tried].every((it) => it.failure === SILENT));
-    for (const peer of [...round.open]) {
+    const kind = this.#hasTimedOut(round) ? "timed-out" : "refused";
+    for (const peer of [...round.awaited]) {
       peer.failedMs = nowMs;
       round.giveUpOn(peer, `no answer within ${config.askTimeoutMs} ms`);
     }
+    // The second best response comes from an agent that has not caught up, which is better than none.
     if (round.secondBest !== undefined) {
       const { peer, answer, sentMs } = round.secondBest;
-      if (peer.isOpen && !this.#isPrimaryResponsive(nowMs, config.leaveAfterMs))
+      if (peer.isOpen && !this.#peers.isPrimaryResponsive(nowMs, config.leaveAfterMs))
         this.#acceptAsPrimary(peer, answer, sentMs);
-      return this.#deliver(round, peer, answer);
+      return this.#rounds.deliver(round, peer, answer);
     }
-    const failure = round.reasons.join("; ") || "no agent address is known for it";
-    const wasWorking = this.#failure === undefined;
-    if (!this.#isPrimaryResponsive(nowMs, config.failAfterMs)) {
-      this.#failure = failure;
-      this.#failedMs = nowMs;
-      this.#isSilent = isLate;
+    const reason = round.reasons.join("; ") || "no agent address is known for it";
+    const wasWorking = this.#outage === undefined;
+    if (!this.#peers.isPrimaryResponsive(nowMs, config.failAfterMs)) this.#outage = { reason, atMs: nowMs, kind };
+    if (this.#outage !== undefined) {
+      const hasContactChanged = this.#updateContact();
+      if (hasContactChanged || wasWorking) this.#notify();
     }
-    if (this.#failure !== undefined && (this.#updateContact() || wasWorking)) this.#notify();
-    this.#end(round, () => ({ failure }));
+    this.#rounds.fail(round, reason);
   }
 
-  #end(round: Round<Part>, resultFor: (app: string | undefined) => AskResult<Part>): void {
-    this.#rounds.delete(round.question.ask);
-    round.stopTimers();
-    round.open.clear();
-    for (const { app, done } of round.callers) done(resultFor(app));
+  /** Whether an agent has yet to respond, or all of the round's connections were closed for their silence. */
+  #hasTimedOut(round: Round<Part>): boolean {
+    if (round.awaited.size > 0) return true;
+    return this.isSilent && [...round.tried].every((it) => it.failure === SILENT);
   }
 
   #notify(): void {

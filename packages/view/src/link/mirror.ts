@@ -1,9 +1,16 @@
 /**
- * A link's cache of its subscribed apps, as the link's primary agent has sent them. One app's state is called a "part".
- * The mirror tracks the time up to which each part is known to be current. When the link switches to another agent, the
- * parts stay and grow older, while the mirror requests them again in batches ("resuming").
+ * A link's cache of its subscribed apps, as one agent at the other end (the primary) has sent them. One app's state is
+ * called a "part". The mirror also tracks the time up to which each part is known to be current. `Link` drives it:
+ *
+ * 1. `follow` subscribes to an app, and `take` stores each state that arrives.
+ * 2. `confirm` handles each response to a ping. If a ping sent at 1000 ms reports a lag of 20 ms, the parts are current
+ *    up to 980 ms, except for those that the response lists as late.
+ * 3. `detach` is called when the primary is lost. The parts stay, and grow older.
+ * 4. `attach` requests them again from the next primary, in batches ("resuming").
  */
 import type { AgentStatus, AppReply, LinkRequest } from "../wire/messages.js";
+import { AppRetries } from "./app-retries.js";
+import { Resumption } from "./resumption.js";
 
 export interface MirrorEntry<Part> {
   /** Undefined until the app's initial state arrives. */
@@ -44,31 +51,16 @@ export interface MirrorOptions<Part> {
   readonly merge?: (next: Part, before: PreviousPart<Part>) => Part;
 }
 
-/** A failed app is requested again after a pause that doubles. */
-const RETRY_MIN_MS = 1000;
-const RETRY_MAX_MS = 16_000;
-/**
- * If at most this many apps have yet to arrive from a new agent, they are probably large. They get their own age, and
- * do not increase the age of the others.
- */
-const STRAGGLERS_MAX = 16;
-
 export class Mirror<Part> {
   readonly #options: MirrorOptions<Part>;
   readonly #entries = new Map<string, MirrorEntry<Part>>();
   readonly #listeners = new Set<(app: string) => void>();
   /** Sends a request to the primary. Undefined while the link has none. */
   #send: ((request: LinkRequest) => void) | undefined;
-  /** The subscribed apps that have not been requested from the present agent yet. */
-  #unsent: string[] = [];
-  /** The apps that have been requested again, but have not arrived. */
-  readonly #resuming = new Set<string>();
-  /** The apps that the agent could not send, each with the start and the length of the pause before its retry. */
-  readonly #failed = new Map<string, { readonly atMs: number; readonly pauseMs: number }>();
-  /** Apps with `lateSinceMs`. */
-  #late: readonly string[] = [];
-  /** When the apps that the present agent has not sent yet were last known to be current. */
-  #leftAtMs: number | undefined;
+  readonly #resumption: Resumption;
+  readonly #retries = new AppRetries((app) => this.#sendFollow(app));
+  /** The apps that the last response listed as late, and whose entries therefore have `lateSinceMs`. */
+  #reportedLate: readonly string[] = [];
   /** On a worker, how much further behind than `currentAtMs` each slow region is. */
   #slowerMs: ReadonlyMap<string, number> | undefined;
   #followsAllApps = false;
@@ -80,6 +72,7 @@ export class Mirror<Part> {
 
   constructor(options: MirrorOptions<Part>) {
     this.#options = options;
+    this.#resumption = new Resumption(options.resumingMax, this.#entries, (app) => this.#sendFollow(app));
   }
 
   get isInUse(): boolean {
@@ -88,26 +81,24 @@ export class Mirror<Part> {
 
   /** Some apps still wait to be requested from the present agent. */
   get isResuming(): boolean {
-    return this.#unsent.length > 0;
+    return this.#resumption.hasQueuedApps;
   }
 
   /** The present agent has sent every subscribed app. */
   get hasResumed(): boolean {
-    return this.#leftAtMs === undefined;
+    return this.#resumption.interruptedAtMs === undefined;
   }
 
-  /** Like `currentAtMs`, but also true for the apps that have not arrived again since the link changed its agent. `lateApps` are exempt. */
+  /** The time up to which all apps except `lateApps` are current, including those that a new primary has not sent. */
   get allCurrentAtMs(): number {
-    return this.#hasFewStragglers ? this.currentAtMs : (this.#leftAtMs ?? this.currentAtMs);
+    if (this.#resumption.hasOnlyStragglers) return this.currentAtMs;
+    return this.#resumption.interruptedAtMs ?? this.currentAtMs;
   }
 
-  get #hasFewStragglers(): boolean {
-    return this.#send !== undefined && this.#unsent.length === 0 && this.#resuming.size <= STRAGGLERS_MAX;
-  }
-
-  /** Apps that are older than the others, with the time at which they were current. */
-  lateApps(): (readonly [string, number])[] {
-    return [...new Set([...this.#late, ...(this.#hasFewStragglers ? this.#resuming : [])])].flatMap((app) => {
+  /** The apps that the primary reports as late, and the last few ("stragglers") that a new primary has yet to send. */
+  lateApps(): (readonly [app: string, currentAtMs: number])[] {
+    const stragglers = this.#resumption.hasOnlyStragglers ? this.#resumption.inFlight : [];
+    return [...new Set([...this.#reportedLate, ...stragglers])].flatMap((app) => {
       const entry = this.#entries.get(app);
       return entry?.part === undefined ? [] : [[app, this.currentAtOf(entry)] as const];
     });
@@ -124,14 +115,14 @@ export class Mirror<Part> {
     // relative to the response, and must include that difference.
     const aheadMs = this.currentAtMs - (sentMs - lagMs);
     this.#slowerMs = slow && new Map(slow.map(([region, ms]) => [region, Math.ceil(ms + aheadMs)]));
-    if (this.#late.length + late.length === 0) return;
+    if (this.#reportedLate.length + late.length === 0) return;
     const lags = new Map(late);
-    for (const app of [...this.#late, ...lags.keys()]) {
+    for (const app of [...this.#reportedLate, ...lags.keys()]) {
       const entry = this.#entries.get(app);
       const ms = lags.get(app);
       if (entry !== undefined) entry.lateSinceMs = ms === undefined ? undefined : sentMs - ms;
     }
-    this.#late = [...lags.keys()];
+    this.#reportedLate = [...lags.keys()];
   }
 
   get(app: string): Readonly<MirrorEntry<Part>> | undefined {
@@ -171,12 +162,15 @@ export class Mirror<Part> {
    * Subscribes to an app, or switches it between whole rows and short records. The present part stays until the new
    * format arrives.
    */
-  follow(app: string, wantsRows: boolean, nowMs: number, kept?: SavedEntry<Part>): void {
+  follow(app: string, wantsRows: boolean, nowMs: number, saved?: SavedEntry<Part>): void {
     const entry = this.#entries.get(app) ?? this.#add(app, nowMs);
     entry.isFollowed = true;
     entry.rowsSinceMs = wantsRows ? nowMs : undefined;
-    // A saved entry's times are copied directly, but its part goes through `#put`, which counts the machines.
-    if (kept !== undefined) this.#put(Object.assign(entry, { ...kept, part: undefined }), kept.part);
+    // A saved entry's times are copied directly, but its part goes through `#setPart`, which counts the machines.
+    if (saved !== undefined) {
+      Object.assign(entry, { ...saved, part: undefined });
+      this.#setPart(entry, saved.part);
+    }
     this.#sendFollow(app);
   }
 
@@ -184,10 +178,10 @@ export class Mirror<Part> {
     const entry = this.#entries.get(app);
     if (entry?.isFollowed !== true) return;
     entry.isFollowed = false;
-    this.#failed.delete(app);
+    this.#retries.delete(app);
     this.#options.tellAll({ drop: app });
     this.#forgetUnlessWanted(app, entry);
-    if (this.#resuming.delete(app)) this.#resume();
+    this.#resumption.finish(app);
   }
 
   followAll(isAll: boolean): void {
@@ -202,8 +196,7 @@ export class Mirror<Part> {
   /** Starts requesting all subscribed apps from a new primary. */
   attach(send: (request: LinkRequest) => void): void {
     this.#send = send;
-    this.#unsent = [...this.#entries].flatMap(([app, { isFollowed }]) => (isFollowed ? [app] : []));
-    this.#resume();
+    this.#resumption.start();
     if (this.#followsAllApps) send({ all: true });
   }
 
@@ -211,47 +204,38 @@ export class Mirror<Part> {
   prioritize(apps: readonly string[]): void {
     for (const app of apps) {
       const entry = this.#entries.get(app);
-      const isWaiting = entry?.isFollowed === true && entry.staleSinceMs !== undefined && entry.failure === undefined;
-      if (isWaiting && !this.#resuming.has(app)) this.#request(app);
+      if (entry?.isFollowed !== true) continue;
+      if (entry.staleSinceMs !== undefined && entry.failure === undefined) this.#resumption.requestEarly(app);
     }
   }
 
-  /**
-   * Requests failed apps again once their pause is over. An agent that rejected an app for lack of room does not send
-   * it by itself later.
-   */
+  /** Requests failed apps again once their pause is over. */
   retry(nowMs: number): void {
-    for (const [app, { atMs, pauseMs }] of this.#failed) {
-      if (nowMs < atMs + pauseMs) continue;
-      this.#failed.set(app, { atMs: nowMs, pauseMs: Math.min(RETRY_MAX_MS, 2 * pauseMs) });
-      this.#sendFollow(app);
-    }
+    this.#retries.requestDue(nowMs);
   }
 
   /** Call it when the link loses its primary. All parts are kept, and start to age. */
   detach(): void {
-    this.#leftAtMs ??= this.currentAtMs;
+    this.#resumption.interrupt(this.currentAtMs);
     this.#send = undefined;
-    this.#unsent = [];
-    this.#resuming.clear();
     for (const entry of this.#entries.values())
       if (entry.part !== undefined) entry.staleSinceMs = this.currentAtOf(entry);
   }
 
   /** Stores a reply of the primary, which has either the app's state or a failure. */
   take({ app, part, failure }: AppReply<Part>, nowMs: number): void {
-    if (this.#resuming.delete(app)) this.#resume();
+    this.#resumption.finish(app);
     const entry = this.#entries.get(app) ?? (this.#followsAllApps ? this.#add(app, nowMs) : undefined);
     if (entry === undefined) return; // It was dropped meanwhile.
     if (part === undefined) {
       entry.failure = failure ?? "its agent sent no state";
       if (entry.part !== undefined) entry.staleSinceMs = this.currentAtOf(entry);
-      if (entry.isFollowed && !this.#failed.has(app)) this.#failed.set(app, { atMs: nowMs, pauseMs: RETRY_MIN_MS });
+      if (entry.isFollowed) this.#retries.add(app, nowMs);
     } else {
-      this.#replace(entry, part, nowMs);
+      this.#storeArrived(entry, part, nowMs);
       entry.failure = undefined;
       entry.staleSinceMs = undefined;
-      this.#failed.delete(app);
+      this.#retries.delete(app);
     }
     this.#forgetUnlessWanted(app, entry);
     this.notify(app);
@@ -264,14 +248,21 @@ export class Mirror<Part> {
   takeFromFormer({ app, part }: AppReply<Part>, nowMs: number): void {
     const entry = this.#entries.get(app);
     if (part === undefined || entry?.isFollowed !== true || entry.staleSinceMs === undefined) return;
-    this.#replace(entry, part, nowMs);
+    this.#storeArrived(entry, part, nowMs);
     this.notify(app);
   }
 
-  #replace(entry: MirrorEntry<Part>, part: Part, nowMs: number): void {
-    const ages = { ageMs: this.ageMs(entry, nowMs), heldMs: nowMs - entry.atMs };
-    const before = entry.part && { part: entry.part, ...ages, isOfSameAgent: entry.staleSinceMs === undefined };
-    this.#put(entry, (before && this.#options.merge?.(part, before)) ?? part);
+  #storeArrived(entry: MirrorEntry<Part>, part: Part, nowMs: number): void {
+    let merged: Part | undefined;
+    if (entry.part) {
+      merged = this.#options.merge?.(part, {
+        part: entry.part,
+        ageMs: this.ageMs(entry, nowMs),
+        heldMs: nowMs - entry.atMs,
+        isOfSameAgent: entry.staleSinceMs === undefined,
+      });
+    }
+    this.#setPart(entry, merged ?? part);
     entry.atMs = nowMs;
   }
 
@@ -282,7 +273,7 @@ export class Mirror<Part> {
     for (const [app, entry] of this.#entries) {
       // Keep the apps that are subscribed by name, and those for which this agent has sent a state or a failure.
       if (entry.isFollowed || entry.staleSinceMs === undefined || entry.failure !== undefined) continue;
-      this.#put(entry, undefined);
+      this.#setPart(entry, undefined);
       this.#entries.delete(app);
       this.notify(app);
     }
@@ -302,7 +293,7 @@ export class Mirror<Part> {
     return entry;
   }
 
-  #put(entry: MirrorEntry<Part>, part: Part | undefined): void {
+  #setPart(entry: MirrorEntry<Part>, part: Part | undefined): void {
     this.machines += (this.#sizeOf(part) ?? 0) - (this.#sizeOf(entry.part) ?? 0);
     entry.part = part;
   }
@@ -313,26 +304,12 @@ export class Mirror<Part> {
 
   #forgetUnlessWanted(app: string, entry: MirrorEntry<Part>): void {
     if (entry.isFollowed || (this.#followsAllApps && this.#sizeOf(entry.part) !== undefined)) return;
-    this.#put(entry, undefined);
+    this.#setPart(entry, undefined);
     this.#entries.delete(app);
   }
 
-  /** Requests further unsent apps, until `resumingMax` are outstanding. */
-  #resume(): void {
-    while (this.#resuming.size < this.#options.resumingMax) {
-      const app = this.#unsent.pop();
-      if (app === undefined) break;
-      if (this.#entries.get(app)?.isFollowed === true) this.#request(app);
-    }
-    if (this.#resuming.size === 0) this.#leftAtMs = undefined;
-  }
-
-  #request(app: string): void {
-    this.#resuming.add(app);
-    this.#sendFollow(app);
-  }
-
   #sendFollow(app: string): void {
-    this.#send?.(this.#entries.get(app)?.rowsSinceMs === undefined ? { follow: app } : { follow: app, rows: true });
+    const wantsRows = this.#entries.get(app)?.rowsSinceMs !== undefined;
+    this.#send?.(wantsRows ? { follow: app, rows: true } : { follow: app });
   }
 }

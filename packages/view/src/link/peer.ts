@@ -15,6 +15,7 @@ export interface PeerEvents<Part> {
 }
 
 export class Peer<Part> {
+  /** The address of the agent's API. */
   readonly api: string;
   /** When each unanswered request was sent, with the oldest first. */
   readonly #sentMs = new Map<number, number>();
@@ -64,7 +65,8 @@ export class Peer<Part> {
    */
   get flaws(): number {
     const reported = this.unreached + Number(this.isStale);
-    return reported || Number(this.isUnlisted) / 2;
+    if (reported) return reported;
+    return this.isUnlisted ? 0.5 : 0;
   }
 
   /**
@@ -79,6 +81,11 @@ export class Peer<Part> {
   unansweredForMs(nowMs: number): number {
     const [oldestMs = nowMs] = this.#sentMs.values();
     return nowMs - oldestMs;
+  }
+
+  /** Whether a request has waited for longer than `limitMs`, and no byte has arrived in that time either. */
+  isOverdue(nowMs: number, limitMs: number): boolean {
+    return this.unansweredForMs(nowMs) > limitMs && nowMs - this.heardMs > limitMs;
   }
 
   /** Whether the agent is connected, or may be dialled again. `isUrgent` means that a client is waiting. */

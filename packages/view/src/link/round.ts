@@ -1,6 +1,6 @@
 /**
  * A round is one request on a link, which may be sent to several agents in turn until one responds. Callers that ask at
- * the same moment share a round. `Link` drives the round, and this file holds its state and derives each caller's
+ * the same moment share a round. `Rounds` drives the round, and this file holds its state and derives each caller's
  * result from the response.
  */
 import type { Cancel } from "../clock.js";
@@ -34,7 +34,8 @@ export class Round<Part> {
   readonly callers: readonly Caller<Part>[];
   readonly tried = new Set<Peer<Part>>();
   /** Agents that may still answer. */
-  readonly open = new Set<Peer<Part>>();
+  readonly awaited = new Set<Peer<Part>>();
+  /** Why each attempt failed, as in `10.0.0.1:7101: it has not caught up`. */
   readonly reasons: string[] = [];
   /** The response of an agent that has not caught up. It is used if no better one arrives. */
   secondBest: { readonly peer: Peer<Part>; readonly answer: Answer<Part>; readonly sentMs: number } | undefined;
@@ -49,7 +50,7 @@ export class Round<Part> {
 
   /** Stops waiting for this agent. Returns false if the round was not waiting for it. */
   giveUpOn(peer: Peer<Part>, reason: string): boolean {
-    if (!this.open.delete(peer)) return false;
+    if (!this.awaited.delete(peer)) return false;
     this.reasons.push(`${peer.api}: ${reason}`);
     return true;
   }

@@ -27,14 +27,16 @@ export class Staleness {
   /** Processes the response to a request that was sent at `sentMs`. Returns whether `sinceMs` has changed. */
   take(sentMs: number, { stale_ms: staleMs }: AgentStatus): boolean {
     const before = this.sinceMs;
-    const reported = staleMs === undefined ? undefined : sentMs - staleMs;
-    const isSmallAdvance =
-      before !== undefined &&
-      reported !== undefined &&
-      reported >= before &&
-      reported - before <= STEP_MIN_MS + JITTER_MS;
-    if (isSmallAdvance) return false;
-    this.sinceMs = reported === undefined ? undefined : reported - JITTER_MS;
-    return reported !== before;
+    if (staleMs === undefined) {
+      this.sinceMs = undefined;
+      return before !== undefined;
+    }
+    const reported = sentMs - staleMs;
+    if (before !== undefined) {
+      const isSmallAdvance = reported >= before && reported - before <= STEP_MIN_MS + JITTER_MS;
+      if (isSmallAdvance) return false;
+    }
+    this.sinceMs = reported - JITTER_MS;
+    return true;
   }
 }

@@ -3,6 +3,9 @@
  * between them. While there is plenty of room, any worker may subscribe to more apps. The last part is reserved for
  * workers with few subscriptions. As a result, neither lookups of unknown names nor one worker's many apps make the
  * router reject another worker's app.
+ *
+ * For example, with `appsMax` at 200,000, a worker that has 100 subscriptions is refused a new app once the router has
+ * 180,000. A worker that has 10 unknown names is refused another once the router has 20,000 of those.
  */
 import { AppError, must } from "@patina/base";
 import type { ViewConfig } from "../config.js";
@@ -83,11 +86,9 @@ export class HeldApps {
         `this router subscribes to too many ${what}, and this worker has used up its share of them`,
       );
     };
-    if (
-      this.#subscriptions.endpoints.size + this.#subscriptions.rows.size >= appsMax * OPEN_PART &&
-      share.apps >= QUOTA.apps
-    )
-      refuse("apps");
+    const total = this.#subscriptions.endpoints.size + this.#subscriptions.rows.size;
+    const isNearlyFull = total >= appsMax * OPEN_PART;
+    if (isNearlyFull && share.apps >= QUOTA.apps) refuse("apps");
     if (!isUnknownName || this.#unknownNames.size < appsMax * NAMES_PART) return;
     // Count the worker's names that are still unknown, and forget those that have since become apps.
     let names = 0;

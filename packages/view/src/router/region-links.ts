@@ -1,8 +1,15 @@
 /**
- * Manages a router's links, one to each region in its map of apps. It opens and closes links as regions come and go. It
- * also detects changes that affect many apps at once, such as a region's overdue heartbeat or new location, and tells
- * its listeners which cached apps to rebuild.
+ * Manages a router's links, one to each region in its map, which is its in-memory index of apps and regions. Four times
+ * a second, `reconcile` compares the links with the map, and tells the listeners which cached apps to rebuild:
+ *
+ * 1. It opens and closes links as regions come and go.
+ * 2. If a region's rank has changed, for example because its heartbeats have stopped, it reports that region's apps.
+ * 3. If the index has become reliable or unreliable for any region, it reports that without naming an app.
+ * 4. If a region has come, gone or moved, it reports all apps, because their regions are ordered by distance.
+ *
+ * Each change is detected by comparing a string of the relevant values (a fingerprint) with the previous one.
  */
+import type { Now } from "@patina/base";
 import {
   gradeOf,
   isPartial,
@@ -18,6 +25,7 @@ import { Link } from "../link/link.js";
 import type { Connect, RegionPart } from "../wire/messages.js";
 import { type Columns, columnsOf } from "../wire/parts.js";
 import { type RegionLink, sizeOfRegionPart } from "../sources/region-answers.js";
+import { type Unheard, UnheardRegions } from "./unheard-regions.js";
 
 export interface RouterMap extends Pick<RouterView, "fib" | "regions" | "complete" | "expected"> {
   /**
@@ -47,8 +55,6 @@ interface Linked {
 }
 
 const CHECK_EVERY_MS = 250;
-/** A heartbeat is overdue after this share of the time for which a region stays fresh. */
-const OVERDUE_SHARE = 0.5;
 
 export class RegionLinks {
   readonly #options: RegionLinksOptions;
@@ -56,17 +62,12 @@ export class RegionLinks {
   readonly #appListeners = new Set<(app: string | undefined) => void>();
   readonly #regionListeners = new Set<(region: string, link: RegionLink | undefined) => void>();
   /** A fingerprint of everything that decides for which regions the index can be trusted. */
-  #reliability = "";
-  /** When the index became stale, or undefined while it is current. */
-  #staleSinceMs: number | undefined;
-  /**
-   * While the index is stale, the regions that respond on their links but whose heartbeats are not arriving. `overdue`
-   * lists those whose next heartbeat is overdue, and `all` adds those without a heartbeat since the index became stale.
-   * Staleness alone proves nothing: the survivor of two routers is stale too, but receives every heartbeat.
-   */
-  unheard: { readonly all: readonly string[]; readonly overdue: readonly string[] } = { all: [], overdue: [] };
+  #reliabilityFingerprint = "";
+  readonly #unheardRegions: UnheardRegions;
+  /** While the index is stale, the regions that respond on their links but whose heartbeats are not arriving. */
+  unheard: Unheard = { all: [], overdue: [] };
   /** A fingerprint of the regions and their locations. */
-  #places = "";
+  #locationsFingerprint = "";
   #locations: ReadonlyMap<string, Location | undefined> = new Map();
   #cancelCheck: Cancel | undefined;
   /** Increases whenever a lookup's plan may change although the app's routes are the same. */
@@ -77,6 +78,8 @@ export class RegionLinks {
   constructor(options: RegionLinksOptions) {
     this.#options = options;
     this.columns = columnsOf(options.config.endpointRules);
+    const respondsOnLink = (region: string): boolean => this.#linked.get(region)?.link.isCurrent === true;
+    this.#unheardRegions = new UnheardRegions(options.config, respondsOnLink);
   }
 
   /** The map, together with each link's round-trip time and contact state. */
@@ -129,39 +132,21 @@ export class RegionLinks {
 
   /** Compares the links with the map: now, and from then on four times a second. */
   reconcile(): void {
-    const { clock, config, switches } = this.#options;
+    const { clock, map, switches } = this.#options;
     this.#cancelCheck?.();
     this.#cancelCheck = clock.after(CHECK_EVERY_MS, () => this.reconcile());
-    this.#findUnheard();
+    this.unheard = this.#unheardRegions.check(map(), clock.now());
     const view = this.view;
     const now = clock.now();
     const regions = new Set([...view.regions.keys(), ...(view.expected ?? [])]);
     for (const [region, { link }] of this.#linked) if (!regions.has(region)) this.#remove(region, link);
     const reliability = [view.complete, switches().features.join(), JSON.stringify(this.unheard)];
     for (const region of regions) {
-      const state = view.regions.get(region);
-      const { grade } = gradeOf(state, now, config);
-      const linked = this.#linked.get(region) ?? this.#add(region);
-      // Starts the handover period after a restore, even if no client asks.
-      linked.link.handoverEndMs(state?.generation ?? 0);
-      const agentsKey = JSON.stringify([state?.generation, state?.apis, grade === "fresh"]);
-      // A request without an app only tests the link.
-      if (agentsKey !== linked.agentsKey && state !== undefined) linked.link.ask(undefined, () => undefined);
-      const rank = JSON.stringify([state?.generation, grade, rttRank(linked.link.rttMs)]);
-      if (rank !== linked.rank) this.#invalidate(linked.link);
-      Object.assign(linked, { agentsKey, rank });
-      reliability.push(
-        region,
-        state !== undefined,
-        grade === "fresh" && !isPartial(view, region) && !linked.link.isIndexUnreliable,
-      );
+      const { isIndexReliable } = this.#reconcileRegion(region, view, now);
+      reliability.push(region, view.regions.has(region), isIndexReliable);
     }
     this.#noteReliability(reliability.join());
-    const places = placesOf(view.regions);
-    if (JSON.stringify(places) === this.#places) return;
-    this.#places = JSON.stringify(places);
-    this.#locations = new Map(places);
-    for (const { link } of this.#linked.values()) this.#invalidate(link);
+    this.#noteLocations(view);
   }
 
   close(): void {
@@ -169,28 +154,40 @@ export class RegionLinks {
     for (const { link } of this.#linked.values()) link.close();
   }
 
-  #findUnheard(): void {
-    const { clock, config, map } = this.#options;
-    const { regions, isStale = false } = map();
-    const now = clock.now();
-    this.#staleSinceMs = isStale ? (this.#staleSinceMs ?? now.monotonicMs) : undefined;
-    const regionsWithoutHeartbeatFor = (ms: number): string[] =>
-      [...(isStale ? regions : [])].flatMap(([region, state]) =>
-        gradeOf(state, now, config).ageMs > ms && this.#linked.get(region)?.link.isCurrent === true ? region : [],
-      );
-    const overdueMs = config.freshMs * OVERDUE_SHARE;
-    const staleMs = now.monotonicMs - (this.#staleSinceMs ?? 0);
-    this.unheard = {
-      all: regionsWithoutHeartbeatFor(Math.min(overdueMs, staleMs)),
-      overdue: regionsWithoutHeartbeatFor(overdueMs),
-    };
+  #reconcileRegion(region: string, view: RouterView, now: Now): { readonly isIndexReliable: boolean } {
+    const state = view.regions.get(region);
+    // The grade says how recent the region's last heartbeat is.
+    const { grade } = gradeOf(state, now, this.#options.config);
+    const linked = this.#linked.get(region) ?? this.#add(region);
+    const { link } = linked;
+    // After a restore, this starts the period for which the old machines stay listed, even if no client asks.
+    link.handoverEndMs(state?.generation ?? 0);
+
+    const agentsKey = JSON.stringify([state?.generation, state?.apis, grade === "fresh"]);
+    // A request without an app only tests the link.
+    if (agentsKey !== linked.agentsKey && state !== undefined) link.ask(undefined, () => undefined);
+    const rank = JSON.stringify([state?.generation, grade, rttRank(link.rttMs)]);
+    if (rank !== linked.rank) this.#invalidateApps(link);
+    linked.agentsKey = agentsKey;
+    linked.rank = rank;
+
+    const isFullyPublished = grade === "fresh" && !isPartial(view, region);
+    return { isIndexReliable: isFullyPublished && !link.isIndexUnreliable };
+  }
+
+  #noteLocations(view: RouterView): void {
+    const places = placesOf(view.regions);
+    if (JSON.stringify(places) === this.#locationsFingerprint) return;
+    this.#locationsFingerprint = JSON.stringify(places);
+    this.#locations = new Map(places);
+    for (const { link } of this.#linked.values()) this.#invalidateApps(link);
   }
 
   /**
    * Whether the region, and not this router, is at fault. No router has received its heartbeat recently, although this
    * router can reach the other routers and has had steady contact with another region.
    */
-  #isSilentForAll(region: string): boolean {
+  #isRegionAtFault(region: string): boolean {
     const { clock, config, linkConfig, map } = this.#options;
     const { regions, isStale = false } = map();
     const { ageMs } = gradeOf(regions.get(region), clock.now(), config);
@@ -199,8 +196,8 @@ export class RegionLinks {
   }
 
   #noteReliability(reliability: string): void {
-    if (reliability === this.#reliability) return;
-    this.#reliability = reliability;
+    if (reliability === this.#reliabilityFingerprint) return;
+    this.#reliabilityFingerprint = reliability;
     this.planVersion++;
     this.#notify(undefined);
   }
@@ -213,14 +210,14 @@ export class RegionLinks {
       connect,
       onUpdate,
       columns: this.columns,
-      isRegionSilent: () => this.#isSilentForAll(region),
+      isRegionSilent: () => this.#isRegionAtFault(region),
       sizeOf: sizeOfRegionPart,
       agents: () => map().regions.get(region)?.apis ?? [],
       generation: () => map().regions.get(region)?.generation ?? 0,
       mayHedge: () => !switches().features.includes("hedge"),
     });
     link.mirror.onChanged((app) => this.#notify(app));
-    link.onStatusChange(() => this.#invalidate(link));
+    link.onStatusChange(() => this.#invalidateApps(link));
     const linked = { link, agentsKey: "", rank: "" };
     this.#linked.set(region, linked);
     for (const listener of this.#regionListeners) listener(region, link);
@@ -230,11 +227,11 @@ export class RegionLinks {
   #remove(region: string, link: RegionLink): void {
     this.#linked.delete(region);
     for (const listener of this.#regionListeners) listener(region, undefined);
-    this.#invalidate(link);
+    this.#invalidateApps(link);
     link.close();
   }
 
-  #invalidate(link: RegionLink): void {
+  #invalidateApps(link: RegionLink): void {
     this.planVersion++;
     for (const app of link.mirror.apps()) this.#notify(app);
   }

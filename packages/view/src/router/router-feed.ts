@@ -2,6 +2,9 @@
  * Supplies the feed through which workers subscribe to apps at a router. A worker gets each app's state in all regions
  * except its own, from the router's cache (the view), together with the lag of the router's links. A worker with a
  * stale replica can instead request `only` its own region, which `relay.ts` handles.
+ *
+ * The feed calls `hold` when a worker subscribes, `replyOf` for the app's first state and after each change, and
+ * `release` at the end. It calls `status` and `regions` to answer each of the worker's pings.
  */
 import type { Clock } from "../clock.js";
 import type { ViewConfig } from "../config.js";
@@ -15,6 +18,7 @@ import { HeldApps } from "./held-apps.js";
 import type { RegionLinks } from "./region-links.js";
 import { relayedReply, relayedStatus } from "./relay.js";
 import type { RouterSource } from "./router-source.js";
+import { routerStatus } from "./router-status.js";
 
 export interface RouterFeedOptions {
   readonly clock: Clock;
@@ -31,20 +35,15 @@ type Status = ReturnType<FeedSource["status"]>;
  * end of that time, so that they are never too low.
  */
 const STATUS_KEEP_MS = 10;
-/**
- * Regions with up to this lag share one figure, which covers any healthy link to a nearby region. Listing every region
- * would make each status several times as long.
- */
-const SHARED_LAG_MAX_MS = 400;
 
 export class RouterFeed implements FeedSource {
   readonly feed: Feed;
   readonly #options: RouterFeedOptions;
   readonly #heldApps: HeldApps;
   readonly #needs = new WeakMap<AppFormat, "endpoints" | "rows">();
-  #status: { readonly untilMs: number; readonly status: Status } | undefined;
+  #cachedStatus: { readonly untilMs: number; readonly status: Status } | undefined;
   /** The cached result of `regions()`. `of` is the map from which the list was built. */
-  #places: { readonly of: View["regions"]; readonly list: readonly KnownPlace[] } | undefined;
+  #cachedRegions: { readonly of: View["regions"]; readonly list: readonly KnownPlace[] } | undefined;
 
   constructor(options: RouterFeedOptions) {
     const { clock, view, links, config } = options;
@@ -88,44 +87,18 @@ export class RouterFeed implements FeedSource {
   status({ only }: AppFormat): Status {
     const nowMs = this.#options.clock.monotonicMs();
     if (only !== undefined) return relayedStatus(this.#options.links.find(only), nowMs);
-    if (this.#status === undefined || nowMs > this.#status.untilMs) {
+    if (this.#cachedStatus === undefined || nowMs > this.#cachedStatus.untilMs) {
       const untilMs = nowMs + STATUS_KEEP_MS;
-      this.#status = { untilMs, status: this.#statusAt(untilMs) };
+      this.#cachedStatus = { untilMs, status: routerStatus(this.#options.links, untilMs) };
     }
-    return this.#status.status;
-  }
-
-  /** Working links share one lag, apart from slow ones. A stale region's age is sent in each app's state instead. */
-  #statusAt(nowMs: number): Status {
-    const { links } = this.#options;
-    const allLinks = [...links.all()];
-    const workingLinks = allLinks.filter(([, { failure, mirror }]) => failure === undefined && mirror.isInUse);
-    const unreached = allLinks.filter(
-      ([region, it]) =>
-        it.failure !== undefined || it.staleness.sinceMs !== undefined || links.unheard.all.includes(region),
-    ).length;
-    const lags = workingLinks
-      .map(([region, { mirror }]) => [region, nowMs - mirror.allCurrentAtMs] as const)
-      .filter(([, ms]) => Number.isFinite(ms));
-    const lagMs = Math.max(0, ...lags.flatMap(([, ms]) => (ms <= SHARED_LAG_MAX_MS ? ms : [])));
-    const slow = lags.flatMap(([region, ms]) => (ms > lagMs ? [[region, Math.ceil(ms - lagMs)] as const] : []));
-    const flaws = {
-      ...(links.view.complete ? {} : { behind: true as const }),
-      ...(unreached === 0 ? {} : { unreached }),
-      ...(slow.length === 0 ? {} : { slow }),
-    };
-    // An app whose changes take longer has its own lag, which is the greatest among its regions.
-    const late = new Map<string, number>();
-    for (const [app, atMs] of workingLinks.flatMap(([, { mirror }]) => mirror.lateApps()))
-      if (Number.isFinite(atMs)) late.set(app, Math.max(late.get(app) ?? 0, nowMs - atMs));
-    return { generation: 0, lag_ms: lagMs, late: [...late], ...flaws };
+    return this.#cachedStatus.status;
   }
 
   regions(): readonly KnownPlace[] {
     const { regions } = this.#options.view;
-    if (this.#places?.of === regions) return this.#places.list;
+    if (this.#cachedRegions?.of === regions) return this.#cachedRegions.list;
     const list = [...regions].map(([region, location]) => (location === undefined ? { region } : { region, location }));
-    this.#places = { of: regions, list };
+    this.#cachedRegions = { of: regions, list };
     return list;
   }
 
@@ -134,10 +107,10 @@ export class RouterFeed implements FeedSource {
    * the router does not normally fetch.
    */
   #needOf(format: AppFormat): "endpoints" | "rows" {
-    const known = this.#needs.get(format);
-    if (known !== undefined) return known;
-    const need =
-      format.columns !== undefined && hasColumns(this.#options.links.columns, format.columns) ? "endpoints" : "rows";
+    const cached = this.#needs.get(format);
+    if (cached !== undefined) return cached;
+    const hasEnoughColumns = format.columns !== undefined && hasColumns(this.#options.links.columns, format.columns);
+    const need = hasEnoughColumns ? "endpoints" : "rows";
     this.#needs.set(format, need);
     return need;
   }

@@ -36,12 +36,16 @@ export function regionAgeOf(
 export function fleetAgeOf(mirror: Mirror<FleetPart>, entry: Readonly<MirrorEntry<FleetPart>>): AgeOf {
   return (nowMs, wanted) => {
     const regions = entry.part?.regions ?? [];
-    // The extra lag of the slowest wanted region. It stays undefined if the app runs only in unwanted regions, and the
-    // link's age is then irrelevant. An app without any region is as old as the link.
-    let slowerMs = regions.length === 0 ? 0 : undefined;
-    for (const { region } of regions)
-      if (isWanted(region, wanted)) slowerMs = Math.max(slowerMs ?? 0, mirror.slowerMs(region));
-    return slowerMs === undefined ? 0 : mirror.ageMs(entry, nowMs) + slowerMs;
+    if (regions.length === 0) return mirror.ageMs(entry, nowMs);
+    let hasWantedRegion = false;
+    let extraLagMs = 0;
+    for (const { region } of regions) {
+      if (!isWanted(region, wanted)) continue;
+      hasWantedRegion = true;
+      extraLagMs = Math.max(extraLagMs, mirror.slowerMs(region));
+    }
+    // If the app runs only in unwanted regions, the link's age is irrelevant.
+    return hasWantedRegion ? mirror.ageMs(entry, nowMs) + extraLagMs : 0;
   };
 }
 
@@ -60,9 +64,10 @@ export function ageAt(regions: readonly PlacedRegion[], madeMs: number, live: re
   if (ageing.length === 0 && live.length === 1 && onlyLinkAge !== undefined) return onlyLinkAge;
   return (nowMs, wanted, withoutLate) => {
     let oldestMs = 0;
-    for (const { region, ageMs } of ageing)
-      if ((wanted?.includes(region) ?? true) && withoutLate?.includes(region) !== true)
-        oldestMs = Math.max(oldestMs, Math.ceil(ageMs + nowMs - madeMs));
+    for (const { region, ageMs } of ageing) {
+      const isLeftOut = wanted?.includes(region) === false || withoutLate?.includes(region) === true;
+      if (!isLeftOut) oldestMs = Math.max(oldestMs, Math.ceil(ageMs + nowMs - madeMs));
+    }
     for (const ageOf of live) oldestMs = Math.max(oldestMs, ageOf(nowMs, wanted));
     return oldestMs;
   };

@@ -30,12 +30,15 @@ export function partFor(need: Need, part: RegionPart): RegionPart {
   return shortened === undefined ? part : unmarkedPart;
 }
 
+/** The deadline when there is nothing to wait for. It has always passed. */
+export const NOT_AWAITED = -Infinity;
+
 /** If only short records have arrived so far, the time until which a caller waits for the whole rows. */
 export function rowsAwaitedUntilMs(
   { part, rowsSinceMs = -Infinity }: Readonly<MirrorEntry<AnyPart>>,
   withinMs: number,
 ): number {
-  return part?.short === true ? rowsSinceMs + withinMs : -Infinity;
+  return part?.short === true ? rowsSinceMs + withinMs : NOT_AWAITED;
 }
 
 /** The components of a part's age. */

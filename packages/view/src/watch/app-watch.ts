@@ -1,9 +1,13 @@
 /**
- * Turns the changes of one watched app into events for clients that stream them. It keeps the app's state in each
- * region, the endpoint list for one selection, and a short history of events, so that a watcher can resume after
- * reconnecting. A token identifies a position in that history. If a token is from another agent or too old, the watcher
- * gets a notice and a new snapshot. Watchers have no queues: each reads on from its own token, so a slow watcher costs
- * no more than what is being sent to it.
+ * Turns the changes of one watched app into events for clients that stream them. `update` takes each new state:
+ *
+ * 1. It finds the regions that differ from the previous state, and rebuilds the endpoint list if anything has changed.
+ * 2. It records one event for each such region. If `shop` moves from iad to fra, these are `{ region: <fra's state> }`
+ *    and `{ gone: "iad" }`. Every event carries the whole new list, so that a moving machine is never missing.
+ * 3. If these events cannot express the change, it records a snapshot of all regions, as well or instead.
+ *
+ * Watchers call `since` with the token of their last event. If that token is from another agent or too old, the watcher
+ * gets a notice and a new snapshot.
  */
 import { assert } from "@patina/base";
 import {
@@ -15,6 +19,10 @@ import {
   type Question,
   type Viewpoint,
 } from "@patina/placement";
+import { EventHistory, type GapNotice, type WatchLine } from "./event-history.js";
+import { isSameJson } from "./json-equality.js";
+
+export type { WatchLine };
 
 /** The caller's list, with the machines of all regions. */
 type Listed = Partial<Pick<CallerList, "endpoints" | "complete">>;
@@ -37,14 +45,18 @@ export type WatchEvent =
   | ({ readonly region: PlacedRegion; readonly token: string } & Listed)
   /** The region no longer has the app. */
   | ({ readonly gone: string; readonly token: string } & Listed)
-  /** The watcher was too slow and missed this many changes; a snapshot follows. */
-  | { readonly lagged: number }
-  /** The token is unknown here; a snapshot follows. */
-  | { readonly reset: string };
+  | GapNotice;
 
-/** An event as JSON. It is written once for all watchers, and keeps no rows in memory. */
-export interface WatchLine {
-  readonly text: string;
+/** An event that has yet to get its token and the endpoint list. */
+type PlannedEvent = { readonly region: PlacedRegion } | { readonly gone: string } | "snapshot";
+
+/** What the watchers knew before an update. */
+interface PreviousState {
+  readonly regionNames: readonly string[];
+  readonly isUnknown: boolean;
+  /** Undefined before the first update. */
+  readonly isComplete: boolean | undefined;
+  readonly listJson: string;
 }
 
 export interface WatchConfig {
@@ -60,31 +72,26 @@ export const defaultWatchConfig: WatchConfig = { historyMax: 128, historyCharsMa
 
 export class AppWatch {
   readonly app: string;
-  readonly #epoch: string;
+  readonly #history: EventHistory;
   readonly #config: WatchConfig;
+  /** Selects the endpoints that the watchers want. */
   readonly #question: Question;
   /** The app's regions, with the nearest first. */
   #regions: ReadonlyMap<string, PlacedRegion> = new Map();
   /** The missing regions, while the lookup's result is `unknown`. */
-  #unknown: readonly Missing[] | undefined;
+  #missingWhileUnknown: readonly Missing[] | undefined;
   /** Everything other than the regions' states on which the list depends, kept to detect changes. */
   #listInputs: unknown;
   #isComplete: boolean | undefined;
   /** `Listed` as JSON, without its braces. */
-  #listed = '"endpoints":[],"complete":true';
-  readonly #history: WatchLine[] = [];
-  #historyChars = 0;
-  /** The number of events that the latest update produced. */
-  #latestEventCount = 0;
-  /** The number of events recorded so far, which is the position in a token. */
-  #changes = 0;
-  #snapshot: WatchLine | undefined;
+  #listJson = '"endpoints":[],"complete":true';
+  #cachedSnapshot: WatchLine | undefined;
 
   /** `epoch` distinguishes this history from all others. */
   constructor(app: string, epoch: string, config: WatchConfig, question: Question = {}) {
     assert(config.historyMax >= 1, "some history is kept");
     this.app = app;
-    this.#epoch = epoch;
+    this.#history = new EventHistory(epoch, config.historyMax);
     this.#config = config;
     // Released clients use every endpoint in the list, so they must not get a lost region beside a live one.
     this.#question = { ...question, omitsLost: true };
@@ -92,101 +99,102 @@ export class AppWatch {
 
   /** The position after the latest change. */
   get token(): string {
-    return `${this.#epoch}-${this.#changes}`;
+    return this.#history.token;
   }
 
-  /**
-   * Accepts the app's new state, and records an event for each region that differs. Every event carries the whole new
-   * list, so that a machine that moves between regions is never missing.
-   */
-  update(known: KnownApp, at: Viewpoint): void {
-    const { regions, missing, result, complete } = known.placement;
-    const before = { regions: this.#regions, isUnknown: this.#unknown !== undefined, listed: this.#listed };
-    const changed = regions.filter((placed) => !isSame(before.regions.get(placed.region), placed));
-    const mapState = [known.hasPartialMap, known.expectsNoOtherRegion];
-    const listInputs = [[regions, missing].map(namesOf), result, complete, mapState, at.places && [...at.places]];
-    const isUnchanged = changed.length === 0 && isEqual(listInputs, this.#listInputs);
+  update(state: KnownApp, at: Viewpoint): void {
+    const { regions, missing, result } = state.placement;
+    const before: PreviousState = {
+      regionNames: [...this.#regions.keys()],
+      isUnknown: this.#missingWhileUnknown !== undefined,
+      isComplete: this.#isComplete,
+      listJson: this.#listJson,
+    };
+    const changed = regions.filter((placed) => !isSameRegion(this.#regions.get(placed.region), placed));
+    const listInputs = otherListInputs(state, at);
+    const isUnchanged = changed.length === 0 && isSameJson(listInputs, this.#listInputs);
     // Without a change, no list is built and no event is recorded. The regions are still stored, for their new ages.
-    const list = isUnchanged ? undefined : callerList(known, this.#question, at);
-    const order = list === undefined ? [...before.regions.keys()] : namesOf(list.regions);
-    // Regions that the question does not select come last.
-    const placeOf = ({ region }: PlacedRegion): number =>
-      order.includes(region) ? order.indexOf(region) : order.length;
-    this.#regions = new Map(regions.toSorted((a, b) => placeOf(a) - placeOf(b)).map((it) => [it.region, it]));
-    this.#unknown = result === "unknown" ? missing : undefined;
-    this.#snapshot = undefined;
+    const list = isUnchanged ? undefined : callerList(state, this.#question, at);
+    this.#regions = inOrder(regions, list === undefined ? before.regionNames : namesOf(list.regions));
+    this.#missingWhileUnknown = result === "unknown" ? missing : undefined;
+    this.#cachedSnapshot = undefined;
     if (list === undefined) return;
-    const wasComplete = this.#isComplete ?? list.complete;
+
     this.#listInputs = listInputs;
     this.#isComplete = list.complete;
-    this.#listed = JSON.stringify({ endpoints: list.endpoints, complete: list.complete }).slice(1, -1);
-    const gone = [...before.regions.keys()].filter((region) => !this.#regions.has(region));
-    const events = [...changed.map((region) => ({ region })), ...gone.map((region) => ({ gone: region }))];
-    const snapshot = (): WatchLine => this.snapshot();
-    // The result has changed to or from `unknown`. Only a snapshot can say so: `gone` would claim that the app has left
-    // its region, and no event says that it has become absent.
-    if (before.isUnknown !== (this.#unknown !== undefined) && changed.length === 0) return this.#record([snapshot]);
-    // Each event repeats the list, so send one snapshot if the events of many regions would be too large.
-    if ((events.length - 1) * this.#listed.length > this.#config.historyCharsMax) return this.#record([snapshot]);
-    // Clients append a new region to those that they have, and released clients read `complete` only from a snapshot. A
-    // different order or completeness therefore needs a snapshot.
-    const orderAtClients = [...new Set([...before.regions.keys(), ...namesOf(changed)])].filter(
-      (it) => !gone.includes(it),
+    this.#listJson = JSON.stringify({ endpoints: list.endpoints, complete: list.complete }).slice(1, -1);
+    const events = this.#planEvents(before, changed);
+    if (events.length === 0) return;
+    this.#history.append(events, (event) =>
+      event === "snapshot" ? this.snapshot() : this.#withList({ ...event, token: this.token }),
     );
-    const needsSnapshot =
-      !isEqual(orderAtClients, [...this.#regions.keys()]) ||
-      wasComplete !== list.complete ||
-      (events.length === 0 && before.listed !== this.#listed);
-    const lines = events.map((what) => () => this.#withList({ ...what, token: this.token }));
-    if (needsSnapshot || lines.length > 0) this.#record(needsSnapshot ? [...lines, snapshot] : lines);
-  }
-
-  /** Forgets the oldest changes beyond this size. */
-  trim(charsMax: number): void {
-    const isTooLong = (): boolean => this.#history.length > this.#config.historyMax || this.#historyChars > charsMax;
-    while (this.#history.length > this.#latestEventCount && isTooLong())
-      this.#historyChars -= this.#history.shift()?.text.length ?? 0;
-  }
-
-  /**
-   * Appends events to the history. Each line is built only after the position has advanced, so that it has its own
-   * token.
-   */
-  #record(changes: readonly (() => WatchLine)[]): void {
-    for (const lineOfChange of changes) {
-      this.#changes++;
-      this.#snapshot = undefined;
-      const line = lineOfChange();
-      this.#history.push(line);
-      this.#historyChars += line.text.length;
-    }
-    this.#latestEventCount = changes.length;
     this.trim(this.#config.historyCharsMax);
   }
 
-  snapshot(): WatchLine {
-    if (this.#snapshot !== undefined) return this.#snapshot;
-    const { text } = this.#withList({ app: this.app, regions: [...this.#regions.values()], missing: this.#unknown });
-    return (this.#snapshot = { text: `{"snapshot":${text},"token":${JSON.stringify(this.token)}}` });
-  }
+  #planEvents(before: PreviousState, changed: readonly PlacedRegion[]): PlannedEvent[] {
+    // Only a snapshot can say that the result has changed to or from `unknown`. `gone` would claim that the app has
+    // left its region, and no event says that it has become absent.
+    const isUnknown = this.#missingWhileUnknown !== undefined;
+    if (isUnknown !== before.isUnknown && changed.length === 0) return ["snapshot"];
 
-  /** Appends the endpoint list, which is the longest part of an event and is serialised only once. */
-  #withList(fields: object): WatchLine {
-    return { text: `${JSON.stringify(fields).slice(0, -1)},${this.#listed}}` };
+    const gone = before.regionNames.filter((region) => !this.#regions.has(region));
+    const events = [...changed.map((region) => ({ region })), ...gone.map((region) => ({ gone: region }))];
+    // Each event repeats the list, so send one snapshot if the events of many regions would be too large.
+    const repeatedChars = (events.length - 1) * this.#listJson.length;
+    if (repeatedChars > this.#config.historyCharsMax) return ["snapshot"];
+    if (events.length === 0 && before.listJson !== this.#listJson) return ["snapshot"];
+
+    // Clients append a new region to those that they have, and released clients read `complete` only from a snapshot. A
+    // different order or completeness therefore needs a snapshot.
+    const withAppended = new Set([...before.regionNames, ...namesOf(changed)]);
+    const orderAtClients = [...withAppended].filter((region) => !gone.includes(region));
+    const isReordered = !isSameJson(orderAtClients, [...this.#regions.keys()]);
+    const hasCompletenessChanged = before.isComplete !== undefined && before.isComplete !== this.#isComplete;
+    return isReordered || hasCompletenessChanged ? [...events, "snapshot"] : events;
   }
 
   /** The events since `token`, or a snapshot. */
   since(token: string | undefined): readonly WatchLine[] {
     if (token === undefined) return [this.snapshot()];
-    const [epoch, number] = token.split("-");
-    const position = Number(number);
-    const missed = this.#changes - position;
-    if (epoch !== this.#epoch || !Number.isSafeInteger(position) || missed < 0) {
-      return [lineOf({ reset: "the token is from another agent, or from a watch that has ended" }), this.snapshot()];
-    }
-    if (missed > this.#history.length) return [lineOf({ lagged: missed }), this.snapshot()];
-    return missed === 0 ? [] : this.#history.slice(-missed);
+    const eventsOrNotice = this.#history.since(token);
+    if (Array.isArray(eventsOrNotice)) return eventsOrNotice;
+    return [lineOf(eventsOrNotice), this.snapshot()];
   }
+
+  /** Forgets the oldest changes beyond this size. */
+  trim(charsMax: number): void {
+    this.#history.trim(charsMax);
+  }
+
+  snapshot(): WatchLine {
+    if (this.#cachedSnapshot !== undefined) return this.#cachedSnapshot;
+    const regions = [...this.#regions.values()];
+    const { text } = this.#withList({ app: this.app, regions, missing: this.#missingWhileUnknown });
+    this.#cachedSnapshot = { text: `{"snapshot":${text},"token":${JSON.stringify(this.token)}}` };
+    return this.#cachedSnapshot;
+  }
+
+  /** Appends the endpoint list, which is the longest part of an event and is serialised only once. */
+  #withList(fields: object): WatchLine {
+    return { text: `${JSON.stringify(fields).slice(0, -1)},${this.#listJson}}` };
+  }
+}
+
+/** Ignores ages, which always grow, and the reason why a region is unreachable, which differs between its agents. */
+function isSameRegion(a: PlacedRegion | undefined, b: PlacedRegion): boolean {
+  return a !== undefined && isSameJson({ ...a, ageMs: 0, note: "" }, { ...b, ageMs: 0, note: "" });
+}
+
+function otherListInputs({ placement, hasPartialMap, expectsNoOtherRegion }: KnownApp, at: Viewpoint): unknown {
+  const { regions, missing, result, complete } = placement;
+  const locations = at.places && [...at.places];
+  return [namesOf(regions), namesOf(missing), result, complete, hasPartialMap, expectsNoOtherRegion, locations];
+}
+
+/** Regions that are not in `order`, because the watchers have not selected them, come last. */
+function inOrder(regions: readonly PlacedRegion[], order: readonly string[]): Map<string, PlacedRegion> {
+  const rank = ({ region }: PlacedRegion): number => (order.includes(region) ? order.indexOf(region) : order.length);
+  return new Map(regions.toSorted((a, b) => rank(a) - rank(b)).map((it) => [it.region, it]));
 }
 
 function namesOf(regions: readonly { readonly region: string }[]): string[] {
@@ -195,20 +203,4 @@ function namesOf(regions: readonly { readonly region: string }[]): string[] {
 
 function lineOf(event: WatchEvent): WatchLine {
   return { text: JSON.stringify(event) };
-}
-
-/** Ignores ages, which always grow, and the reason why a region is unreachable, which differs between its agents. */
-function isSame(a: PlacedRegion | undefined, b: PlacedRegion): boolean {
-  return a !== undefined && isEqual({ ...a, ageMs: 0, note: "" }, { ...b, ageMs: 0, note: "" });
-}
-
-/** Whether two values give the same JSON. Unchanged rows and lists keep their identity, and are not read. */
-function isEqual(a: unknown, b: unknown): boolean {
-  if (Object.is(a, b)) return true;
-  if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
-  if (Array.isArray(a) || Array.isArray(b))
-    return Array.isArray(a) && Array.isArray(b) && a.length === b.length && a.every((it, at) => isEqual(it, b[at]));
-  const [left, right] = [a as Record<string, unknown>, b as Record<string, unknown>];
-  const isSameAt = (name: string): boolean => isEqual(left[name], right[name]);
-  return Object.keys(a).every(isSameAt) && Object.keys(b).every((name) => Object.hasOwn(a, name) || isSameAt(name));
 }

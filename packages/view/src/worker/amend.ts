@@ -18,7 +18,9 @@ export interface LocalKnowledge {
 
 /** Returns `relayed` itself if the worker has nothing to add. */
 export function amended(relayed: RegionPart, knowledge: LocalKnowledge): RegionPart {
-  return withOwnConfirmed(withOwnWorker(withOwnWrites(relayed, knowledge), knowledge), knowledge);
+  const withWrites = withOwnWrites(relayed, knowledge);
+  const withWorker = withOwnWorker(withWrites, knowledge);
+  return withOwnConfirmed(withWorker, knowledge);
 }
 
 /** Applies the worker's own writes and deletions, except to machines that another worker has claimed. */
@@ -26,16 +28,20 @@ function withOwnWrites(relayed: RegionPart, { worker, own, rules, hasWritten }: 
   if (own === undefined) return relayed;
   const writtenIn = ({ machines }: RegionPart): Map<string, MachineRow> =>
     new Map(machines.map((row) => [machineIdOf(row, rules), row] as const).filter(([id]) => hasWritten(id)));
-  const [relayedRows, ownRows] = [writtenIn(relayed), writtenIn(own)];
+  const relayedRows = writtenIn(relayed);
+  const ownRows = writtenIn(own);
   // The keys of `hosts` are the columns in which a row names its worker.
   const workerColumns = Object.keys(relayed.hosts ?? { [WORKER_COLUMN]: {} });
   // Whether the region lacks this worker's write. A machine without an own row is one that the worker has deleted.
   const isUnreplicated = (id: string): boolean => {
-    const [relayedRow, ownRow] = [relayedRows.get(id), ownRows.get(id)];
+    const relayedRow = relayedRows.get(id);
+    const ownRow = ownRows.get(id);
     if (relayedRow === undefined) return true;
-    const isClaimed = workerColumns.some(
-      (column) => Boolean(relayedRow[column]) && relayedRow[column] !== (ownRow?.[column] ?? worker),
-    );
+    const isClaimed = workerColumns.some((column) => {
+      const ownerInRegion = relayedRow[column];
+      const ownerHere = ownRow?.[column] ?? worker;
+      return Boolean(ownerInRegion) && ownerInRegion !== ownerHere;
+    });
     return !isClaimed && JSON.stringify(relayedRow) !== JSON.stringify(ownRow);
   };
   const unreplicated = new Set([...relayedRows.keys(), ...ownRows.keys()].filter(isUnreplicated));
@@ -49,14 +55,6 @@ function withOwnWrites(relayed: RegionPart, { worker, own, rules, hasWritten }: 
   return { ...relayed, class: own.class === "serving" ? own.class : relayed.class, machines };
 }
 
-/** Removes this worker from the unconfirmed ones. The region may lack its changes, but they have just been added. */
-function withOwnConfirmed(relayed: RegionPart, { worker }: LocalKnowledge): RegionPart {
-  const { unconfirmed = {}, ...out } = relayed.out ?? {};
-  if (worker === undefined || !Object.hasOwn(unconfirmed, worker)) return relayed;
-  const others = Object.entries(unconfirmed).filter(([name]) => name !== worker);
-  return { ...relayed, out: others.length === 0 ? out : { ...out, unconfirmed: Object.fromEntries(others) } };
-}
-
 /**
  * Removes this worker from those that are down, and uses its own view of its registrars' leases. Its machines stay
  * hidden if either side knows of an exclusion, such as a drain.
@@ -67,16 +65,26 @@ function withOwnWorker(relayed: RegionPart, { worker, own }: LocalKnowledge): Re
   if (worker === undefined || !Object.values(hosts).some((down) => Object.hasOwn(down, worker))) return relayed;
   const isExcluded = (part: RegionPart | undefined): boolean => Object.hasOwn(part?.out?.workers ?? {}, worker);
   if (out.drained === true || isExcluded(relayed) || isExcluded(own)) return relayed;
-  const others = Object.entries(hosts).map(([column, down]) => {
-    return [column, Object.fromEntries(Object.entries(down).filter(([name]) => name !== worker))] as const;
-  });
+  const otherDownWorkers = Object.entries(hosts).map(([column, down]) => [column, withoutKey(down, worker)] as const);
+  const withWorkerUp = { ...relayed, hosts: Object.fromEntries(otherDownWorkers) };
+
   // Registrars with an expired lease are listed by a prefix that starts with their worker's name.
   const isOwn = (prefix: string): boolean => prefix.startsWith(`${worker}/`);
-  const registrars = [
-    ...(out.registrars ?? []).filter((it) => !isOwn(it)),
-    ...(own?.out?.registrars ?? []).filter(isOwn),
-  ];
-  // Leave `out` untouched if it lists no registrar either before or after the change.
-  const leases = registrars.length + (out.registrars?.length ?? 0) === 0 ? {} : { out: { ...out, registrars } };
-  return { ...relayed, hosts: Object.fromEntries(others), ...leases };
+  const expiredInRegion = out.registrars ?? [];
+  const expiredHere = (own?.out?.registrars ?? []).filter(isOwn);
+  if (expiredInRegion.length === 0 && expiredHere.length === 0) return withWorkerUp;
+  const registrars = [...expiredInRegion.filter((it) => !isOwn(it)), ...expiredHere];
+  return { ...withWorkerUp, out: { ...out, registrars } };
+}
+
+/** Removes this worker from the unconfirmed ones. The region may lack its changes, but they have just been added. */
+function withOwnConfirmed(relayed: RegionPart, { worker }: LocalKnowledge): RegionPart {
+  const { unconfirmed = {}, ...out } = relayed.out ?? {};
+  if (worker === undefined || !Object.hasOwn(unconfirmed, worker)) return relayed;
+  const others = Object.entries(unconfirmed).filter(([name]) => name !== worker);
+  return { ...relayed, out: others.length === 0 ? out : { ...out, unconfirmed: Object.fromEntries(others) } };
+}
+
+function withoutKey<T>(record: Readonly<Record<string, T>>, key: string): Record<string, T> {
+  return Object.fromEntries(Object.entries(record).filter(([name]) => name !== key));
 }

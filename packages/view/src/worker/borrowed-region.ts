@@ -7,27 +7,21 @@
  *   own replica ──stale for borrowAfterMs──► asks the routers ──one is current──► borrows ──caught up──► own replica
  *                                                   ▲──none has been current for borrowedKeepMs──┘
  */
-import { type EndpointRules, WHOLE_REGION } from "@patina/endpoints";
-import type { Cancel, Clock } from "../clock.js";
-import { borrowingLinkConfig, type LinkConfig, type ViewConfig } from "../config.js";
-import { Link } from "../link/link.js";
+import { WHOLE_REGION } from "@patina/endpoints";
+import type { Cancel } from "../clock.js";
+import type { ViewConfig } from "../config.js";
 import type { Composed } from "../app-snapshot.js";
 import { regionAgeOf } from "../sources/ages.js";
-import { type RegionLink, sizeOfRegionPart } from "../sources/region-answers.js";
-import type { Connect, RegionPart } from "../wire/messages.js";
-import { columnsOf } from "../wire/parts.js";
+import type { RegionLink } from "../sources/region-answers.js";
+import type { RegionPart } from "../wire/messages.js";
 import { amended } from "./amend.js";
 import type { OwnRegion } from "./own-region.js";
+import { createRelayLink, type RelayLinkOptions } from "./relay-link.js";
 
-export interface BorrowedRegionOptions {
-  readonly clock: Clock;
+export interface BorrowedRegionOptions extends RelayLinkOptions {
   readonly viewConfig: ViewConfig;
-  readonly linkConfig: LinkConfig;
-  /** Opens a connection to a router. */
-  readonly connect: Connect<RegionPart>;
-  readonly routers: () => readonly string[];
+  /** The worker's own replica. */
   readonly own: OwnRegion;
-  readonly rules: EndpointRules;
 }
 
 export interface Borrowed {
@@ -51,6 +45,8 @@ export interface Borrowed {
 type BorrowStatus = "awaited" | "live" | "kept";
 
 export const CHECK_EVERY_MS = 500;
+/** Apps are always borrowed with every column. */
+const WHOLE_ROWS = true;
 
 export class BorrowedRegion {
   readonly #options: BorrowedRegionOptions;
@@ -59,6 +55,7 @@ export class BorrowedRegion {
   /** An app without a status is served from the worker's own replica. */
   readonly #statuses = new Map<string, BorrowStatus>();
   readonly #listeners = new Set<(app: string) => void>();
+  /** The link to the routers, whose `mirror` caches the borrowed apps. It exists only while the replica is stale. */
   #link: RegionLink | undefined;
   #cancelCheck: Cancel | undefined;
   /** The region has drained or removed this worker, which then adds none of its own writes to the relayed state. */
@@ -67,7 +64,10 @@ export class BorrowedRegion {
 
   constructor(options: BorrowedRegionOptions) {
     this.#options = options;
-    options.own.onChanged((app) => (app === undefined ? this.#check() : undefined));
+    options.own.onChanged((app) => {
+      const concernsWholeReplica = app === undefined;
+      if (concernsWholeReplica) this.#check();
+    });
   }
 
   get machines(): number {
@@ -88,7 +88,7 @@ export class BorrowedRegion {
     this.#holders.set(app, (this.#holders.get(app) ?? 0) + 1);
     if (this.#cancelCheck === undefined) this.#check();
     if (this.#link?.isCurrent !== true || this.#link.mirror.get(app) !== undefined) return;
-    this.#link.follow(app, true);
+    this.#link.follow(app, WHOLE_ROWS);
     this.#statuses.set(app, "awaited");
   }
 
@@ -115,14 +115,16 @@ export class BorrowedRegion {
     if (link === undefined || entry?.part === undefined || status === undefined) return undefined;
     const { clock, own, rules } = this.#options;
     const nowMs = clock.monotonicMs();
+    // If the region's agent stated an age, that age has grown since the state arrived.
     const { age_ms: lateMs } = entry.part;
     const relayed =
       lateMs === undefined ? entry.part : { ...entry.part, age_ms: Math.ceil(lateMs + nowMs - entry.atMs) };
+    // The region may not know that this worker is running, or what it has written lately, so `amended` adds both.
     const hasWritten = (id: string): boolean => own.hasWritten?.(app, id) === true;
     const part = this.#isExcluded ? relayed : amended(relayed, { worker: own.worker, rules, own: ownPart, hasWritten });
-    const keptMs = status === "kept" ? this.#ageMs(app, nowMs) : 0;
+    const keptMs = status === "kept" ? this.#borrowedAgeMs(app, nowMs) : 0;
     // A part that was amended from the worker's replica is as stale as that replica.
-    const staleMs = Math.max(keptMs, part === relayed ? 0 : this.#staleMs);
+    const staleMs = Math.max(keptMs, part === relayed ? 0 : this.#replicaStaleMs);
     return { part, staleMs, ageMs: regionAgeOf(link.mirror, entry, own.name) };
   }
 
@@ -132,41 +134,46 @@ export class BorrowedRegion {
     this.#link?.close();
   }
 
-  get #staleMs(): number {
+  get #replicaStaleMs(): number {
     return this.#options.own.staleMs?.() ?? 0;
   }
 
   /** Opens or closes the link, and updates each app's status. It reschedules itself while the replica is stale. */
   #check(): void {
-    const { clock, own, viewConfig } = this.#options;
-    const staleMs = this.#isClosed ? 0 : this.#staleMs;
+    const { clock, viewConfig } = this.#options;
+    const staleMs = this.#isClosed ? 0 : this.#replicaStaleMs;
     this.#cancelCheck?.();
-    this.#cancelCheck = staleMs === 0 ? undefined : clock.after(CHECK_EVERY_MS, () => this.#check());
     if (staleMs === 0) {
+      this.#cancelCheck = undefined;
       this.#link?.close();
       this.#link = undefined;
-    } else if (staleMs >= viewConfig.borrowAfterMs) this.#link ??= this.#open();
+    } else {
+      this.#cancelCheck = clock.after(CHECK_EVERY_MS, () => this.#check());
+      if (this.#link === undefined && staleMs >= viewConfig.borrowAfterMs) this.#link = this.#open();
+    }
     // Subscribe only once a router is current, so that a region with two stale halves adds no subscriptions to the
     // routers.
-    if (this.#link?.isCurrent === true) for (const app of this.#holders.keys()) this.#link.follow(app, true);
+    if (this.#link?.isCurrent === true) for (const app of this.#holders.keys()) this.#link.follow(app, WHOLE_ROWS);
     const wasExcluded = this.#isExcluded;
-    // Closing the link clears the exclusion. While an open link has no list of excluded workers, nothing changes.
-    const excluded = this.#link === undefined ? [] : this.#link.excluded;
-    this.#isExcluded = excluded?.some((name) => name === own.worker || name === WHOLE_REGION) ?? wasExcluded;
-    for (const app of this.#link?.mirror.apps() ?? this.#statuses.keys())
-      if (this.#updateStatus(app) || this.#isExcluded !== wasExcluded) this.#notify(app);
+    this.#isExcluded = this.#isExcludedNow();
+    // Once the link has closed, the apps that were borrowed return to the replica.
+    const apps = this.#link === undefined ? this.#statuses.keys() : this.#link.mirror.apps();
+    for (const app of apps) {
+      const hasNewStatus = this.#updateStatus(app);
+      if (hasNewStatus || this.#isExcluded !== wasExcluded) this.#notify(app);
+    }
+  }
+
+  /** Closing the link clears the exclusion. While an open link has no list of excluded workers, nothing changes. */
+  #isExcludedNow(): boolean {
+    if (this.#link === undefined) return false;
+    const { excluded } = this.#link;
+    if (excluded === undefined) return this.#isExcluded;
+    return excluded.some((name) => name === this.#options.own.worker || name === WHOLE_REGION);
   }
 
   #open(): RegionLink {
-    const { clock, linkConfig, routers, rules } = this.#options;
-    const link: RegionLink = new Link({
-      clock,
-      config: { ...linkConfig, ...borrowingLinkConfig },
-      columns: columnsOf(rules),
-      agents: routers,
-      connect: this.#connect,
-      sizeOf: sizeOfRegionPart,
-    });
+    const link = createRelayLink(this.#options.own.name, this.#options);
     link.mirror.onChanged((app) => {
       this.#updateStatus(app);
       this.#notify(app);
@@ -175,52 +182,36 @@ export class BorrowedRegion {
     return link;
   }
 
-  /**
-   * A router of an earlier release ignores `only`. It is disconnected at its first response, before any app is
-   * requested.
-   */
-  readonly #connect: Connect<RegionPart> = (api, events) => {
-    const channel = this.#options.connect(api, {
-      ...events,
-      onReply: (reply) =>
-        "answered" in reply && reply.relays !== true
-          ? events.onClosed("its release does not relay a region")
-          : events.onReply(reply),
-    });
-    channel.send({ only: this.#options.own.name });
-    return channel;
-  };
-
   /** Returns whether the app's status has changed. */
   #updateStatus(app: string): boolean {
     const before = this.#statuses.get(app);
-    const status = this.#statusOf(app);
+    const status = this.#decideStatus(app);
     if (status === undefined) this.#statuses.delete(app);
     else this.#statuses.set(app, status);
     return status !== before;
   }
 
-  #statusOf(app: string): BorrowStatus | undefined {
+  #decideStatus(app: string): BorrowStatus | undefined {
     const { clock, viewConfig, own } = this.#options;
     const link = this.#link;
     const nowMs = clock.monotonicMs();
     const entry = link?.mirror.get(app);
     if (link === undefined || entry === undefined) return undefined;
     if (entry.part === undefined) {
-      const isComing = this.isAwaited(app) && link.isAwaited(entry) && nowMs < entry.atMs + viewConfig.firstReplyMs;
-      return isComing ? "awaited" : undefined;
+      const mayStillArrive = link.isAwaited(entry) && nowMs < entry.atMs + viewConfig.firstReplyMs;
+      return this.isAwaited(app) && mayStillArrive ? "awaited" : undefined;
     }
     if (link.isCurrent && link.whyStale(entry, nowMs) === undefined) return "live";
     // Behind a network partition, the replica still receives this side's changes, so it soon becomes the better source.
     // A replica that cannot be written never does.
     const keepMs = own.isFrozen?.() === true ? Infinity : viewConfig.borrowedKeepMs;
-    const isYoung = this.#ageMs(app, nowMs) <= Math.min(keepMs, this.#staleMs);
+    const isBetterThanReplica = this.#borrowedAgeMs(app, nowMs) <= Math.min(keepMs, this.#replicaStaleMs);
     // An app that has fallen back to the replica is borrowed again only once it is live, so that it does not flip back
     // and forth.
-    return isYoung && this.#statuses.has(app) ? "kept" : undefined;
+    return isBetterThanReplica && this.#statuses.has(app) ? "kept" : undefined;
   }
 
-  #ageMs(app: string, nowMs: number): number {
+  #borrowedAgeMs(app: string, nowMs: number): number {
     const link = this.#link;
     const entry = link?.mirror.get(app);
     return link && entry ? Math.max(link.mirror.ageMs(entry, nowMs), link.staleness.msAt(nowMs)) : Infinity;

@@ -18,37 +18,41 @@ export interface KeptRegion extends PlacedRegion {
 export function carryOver(next: FleetPart, before: PreviousPart<FleetPart>, keepMs: number): FleetPart {
   // A region whose source is `index` is only known to have the app, and comes without machines.
   const reported = new Set(next.regions.filter(({ source }) => source !== "index").map(({ region }) => region));
-  const carried = before.part.regions.flatMap((previous: KeptRegion): KeptRegion[] => {
+  const carried = before.part.regions.flatMap((previous) => {
     if (previous.source === "index" || reported.has(previous.region)) return [];
-    const missingReason = next.missing.find(({ region }) => region === previous.region)?.reason;
-    // If the same router sent these machines and now omits them, it does so on purpose: they are too old, or a restore
-    // has replaced them.
-    const isDropped = before.isOfSameAgent && previous.ageMaxMs === undefined;
-    if (isDropped || (missingReason === undefined && next.blind !== true)) return [];
-    // A region that was live is as old as the link that delivered it. Any other has aged since it arrived.
-    const ageMs = previous.ageMs === 0 ? before.ageMs : Math.ceil(previous.ageMs + before.heldMs);
-    // A lost region stays lost until some router has contact with it.
-    const isLost = next.regions.some(({ region, contact }) => region === previous.region && contact === "lost");
-    const contactFields = isLost ? { contact: "lost" as const } : {};
-    const note = missingReason ?? "the router's map is incomplete";
-    // Rows that have only the endpoint columns (`short`) are marked as incomplete if they join whole rows.
-    const shortenedFields = before.part.short === true && next.short !== true ? { shortened: true as const } : {};
-    return ageMs > keepMs
-      ? []
-      : [
-          {
-            ...previous,
-            ...shortenedFields,
-            ...contactFields,
-            grade: "stale",
-            source: "kept",
-            ageMs,
-            ageMaxMs: keepMs,
-            note,
-          },
-        ];
+    return asCarriedOver(previous, next, before, keepMs) ?? [];
   });
   if (carried.length === 0) return next;
   const isCarried = (region: string): boolean => carried.some((it) => it.region === region);
   return { ...next, regions: [...next.regions.filter(({ region }) => !isCarried(region)), ...carried] };
+}
+
+/** Marks a region for which `next` has no machines as stale. Returns undefined if the region has to be dropped. */
+function asCarriedOver(
+  previous: KeptRegion,
+  next: FleetPart,
+  before: PreviousPart<FleetPart>,
+  keepMs: number,
+): KeptRegion | undefined {
+  // If the same router sent these machines and now omits them, it does so on purpose: they are too old, or a restore
+  // has replaced them.
+  const wasCarriedOver = previous.ageMaxMs !== undefined;
+  if (before.isOfSameAgent && !wasCarriedOver) return undefined;
+
+  const missingReason = next.missing.find(({ region }) => region === previous.region)?.reason;
+  const hasAppLeftRegion = missingReason === undefined && next.blind !== true;
+  if (hasAppLeftRegion) return undefined;
+
+  // A region that was live is as old as the link that delivered it. Any other has aged since it arrived.
+  const wasLive = previous.ageMs === 0;
+  const ageMs = wasLive ? before.ageMs : Math.ceil(previous.ageMs + before.heldMs);
+  if (ageMs > keepMs) return undefined;
+
+  const region = { ...previous };
+  // Rows that have only the endpoint columns (`short`) are marked as incomplete if they join whole rows.
+  if (before.part.short === true && next.short !== true) region.shortened = true;
+  // A lost region stays lost until some router has contact with it.
+  if (next.regions.some((it) => it.region === previous.region && it.contact === "lost")) region.contact = "lost";
+  const note = missingReason ?? "the router's map is incomplete";
+  return { ...region, grade: "stale", source: "kept", ageMs, ageMaxMs: keepMs, note };
 }

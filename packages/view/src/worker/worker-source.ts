@@ -3,29 +3,25 @@
  * unless that is stale (see `borrowed-region.ts`), and all other regions come through a router. While no router is
  * reachable, subscribed apps keep their last known machines. No app is then reported as absent, unless this region is
  * the whole fleet.
+ *
+ * The view calls `want` to subscribe to an app, and `compose` to join the own region and the others into a snapshot.
+ * When the replica or the router reports a change, the source notifies the view, which then composes the app again.
  */
 import { type EndpointRules, withTrustedCopies } from "@patina/endpoints";
-import {
-  AS_MINORITY,
-  isWhole,
-  joinSpellings,
-  type Location,
-  type Missing,
-  nearestFirst,
-  type PlacedRegion,
-} from "@patina/placement";
+import { AS_MINORITY, isWhole, joinSpellings, type Location, nearestFirst, type PlacedRegion } from "@patina/placement";
 import type { Clock } from "../clock.js";
 import type { LinkConfig, ViewConfig } from "../config.js";
 import { Link } from "../link/link.js";
-import type { AnyPart, Connect, FleetPart, KnownPlace, RegionPart } from "../wire/messages.js";
+import type { AnyPart, Connect, FleetPart, KnownPlace } from "../wire/messages.js";
 import type { MirrorEntry } from "../link/mirror.js";
 import type { AppChangeKind, Composed, Need, ViewSource } from "../app-snapshot.js";
 import { type Columns, columnsOf } from "../wire/parts.js";
-import { ageAt, aged, fleetAgeOf } from "../sources/ages.js";
+import { ageAt } from "../sources/ages.js";
 import { BorrowedRegion, CHECK_EVERY_MS } from "./borrowed-region.js";
 import type { OwnRegion } from "./own-region.js";
-import { carryOver, type KeptRegion } from "./carry-over.js";
-import { machinesIn, partFor, rowsAwaitedUntilMs } from "../sources/region-answers.js";
+import { carryOver } from "./carry-over.js";
+import { allMissing, otherRegions, type OtherRegions } from "./other-regions.js";
+import { ownRegionState, type OwnRegionState } from "./own-state.js";
 
 export interface WorkerSourceOptions {
   readonly clock: Clock;
@@ -43,40 +39,13 @@ export interface WorkerSourceOptions {
   readonly onUpdate?: () => void;
 }
 
-/** What the other regions contribute to an app's snapshot. */
-interface OtherRegions {
-  readonly regions: readonly PlacedRegion[];
-  readonly missing: readonly Missing[];
-  /** A router's response is still on its way. */
-  readonly isPending?: boolean;
-  /** The app cannot run in any region beyond those in `regions` and `missing`. */
-  readonly isWhole?: boolean;
-  /** The worker still has a router's last response, or has no routers, so it need not wait for further regions. */
-  readonly expectsNoOtherRegion?: boolean;
-  readonly expiresAtMs: number;
-  /** Computes the age of the link to the router. It is set only while a router is sending the app's changes. */
-  readonly liveAge?: Composed["ageMs"];
-}
-
-/**
- * What the worker's own region contributes. If `failure` is set, the region may have more machines than `here` lists.
- */
-export interface OwnRegionState {
-  readonly here?: PlacedRegion | undefined;
-  readonly failure?: string;
-  readonly isPending?: boolean;
-  /** The age of the link, if the region is read through a router. */
-  readonly liveAge?: Composed["ageMs"] | undefined;
-}
-
 /** Nothing is missing if the question is only about the own region, or if the fleet has no other region. */
 const NO_OTHERS: OtherRegions = { regions: [], missing: [], isWhole: true, expiresAtMs: Infinity };
 
-/** Stands for the regions that a worker cannot name. */
-export const ALL_OTHERS = "(all others)";
-
 export class WorkerSource implements ViewSource {
+  /** The link to the routers. Its `mirror` caches each app's state (`part`) in the other regions. */
   readonly link: Link<FleetPart>;
+  /** Reads the own region through a router while the replica is stale. */
   readonly borrowed: BorrowedRegion;
   readonly #options: WorkerSourceOptions;
   readonly #listeners = new Set<(app: string | undefined, kind?: AppChangeKind) => void>();
@@ -169,7 +138,9 @@ export class WorkerSource implements ViewSource {
   isLastKnown(app: string): boolean {
     const { clock, linkConfig, keepMs } = this.#options;
     const entry = this.link.mirror.get(app);
-    if (entry?.part === undefined || (entry.part.regions.length === 0 && entry.part.names === undefined)) return false;
+    if (entry?.part === undefined) return false;
+    const { regions, names: otherSpellings } = entry.part;
+    if (regions.length === 0 && otherSpellings === undefined) return false;
     const ageMs = this.link.mirror.ageMs(entry, clock.monotonicMs());
     return ageMs > linkConfig.failAfterMs && ageMs <= keepMs;
   }
@@ -199,36 +170,32 @@ export class WorkerSource implements ViewSource {
     const hearsRouter = others.liveAge !== undefined;
     const lostAtMs = hearsRouter ? this.#lostAtMs : Infinity;
     const contactFields = this.ownContact(hearsRouter);
-    const reported = nearestFirst(
-      [...(here ? [{ ...here, ...contactFields }] : []), ...others.regions],
-      own.name,
-      (it) => this.regions.get(it),
-    );
+    const unsorted = here === undefined ? [...others.regions] : [{ ...here, ...contactFields }, ...others.regions];
+    const reported = nearestFirst(unsorted, own.name, (region) => this.regions.get(region));
     // Without a router, a missing region does not prove that a moved machine is gone, so its copied row stays listed.
     const regions = hearsRouter ? reported : reported.map(withTrustedCopies);
-    const missing = [...(failure === undefined ? [] : [{ region: own.name, reason: failure }]), ...others.missing];
-    const complete = others.isWhole === true && missing.length === 0 && regions.every(isWhole);
+    const missing = [...others.missing];
+    if (failure !== undefined) missing.unshift({ region: own.name, reason: failure });
+    const hasAllRegions = others.isWhole === true && missing.length === 0;
+    const complete = hasAllRegions && regions.every(isWhole);
     const resultIfEmpty = complete ? "absent" : "unknown";
-    const placement = {
-      app,
-      result: regions.length > 0 ? "found" : resultIfEmpty,
-      complete,
-      regions,
-      missing,
-    } as const;
+    const result = regions.length > 0 ? "found" : resultIfEmpty;
+
     // An app that runs only in this region does not age with the link to the router.
     const dependsOnRouter = others.regions.length > 0 || regions.length === 0;
     const liveAges = [dependsOnRouter ? others.liveAge : undefined, liveAge].filter((it) => it !== undefined);
     // The snapshot expires at the next check of an awaited app, or when the worker's own region starts to count as
     // lost.
-    const ownUntilMs = Math.min(isPending ? nowMs + CHECK_EVERY_MS : Infinity, nowMs < lostAtMs ? lostAtMs : Infinity);
+    let { expiresAtMs } = others;
+    if (isPending) expiresAtMs = Math.min(expiresAtMs, nowMs + CHECK_EVERY_MS);
+    if (nowMs < lostAtMs) expiresAtMs = Math.min(expiresAtMs, lostAtMs);
     return {
-      placement,
+      placement: { app, result, complete, regions, missing },
       isPending: isPending || others.isPending === true,
       hasPartialMap: others.isWhole !== true,
       expectsNoOtherRegion: others.expectsNoOtherRegion,
       names: joinSpellings(own.spellingsOf(app), entry?.part?.names),
-      expiresAtMs: Math.min(others.expiresAtMs, ownUntilMs),
+      expiresAtMs,
       ageMs: ageAt(regions, nowMs, liveAges),
     };
   }
@@ -238,14 +205,7 @@ export class WorkerSource implements ViewSource {
    * app.
    */
   own(app: string, need: Need): OwnRegionState {
-    const { own } = this.#options;
-    if (this.borrowed.isAwaited(app)) return { failure: STALE_HERE, isPending: true };
-    const reply = own.replyOf(app);
-    const borrowed = this.borrowed.replacementFor(app, reply.part);
-    const { part, staleMs } = borrowed ?? { part: reply.part, staleMs: own.staleMs?.() ?? 0 };
-    if (part === undefined) return { failure: reply.failure ?? "" };
-    const here = placedHere(own.name, partFor(need, part), staleMs);
-    return { here, liveAge: borrowed?.ageMs, ...(staleMs > 0 && { failure: STALE_HERE }) };
+    return ownRegionState(this.#options.own, this.borrowed, app, need);
   }
 
   close(): void {
@@ -254,56 +214,11 @@ export class WorkerSource implements ViewSource {
   }
 
   #otherRegions(entry: Readonly<MirrorEntry<FleetPart>> | undefined, need: Need, nowMs: number): OtherRegions {
-    const { keepMs, own, routers, viewConfig } = this.#options;
-    const { mirror } = this.link;
-    const allMissing = (reason: string): OtherRegions => ({
-      regions: [],
-      missing: [{ region: ALL_OTHERS, reason }],
-      expiresAtMs: Infinity,
-    });
+    const { own, routers } = this.#options;
     if (own.isWholeFleet?.() === true) return NO_OTHERS;
     if (entry === undefined || routers().length === 0)
       return { ...allMissing(this.whyNoRouter), expectsNoOtherRegion: routers().length === 0 };
-    // Undefined while a router is sending the app's changes.
-    const reason = this.link.whyStale(entry, nowMs);
-    // Wait a limited time for the app's initial state, or for whole rows if only some columns have arrived. A deadline
-    // of `-Infinity` means that there is nothing to wait for.
-    const rowsUntilMs =
-      need === "rows" && reason === undefined ? rowsAwaitedUntilMs(entry, 2 * viewConfig.firstReplyMs) : -Infinity;
-    if (entry.part === undefined || nowMs < rowsUntilMs) {
-      const waitUntilMs = this.link.isAwaited(entry) ? entry.atMs + 2 * viewConfig.firstReplyMs : rowsUntilMs;
-      const isPending = nowMs < waitUntilMs;
-      return {
-        ...allMissing(reason ?? "no router has answered yet"),
-        isPending,
-        expiresAtMs: isPending ? waitUntilMs : Infinity,
-      };
-    }
-    const silentMs = reason === undefined ? 0 : mirror.ageMs(entry, nowMs);
-    if (reason !== undefined && silentMs > keepMs) return allMissing(reason);
-    let expiresAtMs = reason === undefined ? Infinity : nowMs + keepMs - silentMs + 1;
-    // Bring each region's age up to date. A region that was carried over from an earlier router is dropped at its
-    // `ageMaxMs`. A region whose source is `index` has no rows, so it is never marked as shortened or kept.
-    const regions = entry.part.regions.flatMap(
-      ({ ageMaxMs = Infinity, shortened, ...reported }: KeptRegion): PlacedRegion[] => {
-        const lacksColumns =
-          need === "rows" && (shortened ?? entry.part?.short) === true && reported.source !== "index";
-        const region = aged<PlacedRegion>(
-          lacksColumns ? { ...reported, shortened: true } : reported,
-          nowMs - entry.atMs,
-        );
-        if (region.ageMs > ageMaxMs) return [];
-        expiresAtMs = Math.min(expiresAtMs, nowMs + ageMaxMs - region.ageMs + 1);
-        if (reason === undefined || region.source === "index") return [region];
-        const ageMs = Math.max(silentMs + mirror.slowerMs(region.region), region.ageMs);
-        return [{ ...region, grade: "stale", source: "kept", ageMs, note: reason }];
-      },
-    );
-    // `blind` means that the router's map is incomplete.
-    const { missing, blind } = entry.part;
-    if (reason !== undefined)
-      return { ...allMissing(reason), regions, expiresAtMs, expectsNoOtherRegion: blind !== true };
-    return { regions, missing, isWhole: blind !== true, expiresAtMs, liveAge: fleetAgeOf(mirror, entry) };
+    return otherRegions(this.link, entry, need, nowMs, this.#options);
   }
 
   #notifyAll(kind?: AppChangeKind): void {
@@ -314,16 +229,3 @@ export class WorkerSource implements ViewSource {
     for (const listener of this.#listeners) listener(app, kind);
   }
 }
-
-/** Undefined if the region does not have the app. */
-export function placedHere(region: string, part: RegionPart, staleMs: number): PlacedRegion | undefined {
-  if (part.class === null) return undefined;
-  const { machines: instances, ...more } = machinesIn(part);
-  const ageMs = Math.max(part.age_ms ?? 0, staleMs);
-  const note = staleMs > 0 ? STALE_HERE : BEHIND;
-  const age = ageMs === 0 ? ({ grade: "live", ageMs } as const) : ({ grade: "stale", ageMs, note } as const);
-  return { region, class: part.class, ...age, source: "region", instances, ...more };
-}
-
-const STALE_HERE = "this agent may lack changes of its region";
-const BEHIND = "this agent has not caught up with its region";

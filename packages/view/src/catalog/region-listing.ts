@@ -1,0 +1,102 @@
+/**
+ * Decides whether the catalog of all apps lists one region's machines, and keeps the link to that region subscribed to
+ * all apps. The region's status becomes `known` from any other status once every app has arrived:
+ *
+ *   loading ──every app has arrived──► known ──unreachable for keepMs──► lost
+ *      └──failed──► unknown ──────────keepMs after the start──────────────┘
+ *
+ * A region is listed while it is `loading` or `known`. If it takes the catalog over its limit of machines, the catalog
+ * calls `refuse`. The region is then unlisted and unsubscribed, and is requested again after a long pause.
+ */
+import type { RegionLink } from "../sources/region-answers.js";
+
+export type RegionStatus = "loading" | "unknown" | "known" | "lost";
+
+/**
+ * The pause before retrying a region that was too large, and will probably send all its machines in vain again. It is a
+ * multiple of the last load's duration, so that a slow connection stays free for the index.
+ */
+const RETRY_TOO_MANY = { minMs: 60_000, maxMs: 3_600_000, timesLoad: 20 } as const;
+
+export class RegionListing {
+  readonly #link: RegionLink;
+  readonly #addedMs: number;
+  readonly #keepMs: number;
+  readonly #onListedChange: () => void;
+  /**
+   * `arriving` is reported as `unknown`, but the region is responding now. The apps that have arrived are listed while
+   * large ones are still loading.
+   */
+  #state: RegionStatus | "arriving" = "loading";
+  /** When the region's machines were requested. Undefined once they have arrived. */
+  #requestedMs: number | undefined;
+  /** Set if the region was rejected for its size. It is not requested again before this time. */
+  #retryAtMs: number | undefined;
+  #wasEverRefused = false;
+
+  constructor(link: RegionLink, nowMs: number, keepMs: number, onListedChange: () => void) {
+    this.#link = link;
+    this.#addedMs = nowMs;
+    this.#requestedMs = nowMs;
+    this.#keepMs = keepMs;
+    this.#onListedChange = onListedChange;
+  }
+
+  get status(): RegionStatus {
+    return this.#state === "arriving" ? "unknown" : this.#state;
+  }
+
+  get isListed(): boolean {
+    return this.#state !== "unknown" && this.#state !== "lost";
+  }
+
+  get isRefused(): boolean {
+    return this.#retryAtMs !== undefined;
+  }
+
+  /** Derives the status from the link. The catalog calls it regularly, and whenever the link's status changes. */
+  update(nowMs: number): void {
+    const link = this.#link;
+    if (this.#retryAtMs !== undefined) {
+      if (nowMs < this.#retryAtMs) return;
+      this.#requestedMs = nowMs;
+      this.#retryAtMs = undefined;
+    }
+    link.followAll(true);
+    const unconfirmedForMs = nowMs - Math.max(this.#addedMs, link.mirror.currentAtMs);
+    const isLost = link.failure !== undefined && unconfirmedForMs > this.#keepMs;
+    const hasEveryApp = link.mirror.isWhole;
+    if (isLost && hasEveryApp) {
+      // Subscribe anew, so that the region has to send everything again.
+      link.followAll(false);
+      link.followAll(true);
+    }
+    const isResponding = link.failure === undefined && !link.isBehind;
+    if (isLost) this.#setState("lost");
+    else if (hasEveryApp) this.#setState("known");
+    else if (this.status === "loading" && !isResponding) this.#setState("unknown");
+    // A region that was rejected for its size is not listed early, or it would appear and disappear with every retry.
+    else if (this.status === "unknown" && !this.#wasEverRefused) this.#setState(isResponding ? "arriving" : "unknown");
+    if (this.status === "known") this.#requestedMs = undefined;
+  }
+
+  refuse(nowMs: number): void {
+    const { minMs, maxMs, timesLoad } = RETRY_TOO_MANY;
+    const loadMs = nowMs - (this.#requestedMs ?? nowMs);
+    this.#wasEverRefused = true;
+    this.#retryAtMs = nowMs + Math.min(maxMs, Math.max(minMs, timesLoad * loadMs));
+    this.#setState(nowMs - this.#addedMs > this.#keepMs ? "lost" : "unknown");
+    this.#link.followAll(false);
+  }
+
+  /** Unlists a region that is being removed from the catalog. */
+  end(): void {
+    this.#setState("lost");
+  }
+
+  #setState(state: RegionStatus | "arriving"): void {
+    const wasListed = this.isListed;
+    this.#state = state;
+    if (this.isListed !== wasListed) this.#onListedChange();
+  }
+}

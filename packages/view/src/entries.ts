@@ -1,0 +1,187 @@
+/**
+ * Stores the entries of the view, an agent's in-memory cache of apps, and keeps that cache within its limits. An app
+ * has one entry for each level of detail (`Need`) at which it is requested. Adding or dropping an entry tells the
+ * source how much of the app to subscribe to.
+ *
+ * An entry is dropped when it has been idle for too long, or when the view is full and it is among the least recently
+ * requested. An entry with listeners is never dropped. Names that no region is known to have, such as typing errors,
+ * have a separate limit and go first, so that they never displace an app.
+ */
+import { AppError, appNameProblem } from "@patina/base";
+import type { Cancel, Clock } from "./clock.js";
+import type { ViewConfig } from "./config.js";
+import { Entry } from "./entry.js";
+import type { AppChangeKind, Need, AppSnapshot, ViewSource } from "./app-snapshot.js";
+
+export interface ViewOptions {
+  readonly clock: Clock;
+  readonly config: ViewConfig;
+  readonly source: ViewSource;
+}
+
+/** The levels of detail at which an app can be cached, with the highest first. */
+const NEEDS: readonly Need[] = ["rows", "endpoints", "own"];
+const SWEEP_EVERY_MS = 1000;
+/** Only one in this many sweeps checks all apps for idleness. */
+const IDLE_EVERY_SWEEPS = 10;
+/** A full view drops this share at once, since finding the oldest takes a sort. */
+const DROPPED_SHARE = 1 / 8;
+
+export class Entries {
+  readonly #options: ViewOptions;
+  readonly #entries: Readonly<Record<Need, Map<string, Entry>>> = {
+    own: new Map(),
+    endpoints: new Map(),
+    rows: new Map(),
+  };
+  readonly #refresh = (entry: Entry): void => void this.buildSnapshot(entry);
+  /** Entries of unknown names, without listeners. */
+  readonly #unknown = new Set<Entry>();
+  /** Watched entries whose snapshots can expire, at which point their listeners have to be notified. */
+  readonly #expiring = new Set<Entry>();
+  #cancelSweep: Cancel | undefined;
+  #size = 0;
+  #sweeps = 0;
+
+  constructor(options: ViewOptions) {
+    this.#options = options;
+    options.source.onChanged((app, kind) =>
+      app === undefined ? this.#invalidateUnknown() : this.#onChanged(app, kind),
+    );
+  }
+
+  /** The number of subscribed apps, including unknown names. */
+  get size(): number {
+    return this.#size;
+  }
+
+  /** The highest need for which the app has an entry, or undefined if it is not subscribed. */
+  highestNeed(app: string): Need | undefined {
+    return NEEDS.find((need) => this.#entries[need].has(app));
+  }
+
+  /** Returns the app's entry for this need. If there is none, it creates the entry and subscribes to the app. */
+  getOrAdd(app: string, need: Need): Entry {
+    const existing = this.#entries[need].get(app);
+    if (existing !== undefined) return existing;
+    const { clock, source } = this.#options;
+    if (this.highestNeed(app) === undefined) this.#makeRoomFor(app);
+    const entry = new Entry(app, need, clock.monotonicMs(), this.#refresh);
+    this.#entries[need].set(app, entry);
+    source.want(app, this.highestNeed(app));
+    this.#classify(entry, source.isKnown(app));
+    this.#cancelSweep ??= clock.after(SWEEP_EVERY_MS, () => this.#sweep());
+    return entry;
+  }
+
+  buildSnapshot(entry: Entry): AppSnapshot {
+    const { clock, source } = this.#options;
+    const snapshot = entry.compose(source, clock.monotonicMs());
+    this.#classify(entry, snapshot.placement.regions.length > 0 || source.isKnown(entry.app));
+    return snapshot;
+  }
+
+  /** Returns a function that removes the listener, and restarts the entry's idle time. */
+  addListener(entry: Entry, listener: () => void): () => void {
+    // The wrapper lets the same listener be added twice, and removed separately.
+    const uniqueListener = (): void => listener();
+    entry.listeners ??= new Set();
+    entry.listeners.add(uniqueListener);
+    this.#classify(entry, entry.isKnown);
+    return () => {
+      entry.listeners?.delete(uniqueListener);
+      if (entry.listeners?.size === 0) entry.listeners = undefined;
+      entry.askedMs = this.#options.clock.monotonicMs();
+      this.#classify(entry, entry.isKnown);
+    };
+  }
+
+  close(): void {
+    this.#cancelSweep?.();
+  }
+
+  /** Validates a new app's name, and counts the app in `#size`. A full view drops unknown names first. */
+  #makeRoomFor(app: string): void {
+    const { config } = this.#options;
+    const problem = appNameProblem(app);
+    if (problem !== undefined) throw new AppError("bad-request", `no app has this name: ${problem}`);
+    if (this.#unknown.size >= config.unknownNamesMax) this.#dropOldest(this.#unknown);
+    if (this.#size >= config.appsMax && this.#unknown.size > 0) this.#dropOldest(this.#unknown);
+    // An app frees its place only once its entries for all needs have been dropped.
+    for (let left = NEEDS.length; left > 0 && this.#size >= config.appsMax; left--)
+      this.#dropOldest(this.#allEntries());
+    if (this.#size >= config.appsMax)
+      throw new AppError("too-many", `${config.appsMax} apps are watched here`, { hint: "Ask another agent." });
+    this.#size++;
+  }
+
+  /** Adds the entry to `#unknown` and `#expiring`, or removes it, according to its present state. */
+  #classify(entry: Entry, isKnown: boolean): void {
+    entry.isKnown = isKnown;
+    if (isKnown || entry.listeners !== undefined) this.#unknown.delete(entry);
+    else this.#unknown.add(entry);
+    if (entry.listeners !== undefined && entry.snapshot?.expiresAtMs !== Infinity) this.#expiring.add(entry);
+    else this.#expiring.delete(entry);
+  }
+
+  #onChanged(app: string, kind?: AppChangeKind): void {
+    for (const need of NEEDS) {
+      const entry = this.#entries[need].get(app);
+      if (entry?.isKnown === false && this.#options.source.isKnown(app)) this.#classify(entry, true);
+      entry?.invalidate(this.#options.clock.monotonicMs(), kind);
+    }
+  }
+
+  /** Call it when the source's map of apps has become more or less reliable, which decides whether an app is absent. */
+  #invalidateUnknown(): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    for (const entry of this.#allEntries()) {
+      const { isKnown, snapshot } = entry;
+      const mayLackRegions = snapshot?.hasPartialMap === true || snapshot?.placement.regions.length === 0;
+      if (!isKnown || mayLackRegions) entry.invalidate(nowMs);
+    }
+  }
+
+  /** Runs every second while the view has any entry. */
+  #sweep(): void {
+    const { clock, config, source } = this.#options;
+    const nowMs = clock.monotonicMs();
+    for (const entry of this.#expiring)
+      if (entry.snapshot !== undefined && nowMs >= entry.snapshot.expiresAtMs) entry.invalidate(nowMs);
+    if (source.machines > config.machinesMax) this.#dropOldest(this.#allEntries());
+    this.#sweeps++;
+    if (this.#sweeps % IDLE_EVERY_SWEEPS === 0) this.#dropIdle(nowMs);
+    this.#cancelSweep = this.#size === 0 ? undefined : clock.after(SWEEP_EVERY_MS, () => this.#sweep());
+  }
+
+  #dropIdle(nowMs: number): void {
+    const { config, source } = this.#options;
+    for (const entry of this.#allEntries()) {
+      if (entry.listeners !== undefined) continue;
+      const isIdle = nowMs - entry.askedMs > (entry.isKnown ? config.idleMs : config.unknownIdleMs);
+      // An idle app stays if its machines could not be fetched again, because their sender is unreachable.
+      if (isIdle && !source.isLastKnown(entry.app)) this.#drop(entry);
+    }
+  }
+
+  #dropOldest(entries: Iterable<Entry>): void {
+    const unwatched = [...entries]
+      .filter(({ listeners }) => listeners === undefined)
+      .sort((a, b) => a.askedMs - b.askedMs);
+    for (const entry of unwatched.slice(0, Math.ceil(unwatched.length * DROPPED_SHARE))) this.#drop(entry);
+  }
+
+  #drop(entry: Entry): void {
+    const { app, need } = entry;
+    entry.end();
+    this.#entries[need].delete(app);
+    this.#unknown.delete(entry);
+    const remainingNeed = this.highestNeed(app);
+    if (remainingNeed === undefined) this.#size--;
+    this.#options.source.want(app, remainingNeed);
+  }
+
+  *#allEntries(): Iterable<Entry> {
+    for (const need of NEEDS) yield* this.#entries[need].values();
+  }
+}

@@ -1,0 +1,184 @@
+/**
+ * Records which apps one subscriber of a feed wants, and which version of each it has. A subscriber names each app that
+ * it wants, or subscribes to all apps ("listing"), or both. The subscriber's `Outbox` takes an app through these steps:
+ *
+ * 1. `follow` or `getOrAdd` creates the subscription.
+ * 2. `joinTopic` attaches it to a topic, which reads and serialises one app in one format for all subscribers.
+ * 3. `noteDelivered` records each version that was sent. If the version `isBase`, the next one can be a patch to it.
+ * 4. `drop` ends the subscription, and tells the subscriber to forget what it has stored for patches.
+ */
+import { asAppError } from "@patina/base";
+import type { PacedOutput } from "./paced-output.js";
+import type { AppFormat, FeedOptions } from "./source.js";
+import type { Topic } from "./topic.js";
+import type { AppVersion } from "./topic-messages.js";
+import type { TopicReader, Topics } from "./topics.js";
+import type { Transfers } from "./transfers.js";
+
+export interface SubscriptionContext {
+  readonly options: FeedOptions;
+  readonly topics: Topics;
+  readonly formatOf: (wantsRows: boolean) => AppFormat;
+}
+
+export interface Subscription {
+  /**
+   * `records` and `rows` mean that the subscriber named the app, and wants only the endpoint columns or whole rows.
+   * `listed` means that it gets the app only because it subscribes to all apps.
+   */
+  kind: "records" | "rows" | "listed";
+  /** Undefined until the app is first sent, because handling a subscription request has to be cheap. */
+  topic: Topic<TopicReader> | undefined;
+  deliveredVersion: AppVersion | undefined;
+  /** The subscriber is waiting for a reply, even if nothing has changed. */
+  mustSend: boolean;
+}
+
+/** An app of this size keeps its topic even without patches, because the topic measures the app's rate limit. */
+const KEPT_MACHINES_MIN = 200;
+
+export class Subscriptions {
+  readonly #context: SubscriptionContext;
+  readonly #reader: TopicReader;
+  readonly #output: PacedOutput;
+  /** The long messages that are being sent in pieces. */
+  readonly #transfers: Transfers;
+  readonly #byApp = new Map<string, Subscription>();
+  /** The number of apps that the subscriber has named. */
+  #namedCount = 0;
+
+  constructor(context: SubscriptionContext, reader: TopicReader, output: PacedOutput, transfers: Transfers) {
+    this.#context = context;
+    this.#reader = reader;
+    this.#output = output;
+    this.#transfers = transfers;
+  }
+
+  get isListing(): boolean {
+    return this.#context.topics.listers.has(this.#reader);
+  }
+
+  isNamed(app: string): boolean {
+    const subscription = this.#byApp.get(app);
+    return subscription !== undefined && subscription.kind !== "listed";
+  }
+
+  get(app: string): Subscription | undefined {
+    return this.#byApp.get(app);
+  }
+
+  getOrAdd(app: string): Subscription {
+    const existing = this.#byApp.get(app);
+    if (existing !== undefined) return existing;
+    const added: Subscription = { kind: "listed", topic: undefined, deliveredVersion: undefined, mustSend: true };
+    this.#byApp.set(app, added);
+    return added;
+  }
+
+  /** Subscribes to an app by name, and has the outbox queue its initial state (`mayBegin`). */
+  follow(app: string, kind: "records" | "rows"): void {
+    const { appsMax } = this.#context.options;
+    const isNewlyNamed = !this.isNamed(app);
+    if (isNewlyNamed && this.#namedCount >= appsMax)
+      return this.#refuse(app, `${appsMax} apps are followed on this connection`);
+    const subscription = this.getOrAdd(app);
+    if (isNewlyNamed) this.#countNamed(subscription, 1);
+    subscription.kind = kind;
+    subscription.mustSend = true;
+    this.#reader.mayBegin(app);
+  }
+
+  setListing(isListing: boolean): void {
+    const { listers } = this.#context.topics;
+    if (isListing === this.isListing) return;
+    if (isListing) listers.add(this.#reader);
+    else listers.delete(this.#reader);
+    for (const [app, subscription] of this.#byApp) {
+      // A subscriber to all apps always gets whole rows, so this app changes its format and has to be sent again.
+      if (subscription.kind === "records") this.#reader.mayBegin(app);
+      if (subscription.kind === "listed") this.#remove(app, subscription);
+    }
+  }
+
+  /** Joins the app's topic in the subscriber's current format. Undefined if the source rejects the subscription. */
+  joinTopic(app: string, subscription: Subscription): Topic<TopicReader> | undefined {
+    const { options, topics, formatOf } = this.#context;
+    const { kind, topic: former } = subscription;
+    const wantsRows = kind !== "records" || this.isListing;
+    const format = formatOf(wantsRows);
+    if (former?.format.key === format.key) return former;
+    try {
+      options.source.hold?.(app, format, this.#reader);
+      this.#forget(app, subscription);
+      this.#leaveTopic(subscription);
+      const topic = topics.join(app, format, this.#reader);
+      if (kind !== "listed") {
+        topic.followers++;
+        if (former !== undefined) former.followers--;
+      }
+      subscription.topic = topic;
+      subscription.mustSend = true;
+      return topic;
+    } catch (thrown) {
+      this.drop(app);
+      this.#refuse(app, asAppError(thrown).message);
+      return undefined;
+    }
+  }
+
+  /** Records that the subscriber has this version. A small app that it has not named is then no longer tracked. */
+  noteDelivered(app: string, subscription: Subscription, version: AppVersion): void {
+    subscription.deliveredVersion = version;
+    subscription.mustSend = false;
+    const isSmall = !version.isBase && (subscription.topic?.machines ?? 0) < KEPT_MACHINES_MIN;
+    if (subscription.kind === "listed" && isSmall) this.#remove(app, subscription);
+  }
+
+  drop(app: string): void {
+    const subscription = this.#byApp.get(app);
+    if (subscription === undefined || subscription.kind === "listed") return;
+    this.#countNamed(subscription, -1);
+    subscription.kind = "listed";
+    // A subscriber to all apps still gets the app, so its base for patches or its partial message remains useful.
+    const hasUsefulState = subscription.deliveredVersion?.isBase === true || this.#transfers.byApp.has(app);
+    if (!this.isListing || !hasUsefulState) this.#remove(app, subscription);
+  }
+
+  /** Leaves all topics without telling the subscriber. */
+  clear(): void {
+    for (const subscription of this.#byApp.values()) {
+      if (subscription.kind !== "listed") this.#countNamed(subscription, -1);
+      this.#leaveTopic(subscription);
+    }
+    this.#byApp.clear();
+  }
+
+  #countNamed({ topic }: Subscription, by: 1 | -1): void {
+    this.#namedCount += by;
+    if (topic !== undefined) topic.followers += by;
+  }
+
+  #remove(app: string, subscription: Subscription): void {
+    this.#forget(app, subscription);
+    this.#leaveTopic(subscription);
+    this.#byApp.delete(app);
+  }
+
+  /** Tells the subscriber to discard the app's partial message and its base for patches, if it has either. */
+  #forget(app: string, subscription: Subscription): void {
+    const hadTransfer = this.#transfers.byApp.delete(app);
+    const hadBase = subscription.deliveredVersion?.isBase === true;
+    if (hadTransfer || hadBase) this.#output.send(JSON.stringify({ forget: app }));
+    subscription.deliveredVersion = undefined;
+  }
+
+  #leaveTopic({ topic }: Subscription): void {
+    if (topic === undefined) return;
+    this.#context.topics.leave(topic, this.#reader);
+    this.#context.options.source.release?.(topic.app, topic.format, this.#reader);
+  }
+
+  #refuse(app: string, failure: string): void {
+    this.#output.send(JSON.stringify({ app, failure }));
+  }
+}

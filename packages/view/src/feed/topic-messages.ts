@@ -1,0 +1,109 @@
+/**
+ * Serialises one app in one format (a topic) for a feed's subscribers, and caches each message that another subscriber
+ * could use. A message is either the whole state (`part`), or a `patch` from an earlier version.
+ *
+ * A long whole state stays cached even after the app has changed. If 100 workers subscribe to a large, busy app within
+ * ten seconds, they can share the pieces of one version, and each then gets a patch to the present version.
+ */
+import type { Clock } from "../clock.js";
+import type { AnyPart, AppReply, PartPatch } from "../wire/messages.js";
+import { legacyPart, shortPart } from "../wire/parts.js";
+import { patchOf } from "../wire/patch.js";
+import type { AppFormat } from "./source.js";
+
+/** A message: either one line, or the lines that carry the pieces of a long message, without the closing line. */
+type Text = string | readonly string[];
+
+/** One version of the app's state, which differs from the previous version. */
+export interface AppVersion {
+  reply: AppReply<AnyPart>;
+  /** The subscriber keeps this version, so the next one can be sent as a patch. */
+  readonly isBase: boolean;
+}
+
+export interface OutgoingUpdate {
+  readonly text: Text;
+  /** The version that the subscriber has after this message. */
+  readonly version: AppVersion;
+  /** The message holds an earlier version, so a patch has to follow. */
+  readonly isEarlier: boolean;
+}
+
+/** A longer line is split into pieces, so that other apps' updates can be sent in between. */
+export const PIECE_CHARS = 16 << 10;
+/** Subscribers that arrive within this time share the pieces of one version, even if the app changes meanwhile. */
+const PIECES_KEEP_MS = 10_000;
+
+export class TopicMessages {
+  readonly #app: string;
+  readonly #format: AppFormat;
+  readonly #clock: Clock;
+  /** Cached messages for the present version: the whole state, and the patches from earlier versions. */
+  #whole: Text | undefined;
+  #patches: WeakMap<AppVersion, Text> | undefined;
+  /** A long whole state that new subscribers share for `PIECES_KEEP_MS`. It may belong to an earlier version. */
+  #pieces: OutgoingUpdate | undefined;
+
+  constructor(app: string, format: AppFormat, clock: Clock) {
+    this.#app = app;
+    this.#format = format;
+    this.#clock = clock;
+  }
+
+  /** Call it when the app has a new version. */
+  invalidate(): void {
+    this.#whole = undefined;
+    this.#patches = undefined;
+  }
+
+  /** Stores the patch from the previous version, which the topic has already computed to detect the change. */
+  storePatch(from: AppVersion, patch: PartPatch | undefined): void {
+    this.#patches = new WeakMap([[from, this.#serialise({ patch })]]);
+  }
+
+  patch(from: AppVersion, present: AppVersion, subscriberCount: number): OutgoingUpdate {
+    const text = this.#patches?.get(from) ?? this.#serialisePatch(from.reply.part, present.reply.part);
+    if (subscriberCount > 1) {
+      this.#patches ??= new WeakMap();
+      this.#patches.set(from, text);
+    } else this.#patches = undefined;
+    return { text, version: present, isEarlier: false };
+  }
+
+  /** Cached pieces of an earlier version are used if a patch can follow them. */
+  wholeState(present: AppVersion, subscriberCount: number): OutgoingUpdate {
+    const pieces = this.#pieces;
+    if (pieces !== undefined && present.isBase) return { ...pieces, isEarlier: pieces.version !== present };
+    const { part, failure } = present.reply;
+    const fields = { part: part && inFormat(part, this.#format), failure, base: present.isBase || undefined };
+    const update = { text: this.#whole ?? this.#serialise(fields), version: present, isEarlier: false };
+    if (subscriberCount < 2) return update;
+    const isInPieces = typeof update.text !== "string";
+    if (isInPieces && present.isBase) {
+      this.#pieces = update;
+      this.#clock.after(PIECES_KEEP_MS, () => (this.#pieces = undefined));
+    } else this.#whole = update.text;
+    return update;
+  }
+
+  /** Equal states give an empty patch, because the subscriber still expects a reply. */
+  #serialisePatch(before: AnyPart | undefined, after: AnyPart | undefined): Text {
+    const patch = before && after ? patchOf(before, after, this.#format.columns) : undefined;
+    return this.#serialise({ patch: patch ?? {} });
+  }
+
+  #serialise(fields: { readonly patch: PartPatch | undefined } | { readonly part: AnyPart | undefined }): Text {
+    const line = JSON.stringify({ app: this.#app, ...fields });
+    if (line.length <= PIECE_CHARS || this.#format.isLegacy) return line;
+    const pieces: string[] = [];
+    for (let at = 0; at < line.length; at += PIECE_CHARS)
+      pieces.push(JSON.stringify({ piece: this.#app, text: line.slice(at, at + PIECE_CHARS) }));
+    return pieces;
+  }
+}
+
+/** Adapts a state for a subscriber of 0.2.0 (`isLegacy`), or reduces its rows to the subscriber's columns. */
+export function inFormat(part: AnyPart, { columns, isLegacy }: AppFormat): AnyPart {
+  if (isLegacy) return legacyPart(part);
+  return columns === undefined ? part : shortPart(part, columns);
+}

@@ -1,0 +1,105 @@
+/**
+ * The agents ("peers") at the other end of a link, and the rules for choosing between them. One peer is the primary,
+ * from which the link reads its subscribed apps. This class decides in which order the peers are asked, which are
+ * dropped, and when another peer should replace the primary. `Link` carries out the switch.
+ */
+import type { Connect } from "../wire/messages.js";
+import type { LinkOptions } from "./options.js";
+import { Latency } from "./latency.js";
+import { Peer, type PeerEvents } from "./peer.js";
+
+/** The failure of a peer whose connection was closed because nothing arrived on it. */
+export const SILENT = "it does not answer";
+
+export class Peers<Part> {
+  /** Set by `Link`. Undefined until an agent responds, and after the primary has failed. */
+  primary: Peer<Part> | undefined;
+  readonly latency = new Latency();
+  readonly #options: LinkOptions<Part>;
+  readonly #events: PeerEvents<Part>;
+  readonly #byAddress = new Map<string, Peer<Part>>();
+  readonly #connect: Connect<Part> = (api, events) => {
+    const channel = this.#options.connect(api, events);
+    channel.send({ columns: [...this.#options.columns] });
+    return channel;
+  };
+
+  /** A peer that this class drops is reported through `events.onClosed`, like one whose connection broke. */
+  constructor(options: LinkOptions<Part>, events: PeerEvents<Part>) {
+    this.#options = options;
+    this.#events = events;
+  }
+
+  /** The primary first, and then the agents whose last failure was longest ago. */
+  inOrder(): Peer<Part>[] {
+    const peers = this.candidates().map((api) => {
+      const peer = this.#byAddress.get(api) ?? new Peer<Part>(api);
+      this.#byAddress.set(api, peer);
+      return peer;
+    });
+    const priority = (peer: Peer<Part>): number => Number(peer === this.primary);
+    // Two agents that have never failed both have -Infinity, and `|| 0` turns the resulting NaN into a tie.
+    return peers.sort((a, b) => priority(b) - priority(a) || Math.sign(a.failedMs - b.failedMs) || 0);
+  }
+
+  /**
+   * The addresses that may be asked. If a region stops listing the primary, the primary is flagged as `isUnlisted`, but
+   * stays until a better agent responds. The two halves of a split region take turns at listing their own agents, and
+   * endpoint lists would otherwise flip between them.
+   */
+  candidates(): readonly string[] {
+    const listed = this.#options.agents();
+    const isLinkToRegion = this.#options.isRegionSilent !== undefined;
+    if (this.primary === undefined || !isLinkToRegion) return listed;
+    this.primary.isUnlisted = !listed.includes(this.primary.api);
+    return this.primary.isUnlisted ? [this.primary.api, ...listed] : listed;
+  }
+
+  ensureConnected(peer: Peer<Part>): void {
+    peer.open(this.#connect, this.#events);
+  }
+
+  /** Whether this agent, which has just answered, should become the primary. */
+  shouldReplacePrimary(peer: Peer<Part>, nowMs: number): boolean {
+    const { primary } = this;
+    const { leaveAfterMs, compareEveryMs } = this.#options.config;
+    if (peer.isBehind) return false;
+    if (primary === undefined || primary.isBehind) return true;
+    if (!this.isPrimaryResponsive(nowMs, leaveAfterMs)) return true;
+    // `flaws` counts an agent's problems, such as a stale replica or unreachable regions.
+    return peer.flaws < primary.flaws && nowMs - primary.flawedSinceMs >= compareEveryMs;
+  }
+
+  /**
+   * Whether there is a primary that has no unanswered request, or has sent something within this time plus a round
+   * trip.
+   */
+  isPrimaryResponsive(nowMs: number, withinMs: number): boolean {
+    const { primary } = this;
+    if (primary === undefined) return false;
+    const patienceMs = withinMs + (this.latency.shortestMs ?? 0);
+    // An idle link receives nothing for seconds, so the silence counts from the oldest unanswered request.
+    const sinceLastByteMs = nowMs - primary.heardMs;
+    const silentMs = Math.min(sinceLastByteMs, primary.unansweredForMs(nowMs) + this.#options.config.pingEveryMs);
+    return silentMs <= patienceMs;
+  }
+
+  /** Drops the agents that their cluster no longer lists, because they may be isolated from it. */
+  dropUnlisted(): void {
+    const listed = this.candidates();
+    for (const [api, peer] of this.#byAddress) {
+      if (listed.includes(api)) continue;
+      this.#byAddress.delete(api);
+      this.#events.onClosed(peer, "its cluster no longer names it");
+    }
+  }
+
+  disconnectSilent(nowMs: number): void {
+    for (const peer of this.#byAddress.values())
+      if (peer.isOverdue(nowMs, this.#options.config.closeAfterMs)) this.#events.onClosed(peer, SILENT);
+  }
+
+  disconnectAll(): void {
+    for (const peer of this.#byAddress.values()) peer.close();
+  }
+}

@@ -1,0 +1,82 @@
+/**
+ * Requests a link's subscribed apps again after the link has switched to another agent. Only `inFlightMax` apps are
+ * requested at a time, so that a client's first lookup can overtake the rest. With 2,000 apps and a limit of 500, the
+ * first 500 are requested at once, and each arrival releases one more.
+ */
+
+/**
+ * If at most this many apps have yet to arrive from a new agent, they are probably large. They get their own age, and
+ * do not increase the age of the others.
+ */
+const STRAGGLERS_MAX = 16;
+
+export class Resumption {
+  /** The apps that have been requested again, but have not arrived. */
+  readonly inFlight = new Set<string>();
+  /** When the apps that have yet to arrive were last known to be current. Undefined once all have arrived. */
+  interruptedAtMs: number | undefined;
+  #queue: string[] = [];
+  #hasAgent = false;
+  readonly #inFlightMax: number;
+  readonly #entries: ReadonlyMap<string, { readonly isFollowed: boolean }>;
+  readonly #sendRequest: (app: string) => void;
+
+  /** `entries` is the link's cache, in which `isFollowed` marks the apps that are subscribed by name. */
+  constructor(
+    inFlightMax: number,
+    entries: ReadonlyMap<string, { readonly isFollowed: boolean }>,
+    sendRequest: (app: string) => void,
+  ) {
+    this.#inFlightMax = inFlightMax;
+    this.#entries = entries;
+    this.#sendRequest = sendRequest;
+  }
+
+  get hasQueuedApps(): boolean {
+    return this.#queue.length > 0;
+  }
+
+  get hasOnlyStragglers(): boolean {
+    const hasRequestedAll = this.#hasAgent && !this.hasQueuedApps;
+    return hasRequestedAll && this.inFlight.size <= STRAGGLERS_MAX;
+  }
+
+  /** Call it when the link loses its agent. If the last switch is still unfinished, its earlier time stays. */
+  interrupt(currentAtMs: number): void {
+    this.interruptedAtMs ??= currentAtMs;
+    this.#hasAgent = false;
+    this.#queue = [];
+    this.inFlight.clear();
+  }
+
+  /** Call it when the link has a new agent. */
+  start(): void {
+    this.#hasAgent = true;
+    this.#queue = [...this.#entries].flatMap(([app, { isFollowed }]) => (isFollowed ? [app] : []));
+    this.#requestMore();
+  }
+
+  /** Requests the app whatever the limit, unless it is already in flight. */
+  requestEarly(app: string): void {
+    if (!this.inFlight.has(app)) this.#request(app);
+  }
+
+  /** Call it when an app has arrived, or is no longer subscribed. */
+  finish(app: string): void {
+    if (this.inFlight.delete(app)) this.#requestMore();
+  }
+
+  #requestMore(): void {
+    while (this.inFlight.size < this.#inFlightMax) {
+      const app = this.#queue.pop();
+      if (app === undefined) break;
+      if (this.#entries.get(app)?.isFollowed === true) this.#request(app);
+    }
+    if (this.inFlight.size === 0) this.interruptedAtMs = undefined;
+  }
+
+  #request(app: string): void {
+    this.inFlight.add(app);
+    this.#sendRequest(app);
+  }
+}

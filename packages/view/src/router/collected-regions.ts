@@ -1,0 +1,92 @@
+/**
+ * Collects one app's state from a router's links while the app's snapshot is being built. Only each link's cache (its
+ * mirror) is read. A region ends up in one of three ways:
+ *
+ * - Awaited: its state (`part`) was requested less than `firstReplyMs` ago, and has not arrived.
+ * - Live: it is sending its changes, and the cached state is its answer.
+ * - Unreachable: its answer has the reason, and its last known machines for up to `silentKeepMs`.
+ */
+import type { Ask, Plan, RegionAnswer, RouterConfig } from "@patina/placement";
+import type { Composed, Need } from "../app-snapshot.js";
+import type { Clock } from "../clock.js";
+import type { ViewConfig } from "../config.js";
+import { regionAgeOf } from "../sources/ages.js";
+import {
+  agesOf,
+  answerOf,
+  keptUntilMs,
+  NOT_AWAITED,
+  partFor,
+  type RegionLink,
+  rowsAwaitedUntilMs,
+  unreachable,
+  whyReplaced,
+} from "../sources/region-answers.js";
+
+export interface CollectOptions {
+  readonly clock: Clock;
+  readonly config: RouterConfig;
+  readonly viewConfig: ViewConfig;
+}
+
+const AWAITED = "its first answer is on its way";
+
+export class CollectedRegions {
+  readonly answers: RegionAnswer[] = [];
+  readonly awaited = new Set<string>();
+  /** For each live region, a function that computes the age of its data. */
+  readonly liveAges: Composed["ageMs"][] = [];
+  /** When the snapshot has to be rebuilt even if nothing changes. */
+  expiresAtMs = Infinity;
+  readonly #app: string;
+  readonly #need: Need;
+  readonly #options: CollectOptions;
+
+  constructor(app: string, need: Need, options: CollectOptions) {
+    this.#app = app;
+    this.#need = need;
+    this.#options = options;
+  }
+
+  /** `ask` names the region, and the generation that its data must have after a restore. */
+  add(ask: Ask, link: RegionLink): void {
+    const { clock, config, viewConfig } = this.#options;
+    const entry = link.mirror.get(this.#app);
+    const nowMs = clock.monotonicMs();
+    if (entry === undefined) return;
+    const staleReason = link.whyStale(entry, nowMs) ?? whyReplaced(ask, entry.part);
+
+    // Wait for the app's initial state, or for whole rows if only some columns have arrived.
+    const mayAwaitRows = this.#need === "rows" && staleReason === undefined;
+    const rowsUntilMs = mayAwaitRows ? rowsAwaitedUntilMs(entry, viewConfig.firstReplyMs) : NOT_AWAITED;
+    const waitUntilMs = link.isAwaited(entry) ? entry.atMs + viewConfig.firstReplyMs : rowsUntilMs;
+    if (nowMs < waitUntilMs) {
+      this.awaited.add(ask.region);
+      return this.expireBy(waitUntilMs);
+    }
+
+    if (staleReason === undefined && entry.part !== undefined) {
+      this.answers.push(answerOf(ask.region, partFor(this.#need, entry.part), agesOf(link, entry, nowMs)));
+      this.liveAges.push(regionAgeOf(link.mirror, entry, ask.region));
+      return;
+    }
+
+    const retention = { app: this.#app, need: this.#need, nowMs, keepMs: config.silentKeepMs };
+    const answer = unreachable(ask, staleReason ?? "no answer", link, retention);
+    this.answers.push(answer);
+    // Rebuild the snapshot as soon as the region's last known machines expire.
+    if (answer.outcome === "unreachable" && answer.last) this.expireBy(keptUntilMs(ask, link, retention) + 1);
+  }
+
+  expireBy(atMs: number): void {
+    this.expiresAtMs = Math.min(this.expiresAtMs, atMs);
+  }
+
+  /** Takes the awaited regions out of the lookup's plan, and reports them as missing. */
+  withoutAwaited(plan: Plan): Plan {
+    const isSettled = ({ region }: Ask): boolean => !this.awaited.has(region);
+    const missing = [...plan.missing];
+    for (const region of this.awaited) missing.push({ region, reason: AWAITED });
+    return { ...plan, asks: plan.asks.filter(isSettled), fallback: plan.fallback.filter(isSettled), missing };
+  }
+}

@@ -1,0 +1,127 @@
+/**
+ * Gets one answer from each region of a `/placement` lookup, for a router's `Resolver`. The lookup's `Plan` has one
+ * `Ask` for each region, and its `keptMaxMs` is the greatest age that a cached state may have (0 forbids the cache).
+ *
+ * 1. If the link to the region has a recent enough state of the app (`part`), that state is the answer.
+ * 2. If the link is timing out, and the caller gets something without it, the region is reported as unreachable.
+ * 3. Otherwise, the region is asked. If that fails, it is reported as unreachable, with any last known machines.
+ */
+import type { Ask, Plan, RegionAnswer, RouterConfig } from "@patina/placement";
+import type { Clock } from "../clock.js";
+import type { AskResult } from "../link/round.js";
+import { agesOf, answerOf, partFor, unreachable, whyReplaced } from "../sources/region-answers.js";
+import type { RegionPart } from "../wire/messages.js";
+import type { RegionLinks } from "./region-links.js";
+
+export interface RegionAskerOptions {
+  readonly clock: Clock;
+  readonly config: RouterConfig;
+  readonly links: RegionLinks;
+  readonly onAsked?: (outcome: string, tookMs: number) => void;
+}
+
+/**
+ * A large app does not fit into a response, and is sent separately. The request is repeated until the app has arrived,
+ * for at most this long.
+ */
+const UNSENT_WAIT_MS = 1500;
+const UNSENT_AGAIN_MS = 50;
+
+export class RegionAsker {
+  readonly #options: RegionAskerOptions;
+
+  constructor(options: RegionAskerOptions) {
+    this.#options = options;
+  }
+
+  /** `progress` says whether other regions have already found the app in this lookup. */
+  askAll(
+    plan: Plan,
+    asks: readonly Ask[],
+    progress: "found" | "not-found",
+    done: (answers: readonly RegionAnswer[]) => void,
+  ): void {
+    const { clock, links } = this.#options;
+    const answers: RegionAnswer[] = [];
+    const onAnswer = (answer: RegionAnswer): void => {
+      answers.push(answer);
+      if (answers.length === asks.length) done(answers);
+    };
+    if (asks.length === 0) return done(answers);
+    const hasOtherRegions = progress === "found" || asks.some(({ region }) => !links.to(region).isSilent);
+    for (const ask of asks) {
+      const answer = this.#answerWithoutAsking(plan, ask, hasOtherRegions);
+      if (answer === undefined) this.#ask(plan, ask, onAnswer, clock.monotonicMs());
+      else onAnswer(answer);
+    }
+  }
+
+  #answerWithoutAsking(plan: Plan, ask: Ask, hasOtherRegions: boolean): RegionAnswer | undefined {
+    const mayUseCache = plan.keptMaxMs > 0;
+    const cached = mayUseCache ? this.cachedAnswer(plan, ask) : undefined;
+    if (cached !== undefined) return cached;
+    const { isSilent, failure = "" } = this.#options.links.to(ask.region);
+    if (!isSilent) return undefined;
+    // Asking an unresponsive region takes the whole deadline, which is worthwhile only if the caller would otherwise
+    // get nothing.
+    const skipped = this.#unreachable(plan, ask, `not asked: ${failure}`);
+    if (hasOtherRegions) return skipped;
+    const hasLastKnown = skipped.outcome === "unreachable" && skipped.last !== undefined;
+    return mayUseCache && hasLastKnown ? skipped : undefined;
+  }
+
+  /** The region's cached state, if it has whole rows, is still being updated, and is recent enough for the plan. */
+  cachedAnswer({ app, keptMaxMs }: Plan, { region, generation }: Ask): RegionAnswer | undefined {
+    const link = this.#options.links.to(region);
+    const entry = link.mirror.get(app);
+    const nowMs = this.#options.clock.monotonicMs();
+    if (entry?.part === undefined || entry.part.short === true) return undefined;
+    if (entry.part.generation < generation || link.whyStale(entry, nowMs) !== undefined) return undefined;
+    const ageMs = link.mirror.ageMs(entry, nowMs);
+    return ageMs <= keptMaxMs ? answerOf(region, entry.part, agesOf(link, entry, nowMs, ageMs)) : undefined;
+  }
+
+  #ask(plan: Plan, ask: Ask, onAnswer: (answer: RegionAnswer) => void, beganMs: number): void {
+    const { clock, links, onAsked } = this.#options;
+    const onResult = (result: AskResult<RegionPart>): void => {
+      // `result.api` is the agent that responded. If none did, the result has only a `failure`.
+      const response = result.api === undefined ? undefined : result;
+      const isWorthWaiting = response?.isUnsent === true && clock.monotonicMs() - beganMs < UNSENT_WAIT_MS;
+      if (isWorthWaiting && links.find(ask.region) !== undefined) {
+        clock.after(UNSENT_AGAIN_MS, () => this.#ask(plan, ask, onAnswer, beganMs));
+        return;
+      }
+      const nowMs = clock.monotonicMs();
+      const answer = this.#toAnswer(plan, ask, result, nowMs);
+      onAsked?.(response?.reply?.part === undefined ? "failed" : answer.outcome, nowMs - beganMs);
+      onAnswer(answer);
+    };
+    const awaitedWrite = plan.wait && `${plan.wait.origin}:${plan.wait.version}`;
+    links.to(ask.region).ask(plan.app, onResult, awaitedWrite);
+  }
+
+  #toAnswer(plan: Plan, ask: Ask, result: AskResult<RegionPart>, nowMs: number): RegionAnswer {
+    if (result.api === undefined) return this.#unreachable(plan, ask, result.failure);
+    const { reply, isUnsent, waited, staleMs, arrivedMs = nowMs } = result;
+    if (reply?.part === undefined) {
+      const whyNoState = isUnsent ? "its machines are still on their way" : "its agent sent no state";
+      return this.#unreachable(plan, ask, reply?.failure ?? whyNoState);
+    }
+    // A state from before the region's last restore does not count as an answer.
+    const replacedReason = whyReplaced(ask, reply.part);
+    if (replacedReason !== undefined) return this.#unreachable(plan, ask, replacedReason);
+    return answerOf(ask.region, partFor("rows", reply.part), { linkMs: 0, heldMs: nowMs - arrivedMs, staleMs }, waited);
+  }
+
+  #unreachable({ app }: Plan, ask: Ask, reason: string): RegionAnswer {
+    const { clock, config, links } = this.#options;
+    const link = links.find(ask.region);
+    if (link === undefined) return { region: ask.region, outcome: "unreachable", reason };
+    return unreachable(ask, reason, link, {
+      app,
+      need: "rows",
+      nowMs: clock.monotonicMs(),
+      keepMs: config.silentKeepMs,
+    });
+  }
+}

@@ -1,0 +1,57 @@
+/**
+ * Records in which regions a router subscribes to each app, and keeps the links to those regions in step. An app is
+ * subscribed in the regions that its lookups need. A worker with a stale replica can also have the router "relay" an
+ * app from the worker's own region, which adds that region whatever the index says.
+ */
+import type { RegionLinks } from "./region-links.js";
+
+export class RegionalSubscriptions {
+  /** The apps for which every column is needed. A change takes effect at the app's next `subscribeIn`. */
+  readonly needingRows = new Set<string>();
+  readonly #links: RegionLinks;
+  readonly #regionsByApp = new Map<string, readonly string[]>();
+  /** For each app, one region per stale worker to which the app is being relayed. */
+  readonly #relayed = new Map<string, readonly string[]>();
+
+  constructor(links: RegionLinks) {
+    this.#links = links;
+  }
+
+  has(app: string): boolean {
+    return this.#regionsByApp.has(app);
+  }
+
+  apps(): Iterable<string> {
+    return this.#regionsByApp.keys();
+  }
+
+  regions(app: string): readonly string[] {
+    return this.#regionsByApp.get(app) ?? [];
+  }
+
+  /** Subscribes to the app in the planned regions and in those that are being relayed, and unsubscribes elsewhere. */
+  subscribeIn(app: string, planned: readonly string[]): void {
+    const relayed = this.#relayed.get(app);
+    const regions = relayed === undefined ? planned : [...new Set([...planned, ...relayed])];
+    for (const region of this.regions(app)) if (!regions.includes(region)) this.#links.find(region)?.mirror.drop(app);
+    for (const region of regions) this.#links.find(region)?.follow(app, this.needingRows.has(app));
+    this.#regionsByApp.set(app, regions);
+  }
+
+  unsubscribe(app: string): void {
+    this.subscribeIn(app, []);
+    this.#regionsByApp.delete(app);
+  }
+
+  relay(app: string, region: string): void {
+    this.#relayed.set(app, [...(this.#relayed.get(app) ?? []), region]);
+    this.subscribeIn(app, this.regions(app));
+  }
+
+  /** The region stays subscribed until the next `subscribeIn` leaves it out. */
+  endRelay(app: string, region: string): void {
+    const regions = this.#relayed.get(app) ?? [];
+    if (regions.length > 1) this.#relayed.set(app, regions.toSpliced(regions.indexOf(region), 1));
+    else this.#relayed.delete(app);
+  }
+}

@@ -1,0 +1,50 @@
+/**
+ * Builds the status with which a router answers its workers' pings. A worker derives the age of its apps from the lags,
+ * and prefers a router whose map is not `behind` and that has few `unreached` regions.
+ *
+ * Working links share one lag, apart from slow ones. If the links to iad, fra and syd lag by 100, 300 and 900 ms, the
+ * status has `lag_ms: 300` and `slow: [["syd", 600]]`. A stale region's age is sent in each app's state instead.
+ */
+import type { RegionLink } from "../sources/region-answers.js";
+import type { AgentStatus } from "../wire/messages.js";
+import type { RegionLinks } from "./region-links.js";
+
+/**
+ * Regions with up to this lag share one figure, which covers any healthy link to a nearby region. Listing every region
+ * would make each status several times as long.
+ */
+const SHARED_LAG_MAX_MS = 400;
+
+export function routerStatus(links: RegionLinks, nowMs: number): AgentStatus {
+  const allLinks = [...links.all()];
+  const unreached = allLinks.filter(([region, link]) => {
+    const lacksCurrentAgent = link.failure !== undefined || link.staleness.sinceMs !== undefined;
+    const lacksHeartbeats = links.unheard.all.includes(region);
+    return lacksCurrentAgent || lacksHeartbeats;
+  }).length;
+
+  const workingLinks = allLinks.filter(([, { failure, mirror }]) => failure === undefined && mirror.isInUse);
+  // A link's lag is infinite until its cache (the mirror) is first confirmed to be current.
+  const lags = workingLinks
+    .map(([region, { mirror }]) => ({ region, ms: nowMs - mirror.allCurrentAtMs }))
+    .filter(({ ms }) => Number.isFinite(ms));
+  let sharedMs = 0;
+  for (const { ms } of lags) if (ms <= SHARED_LAG_MAX_MS) sharedMs = Math.max(sharedMs, ms);
+  const slow = lags.filter(({ ms }) => ms > sharedMs).map((it) => [it.region, Math.ceil(it.ms - sharedMs)] as const);
+
+  const problems: { behind?: true; unreached?: number; slow?: typeof slow } = {};
+  if (!links.view.complete) problems.behind = true;
+  if (unreached > 0) problems.unreached = unreached;
+  if (slow.length > 0) problems.slow = slow;
+  return { generation: 0, lag_ms: sharedMs, late: [...lagsOfLateApps(workingLinks, nowMs)], ...problems };
+}
+
+/** An app whose changes take longer has its own lag, which is the greatest among its regions. */
+function lagsOfLateApps(links: readonly [region: string, link: RegionLink][], nowMs: number): Map<string, number> {
+  const lags = new Map<string, number>();
+  for (const [, { mirror }] of links) {
+    for (const [app, currentAtMs] of mirror.lateApps())
+      if (Number.isFinite(currentAtMs)) lags.set(app, Math.max(lags.get(app) ?? 0, nowMs - currentAtMs));
+  }
+  return lags;
+}

@@ -1,0 +1,109 @@
+/**
+ * Works out what a worker can say about an app in all regions except its own. The worker's link to the routers caches
+ * the app's last state (`entry.part`), and there are four cases:
+ *
+ * 1. No usable state has arrived. The regions are missing, and callers wait for a limited time.
+ * 2. A router is sending the app's changes. The regions are served as the router reports them.
+ * 3. The changes have stopped arriving. The last known machines are served, marked as stale.
+ * 4. They stopped more than `keepMs` ago. The regions are missing.
+ */
+import type { Missing, PlacedRegion } from "@patina/placement";
+import type { Composed, Need } from "../app-snapshot.js";
+import type { ViewConfig } from "../config.js";
+import type { Link } from "../link/link.js";
+import type { MirrorEntry } from "../link/mirror.js";
+import { aged, fleetAgeOf } from "../sources/ages.js";
+import { NOT_AWAITED, rowsAwaitedUntilMs } from "../sources/region-answers.js";
+import type { FleetPart } from "../wire/messages.js";
+import type { KeptRegion } from "./carry-over.js";
+
+/** What the other regions contribute to an app's snapshot. */
+export interface OtherRegions {
+  readonly regions: readonly PlacedRegion[];
+  readonly missing: readonly Missing[];
+  /** A router's response is still on its way. */
+  readonly isPending?: boolean;
+  /** The app cannot run in any region beyond those in `regions` and `missing`. */
+  readonly isWhole?: boolean;
+  /** The worker still has a router's last response, or has no routers, so it need not wait for further regions. */
+  readonly expectsNoOtherRegion?: boolean;
+  /** When the snapshot has to be rebuilt even if nothing changes. */
+  readonly expiresAtMs: number;
+  /** Computes the age of the link to the router. It is set only while a router is sending the app's changes. */
+  readonly liveAge?: Composed["ageMs"];
+}
+
+/** Stands for the regions that a worker cannot name. */
+export const ALL_OTHERS = "(all others)";
+
+export function otherRegions(
+  link: Link<FleetPart>,
+  entry: Readonly<MirrorEntry<FleetPart>>,
+  need: Need,
+  nowMs: number,
+  { keepMs, viewConfig }: { readonly keepMs: number; readonly viewConfig: ViewConfig },
+): OtherRegions {
+  const { mirror } = link;
+  const { part } = entry;
+  const staleReason = link.whyStale(entry, nowMs);
+  const isLive = staleReason === undefined;
+
+  // Wait for the app's initial state, or for whole rows if only some columns have arrived.
+  const waitMs = 2 * viewConfig.firstReplyMs;
+  const rowsUntilMs = need === "rows" && isLive ? rowsAwaitedUntilMs(entry, waitMs) : NOT_AWAITED;
+  if (part === undefined || nowMs < rowsUntilMs) {
+    const waitUntilMs = link.isAwaited(entry) ? entry.atMs + waitMs : rowsUntilMs;
+    const isPending = nowMs < waitUntilMs;
+    const expiresAtMs = isPending ? waitUntilMs : Infinity;
+    return { ...allMissing(staleReason ?? "no router has answered yet"), isPending, expiresAtMs };
+  }
+
+  const isRouterMapComplete = part.blind !== true;
+  if (isLive) {
+    const { regions, expiresAtMs } = withPresentAges(part, entry.atMs, need, nowMs);
+    const liveAge = fleetAgeOf(mirror, entry);
+    return { regions, missing: part.missing, isWhole: isRouterMapComplete, expiresAtMs, liveAge };
+  }
+
+  const silentMs = mirror.ageMs(entry, nowMs);
+  if (silentMs > keepMs) return allMissing(staleReason);
+  const lastKnown = withPresentAges(part, entry.atMs, need, nowMs);
+  const regions = lastKnown.regions.map((region): PlacedRegion => {
+    if (!hasRows(region)) return region;
+    const ageMs = Math.max(silentMs + mirror.slowerMs(region.region), region.ageMs);
+    return { ...region, grade: "stale", source: "kept", ageMs, note: staleReason };
+  });
+  const expiresAtMs = Math.min(lastKnown.expiresAtMs, whenTooOld(silentMs, keepMs, nowMs));
+  return { ...allMissing(staleReason), regions, expiresAtMs, expectsNoOtherRegion: isRouterMapComplete };
+}
+
+export function allMissing(reason: string): OtherRegions {
+  return { regions: [], missing: [{ region: ALL_OTHERS, reason }], expiresAtMs: Infinity };
+}
+
+/** Brings the ages up to date. A region that was carried over from an earlier router is dropped at its `ageMaxMs`. */
+function withPresentAges(part: FleetPart, arrivedMs: number, need: Need, nowMs: number) {
+  const received: readonly KeptRegion[] = part.regions;
+  const regions: PlacedRegion[] = [];
+  let expiresAtMs = Infinity;
+  for (const { ageMaxMs = Infinity, shortened, ...reported } of received) {
+    // Rows may lack long values (`shortened`) or columns (`short`). Only a caller that needs whole rows is told so.
+    const hasPartialRows = hasRows(reported) && (shortened ?? part.short) === true;
+    const marked: PlacedRegion = need === "rows" && hasPartialRows ? { ...reported, shortened: true } : reported;
+    const region = aged(marked, nowMs - arrivedMs);
+    if (region.ageMs > ageMaxMs) continue;
+    regions.push(region);
+    expiresAtMs = Math.min(expiresAtMs, whenTooOld(region.ageMs, ageMaxMs, nowMs));
+  }
+  return { regions, expiresAtMs };
+}
+
+/** False for a region that is only known from the index to have the app. */
+function hasRows({ source }: PlacedRegion): boolean {
+  return source !== "index";
+}
+
+/** The first millisecond at which data that is now `ageMs` old exceeds `ageMaxMs`. */
+function whenTooOld(ageMs: number, ageMaxMs: number, nowMs: number): number {
+  return nowMs + ageMaxMs - ageMs + 1;
+}

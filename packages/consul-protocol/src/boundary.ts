@@ -4,59 +4,12 @@
  * generated from this table, and a test sends a request for each entry. The entries for fields and for scopes, such as
  * namespaces, are derived from the tables that the agents use, so the two cannot disagree.
  */
-import { CHECK_FIELDS, type Fields, plainKey, SERVICE_FIELDS } from "./fields.js";
-import { carried, harmless, LISTED_FIELDS, type Treatment, unsupported } from "./listed-fields.js";
+import { type Entries, type Entry, fieldEntries, refused, scopeEntries } from "./boundary-entries.js";
+import { CHECK_FIELDS, SERVICE_FIELDS } from "./fields.js";
+import { carried, harmless, LISTED_FIELDS, unsupported } from "./listed-fields.js";
 import { SCOPES } from "./scopes.js";
 
-export interface Entry extends Treatment {
-  /**
-   * What happens if a client uses the feature. `reported`: it is ignored with a warning from the registrar. `refused`:
-   * the request gets status 400. `unanswered`: the DNS name has no records.
-   */
-  readonly reaction?: "reported" | "refused" | "unanswered";
-}
-
-export type Entries = Readonly<Record<string, Entry>>;
-
-/** Consul's spelling of the fields that have more than one capital letter. */
-const SPELLINGS =
-  `AI AliasNode AliasService CheckID DeregisterCriticalServiceAfter DisableRedirects DockerContainerID EnableTagOverride
-  FailuresBeforeCritical FailuresBeforeWarning GRPC GRPCUseTLS H2PING H2PingUseTLS HTTP ID OSService OutputMaxSize ScriptArgs ServiceID
-  SocketPath SuccessBeforePassing TaggedAddresses TCP TCPUseTLS TLSServerName TLSSkipVerify TTL UDP`.split(/\s+/);
-/** The registrar reports these too, although ignoring them changes no lookup. */
-const HARMLESS_FIELDS = ["locality", "token", "id", "serviceid"];
-/** Only Patina has this field. */
-const OWN_FIELD = "weight";
-
-function entriesOf(fields: Fields): Entries {
-  const spelt = (key: string): string =>
-    SPELLINGS.find((name) => plainKey(name) === key) ?? key.charAt(0).toUpperCase() + key.slice(1);
-  const consulFields = Object.entries(fields).filter(([key]) => key !== OWN_FIELD);
-  return Object.fromEntries(consulFields.map(([key, handling]) => [spelt(key), entryOf(key, handling)]));
-}
-
-/** Describes one field of a definition, according to how the parsers handle it (see `fields.ts`). */
-function entryOf(key: string, handling: Fields[string]): Entry {
-  if (handling.kind === "followed") return carried(key === "weights" ? LISTED_FIELDS.service["Weights"]?.note : "");
-  if (handling.kind === "of-kind") return carried(`only in a check with \`${handling.check.toUpperCase()}\``);
-  // `only` lists where a field is ignored. If requests are not in that list, the field works in a request.
-  if (handling.kind === "reported" && handling.only?.includes("request") === false)
-    return carried(`only in a request, since ${handling.why}`);
-  return { ...(HARMLESS_FIELDS.includes(key) ? harmless : unsupported)(handling.why), reaction: handling.kind };
-}
-
-/** Returns an entry for each parameter, or each header, that selects a scope such as a namespace. */
-function scopeEntries(part: "parameters" | "header"): Entries {
-  return Object.fromEntries(
-    Object.values(SCOPES).flatMap(({ [part]: names = [], own, why }) => {
-      // `own` has the values that select Patina's own services, such as `default`.
-      const accepted = own.length === 0 ? "" : `, so it accepts ${own.map((it) => `\`${it}\``).join(" and ")}`;
-      return [names].flat().map((name) => [name, refused(why + accepted)]);
-    }),
-  );
-}
-
-const refused = (note: string): Entry => ({ ...unsupported(note), reaction: "refused" });
+/** A DNS name that has no records. */
 const unanswered = (note: string): Entry => ({ ...unsupported(note), reaction: "unanswered" });
 
 const LOCAL_READ = harmless("every lookup reads the agent's own replica");
@@ -66,8 +19,8 @@ const NO_NODES = unanswered("Patina's DNS has no node names");
 const TOKEN = carried("a Patina token with the `discover` permission");
 
 export const BOUNDARY = {
-  serviceDefinition: entriesOf(SERVICE_FIELDS),
-  checkDefinition: entriesOf(CHECK_FIELDS),
+  serviceDefinition: fieldEntries(SERVICE_FIELDS),
+  checkDefinition: fieldEntries(CHECK_FIELDS),
   ...LISTED_FIELDS,
   lookupParameter: {
     dc: carried("the region"),

@@ -136,13 +136,14 @@ export function ignoredFieldWarnings(document: unknown, fields: Fields, dialect:
     if (handling.kind === "refused")
       throw new UnsupportedCheck(400, `Invalid check: ${quoted(name)}: ${handling.why}. Use HTTP, TCP, GRPC or TTL`);
     // A check's kind is given by the field of that name, so `method`, for example, needs the field `http`.
-    if (handling.kind === "of-kind")
-      return lastSpellings.has(handling.check)
-        ? []
-        : [`${quoted(name)} is ignored: only a check with "${handling.check}" has it`];
-    // No warning is needed if the field is always honoured, has its usual value, or is honoured in this dialect.
-    if (handling.kind === "followed" || handling.usual?.test(text) || handling.only?.includes(dialect) === false)
-      return [];
+    if (handling.kind === "of-kind") {
+      const isThatKind = lastSpellings.has(handling.check);
+      return isThatKind ? [] : [`${quoted(name)} is ignored: only a check with "${handling.check}" has it`];
+    }
+    if (handling.kind === "followed") return [];
+    const hasUsualValue = handling.usual?.test(text) === true;
+    const isHonouredInDialect = handling.only !== undefined && !handling.only.includes(dialect);
+    if (hasUsualValue || isHonouredInDialect) return [];
     return [`${quoted(name)} is ignored: ${handling.why}`];
   });
 }

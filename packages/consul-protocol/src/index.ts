@@ -4,18 +4,13 @@
  * formats, and the parsers for service and check definitions. It only parses and describes, and must not run a server
  * or a health check itself.
  */
-export { BOUNDARY, type Entries, type Entry } from "./boundary.js";
+export { BOUNDARY } from "./boundary.js";
+export type { Entries, Entry } from "./boundary-entries.js";
 export { consulApp, ConsulError, empty, json, jsonText, route, USUAL_HEADERS } from "./http.js";
 export { addIdentityRoutes, type Self } from "./identity-routes.js";
 export { relayed, type RelayedAnswer } from "./relay.js";
-export {
-  type Check,
-  CHECK_STATUSES,
-  type CheckStatus,
-  completeCheck,
-  readSeparateCheck,
-  type SeparateCheck,
-} from "./check.js";
+export { type Check, completeCheck, readSeparateCheck, type SeparateCheck } from "./check.js";
+export { CHECK_STATUSES, type CheckStatus } from "./check-schema.js";
 export { type Dialect, isRecord, plainKey, plainKeys, UnsupportedCheck } from "./fields.js";
 export { LISTED_FIELDS } from "./listed-fields.js";
 export { foreignScopes, SCOPES } from "./scopes.js";

@@ -37,10 +37,19 @@ export const SCOPES: Readonly<Record<"peer" | "group" | "namespace" | "partition
 export function foreignScopes(request: HonoRequest): { readonly part: string; readonly why: string }[] {
   return Object.values(SCOPES).flatMap((scope) => {
     if (scope === SCOPES.namespace && request.path === "/v1/catalog/nodes") return []; // Nodes belong to no namespace.
-    const { parameters, header, own, why } = scope;
-    const parameter = parameters.find((name) => request.query(name));
-    const value = parameter === undefined ? header && request.header(header) : request.query(parameter);
-    if (!value || own.includes(value.toLowerCase())) return [];
-    return { part: parameter === undefined ? `the header "${header}"` : `the parameter "${parameter}"`, why };
+    const selection = findSelection(request, scope);
+    if (selection === undefined || scope.own.includes(selection.value.toLowerCase())) return [];
+    return { part: selection.part, why: scope.why };
   });
+}
+
+/** Finds the first of a scope's parameters that has a value, or else its header. */
+function findSelection(request: HonoRequest, scope: Scope): { part: string; value: string } | undefined {
+  for (const parameter of scope.parameters) {
+    const value = request.query(parameter);
+    if (value) return { part: `the parameter "${parameter}"`, value };
+  }
+  if (scope.header === undefined) return undefined;
+  const headerValue = request.header(scope.header);
+  return headerValue ? { part: `the header "${scope.header}"`, value: headerValue } : undefined;
 }

@@ -7,10 +7,11 @@ import { isDeepStrictEqual } from "node:util";
 import { appNameProblem } from "@patina/base";
 import { isReservedTag, parseAddress } from "@patina/endpoints";
 import { z } from "zod";
-import { type Check, identifier, parsed, readCheck } from "./check.js";
+import { type Check, readCheck } from "./check.js";
 import { type Dialect, type Fields, plainKeys, SERVICE_FIELDS, ignoredFieldWarnings } from "./fields.js";
 import { ConsulError } from "./http.js";
 import { tagged } from "./shapes.js";
+import { identifier, parsed } from "./validation.js";
 import { resolveWeight } from "./weights.js";
 
 export interface Service {
@@ -74,16 +75,7 @@ export function readService(document: unknown, dialect: Dialect): { service: Ser
   const place = address === "" ? { host: "", port: undefined } : parseAddress(address);
   if (place === undefined || ["0.0.0.0", "::"].includes(place.host))
     throw new ConsulError(400, "Invalid service address");
-  // Some clients send an empty check to mean that there is none.
-  const checkDefinitions = [check, checks].flat().filter((it) => JSON.stringify(plainKeys(it)) !== "{}");
-  if (checkDefinitions.length > CHECKS_MAX)
-    throw new ConsulError(400, `Invalid service: more than ${CHECKS_MAX} checks`);
-  // As in Consul, a check's default id is `service:ID`, followed by a number if the service has several checks.
-  const checkResults = checkDefinitions.map((it, at) =>
-    readCheck(it, `service:${id}${checkDefinitions.length === 1 ? "" : `:${at + 1}`}`, dialect),
-  );
-  const allChecks = checkResults.map((it) => it.check);
-  const superseded = allChecks.filter((it, at) => allChecks.findLastIndex((other) => other.id === it.id) !== at);
+  const parsedChecks = readChecks([check, checks].flat(), id, dialect);
   return {
     service: {
       id,
@@ -95,12 +87,36 @@ export function readService(document: unknown, dialect: Dialect): { service: Ser
       ...(warningWeight === undefined ? {} : { warningWeight }),
       ...asRegistered(fields),
       meta,
-      checks: allChecks.filter((it) => !superseded.includes(it)),
+      checks: parsedChecks.checks,
     },
     unfollowed: [
-      ...ignoredFieldWarnings(document, handlingOf(fields), dialect),
+      ...ignoredFieldWarnings(document, fieldHandling(fields), dialect),
       ...weightWarnings,
-      ...checkResults.flatMap((it) => it.unfollowed.map((text) => `check ${it.check.id}: ${text}`)),
+      ...parsedChecks.warnings,
+    ],
+  };
+}
+
+/** Parses a service's checks. If several have the same id, only the last one counts. */
+function readChecks(
+  documents: readonly unknown[],
+  serviceId: string,
+  dialect: Dialect,
+): { checks: Check[]; warnings: string[] } {
+  // Some clients send an empty check to mean that there is none.
+  const definitions = documents.filter((it) => JSON.stringify(plainKeys(it)) !== "{}");
+  if (definitions.length > CHECKS_MAX) throw new ConsulError(400, `Invalid service: more than ${CHECKS_MAX} checks`);
+  const results = definitions.map((definition, at) => {
+    // The default ids are the same as in Consul.
+    const defaultId = definitions.length === 1 ? `service:${serviceId}` : `service:${serviceId}:${at + 1}`;
+    return readCheck(definition, defaultId, dialect);
+  });
+  const allChecks = results.map((it) => it.check);
+  const superseded = allChecks.filter((it, at) => allChecks.findLastIndex((other) => other.id === it.id) !== at);
+  return {
+    checks: allChecks.filter((it) => !superseded.includes(it)),
+    warnings: [
+      ...results.flatMap((it) => it.unfollowed.map((text) => `check ${it.check.id}: ${text}`)),
       ...superseded.map((it) => `check ${it.id} is ignored: a later one has the same id`),
     ],
   };
@@ -116,7 +132,7 @@ export function defaultPort(ports: unknown): number | undefined {
  * Suppresses the warning for tagged addresses that merely repeat the service's address, as those that Consul adds do.
  * Patina's catalog returns the same ones, so nothing is lost.
  */
-function handlingOf({ address, port, taggedaddresses }: z.output<typeof schema>): Fields {
+function fieldHandling({ address, port, taggedaddresses }: z.output<typeof schema>): Fields {
   const given = Object.entries(taggedaddresses);
   const usual = tagged(address, { Address: address, Port: port });
   const areUsual = given.length > 0 && given.every(([tag, value]) => isDeepStrictEqual(value, usual[tag]));

@@ -4,7 +4,7 @@
  */
 import { hash32 } from "@patina/base";
 import { isIpv4, isIpv6, isReservedTag, weightOf, WEIGHTS } from "@patina/endpoints";
-import type { CheckStatus } from "./check.js";
+import type { CheckStatus } from "./check-schema.js";
 import type { Service } from "./service.js";
 
 /** The 0 is a placeholder, which the code for blocking queries replaces with the response's index. */

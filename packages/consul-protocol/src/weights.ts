@@ -42,9 +42,8 @@ export function resolveWeight(tags: readonly string[], weightField: unknown, wei
   for (const [name, value] of candidates.filter(([, it]) => it !== undefined)) {
     const parsedWeight = readWeight(value);
     if (parsedWeight === undefined) unfollowed.push(`${name} is ignored: ${WEIGHT_ADVICE}`);
-    else if (weight !== undefined && parsedWeight !== weight)
-      unfollowed.push(`${name} is ignored: the weight is ${weight}`);
-    weight ??= parsedWeight;
+    else if (weight === undefined) weight = parsedWeight;
+    else if (parsedWeight !== weight) unfollowed.push(`${name} is ignored: the weight is ${weight}`);
   }
   const hasWarningWeight =
     typeof warning === "number" && Number.isInteger(warning) && warning >= 0 && warning !== WEIGHTS.usual;
@@ -56,6 +55,7 @@ export function resolveWeight(tags: readonly string[], weightField: unknown, wei
   };
 }
 
+/** Reads Consul's `Weights`, such as `{"Passing": 10, "Warning": 1}`, which gives a weight for each check status. */
 function consulWeights(weights: unknown): { passing?: unknown; warning?: unknown; unfollowed: string[] } {
   // A block in an HCL file is parsed as a list.
   const fields = plainKeys(Array.isArray(weights) ? weights.at(-1) : weights);

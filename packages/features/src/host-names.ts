@@ -1,7 +1,11 @@
 /**
  * Caches the IP addresses of machines that are registered by host name, because DNS and xDS responses need addresses.
- * Names are resolved with this host's own resolver. Responses use the cached addresses, while names that are in use are
- * refreshed in the background. If the resolver fails, a name keeps its last addresses.
+ * Names are resolved with this host's own resolver. For a name such as `db1.example.com`:
+ *
+ * 1. The first call of `addressesOf` returns no addresses, and queues a lookup. Apps take turns in that queue.
+ * 2. The response that needs the name waits for `firstLookups`, for at most a second.
+ * 3. Later calls return the cached addresses, and queue a background lookup once these are `keepMs` old. If the
+ *    resolver fails, the name keeps its last addresses.
  */
 import { lookup } from "node:dns/promises";
 import { FairShares } from "@patina/base";
@@ -11,7 +15,9 @@ import type { AddressRewriter } from "./own-name.js";
 /** Tells the scheduler in `lookup-turns.ts` which app a lookup is for, and how to prioritise it. */
 export interface LookupTurn {
   readonly app: string;
+  /** Whether the name's previous lookup was slow. */
   readonly wasSlow: boolean;
+  /** Whether a response is waiting for the result. */
   readonly isUrgent: boolean;
 }
 
@@ -26,18 +32,21 @@ const NAMES_MAX = 50_000;
  */
 const WAIT_MS = 1000;
 const ADDRESSES_MAX = 16;
+/** The app to which a name is charged if the caller names none. */
+const NO_APP = "";
 const NONE: readonly string[] = [];
 /** All features of a process share the system's resolver. */
-const SYSTEM_TURNS = new LookupTurns();
+const SYSTEM_SCHEDULER = new LookupTurns();
 
 interface CachedHost extends Job {
   readonly name: string;
   addresses: readonly string[];
   wasSlow: boolean;
-  /** When the next lookup is due. It is -Infinity before the first lookup, and Infinity while a lookup is running. */
+  state: "new" | "looking-up" | "looked-up";
+  /** In the state `looked-up`, when the next lookup is due. */
   dueMs: number;
-  /** Set while responses are waiting for the first lookup. Calling `end` resolves `over`. */
-  first: { readonly over: Promise<void>; readonly end: () => void } | undefined;
+  /** Set while responses are waiting for the first lookup. Calling `end` resolves `ended`. */
+  firstWait: { readonly ended: Promise<void>; readonly end: () => void } | undefined;
 }
 
 export interface HostNamesOptions {
@@ -49,31 +58,25 @@ export interface HostNamesOptions {
   /** How long a lookup's result is used before the next lookup is due. */
   readonly keepMs: number;
   readonly nowMs: () => number;
+  /** Replaces the system's resolver. The DNS thread passes a function that asks the main thread. */
   readonly lookup?: Lookup | undefined;
   /** Adjusts the resolved addresses so that other hosts can use them. */
   readonly forOthers?: AddressRewriter | undefined;
 }
-
-/** Resolves a name on behalf of another thread's `HostNames`, scheduled together with this thread's own lookups. */
-export const lookUpInTurn: Lookup = async (name, { app, wasSlow, isUrgent }) =>
-  new Promise((resolve, reject) => {
-    const run = async (): Promise<void> => lookup(name, { all: true }).then(resolve, reject);
-    SYSTEM_TURNS.add({ wasSlow, run }, app, isUrgent);
-  });
 
 export class HostNames {
   readonly #options: HostNamesOptions;
   readonly #lookup: Lookup;
   readonly #hosts = new Map<string, CachedHost>();
   /** Charges each name to an app (its "payer"), so that one app cannot fill the cache. */
-  readonly #shares = new FairShares<CachedHost>();
-  readonly #turns: LookupTurns;
+  readonly #hostsByApp = new FairShares<CachedHost>();
+  readonly #scheduler: LookupTurns;
   #edition = 0;
 
   constructor(options: HostNamesOptions) {
     this.#options = options;
     this.#lookup = options.lookup ?? (async (name) => lookup(name, { all: true }));
-    this.#turns = options.lookup === undefined ? SYSTEM_TURNS : new LookupTurns();
+    this.#scheduler = options.lookup === undefined ? SYSTEM_SCHEDULER : new LookupTurns();
   }
 
   /** A counter that increases whenever any name's addresses change. */
@@ -93,11 +96,12 @@ export class HostNames {
   addressesOf(name: string, app?: string): readonly string[] {
     const { domain, nowMs } = this.#options;
     if (domain !== undefined && (name === domain || name.endsWith(`.${domain}`))) return NONE;
-    const host = this.#hosts.get(name) ?? this.#add(name, app ?? "");
-    if (nowMs() >= host.dueMs) {
-      const payer = app ?? this.#shares.payerOf(host) ?? "";
-      const isFirstLookup = host.dueMs === -Infinity;
-      this.#turns.add(host, payer, isFirstLookup);
+    const host = this.#hosts.get(name) ?? this.#add(name, app ?? NO_APP);
+    const isFirstLookup = host.state === "new";
+    const isExpired = nowMs() >= host.dueMs && host.state === "looked-up";
+    if (isFirstLookup || isExpired) {
+      const payer = app ?? this.#hostsByApp.payerOf(host) ?? NO_APP;
+      this.#scheduler.add(host, payer, isFirstLookup);
     }
     return host.addresses;
   }
@@ -106,52 +110,52 @@ export class HostNames {
    * Resolves once the first lookup of each name has finished or timed out. Undefined if there is nothing to wait for.
    */
   firstLookups(names: readonly string[]): Promise<unknown> | undefined {
-    const awaited = names.flatMap((name) => this.#hosts.get(name)?.first?.over ?? []);
+    const awaited = names.flatMap((name) => this.#hosts.get(name)?.firstWait?.ended ?? []);
     return awaited.length === 0 ? undefined : Promise.all(awaited);
   }
 
   /** Cancels the lookups that have not started. */
   close(): void {
-    for (const host of this.#hosts.values()) this.#turns.delete(host);
-  }
-
-  /** Makes room for a name of `app`. An app that already has its fair share loses its own oldest name. */
-  #forgetOne(app: string): void {
-    const [oldestOfApp] = this.#shares.itemsOf(app);
-    const [oldestOverall] = this.#hosts.values();
-    const evicted = this.#shares.itemToEvictFor(app) ?? oldestOfApp ?? oldestOverall;
-    if (evicted === undefined) return;
-    this.#hosts.delete(evicted.name);
-    this.#shares.delete(evicted);
-    this.#turns.delete(evicted);
+    for (const host of this.#hosts.values()) this.#scheduler.delete(host);
   }
 
   #add(name: string, app: string): CachedHost {
-    if (this.#hosts.size >= NAMES_MAX) this.#forgetOne(app);
+    if (this.#hosts.size >= NAMES_MAX) this.#evictOne(app);
     const run = async (payer: string): Promise<void> => this.#resolve(host, payer);
-    const host: CachedHost = { name, addresses: NONE, dueMs: -Infinity, first: undefined, wasSlow: false, run };
-    let release = (): void => undefined;
-    const over = new Promise<void>((resolve) => (release = resolve));
-    const end = (): void => {
-      clearTimeout(timer);
-      host.first = undefined;
-      release();
+    const host: CachedHost = {
+      name,
+      addresses: NONE,
+      state: "new",
+      dueMs: 0,
+      firstWait: undefined,
+      wasSlow: false,
+      run,
     };
-    const timer = setTimeout(end, WAIT_MS).unref();
-    host.first = { over, end };
+    startFirstWait(host);
     this.#hosts.set(name, host);
-    this.#shares.hold(host, app);
+    this.#hostsByApp.hold(host, app);
     return host;
+  }
+
+  /** Makes room for a name of `app`. An app that already has its fair share loses its own oldest name. */
+  #evictOne(app: string): void {
+    const [oldestOfApp] = this.#hostsByApp.itemsOf(app);
+    const [oldestOverall] = this.#hosts.values();
+    const evicted = this.#hostsByApp.itemToEvictFor(app) ?? oldestOfApp ?? oldestOverall;
+    if (evicted === undefined) return;
+    this.#hosts.delete(evicted.name);
+    this.#hostsByApp.delete(evicted);
+    this.#scheduler.delete(evicted);
   }
 
   async #resolve(host: CachedHost, app: string): Promise<void> {
     const { encode = (ip) => ip, forOthers, onChanged, nowMs, keepMs } = this.#options;
     const beganMs = nowMs();
-    host.dueMs = Infinity;
+    host.state = "looking-up";
     try {
-      const resolved = (
-        await this.#lookup(host.name, { app, wasSlow: host.wasSlow, isUrgent: host.first !== undefined })
-      ).map(({ address }) => address);
+      const isUrgent = host.firstWait !== undefined;
+      const results = await this.#lookup(host.name, { app, wasSlow: host.wasSlow, isUrgent });
+      const resolved = results.map(({ address }) => address);
       const found = forOthers === undefined ? resolved : await forOthers(host.name, resolved);
       // Sort the addresses, so that a resolver that rotates them does not seem to change them.
       const addresses = [...new Set(found.map((address) => encode(address)))].sort().slice(0, ADDRESSES_MAX);
@@ -165,6 +169,27 @@ export class HostNames {
     }
     host.wasSlow = nowMs() - beganMs >= WAIT_MS;
     host.dueMs = nowMs() + keepMs;
-    host.first?.end();
+    host.state = "looked-up";
+    host.firstWait?.end();
   }
 }
+
+/** Sets `host.firstWait`, which ends by itself after `WAIT_MS`. */
+function startFirstWait(host: CachedHost): void {
+  let release = (): void => undefined;
+  const ended = new Promise<void>((resolve) => (release = resolve));
+  const end = (): void => {
+    clearTimeout(timer);
+    host.firstWait = undefined;
+    release();
+  };
+  const timer = setTimeout(end, WAIT_MS).unref();
+  host.firstWait = { ended, end };
+}
+
+/** Resolves a name on behalf of another thread's `HostNames`, scheduled together with this thread's own lookups. */
+export const lookUpInTurn: Lookup = async (name, { app, wasSlow, isUrgent }) =>
+  new Promise((resolve, reject) => {
+    const run = async (): Promise<void> => lookup(name, { all: true }).then(resolve, reject);
+    SYSTEM_SCHEDULER.add({ wasSlow, run }, app, isUrgent);
+  });

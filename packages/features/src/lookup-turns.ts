@@ -30,15 +30,15 @@ export class LookupTurns {
   /**
    * The apps that are waiting for each job. A name that several apps use is looked up in whichever turn comes first.
    */
-  readonly #waiting = new Map<Job, Set<string>>();
+  readonly #appsByJob = new Map<Job, Set<string>>();
   #running = 0;
   /** Whether the one slot for lookups that are likely to be slow is taken. */
-  #isSlowRunning = false;
+  #isSlowSlotTaken = false;
 
   add(job: Job, app: string, isUrgent: boolean): void {
-    const apps = this.#waiting.get(job) ?? new Set();
+    const apps = this.#appsByJob.get(job) ?? new Set();
     if (apps.has(app)) return;
-    this.#waiting.set(job, apps.add(app));
+    this.#appsByJob.set(job, apps.add(app));
     const queue = this.#queues.get(app) ?? { urgent: new Set(), others: new Set(), isRunning: false, wasSlow: false };
     this.#queues.set(app, queue);
     (isUrgent ? queue.urgent : queue.others).add(job);
@@ -47,36 +47,39 @@ export class LookupTurns {
 
   /** Cancels a job that has not started. */
   delete(job: Job): void {
-    for (const app of this.#waiting.get(job) ?? []) {
+    for (const app of this.#appsByJob.get(job) ?? []) {
       const queue = this.#queues.get(app);
-      queue?.urgent.delete(job);
-      queue?.others.delete(job);
-      if (queue !== undefined && !queue.isRunning && nextOf(queue) === undefined) this.#queues.delete(app);
+      if (queue === undefined) continue;
+      queue.urgent.delete(job);
+      queue.others.delete(job);
+      const isIdle = !queue.isRunning && nextJob(queue) === undefined;
+      if (isIdle) this.#queues.delete(app);
     }
-    this.#waiting.delete(job);
+    this.#appsByJob.delete(job);
   }
 
   #tryStart(app: string, queue: Queue): void {
-    const job = nextOf(queue);
+    const job = nextJob(queue);
     if (job === undefined || queue.isRunning || this.#running >= LOOKUPS_MAX) return;
-    const isSlow = job.wasSlow || queue.wasSlow;
-    if (!isSlow || !this.#isSlowRunning) void this.#run(job, app, queue, isSlow);
+    const isLikelySlow = job.wasSlow || queue.wasSlow;
+    if (isLikelySlow && this.#isSlowSlotTaken) return;
+    void this.#run(job, app, queue, isLikelySlow);
   }
 
-  async #run(job: Job, app: string, queue: Queue, isSlow: boolean): Promise<void> {
+  async #run(job: Job, app: string, queue: Queue, isLikelySlow: boolean): Promise<void> {
     queue.isRunning = true;
     this.#running++;
-    this.#isSlowRunning ||= isSlow;
+    this.#isSlowSlotTaken ||= isLikelySlow;
     // Remove the job from the queue of every app that was waiting for it.
     this.delete(job);
     await job.run(app);
     queue.isRunning = false;
     queue.wasSlow = job.wasSlow;
     this.#running--;
-    if (isSlow) this.#isSlowRunning = false;
+    if (isLikelySlow) this.#isSlowSlotTaken = false;
     // Move this app to the end of the order, and then offer the free slot to each app in turn.
     this.#queues.delete(app);
-    if (nextOf(queue) !== undefined) this.#queues.set(app, queue);
+    if (nextJob(queue) !== undefined) this.#queues.set(app, queue);
     for (const [next, itsQueue] of this.#queues) {
       if (this.#running >= LOOKUPS_MAX) return;
       this.#tryStart(next, itsQueue);
@@ -84,7 +87,7 @@ export class LookupTurns {
   }
 }
 
-function nextOf({ urgent, others }: Queue): Job | undefined {
+function nextJob({ urgent, others }: Queue): Job | undefined {
   const [job] = urgent.size > 0 ? urgent : others;
   return job;
 }

@@ -1,28 +1,18 @@
 /**
  * Defines the read-only HTTP routes that imitate Consul's catalog and health API, so that tools written for Consul can
  * discover Patina's apps. The routes are served by the agent's Consul listener (`listener.ts`), and also handle
- * requests that a registrar relays (`relay.ts`). The response bodies are defined in `questions.ts`.
+ * requests that a registrar relays (`relay.ts`). The response bodies are defined in `views.ts`.
  */
 import { assertOwnApp, type Lease } from "@patina/api";
 import { matchesApp } from "@patina/base";
 import { addIdentityRoutes, consulApp, ConsulError, json, jsonText, registered, route } from "@patina/consul-protocol";
 import type { Context, Hono } from "hono";
-import type { Waiter } from "./answers.js";
 import { registrationOf } from "./documents.js";
 import { addEmptyRoutes } from "./empty-routes.js";
 import { parseQuery } from "./query.js";
-import {
-  appToAuthorise,
-  byId,
-  type CatalogApi,
-  filtered,
-  headersOf,
-  ALL_APPS_VIEWS,
-  SINGLE_APP_VIEWS,
-  questionOf,
-  select,
-  type View,
-} from "./questions.js";
+import { appToAuthorise, type CatalogApi, headersOf, questionOf, select } from "./questions.js";
+import { ALL_APPS_VIEWS, byId, filtered, SINGLE_APP_VIEWS, type View } from "./views.js";
+import type { Waiter } from "./waiting-queries.js";
 
 /** The key under which a request's context holds its authenticated caller. */
 const ADMITTED = "patina-admitted";
@@ -47,8 +37,12 @@ export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<Ad
     // Check the permission again. While the query was waiting, `web` may have come to mean an app `Web`, which the
     // caller's token does not cover.
     const { caller } = admittedOf(c);
-    if (caller.apps !== undefined && service !== undefined && !matchesApp(caller.apps, resolvedApp))
-      assertOwnApp(caller, text === "[]" ? appToAuthorise(catalog, service) : resolvedApp);
+    const isOutsideToken = caller.apps !== undefined && !matchesApp(caller.apps, resolvedApp);
+    if (service !== undefined && isOutsideToken) {
+      // An empty list reveals no machines, so it gets the same check as a new request for this name.
+      const appToCheck = text === "[]" ? appToAuthorise(catalog, service) : resolvedApp;
+      assertOwnApp(caller, appToCheck);
+    }
     return jsonText(c, text, headersOf(query, index, catalog.ageMs(answers.appOf(question))));
   };
   addIdentityRoutes(app, self);

@@ -6,9 +6,11 @@
 import type { DirectAnswer } from "@patina/api";
 import { SCOPES, USUAL_HEADERS } from "@patina/consul-protocol";
 import { LRUCache } from "lru-cache";
-import { defaultConsulLimits, type Question } from "./answers.js";
+import type { Question } from "./answer-cache.js";
+import { defaultConsulLimits } from "./limits.js";
 import { parseQuery, type Query } from "./query.js";
-import { type CatalogApi, headersOf, SINGLE_APP_VIEWS, questionOf } from "./questions.js";
+import { type CatalogApi, headersOf, questionOf } from "./questions.js";
+import { SINGLE_APP_VIEWS } from "./views.js";
 
 /** Matches a path that ends in a service name that needs no URL decoding. */
 const PLAIN = /^(\/v1\/\w+\/\w+\/)(\w[\w.-]*)(?:\?|$)/;

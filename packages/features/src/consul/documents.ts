@@ -18,7 +18,8 @@ import {
 
 /**
  * A machine of an app. Among the inherited fields, `isUsed` says whether lookups return the machine, and `reason` says
- * why it is out of service, if it is. A machine has both when Patina fails open to it.
+ * why it is out of service, if it is. A machine has both when Patina "fails open" to it: the app has no healthy
+ * machines, so lookups return this one although its worker or registrar is unreachable.
  */
 export interface Instance extends ListedMachine {
   readonly app: string;
@@ -65,7 +66,7 @@ export function serviceOf(instance: Instance) {
   };
 }
 
-/** An element of `/v1/catalog/service/:name`: node and service in one object. */
+/** An element of `/v1/catalog/service/:name`: the node's fields, and the service's prefixed as in `ServicePort`. */
 export function catalogEntryOf(instance: Instance): object {
   const { Meta: NodeMeta, ...node } = nodeOf(instance);
   const {
@@ -106,27 +107,29 @@ function failsServiceCheck(
 export function workerCheck(instance: NodeFacts) {
   const { reason } = instance;
   const isUp = reason === undefined || failsServiceCheck(reason);
-  const failureText =
-    isUp || reason === "worker-down" ? "Agent not live or unreachable" : `Out: ${REASON_TEXTS[reason]}`;
-  const check = checkOf(nodeName(instance), "serfHealth", isUp ? "passing" : "critical");
-  return { ...check, Name: "Serf Health Status", Output: isUp ? "Agent alive and reachable" : failureText };
+  if (isUp) return serfCheck(instance, "passing", "Agent alive and reachable");
+  if (reason === "worker-down") return serfCheck(instance, "critical", "Agent not live or unreachable");
+  return serfCheck(instance, "critical", `Out: ${REASON_TEXTS[reason]}`);
+}
+
+function serfCheck(node: NodeFacts, status: "passing" | "critical", Output: string) {
+  return { ...checkOf(nodeName(node), "serfHealth", status), Name: "Serf Health Status", Output };
 }
 
 /** Builds the service's check, which reports the health of the machine itself. */
 export function stateCheck(instance: Instance) {
-  const { isStarted, isUsed, reason } = instance;
+  const { reason, check: checkMessage } = instance;
   const service = { id: serviceId(instance), app: instance.app, tags: tagsOf(instance.row) };
-  const hasServiceFailure = failsServiceCheck(reason);
-  const check = checkOf(
-    nodeName(instance),
-    `service:${service.id}`,
-    isStarted && !hasServiceFailure ? "passing" : "critical",
-    service,
-  );
-  const why = instance.check ?? (hasServiceFailure ? REASON_TEXTS[reason] : undefined);
+  const check = checkOf(nodeName(instance), `service:${service.id}`, serviceStatus(instance), service);
+  const why = checkMessage ?? (failsServiceCheck(reason) ? REASON_TEXTS[reason] : undefined);
   const Output = outputOf(instance) + (why === undefined ? "" : `: ${why}`);
+  return { ...check, Output };
+}
+
+function serviceStatus({ isStarted, isUsed, reason }: Instance): "passing" | "warning" | "critical" {
   // If Patina fails open to the machine, its check is only a warning, so that proxies still use it.
-  return { ...check, ...(hasServiceFailure && isUsed ? { Status: "warning" } : {}), Output };
+  if (failsServiceCheck(reason)) return isUsed ? "warning" : "critical";
+  return isStarted ? "passing" : "critical";
 }
 
 /**

@@ -7,9 +7,9 @@
  */
 import { ConsulError, empty, json, jsonText } from "@patina/consul-protocol";
 import type { Context, Hono } from "hono";
-import type { Waiter } from "./answers.js";
 import { parseQuery } from "./query.js";
 import type { CatalogApi } from "./questions.js";
+import type { Waiter } from "./waiting-queries.js";
 
 const INDEX = 1;
 const HEADERS = { "x-consul-index": String(INDEX), "x-consul-knownleader": "true", "x-consul-lastcontact": "0" };
@@ -32,24 +32,23 @@ const LISTS = [
 const ITEMS = ["/v1/config/:kind/:name", "/v1/coordinate/node/:name{.+}"];
 
 export function addEmptyRoutes(app: Hono, { answers, onKeyRead }: CatalogApi, waiterOf: (c: Context) => Waiter): void {
-  const answer = async (c: Context, isList: boolean): Promise<Response> => {
+  const answer = async (c: Context, result: "empty-list" | "not-found"): Promise<Response> => {
     const { index, waitMs } = parseQuery(new URL(c.req.url));
     if (index >= INDEX) await answers.waitOut(waitMs, waiterOf(c));
-    return isList ? jsonText(c, "[]", HEADERS) : empty(HEADERS, 404);
+    return result === "empty-list" ? jsonText(c, "[]", HEADERS) : empty(HEADERS, 404);
   };
-  app.on("GET", LISTS, async (c) => answer(c, true));
-  app.on("GET", ITEMS, async (c) => answer(c, false));
+  app.on("GET", LISTS, async (c) => answer(c, "empty-list"));
+  app.on("GET", ITEMS, async (c) => answer(c, "not-found"));
   app.get("/v1/kv/:key{.+}", async (c) => {
     onKeyRead(c.req.param("key"));
-    return answer(c, false);
+    return answer(c, "not-found");
   });
   app.get("/v1/kv/", async (c) => {
     const isKeys = c.req.query("keys") !== undefined;
     const isTree = c.req.query("recurse") !== undefined;
     if (!isKeys && !isTree) throw new ConsulError(400, "Missing key name");
     onKeyRead("/");
-    // `?keys` gets an empty list, whereas `?recurse` gets status 404.
-    return answer(c, isKeys);
+    return answer(c, isKeys ? "empty-list" : "not-found");
   });
   app.get("/v1/coordinate/datacenters", (c) => json(c, []));
   app.get("/v1/query/:name/execute", () => {

@@ -17,7 +17,7 @@ import { KEY_WARNING, keyWarner } from "./key-reads.js";
 import { OwnRegistrations } from "./own-registrations.js";
 import type { CatalogApi } from "./questions.js";
 
-export { defaultConsulLimits } from "./answers.js";
+export { defaultConsulLimits } from "./limits.js";
 
 const sections = {
   consul: z
@@ -40,9 +40,10 @@ export const consul: Feature<RegionalContext | GlobalContext, typeof sections> =
     const open = lazy(async () => openApi(context));
     const relay = lazy(async () => (await import("./relay.js")).relayTo(await open(), context.routers));
     serve(context.routes, API.relayConsul, async (c) => {
-      // A worker already has its region's machines. A router (the only context with a `rib`) would have to fetch the
-      // machines of every region, so its operator has to opt in.
-      if ("rib" in context && config.consul === undefined)
+      const isRouter = "rib" in context; // Only a router has a `rib`, its index of apps.
+      // A worker already has its region's machines. A router would have to fetch those of every region, so its operator
+      // has to opt in.
+      if (isRouter && config.consul === undefined)
         throw new AppError("switched-off", "this router does not answer Consul's clients", {
           hint: "Add the section [consul] to its configuration, or ask a regional agent.",
         });
@@ -77,7 +78,9 @@ function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
     // worker is fetching from a router. The result is undefined if there is nothing to wait for.
     follow: ({ service }) => {
       const routerFallback = service === undefined ? undefined : source.follow?.(catalog.appNamed(service));
-      return registrations.pending(service)?.then(async () => routerFallback) ?? routerFallback;
+      const ownRegistrations = registrations.pending(service);
+      if (ownRegistrations === undefined) return routerFallback;
+      return ownRegistrations.then(async () => routerFallback);
     },
     answers,
     self,

@@ -3,7 +3,7 @@
  * recursive descent parser turns the expression into a predicate, which the routes apply to each JSON document of a
  * response.
  */
-import { ConsulError } from "@patina/consul-protocol";
+import { invalid, parseSelector, select } from "./filter-selectors.js";
 
 export type Filter = (item: object) => boolean;
 
@@ -12,46 +12,21 @@ const TOKENS_MAX = 500;
 /** Matches a quoted string, `==` or `!=`, a parenthesis, or a word or selector such as `Meta["a b"]`. */
 const TOKEN = /\s*("(?:[^"\\]|\\.)*"|`[^`]*`|[=!]=|[()]|(?:[\w./:-]|\["[^"]*"\])+)/gy;
 
-const TENANCY = { Namespace: "", Partition: "", PeerName: "" };
-const SERVICE = { ...TENANCY, Kind: "", SocketPath: "" };
-const PROXY = {
-  DestinationServiceName: "",
-  DestinationServiceID: "",
-  LocalServiceAddress: "",
-  LocalServicePort: 0,
-  LocalServiceSocketPath: "",
-  Upstreams: [],
-};
-/**
- * Fields that Consul omits from a response while they are empty, keyed by their parent field. A filter may still refer
- * to them, and then sees these values.
- */
-const LEFT_OUT: ReadonlyMap<string, object> = new Map(
-  Object.entries({
-    "": SERVICE,
-    Node: TENANCY,
-    Checks: TENANCY,
-    Service: SERVICE,
-    Proxy: PROXY,
-    ServiceProxy: PROXY,
-    Connect: { Native: false },
-    ServiceConnect: { Native: false },
-    MeshGateway: { Mode: "" },
-    Expose: { Checks: false, Paths: [] },
-  }),
-);
-
 /** Throws status 500 for an invalid expression, as Consul does. An empty one accepts everything. */
 export function parseFilter(text: string): Filter {
-  const matches = [...text.trim().matchAll(TOKEN)];
-  const rest = text.trim().slice(matches.reduce((length, [whole]) => length + whole.length, 0));
-  if (rest !== "") throw invalid(`cannot read ${rest}`);
-  if (matches.length > TOKENS_MAX) throw invalid(`more than ${TOKENS_MAX} words`);
-  const tokens = matches.map(([, token = ""]) => token);
+  const tokens = tokenise(text.trim());
   if (tokens.length === 0) return () => true;
   const filter = parseOr(tokens);
   if (tokens.length > 0) throw invalid(`unexpected ${tokens[0]}`);
   return filter;
+}
+
+function tokenise(text: string): string[] {
+  const matches = [...text.matchAll(TOKEN)];
+  const matchedLength = matches.reduce((length, [whole]) => length + whole.length, 0);
+  if (matchedLength < text.length) throw invalid(`cannot read ${text.slice(matchedLength)}`);
+  if (matches.length > TOKENS_MAX) throw invalid(`more than ${TOKENS_MAX} words`);
+  return matches.map(([, token = ""]) => token);
 }
 
 function parseOr(tokens: string[]): Filter {
@@ -84,25 +59,35 @@ function parseUnary(tokens: string[]): Filter {
 function parseComparison(tokens: string[]): Filter {
   const left = next(tokens);
   const hasIsKeyword = take(tokens, "is");
-  const isNegated = take(tokens, "not");
+  const hasNotKeyword = take(tokens, "not");
   const operator = next(tokens);
+  const isNegated = hasNotKeyword || operator === "!=";
   // If a selector yields several values, such as the statuses of all checks, one match is enough.
-  const anyValue = (selector: string, holds: (value: unknown) => boolean, isInverse = isNegated): Filter => {
-    const path = [...selector.matchAll(/\["([^"]*)"\]|([^.[]+)/g)].map(([, quoted = "", name]) => name ?? quoted);
-    return (item) => select(item, path, "").some((value) => (isInverse ? !holds(value) : holds(value)));
+  const anyValue = (selector: string, holds: (value: unknown) => boolean): Filter => {
+    const path = parseSelector(selector);
+    return (item) => select(item, path).some((value) => (isNegated ? !holds(value) : holds(value)));
   };
-  if (hasIsKeyword && operator === "empty") return anyValue(left, (found) => Object.keys(found ?? "").length === 0);
-  // `matches` is left out: a caller's regular expression could block the agent for minutes.
-  if (hasIsKeyword || !["in", "contains", ...(isNegated ? [] : ["==", "!="])].includes(operator)) {
-    throw invalid(`${operator} is not supported: use ==, !=, in, contains or is empty`);
+  if (hasIsKeyword) {
+    if (operator !== "empty") throw unsupported(operator);
+    return anyValue(left, (found) => Object.keys(found ?? "").length === 0);
   }
-  const [selector, value] = operator === "in" ? [next(tokens), literal(left)] : [left, literal(next(tokens))];
-  if (operator === "in" || operator === "contains") return anyValue(selector, (found) => contains(found, value));
-  return anyValue(
-    selector,
-    (found) => (typeof found === "string" ? found : JSON.stringify(found)) === value,
-    operator === "!=",
-  );
+  if (operator === "in") {
+    const value = literal(left);
+    return anyValue(next(tokens), (found) => contains(found, value));
+  }
+  if (operator === "contains") {
+    const value = literal(next(tokens));
+    return anyValue(left, (found) => contains(found, value));
+  }
+  const isEquality = operator === "==" || operator === "!=";
+  if (!isEquality || hasNotKeyword) throw unsupported(operator);
+  const expected = literal(next(tokens));
+  return anyValue(left, (found) => (typeof found === "string" ? found : JSON.stringify(found)) === expected);
+}
+
+/** `matches` is left out on purpose: a caller's regular expression could block the agent for minutes. */
+function unsupported(operator: string): Error {
+  return invalid(`${operator} is not supported: use ==, !=, in, contains or is empty`);
 }
 
 function contains(whole: unknown, part: string): boolean {
@@ -110,25 +95,7 @@ function contains(whole: unknown, part: string): boolean {
   return typeof whole === "object" && whole !== null && Object.hasOwn(whole, part);
 }
 
-/**
- * Returns the values at `path`, descending into every element of a list. Only maps such as `Meta` may lack a key. Any
- * other unknown field is an error, because a typo would otherwise match nothing and leave a proxy without servers.
- */
-function select(parent: unknown, path: readonly string[], parentField: string): unknown[] {
-  const [name, ...rest] = path;
-  if (name === undefined) return [parent];
-  if (Array.isArray(parent)) return parent.flatMap((each) => select(each, path, parentField));
-  const found = fieldOf(parent, name) ?? fieldOf(LEFT_OUT.get(parentField), name);
-  if (found !== undefined) return select(found, rest, name);
-  if (/(Meta|TaggedAddresses)$/.test(parentField)) return [undefined];
-  throw invalid(`there is no field ${name}`);
-}
-
-function fieldOf(parent: unknown, name: string): unknown {
-  const isThere = typeof parent === "object" && parent !== null && Object.hasOwn(parent, name);
-  return isThere ? (parent as Record<string, unknown>)[name] : undefined;
-}
-
+/** Removes a value's quotes, and the backslashes of escapes within double quotes. */
 function literal(token: string): string {
   if (token.startsWith("`")) return token.slice(1, -1);
   return token.startsWith('"') ? token.slice(1, -1).replaceAll(/\\(.)/g, "$1") : token;
@@ -143,8 +110,4 @@ function next(tokens: string[]): string {
   const token = tokens.shift();
   if (token === undefined) throw invalid("the expression ends too early");
   return token;
-}
-
-function invalid(why: string): ConsulError {
-  return new ConsulError(500, `Failed to create boolean expression evaluator: ${why}`);
 }

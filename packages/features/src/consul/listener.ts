@@ -10,7 +10,8 @@ import type { ListenerAuth } from "@patina/daemon";
 import type { Context } from "hono";
 import { catalogRoutes } from "./catalog-routes.js";
 import { DirectAnswers } from "./direct-answers.js";
-import { appToAuthorise, type CatalogApi, SINGLE_APP_VIEWS } from "./questions.js";
+import { appToAuthorise, type CatalogApi } from "./questions.js";
+import { SINGLE_APP_VIEWS } from "./views.js";
 
 const TOKEN_HEADER = "x-consul-token";
 const SCOPE_HEADERS = Object.values(SCOPES).flatMap(({ header }) => header?.toLowerCase() ?? []);

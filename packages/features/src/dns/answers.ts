@@ -78,12 +78,13 @@ export class Answers {
     };
   }
 
-  /** Picks a random capacity slot, and returns the index of the region that it belongs to. */
+  /** Returns the index of a random slot's region. With `[3, 1]`, slots 0 to 2 give region 0, and slot 3 region 1. */
   #drawRegion(seats: readonly number[]): number {
     let seat = this.#rng.below(seats.reduce((sum, it) => sum + it, 0));
     return seats.findIndex((regionSeats) => (seat -= regionSeats) < 0);
   }
 
+  /** A client keeps getting the same machines, because a proxy takes a server down as soon as a response omits it. */
   #subsetFor(set: ServiceSet, client: string): readonly Service[] {
     const key = `${set.id} ${client}`;
     const cached = this.#subsets.get(key);
@@ -99,27 +100,27 @@ export class Answers {
    * are interleaved in the result, so that a truncated datagram contains some records of each.
    */
   #weighted(ordered: readonly (readonly Service[])[], seats: readonly number[] | undefined): readonly Service[] {
-    const interleaved = select(ordered, this.#recordsMax);
-    // `counts` has the number of records for each region, in the order of `ordered`. Without `seats`, a region gets as
-    // many as plain interleaving gives it, and a record's priority is the index of its region.
-    const counts =
-      seats === undefined
-        ? ordered.map((_, place) => interleaved.filter(({ priority }) => priority === place).length)
-        : recordsBySeats(
-            seats,
-            this.#recordsMax,
-            ordered.map((services) => new Set(services.map(({ weight }) => weight)).size),
-          );
-    // A record's share is its fraction of the region's traffic, multiplied by the region's relative share.
-    const sharesByRegion = ordered.map((services, at) =>
-      pickRepresentatives(services, counts[at] ?? 0).map(([service, part]) => ({
-        service,
-        share: part * (seats?.[at] ?? counts[at] ?? 1),
-      })),
-    );
+    const recordCounts = this.#recordsPerRegion(ordered, seats);
+    // In a region with 3 slots, a record that represents half of the region's traffic has a share of 1.5.
+    const sharesByRegion = ordered.map((services, at) => {
+      const regionShare = seats?.[at] ?? recordCounts[at] ?? 1;
+      const representatives = pickRepresentatives(services, recordCounts[at] ?? 0);
+      return representatives.map(({ machine, fraction }) => ({ service: machine, share: fraction * regionShare }));
+    });
     const chosen = select(sharesByRegion, this.#recordsMax);
     const weights = srvWeights(chosen.map(({ share }) => share));
     return chosen.map(({ service }, at) => withSrvWeight(service, weights[at] ?? 1));
+  }
+
+  /** Returns how many of the response's records each region gets. */
+  #recordsPerRegion(byRegion: readonly (readonly Service[])[], seats: readonly number[] | undefined): number[] {
+    if (seats !== undefined) {
+      const distinctWeights = byRegion.map((services) => new Set(services.map(({ weight }) => weight)).size);
+      return recordsBySeats(seats, this.#recordsMax, distinctWeights);
+    }
+    // Without a traffic split, the regions take turns, and a record's priority is the index of its region.
+    const interleaved = select(byRegion, this.#recordsMax);
+    return byRegion.map((_, regionAt) => interleaved.filter(({ priority }) => priority === regionAt).length);
   }
 }
 

@@ -1,19 +1,20 @@
 /**
- * The network side of the DNS server, which runs on the DNS thread. It receives queries over UDP and TCP on one port,
- * and asks `Responder` for the replies. A query that needs data from the main thread is held and retried when the data
- * arrives; while the main thread is stalled, no query is answered.
+ * The network side of the DNS server, which runs on the DNS thread and listens for UDP and TCP on one port.
  *
- * The number of held queries is limited, each message may contain only one question, and idle connections are closed. A
- * response that is too large for a datagram contains the records that fit, and is marked as truncated so that the
- * client can retry over TCP.
+ * 1. `#onMessage` parses a query, and `#answer` asks `Responder` for the reply, which is usually ready at once.
+ * 2. If the reply needs data from the main thread, such as the machines of a new name, `#hold` stores the query under
+ *    a ticket number. When the data arrives, `#retry` passes the query to `#answer` again.
+ * 3. While the main thread is stalled, all queries are held. They are retried when it resumes.
  */
 import type { RemoteInfo } from "node:dgram";
 import type { Socket } from "node:net";
 import { openPort, type Port } from "@patina/api";
 import { listenError, parseAddress, unmapped } from "@patina/system";
-import { type Query, readQuery } from "./query.js";
+import { WAIT_FAILED } from "./known-names.js";
+import { MESSAGE_BYTES_MAX, type Query, readQuery } from "./query.js";
 import { CODE, encodeBare, encodeReply } from "./reply.js";
-import { type Arrival, type NameAnswer, Responder, type ResponderOptions } from "./responder.js";
+import { type NameAnswer, Responder, type ResponderOptions } from "./responder.js";
+import { type Caller, serveConnection } from "./tcp-connection.js";
 import { type UdpSocket, UdpSockets } from "./udp-sockets.js";
 import { HEADER_BYTES } from "./wire.js";
 
@@ -34,17 +35,6 @@ const WAITING_MAX = 10_000;
  */
 const WAITS_MAX = 6;
 const CONNECTIONS_MAX = 256;
-const IDLE_MS = 5000;
-/** If a client leaves more response bytes than this unread, its connection is paused until it drains or times out. */
-const UNREAD_BYTES_MAX = 1 << 16;
-/** The largest accepted message. A real query contains little more than one name. */
-const MESSAGE_BYTES_MAX = 4096;
-
-interface Caller extends Arrival {
-  send(reply: Buffer): void;
-  /** For TCP only: tracks how many of the connection's queries are being held. */
-  countWaiting?(change: 1 | -1): void;
-}
 
 interface PendingQuery {
   readonly query: Query;
@@ -56,16 +46,16 @@ interface PendingQuery {
 export class DnsServer {
   readonly #options: DnsOptions;
   readonly #responder: Responder;
-  readonly #datagrams = new UdpSockets((message, from, socket) => this.#onDatagram(message, from, socket));
-  #streams: Port | undefined;
+  readonly #udpSockets = new UdpSockets((message, from, socket) => this.#onDatagram(message, from, socket));
+  #tcpPort: Port | undefined;
   /** The held queries, keyed by consecutive ticket numbers. */
-  readonly #waiting = new Map<number, PendingQuery>();
+  readonly #heldQueries = new Map<number, PendingQuery>();
   #lastTicket = 0;
   #isClosed = false;
 
   private constructor(options: DnsOptions) {
     this.#options = options;
-    const onResumed = (): void => Array.from(this.#waiting.keys()).forEach((ticket) => this.#retry(ticket));
+    const onResumed = (): void => Array.from(this.#heldQueries.keys()).forEach((ticket) => this.#retry(ticket));
     this.#responder = new Responder({ ...options, onResumed });
   }
 
@@ -74,10 +64,11 @@ export class DnsServer {
     const server = new DnsServer(options);
     const { host, port } = parseAddress(options.address);
     try {
-      const onConnection = (socket: Socket): void => server.#onConnection(socket);
+      const onConnection = (socket: Socket): void =>
+        serveConnection(socket, (message, caller) => server.#onMessage(message, caller));
       const protocol = { onConnection, connectionsMax: CONNECTIONS_MAX, lastAnswersMs: 0 };
-      server.#streams = await openPort({ host, port }, protocol, { onError: options.onFault });
-      await server.#datagrams.bind(port, host);
+      server.#tcpPort = await openPort({ host, port }, protocol, { onError: options.onFault });
+      await server.#udpSockets.bind(port, host);
     } catch (thrown) {
       await server.close();
       throw listenError(thrown as NodeJS.ErrnoException, "the DNS", options.address);
@@ -88,30 +79,13 @@ export class DnsServer {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#responder.close();
-    await Promise.all([this.#datagrams.close(), this.#streams?.close()]);
+    await Promise.all([this.#udpSockets.close(), this.#tcpPort?.close()]);
   }
 
   #onDatagram(message: Buffer, { address, port }: RemoteInfo, socket: UdpSocket): void {
     if (port === 0) return; // A forged sender that cannot receive an answer.
     const send = (reply: Buffer): void => socket.send(reply, port, address);
     this.#onMessage(message, { transport: "datagram", client: unmapped(address), self: socket.address, send });
-  }
-
-  /** Reads messages from a TCP connection, where each is preceded by a two-byte length. */
-  #onConnection(socket: Socket): void {
-    const caller = callerAt(socket);
-    let unparsed: Buffer = Buffer.alloc(0);
-    socket.on("drain", () => socket.resume());
-    socket.on("data", (bytes) => {
-      unparsed = Buffer.concat([unparsed, bytes]);
-      while (unparsed.length >= 2 && unparsed.length >= 2 + unparsed.readUInt16BE()) {
-        const length = unparsed.readUInt16BE();
-        const message = unparsed.subarray(2, 2 + length);
-        unparsed = unparsed.subarray(2 + length);
-        this.#onMessage(message, caller);
-      }
-      if (unparsed.length > MESSAGE_BYTES_MAX) socket.destroy();
-    });
   }
 
   #onMessage(message: Buffer, caller: Caller): void {
@@ -122,7 +96,7 @@ export class DnsServer {
     const isQuery = ((message.readUInt8(2) >> 3) & 0x0f) === 0;
     try {
       const { names } = this.#responder;
-      names.catchUp();
+      names.catchUp(); // Apply the main thread's latest updates first.
       const query = isQuery ? readQuery(message) : undefined;
       if (query !== undefined) this.#answer({ query, caller, waits: 0 });
       else if (!names.isStalled()) caller.send(encodeBare(message, isQuery ? CODE.FORMERR : CODE.NOTIMP));
@@ -131,16 +105,16 @@ export class DnsServer {
     }
   }
 
-  /** Replies to a query or holds it. On a retry, `awaited` is the main thread's result, or null if the wait failed. */
+  /** Replies to a query or holds it. On a retry, `awaited` is the main thread's result or `WAIT_FAILED`. */
   #answer(pending: PendingQuery, awaited?: NameAnswer): void {
     const { query, caller, waits } = pending;
     // Send nothing during a stall, because even an error would stop some resolvers from trying their next server.
     if (this.#responder.names.isStalled()) {
       // A query whose wait has failed is dropped. Any other is held until the stall ends.
-      if (awaited !== null) this.#hold(pending);
+      if (awaited !== WAIT_FAILED) this.#hold(pending);
       return;
     }
-    const outcome = this.#responder.respond(query, caller, waits > WAITS_MAX ? null : awaited);
+    const outcome = this.#responder.respond(query, caller, waits > WAITS_MAX ? WAIT_FAILED : awaited);
     if (typeof outcome !== "function") return caller.send(encodeReply(query, outcome));
     // The reply is not ready. `outcome` calls back when the query should be retried.
     const ticket = this.#hold({ query, caller, waits: waits + 1 });
@@ -150,16 +124,17 @@ export class DnsServer {
   /** Holds a query and returns its ticket. Fails the query that is `WAITING_MAX` tickets older, if it is still held. */
   #hold(pending: PendingQuery): number {
     const ticket = ++this.#lastTicket;
-    this.#waiting.set(ticket, pending);
+    this.#heldQueries.set(ticket, pending);
     pending.caller.countWaiting?.(1);
-    this.#retry(ticket - WAITING_MAX, null);
+    const overdueTicket = ticket - WAITING_MAX;
+    this.#retry(overdueTicket, WAIT_FAILED);
     return ticket;
   }
 
   /** Releases a held query and tries to answer it. Does nothing if the ticket has already been released. */
   #retry(ticket: number, awaited?: NameAnswer): void {
-    const pending = this.#waiting.get(ticket);
-    this.#waiting.delete(ticket);
+    const pending = this.#heldQueries.get(ticket);
+    this.#heldQueries.delete(ticket);
     try {
       if (pending !== undefined && !this.#isClosed) this.#answer(pending, awaited);
     } catch (thrown) {
@@ -167,32 +142,4 @@ export class DnsServer {
     }
     pending?.caller.countWaiting?.(-1);
   }
-}
-
-/** Wraps a TCP connection. It stays open while any of its queries is held, even if the client has closed its side. */
-function callerAt(socket: Socket): Caller {
-  const { remoteAddress = "", localAddress } = socket;
-  let waiting = 0;
-  const endIfDone = (): void => {
-    if (waiting === 0 && socket.readableEnded) socket.end();
-  };
-  socket.allowHalfOpen = true;
-  socket.on("end", endIfDone);
-  socket.setTimeout(IDLE_MS).on("timeout", () => (waiting === 0 ? socket.destroy() : socket.setTimeout(IDLE_MS)));
-  return {
-    countWaiting(change) {
-      waiting += change;
-      endIfDone();
-    },
-    transport: "stream",
-    client: unmapped(remoteAddress),
-    self: localAddress === undefined ? undefined : unmapped(localAddress),
-    send(reply) {
-      if (socket.destroyed) return;
-      const head = Buffer.alloc(2);
-      head.writeUInt16BE(reply.length);
-      socket.write(Buffer.concat([head, reply]));
-      if (socket.writableLength > UNREAD_BYTES_MAX) socket.pause();
-    },
-  };
 }

@@ -1,13 +1,25 @@
 /**
- * The DNS thread's cache of names, and its side of the message channel to the main thread. The main thread decides what
- * each name resolves to (its "meaning"), and pushes every later change. On a cache miss, this class sends the main
- * thread a question and calls back with the result. It also reports which names are still in use, and watches the main
- * thread's heartbeat to detect a stall.
+ * The DNS thread's cache of names. The main thread decides what each name resolves to (its "meaning"), and pushes every
+ * later change. For each query, the DNS server calls:
+ *
+ * 1. `catchUp`, to apply the changes that have arrived.
+ * 2. `isStalled`, because the cache gets no updates while the main thread's heartbeats are missing.
+ * 3. `find`, and after a miss `ask`, which sends the main thread a question and calls back with the result.
+ *
+ * A name's cache key is its lower-case form, or its `exactKey` if `Web` and `web` may be different apps.
  */
 import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
-import type { Lookup } from "../host-names.js";
-import { exactKey, type NameQuestion, type SentMeaning, type ToDnsThread, type ToMainThread } from "./protocol.js";
+import { MainThreadLookups } from "./main-thread-lookups.js";
+import {
+  exactKey,
+  type NameQuestion,
+  type NameState,
+  type SentMeaning,
+  type ToDnsThread,
+  type ToMainThread,
+} from "./protocol.js";
 import type { Query } from "./query.js";
+import { type ReportedName, UseReports } from "./use-reports.js";
 import type { Bytes } from "./wire.js";
 
 /**
@@ -17,26 +29,16 @@ import type { Bytes } from "./wire.js";
 const STALLED_AFTER_MS = 8000;
 /** The most distinct names that may be waiting for the main thread. Queries for further names get SERVFAIL. */
 const QUESTIONS_MAX = 10_000;
-/**
- * Names in use are reported after this much time or this many new questions. That is well before the main thread would
- * evict them, either as idle or to make room for a flood of new names.
- */
-const REPORT_USE_EVERY = { ms: 5000, questions: 500 };
 
-export interface KnownName<Prepared> {
-  readonly key: Bytes;
-  /**
-   * The rotation counter for each combination of record type and transport. The counters survive changes to the app.
-   */
-  readonly turns: number[];
+export interface KnownName<Prepared> extends ReportedName {
+  /** The counters with which the responder puts each machine first in turn. They survive changes to the app. */
+  readonly rotationCounters: number[];
   /** The JSON that the main thread sent. It is kept to detect whether an update changes anything. */
   readonly meaning: string;
   /** The meaning in the form that the responder uses. */
   readonly prepared: Prepared;
   /** False if the name's app has changed since, so that the next query has to ask the main thread. */
   isCurrent: boolean;
-  /** The period in which its use was last reported. */
-  reportedIn: object | undefined;
 }
 
 export interface KnownNamesOptions<Prepared> {
@@ -47,24 +49,21 @@ export interface KnownNamesOptions<Prepared> {
   readonly onResumed: () => void;
 }
 
-/**
- * The result of `ask`. Null if the lookup failed, and undefined if the name has been evicted and must be asked again.
- */
-export type Answered<Prepared> = KnownName<Prepared> | null | undefined;
+/** The query cannot get the data that it was waiting for. */
+export const WAIT_FAILED = null;
+
+/** The result of `ask`. Undefined if the name has already been evicted, and must be asked again. */
+export type Answered<Prepared> = KnownName<Prepared> | typeof WAIT_FAILED | undefined;
 
 export class KnownNames<Prepared> {
+  /** Lookups of machines' host names, which use the same message channel. */
+  readonly hostLookups = new MainThreadLookups((message) => this.#send(message));
   readonly #options: KnownNamesOptions<Prepared>;
   /** The cache. The main thread enforces its size by saying which names to drop. */
   readonly #names = new Map<Bytes, KnownName<Prepared>>();
   /** The callbacks that are waiting for the main thread, by the name as it was spelt in the query. */
   readonly #questions = new Map<Bytes, ((answer: Answered<Prepared>) => void)[]>();
-  /** The pending host name lookups, by id. */
-  readonly #lookups = new Map<number, (addresses: readonly string[] | undefined) => void>();
-  #lastLookupId = 0;
-  /** The keys of the names that have been queried since the last report. */
-  #inUse: Bytes[] = [];
-  /** The time since the last report. Each report creates a new object, whose identity `reportedIn` is compared with. */
-  #period = { beganMs: -Infinity, questions: 0 };
+  readonly #useReports = new UseReports((message) => this.#send(message));
   #heartbeatMs: number;
   /** True from the detection of a stall until the next heartbeat. */
   #hasStalled = false;
@@ -94,13 +93,10 @@ export class KnownNames<Prepared> {
 
   /** Returns the cached name, or undefined if it is missing or outdated and the main thread has to be asked. */
   find({ name, lowerName }: Query): KnownName<Prepared> | undefined {
-    const known = this.#names.get(lowerName) ?? this.#names.get(exactKey(name));
-    if (known?.isCurrent !== true) return undefined;
-    if (known.reportedIn !== this.#period) {
-      known.reportedIn = this.#period;
-      this.#inUse.push(known.key);
-    }
-    return known;
+    const cached = this.#names.get(lowerName) ?? this.#names.get(exactKey(name));
+    if (cached?.isCurrent !== true) return undefined;
+    this.#useReports.noteUse(cached);
+    return cached;
   }
 
   /**
@@ -110,21 +106,11 @@ export class KnownNames<Prepared> {
   ask(question: NameQuestion, done: (answer: Answered<Prepared>) => void): void {
     const waiting = this.#questions.get(question.name);
     if (waiting !== undefined) return void waiting.push(done);
-    if (this.#questions.size >= QUESTIONS_MAX) return done(null);
+    if (this.#questions.size >= QUESTIONS_MAX) return done(WAIT_FAILED);
     this.#questions.set(question.name, [done]);
     this.#send({ kind: "question", question });
-    if (++this.#period.questions >= REPORT_USE_EVERY.questions) this.#reportUse();
+    this.#useReports.noteQuestion(this.#heartbeatMs);
   }
-
-  /** Resolves a host name through the main thread, which shares the system resolver fairly between all features. */
-  readonly lookup: Lookup = async (host, turn) => {
-    const id = ++this.#lastLookupId;
-    this.#send({ kind: "lookup", id, host, turn });
-    const addresses = await new Promise<readonly string[] | undefined>((resolve) => this.#lookups.set(id, resolve));
-    this.#lookups.delete(id);
-    if (addresses === undefined) throw new Error(`cannot look up ${host}`);
-    return addresses.map((address) => ({ address }));
-  };
 
   #send(message: ToMainThread): void {
     this.#options.port.postMessage(message);
@@ -132,45 +118,39 @@ export class KnownNames<Prepared> {
 
   #onMessage(message: ToDnsThread): void {
     if (message.kind === "names") this.#onNames(message);
-    else if (message.kind === "addresses") this.#lookups.get(message.id)?.(message.addresses);
+    else if (message.kind === "addresses") this.hostLookups.onResult(message.id, message.addresses);
     else this.#onHeartbeat();
-  }
-
-  #reportUse(): void {
-    if (this.#inUse.length > 0) this.#send({ kind: "in-use", keys: this.#inUse });
-    this.#inUse = [];
-    this.#period = { beganMs: this.#heartbeatMs, questions: 0 };
   }
 
   #onHeartbeat(): void {
     this.#heartbeatMs = this.#options.nowMs();
-    if (this.#heartbeatMs - this.#period.beganMs >= REPORT_USE_EVERY.ms) this.#reportUse();
+    this.#useReports.reportIfDue(this.#heartbeatMs);
     if (this.#hasStalled) this.#options.onResumed();
     this.#hasStalled = false;
   }
 
   /** Applies the main thread's cache updates, and then calls back the queries whose questions it has answered. */
   #onNames({ states, answers }: Extract<ToDnsThread, { kind: "names" }>): void {
-    for (const [key, state] of states) {
-      // Null evicts a name. That happens after this loop, because a new entry may inherit the evicted one's rotation.
-      if (state === null) continue;
-      const { meaning, isCurrent } = state;
-      const before = this.#names.get(key);
-      if (before !== undefined) before.isCurrent = isCurrent;
-      // An update without a meaning only changes whether the name is current.
-      if (meaning === undefined || meaning === before?.meaning) continue;
-      // A name is cached under its case-sensitive key until the routers have said whether apps with other spellings
-      // exist. Carry its rotation over when it moves to the lower-case key.
-      const { turns = [] } = before ?? this.#names.get(exactKey(key)) ?? {};
-      const prepared = this.#options.prepare(JSON.parse(meaning) as SentMeaning);
-      // Use is reported by key, so a name whose key has changed must be reported again.
-      this.#names.set(key, { key, turns, meaning, prepared, isCurrent, reportedIn: before?.reportedIn });
-    }
+    for (const [key, state] of states) if (state !== null) this.#update(key, state);
+    // Null evicts a name. Evictions come second, because a new entry may inherit an evicted entry's counters.
     for (const [key, state] of states) if (state === null) this.#names.delete(key);
     for (const [name, key] of answers) {
       const waiting = this.#questions.get(name) ?? [];
       this.#questions.delete(name);
-      for (const done of waiting) done(key === null ? null : this.#names.get(key));
+      for (const done of waiting) done(key === null ? WAIT_FAILED : this.#names.get(key));
     }
+  }
+
+  #update(key: Bytes, { meaning, isCurrent }: NameState): void {
+    const before = this.#names.get(key);
+    if (before !== undefined) before.isCurrent = isCurrent;
+    // An update without a meaning only changes whether the name is current.
+    if (meaning === undefined || meaning === before?.meaning) return;
+    // A name moves from its exact key to its lower-case key once it is clear that no app has another spelling.
+    const predecessor = before ?? this.#names.get(exactKey(key));
+    const rotationCounters = predecessor?.rotationCounters ?? [];
+    const prepared = this.#options.prepare(JSON.parse(meaning) as SentMeaning);
+    // Use is reported by key, so a name whose key has changed must be reported again.
+    this.#names.set(key, { key, rotationCounters, meaning, prepared, isCurrent, reportedIn: before?.reportedIn });
   }
 }

@@ -12,16 +12,11 @@
  * above the app `api.shop`, must exist, because resolvers apply NXDOMAIN to all names below it as well (RFC 8020).
  */
 import { appNameProblem } from "@patina/base";
-import { type EndpointRules, readConsulName, WEIGHTS } from "@patina/endpoints";
-import { type CallerList, callerList, type Question } from "@patina/placement";
+import { type EndpointRules, readConsulName } from "@patina/endpoints";
+import { type CallerList, callerList } from "@patina/placement";
 import type { Need, AppSnapshot, View } from "@patina/view";
-import type { RegionTargets } from "./records.js";
-
-interface RegionPlace extends RegionTargets {
-  readonly region: string;
-  /** Whether the region has a healthy machine of the app. */
-  readonly isPassing: boolean;
-}
+import { findAppIgnoringCase } from "./app-spelling.js";
+import { machinesByRegion, regionFilter, type RegionPlace, type Scope } from "./name-scopes.js";
 
 /**
  * The labels in front of the agent's own domain and of `consul`, as spelt in the query. Undefined if not in that
@@ -36,6 +31,7 @@ export type Meaning =
   /** `places` lists the machines by region. If it is empty, the name exists but has no records. */
   | { readonly kind: "exists"; readonly places: readonly RegionPlace[] }
   | { readonly kind: "absent" }
+  /** A region that might have the app is unreachable. */
   | { readonly kind: "unknown" }
   /** A name below `consul` in a form that only Consul answers, such as a node's. */
   | { readonly kind: "unsupported" }
@@ -55,14 +51,10 @@ const EVERYWHERE = "all";
  * A name that exists only as the parent of other names. It is compared by identity, to tell it from an app that has no
  * endpoints.
  */
-const EMPTY: Meaning = { kind: "exists", places: [] };
+const PARENT_ONLY: Meaning = { kind: "exists", places: [] };
 const ABSENT: Meaning = { kind: "absent" };
 const UNKNOWN: Meaning = { kind: "unknown" };
-
-/**
- * The regions that a name selects. `nearest` is a single region, and `shared` is all that get a share of the traffic.
- */
-type Scope = "shared" | "nearest" | "everywhere" | { readonly region: string };
+const UNSUPPORTED: Meaning = { kind: "unsupported" };
 
 /** Resolves one name, and records what the result depends on. The constructor throws `too-many` if the view is full. */
 export class NameResolution {
@@ -73,34 +65,37 @@ export class NameResolution {
   dependsOnCase = false;
   readonly #options: NameOptions;
 
-  /**
-   * A name can be in both domains if the agent's domain is under `consul`. The agent's own scheme then takes priority.
-   */
-  constructor({ own, consul }: Labels, options: NameOptions) {
+  constructor(labels: Labels, options: NameOptions) {
     this.#options = options;
-    // An empty label cannot be part of an app's name.
-    const ownMeaning = own && (own.includes("") ? ABSENT : this.#readOwnDomain(own));
+    this.meaning = this.#read(labels);
+  }
+
+  #read({ own, consul }: Labels): Meaning {
+    if (own === undefined) return consul === undefined ? UNSUPPORTED : this.#readConsul(consul);
+    const ownMeaning = this.#readOwnDomain(own);
+    if (consul === undefined) return ownMeaning;
+
+    // The name is in both domains, because the agent's domain is under `consul`. The agent's scheme takes priority.
     // While a region is unreachable, an app called `primary.db` cannot be ruled out. That must not break Consul's
     // interpretation of the same name, as the app `db` with the tag `primary`.
     const isUndecided =
       ownMeaning === UNKNOWN && this.dependencies.every(({ placement }) => placement.regions.length === 0);
-    const mayBeConsulName = ownMeaning === undefined || ownMeaning === ABSENT || isUndecided;
-    const consulMeaning = consul && mayBeConsulName ? this.#readConsul(consul) : undefined;
-    if (isUndecided && consulMeaning === ABSENT) this.meaning = UNKNOWN;
-    else this.meaning = consulMeaning ?? ownMeaning ?? { kind: "unsupported" };
+    if (ownMeaning !== ABSENT && !isUndecided) return ownMeaning;
+    const consulMeaning = this.#readConsul(consul);
+    return consulMeaning === ABSENT || consulMeaning === UNSUPPORTED ? ownMeaning : consulMeaning;
   }
 
   /** Resolves a name under `consul`. As in Consul, a service without machines does not exist. */
-  #readConsul(labels: readonly string[]): Meaning | undefined {
+  #readConsul(labels: readonly string[]): Meaning {
     const { view, ownRegion } = this.#options;
     const name = readConsulName(labels);
-    if (name === undefined) return this.#isAboveConsulNames(labels) ? EMPTY : undefined;
+    if (name === undefined) return this.#isAboveConsulNames(labels) ? PARENT_ONLY : UNSUPPORTED;
     const { app, tags, scope } = name;
     // The name may be the parent of `_APP._TAG.service`.
-    if (app.startsWith("_") && labels[0] === app && !view.isKnown(app)) return EMPTY;
+    if (app.startsWith("_") && labels[0] === app && !view.isKnown(app)) return PARENT_ONLY;
     // A name without a datacenter has the scope `own`. A router is in no region, so it uses the nearest.
     const defaultScope = ownRegion === undefined ? "nearest" : { region: ownRegion };
-    const meaning = this.#find([app], scope === "own" ? defaultScope : scope, tags);
+    const meaning = this.#resolveApp([app], scope === "own" ? defaultScope : scope, tags);
     return meaning.kind === "exists" && meaning.places.length === 0 ? ABSENT : meaning;
   }
 
@@ -115,14 +110,16 @@ export class NameResolution {
    * Resolves a name in the agent's domain: first as `<app>.<region>`, and then as an app whose name has all the labels.
    */
   #readOwnDomain(labels: readonly string[]): Meaning {
+    if (labels.includes("")) return ABSENT; // An empty label cannot be part of an app's name.
     const scope = this.#scopeOf(labels.at(-1)?.toLowerCase() ?? "");
-    const asAppInRegion = scope !== undefined && labels.length > 1 ? this.#find(labels.slice(0, -1), scope) : undefined;
-    if (asAppInRegion?.kind === "pending" || (asAppInRegion?.kind === "exists" && asAppInRegion !== EMPTY))
-      return asAppInRegion;
-    const asWholeApp = this.#find(labels, "shared");
+    const hasAppAndRegion = scope !== undefined && labels.length > 1;
+    const asAppInRegion = hasAppAndRegion ? this.#resolveApp(labels.slice(0, -1), scope) : undefined;
+    if (asAppInRegion?.kind === "pending") return asAppInRegion;
+    if (asAppInRegion?.kind === "exists" && asAppInRegion !== PARENT_ONLY) return asAppInRegion;
+    const asWholeApp = this.#resolveApp(labels, "shared");
     if (asWholeApp.kind === "pending" || asWholeApp.kind === "exists") return asWholeApp;
     // A resolver may query a region's name before an app's, so that name must not fail while the routers are down.
-    if (scope !== undefined && labels.length === 1) return EMPTY;
+    if (scope !== undefined && labels.length === 1) return PARENT_ONLY;
     // A worker in `iad` knows that `web` is absent there, but without the full index it cannot rule out an app called
     // `web.iad` elsewhere.
     if (asAppInRegion === ABSENT && this.dependencies.some(({ hasPartialMap }) => hasPartialMap)) return UNKNOWN;
@@ -136,33 +133,35 @@ export class NameResolution {
   }
 
   /** Resolves `labels` as an app's name within `scope`, and records the app states that it consults. */
-  #find(labels: readonly string[], scope: Scope, tags: readonly string[] = []): Meaning {
+  #resolveApp(labels: readonly string[], scope: Scope, tags: readonly string[] = []): Meaning {
     const { view, rules, ownRegion } = this.#options;
     const name = labels.join(".");
     const lower = name.toLowerCase();
     if (appNameProblem(lower) !== undefined) return ABSENT;
-    // `need` tells the view how much to subscribe to. A name in the worker's own region needs no other regions.
-    const usualNeed = view.needFor(rules);
-    const needsOnlyOwnRegion = typeof scope !== "string" && scope.region === ownRegion && tags.length === 0;
-    const need = usualNeed === "endpoints" && needsOnlyOwnRegion ? "own" : usualNeed;
-    // DNS ignores case, but app names do not. The snapshot of the lower-case name also lists the apps that differ from
-    // it only in case (`names.others`), and `appNamed` returns undefined until it can choose between them.
-    const inLowerCase = view.poll(lower, need);
-    const app = view.appNamed(name, need);
-    if (app === undefined) return { kind: "pending", app: lower, need };
-    const snapshot = app === lower ? inLowerCase : view.poll(app, need);
-    this.dependencies.push(...new Set([inLowerCase, snapshot]));
-    // Count the apps that this name matches in any case. The query's case may matter if that count is not known yet, if
-    // several apps match, or if the app was found only under its exact spelling.
-    const spellings = (inLowerCase.names?.others?.length ?? 0) + Math.min(1, inLowerCase.placement.regions.length);
-    this.dependsOnCase ||= inLowerCase.isPending || spellings > 1 || (spellings === 0 && app !== lower);
-    const list = callerList(snapshot, { tags, regions: regionsOf(scope) }, { rules, ownRegion, places: view.regions });
-    const places = placesOf(list, scope);
+    const need = this.#subscriptionNeed(scope, tags);
+    const found = findAppIgnoringCase(view, name, need);
+    if (found === undefined) return { kind: "pending", app: lower, need };
+    const { app, snapshot, lowerCaseSnapshot } = found;
+    this.dependencies.push(...new Set([lowerCaseSnapshot, snapshot]));
+    if (found.dependsOnCase) this.dependsOnCase = true;
+
+    const viewpoint = { rules, ownRegion, places: view.regions };
+    const endpointList = callerList(snapshot, { tags, regions: regionFilter(scope) }, viewpoint);
+    const places = machinesByRegion(endpointList, scope);
     if (snapshot.isPending && !this.#isDecidedLocally(places, scope, tags)) return { kind: "pending", app, need };
     if (places.length > 0) return { kind: "exists", places };
-    const meaning = withoutEndpoints(list);
-    // `isAbove` means that another app's name ends with this name, which must therefore exist.
-    return meaning === ABSENT && inLowerCase.names?.isAbove === true ? EMPTY : meaning;
+    const meaning = withoutEndpoints(endpointList);
+    const isParentOfAnotherApp = lowerCaseSnapshot.names?.isAbove === true;
+    return meaning === ABSENT && isParentOfAnotherApp ? PARENT_ONLY : meaning;
+  }
+
+  /** How much of the app the view must subscribe to. A name in the worker's own region needs no other regions. */
+  #subscriptionNeed(scope: Scope, tags: readonly string[]): Need {
+    const { view, rules, ownRegion } = this.#options;
+    const usualNeed = view.needFor(rules);
+    if (usualNeed !== "endpoints" || tags.length > 0) return usualNeed;
+    const isOwnRegion = typeof scope === "object" && scope.region === ownRegion;
+    return isOwnRegion ? "own" : usualNeed;
   }
 
   /**
@@ -173,22 +172,6 @@ export class NameResolution {
     // With tags, an unhealthy local machine is not enough, because another region may have a healthy one.
     return first.region === this.#options.ownRegion && (first.isPassing || tags.length === 0);
   }
-}
-
-/** Converts a scope into the region filter of `callerList`, in which undefined selects all regions. */
-function regionsOf(scope: Scope): Question["regions"] {
-  if (typeof scope === "object") return [scope.region];
-  return scope === "nearest" ? "first" : undefined;
-}
-
-function placesOf({ regions }: CallerList, scope: Scope): RegionPlace[] {
-  return regions.flatMap(({ region, seats, passing, used }) => {
-    // `used` are the region's endpoints, and `seats` is its share of the traffic. `everywhere` includes every region
-    // with endpoints, and the other scopes only those with a share.
-    if (scope === "everywhere" ? used.length === 0 : seats === 0) return [];
-    const machines = used.map(({ host, port, weight = WEIGHTS.usual }) => ({ host, ...(port && { port }), weight }));
-    return [{ region, machines, isPassing: passing > 0, ...(scope !== "everywhere" && { seats }) }];
-  });
 }
 
 /**

@@ -16,12 +16,18 @@ export interface Query {
   readonly edns: { readonly version: number; readonly datagramBytes: number } | undefined;
 }
 
+/** The largest accepted message. A real query contains little more than one name. */
+export const MESSAGE_BYTES_MAX = 4096;
 /** The byte offsets of the header's four record counts. */
 const [QUESTIONS_AT, ANSWERS_AT, AUTHORITIES_AT, ADDITIONALS_AT] = [4, 6, 8, 10];
 /** The size of the type and the class that follow a question's name. */
 const QUESTION_TAIL_BYTES = 4;
 /** The size of a record's fixed fields: type, class, time to live and, in the last two bytes, the data's length. */
 const RECORD_HEAD_BYTES = 10;
+/** Among those fields, an OPT record has the datagram size as its class, and the version in its TTL's second byte. */
+const OPT_DATAGRAM_BYTES_AT = 2;
+const OPT_VERSION_AT = 5;
+const DATA_LENGTH_AT = 8;
 /** A length byte of this value or more starts a two-byte compression pointer. */
 const POINTER_FROM = 0xc0;
 const CAPITAL_A = 0x41;
@@ -45,16 +51,19 @@ export function readQuery(message: Buffer): Query | undefined {
     // Skip the record's name, which must end in either a zero byte or a two-byte pointer.
     const terminatorAt = endOfLabels(message, at);
     const terminator = message[terminatorAt] ?? 0;
-    const fieldsAt = terminatorAt + (terminator === 0 ? 1 : 2);
-    if (fieldsAt + RECORD_HEAD_BYTES > message.length || (terminator !== 0 && terminator < POINTER_FROM))
-      return undefined;
+    const endsInPointer = terminator >= POINTER_FROM;
+    if (terminator !== 0 && !endsInPointer) return undefined;
+    const fieldsAt = terminatorAt + (endsInPointer ? 2 : 1);
+    const dataAt = fieldsAt + RECORD_HEAD_BYTES;
+    if (dataAt > message.length) return undefined;
     if (message.readUInt16BE(fieldsAt) === TYPE.OPT) {
-      // Only one OPT record is allowed. It has the datagram size in its class field, and the version in the second byte
-      // of its TTL.
-      if (edns !== undefined) return undefined;
-      edns = { version: message.readUInt8(fieldsAt + 5), datagramBytes: message.readUInt16BE(fieldsAt + 2) };
+      if (edns !== undefined) return undefined; // Only one OPT record is allowed.
+      edns = {
+        version: message.readUInt8(fieldsAt + OPT_VERSION_AT),
+        datagramBytes: message.readUInt16BE(fieldsAt + OPT_DATAGRAM_BYTES_AT),
+      };
     }
-    at = fieldsAt + RECORD_HEAD_BYTES + message.readUInt16BE(fieldsAt + RECORD_HEAD_BYTES - 2);
+    at = dataAt + message.readUInt16BE(fieldsAt + DATA_LENGTH_AT);
   }
   if (at > message.length) return undefined;
   const name = message.toString("latin1", HEADER_BYTES, nameEnd);

@@ -6,6 +6,7 @@
 import { isIP } from "node:net";
 import type { Endpoint } from "@patina/endpoints";
 import type { HostNames } from "../host-names.js";
+import { MachineHosts } from "./machine-hosts.js";
 import { Rotation } from "./selection.js";
 import { FULL_SRV_WEIGHT, type Weighted } from "./weights.js";
 import { addressType, type Bytes, encodeAddress, encodeName, QUESTION_NAME, record, TYPE, u16 } from "./wire.js";
@@ -57,61 +58,40 @@ export interface ServiceSet {
 /** The target's offset in an SRV record. It follows the name, type, class, TTL, length, priority, weight and port. */
 export const SRV_TARGET_AT = 18;
 const SRV_WEIGHT_AT = 14;
-/** How often a queried name checks whether its machines' host names are due for another lookup. */
-const HOSTS_CHECK_EVERY_MS = 1000;
 
 let lastSetId = 0;
 
 export class Records {
-  readonly #app: string;
-  readonly #places: Places;
+  readonly #regions: Places;
   readonly #zone: Zone;
-  readonly #hosts: HostNames;
-  /** The addresses that the records currently use for each host name. Undefined if no machine has a host name. */
-  readonly #hostAddresses: Map<string, readonly Bytes[]> | undefined;
-  /** The change counter of `#hosts` at the last refresh. */
-  #hostsEdition = -1;
-  #nextHostsCheckMs = -Infinity;
-  #lookingUp: Promise<unknown> | undefined;
+  /** Undefined if all machines are registered by IP address. */
+  readonly #hosts: MachineHosts | undefined;
   #addresses: Partial<Record<"v4" | "v6" | "both", AddressSet>> = {};
   #services: ServiceSet | undefined;
 
   constructor(app: string, places: Places, zone: Zone, hosts: HostNames) {
-    this.#app = app;
-    this.#places = places;
+    this.#regions = places;
     this.#zone = zone;
-    this.#hosts = hosts;
     const names = places.flatMap(({ machines }) => machines.flatMap(({ host }) => (isIP(host) === 0 ? [host] : [])));
-    if (names.length === 0) return;
-    this.#hostAddresses = new Map(names.map((name) => [name, hosts.addressesOf(name, app)]));
-    this.#lookingUp = hosts.firstLookups(names)?.then(() => (this.#lookingUp = undefined));
+    this.#hosts = names.length === 0 ? undefined : new MachineHosts(app, names, hosts);
   }
 
   /** Set while new host names are being looked up. A response must wait for it, or it would omit their machines. */
   get lookingUp(): Promise<unknown> | undefined {
-    return this.#lookingUp;
+    return this.#hosts?.lookingUp;
   }
 
   /** Whether there are machines, but none has an address at the moment. */
   get isUnresolved(): boolean {
-    return this.#hostAddresses !== undefined && this.addresses(TYPE.ANY).count === 0;
+    return this.#hosts !== undefined && this.addresses(TYPE.ANY).count === 0;
   }
 
   /** Picks up new lookup results, and discards the encoded records if any address has changed. */
   refresh(clock: () => number): void {
-    if (this.#hostAddresses === undefined) return;
-    const nowMs = clock();
-    if (this.#hostsEdition === this.#hosts.edition && nowMs < this.#nextHostsCheckMs) return;
-    this.#hostsEdition = this.#hosts.edition;
-    this.#nextHostsCheckMs = nowMs + HOSTS_CHECK_EVERY_MS;
-    for (const [name, before] of this.#hostAddresses) {
-      // This also starts a lookup if one is due. It returns the same array for as long as the addresses are unchanged.
-      const addresses = this.#hosts.addressesOf(name, this.#app);
-      if (addresses === before) continue;
-      this.#hostAddresses.set(name, addresses);
-      this.#addresses = {};
-      this.#services = undefined;
-    }
+    const hasChanged = this.#hosts?.refresh(clock()) ?? false;
+    if (!hasChanged) return;
+    this.#addresses = {};
+    this.#services = undefined;
   }
 
   /**
@@ -127,31 +107,33 @@ export class Records {
   services(): ServiceSet {
     if (this.#services !== undefined) return this.#services;
     const isNew = firstOccurrenceFilter();
-    const byRegion = this.#places.map(({ machines, seats }, place) =>
+    const byRegion = this.#regions.map(({ machines, seats }, position) =>
       machines.flatMap(({ host, port = 0, weight }) => {
         const isListed = port > 0 && isNew(`${host} ${port}`);
-        // Regions that split the traffic all get priority 0. Otherwise, the priority is the region's position.
-        const service = isListed ? this.#serviceOf(host, port, seats === undefined ? place : 0) : undefined;
+        if (!isListed) return [];
+        const splitsTraffic = seats !== undefined;
+        const priority = splitsTraffic ? 0 : position;
+        const service = this.#encodeService(host, port, priority);
         return service === undefined ? [] : [{ ...service, weight }];
       }),
     );
     const isWeighted = byRegion.some((services) => services.some(({ weight }) => weight !== services[0]?.weight));
-    const seats = this.#seatsOf(byRegion);
+    const seats = this.#trafficSplit(byRegion);
     return (this.#services = { id: ++lastSetId, byRegion, seats, isWeighted, count: byRegion.flat().length });
   }
 
   /**
    * Returns each region's capacity slots, or undefined without a traffic split. `byRegion` is in the order of
-   * `#places`.
+   * `#regions`.
    */
-  #seatsOf(byRegion: readonly (readonly unknown[])[]): number[] | undefined {
-    if (this.#places.length < 2 || this.#places[0]?.seats === undefined) return undefined;
-    return this.#places.map(({ seats = 0 }, at) => (byRegion[at]?.length === 0 ? 0 : seats));
+  #trafficSplit(byRegion: readonly (readonly unknown[])[]): number[] | undefined {
+    if (this.#regions.length < 2 || this.#regions[0]?.seats === undefined) return undefined;
+    return this.#regions.map(({ seats = 0 }, at) => (byRegion[at]?.length === 0 ? 0 : seats));
   }
 
   #encodeAddresses(type: number): AddressSet {
     const isNew = firstOccurrenceFilter();
-    const byRegion = this.#places.map(({ machines }) =>
+    const byRegion = this.#regions.map(({ machines }) =>
       machines
         .flatMap(({ host }) => this.#addressesOf(host))
         .filter((address) => (type === TYPE.ANY || type === addressType(address)) && isNew(address))
@@ -159,16 +141,17 @@ export class Records {
     );
     return {
       byRegion: byRegion.map((records) => new Rotation(records)),
-      seats: this.#seatsOf(byRegion),
+      seats: this.#trafficSplit(byRegion),
       count: byRegion.flat().length,
     };
   }
 
   /** Encodes one SRV record. Returns undefined if the machine's host name is not valid in DNS. */
-  #serviceOf(host: string, port: number, priority: number): Omit<Service, "weight"> | undefined {
+  #encodeService(host: string, port: number, priority: number): Omit<Service, "weight"> | undefined {
     const { ttlSeconds } = this.#zone.config;
-    const target =
-      this.#hostAddresses?.has(host) === true ? encodeName(host) : this.#zone.nameOfAddress(encodeAddress(host));
+    const isHostName = this.#hosts?.addresses.has(host) === true;
+    // A target must be a name, so an IP address gets a synthetic one, such as `ip-0a000007.internal`.
+    const target = isHostName ? encodeName(host) : this.#zone.nameOfAddress(encodeAddress(host));
     if (target === undefined) return undefined;
     return {
       key: `${host} ${port}`,
@@ -181,7 +164,7 @@ export class Records {
   }
 
   #addressesOf(host: string): readonly Bytes[] {
-    return this.#hostAddresses?.get(host) ?? [encodeAddress(host)];
+    return this.#hosts?.addresses.get(host) ?? [encodeAddress(host)];
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * A queue of background work that may use only a fixed fraction of the thread's time. `name-publisher.ts` uses it to
+ * A queue of background work that may use only a fixed fraction of the thread's time. `refresh-scheduler.ts` uses it to
  * refresh outdated DNS names without delaying writes. It works like a token bucket: with a share of 0.1, for example,
  * 10 ms of work uses up the budget of 100 ms.
  */
@@ -44,7 +44,7 @@ export class RefreshQueue<T> {
       work(item);
       if (this.#nowMs() - beganMs >= stepMs) break;
     }
-    this.#paidAtMs =
-      Math.max(this.#paidAtMs, beganMs) + Math.min(CHARGED_MS_MAX, this.#nowMs() - beganMs) / this.#budget.share;
+    const chargedMs = Math.min(CHARGED_MS_MAX, this.#nowMs() - beganMs);
+    this.#paidAtMs = Math.max(this.#paidAtMs, beganMs) + chargedMs / this.#budget.share;
   }
 }

@@ -3,16 +3,19 @@
  * unknown. It runs on the DNS thread, and is called by `dns-server.ts`. The main thread sends what each queried name
  * resolves to, and every later change, so most replies come straight from a cache. A query has to wait only for a new
  * or outdated name, or for the first lookup of a machine's host name.
+ *
+ * There are two zones: the agent's own domain, as in `web.internal`, and `consul`, as in `web.service.consul`.
  */
 import { CONSUL_DOMAIN } from "@patina/endpoints";
 import { HostNames } from "../host-names.js";
 import { Answers } from "./answers.js";
-import { type Answered, KnownNames, type KnownNamesOptions } from "./known-names.js";
+import { replyForAddress, replyForHost } from "./host-replies.js";
+import { type Answered, KnownNames, type KnownNamesOptions, WAIT_FAILED } from "./known-names.js";
 import type { SentMeaning } from "./protocol.js";
 import type { Query } from "./query.js";
 import { Records } from "./records.js";
-import { answersAt, CODE, fitting, type Reply, roomFor, type Transport } from "./reply.js";
-import { addressType, type Bytes, CLASS, decodeName, encodeAddress, QUESTION_NAME, record, TYPE } from "./wire.js";
+import { answersAt, CODE, type Reply, roomFor, type Transport } from "./reply.js";
+import { CLASS, decodeName, encodeAddress, TYPE } from "./wire.js";
 import { addressIn, type DnsConfig, Zone } from "./zone.js";
 
 export interface ResponderOptions extends Omit<KnownNamesOptions<Prepared>, "prepare"> {
@@ -36,6 +39,7 @@ interface Existing {
   readonly zone: Zone;
 }
 
+/** A cached name. It exists, is `absent` or `unknown`, or is `unsupported` because only Consul can resolve it. */
 type Prepared = Existing | Exclude<SentMeaning, { kind: "exists" }>;
 
 /** The main thread's result for a name, which is passed back in when a waiting query is retried. */
@@ -53,8 +57,8 @@ const ROTATED_TYPES: readonly number[] = [TYPE.A, TYPE.AAAA, TYPE.SRV, TYPE.ANY]
 export class Responder {
   readonly names: KnownNames<Prepared>;
   readonly #options: ResponderOptions;
-  readonly #zone: Zone;
-  readonly #consul: Zone;
+  readonly #ownZone: Zone;
+  readonly #consulZone: Zone;
   readonly #hosts: HostNames;
   readonly #answers: Answers;
 
@@ -62,13 +66,13 @@ export class Responder {
     const { config, nowMs, onLeftOut } = options;
     this.#options = options;
     this.names = new KnownNames({ ...options, prepare: (meaning) => this.#prepare(meaning) });
-    this.#zone = new Zone(config);
-    this.#consul = new Zone({ ...config, domain: CONSUL_DOMAIN, ttlSeconds: config.consulTtlSeconds ?? 0 });
+    this.#ownZone = new Zone(config);
+    this.#consulZone = new Zone({ ...config, domain: CONSUL_DOMAIN, ttlSeconds: config.consulTtlSeconds ?? 0 });
     this.#hosts = new HostNames({
       domain: config.domain,
       keepMs: config.ttlSeconds * 1000,
       nowMs,
-      lookup: this.names.lookup,
+      lookup: this.names.hostLookups.lookup,
       encode: encodeAddress,
     });
     this.#answers = new Answers(config.recordsMax, onLeftOut);
@@ -78,61 +82,30 @@ export class Responder {
     this.#hosts.close();
   }
 
-  /**
-   * On a retry, `awaited` is the name that the main thread has resolved, or null if that failed. If it is undefined,
-   * the name is looked up in the cache.
-   */
+  /** On a retry, `awaited` may bring the main thread's result. Without it, the name is looked up in the cache. */
   respond(query: Query, arrival: Arrival, awaited?: NameAnswer): Reply | Wait {
     if (query.edns !== undefined && query.edns.version > 0) return { code: CODE.BADVERS };
-    if (this.#options.isOff() || (query.class !== CLASS.IN && query.class !== CLASS.ANY)) return { code: CODE.REFUSED };
-    if (awaited === null) return { code: CODE.SERVFAIL };
-    const known = awaited ?? this.names.find(query);
-    return known?.prepared.kind === "exists"
-      ? this.#answer(query, arrival, known.prepared, known.turns)
-      : this.#withoutRecords(query, arrival, known?.prepared.kind);
+    const isInternetClass = query.class === CLASS.IN || query.class === CLASS.ANY;
+    if (this.#options.isOff() || !isInternetClass) return { code: CODE.REFUSED };
+    if (awaited === WAIT_FAILED) return { code: CODE.SERVFAIL };
+    const cached = awaited ?? this.names.find(query);
+    if (cached?.prepared.kind === "exists")
+      return this.#answerExisting(query, arrival, cached.prepared, cached.rotationCounters);
+    return this.#answerOther(query, arrival, cached?.prepared.kind ?? "uncached");
   }
 
-  #prepare(meaning: SentMeaning): Prepared {
-    if (meaning.kind !== "exists") return meaning;
-    const zone = meaning.isConsulName ? this.#consul : this.#zone;
-    return { kind: "exists", records: new Records(meaning.app, meaning.places, zone, this.#hosts), zone };
-  }
-
-  /** Handles names that belong to no app, and names that are not cached yet, for which `kind` is undefined. */
-  #withoutRecords(query: Query, arrival: Arrival, kind: Prepared["kind"] | undefined): Reply | Wait {
-    const name = decodeName(query.name);
-    // `own` and `consul` are the labels in front of each of the two domains, and undefined for a name outside it.
-    const own = this.#zone.labelsOf(query, name);
-    // A machine's host name may end in `.node.consul`. It must still resolve, because it is an SRV record's target.
-    const consul = this.#hosts.has(name.toLowerCase()) ? undefined : this.#consul.labelsOf(query, name);
-    const [labels, zone] = own === undefined ? [consul, this.#consul] : [own, this.#zone];
-    if (labels === undefined) return this.#answerForeign(query, arrival, name.toLowerCase());
-    if (labels.length === 0) return zone.apex(query, arrival.self);
-    // Strip a prefix such as `_http._tcp.` from SRV queries.
-    while (own && own.length > 1 && own[0]?.startsWith("_") === true) own.shift();
-    // A synthetic name `ip-<hex>`, the target of an SRV record, contains its own address.
-    const address = addressIn(labels.join("."));
-    if (address !== undefined) {
-      const answers = this.#recordsOf(query, [address], zone);
-      return answers.length > 0 ? { code: CODE.NOERROR, answers } : zone.negative(query, CODE.NOERROR);
-    }
-    if (kind === undefined)
-      return (again) =>
-        this.names.ask({ name: query.name, lowerName: query.lowerName, labels: { own, consul } }, again);
-    const isUnknown = kind === "unknown" || (kind === "unsupported" && this.#options.config.defersToConsul === true);
-    return isUnknown ? { code: CODE.SERVFAIL } : zone.negative(query, CODE.NXDOMAIN);
-  }
-
-  /** Answers a query for an existing name, and advances one of its rotation counters in `turns`. */
-  #answer(query: Query, { transport, client }: Arrival, { records, zone }: Existing, turns: number[]): Reply | Wait {
+  #answerExisting(
+    query: Query,
+    { transport, client }: Arrival,
+    { records, zone }: Existing,
+    rotationCounters: number[],
+  ): Reply | Wait {
     const typeAt = ROTATED_TYPES.indexOf(query.type);
     if (typeAt < 0) return zone.negative(query, CODE.NOERROR);
-    const { lookingUp } = records;
-    if (lookingUp !== undefined) return (again) => void lookingUp.then(() => again());
+    const { lookingUp: hostLookups } = records;
+    if (hostLookups !== undefined) return (again) => void hostLookups.then(() => again());
     records.refresh(this.#options.nowMs);
-    const counterIndex = transport === "datagram" ? typeAt : ROTATED_TYPES.length + typeAt;
-    const turn = turns[counterIndex] ?? this.#answers.firstTurn();
-    turns[counterIndex] = turn + 1;
+    const turn = this.#nextTurn(rotationCounters, typeAt, transport);
     const layout = { turn, offset: answersAt(query), room: roomFor(query, transport) };
     if (query.type === TYPE.SRV) {
       const services = records.services();
@@ -146,23 +119,52 @@ export class Responder {
     return zone.negative(query, CODE.NOERROR);
   }
 
-  /**
-   * Handles a name outside the server's domains. Only machines' host names are resolved, because a proxy that has no
-   * other resolver queries this server for the targets of its SRV records.
-   */
-  #answerForeign(query: Query, { transport }: Arrival, name: string): Reply {
-    const isAddress = query.type === TYPE.A || query.type === TYPE.AAAA;
-    if (!isAddress || !this.#hosts.has(name)) return { code: CODE.REFUSED };
-    const addresses = this.#hosts.addressesOf(name);
-    if (addresses.length === 0) return { code: CODE.SERVFAIL, isForeign: true };
-    const addressRecords = this.#recordsOf(query, addresses);
-    const answers = fitting(addressRecords, roomFor(query, transport), ({ length }) => length);
-    return { code: CODE.NOERROR, answers, isTruncated: answers.length < addressRecords.length, isForeign: true };
+  /** Advances the counter that picks a reply's first machine. The four types' UDP counters precede those for TCP. */
+  #nextTurn(counters: number[], typeAt: number, transport: Transport): number {
+    const counterIndex = transport === "datagram" ? typeAt : ROTATED_TYPES.length + typeAt;
+    const turn = counters[counterIndex] ?? this.#answers.firstTurn();
+    counters[counterIndex] = turn + 1;
+    return turn;
   }
 
-  #recordsOf({ type }: Query, addresses: readonly Bytes[], { config } = this.#zone): Bytes[] {
-    return addresses
-      .filter((address) => type === TYPE.ANY || type === addressType(address))
-      .map((address) => record(QUESTION_NAME, addressType(address), config.ttlSeconds, address));
+  /** Handles names that belong to no app, and names that are not cached yet. */
+  #answerOther(query: Query, arrival: Arrival, kind: Prepared["kind"] | "uncached"): Reply | Wait {
+    const name = decodeName(query.name);
+    // A zone returns the labels in front of its domain, such as `["web"]`, or undefined for a name outside it.
+    const ownLabels = this.#ownZone.labelsOf(query, name);
+    // A machine's host name may end in `.node.consul`. It must still resolve, because it is an SRV record's target.
+    const isMachineHost = this.#hosts.has(name.toLowerCase());
+    const consulLabels = isMachineHost ? undefined : this.#consulZone.labelsOf(query, name);
+    if (ownLabels !== undefined) removeServicePrefix(ownLabels);
+    const labels = ownLabels ?? consulLabels;
+    if (labels === undefined)
+      return replyForHost(query, arrival.transport, name.toLowerCase(), this.#hosts, this.#ownZone);
+
+    const zone = ownLabels === undefined ? this.#consulZone : this.#ownZone;
+    if (labels.length === 0) return zone.apex(query, arrival.self);
+    // A synthetic name `ip-<hex>`, the target of an SRV record, contains its own address.
+    const address = addressIn(labels.join("."));
+    if (address !== undefined) return replyForAddress(query, address, zone);
+
+    if (kind === "uncached") {
+      const labelsByZone = { own: ownLabels, consul: consulLabels };
+      return (again) => this.names.ask({ name: query.name, lowerName: query.lowerName, labels: labelsByZone }, again);
+    }
+    if (kind === "unknown") return { code: CODE.SERVFAIL };
+    // SERVFAIL makes the resolver try its next server, which may be Consul.
+    if (kind === "unsupported" && this.#options.config.defersToConsul === true) return { code: CODE.SERVFAIL };
+    return zone.negative(query, CODE.NXDOMAIN);
   }
+
+  /** Converts what the main thread has sent for a name into the form that is cached. */
+  #prepare(meaning: SentMeaning): Prepared {
+    if (meaning.kind !== "exists") return meaning;
+    const zone = meaning.isConsulName ? this.#consulZone : this.#ownZone;
+    return { kind: "exists", records: new Records(meaning.app, meaning.places, zone, this.#hosts), zone };
+  }
+}
+
+/** Strips the prefix of an SRV query in place, so that `_http._tcp.web` becomes `web`. The last label always stays. */
+function removeServicePrefix(labels: string[]): void {
+  while (labels.length > 1 && labels[0]?.startsWith("_") === true) labels.shift();
 }

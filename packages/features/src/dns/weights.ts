@@ -21,23 +21,25 @@ export const FULL_SRV_WEIGHT = STEP * STEPS_MAX;
 
 /**
  * Divides `recordsMax` records between the regions: one per capacity slot if they all fit, and otherwise in proportion.
- * `weights` gives each region's number of distinct machine weights, and it gets at least that many records if there is
- * room.
+ * For example, 16 records for regions with 30 and 10 slots give `[12, 4]`. If there is room, each region gets at least
+ * one record for each of its distinct machine weights, whose number is in `distinctWeights`.
  */
 export function recordsBySeats(
   seats: readonly number[],
   recordsMax: number,
-  weights: readonly number[] = [],
+  distinctWeights: readonly number[] = [],
 ): number[] {
-  const minimumCounts = sumOf(weights) <= recordsMax ? weights : [];
+  const minimumCounts = sumOf(distinctWeights) <= recordsMax ? distinctWeights : [];
   // Start each region that has slots at its minimum. With more regions than records, only the nearest get one.
   const counts = seats.map((regionSeats, at) => (regionSeats > 0 && at < recordsMax ? (minimumCounts[at] ?? 1) : 0));
-  const total = Math.min(recordsMax, sumOf(seats.map((regionSeats, at) => Math.max(regionSeats, counts[at] ?? 0))));
+  const wantedCounts = seats.map((regionSeats, at) => Math.max(regionSeats, counts[at] ?? 0));
+  const total = Math.min(recordsMax, sumOf(wantedCounts));
   // Give each remaining record to the most under-represented region (the Sainte-Laguë method).
   for (let given = sumOf(counts); given < total; given++) {
-    const claims = seats.map((regionSeats, at) =>
-      (counts[at] ?? 0) < regionSeats ? regionSeats / ((counts[at] ?? 0) + 0.5) : 0,
-    );
+    const claims = seats.map((regionSeats, at) => {
+      const count = counts[at] ?? 0;
+      return count < regionSeats ? regionSeats / (count + 0.5) : 0;
+    });
     const next = claims.indexOf(Math.max(...claims));
     counts[next] = (counts[next] ?? 0) + 1;
   }
@@ -48,11 +50,14 @@ export function recordsBySeats(
  * Picks `count` of a region's machines, and returns each with its fraction of the region's traffic. The picked machines
  * of one weight represent all machines of that weight, and every weight is represented if there is room. A canary with
  * a low weight therefore keeps its share even in an app that is too large for one response.
+ *
+ * For example, picking 3 from 99 machines of weight 1 and a canary of weight 0.5 gives the canary 0.5 / 99.5 of the
+ * traffic, and two other machines 49.5 / 99.5 each.
  */
 export function pickRepresentatives<T extends Weighted>(
   ordered: readonly T[],
   count: number,
-): [machine: T, part: number][] {
+): { machine: T; fraction: number }[] {
   // Group the machines by weight, keeping each group's first machine and total weight.
   const groupsByWeight = new Map<number, { readonly first: T; sum: number }>();
   for (const it of ordered) {
@@ -60,21 +65,22 @@ export function pickRepresentatives<T extends Weighted>(
     group.sum += it.weight;
     groupsByWeight.set(it.weight, group);
   }
-  const hasRoom = groupsByWeight.size <= count;
+  const everyWeightFits = groupsByWeight.size <= count;
   // If not every weight fits, only the heaviest group is guaranteed a record, and the rest follow the client's
   // pseudo-random order. Otherwise the heaviest machines would get every client's traffic.
-  const guaranteedGroups = [...groupsByWeight.values()].sort((a, b) => b.sum - a.sum).slice(0, hasRoom ? undefined : 1);
-  const chosen = [...new Set([...guaranteedGroups.map(({ first }) => first), ...ordered.slice(0, count)])].slice(
-    0,
-    count,
-  );
+  const heaviestFirst = [...groupsByWeight.values()].sort((a, b) => b.sum - a.sum);
+  const guaranteedGroups = everyWeightFits ? heaviestFirst : heaviestFirst.slice(0, 1);
+  const candidates = new Set([...guaranteedGroups.map(({ first }) => first), ...ordered.slice(0, count)]);
+  const chosen = [...candidates].slice(0, count);
   // If every group is represented, its total weight is divided between its chosen machines. Otherwise, each machine
   // counts only for itself.
-  const loads = chosen.map(({ weight }) =>
-    hasRoom ? (groupsByWeight.get(weight)?.sum ?? 0) / chosen.filter((it) => it.weight === weight).length : weight,
-  );
+  const loads = chosen.map(({ weight }) => {
+    if (!everyWeightFits) return weight;
+    const groupWeight = groupsByWeight.get(weight)?.sum ?? 0;
+    return groupWeight / chosen.filter((it) => it.weight === weight).length;
+  });
   const total = sumOf(loads);
-  return chosen.map((it, at) => [it, (loads[at] ?? 0) / total]);
+  return chosen.map((machine, at) => ({ machine, fraction: (loads[at] ?? 0) / total }));
 }
 
 /** Scales traffic shares to SRV weights. A weight is never 0, which clients read as "only if nothing else is left". */

@@ -29,45 +29,66 @@ export interface TargetGroup {
  * The targets are a snapshot, however slowly they are consumed. Throws `region-unknown`, `not-ready` and `too-many`.
  */
 export function* prometheusTargets(catalog: Catalog, query: TargetQuery): Generator<TargetGroup, void, void> {
-  const { apps, regions, port, isAll, mayHave } = query;
-  const unknownRegion = regions.find((region) => !catalog.regions().includes(region));
-  if (unknownRegion !== undefined) {
-    throw new AppError("region-unknown", `this agent does not list region ${unknownRegion}`, {
-      hint: `It lists ${catalog.regions().join(", ")}.`,
-    });
-  }
-  const isRequestedRegion = (region: string): boolean => regions.length === 0 || regions.includes(region);
-  const machines = (apps.length === 0 ? catalog.apps() : [...new Set(apps)]).flatMap((app) =>
-    catalog
-      .machines(app)
-      .flatMap((machine) =>
-        isRequestedRegion(machine.region) && (isAll || isTarget(machine)) ? [{ app, machine }] : [],
-      ),
-  );
-  // A long-lost region causes an error only if the list is empty. Otherwise it would keep new machines in other regions
-  // from being scraped.
-  const unknown = [...catalog.regions("loading", "unknown"), ...(machines.length === 0 ? catalog.regions("lost") : [])];
-  // If the query names apps, a region matters only if it may run one of them whose machines have not arrived yet.
-  const missing = unknown.filter(
-    (region) =>
-      isRequestedRegion(region) &&
-      (apps.length === 0 || apps.some((app) => mayHave(region, app) && !catalog.hasArrived(region, app))),
-  );
-  if (missing.length > 0) {
-    throw new AppError("not-ready", `the machines of ${missing.join(", ")} are not known`, {
-      hint: "Try again, or name the other regions with ?region=.",
-    });
-  }
+  assertRegionsExist(catalog, query.regions);
+  const machines = selectMachines(catalog, query);
+  assertNoRegionMissing(catalog, query, machines.length);
   if (machines.length > defaultCatalogLimits.targetsMax) {
     throw new AppError("too-many", `${machines.length} targets are more than ${defaultCatalogLimits.targetsMax}`, {
       hint: "Name apps with ?app=, or regions with ?region=.",
     });
   }
   for (const { app, machine } of machines)
-    yield { targets: [formatAddress(machine.host, port ?? machine.port)], labels: labelsOf(app, machine) };
+    yield { targets: [formatAddress(machine.host, query.port ?? machine.port)], labels: labelsOf(app, machine) };
 }
 
-/** The machines of a lost region or an unconfirmed worker stay targets, so that their alerts fire. */
+function assertRegionsExist(catalog: Catalog, regions: readonly string[]): void {
+  const unknownRegion = regions.find((region) => !catalog.regions().includes(region));
+  if (unknownRegion !== undefined) {
+    throw new AppError("region-unknown", `this agent does not list region ${unknownRegion}`, {
+      hint: `It lists ${catalog.regions().join(", ")}.`,
+    });
+  }
+}
+
+function selectMachines(catalog: Catalog, query: TargetQuery): { app: string; machine: ListedMachine }[] {
+  const apps = query.apps.length === 0 ? catalog.apps() : [...new Set(query.apps)];
+  const selected = [];
+  for (const app of apps) {
+    for (const machine of catalog.machines(app)) {
+      if (!isRequestedRegion(query, machine.region)) continue;
+      if (query.isAll || isTarget(machine)) selected.push({ app, machine });
+    }
+  }
+  return selected;
+}
+
+function assertNoRegionMissing(catalog: Catalog, query: TargetQuery, machineCount: number): void {
+  const { apps, mayHave } = query;
+  const unavailable = [...catalog.regions("loading", "unknown")];
+  // A long-lost region causes an error only if the list is empty. Otherwise it would keep new machines in other regions
+  // from being scraped.
+  if (machineCount === 0) unavailable.push(...catalog.regions("lost"));
+  const missing = unavailable.filter((region) => {
+    if (!isRequestedRegion(query, region)) return false;
+    if (apps.length === 0) return true;
+    // If the query names apps, a region matters only if it may run one of them whose machines have not arrived yet.
+    return apps.some((app) => mayHave(region, app) && !catalog.hasArrived(region, app));
+  });
+  if (missing.length > 0) {
+    throw new AppError("not-ready", `the machines of ${missing.join(", ")} are not known`, {
+      hint: "Try again, or name the other regions with ?region=.",
+    });
+  }
+}
+
+function isRequestedRegion({ regions }: TargetQuery, region: string): boolean {
+  return regions.length === 0 || regions.includes(region);
+}
+
+/**
+ * The machines that lookups return (`isUsed`) are targets. So are those of a lost region, and of an unconfirmed worker
+ * (whose rows may be outdated), so that their alerts fire.
+ */
 function isTarget({ isUsed, reason }: ListedMachine): boolean {
   return isUsed || reason === "region-lost" || reason === "unconfirmed";
 }

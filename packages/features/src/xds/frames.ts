@@ -29,9 +29,11 @@ export class FrameReader {
     if (this.#bytes < this.#needed) return [];
     const messages: Buffer[] = [];
     let rest = Buffer.concat(this.#chunks);
-    while (rest.length >= (this.#needed = frameBytes(rest))) {
+    this.#needed = frameBytes(rest);
+    while (rest.length >= this.#needed) {
       messages.push(rest.subarray(HEAD_BYTES, this.#needed));
       rest = rest.subarray(this.#needed);
+      this.#needed = frameBytes(rest);
     }
     // Do not keep an empty subarray, which would keep the whole buffer in memory.
     this.#chunks = rest.length === 0 ? [] : [rest];

@@ -2,7 +2,8 @@
 import { defaultEndpointRules as rules } from "@patina/endpoints";
 import type { PlacedRegion } from "@patina/placement";
 import { expect, test } from "vitest";
-import { localitiesOf, ReturnedRegions } from "./localities.js";
+import { localitiesOf } from "./localities.js";
+import { ReturnedRegions } from "./returned-regions.js";
 
 const places = new Map([
   ["iad", { lat: 39, lon: -77 }],

@@ -1,7 +1,7 @@
 /**
  * Works out what a resource name from an xDS client may refer to. A name is normally an app's name. A name such as
  * `primary.db.service.consul` can also be read as one of Consul's DNS names, which selects an app's machines by tag or
- * region. Each possible interpretation is called a reading, and `assignments.ts` uses the first whose app exists.
+ * region. Each possible interpretation is called a reading, and `assignment.ts` uses the first whose app exists.
  */
 import { appNameProblem } from "@patina/base";
 import { CONSUL_DOMAIN, type ConsulName, readConsulName } from "@patina/endpoints";

@@ -3,8 +3,10 @@ import { defaultEndpointRules, type MachineRow } from "@patina/endpoints";
 import type { PlacedRegion } from "@patina/placement";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { localitiesOf, type Locality, ReturnedRegions } from "./localities.js";
+import { localitiesOf } from "./localities.js";
 import { allowedReadings, readingsOf } from "./readings.js";
+import { ReturnedRegions } from "./returned-regions.js";
+import type { Locality } from "./weighted-localities.js";
 
 const NAMES = ["iad", "fra", "syd"];
 const places = new Map(NAMES.map((name, at) => [name, { lat: 0, lon: 10 * at }]));

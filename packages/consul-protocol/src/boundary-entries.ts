@@ -1,0 +1,61 @@
+/**
+ * Derives entries of the Consul compatibility table (`boundary.ts`) from the tables that the parsers really use, so
+ * that the two cannot disagree. Each entry is `carried` (supported), `harmless` (ignored without affecting lookups) or
+ * `unsupported`. For example, the parsers refuse the field `udp`, so `UDP` is listed as unsupported, with their reason.
+ */
+import { type Fields, plainKey } from "./fields.js";
+import { carried, harmless, LISTED_FIELDS, type Treatment, unsupported } from "./listed-fields.js";
+import { SCOPES } from "./scopes.js";
+
+export interface Entry extends Treatment {
+  /**
+   * What happens if a client uses the feature. `reported`: it is ignored with a warning from the registrar. `refused`:
+   * the request gets status 400. `unanswered`: the DNS name has no records.
+   */
+  readonly reaction?: "reported" | "refused" | "unanswered";
+}
+
+export type Entries = Readonly<Record<string, Entry>>;
+
+/** Consul's spelling of the fields that have more than one capital letter. */
+const SPELLINGS =
+  `AI AliasNode AliasService CheckID DeregisterCriticalServiceAfter DisableRedirects DockerContainerID EnableTagOverride
+  FailuresBeforeCritical FailuresBeforeWarning GRPC GRPCUseTLS H2PING H2PingUseTLS HTTP ID OSService OutputMaxSize ScriptArgs ServiceID
+  SocketPath SuccessBeforePassing TaggedAddresses TCP TCPUseTLS TLSServerName TLSSkipVerify TTL UDP`.split(/\s+/);
+/** The registrar reports these too, although ignoring them changes no lookup. */
+const HARMLESS_FIELDS = ["locality", "token", "id", "serviceid"];
+/** Only Patina has this field. */
+const OWN_FIELD = "weight";
+
+export function fieldEntries(fields: Fields): Entries {
+  const spelt = (key: string): string =>
+    SPELLINGS.find((name) => plainKey(name) === key) ?? key.charAt(0).toUpperCase() + key.slice(1);
+  const consulFields = Object.entries(fields).filter(([key]) => key !== OWN_FIELD);
+  return Object.fromEntries(consulFields.map(([key, handling]) => [spelt(key), fieldEntry(key, handling)]));
+}
+
+function fieldEntry(key: string, handling: Fields[string]): Entry {
+  // A `followed` field is always honoured, and an `of-kind` field only in one kind of check.
+  if (handling.kind === "followed") return carried(key === "weights" ? LISTED_FIELDS.service["Weights"]?.note : "");
+  if (handling.kind === "of-kind") return carried(`only in a check with \`${handling.check.toUpperCase()}\``);
+  // `only` lists where a field is ignored. If requests are not in that list, the field works in a request.
+  if (handling.kind === "reported" && handling.only?.includes("request") === false)
+    return carried(`only in a request, since ${handling.why}`);
+  const treatment = HARMLESS_FIELDS.includes(key) ? harmless(handling.why) : unsupported(handling.why);
+  return { ...treatment, reaction: handling.kind };
+}
+
+/** Returns an entry for each parameter, or each header, that selects a scope such as a namespace. */
+export function scopeEntries(selectedBy: "parameters" | "header"): Entries {
+  const entries: Record<string, Entry> = {};
+  for (const scope of Object.values(SCOPES)) {
+    // `own` has the values that select Patina's own services, such as `default`.
+    const accepted = scope.own.map((value) => `\`${value}\``).join(" and ");
+    const note = scope.own.length === 0 ? scope.why : `${scope.why}, so it accepts ${accepted}`;
+    const names = [scope[selectedBy] ?? []].flat();
+    for (const name of names) entries[name] = refused(note);
+  }
+  return entries;
+}
+
+export const refused = (note: string): Entry => ({ ...unsupported(note), reaction: "refused" });

@@ -1,0 +1,110 @@
+/**
+ * Formats the response body of each of Consul's catalog and health routes. `questions.ts` selects the machines
+ * (instances) that match a request's region and tags. The route's `View` converts them into Consul's JSON documents, in
+ * which an app is a service and a worker is a node, and applies the request's `?filter=`.
+ */
+import { ConsulError } from "@patina/consul-protocol";
+import { tagsOf } from "@patina/endpoints";
+import {
+  healthEntryOf,
+  catalogEntryOf,
+  type Instance,
+  type NodeFacts,
+  nodeName,
+  nodeOf,
+  serviceOf,
+  stateCheck,
+  workerCheck,
+} from "./documents.js";
+import { defaultConsulLimits } from "./limits.js";
+import type { Query } from "./query.js";
+
+/**
+ * Builds a route's response body from the selected instances. `name` is the last segment of the path. `ownNodes`
+ * contains the agent's own node if the query selects it, and is otherwise empty.
+ */
+export type View = (
+  instances: readonly Instance[],
+  query: Query,
+  name: string,
+  ownNodes: readonly NodeFacts[],
+) => unknown;
+
+export const SINGLE_APP_VIEWS: Readonly<Record<string, View>> = {
+  "/v1/catalog/service/": (instances, query) => filtered(instances.map(catalogEntryOf), query),
+  "/v1/health/service/": (instances, query) =>
+    filtered((query.isPassing ? passing(instances) : instances).map(healthEntryOf), query),
+  "/v1/health/checks/": (instances, query) => filtered(instances.map(stateCheck), query),
+};
+
+export const ALL_APPS_VIEWS: Readonly<Record<string, View>> = {
+  "/v1/catalog/services": tagsByService,
+  "/v1/catalog/nodes": (instances, query, _name, ownNodes) =>
+    filtered(onePerNode([...instances, ...ownNodes]).map(nodeOf), query),
+  "/v1/catalog/node/:name{.+}": (instances, query, name, ownNodes) => {
+    const { Node, Services } = nodeServices(instances, query, name, ownNodes);
+    return Node === null ? null : { Node, Services: byId(Services) };
+  },
+  "/v1/catalog/node-services/:name{.+}": nodeServices,
+  "/v1/health/node/:name{.+}": (instances, query, name, ownNodes) =>
+    filtered(nodeAndServiceChecks(onNode(instances, name), onNode(ownNodes, name)), query),
+  "/v1/health/state/:name": (instances, query, name, ownNodes) =>
+    filtered(
+      nodeAndServiceChecks(instances, ownNodes).filter(({ Status }) => name === "any" || Status === name),
+      query,
+    ),
+};
+
+/** Keeps the machines that lookups return, which includes those that Patina fails open to. */
+function passing(instances: readonly Instance[]): Instance[] {
+  return instances.filter(({ isUsed }) => isUsed);
+}
+
+function tagsByService(instances: readonly Instance[], { filter }: Query): Record<string, string[]> {
+  const services = new Map<string, Set<string>>();
+  for (const instance of instances) {
+    if (filter?.(catalogEntryOf(instance)) === false) continue;
+    const tags = services.get(instance.app) ?? new Set();
+    services.set(instance.app, tags);
+    for (const tag of tagsOf(instance.row)) tags.add(tag);
+  }
+  if (services.size > defaultConsulLimits.servicesMax) {
+    throw new ConsulError(
+      500,
+      `More than ${defaultConsulLimits.servicesMax} services: name services, or add ?dc= or ?filter=`,
+    );
+  }
+  return Object.fromEntries([...services].map(([name, tags]) => [name, [...tags].sort()]));
+}
+
+function nodeServices(instances: readonly Instance[], query: Query, name: string, ownNodes: readonly NodeFacts[]) {
+  const services = onNode(instances, name);
+  const node = services[0] ?? onNode(ownNodes, name)[0];
+  if (node === undefined) return { Node: null, Services: null };
+  return { Node: nodeOf(node), Services: filtered(services.map(serviceOf), query) };
+}
+
+function nodeAndServiceChecks(
+  instances: readonly Instance[],
+  ownNodes: readonly NodeFacts[],
+): ReturnType<typeof stateCheck>[] {
+  return [...onePerNode([...instances, ...ownNodes]).map(workerCheck), ...instances.map(stateCheck)];
+}
+
+export function onNode<T extends NodeFacts>(instances: readonly T[], name: string): T[] {
+  return instances.filter((it) => nodeName(it).toLowerCase() === name.toLowerCase());
+}
+
+/** Keeps the first instance of each node, sorted by region and node name. */
+function onePerNode(instances: readonly NodeFacts[]): NodeFacts[] {
+  const nodes = new Map(instances.toReversed().map((it) => [`${it.region} ${nodeName(it)}`, it]));
+  return [...nodes].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, instance]) => instance);
+}
+
+export function filtered<T extends object>(items: T[], { filter }: Query): T[] {
+  return filter === undefined ? items : items.filter(filter);
+}
+
+export function byId<T extends { readonly ID: string }>(items: readonly T[]): Record<string, T> {
+  return Object.fromEntries(items.map((item) => [item.ID, item]));
+}

@@ -1,0 +1,130 @@
+/**
+ * Tells the DNS thread which of its cached names it may serve. This runs on the main thread, where `name-publisher.ts`
+ * resolves the names and reports changes of their apps. A name is in one of two states:
+ *
+ * - Current (`confirm`): the DNS thread serves it from its cache, until it expires or its app changes.
+ * - Outdated (`invalidate`): a query has to ask the main thread. The name is also queued for a background refresh, so
+ *   that the DNS thread can soon serve it again, even while the main thread waits for the disk.
+ *
+ * Each change of state is sent by a flush in a microtask. That happens before the write that caused it is acknowledged,
+ * and the DNS thread reads its messages before each query, so no later query gets the old records.
+ */
+import type { View } from "@patina/view";
+import { NameExpiry } from "./name-expiry.js";
+import { NameUpdates } from "./name-updates.js";
+import type { SentMeaning, ToDnsThread } from "./protocol.js";
+import type { PublishedName, PublishedNames } from "./published-names.js";
+import { RefreshScheduler } from "./refresh-scheduler.js";
+import type { Bytes } from "./wire.js";
+
+export interface NameSyncOptions {
+  /** The agent's cache of subscribed apps. */
+  readonly view: View;
+  /** The view's clock. */
+  readonly nowMs: () => number;
+  readonly send: (message: ToDnsThread) => void;
+}
+
+export class NameSync {
+  readonly #options: NameSyncOptions;
+  readonly #names: PublishedNames;
+  readonly #refreshes: RefreshScheduler;
+  readonly #expiry = new NameExpiry();
+  readonly #unsent = new NameUpdates();
+  #regionsAtLastFlush: View["regions"];
+  /** True while a flush is scheduled or running, so that `#flushSoon` does not schedule another. */
+  #isFlushDue = false;
+  #isClosed = false;
+
+  /** `refresh` resolves a queued name again. */
+  constructor(options: NameSyncOptions, names: PublishedNames, refresh: (name: PublishedName) => void) {
+    this.#options = options;
+    this.#names = names;
+    this.#regionsAtLastFlush = options.view.regions;
+    this.#refreshes = new RefreshScheduler(options.nowMs, refresh, () => this.#flushSoon());
+  }
+
+  /** Sends a newly resolved name with its meaning, which is what it resolves to. */
+  add(name: PublishedName, meaning: SentMeaning): void {
+    this.#unsent.setMeaning(name.key, meaning);
+    this.confirm(name);
+  }
+
+  /**
+   * Marks a name as current if it was derived from the latest state of its apps. For a moment after a very large app
+   * changes, the view keeps returning the previous state. A meaning derived from that state serves only one question.
+   */
+  confirm(name: PublishedName): void {
+    const nowMs = this.#options.nowMs();
+    if (!name.dependencies.every((snapshot) => snapshot.isLatest(nowMs))) return this.invalidate(name);
+    this.#refreshes.delete(name);
+    this.#expiry.set(name, Math.min(...name.dependencies.map(({ expiresAtMs }) => expiresAtMs)));
+    this.#setState(name, "current");
+  }
+
+  /** Marks a name as outdated. It is not resolved right now, because the app's change may be only half applied. */
+  invalidate(name: PublishedName): void {
+    this.#refreshes.add(name);
+    this.#expiry.delete(name);
+    this.#setState(name, "outdated");
+  }
+
+  /** Marks a name as outdated now, but queues its refresh only at `atMs`. */
+  retryAt(name: PublishedName, atMs: number): void {
+    this.#setState(name, "outdated");
+    this.#expiry.set(name, atMs);
+  }
+
+  /** Queues a refresh without marking the name as outdated. */
+  refreshWhileServing(name: PublishedName): void {
+    this.#refreshes.add(name);
+    this.#flushSoon();
+  }
+
+  evict(name: PublishedName): void {
+    this.#refreshes.delete(name);
+    this.#expiry.delete(name);
+    this.#unsent.evict(name.key);
+    this.#flushSoon();
+  }
+
+  /** Replies to the DNS thread's question about a name. Without `resolved`, its queries get SERVFAIL. */
+  reply(queriedName: Bytes, resolved: PublishedName | undefined): void {
+    if (resolved === undefined) this.#unsent.failQuestion(queriedName);
+    else this.#unsent.answerQuestion(queriedName, resolved.key);
+    this.#flushSoon();
+  }
+
+  /** Sends everything that the DNS thread does not know yet. */
+  flush(): void {
+    if (this.#isClosed) return;
+    this.#isFlushDue = true;
+    const { regions } = this.#options.view;
+    const nowMs = this.#options.nowMs();
+    // A new region can change any name: once `fra` exists, `web.fra` may mean the app `web` there.
+    if (regions !== this.#regionsAtLastFlush) for (const name of this.#names.all()) this.invalidate(name);
+    this.#regionsAtLastFlush = regions;
+    this.#expiry.forEachExpired(nowMs, (name) => this.invalidate(name));
+    this.#refreshes.refreshDuringFlush();
+    this.#unsent.sendAll(this.#options.send);
+    this.#isFlushDue = false;
+    this.#refreshes.planNextStep(this.#expiry.nextCheckMs);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#refreshes.close();
+  }
+
+  #setState(name: PublishedName, state: "current" | "outdated"): void {
+    const isCurrent = state === "current";
+    if (name.isCurrent !== isCurrent) this.#unsent.setCurrent(name.key, isCurrent);
+    name.isCurrent = isCurrent;
+    this.#flushSoon();
+  }
+
+  #flushSoon(): void {
+    if (!this.#isFlushDue) queueMicrotask(() => this.flush());
+    this.#isFlushDue = true;
+  }
+}

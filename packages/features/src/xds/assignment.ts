@@ -1,0 +1,177 @@
+/**
+ * Builds the encoded endpoint list (in xDS, an "assignment") for one requested name and one client region.
+ * `assignments.ts` shares it between clients, and calls `update` when it may be outdated. An update:
+ *
+ * 1. Takes a snapshot of the app from the view, the agent's cache of subscribed apps.
+ * 2. Groups its endpoints into xDS localities, and waits if new host names must be resolved to IP addresses.
+ * 3. Encodes the list, and notifies the listeners.
+ *
+ * If the endpoints are unknown or the update fails, clients keep the previous list.
+ */
+import { type AppError, asAppError } from "@patina/base";
+import type { ConsulName, EndpointRules } from "@patina/endpoints";
+import type { AppSnapshot, Cancel, Clock, View } from "@patina/view";
+import type { HostNames } from "../host-names.js";
+import { localitiesOf } from "./localities.js";
+import { encodeAssignment } from "./messages.js";
+import type { Readings } from "./readings.js";
+import { ReturnedRegions } from "./returned-regions.js";
+
+/** A list that could not be built is retried after this time. */
+const RETRY_MS = 1000;
+/**
+ * An agent that has just started may know only some regions. A client that already has a list therefore keeps it for
+ * this long, or until this agent's list is complete and current.
+ */
+const WARMING_MS = 15_000;
+
+export interface AssignmentContext {
+  readonly view: View;
+  readonly rules: EndpointRules;
+  /** The worker's region. Undefined on a router. */
+  readonly ownRegion?: string | undefined;
+  readonly clock: Clock;
+  /** Reports that an app's list could not be built. Its clients keep their current lists. */
+  readonly onFault: (app: string, error: AppError) => void;
+}
+
+interface RequestedList {
+  readonly name: string;
+  /** What the name may mean. `db.service.consul` is either an app of that name, or Consul's name for the app `db`. */
+  readonly readings: Readings;
+  readonly clientRegion: string | undefined;
+}
+
+export class Assignment {
+  readonly requested: RequestedList;
+  readonly listeners = new Set<() => void>();
+  /** The host names among the machines' addresses. */
+  hostNames: ReadonlySet<string> = new Set();
+  readonly #context: AssignmentContext;
+  readonly #hosts: HostNames;
+  readonly #requestUpdate: () => void;
+  readonly #cancelWatches: Cancel[];
+  readonly #cancelWarmUp: Cancel;
+  /** Remembers which regions were lost and came back, so that clients can be made to reconnect to them. */
+  readonly #returnedRegions = new ReturnedRegions();
+  #encoded: Uint8Array | undefined;
+  /** The view keeps returning this same object if only irrelevant columns change. */
+  #builtFrom: AppSnapshot | undefined;
+  #hostNameWait: "none" | "waiting" | "just-ended" = "none";
+  #isWarm = false;
+  /** See `WARMING_MS`. Once true, it stays true. */
+  #mayReplaceEarlierList = false;
+  /** Set if the last update failed. */
+  #cancelRetry: Cancel | undefined;
+
+  /** Starts watching the name's apps. Throws `bad-request` and `too-many`. */
+  constructor(requested: RequestedList, context: AssignmentContext, hosts: HostNames, requestUpdate: () => void) {
+    this.requested = requested;
+    this.#context = context;
+    this.#hosts = hosts;
+    this.#requestUpdate = requestUpdate;
+    this.#cancelWatches = watchApps(context.view, requested.readings, requestUpdate);
+    this.#cancelWarmUp = context.clock.after(WARMING_MS, () => {
+      this.#isWarm = true;
+      this.invalidate();
+    });
+  }
+
+  /** Returns undefined if there is no list yet, or if the client should keep the list that it connected with. */
+  latest(clientHasList: boolean): Uint8Array | undefined {
+    return clientHasList && !this.#mayReplaceEarlierList ? undefined : this.#encoded;
+  }
+
+  /** Schedules a rebuild even if the app's state has not changed. */
+  invalidate(): void {
+    this.#builtFrom = undefined;
+    this.#requestUpdate();
+  }
+
+  update(): void {
+    this.#cancelRetry?.();
+    try {
+      this.#rebuild();
+      this.#cancelRetry = undefined;
+    } catch (thrown) {
+      const isFirstFailure = this.#cancelRetry === undefined;
+      if (isFirstFailure) this.#context.onFault(this.requested.name, asAppError(thrown));
+      this.#cancelRetry = this.#context.clock.after(RETRY_MS, () => this.invalidate());
+    }
+  }
+
+  close(): void {
+    this.#cancelRetry?.();
+    for (const cancel of this.#cancelWatches) cancel();
+    this.#cancelWarmUp();
+  }
+
+  #rebuild(): void {
+    const { view, rules, ownRegion, clock } = this.#context;
+    const { name, readings, clientRegion } = this.requested;
+    const { reading, snapshot } = chooseReading(view, readings);
+    const { placement, isPending } = snapshot;
+    if (isPending || snapshot === this.#builtFrom) return;
+
+    const hostNames = new Set<string>();
+    const addressesOf = (host: string): readonly string[] => {
+      hostNames.add(host);
+      return this.#hosts.addressesOf(host, name);
+    };
+    const client = { near: clientRegion, ownRegion, places: view.regions, rules, addressesOf };
+    const localities = localitiesOf(snapshot, client, reading);
+    this.hostNames = hostNames;
+    this.#waitForNewHostNames();
+    if (this.#hostNameWait === "waiting" || localities === undefined) return;
+
+    const encoded = encodeAssignment(name, this.#returnedRegions.named(localities, clock.now().wallMs));
+    // Keep the old array if the contents are equal, because each client's stream detects changes by its identity.
+    if (this.#encoded === undefined || Buffer.compare(encoded, this.#encoded) !== 0) this.#encoded = encoded;
+    this.#mayReplaceEarlierList ||= this.#isWarm || isCompleteAndCurrent(placement);
+    this.#builtFrom = snapshot;
+    for (const listener of this.listeners) listener();
+  }
+
+  /**
+   * Starts a wait if some host names are being looked up for the first time. Sending a list without their machines
+   * could move their region's traffic elsewhere. An update never waits twice in a row.
+   */
+  #waitForNewHostNames(): void {
+    if (this.#hostNameWait === "waiting") return;
+    if (this.#hostNameWait === "just-ended") {
+      this.#hostNameWait = "none";
+      return;
+    }
+    const pendingLookups = this.#hosts.firstLookups([...this.hostNames]);
+    if (pendingLookups === undefined) return;
+    this.#hostNameWait = "waiting";
+    void pendingLookups.then(() => {
+      this.#hostNameWait = "just-ended";
+      this.invalidate();
+    });
+  }
+}
+
+/** Watches every app that a name may mean, or none if any of them fails. */
+function watchApps(view: View, readings: Readings, listener: () => void): Cancel[] {
+  const cancels: Cancel[] = [];
+  try {
+    for (const { app } of readings) cancels.push(view.watch(app, listener, "endpoints"));
+    return cancels;
+  } catch (thrown) {
+    for (const cancel of cancels) cancel();
+    throw thrown;
+  }
+}
+
+/** Picks the first reading whose app exists or is still loading, or else the last. */
+function chooseReading(view: View, [reading, next, ...more]: Readings): { reading: ConsulName; snapshot: AppSnapshot } {
+  const snapshot = view.peek(reading.app, "endpoints");
+  if (next === undefined) return { reading, snapshot };
+  const mayExist = snapshot.isPending || snapshot.placement.regions.length > 0;
+  return mayExist ? { reading, snapshot } : chooseReading(view, [next, ...more]);
+}
+
+function isCompleteAndCurrent({ complete, regions }: AppSnapshot["placement"]): boolean {
+  return complete && regions.every(({ grade }) => grade === "live");
+}

@@ -1,0 +1,139 @@
+/**
+ * Tracks the endpoint lists that one xDS client subscribes to, and which of them it has yet to be sent.
+ * `conversation.ts` calls `update` with the names in each request, and `takeChangedLists` to fill a response.
+ *
+ * Subscribing can fail for a while, for example when the agent is at its limit of apps. Clients never repeat a request
+ * for a name, so such subscriptions are retried here.
+ */
+import { type AppError, asAppError } from "@patina/base";
+import type { Cancel, Clock } from "@patina/view";
+import type { Assignments, Subscription } from "./assignments.js";
+import { allowedReadings } from "./readings.js";
+
+/** Lists beyond this size go into the next response. gRPC clients accept at most 4 MiB. */
+const RESPONSE_BYTES_MAX = 1 << 20;
+/** Texts from the client, such as its id, its region and its error messages, are truncated to this length. */
+export const TEXT_CHARS_MAX = 500;
+/**
+ * Subscriptions that hit a limit are retried at this interval. A round stops after `RETRY_REFUSALS_MAX` failures, and
+ * the next round starts with the names that were not tried.
+ */
+const RETRY_MS = 1000;
+const RETRY_REFUSALS_MAX = 20;
+/** Errors that retrying cannot fix. */
+const PERMANENT_CODES: readonly string[] = ["bad-request", "right-missing"];
+
+export interface SubscriptionOptions {
+  readonly assignments: Pick<Assignments, "subscribe">;
+  readonly clock: Clock;
+  /** Identifies the caller, so that limits can be divided fairly between callers. */
+  readonly share: string;
+  /** Throws `right-missing`. */
+  readonly assertMayAsk: (app: string) => void;
+  /** Called when there may be something to send. */
+  readonly onDue: () => void;
+  /** Called when a name cannot be served, at least for now. The client's other subscriptions continue. */
+  readonly onUnserved: (name: string, error: AppError) => void;
+}
+
+interface Subscribed {
+  readonly subscription: Subscription;
+  /** Whether the client already had a list when it opened this stream. */
+  readonly hasList: boolean;
+  sent?: Uint8Array;
+}
+
+export class ClientSubscriptions {
+  /** The region that the client says it is in. It must be set before the first `update`. */
+  clientRegion: string | undefined;
+  readonly #options: SubscriptionOptions;
+  readonly #subscribed = new Map<string, Subscribed>();
+  /** The apps whose lists may have changed since they were last sent. */
+  readonly #dueApps = new Set<string>();
+  /** The names whose subscription will be retried, each with whether the client already had a list. */
+  readonly #namesToRetry = new Map<string, boolean>();
+  #cancelRetry: Cancel | undefined;
+
+  constructor(options: SubscriptionOptions) {
+    this.#options = options;
+  }
+
+  /** `names` are all that the client now wants, and `added` are those that its previous request lacked. */
+  update(names: ReadonlySet<string>, added: readonly string[], hasList: boolean): void {
+    this.#unsubscribeExcept(names);
+    for (const app of added) {
+      const error = this.#subscribe(app, hasList);
+      if (error !== undefined) this.#options.onUnserved(app.slice(0, TEXT_CHARS_MAX), error);
+    }
+  }
+
+  /** Returns as many changed lists as fit into one response, and records them as sent. */
+  takeChangedLists(): Uint8Array[] {
+    const lists: Uint8Array[] = [];
+    let bytes = 0;
+    for (const app of this.#dueApps) {
+      const subscribed = this.#subscribed.get(app);
+      const latest = subscribed?.subscription.latest(subscribed.hasList);
+      bytes += latest?.length ?? 0;
+      if (bytes > RESPONSE_BYTES_MAX && lists.length > 0) break;
+      this.#dueApps.delete(app);
+      if (subscribed === undefined || latest === undefined) continue;
+      if (latest !== subscribed.sent) lists.push(latest);
+      subscribed.sent = latest;
+    }
+    return lists;
+  }
+
+  close(): void {
+    this.#unsubscribeExcept(new Set());
+    this.#cancelRetry?.();
+  }
+
+  #unsubscribeExcept(names: ReadonlySet<string>): void {
+    for (const app of this.#namesToRetry.keys()) if (!names.has(app)) this.#namesToRetry.delete(app);
+    for (const [app, { subscription }] of this.#subscribed) {
+      if (names.has(app)) continue;
+      subscription.end();
+      this.#subscribed.delete(app);
+      this.#dueApps.delete(app);
+    }
+  }
+
+  /** Returns the error if subscribing fails, and schedules a retry unless the error is permanent. */
+  #subscribe(app: string, hasList: boolean): AppError | undefined {
+    const { assignments, assertMayAsk, onDue, clock, share } = this.#options;
+    this.#namesToRetry.delete(app);
+    try {
+      const onChanged = (): void => {
+        this.#dueApps.add(app);
+        onDue();
+      };
+      // A name can mean several apps, such as `db` for `db.service.consul`. Keep those that the caller may look up.
+      const readings = allowedReadings(app, assertMayAsk);
+      const subscription = assignments.subscribe(app, this.clientRegion, share, onChanged, readings);
+      this.#subscribed.set(app, { subscription, hasList });
+      this.#dueApps.add(app);
+      return undefined;
+    } catch (thrown) {
+      const error = asAppError(thrown);
+      if (PERMANENT_CODES.includes(error.code)) return error;
+      this.#namesToRetry.set(app, hasList);
+      this.#cancelRetry ??= clock.after(RETRY_MS, () => this.#retry());
+      return error;
+    }
+  }
+
+  #retry(): void {
+    this.#cancelRetry = undefined;
+    let refusals = 0;
+    // A name that fails again moves to the end of the map, where this loop would meet it a second time.
+    let triesLeft = this.#namesToRetry.size;
+    for (const [app, hasList] of this.#namesToRetry) {
+      const error = this.#subscribe(app, hasList);
+      if (error !== undefined && this.#namesToRetry.has(app)) refusals++;
+      triesLeft--;
+      if (refusals >= RETRY_REFUSALS_MAX || triesLeft === 0) break;
+    }
+    this.#options.onDue();
+  }
+}

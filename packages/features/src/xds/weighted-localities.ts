@@ -1,0 +1,83 @@
+/**
+ * Expresses a traffic split as xDS localities, for `localities.ts`. A locality is a group of addresses (targets) with a
+ * priority and a weight. Envoy reads only the targets' weights, and gRPC only the localities', so both are set, and
+ * machines with different weights go into different localities.
+ *
+ * For example, if `iad` gets 60% of the traffic and has three equal machines, each target weighs 200,000 and their
+ * locality 600,000. No weight is ever 0, or Envoy would reject the whole update.
+ */
+import { WEIGHTS } from "@patina/endpoints";
+import type { CallerList } from "@patina/placement";
+
+export interface Target {
+  readonly ip: string;
+  readonly port: number;
+  readonly isHealthy: boolean;
+  /** The weight that Envoy uses. It ignores the weight of a locality. */
+  readonly weight?: number;
+}
+
+export interface Locality {
+  readonly region: string;
+  readonly subZone?: string;
+  /** Priorities must be consecutive from 0, or gRPC rejects the update. */
+  readonly priority: number;
+  /**
+   * The weight that gRPC uses; it ignores the weights of targets. If this is missing, it accepts the update but fails
+   * every call.
+   */
+  readonly weight: number;
+  readonly targets: readonly Target[];
+}
+
+/** A region's targets, each with its machine's own weight. */
+export interface RegionTargets {
+  readonly region: string;
+  readonly targets: readonly Required<Target>[];
+}
+
+/** The weights of one priority add up to this. */
+const WHOLE = 1_000_000;
+
+/**
+ * The regions that share the traffic all get the first priority, and each other region gets a priority of its own. No
+ * locality appears in two priorities, or gRPC for Java would mix them up.
+ */
+export function weightedLocalities(regions: readonly RegionTargets[], list: CallerList): Locality[] {
+  // A region gets traffic if it has capacity slots (`seats`).
+  const shares = new Map(list.regions.filter(({ seats }) => seats > 0).map(({ region, share }) => [region, share]));
+  const withTraffic = regions.filter(({ region }) => shares.has(region));
+  const fallbacks = regions.filter(({ region }) => !shares.has(region));
+  const levels = [withTraffic, ...fallbacks.map((it) => [it])].filter((level) => level.length > 0);
+  return levels.flatMap((level, priority) =>
+    level.flatMap((it) => regionLocalities(it, priority, shares.get(it.region) ?? 1)),
+  );
+}
+
+/** `share` is the region's fraction of its priority's traffic. */
+function regionLocalities({ region, targets }: RegionTargets, priority: number, share: number): Locality[] {
+  const healthy = targets.filter(({ isHealthy }) => isHealthy);
+  if (healthy.length === 0) return [{ region, priority, weight: 1, targets: [] }];
+  const unhealthy = targets.filter(({ isHealthy }) => !isHealthy).map((it) => ({ ...it, weight: 1 }));
+  const groups = groupByMachineWeight(healthy, share);
+  return [...groups].map(([machineWeight, group], at) => {
+    const weight = group.length * (group[0]?.weight ?? 1);
+    // The region's unhealthy machines are listed once, in its first locality.
+    const listed = at === 0 ? [...group, ...unhealthy] : group;
+    // Machines with the default weight get no sub-zone, so clients keep those connections when a canary comes or goes.
+    if (machineWeight === WEIGHTS.usual || groups.size === 1) return { region, priority, weight, targets: listed };
+    return { region, subZone: `weight-${machineWeight}`, priority, weight, targets: listed };
+  });
+}
+
+/** Groups the targets by their machines' weights, and scales the weights so that they add up to the region's share. */
+function groupByMachineWeight(targets: RegionTargets["targets"], share: number): Map<number, Target[]> {
+  const scale = (WHOLE * share) / targets.reduce((sum, it) => sum + it.weight, 0);
+  const groups = new Map<number, Target[]>();
+  for (const target of targets) {
+    const group = groups.get(target.weight) ?? [];
+    groups.set(target.weight, group);
+    group.push({ ...target, weight: Math.max(1, Math.round(scale * target.weight)) });
+  }
+  return groups;
+}

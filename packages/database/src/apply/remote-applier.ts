@@ -10,63 +10,24 @@
 import {
   type ApplyOutcome,
   type Change,
-  type ChangedRow,
   type EmptyVersions,
   type Heads,
-  type HlcClock,
   holds,
-  messageOf,
   type OriginId,
-  type OwnershipConflict,
   Ranges,
 } from "@patina/base";
 import { nextLink } from "../log/hash-chain.js";
-import type { ChangeLog } from "../log/change-log.js";
-import type { Digest } from "../log/digest.js";
-import type { GenerationFence } from "../log/generation-fence.js";
-import type { Quarantine } from "../log/quarantine.js";
-import { decodeBody } from "../rows/row-codec.js";
-import type { Transactions } from "../sqlite/transactions.js";
-import { type MergedRow, RowMerger, type RowMergerParts } from "./row-merger.js";
+import { ChangeApplier, type ChangeApplierParts, type Effects } from "./change-applier.js";
 
-export interface RemoteApplierParts extends RowMergerParts {
-  readonly transactions: Transactions;
-  readonly fence: GenerationFence;
-  readonly log: ChangeLog;
-  readonly quarantine: Quarantine;
-  readonly digest: Digest;
-  readonly clock: HlcClock;
-  readonly onRow: RowWatch;
-}
-
-/** Called with each remote row before it is merged. */
-export type RowWatch = (table: string, key: Uint8Array) => void;
-
-/** What callers are told about a batch. */
-interface Effects {
-  readonly rows: ChangedRow[];
-  readonly conflicts: OwnershipConflict[];
-}
-
-/**
- * How a change is being applied: `whole` for a complete version, `part` for those of its rows that a snapshot brought,
- * and `again` for a retry from the quarantine.
- */
-type ApplyMode = "whole" | "part" | "again";
-
-interface Refusal {
-  readonly reason: string;
-  /** The quarantine had no room: the version is not held, and will be fetched again. */
-  readonly isDeferred: boolean;
-}
+export type { RowWatch } from "./change-applier.js";
 
 export class RemoteApplier {
-  readonly #parts: RemoteApplierParts;
-  readonly #merger: RowMerger;
+  readonly #parts: ChangeApplierParts;
+  readonly #applier: ChangeApplier;
 
-  constructor(parts: RemoteApplierParts) {
+  constructor(parts: ChangeApplierParts) {
     this.#parts = parts;
-    this.#merger = new RowMerger(parts);
+    this.#applier = new ChangeApplier(parts);
   }
 
   /**
@@ -75,7 +36,7 @@ export class RemoteApplier {
    *
    * `empties` are versions whose rows have all been overwritten. `dependencies` are given if the peer rebuilt the
    * changes from its current rows. They name, for each origin, the latest version that may have overwritten omitted
-   * rows.
+   * rows. The replica counts as incomplete until it holds those versions too.
    *
    * Throws `store-failed` if the transaction could not be committed, in which case nothing has changed.
    */
@@ -90,7 +51,7 @@ export class RemoteApplier {
       for (const change of changes) {
         if (holds(origins.holding(change.origin), change.version)) continue;
         if (deferredOrigins.has(change.origin)) continue;
-        const refusal = this.#tryApply(change, effects);
+        const refusal = this.#applier.tryApply(change, effects, "complete");
         if (refusal !== undefined) quarantined.push({ change, reason: refusal.reason });
         if (refusal?.isDeferred === true) {
           deferredOrigins.add(change.origin);
@@ -124,7 +85,7 @@ export class RemoteApplier {
       const quarantined: { change: Change; reason: string }[] = [];
       for (const [origin, head] of dependencies) origins.dependOn(origin, head, db);
       for (const change of changes) {
-        const refusal = this.#tryApply(change, effects, "part");
+        const refusal = this.#applier.tryApply(change, effects, "snapshot");
         if (refusal !== undefined) {
           quarantined.push({ change, reason: refusal.reason });
           continue;
@@ -145,7 +106,7 @@ export class RemoteApplier {
       let applied = 0;
       for (const change of changes) {
         quarantine.drop(origins.indexOf(change.origin, db), change.version);
-        const refusal = this.#tryApply(change, effects, "again");
+        const refusal = this.#applier.tryApply(change, effects, "retry");
         if (refusal === undefined) applied++;
         else quarantined.push({ change, reason: refusal.reason });
       }
@@ -154,76 +115,19 @@ export class RemoteApplier {
   }
 
   /**
-   * Advances the origin's hash chain. Returns false only if the change provably does not follow from the previous
-   * version, which means that two databases have written under one origin.
+   * Advances the origin's hash chain, in which each version's link is a hash of its bytes and of the previous link.
+   * Returns false only if the change provably does not follow from the previous version. The origin has then forked:
+   * two databases have written under it.
    */
   #continuesChain(change: Change): boolean {
     const { origins } = this.#parts;
     const previousLink = origins.link(change.origin);
-    const isNextVersion = previousLink !== undefined && previousLink.version === change.version - 1;
-    const { chain } = change;
-    if (previousLink !== undefined && previousLink.version >= change.version) return true; // An older version is filling a gap.
-    origins.setLink(change.origin, chain === undefined ? undefined : { version: change.version, chain });
+    const { origin, version, chain } = change;
+    const fillsEarlierGap = previousLink !== undefined && previousLink.version >= version;
+    if (fillsEarlierGap) return true;
+    origins.setLink(origin, chain === undefined ? undefined : { version, chain });
     // The chain can be checked only if the change directly follows the known link, and carries a hash itself.
-    return !isNextVersion || chain === undefined || nextLink(previousLink, change).chain === chain;
-  }
-
-  /** Applies one change atomically. Returns undefined on success, or the reason why the change was rejected. */
-  #tryApply(change: Change, batchEffects: Effects, mode: ApplyMode = "whole"): Refusal | undefined {
-    const { db, digest, origins, clock, transactions, fence, log } = this.#parts;
-    // The origin's index is assigned outside the savepoint, so that rolling the change back does not undo it.
-    const origin = origins.indexOf(change.origin, db);
-    // The fence rejects writes that a restore has reverted.
-    const refusal = fence.refusal(change);
-    if (refusal !== undefined) return this.#refuse(change, origin, refusal, mode);
-    try {
-      // The in-memory state and the batch's effects are updated only once all rows of the change are written.
-      const effects: Effects = { rows: [], conflicts: [] };
-      const merged = transactions.inSavepoint(() => this.#applyRows(change, origin, effects, mode));
-      for (const { table, key, observed, difference, growth } of merged) {
-        log.noteGrowth(growth);
-        clock.observe(observed);
-        digest.add(table, key, difference);
-      }
-      for (const row of effects.rows) batchEffects.rows.push(row);
-      for (const conflict of effects.conflicts) batchEffects.conflicts.push(conflict);
-      return undefined;
-    } catch (thrown) {
-      if (transactions.isAbortedBy(thrown)) throw thrown;
-      return this.#refuse(change, origin, messageOf(thrown), mode);
-    }
-  }
-
-  /** Puts a rejected change into quarantine, unless it is part of a snapshot or the quarantine is full. */
-  #refuse(change: Change, origin: number, reason: string, mode: ApplyMode): Refusal {
-    const { quarantine, limits } = this.#parts;
-    if (mode === "part") return { reason, isDeferred: false };
-    const bytesMax = limits.quarantineBytesMax;
-    // The size limit does not apply to a retried change, which was already in the quarantine.
-    if (mode === "whole" && quarantine.bytes + change.body.length > bytesMax) {
-      return {
-        reason: `${reason}; it was dropped, because the quarantine is full (${bytesMax} bytes)`,
-        isDeferred: true,
-      };
-    }
-    quarantine.put(origin, change, reason);
-    return { reason, isDeferred: false };
-  }
-
-  #applyRows(change: Change, origin: number, effects: Effects, mode: ApplyMode): MergedRow[] {
-    const { log, db, limits, onRow } = this.#parts;
-    const written: MergedRow[] = [];
-    for (const row of decodeBody(change.body, change.hlc, limits.transactionRowsMax)) {
-      onRow(row.table, row.key);
-      const { merged, conflicts } = this.#merger.merge(change, origin, row);
-      effects.conflicts.push(...conflicts);
-      if (merged === undefined) continue;
-      written.push(merged);
-      if (merged.visible !== undefined) effects.rows.push(merged.visible);
-    }
-    const keys = written.map(({ table, key }) => ({ table, key }));
-    if (mode !== "part") log.append(db, origin, change.version, keys);
-    else log.appendMore(db, origin, change.version, keys);
-    return written;
+    if (previousLink?.version !== version - 1 || chain === undefined) return true;
+    return nextLink(previousLink, change).chain === chain;
   }
 }

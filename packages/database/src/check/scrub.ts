@@ -46,23 +46,21 @@ export function* scrubTables(db: Database): Generator<ScrubFinding[], void, void
  * rows, but not changed values.
  */
 export function storedHashesAddUp(db: Database, digest: Digest): boolean {
-  // The high and low 32 bits are summed separately, because SQLite fails on a sum that overflows.
-  const sum = (column: string, from: string, ...params: string[]): bigint => {
-    const sql = `SELECT coalesce(sum(${column} >> 32), 0), coalesce(sum(${column} & 4294967295), 0) FROM ${from}`;
-    const [high, low] = db
-      .prepare(sql)
-      .raw()
-      .safeIntegers(true)
-      .get(...params) as [bigint, bigint];
-    return (high << 32n) + low;
-  };
   const tables = tablesIn(db);
   return digest.tables().every(([name, expected]) => {
     const table = tables.find((it) => it.name === name);
-    const tableSum = table === undefined ? 0n : sum("_patina_hash", quoteName(table.rowsTable));
+    const tableSum = table === undefined ? 0n : sumHashes(db, "_patina_hash", quoteName(table.rowsTable));
     // The digest also covers the rows that the schema has no place for, which are kept in `_patina_aside`.
-    return sumText(tableSum + sum("hash", "_patina_aside WHERE tbl = ?", name)) === expected;
+    return sumText(tableSum + sumHashes(db, "hash", "_patina_aside WHERE tbl = ?", name)) === expected;
   });
+}
+
+/** The high and low 32 bits are summed separately, because SQLite fails on a sum that overflows. */
+function sumHashes(db: Database, column: string, from: string, ...params: string[]): bigint {
+  const sql = `SELECT coalesce(sum(${column} >> 32), 0), coalesce(sum(${column} & 4294967295), 0) FROM ${from}`;
+  const statement = db.prepare(sql).raw().safeIntegers(true);
+  const [high, low] = statement.get(...params) as [bigint, bigint];
+  return (high << 32n) + low;
 }
 
 function scrubTable(db: Database, name: string): ScrubFinding[] {

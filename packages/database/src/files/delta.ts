@@ -3,11 +3,11 @@
  * received since an earlier checkpoint. Applying it to that checkpoint gives exactly the later state, just as if the
  * changes had been replicated.
  *
- *   file := magic, (length u32, part)…
- *   part := count varint, changes…, (0 | 1, origin, ranges text)
+ * Each origin (writer) numbers its transactions, which are called versions. If the earlier checkpoint has an origin's
+ * versions 1-40 and the database has 1-55, the delta covers 41-55. They are rebuilt from the current rows. Versions
+ * whose rows have all been overwritten are only listed by number, so a delta is no larger than the rows that changed.
  *
- * Versions (transactions) whose rows have all been overwritten are only listed by number, so a delta is no larger than
- * the rows that changed.
+ *   file := magic, (length u32, part)…
  */
 import { closeSync, fsyncSync, openSync, readSync, writeSync } from "node:fs";
 import {
@@ -15,37 +15,20 @@ import {
   ByteReader,
   ByteWriter,
   type Change,
-  changeBytes,
   type EmptyVersions,
   heldVersions,
   type Holdings,
   MalformedError,
   NO_HOLDING,
-  type OriginId,
   Ranges,
-  readChange,
-  writeChange,
 } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { Quarantine } from "../log/quarantine.js";
-import { SupersededRows } from "../log/superseded-rows.js";
-import { GenerationFence } from "../log/generation-fence.js";
-import { Extractor } from "../log/extract.js";
-import { LogReader } from "../log/log-reader.js";
 import { Origins } from "../log/origins.js";
-import { horizonOf } from "../log/tombstone-collector.js";
-import { UnknownRows } from "../rows/unknown-rows.js";
-import { UnknownColumns } from "../rows/unknown-columns.js";
-import { OwnershipMarks } from "../rows/ownership-marks.js";
-import { rowsOf } from "../rows/rows.js";
-import { DroppedNames } from "../rows/dropped-names.js";
+import { horizonOf } from "../log/purge-history.js";
+import { decodePart, type DeltaPart, encodePart, MAGIC, PART_BYTES_MAX } from "./delta-format.js";
+import { extractorOf, NO_CACHED_CHANGES } from "./read-only-extractor.js";
 import { isErasing } from "../migration/eraser.js";
-import { tablesOf } from "../tables/hidden.js";
-import { parseSchema } from "../tables/schema.js";
-import { readDrops } from "../tables/schema-history.js";
 import { type ImageFacts, readFacts } from "./image.js";
-import { readMeta, type Table } from "../tables/layout.js";
-import { defaultDatabaseLimits } from "../sqlite/limits.js";
 
 export interface DeltaLimits {
   /** The most changes in one delta. Beyond this number, a full image is faster to restore. */
@@ -64,12 +47,8 @@ export type Delta =
    */
   | { readonly kind: "behind" | "collected" | "too-long" };
 
-const MAGIC = Buffer.from("patina-delta-1\n", "latin1");
 /** About how many bytes of changes a part has. One part at a time is in memory. */
 const PART_BYTES = 1 << 20;
-const PART_BYTES_MAX = 64 << 20;
-const RANGES_TEXT_MAX = 1 << 20;
-const ORIGIN_DIGITS = 48;
 
 /**
  * Writes the changes that the database at `path` has beyond the version vector `since` to the new file `deltaPath`. It
@@ -84,24 +63,7 @@ export function takeDelta(path: string, since: Holdings, deltaPath: string, limi
     if (problem !== undefined) return { kind: problem };
     const writer = new DeltaWriter(deltaPath);
     try {
-      const latestPurgedHlc = horizonOf(db);
-      const { extractor } = extractorOf(db, origins);
-      for (const [origin, holding] of origins.holdings()) {
-        let remainingVersions = heldVersions(holding).subtract(heldVersions(since.get(origin) ?? NO_HOLDING));
-        while (!remainingVersions.isEmpty) {
-          // Each round writes one part. The last argument says that no original changes are cached here.
-          const { changes, empty } = extractor.extract(origin, remainingVersions, PART_BYTES, () => undefined);
-          // This write may be older than a tombstone that was purged here, but that the earlier checkpoint still has.
-          // The write would then lose during a restore, and the restored rows would differ from this database's.
-          if (changes.some(({ hlc }) => hlc <= latestPurgedHlc)) return { kind: "collected" };
-          writer.part(changes, empty.isEmpty ? undefined : { origin, versions: empty });
-          if (writer.changes > limits.changesMax) return { kind: "too-long" };
-          remainingVersions = remainingVersions
-            .subtract(empty)
-            .subtract(Ranges.from(changes.map(({ version }) => [version, version])));
-        }
-      }
-      return { kind: "delta", facts: readFacts(db), changes: writer.changes, bytes: writer.bytes };
+      return writeChanges(db, origins, since, writer, limits);
     } finally {
       writer.close();
     }
@@ -125,33 +87,35 @@ function obstacleTo(db: Database, origins: Origins, since: Holdings): "behind" |
   }[];
   const needsPurgedTombstone = collected.some(({ origin, version }) => {
     const checkpointHolding = since.get(origins.originOf(origin)) ?? NO_HOLDING;
-    return checkpointHolding.head < version || !Ranges.of(1, version).intersect(checkpointHolding.gaps).isEmpty;
+    const hasGapBefore = !Ranges.of(1, version).intersect(checkpointHolding.gaps).isEmpty;
+    return checkpointHolding.head < version || hasGapBefore;
   });
   return needsPurgedTombstone ? "collected" : undefined;
 }
 
-/** An extractor for a read-only connection, and the tables by name. */
-export function extractorOf(
+function writeChanges(
   db: Database,
   origins: Origins,
-): { readonly extractor: Extractor; readonly tables: ReadonlyMap<string, Table> } {
-  const unknownData = { columns: new UnknownColumns(db), rows: new UnknownRows(db) };
-  const tables = tablesOf(db, parseSchema(readMeta(db, "schema") ?? ""));
-  const rows = rowsOf(db, tables, unknownData);
-  const { rows: unknownRows } = unknownData;
-  const reader = new LogReader(db, rows, unknownRows, new OwnershipMarks(db));
-  const dropped = new DroppedNames(readDrops(db));
-  const supersededRows = new SupersededRows({
-    db,
-    rows,
-    unknownRows,
-    dropped,
-    origins,
-    rowsMax: defaultDatabaseLimits.transactionRowsMax,
-  });
-  const fence = new GenerationFence(db, origins);
-  const extractor = new Extractor(reader, origins, new Quarantine(db, origins), fence, supersededRows);
-  return { extractor, tables: new Map(tables.map((table) => [table.name, table])) };
+  since: Holdings,
+  writer: DeltaWriter,
+  limits: DeltaLimits,
+): Delta {
+  const latestPurgedHlc = horizonOf(db);
+  const { extractor } = extractorOf(db, origins);
+  for (const [origin, holding] of origins.holdings()) {
+    let remainingVersions = heldVersions(holding).subtract(heldVersions(since.get(origin) ?? NO_HOLDING));
+    while (!remainingVersions.isEmpty) {
+      const { changes, empty } = extractor.extract(origin, remainingVersions, PART_BYTES, NO_CACHED_CHANGES);
+      // This write may be older than a tombstone that was purged here, but that the earlier checkpoint still has.
+      // The write would then lose during a restore, and the restored rows would differ from this database's.
+      if (changes.some(({ hlc }) => hlc <= latestPurgedHlc)) return { kind: "collected" };
+      writer.part(changes, empty.isEmpty ? undefined : { origin, versions: empty });
+      if (writer.changes > limits.changesMax) return { kind: "too-long" };
+      const writtenVersions = Ranges.from(changes.map(({ version }) => [version, version]));
+      remainingVersions = remainingVersions.subtract(empty).subtract(writtenVersions);
+    }
+  }
+  return { kind: "delta", facts: readFacts(db), changes: writer.changes, bytes: writer.bytes };
 }
 
 class DeltaWriter {
@@ -165,12 +129,7 @@ class DeltaWriter {
   }
 
   part(changes: readonly Change[], empty: EmptyVersions | undefined): void {
-    const length = changes.reduce((sum, change) => sum + changeBytes(change), 256);
-    const writer = new ByteWriter(length).varint(changes.length);
-    for (const change of changes) writeChange(writer, change);
-    if (empty === undefined) writer.u8(0);
-    else writer.u8(1).hex(empty.origin).text(empty.versions.toString());
-    const part = writer.done();
+    const part = encodePart(changes, empty);
     this.#write(new ByteWriter(4).u32(part.length).done());
     this.#write(part);
     this.changes += changes.length;
@@ -185,11 +144,6 @@ class DeltaWriter {
     for (let at = 0; at < bytes.length;) at += writeSync(this.#file, bytes, at);
     this.bytes += bytes.length;
   }
-}
-
-export interface DeltaPart {
-  readonly changes: readonly Change[];
-  readonly empties: readonly EmptyVersions[];
 }
 
 /** The parts of a delta file in order. Throws `checkpoint-damaged` for an invalid file. */
@@ -218,15 +172,7 @@ function readPart(file: number, length: number): DeltaPart {
   if (length > PART_BYTES_MAX) throw new MalformedError(`a part of ${length} bytes`);
   const bytes = readAll(file, length);
   if (bytes === undefined) throw new MalformedError("it ends within a part");
-  const reader = new ByteReader(bytes);
-  const changes: Change[] = [];
-  for (let left = reader.count(length); left > 0; left--) changes.push(readChange(reader, length));
-  const empties: EmptyVersions[] = [];
-  if (reader.u8() === 1) {
-    const origin: OriginId = reader.hex(ORIGIN_DIGITS);
-    empties.push({ origin, versions: Ranges.parse(reader.text(RANGES_TEXT_MAX)) });
-  }
-  return { changes, empties };
+  return decodePart(bytes);
 }
 
 /** Reads exactly `length` bytes. Returns undefined at the end of the file, and throws if the file is truncated. */

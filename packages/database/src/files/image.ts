@@ -4,37 +4,13 @@
  * is removed, so that any node can start from the image. The record of which transactions it contains is kept, so that
  * the node only has to fetch later ones.
  */
-import { AppError, heldVersions } from "@patina/base";
+import { AppError } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { scrub } from "../check/scrub.js";
-import { Digest, sumText } from "../log/digest.js";
-import { tablesOf } from "../tables/hidden.js";
 import { KEPT_ROWS } from "../rows/kept-rows.js";
-import { readMeta } from "../tables/layout.js";
-import { CHECKPOINTS_TABLE } from "../tables/checkpoint-notes.js";
-import { MEMBERS_TABLE } from "../tables/members.js";
-import { Origins } from "../log/origins.js";
-import { parseSchema } from "../tables/schema.js";
-import { quoteName } from "../sql/tokens.js";
+import { type ImageFacts, readFacts } from "./image-facts.js";
 
-/** Tables about the cluster itself. The digest of the data leaves them out, since a restore changes them. */
-export const OWN_TABLES: readonly string[] = [MEMBERS_TABLE.name, CHECKPOINTS_TABLE.name];
-
-/** The description of a database that goes into a checkpoint's manifest. */
-export interface ImageFacts {
-  readonly cluster: string;
-  readonly generation: number;
-  readonly schema: { readonly hash: string; readonly sql: string };
-  /** False if the replica is incomplete, which means that its rows depend on versions that it has not received. */
-  readonly isWhole: boolean;
-  /** The versions that the database holds of each origin, as text such as `1-40,42`. */
-  readonly holdings: Readonly<Record<string, string>>;
-  /** The latest timestamp in the database, in decimal. */
-  readonly hlc: string;
-  /** The state digest, 64 hex digits. */
-  readonly digest: string;
-  readonly tables: Readonly<Record<string, { readonly rows: number | null; readonly digest: string }>>;
-}
+export { type ImageFacts, OWN_TABLES, readFacts } from "./image-facts.js";
 
 const SLICE_BYTES = 1 << 20;
 /** If more than this share of the pages is free, the copy is compacted with `VACUUM INTO`. */
@@ -82,7 +58,7 @@ export function convertToImage(imagePath: string): ImageFacts {
   }
 }
 
-/** Hashes every row of an image again, so that its readers need not. Throws `store-failed` if rows and digest differ. */
+/** Hashes every row of an image again, so that readers need not. Throws `store-failed` if rows and digest differ. */
 export function scrubImage(imagePath: string): void {
   const image = new Database(imagePath, { readonly: true, fileMustExist: true });
   try {
@@ -136,38 +112,4 @@ function checkPages(image: Database): void {
   throw new AppError("store-failed", `the database is damaged: ${String(check)}`, {
     hint: "Take the checkpoint on another agent, and rebuild this one: see ops/runbooks/lost-node.md.",
   });
-}
-
-/**
- * Describes a database for its manifest, inside the caller's transaction if there is one. Counting rows reads all of
- * them.
- */
-export function readFacts(db: Database, extent: "with rows counted" | "cheaply" = "cheaply"): ImageFacts {
-  const sql = readMeta(db, "schema") ?? "";
-  const schema = parseSchema(sql);
-  const origins = new Origins(db);
-  const digest = new Digest(db);
-  const sums = new Map(digest.tables());
-  const tables = tablesOf(db, schema).map(({ name, rowsTable }) => {
-    const digest = sums.get(name) ?? sumText(0n);
-    if (extent === "cheaply") return [name, { rows: null, digest }] as const;
-    const rows = db
-      .prepare(`SELECT count(*) FROM ${quoteName(rowsTable)}`)
-      .pluck()
-      .get() as number;
-    return [name, { rows, digest }] as const;
-  });
-  const holdings = [...origins.holdings()].map(([origin, holding]) => {
-    return [origin, heldVersions(holding).toString()] as const;
-  });
-  return {
-    cluster: readMeta(db, "cluster") ?? "",
-    generation: Number(readMeta(db, "generation") ?? 0),
-    schema: { hash: schema.hash, sql },
-    isWhole: origins.isComplete,
-    holdings: Object.fromEntries(holdings.sort((a, b) => (a[0] < b[0] ? -1 : 1))),
-    hlc: String(origins.highWater()),
-    digest: digest.total(OWN_TABLES).toString("hex"),
-    tables: Object.fromEntries(tables),
-  };
 }

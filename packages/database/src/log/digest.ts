@@ -12,6 +12,8 @@ import type { Database } from "@patina/sqlite";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 
 export const BUCKETS = 256;
+/** The total of a table without rows. */
+const NO_ROWS = "";
 
 const WRITE = new SharedStatement(
   "INSERT INTO _patina_digests VALUES (?, ?) ON CONFLICT DO UPDATE SET sums = excluded.sums",
@@ -22,7 +24,7 @@ export class Digest {
   readonly #sums = new Map<string, BigUint64Array>();
   /** The tables whose sums have changed since the last `flush`. */
   readonly #touched = new Set<string>();
-  /** Caches the total of each table's buckets until the table changes. The text is empty for a table without rows. */
+  /** Caches the total of each table's buckets until the table changes. */
   readonly #totals = new Map<string, string>();
 
   constructor(db: Database) {
@@ -70,7 +72,7 @@ export class Digest {
   /** The sum over each table's buckets as 16 hex digits, sorted by name; tables without rows are left out. */
   tables(): [table: string, sum: string][] {
     const totals = [...this.#sums.keys()].map((table): [string, string] => [table, this.#totalOf(table)]);
-    return totals.filter(([, sum]) => sum !== "").sort((a, b) => (a[0] < b[0] ? -1 : 1));
+    return totals.filter(([, sum]) => sum !== NO_ROWS).sort((a, b) => (a[0] < b[0] ? -1 : 1));
   }
 
   /** The sums of a table's buckets, 16 hex digits each. Comparing them shows where two tables differ. */
@@ -97,14 +99,18 @@ export class Digest {
     const cachedTotal = isTouched ? undefined : this.#totals.get(table);
     if (cachedTotal !== undefined) return cachedTotal;
     const sums = this.#sumsOf(table);
-    const total = sums.some((sum) => sum !== 0n) ? sumText(sums.reduce((all, sum) => all + sum, 0n)) : "";
+    const hasRows = sums.some((sum) => sum !== 0n);
+    const total = hasRows ? sumText(sums.reduce((all, sum) => all + sum, 0n)) : NO_ROWS;
     if (!isTouched) this.#totals.set(table, total);
     return total;
   }
 
   #sumsOf(table: string): BigUint64Array {
     let sums = this.#sums.get(table);
-    if (sums === undefined) this.#sums.set(table, (sums = new BigUint64Array(BUCKETS)));
+    if (sums === undefined) {
+      sums = new BigUint64Array(BUCKETS);
+      this.#sums.set(table, sums);
+    }
     return sums;
   }
 }

@@ -1,7 +1,10 @@
 /**
  * Rebuilds past versions (transactions) from the current rows, for peers that missed them and for incremental
  * checkpoints. The change log names the rows that each version wrote, and those that have not been overwritten since
- * are sent. A version with no such rows left is reported as empty.
+ * are sent. A version with no such rows left is reported as empty. For example, if version 5 wrote rows A and B,
+ * version 6 wrote B and version 7 wrote B again, then 5 is sent with A alone, 6 is empty, and 7 is sent whole.
+ *
+ * A version that this database could not apply has no rows here, so it is read from the quarantine instead.
  *
  * Overwritten or deleted rows must never be sent. If a row was deleted and its tombstone purged, an old change that
  * still contained the row would bring it back at a new peer. A change's original bytes are therefore reused only while
@@ -13,7 +16,7 @@ import type { LogReader } from "./log-reader.js";
 import type { Origins } from "./origins.js";
 import type { Quarantine } from "./quarantine.js";
 import type { SupersededRows } from "./superseded-rows.js";
-import { bodyRowCount, encodeBody } from "../rows/row-codec.js";
+import { bodyRowCount, encodeBody, type RowChange } from "../rows/row-codec.js";
 
 const ROW_BYTES_USUAL = 400;
 
@@ -21,6 +24,7 @@ const ROW_BYTES_USUAL = 400;
 interface RebuiltVersion {
   readonly version: number;
   readonly change: Change | undefined;
+  /** The cost of rebuilding it: the number of rows that were looked up. */
   readonly lookups: number;
 }
 
@@ -94,15 +98,17 @@ export class Extractor {
     if (originIndex === undefined) return;
     const quarantined = this.#quarantine.count > 0 ? this.#quarantine.versions(origin) : Ranges.empty;
     for (const [first, last] of availableVersions.spans) {
-      // Walk through the range, alternating between the log and the quarantine. `low` is the next version to read.
-      let low = first;
-      for (const [from, to] of quarantined.isEmpty ? [] : quarantined.intersect(Ranges.of(first, last)).spans) {
-        yield* this.#fromLog(origin, originIndex, [low, from - 1], recent);
+      const quarantinedSpans = quarantined.isEmpty ? [] : quarantined.intersect(Ranges.of(first, last)).spans;
+      // For the range 1-9 with 4-5 in quarantine, read 1-3 from the log, 4-5 from the quarantine, and 6-9 from the log.
+      let next = first;
+      for (const [from, to] of quarantinedSpans) {
+        yield* this.#fromLog(origin, originIndex, [next, from - 1], recent);
         // The log may list some rows of a quarantined version, if a snapshot brought them. Each version is sent only
         // once, so the quarantined change is sent instead of those rows.
-        for (low = from; low <= to; low++) yield this.#fromQuarantine(origin, originIndex, low);
+        for (let version = from; version <= to; version++) yield this.#fromQuarantine(origin, originIndex, version);
+        next = to + 1;
       }
-      yield* this.#fromLog(origin, originIndex, [low, last], recent);
+      yield* this.#fromLog(origin, originIndex, [next, last], recent);
       yield { version: last, change: undefined, lookups: 1 }; // Even an empty range costs a lookup.
     }
   }
@@ -115,19 +121,18 @@ export class Extractor {
   ): Generator<RebuiltVersion, void, void> {
     for (const { version, keys } of this.#log.versions(originIndex, low, high)) {
       const rows = keys.flatMap((key) => this.#log.readIfCurrent(originIndex, version, key) ?? []);
-      const rebuild = (): Change => {
-        const hlc = this.#fence.stampOf(originIndex, rows);
-        return { origin, version, hlc, body: encodeBody(rows, hlc) };
-      };
-      // If the original has as many rows as are still current, none of its rows has been overwritten.
-      const originalOrRebuilt = (change: Change | undefined): Change =>
-        change !== undefined && bodyRowCount(change.body) === rows.length ? change : rebuild();
-      yield {
-        version,
-        change: rows.length === 0 ? undefined : originalOrRebuilt(recent(version)),
-        lookups: keys.length,
-      };
+      const change = rows.length === 0 ? undefined : this.#toChange(origin, originIndex, version, rows, recent);
+      yield { version, change, lookups: keys.length };
     }
+  }
+
+  #toChange(origin: OriginId, originIndex: number, version: number, rows: RowChange[], recent: Recent): Change {
+    const change = recent(version);
+    // If the original has as many rows as are still current, none of its rows has been overwritten.
+    if (change !== undefined && bodyRowCount(change.body) === rows.length) return change;
+    // This is the rows' latest timestamp, raised if a peer would take it for a write from before a restore.
+    const hlc = this.#fence.stampOf(originIndex, rows);
+    return { origin, version, hlc, body: encodeBody(rows, hlc) };
   }
 
   /** A quarantined change may be malformed, so its cost is estimated from its size instead of its number of rows. */

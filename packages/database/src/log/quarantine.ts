@@ -39,10 +39,10 @@ export class Quarantine implements Mirror {
   readonly #put: PreparedStatement;
   readonly #drop: PreparedStatement;
   readonly #read: PreparedStatement;
-  readonly #list: PreparedStatement;
-  readonly #next: PreparedStatement;
+  readonly #summaryPage: PreparedStatement;
+  readonly #changePage: PreparedStatement;
   readonly #measure: PreparedStatement;
-  readonly #bytesOf: PreparedStatement;
+  readonly #bodySize: PreparedStatement;
   readonly #oldest: PreparedStatement;
   readonly #versions: PreparedStatement;
 
@@ -53,30 +53,30 @@ export class Quarantine implements Mirror {
     this.#put = db.prepare("INSERT INTO _patina_quarantine VALUES (?, ?, ?, ?, ?)");
     this.#drop = db.prepare("DELETE FROM _patina_quarantine WHERE origin = ? AND version = ?");
     this.#read = raw("SELECT hlc, body FROM _patina_quarantine WHERE origin = ? AND version = ?");
-    this.#list = raw(
+    this.#summaryPage = raw(
       `SELECT origin, version, hlc, reason, length(body), coalesce(substr(body, 1, ${SEARCHED_BYTES_MAX}), x'') ${pageClause}`,
     );
-    this.#next = raw(`SELECT origin, version, hlc, body ${pageClause}`);
+    this.#changePage = raw(`SELECT origin, version, hlc, body ${pageClause}`);
     this.#versions = db.prepare("SELECT version FROM _patina_quarantine WHERE origin = ?").pluck();
     this.#measure = db.prepare(
       "SELECT count(*) AS count, coalesce(sum(length(body)), 0) AS bytes FROM _patina_quarantine",
     );
     this.#oldest = db.prepare("SELECT min(hlc) FROM _patina_quarantine").pluck().safeIntegers(true);
-    this.#bytesOf = db.prepare("SELECT length(body) FROM _patina_quarantine WHERE origin = ? AND version = ?").pluck();
+    this.#bodySize = db.prepare("SELECT length(body) FROM _patina_quarantine WHERE origin = ? AND version = ?").pluck();
   }
 
   /** Adds a change. Call it inside the transaction that records the version as held. `origin` is the local index. */
   put(origin: number, { version, hlc, body }: Change, reason: string): void {
     this.drop(origin, version);
-    const { count, bytes } = this.#measured();
+    const { count, bytes } = this.#currentSize();
     this.#put.run(origin, version, hlc, reason, body);
     this.#size = { count: count + 1, bytes: bytes + body.length };
   }
 
   /** Removes a change, given its origin's local index. Returns false if the change is not in quarantine. */
   drop(origin: number, version: number): boolean {
-    const { count, bytes } = this.#measured();
-    const removedBytes = count === 0 ? undefined : (this.#bytesOf.get(origin, version) as number | undefined);
+    const { count, bytes } = this.#currentSize();
+    const removedBytes = count === 0 ? undefined : (this.#bodySize.get(origin, version) as number | undefined);
     if (removedBytes === undefined) return false;
     this.#drop.run(origin, version);
     this.#size = { count: count - 1, bytes: bytes - removedBytes };
@@ -90,11 +90,11 @@ export class Quarantine implements Mirror {
   }
 
   get count(): number {
-    return this.#measured().count;
+    return this.#currentSize().count;
   }
 
   get bytes(): number {
-    return this.#measured().bytes;
+    return this.#currentSize().bytes;
   }
 
   /**
@@ -102,7 +102,8 @@ export class Quarantine implements Mirror {
    * be retried here or applied by a peer, and would bring a deleted row back if the newer tombstone were gone.
    */
   capAtOldest(before: Hlc): Hlc {
-    const oldest = this.count === 0 ? before : (this.#oldest.get() as Hlc);
+    if (this.count === 0) return before;
+    const oldest = this.#oldest.get() as Hlc;
     return oldest < before ? oldest : before;
   }
 
@@ -114,8 +115,9 @@ export class Quarantine implements Mirror {
   /** Required by `Mirror`. There is nothing to flush, because `put` and `drop` write to the table directly. */
   flush(): void {}
 
-  #measured(): { readonly count: number; readonly bytes: number } {
-    return (this.#size ??= this.#measure.get() as { count: number; bytes: number });
+  #currentSize(): { readonly count: number; readonly bytes: number } {
+    this.#size ??= this.#measure.get() as { count: number; bytes: number };
+    return this.#size;
   }
 
   /** An origin's quarantined versions. */
@@ -133,8 +135,8 @@ export class Quarantine implements Mirror {
 
   /** A page of quarantined changes without their bytes, by origin and version. */
   list(after: QuarantineCursor | undefined, limit: number): QuarantinedChange[] {
-    type Row = [bigint, bigint, bigint, string, bigint, Buffer];
-    return (this.#list.all(...this.#cursorParams(after), limit) as Row[]).map(
+    type Row = [origin: bigint, version: bigint, hlc: Hlc, reason: string, bytes: bigint, startOfBody: Buffer];
+    return (this.#summaryPage.all(...this.#cursorParams(after), limit) as Row[]).map(
       ([origin, version, hlc, reason, bytes, start]) => ({
         origin: this.#origins.originOf(Number(origin)),
         version: Number(version),
@@ -148,7 +150,7 @@ export class Quarantine implements Mirror {
 
   /** The next changes with their bytes, at most `changesMax`. */
   next(after: QuarantineCursor | undefined, changesMax: number): Change[] {
-    const rows = this.#next.all(...this.#cursorParams(after), changesMax) as [bigint, bigint, bigint, Buffer][];
+    const rows = this.#changePage.all(...this.#cursorParams(after), changesMax) as [bigint, bigint, bigint, Buffer][];
     return rows.map(([origin, version, hlc, body]) => {
       return { origin: this.#origins.originOf(Number(origin)), version: Number(version), hlc, body };
     });

@@ -5,10 +5,15 @@
  * All bytes share one ring buffer. With a separate buffer for each change, V8 would run a full garbage collection for
  * every eight megabytes. Under a flood of writes, that would happen ten times a second, and each collection would take
  * as long as writing a hundred rows.
+ *
+ * Changes are written one after another. When the buffer has reached its limit and is full, writing starts again at
+ * offset 0, and evicts the changes that it overwrites. Those are always the oldest ones.
  */
 import { type ApplyOutcome, type Change, changeBytes, must, type OriginId } from "@patina/base";
 
-interface Recent extends Omit<Change, "body"> {
+interface Recent extends Omit<Change, "body" | "chain"> {
+  /** The change's link in its writer's hash chain, if it has one. */
+  readonly chain: bigint | undefined;
   /** The offset of the change's body in the ring buffer. */
   readonly start: number;
   readonly length: number;
@@ -21,9 +26,9 @@ export class RecentChanges {
   readonly #bytesMax: number;
   #buffer: Uint8Array;
   readonly #byOrigin = new Map<OriginId, Map<number, Recent>>();
-  /** The changes in the order of arrival. Entries before `#first` are gone. */
-  #order: (Recent | undefined)[] = [];
-  #first = 0;
+  /** The changes in the order of arrival. Entries before `#oldestIndex` are gone. */
+  #arrivals: (Recent | undefined)[] = [];
+  #oldestIndex = 0;
   /** Where the next change's bytes go. */
   #writeOffset = 0;
 
@@ -40,11 +45,12 @@ export class RecentChanges {
     if (room > this.#bytesMax || this.#byOrigin.get(origin)?.has(version) === true) return;
     const start = this.#makeRoom(room);
     this.#buffer.set(body, start);
-    const recent = { origin, version, hlc, start, length: body.length, ...(chain === undefined ? {} : { chain }) };
+    const { length } = body;
+    const recent: Recent = { origin, version, hlc, start, length, chain };
     const changes = this.#byOrigin.get(origin);
     if (changes === undefined) this.#byOrigin.set(origin, new Map([[version, recent]]));
     else changes.set(version, recent);
-    this.#order.push(recent);
+    this.#arrivals.push(recent);
   }
 
   /** Reserves `room` bytes and returns their offset. The oldest changes are evicted if they are in the way. */
@@ -52,12 +58,12 @@ export class RecentChanges {
     while (this.#writeOffset + room > this.#buffer.length && this.#buffer.length < this.#bytesMax) this.#grow();
     // A change is never split. If it does not fit at the end, give up the rest of the buffer and wrap around.
     if (this.#writeOffset + room > this.#buffer.length) {
-      this.#dropWithin(this.#writeOffset, this.#buffer.length);
+      this.#evictWithin(this.#writeOffset, this.#buffer.length);
       this.#writeOffset = 0;
     }
     const start = this.#writeOffset;
     this.#writeOffset += room;
-    this.#dropWithin(start, this.#writeOffset);
+    this.#evictWithin(start, this.#writeOffset);
     return start;
   }
 
@@ -68,19 +74,20 @@ export class RecentChanges {
   }
 
   /** Evicts the oldest changes for as long as they start within this range of the buffer. */
-  #dropWithin(from: number, to: number): void {
-    for (let oldest = this.#order[this.#first]; oldest !== undefined; oldest = this.#order[this.#first]) {
+  #evictWithin(from: number, to: number): void {
+    while (this.#oldestIndex < this.#arrivals.length) {
+      const oldest = must(this.#arrivals[this.#oldestIndex], "the oldest change");
       if (oldest.start < from || oldest.start >= to) break;
-      this.#order[this.#first++] = undefined;
+      this.#arrivals[this.#oldestIndex++] = undefined;
       const { origin, version } = oldest;
       const changes = must(this.#byOrigin.get(origin), "an origin's changes");
       changes.delete(version);
       if (changes.size === 0) this.#byOrigin.delete(origin);
     }
     // Compact the list only once half of it is evicted, so that the cost of copying stays low.
-    if (this.#first * 2 < this.#order.length) return;
-    this.#order = this.#order.slice(this.#first);
-    this.#first = 0;
+    if (this.#oldestIndex * 2 < this.#arrivals.length) return;
+    this.#arrivals = this.#arrivals.slice(this.#oldestIndex);
+    this.#oldestIndex = 0;
   }
 
   /**
@@ -97,6 +104,6 @@ export class RecentChanges {
     if (recent === undefined) return undefined;
     const { hlc, start, length, chain } = recent;
     const body = this.#buffer.slice(start, start + length);
-    return { origin, version, hlc, body, ...(chain === undefined ? {} : { chain }) };
+    return chain === undefined ? { origin, version, hlc, body } : { origin, version, hlc, body, chain };
   }
 }

@@ -2,9 +2,14 @@
  * Implements the database's side of a full merge, in which a replica reads all rows of a peer. The replication code
  * calls it through `MergesPort`.
  *
- * If the peer has purged tombstones that this replica never received, the deleted rows are found by mark and sweep. The
- * replica remembers every row that the peer sends. It then removes each local row that the peer once had, but did not
- * send.
+ * If the peer has purged tombstones (records of deletions) that this replica never received, the deleted rows are found
+ * by mark and sweep. The calls come in this order:
+ *
+ * 1. `reset` forgets any previous merge.
+ * 2. `mark` remembers the rows in each piece that the peer sends.
+ * 3. `sweep` removes, in batches, each local row that the peer once had, but did not send. For example, if the peer has
+ *    versions (transactions) 1-90 of some origin (writer) and did not send a row from version 7, that row was deleted.
+ * 4. `finish` records that this replica now holds the peer's versions.
  */
 import {
   type Change,
@@ -82,6 +87,7 @@ export class Merges {
     if (this.#sweep?.engine !== engine) this.#sweep = new RowSweep(this.#context);
     const rows = this.#sweep.next(rowsMax, ({ table, key, clock: { hlc, version, origin: index } }) => {
       const origin = origins.originOf(index);
+      // The peer cannot have purged the deletion of a row that is newer than its horizon, or that it never had.
       if (hlc > horizon || versions.get(origin)?.has(version) !== true) return false;
       return !this.#received.has(table, key, origin, version) && !this.#undecodable.has(`${origin}:${version}`);
     });
@@ -97,12 +103,12 @@ export class Merges {
     const { origins, plain, clock } = this.#context;
     this.#write("NORMAL", () => {
       for (const [origin, versions] of peerVersions)
-        this.#hold(origin, versions.subtract(heldVersions(origins.holding(origin))));
+        this.#holdWithoutChanges(origin, versions.subtract(heldVersions(origins.holding(origin))));
       if (purgeRecord === undefined) return;
       for (const [origin, version] of purgeRecord.heads)
         this.#collector.recordPurged(origins.indexOf(origin, plain), version);
       this.#collector.raiseHorizon(purgeRecord.horizon, purgeRecord.settled);
-      for (const [origin, versions] of peerVersions) this.#releaseQuarantined(origin, versions);
+      for (const [origin, versions] of peerVersions) this.#discardQuarantined(origin, versions);
     });
     clock.observe(purgeRecord?.horizon ?? 0n); // A recreated row must get a later timestamp than its deletion.
   }
@@ -115,7 +121,7 @@ export class Merges {
     this.#write("FULL", () => {
       for (const origin of lost) {
         // The gaps are closed, because the versions after a gap could otherwise never be forwarded to peers.
-        this.#hold(origin, origins.holding(origin).gaps);
+        this.#holdWithoutChanges(origin, origins.holding(origin).gaps);
         origins.dropDependency(origin);
       }
     });
@@ -126,7 +132,7 @@ export class Merges {
    * Discards the quarantined changes of merged versions. The merge has brought all their surviving rows, so a retry
    * could only bring deleted rows back.
    */
-  #releaseQuarantined(origin: OriginId, merged: Ranges): void {
+  #discardQuarantined(origin: OriginId, merged: Ranges): void {
     const { quarantine } = this.#context;
     for (const [low, high] of quarantine.versions(origin).intersect(merged).spans) {
       for (let version = low; version <= high; version++) quarantine.discard({ origin, version });
@@ -134,7 +140,7 @@ export class Merges {
   }
 
   /** Records versions as held without their changes, which makes the end of the origin's hash chain unknown. */
-  #hold(origin: OriginId, versions: Ranges): void {
+  #holdWithoutChanges(origin: OriginId, versions: Ranges): void {
     if (versions.isEmpty) return;
     const { origins, plain } = this.#context;
     origins.hold(origin, versions, 0n, plain);

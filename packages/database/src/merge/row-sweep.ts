@@ -10,7 +10,7 @@ import { dropMark } from "../rows/ownership-marks.js";
 import { decodeKey, encodeKey } from "../rows/row-codec.js";
 import { clockOf, type HashedClock } from "../rows/rows.js";
 import { quoteName } from "../sql/tokens.js";
-import { CLOCK_COLUMNS } from "../tables/layout.js";
+import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
 
 export interface LiveRow {
   readonly table: string;
@@ -18,19 +18,47 @@ export interface LiveRow {
   readonly clock: HashedClock;
 }
 
+/** A table to scan. Its query returns the key columns, followed by the row's clock (its timestamp and hash). */
+interface Source {
+  readonly isInSchema: boolean;
+  readonly sqlName: string;
+  readonly keyColumns: readonly string[];
+  readonly clockColumns: string;
+  toRow(cells: readonly SqlValue[], clock: HashedClock): LiveRow;
+}
+
+/** The rows of all tables that the schema lacks share one table, which is keyed by table name and encoded key. */
+const UNKNOWN_TABLES: Source = {
+  isInSchema: false,
+  sqlName: "_patina_aside",
+  keyColumns: ["tbl", "key"],
+  clockColumns: "epoch, hlc, origin, version, hash",
+  toRow: (cells, clock) => ({ table: cells[0] as string, key: cells[1] as Uint8Array, clock }),
+};
+
+function schemaTable({ name, rowsTable, key }: Table): Source {
+  return {
+    isInSchema: true,
+    sqlName: quoteName(rowsTable),
+    keyColumns: key.map(quoteName),
+    clockColumns: CLOCK_COLUMNS.join(),
+    toRow: (cells, clock) => ({ table: name, key: encodeKey(cells.slice(0, key.length)), clock }),
+  };
+}
+
 export class RowSweep {
   /** The engine for which the sweep was started. A schema change moves rows between tables, and needs a new sweep. */
   readonly engine: Engine;
   readonly #context: DatabaseContext;
-  /** The tables that remain to be scanned. Undefined stands for the rows of unknown tables. */
-  readonly #remainingTables: (string | undefined)[];
+  readonly #remainingTables: Source[];
   /** The key of the last row scanned in the current table. It is empty at the start of a table. */
   #lastKey: readonly SqlValue[] = [];
 
   constructor(context: DatabaseContext) {
     this.#context = context;
     this.engine = context.engine;
-    this.#remainingTables = [...this.engine.rows.keys(), undefined];
+    const schemaTables = Array.from(this.engine.rows.values(), ({ table }) => schemaTable(table));
+    this.#remainingTables = [...schemaTables, UNKNOWN_TABLES];
   }
 
   get isDone(): boolean {
@@ -41,52 +69,46 @@ export class RowSweep {
    * Processes one batch, and returns the removed rows of known tables. If it throws, the next call repeats the batch.
    */
   next(rowsMax: number, isDeleted: (row: LiveRow) => boolean): ChangedRow[] {
-    if (this.isDone) return [];
-    const { plain, guard } = this.#context;
-    // `table` is undefined for the rows of unknown tables. Those are in `_patina_aside`, keyed by table name and
-    // encoded key. Both queries return the key columns, followed by the row's clock (its timestamp and hash).
-    const table = this.engine.rows.get(this.#remainingTables[0] ?? "")?.table;
-    const keyColumns = table?.key.map(quoteName) ?? ["tbl", "key"];
-    const from =
-      table === undefined
-        ? "epoch, hlc, origin, version, hash FROM _patina_aside"
-        : `${CLOCK_COLUMNS.join()} FROM ${quoteName(table.rowsTable)}`;
-    const where =
-      this.#lastKey.length === 0 ? "" : `WHERE (${keyColumns.join()}) > (${keyColumns.map(() => "?").join()})`;
-    const sql = `SELECT ${keyColumns.join()}, ${from} ${where} ORDER BY ${keyColumns.join()} LIMIT ${rowsMax}`;
-    const batch = guard.read(
-      () =>
-        plain
-          .prepare(sql)
-          .raw()
-          .safeIntegers(true)
-          .all(...this.#lastKey) as SqlValue[][],
-    );
+    const [source] = this.#remainingTables;
+    if (source === undefined) return [];
+    const { guard } = this.#context;
+    const keyLength = source.keyColumns.length;
+    const batch = guard.read(() => this.#readBatch(source, rowsMax));
+
     const deleted: LiveRow[] = [];
-    for (const values of batch) {
-      const clock = clockOf(values, keyColumns.length);
+    for (const cells of batch) {
+      const clock = clockOf(cells, keyLength);
       // A row without a clock was inserted directly into the file, so no peer can have deleted it.
       if (clock === undefined) continue;
-      const row =
-        table === undefined
-          ? { table: values[0] as string, key: values[1] as Uint8Array, clock }
-          : { table: table.name, key: encodeKey(values.slice(0, keyColumns.length)), clock };
+      const row = source.toRow(cells, clock);
       if (isDeleted(row)) deleted.push(row);
     }
-    const remove = (): ChangedRow[] => deleted.flatMap((row) => this.#remove(row, table !== undefined));
+    const remove = (): ChangedRow[] => deleted.flatMap((row) => this.#remove(row, source));
     const changed = deleted.length === 0 ? [] : guard.write(() => this.engine.transactions.run("NORMAL", remove));
+
     // A batch that is not full was the table's last.
-    this.#lastKey = batch[rowsMax - 1]?.slice(0, keyColumns.length) ?? [];
-    if (this.#lastKey.length === 0) this.#remainingTables.shift();
+    const endOfFullBatch = batch[rowsMax - 1];
+    if (endOfFullBatch === undefined) this.#remainingTables.shift();
+    this.#lastKey = endOfFullBatch?.slice(0, keyLength) ?? [];
     return changed;
   }
 
-  #remove({ table, key: keyBytes, clock }: LiveRow, isKnown: boolean): ChangedRow[] {
+  /** Runs a query such as `SELECT id, clock… FROM t WHERE (id) > (?) ORDER BY id LIMIT 500`. */
+  #readBatch({ sqlName, keyColumns, clockColumns }: Source, rowsMax: number): SqlValue[][] {
+    const key = keyColumns.join();
+    const where = this.#lastKey.length === 0 ? "" : `WHERE (${key}) > (${keyColumns.map(() => "?").join()})`;
+    const sql = `SELECT ${key}, ${clockColumns} FROM ${sqlName} ${where} ORDER BY ${key} LIMIT ${rowsMax}`;
+    const statement = this.#context.plain.prepare(sql).raw().safeIntegers(true);
+    return statement.all(...this.#lastKey) as SqlValue[][];
+  }
+
+  /** Removes the row together with its ownership records, and subtracts its hash from the digest. */
+  #remove({ table, key: keyBytes, clock }: LiveRow, { isInSchema }: Source): ChangedRow[] {
     const { plain, digest, unknownData, owners } = this.#context;
     digest.add(table, keyBytes, -clock.hash);
     dropMark(plain, table, keyBytes);
     owners.conflictLog.clearContested(plain, table, keyBytes);
-    const rows = isKnown ? this.engine.rows.get(table) : undefined;
+    const rows = isInSchema ? this.engine.rows.get(table) : undefined;
     if (rows === undefined) {
       unknownData.rows.drop(plain, table, keyBytes);
       return [];

@@ -57,10 +57,8 @@ export class ConflictLog {
   recordContested(db: Database, key: Uint8Array, { table, epoch, owner, other }: ContestedRow): boolean {
     const existingRecord = READ_CONTESTED.on(db).get(table, key) as StoredContestedRow | undefined;
     const claimants = [owner ?? null, other ?? null];
-    const isNew =
-      existingRecord?.epoch !== epoch ||
-      !claimants.includes(existingRecord.owner) ||
-      !claimants.includes(existingRecord.other);
+    const isSameEpoch = existingRecord !== undefined && existingRecord.epoch === epoch;
+    const isNew = !isSameEpoch || !hasClaimants(existingRecord, claimants);
     this.#mayHaveContestedRows = true;
     INSERT_CONTESTED.on(db).run(table, key, epoch, ...claimants);
     if (isNew) TRIM_CONTESTED.on(db).run(this.#recordsMax);
@@ -96,6 +94,11 @@ export class ConflictLog {
       return { kind: "fenced", ...recordOf(row), origin, version, isOurs: true };
     });
   }
+}
+
+/** The order of the two claimants does not matter. */
+function hasClaimants({ owner, other }: StoredContestedRow, claimants: readonly (string | null)[]): boolean {
+  return claimants.includes(owner) && claimants.includes(other);
 }
 
 function recordOf({ tbl, key, epoch, owner }: Stored): Pick<FencedWrite, "table" | "key" | "epoch" | "owner"> {

@@ -7,6 +7,9 @@
  *   cut         the hand-over timestamp: that of the last state which the new owner had seen when it took the row
  *   fenced      a write that lost to a new owner who had not seen it
  *   contested   a row that two workers claimed in the same epoch, without knowing of each other
+ *
+ * For example, worker A writes its row at times 10 and 20. Worker B has seen only the first write when it claims the
+ * row, so the cut is 10. B's state wins because of its new epoch, and A's write at 20 is reported as fenced.
  */
 import { compareStamps, type HandoverStamp, type NodeId, originNode, type Stamp } from "@patina/base";
 
@@ -48,7 +51,8 @@ export function resolve(local: RowState | undefined, incoming: RowState, self: S
 
 /** An epoch should have one owner, so two live states with the same epoch and different owners are competing claims. */
 function areCompetingClaims(a: RowState, b: RowState): boolean {
-  return a.stamp.epoch === b.stamp.epoch && a.owner !== b.owner && !a.isDeleted && !b.isDeleted;
+  if (a.isDeleted || b.isDeleted) return false;
+  return a.stamp.epoch === b.stamp.epoch && a.owner !== b.owner;
 }
 
 /**
@@ -64,14 +68,19 @@ function wasFenced(winner: RowState, loser: RowState, self: Self): boolean {
     return isOwnWrite && (winner.owner !== loser.owner || hasSameWorkerName(winner, self));
   }
   if (cut === undefined) return false; // The epoch came from an explicit timestamp, not from a change of owner.
+  const previousEpoch = stamp.epoch - 1;
   // The owner has changed more than once since the losing write, so the relevant hand-over timestamp is unknown. Assume
   // that our own write was fenced, unless it gave the row to another worker.
-  if (loser.stamp.epoch < stamp.epoch - 1) return isOwnWrite && (loser.owner ?? self.worker) === self.worker;
+  if (loser.stamp.epoch < previousEpoch) {
+    const gaveRowAway = loser.owner !== undefined && loser.owner !== self.worker;
+    return isOwnWrite && !gaveRowAway;
+  }
   // A write after the hand-over timestamp cannot have been seen by the new owner.
-  if (compareStamps(loser.stamp, { ...cut, epoch: stamp.epoch - 1 }) > 0) return true;
+  if (compareStamps(loser.stamp, { ...cut, epoch: previousEpoch }) > 0) return true;
   // This worker owned the row in the old epoch, but another node wrote the last state. Our write had therefore already
   // lost before the new epoch began.
-  return isOwnWrite && loser.owner === self.worker && originNode(cut.origin) !== self.node;
+  const wroteAsOwner = isOwnWrite && loser.owner === self.worker;
+  return wroteAsOwner && originNode(cut.origin) !== self.node;
 }
 
 /**

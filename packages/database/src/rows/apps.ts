@@ -3,31 +3,23 @@
  * use it, as `ReplicatedDatabase.apps`, to find these tables and their app and worker columns. It also computes the
  * latest timestamp of an app's rows, which the region publishes to the global index.
  */
-import { type Change, type Hlc, MalformedError, type SqlValue } from "@patina/base";
+import type { Hlc, SqlValue } from "@patina/base";
 import type { Table } from "../tables/layout.js";
 import type { Schema } from "../tables/schema.js";
 import { machineTablesOf } from "../tables/schema-plan.js";
 import { quoteName } from "../sql/tokens.js";
-import { decodeBody, decodeKey, decodeState, encodeKey } from "./row-codec.js";
+import { encodeKey } from "./row-codec.js";
 import type { TableRows } from "./rows.js";
+import { type QuarantineContext, quarantineReasons } from "./app-quarantine.js";
 
 /** The parts of the database that `Apps` reads. `engine` must not be cached, because a schema change replaces it. */
-interface TablesContext {
+interface TablesContext extends QuarantineContext {
   readonly engine: {
     readonly schema: Schema;
     readonly tables: ReadonlyMap<string, Table>;
     readonly rows: ReadonlyMap<string, TableRows>;
   };
-  readonly quarantine: {
-    next(after: Change | undefined, changesMax: number): readonly Change[];
-    list(after: Change | undefined, changesMax: number): readonly { readonly reason: string }[];
-  };
-  readonly limits: { readonly transactionRowsMax: number };
 }
-
-/** Limit the number and the total size of the quarantined changes that are searched, because the search blocks. */
-const SEARCHED_MAX = 100;
-const SEARCHED_BYTES = 4 << 20;
 
 type Read = (sql: string, params: readonly SqlValue[]) => SqlValue[][];
 
@@ -58,8 +50,11 @@ export class Apps {
 
   /** The column that names a row's worker: the owner column, or else `fallbackColumn` if the table has it. */
   worker(table: string, fallbackColumn: string): string | undefined {
-    const { values, ownerIndex = -1, writable } = this.#context.engine.tables.get(table) ?? {};
-    return values?.[ownerIndex]?.name ?? (writable?.has(fallbackColumn) === true ? fallbackColumn : undefined);
+    const definition = this.#context.engine.tables.get(table);
+    if (definition === undefined) return undefined;
+    const ownerColumn = definition.values[definition.ownerIndex];
+    if (ownerColumn !== undefined) return ownerColumn.name;
+    return definition.writable.has(fallbackColumn) ? fallbackColumn : undefined;
   }
 
   /** The columns of a table's primary key. */
@@ -69,35 +64,7 @@ export class Apps {
 
   /** Returns the reasons why changes to this app's rows are in quarantine. Only the quarantine's start is searched. */
   quarantined(app: string): readonly string[] {
-    const { quarantine } = this.#context;
-    const reasons = new Set<string>();
-    let bytes = 0;
-    for (let after: Change | undefined, i = 0; i < SEARCHED_MAX && bytes < SEARCHED_BYTES; i++) {
-      const [change] = quarantine.next(after, 1);
-      if (change === undefined) break;
-      // `next` returns a change's bytes, and `list` the reason for the same change.
-      if (this.#hasRowOf(app, change)) reasons.add(quarantine.list(after, 1)[0]?.reason ?? "");
-      bytes += change.body.length;
-      after = change;
-    }
-    return [...reasons];
-  }
-
-  /** False for a change that cannot be read. */
-  #hasRowOf(app: string, { body, hlc }: Change): boolean {
-    const { engine, limits } = this.#context;
-    try {
-      return decodeBody(body, hlc, limits.transactionRowsMax).some((row) => {
-        const rows = engine.rows.get(row.table);
-        // A deletion has no values, but names its app directly.
-        if (row.state === undefined || rows === undefined) return row.app === app;
-        const { values } = decodeState(rows.table, row.state, row.state.length);
-        return rows.appOf(decodeKey(row.key, row.key.length), values) === app;
-      });
-    } catch (thrown) {
-      if (thrown instanceof MalformedError) return false;
-      throw thrown;
-    }
+    return quarantineReasons(this.#context, app);
   }
 
   hasRows(table: string, app: string): boolean {

@@ -2,6 +2,12 @@
  * Filters the data of dropped tables and columns out of local writes and replicated changes, so that erased data cannot
  * return. Data with a timestamp from before the drop is removed, however late it arrives. A dropped name can be used
  * again, and later data belongs to the new table or column of that name.
+ *
+ * For a column that was dropped at time 10 (`before`) and added again at time 20 (`shownFrom`):
+ *
+ *   a value written at 5    is dropped, and also stale: it is erased
+ *   a value written at 15   is only stale: it is kept beside the row as an "unknown column", and never shown
+ *   a value written at 25   belongs to the new column
  */
 import type { Hlc } from "@patina/base";
 import { decodeState, encodeState, type DecodedState, NO_TABLE, type RowChange, type Shape } from "./row-codec.js";
@@ -17,6 +23,12 @@ export function splitName(name: string): [table: string, column: string | undefi
   return dot === -1 ? [name, undefined] : [name.slice(0, dot), name.slice(dot + 1)];
 }
 
+/** A row's values, decoded and as bytes. Both are undefined for a deletion. */
+interface Stripped {
+  readonly decoded: DecodedState | undefined;
+  readonly state: Uint8Array | undefined;
+}
+
 export class DroppedNames {
   readonly #tables = new Map<string, Drop>();
   /** By table and column. */
@@ -26,7 +38,11 @@ export class DroppedNames {
     for (const drop of names) {
       const [table, column] = splitName(drop.name);
       if (column === undefined) this.#tables.set(table, drop);
-      else this.#columns.set(table, (this.#columns.get(table) ?? new Map<string, Drop>()).set(column, drop));
+      else {
+        const dropsByColumn = this.#columns.get(table) ?? new Map<string, Drop>();
+        dropsByColumn.set(column, drop);
+        this.#columns.set(table, dropsByColumn);
+      }
     }
   }
 
@@ -55,23 +71,19 @@ export class DroppedNames {
     if (values === undefined || !this.#columns.has(table.name)) return row;
     // A row without a previous state counts as old, because SQL may have moved it here from another key with its
     // values.
-    const isGone = (name: string): boolean => this.isStale(table.name, name, before?.hlc ?? 0n);
+    const hasStaleValue = (name: string): boolean => this.isStale(table.name, name, before?.hlc ?? 0n);
     const keptValues = table.values.map(({ name, isHidden, defaultValue }, i) => {
-      return isHidden && isGone(name) ? defaultValue : (values[i] ?? null);
+      return isHidden && hasStaleValue(name) ? defaultValue : (values[i] ?? null);
     });
-    const unknownColumns = row.unknownColumns.filter(([name]) => !isGone(name));
+    const unknownColumns = row.unknownColumns.filter(([name]) => !hasStaleValue(name));
     const erasedColumns = changedColumns(values.slice(0, keptValues.length), keptValues);
     if (erasedColumns.length === 0 && unknownColumns.length === row.unknownColumns.length) return row;
-    // `todo` says what must still be written to the table. An insert writes all columns anyway, but any other write
-    // must now also update the erased columns.
-    const update = [...new Set([...(typeof todo === "object" ? todo.update : []), ...erasedColumns])];
-    const newTodo = todo === "insert" ? todo : { update };
     return {
       ...row,
       values: keptValues,
       unknownColumns,
       state: encodeState(table, keptValues, unknownColumns),
-      todo: newTodo,
+      todo: alsoUpdating(todo, erasedColumns),
     };
   }
 
@@ -96,17 +108,16 @@ export class DroppedNames {
   }
 }
 
+/** Adds columns to what must still be written to the table. An insert writes all columns anyway. */
+function alsoUpdating(todo: PendingRow["todo"], columns: readonly number[]): PendingRow["todo"] {
+  if (todo === "insert") return todo;
+  const plannedColumns = typeof todo === "object" ? todo.update : [];
+  return { update: [...new Set([...plannedColumns, ...columns])] };
+}
+
 /** The state of an unknown table's row, without these columns. */
 export function stateWithout(state: Uint8Array, columns: readonly string[]): Uint8Array {
   const { unknownColumns } = decodeState(NO_TABLE, state, state.length);
-  return encodeState(
-    NO_TABLE,
-    [],
-    unknownColumns.filter(([name]) => !columns.includes(name)),
-  );
-}
-
-interface Stripped {
-  readonly decoded: DecodedState | undefined;
-  readonly state: Uint8Array | undefined;
+  const remainingColumns = unknownColumns.filter(([name]) => !columns.includes(name));
+  return encodeState(NO_TABLE, [], remainingColumns);
 }

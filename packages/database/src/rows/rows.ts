@@ -1,36 +1,31 @@
 /**
  * Reads and writes the rows of one table by key. This is the lowest layer under both local writes and replicated
- * changes. Besides its values, each row stores a "clock": the timestamp and the writer of its last change, and the
- * row's hash. Statements are compiled on first use.
+ * changes. The data of one key can be in three places:
+ *
+ * - The table has the live row: its values, and its "clock" (the time and writer of its last change, and its hash).
+ * - Side tables have "unknown" columns or whole rows, which a peer sent and the local schema has no place for.
+ * - The tombstones have the clock of a deleted row.
+ *
+ * The table is addressed by the key's values (`key`), and the other two places by their encoded form (`keyBytes`).
  */
 import { type Hlc, must, type SqlValue } from "@patina/base";
-import { WORKER_COLUMN } from "@patina/endpoints";
-import type { Database, PreparedStatement } from "@patina/sqlite";
+import type { Database } from "@patina/sqlite";
 import { isSameValue, isStoredAsIs } from "../tables/affinity.js";
 import type { UnknownRows, UnknownRow } from "./unknown-rows.js";
 import type { UnknownColumn, UnknownColumns } from "./unknown-columns.js";
 import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
 import { raiseAppHigh } from "./app-high.js";
-import { type DecodedState, decodeState, encodeKey } from "./row-codec.js";
-import { SharedStatement } from "../sqlite/shared-statement.js";
+import { type DecodedState, encodeKey } from "./row-codec.js";
 import { quoteName } from "../sql/tokens.js";
 import { assertStoredText } from "./unicode.js";
 import { dropTombstone, putTombstone, readTombstone, type Tombstone } from "./tombstones.js";
+import { KeyProbe } from "./key-probe.js";
+import { RoleColumns } from "./role-columns.js";
+import { type Clock, clockOf, type HashedClock } from "./row-clock.js";
+import { TableStatements } from "./table-statements.js";
 
-/** A row's timestamp as the file stores it. `origin` is the writer's index in `_patina_origins`. */
-export interface Clock {
-  readonly epoch: number;
-  readonly hlc: Hlc;
-  readonly origin: number;
-  readonly version: number;
-}
-
-export interface HashedClock extends Clock {
-  readonly hash: bigint;
-}
-
-/** A placeholder clock for a row that has been written, and gets its timestamp later in the same transaction. */
-export const UNSTAMPED: HashedClock = { epoch: 0, hlc: 0n, origin: 0, version: 0, hash: 0n };
+export { ownerName } from "./role-columns.js";
+export { type Clock, clockOf, type HashedClock, UNSTAMPED } from "./row-clock.js";
 
 export interface StoredRow {
   /** The values in the order of `table.values`. The array may continue with the clock columns. */
@@ -47,50 +42,21 @@ export interface UnknownData {
   readonly rows: UnknownRows;
 }
 
-/** UPDATE statements are cached by the columns that they set. Clients typically use only a few combinations. */
-const UPDATES_CACHED_MAX = 64;
+export function rowsOf(db: Database, tables: readonly Table[], unknownData: UnknownData): Map<string, TableRows> {
+  return new Map(tables.map((table) => [table.name, new TableRows(db, table, unknownData)]));
+}
 
-export class TableRows {
-  readonly table: Table;
-  readonly #read: SharedStatement;
-  readonly #readWriter: SharedStatement;
-  readonly #upsert: SharedStatement;
-  readonly #stamp: SharedStatement;
-  readonly #delete: SharedStatement;
+export class TableRows extends RoleColumns {
+  readonly #sql: TableStatements;
   readonly #keyProbe: KeyProbe;
   readonly #db: Database;
   readonly #unknownData: UnknownData;
-  /** The cached UPDATE statements, keyed by the columns that they set, oldest first. */
-  readonly #updates = new Map<string, PreparedStatement>();
 
   constructor(db: Database, table: Table, unknownData: UnknownData) {
+    super(table);
     this.#db = db;
     this.#unknownData = unknownData;
-    this.table = table;
-    const rows = quoteName(table.rowsTable);
-    const values = table.values.map(({ column }) => quoteName(column));
-    const key = table.key.map(quoteName);
-    const where = key.map((name) => `${name} = ?`).join(" AND ");
-    const allColumns = [...key, ...values, ...CLOCK_COLUMNS];
-    const updates = [...values, ...CLOCK_COLUMNS].map((name) => `${name} = excluded.${name}`).join(", ");
-    const raw = (statement: PreparedStatement): PreparedStatement => statement.raw().safeIntegers(true);
-    this.#read = new SharedStatement(
-      `SELECT ${[...values, ...CLOCK_COLUMNS].join(", ")} FROM ${rows} WHERE ${where}`,
-      raw,
-    );
-    const [, , origin, version, hash] = CLOCK_COLUMNS;
-    this.#readWriter = new SharedStatement(
-      `SELECT ${origin} = ? AND ${version} = ? FROM ${rows} WHERE ${where} AND ${hash} IS NOT NULL`,
-      (statement) => statement.pluck(),
-    );
-    this.#upsert = new SharedStatement(
-      `INSERT INTO ${rows} (${allColumns.join(", ")}) VALUES (${allColumns.map(() => "?").join(", ")})
-       ON CONFLICT (${key.join(", ")}) DO UPDATE SET ${updates}`,
-    );
-    this.#stamp = new SharedStatement(
-      `UPDATE ${rows} SET ${CLOCK_COLUMNS.map((name) => `${name} = ?`).join(", ")} WHERE ${where}`,
-    );
-    this.#delete = new SharedStatement(`DELETE FROM ${rows} WHERE ${where}`);
+    this.#sql = new TableStatements(db, table);
     this.#keyProbe = new KeyProbe(db, table);
   }
 
@@ -103,7 +69,7 @@ export class TableRows {
   }
 
   read(key: readonly SqlValue[], keyBytes: Uint8Array): StoredRow | undefined {
-    const row = this.#read.on(this.#db).get(...key) as SqlValue[] | undefined;
+    const row = this.#sql.read.on(this.#db).get(...key) as SqlValue[] | undefined;
     if (row === undefined) return undefined;
     const { name, values } = this.table;
     return {
@@ -115,7 +81,7 @@ export class TableRows {
 
   /** Whether this version wrote the row, or undefined if there is no row with a timestamp. Much faster than `read`. */
   isWrittenBy(key: readonly SqlValue[], origin: number, version: number): boolean | undefined {
-    const matches = this.#readWriter.on(this.#db).get(origin, version, ...key) as number | undefined;
+    const matches = this.#sql.isWrittenBy.on(this.#db).get(origin, version, ...key) as number | undefined;
     return matches === undefined ? undefined : matches === 1;
   }
 
@@ -149,8 +115,18 @@ export class TableRows {
       this.clearUnknown(keyBytes, unknownColumns);
       return values;
     }
-    // Some values may have been converted. Read the row back, reset each converted column to its default, and keep the
-    // original value as an unknown column.
+    return this.#undoConversions(key, keyBytes, values, unknownColumns, clock);
+  }
+
+  /** Reads the row back, resets each converted column to its default, and keeps its original as an unknown column. */
+  #undoConversions(
+    key: readonly SqlValue[],
+    keyBytes: Uint8Array,
+    values: readonly SqlValue[],
+    unknownColumns: readonly UnknownColumn[],
+    clock: HashedClock,
+  ): readonly SqlValue[] {
+    const { values: columns } = this.table;
     const storedValues = must(this.read(key, keyBytes), "a row just written").values;
     const convertedColumns = changedColumns(storedValues, values);
     const fitting = values.map((value, i) =>
@@ -158,10 +134,8 @@ export class TableRows {
     );
     if (convertedColumns.length > 0) this.update(key, convertedColumns, fitting, clock);
     const unfit = convertedColumns.map((i): UnknownColumn => [must(columns[i], "a column").name, values[i] ?? null]);
-    this.clearUnknown(
-      keyBytes,
-      [...unknownColumns, ...unfit].sort((a, b) => (a[0] < b[0] ? -1 : 1)),
-    );
+    const sortedByName = [...unknownColumns, ...unfit].sort((a, b) => (a[0] < b[0] ? -1 : 1));
+    this.clearUnknown(keyBytes, sortedByName);
     return fitting;
   }
 
@@ -171,39 +145,24 @@ export class TableRows {
   }
 
   upsert(key: readonly SqlValue[], values: readonly SqlValue[], clock: HashedClock): void {
-    this.#upsert.on(this.#db).run(...key, ...values, clock.epoch, clock.hlc, clock.origin, clock.version, clock.hash);
+    const { epoch, hlc, origin, version, hash } = clock;
+    this.#sql.upsert.on(this.#db).run(...key, ...values, epoch, hlc, origin, version, hash);
   }
 
   /** Writes only the changed columns, since SQLite updates the index of every column that is set. */
   update(key: readonly SqlValue[], changed: readonly number[], values: readonly SqlValue[], clock: HashedClock): void {
     const { epoch, hlc, origin, version, hash } = clock;
     const set = changed.map((column) => values[column]);
-    this.#updateOf(changed).run(...set, epoch, hlc, origin, version, hash, ...key);
-  }
-
-  #updateOf(changed: readonly number[]): PreparedStatement {
-    const cacheKey = changed.join(",");
-    const cached = this.#updates.get(cacheKey);
-    if (cached !== undefined) return cached;
-    const { values, key, rowsTable } = this.table;
-    const columns = changed.map((column) => quoteName(must(values[column], "a column").column)).concat(CLOCK_COLUMNS);
-    const statement = this.#db.prepare(
-      `UPDATE ${quoteName(rowsTable)} SET ${columns.map((name) => `${name} = ?`).join(", ")}
-       WHERE ${key.map((name) => `${quoteName(name)} = ?`).join(" AND ")}`,
-    );
-    const [oldest] = this.#updates.keys();
-    if (this.#updates.size >= UPDATES_CACHED_MAX && oldest !== undefined) this.#updates.delete(oldest);
-    this.#updates.set(cacheKey, statement);
-    return statement;
+    this.#sql.update(changed).run(...set, epoch, hlc, origin, version, hash, ...key);
   }
 
   /** Sets the clock of a row that users' SQL has written. */
   stamp(key: readonly SqlValue[], clock: HashedClock): void {
-    this.#stamp.on(this.#db).run(clock.epoch, clock.hlc, clock.origin, clock.version, clock.hash, ...key);
+    this.#sql.stamp.on(this.#db).run(clock.epoch, clock.hlc, clock.origin, clock.version, clock.hash, ...key);
   }
 
   delete(key: readonly SqlValue[]): void {
-    this.#delete.on(this.#db).run(...key);
+    this.#sql.delete.on(this.#db).run(...key);
   }
 
   tombstone(keyBytes: Uint8Array): Tombstone | undefined {
@@ -222,94 +181,6 @@ export class TableRows {
   noteAppLeft(before: string | undefined, after: string | undefined, hlc: Hlc): void {
     if (before !== undefined && before !== after) raiseAppHigh(this.#db, this.table.name, before, hlc);
   }
-
-  /** The app of a row; undefined if there is no row, or its table has no app column. */
-  appOf(key: readonly SqlValue[], values: readonly SqlValue[] | undefined): string | undefined {
-    const { appIndex, appKeyIndex } = this.table;
-    // The app column is either among the values or part of the key. An index of -1 means that it is not there.
-    const app = appKeyIndex === -1 ? values?.[appIndex] : values && key[appKeyIndex];
-    return app === null || app === undefined ? undefined : String(app);
-  }
-
-  /** The owner of a row with these values; undefined if it has none, or its table has no owner column. */
-  ownerOf(values: readonly SqlValue[] | undefined): string | undefined {
-    return ownerName(values?.[this.table.ownerIndex]);
-  }
-
-  /** The column that names a row's worker: the owner column, or else `WORKER_COLUMN` in a table with an app column. */
-  get workerColumn(): string | undefined {
-    const { values, ownerIndex, appColumn, writable, isHidden, name } = this.table;
-    if (isHidden || name.startsWith("_patina_")) return undefined;
-    return (
-      values[ownerIndex]?.name ?? (appColumn !== undefined && writable.has(WORKER_COLUMN) ? WORKER_COLUMN : undefined)
-    );
-  }
-
-  workerOf(key: readonly SqlValue[], values: readonly SqlValue[]): string | undefined {
-    const { workerColumn: column, table } = this;
-    if (column === undefined) return undefined;
-    // The column is either part of the key or among the values.
-    return ownerName(key[table.key.indexOf(column)] ?? values[table.values.findIndex(({ name }) => name === column)]);
-  }
-
-  /** The owner of a row that is kept beside its table. */
-  ownerOfUnknown({ state }: UnknownRow): string | undefined {
-    if (this.table.ownerIndex === -1) return undefined;
-    return this.ownerOf(decodeState(this.table, state, state.length).values);
-  }
-}
-
-/** Converts the value of an owner column to a worker's name. Empty text and null mean that there is no owner. */
-export function ownerName(value: SqlValue | undefined): string | undefined {
-  return value === null || value === undefined || value === "" ? undefined : String(value);
-}
-
-/**
- * Finds out how SQLite stores a key's values. Most values obviously stay as they are and cost nothing. Others are
- * written to a TEMP table with the types of the key columns, so SQLite's own rules apply.
- */
-class KeyProbe {
-  readonly #db: Database;
-  readonly #table: Table;
-  #statements: Record<"insert" | "read" | "clear", PreparedStatement> | undefined;
-
-  constructor(db: Database, table: Table) {
-    this.#db = db;
-    this.#table = table;
-  }
-
-  stored(key: readonly SqlValue[]): readonly SqlValue[] {
-    const { keyAffinities } = this.#table;
-    if (key.every((value, i) => isStoredAsIs(value, must(keyAffinities[i], "an affinity")))) return key;
-    this.#create(); // This runs every time, because a rollback may have removed the TEMP table again.
-    const { insert, read, clear } = (this.#statements ??= this.#prepare());
-    insert.run(...key);
-    const stored = must(read.get(), "a key just written") as SqlValue[];
-    clear.run();
-    return stored;
-  }
-
-  get #name(): string {
-    return `temp.${quoteName(`_patina_key_${this.#table.name}`)}`;
-  }
-
-  #create(): void {
-    const columns = this.#table.key.map(quoteName).join(", ");
-    const rows = `main.${quoteName(this.#table.rowsTable)}`;
-    this.#db.exec(`CREATE TABLE IF NOT EXISTS ${this.#name} AS SELECT ${columns} FROM ${rows} WHERE 0`);
-  }
-
-  #prepare(): Record<"insert" | "read" | "clear", PreparedStatement> {
-    const { key } = this.#table;
-    return {
-      insert: this.#db.prepare(`INSERT INTO ${this.#name} VALUES (${key.map(() => "?").join(", ")})`),
-      read: this.#db
-        .prepare(`SELECT ${key.map(quoteName).join(", ")} FROM ${this.#name}`)
-        .raw()
-        .safeIntegers(true),
-      clear: this.#db.prepare(`DELETE FROM ${this.#name}`),
-    };
-  }
 }
 
 /** The columns that differ between two states of a row. */
@@ -317,26 +188,6 @@ export function changedColumns(before: readonly SqlValue[], after: readonly SqlV
   const changed: number[] = [];
   for (let i = 0; i < after.length; i++) if (!isSameValue(before[i] ?? null, after[i] ?? null)) changed.push(i);
   return changed;
-}
-
-/**
- * Reads the five clock columns that begin at index `at`. Returns undefined if the hash is not set, as after a plain
- * INSERT.
- */
-export function clockOf(row: readonly SqlValue[], at: number): HashedClock | undefined {
-  const hash = row[at + 4];
-  if (typeof hash !== "bigint") return undefined;
-  return {
-    epoch: Number(row[at]),
-    hlc: row[at + 1] as bigint,
-    origin: Number(row[at + 2]),
-    version: Number(row[at + 3]),
-    hash,
-  };
-}
-
-export function rowsOf(db: Database, tables: readonly Table[], unknownData: UnknownData): Map<string, TableRows> {
-  return new Map(tables.map((table) => [table.name, new TableRows(db, table, unknownData)]));
 }
 
 /** Every row of a table, found through the key's index, as readers find them. */

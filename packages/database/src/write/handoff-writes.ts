@@ -26,8 +26,8 @@ export class HandoffWrites {
   *pending(db: Database, handoffs: readonly Handoff[], tables: ReadonlyMap<string, TableRows>): Generator<PendingRow> {
     const changedRowIds = new Set<string>();
     for (const handoff of handoffs) {
-      const rows = rowsOf(handoff, tables);
-      const key = rows.storedKey(keyOf(handoff, rows.table.key));
+      const rows = tableWithOwners(handoff, tables);
+      const key = rows.storedKey(requestedKey(handoff, rows.table.key));
       const keyBytes = encodeKey(key);
       const id = rowId(handoff.table, keyBytes);
       if (changedRowIds.has(id)) throw new AppError("bad-request", `${handoff.table} lists one row twice`);
@@ -82,16 +82,16 @@ export class HandoffWrites {
   }
 }
 
-function rowsOf({ table: name }: Handoff, tables: ReadonlyMap<string, TableRows>): TableRows {
+function tableWithOwners({ table: name }: Handoff, tables: ReadonlyMap<string, TableRows>): TableRows {
   const rows = tableNamed(name, tables);
-  if (rows.table.ownerIndex !== -1) return rows;
+  if (rows.hasOwners) return rows;
   throw new AppError("bad-request", `rows of ${name} have no owner`, {
     hint: "Name the owner's column above the table: -- @owner COLUMN.",
   });
 }
 
 /** Returns the key's values in key order. The request may give them as a list or by column name. */
-function keyOf({ table, key }: Handoff, columns: readonly string[]): SqlValue[] {
+function requestedKey({ table, key }: Handoff, columns: readonly string[]): SqlValue[] {
   const keyAsList = Array.isArray(key) ? (key as readonly SqlValue[]) : undefined;
   const keyByColumn = key as Readonly<Record<string, SqlValue>>;
   const size = keyAsList?.length ?? Object.keys(keyByColumn).length;

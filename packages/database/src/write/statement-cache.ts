@@ -66,11 +66,7 @@ export class StatementCache {
     const statement = this.#compile(sql, isTyped, counter);
     if (cached === undefined) this.#chars += sql.length;
     this.#statements.set(sql, statement);
-    for (const oldest of this.#statements.keys()) {
-      if (this.#statements.size <= this.#limits.statementsCachedMax && this.#chars <= CACHED_CHARS_MAX) break;
-      this.#statements.delete(oldest);
-      this.#chars -= oldest.length;
-    }
+    this.#evictOverLimit();
     return statement;
   }
 
@@ -82,19 +78,31 @@ export class StatementCache {
       let found: Table | undefined;
       const redirectedSql = rewriteWrite(sql, (name) => (found = this.#find(name)));
       const table = must(found, "the table of a write");
-      try {
-        const counted = counter?.rewrite(redirectedSql, table);
-        const text = counted?.sql ?? redirectedSql;
-        const compiled = this.#db.prepare<unknown[]>(isTyped ? this.#typed.rewrite(text, table) : text);
-        return { compiled, table, isTyped, checkPlan: counted?.checkPlan };
-      } catch (thrown) {
-        // If the user's own SQL is invalid, this throws an error that quotes it without our additions.
-        this.#db.prepare(redirectedSql);
-        // The SQL itself is valid, so the added terms may have exceeded one of SQLite's limits.
-        throw counter === undefined ? thrown : tooCostly("cannot be counted");
-      }
+      return this.#compileWithChecks(redirectedSql, table, isTyped, counter);
     } catch (thrown) {
       throw thrown instanceof AppError ? thrown : sqlError(thrown);
+    }
+  }
+
+  #compileWithChecks(sql: string, table: Table, isTyped: boolean, counter: WriteCounter | undefined): CompiledWrite {
+    try {
+      const counted = counter?.rewrite(sql, table);
+      const text = counted?.sql ?? sql;
+      const compiled = this.#db.prepare<unknown[]>(isTyped ? this.#typed.rewrite(text, table) : text);
+      return { compiled, table, isTyped, checkPlan: counted?.checkPlan };
+    } catch (thrown) {
+      // If the user's own SQL is invalid, this throws an error that quotes it without our additions.
+      this.#db.prepare(sql);
+      // The SQL itself is valid, so the added terms may have exceeded one of SQLite's limits.
+      throw counter === undefined ? thrown : tooCostly("cannot be counted");
+    }
+  }
+
+  #evictOverLimit(): void {
+    for (const oldest of this.#statements.keys()) {
+      if (this.#statements.size <= this.#limits.statementsCachedMax && this.#chars <= CACHED_CHARS_MAX) break;
+      this.#statements.delete(oldest);
+      this.#chars -= oldest.length;
     }
   }
 }

@@ -22,7 +22,7 @@ import { parseSchema } from "../tables/schema.js";
 import { Capture } from "./capture.js";
 import { SHARED_NAMES } from "../tables/workers.js";
 import { CapturedWrites } from "./captured-writes.js";
-import { checkLimits } from "./local-writer.js";
+import { checkLimits } from "./size-limits.js";
 import { StatementCache } from "./statement-cache.js";
 
 /**
@@ -39,7 +39,7 @@ export interface TrialResult {
 }
 
 /** The objects that are reused between trials until the schema changes. */
-interface ForSchema {
+interface SchemaObjects {
   readonly version: string;
   readonly capture: Capture;
   readonly writes: CapturedWrites;
@@ -49,7 +49,7 @@ export class TrialRunner {
   readonly #db: Database;
   /** The worker names that several hosts have used. They are loaded on demand, once per trial. */
   #sharedNames: ReadonlySet<unknown> | undefined;
-  #forSchema: ForSchema | undefined;
+  #schemaObjects: SchemaObjects | undefined;
 
   constructor(path: string) {
     this.#db = new Database(path, { fileMustExist: true, timeout: 1000 });
@@ -82,10 +82,10 @@ export class TrialRunner {
   }
 
   /** Returns the objects for the current schema, and rebuilds them if the agent has changed it since the last trial. */
-  #prepare(): ForSchema {
+  #prepare(): SchemaObjects {
     const db = this.#db;
     const version = `${String(db.pragma("schema_version", { simple: true }))} ${readMeta(db, "schema")}`;
-    if (this.#forSchema?.version === version) return this.#forSchema;
+    if (this.#schemaObjects?.version === version) return this.#schemaObjects;
     dropTemporaryObjects(db);
     const schema = parseSchema(readMeta(db, "schema") ?? "");
     const names = new Set(schema.tables.map(({ name }) => name));
@@ -100,11 +100,9 @@ export class TrialRunner {
     const origins = { originOf: (index: number) => originAt.get(index) ?? "" };
     // Between two trials, the agent may receive data that does not fit the schema, for any table.
     const rows = rowsOf(db, tables, { columns: new UnknownColumns(db, names), rows: new UnknownRows(db, names) });
-    return (this.#forSchema = {
-      version,
-      capture,
-      writes: new CapturedWrites(capture, cache, origins, rows, this.#mayNeedStamp),
-    });
+    const writes = new CapturedWrites(capture, cache, origins, rows, this.#mayNeedStamp);
+    this.#schemaObjects = { version, capture, writes };
+    return this.#schemaObjects;
   }
 
   /**

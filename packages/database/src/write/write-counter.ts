@@ -1,34 +1,23 @@
 /**
  * Counts the cost of users' SQL writes while they run on the agent's main thread, and aborts those that exceed a limit.
- * SQLite cannot be interrupted there, so each WHERE clause is extended with functions that count rows and bytes, and
- * throw at the limit:
+ * SQLite cannot be interrupted there, so a statement has to stop itself:
  *
- *   UPDATE t SET a = a || ? WHERE b = ?
- *   … WHERE _patina_visit() AND _patina_weigh(octet_length(a)) AND _patina_weigh(octet_length(b))
- *       AND (b = ?) AND _patina_rewrite(octet_length(c), …)
+ * 1. `rewrite` adds calls of counting functions to its WHERE clause, as in `WHERE _patina_visit() AND … AND (b = ?)`.
+ * 2. `checkPlan` verifies that SQLite's query plan calls those functions for every row that it visits.
+ * 3. While the statement runs, the functions count visited rows and copied bytes, and throw `sql-deadline` at a limit.
  *
- * SQLite first evaluates the terms that it can answer from an index alone. Each column therefore gets a separate
- * counting term, which is evaluated at that stage whenever the user's term for the column is.
+ * Bytes are an upper estimate: the size of each value that the statement uses, times the most copies that the
+ * statement can make of one value, as `SET a = a || a` does.
  */
 import { AppError, type Statement } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { type CheapWrites, COPIED_BYTES_MAX, sizeOf } from "../sql/cheap-writes.js";
-import { foldName, isWord, nameOf, quoteName, type Token, tokenize } from "../sql/tokens.js";
+import { isWord, tokenize } from "../sql/tokens.js";
 import type { Table } from "../tables/layout.js";
+import { REWRITE, VISIT, WEIGH, WEIGH_GIVEN, withCounts } from "./counting-sql.js";
 
 /** Rows that one statement may visit, whether it changes them or not. */
 export const VISITS_MAX = 1000;
-
-/** Counts one visited row, and the copies of the statement's own text and parameters for that row. */
-const VISIT = "_patina_visit";
-/** Like `VISIT`, but counts only the bytes. */
-const WEIGH_GIVEN = "_patina_weigh_given";
-/** Counts the copies of one stored value that the statement names, given its length. */
-const WEIGH = "_patina_weigh";
-/** Counts the remaining columns of an updated row once, given their lengths. */
-const REWRITE = "_patina_rewrite";
-/** The kinds of tokens through which a statement supplies values of its own. */
-const GIVEN = ["parameter", "string", "blob"];
 
 /**
  * The steps of a query plan that evaluate the counting functions for every row that they visit. MULTI-INDEX OR is
@@ -36,6 +25,9 @@ const GIVEN = ["parameter", "string", "blob"];
  * through an index. The list and sorting steps come from ORDER BY and LIMIT.
  */
 const COUNTED_STEP = /^(?:(?:SEARCH|SCAN) (?!.*ANY\()|LIST SUBQUERY|CREATE BLOOM FILTER|USE TEMP B-TREE)/;
+
+/** Returns one row for each step of a plan, such as `SEARCH t USING INDEX i (b=?)`. */
+type ExplainStatement = PreparedStatement<unknown[], { detail: string }>;
 
 export interface CountedSql {
   readonly sql: string;
@@ -51,24 +43,28 @@ export class WriteCounter {
   /** The most copies that the current statement makes of one value for each row. */
   #copies = 0;
   /** The size of the current statement's text and parameters. */
-  #givenBytes = 0;
+  #statementBytes = 0;
 
   constructor(db: Database, cheap: CheapWrites) {
     this.#db = db;
     this.#cheap = cheap;
+    // For each visited row: the row itself, and the copies of the statement's text and parameters.
     db.function(VISIT, () => {
       if (++this.#visits > VISITS_MAX) throw tooCostly(`visits more than ${VISITS_MAX} rows`);
-      return this.#add(this.#copies * this.#givenBytes);
+      return this.#addBytes(this.#copies * this.#statementBytes);
     });
-    db.function(WEIGH_GIVEN, () => this.#add(this.#copies * this.#givenBytes));
-    db.function(WEIGH, (length: unknown) => this.#add(this.#copies * Number(length)));
+    // For each row that an upsert updates: only those copies.
+    db.function(WEIGH_GIVEN, () => this.#addBytes(this.#copies * this.#statementBytes));
+    // For each stored value that the statement names: the copies of that value.
+    db.function(WEIGH, (length: unknown) => this.#addBytes(this.#copies * Number(length)));
+    // For each updated row: its other columns, which are written again once.
     db.function(REWRITE, { varargs: true }, (...lengths: unknown[]) =>
-      this.#add(lengths.reduce((sum: number, length) => sum + Number(length), 0)),
+      this.#addBytes(lengths.reduce((sum: number, length) => sum + Number(length), 0)),
     );
   }
 
   /** Adds to the transaction's byte count. It returns 1, which is true in SQL, so that the term filters out no row. */
-  #add(bytes: number): 1 {
+  #addBytes(bytes: number): 1 {
     this.#bytes += bytes;
     if (this.#bytes > COPIED_BYTES_MAX) throw tooCostly(`may copy more than ${COPIED_BYTES_MAX} bytes`);
     return 1;
@@ -83,7 +79,7 @@ export class WriteCounter {
   beginStatement(statement: Statement): void {
     this.#visits = 0;
     this.#copies = this.#cheap.copiesOf(statement);
-    this.#givenBytes = sizeOf(statement);
+    this.#statementBytes = sizeOf(statement);
     if (this.#copies === Infinity) throw tooCostly("has a cost that cannot be counted");
   }
 
@@ -96,62 +92,35 @@ export class WriteCounter {
     // SQLite may choose a new plan for other parameter values. With OR, that plan could use several indexes, so it is
     // checked before every run.
     const mayPlanChange = tokens.some((token) => isWord(token, "OR"));
-    let cachedExplain: PreparedStatement<unknown[], { detail: string }> | undefined;
-    let isPlanVerified = false;
-    const checkPlan = (values: readonly unknown[]): void => {
-      if (isPlanVerified) return;
-      const explain = cachedExplain ?? this.#db.prepare<unknown[], { detail: string }>(`EXPLAIN QUERY PLAN ${counted}`);
-      if (mayPlanChange) cachedExplain = explain;
-      if (!explain.all(...values).every(({ detail }) => COUNTED_STEP.test(detail)))
-        throw tooCostly("has a plan that cannot be counted");
-      isPlanVerified = !mayPlanChange;
-    };
+    const checkPlan = mayPlanChange ? this.#checkEveryRun(counted) : this.#checkOnce(counted);
     return { sql: counted, checkPlan };
   }
-}
 
-/** Adds a counting WHERE clause to every UPDATE and DELETE, including the DO UPDATE of an upsert. */
-function withCounts(sql: string, tokens: readonly Token[], table: Table): string {
-  const topLevelTokens = tokens.filter(({ depth }) => depth === 0);
-  const { named, others } = lengthsOf(tokens, table);
-  let rewritten = "";
-  let copiedUpTo = 0;
-  for (const [at, verb] of topLevelTokens.entries()) {
-    if (!isWord(verb, "UPDATE", "DELETE")) continue;
-    const nextClauseAt = topLevelTokens.findIndex((token, i) => i > at && isWord(token, "ON", "ORDER", "LIMIT"));
-    const clause = topLevelTokens.slice(at, nextClauseAt === -1 ? undefined : nextClauseAt);
-    const end = clause.at(-1)?.end ?? verb.end;
-    // An upsert's rows are listed in its text, so they need not be counted. Each row copies only its own values, unless
-    // the DO UPDATE clause has parameters or literals, which are then copied for every row.
-    const usesGiven = tokens.some(({ kind, start }) => start > verb.start && GIVEN.includes(kind));
-    const where = clause.find((token) => isWord(token, "WHERE"));
-    const isUpsert = at > 0;
-    const terms = [
-      ...(isUpsert ? [] : [`${VISIT}()`]),
-      ...(isUpsert && usesGiven ? [`${WEIGH_GIVEN}()`] : []),
-      ...named.map((length) => `${WEIGH}(${length})`),
-      ...(where === undefined ? [] : [`(${sql.slice(where.end, end)})`]),
-      // An UPDATE writes the whole row again, also the columns that it does not name.
-      ...(isWord(verb, "UPDATE") ? [`${REWRITE}(${others.join()})`] : []),
-    ];
-    rewritten += `${sql.slice(copiedUpTo, where?.start ?? end)} WHERE ${terms.join(" AND ")} `;
-    copiedUpTo = end;
+  #checkEveryRun(sql: string): CountedSql["checkPlan"] {
+    let explain: ExplainStatement | undefined;
+    return (values) => {
+      explain ??= this.#explain(sql);
+      assertCountedPlan(explain, values);
+    };
   }
-  return rewritten + sql.slice(copiedUpTo);
+
+  #checkOnce(sql: string): CountedSql["checkPlan"] {
+    let isVerified = false;
+    return (values) => {
+      if (isVerified) return;
+      assertCountedPlan(this.#explain(sql), values);
+      isVerified = true;
+    };
+  }
+
+  #explain(sql: string): ExplainStatement {
+    return this.#db.prepare<unknown[], { detail: string }>(`EXPLAIN QUERY PLAN ${sql}`);
+  }
 }
 
-/**
- * Returns SQL for the lengths of the columns that the statement names, and of all others. SQLite knows a stored value's
- * length without reading it. Naming a generated column counts as naming all columns, since it may use any of them.
- */
-function lengthsOf(tokens: readonly Token[], table: Table): { named: string[]; others: string[] } {
-  const names = new Set(tokens.map((token) => foldName(nameOf(token) ?? "")));
-  const isNamed = (name: string): boolean => names.has(foldName(name));
-  const generated = table.generated.filter(isNamed);
-  const named = new Set([...table.insertColumns.filter((name) => generated.length > 0 || isNamed(name)), ...generated]);
-  const others = [...table.key, ...table.values.map(({ column }) => column)].filter((name) => !named.has(name));
-  const lengthOf = (name: string): string => `octet_length(${quoteName(name)})`;
-  return { named: [...named].map(lengthOf), others: others.map(lengthOf) };
+function assertCountedPlan(explain: ExplainStatement, values: readonly unknown[]): void {
+  const steps = explain.all(...values);
+  if (!steps.every(({ detail }) => COUNTED_STEP.test(detail))) throw tooCostly("has a plan that cannot be counted");
 }
 
 export function tooCostly(what: string): AppError {

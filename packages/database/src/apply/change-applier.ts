@@ -1,0 +1,116 @@
+/**
+ * Applies one replicated change (the rows of one transaction) completely or not at all, for `RemoteApplier`:
+ *
+ * 1. Reject the change if it is a write that a restore has reverted.
+ * 2. In a savepoint, merge each row, and append the keys of the rows that won to the change log.
+ * 3. Update what a savepoint could not undo: the in-memory row count, clock and digest (the sum of all row hashes).
+ *
+ * A change that is rejected, for example because a row violates a CHECK, is put into quarantine for a later retry.
+ */
+import { type Change, type ChangedRow, type HlcClock, messageOf, type OwnershipConflict } from "@patina/base";
+import type { ChangeLog } from "../log/change-log.js";
+import type { Digest } from "../log/digest.js";
+import type { GenerationFence } from "../log/generation-fence.js";
+import type { Quarantine } from "../log/quarantine.js";
+import { decodeBody } from "../rows/row-codec.js";
+import type { Transactions } from "../sqlite/transactions.js";
+import type { RowMergerParts } from "./competing-rows.js";
+import { RowMerger } from "./row-merger.js";
+import type { MergedRow } from "./winner-writer.js";
+
+export interface ChangeApplierParts extends RowMergerParts {
+  readonly transactions: Transactions;
+  readonly fence: GenerationFence;
+  readonly log: ChangeLog;
+  readonly quarantine: Quarantine;
+  readonly digest: Digest;
+  readonly clock: HlcClock;
+  readonly onRow: RowWatch;
+}
+
+/** Called with each remote row before it is merged. */
+export type RowWatch = (table: string, key: Uint8Array) => void;
+
+/** What callers are told about a batch. */
+export interface Effects {
+  readonly rows: ChangedRow[];
+  readonly conflicts: OwnershipConflict[];
+}
+
+/** A change is a complete version, only those of its rows that a snapshot brought, or a retry from quarantine. */
+type ApplyMode = "complete" | "snapshot" | "retry";
+
+interface Refusal {
+  readonly reason: string;
+  /** The quarantine had no room: the version is not held, and will be fetched again. */
+  readonly isDeferred: boolean;
+}
+
+export class ChangeApplier {
+  readonly #parts: ChangeApplierParts;
+  readonly #merger: RowMerger;
+
+  constructor(parts: ChangeApplierParts) {
+    this.#parts = parts;
+    this.#merger = new RowMerger(parts);
+  }
+
+  /** Adds the change's effects to `batchEffects` and returns undefined, or returns why the change was rejected. */
+  tryApply(change: Change, batchEffects: Effects, mode: ApplyMode): Refusal | undefined {
+    const { db, digest, origins, clock, transactions, fence, log } = this.#parts;
+    // The origin's index is assigned outside the savepoint, so that rolling the change back does not undo it.
+    const origin = origins.indexOf(change.origin, db);
+    // The fence rejects writes that a restore has reverted.
+    const refusal = fence.refusal(change);
+    if (refusal !== undefined) return this.#refuse(change, origin, refusal, mode);
+    try {
+      // The in-memory state and the batch's effects are updated only once all rows of the change are written.
+      const effects: Effects = { rows: [], conflicts: [] };
+      const merged = transactions.inSavepoint(() => this.#applyRows(change, origin, effects, mode));
+      for (const { table, key, observed: rowHlc, difference: hashDifference, growth } of merged) {
+        log.noteGrowth(growth);
+        clock.observe(rowHlc);
+        digest.add(table, key, hashDifference);
+      }
+      for (const row of effects.rows) batchEffects.rows.push(row);
+      for (const conflict of effects.conflicts) batchEffects.conflicts.push(conflict);
+      return undefined;
+    } catch (thrown) {
+      if (transactions.isAbortedBy(thrown)) throw thrown;
+      return this.#refuse(change, origin, messageOf(thrown), mode);
+    }
+  }
+
+  #applyRows(change: Change, origin: number, effects: Effects, mode: ApplyMode): MergedRow[] {
+    const { log, db, limits, onRow } = this.#parts;
+    const written: MergedRow[] = [];
+    for (const row of decodeBody(change.body, change.hlc, limits.transactionRowsMax)) {
+      onRow(row.table, row.key);
+      const { merged, conflicts } = this.#merger.merge(change, origin, row);
+      effects.conflicts.push(...conflicts);
+      if (merged === undefined) continue;
+      written.push(merged);
+      if (merged.visible !== undefined) effects.rows.push(merged.visible);
+    }
+    const keys = written.map(({ table, key }) => ({ table, key }));
+    if (mode === "snapshot") log.appendMore(db, origin, change.version, keys);
+    else log.append(db, origin, change.version, keys);
+    return written;
+  }
+
+  /** Puts a rejected change into quarantine, unless it is part of a snapshot or the quarantine is full. */
+  #refuse(change: Change, origin: number, reason: string, mode: ApplyMode): Refusal {
+    const { quarantine, limits } = this.#parts;
+    if (mode === "snapshot") return { reason, isDeferred: false };
+    const bytesMax = limits.quarantineBytesMax;
+    // The size limit does not apply to a retried change, which was already in the quarantine.
+    if (mode === "complete" && quarantine.bytes + change.body.length > bytesMax) {
+      return {
+        reason: `${reason}; it was dropped, because the quarantine is full (${bytesMax} bytes)`,
+        isDeferred: true,
+      };
+    }
+    quarantine.put(origin, change, reason);
+    return { reason, isDeferred: false };
+  }
+}

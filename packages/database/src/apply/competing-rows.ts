@@ -1,0 +1,92 @@
+/**
+ * Loads the two states of a row that `RowMerger` compares: the incoming one, which is decoded from a peer's change, and
+ * the local one with the same key. The peer may have another schema, so the row's table may be unknown here. Such a row
+ * is still merged, and is kept in encoded form in a side table.
+ */
+import { type Change, MalformedError, type SqlValue, type Stamp } from "@patina/base";
+import type { Database } from "@patina/sqlite";
+import type { Origins } from "../log/origins.js";
+import type { Owners } from "../owners/ownership.js";
+import type { DroppedNames } from "../rows/dropped-names.js";
+import { decodeKey, type DecodedState, decodeState, encodeKey, NO_TABLE, type RowChange } from "../rows/row-codec.js";
+import type { Clock, StoredRow, TableRows } from "../rows/rows.js";
+import { readTombstone, type Tombstone } from "../rows/tombstones.js";
+import type { UnknownRow, UnknownRows } from "../rows/unknown-rows.js";
+import type { DatabaseLimits } from "../sqlite/limits.js";
+
+export interface RowMergerParts {
+  readonly db: Database;
+  /** The schema's tables by name. */
+  readonly rows: ReadonlyMap<string, TableRows>;
+  readonly unknownRows: UnknownRows;
+  readonly dropped: DroppedNames;
+  readonly origins: Origins;
+  readonly owners: Owners;
+  readonly limits: DatabaseLimits;
+}
+
+export interface IncomingRow {
+  readonly row: RowChange;
+  readonly stamp: Stamp;
+  /** The local index of the origin that wrote the row. */
+  readonly originIndex: number;
+  readonly key: readonly SqlValue[];
+  /** Undefined if this schema has no such table, or has it with another key. */
+  readonly rows: TableRows | undefined;
+  /** The state without dropped columns, decoded and as bytes; both undefined for a deletion. */
+  readonly decoded: DecodedState | undefined;
+  readonly state: Uint8Array | undefined;
+}
+
+/**
+ * The local state of a row, which is stored in its table, kept as a row of an unknown table, or deleted. All three
+ * fields are undefined if the database has no record of the row.
+ */
+export interface LocalRow {
+  readonly stored: StoredRow | undefined;
+  readonly unknown: UnknownRow | undefined;
+  readonly tombstone: Tombstone | undefined;
+}
+
+/** Returns undefined for a row of a dropped table. Throws `MalformedError` for invalid bytes. */
+export function decodeIncoming(
+  { rows: tables, dropped, limits }: RowMergerParts,
+  { origin, version }: Change,
+  originIndex: number,
+  row: RowChange,
+): IncomingRow | undefined {
+  const key = decodeKey(row.key, limits.rowBytesMax);
+  const tableOfSameName = tables.get(row.table);
+  const rows = tableOfSameName?.table.key.length === key.length ? tableOfSameName : undefined;
+  assertKeyForm(rows, key, row.key);
+  // The state is decoded even if it will lose, so that every replica rejects a malformed change, whatever rows it has.
+  const shape = rows?.table ?? NO_TABLE;
+  const receivedState = row.state && decodeState(shape, row.state, limits.rowBytesMax);
+  if (dropped.isRowDropped(row.table, row.hlc)) return undefined;
+  const stamp = { epoch: row.epoch, hlc: row.hlc, origin, version };
+  return { row, stamp, originIndex, key, rows, ...dropped.strip(row, shape, receivedState) };
+}
+
+/** A key must have the same bytes on every member, or one row would become two. */
+function assertKeyForm(rows: TableRows | undefined, key: readonly SqlValue[], bytes: Uint8Array): void {
+  const expected = rows === undefined ? key : rows.storedKey(key);
+  if (Buffer.compare(encodeKey(expected), bytes) === 0) return;
+  if (rows === undefined) throw new MalformedError("a key in another encoding than the canonical one");
+  throw new MalformedError(`a key that ${rows.table.name} would not keep as it is`);
+}
+
+export function readLocal({ db, unknownRows }: RowMergerParts, { row, key, rows }: IncomingRow): LocalRow {
+  const { table, key: keyBytes } = row;
+  const stored = rows?.read(key, keyBytes);
+  const unknown = stored === undefined ? unknownRows.read(db, table, keyBytes) : undefined;
+  const hasClock = (stored?.clock ?? unknown?.clock) !== undefined;
+  return { stored, unknown, tombstone: hasClock ? undefined : readTombstone(db, table, keyBytes) };
+}
+
+/**
+ * Returns the timestamp of the local state. A row that was inserted directly into the SQLite file has no timestamp, and
+ * can exist alongside a tombstone for the same key.
+ */
+export function localClock({ stored, unknown, tombstone }: LocalRow): Clock | undefined {
+  return stored?.clock ?? unknown?.clock ?? tombstone;
+}

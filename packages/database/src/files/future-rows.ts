@@ -1,0 +1,51 @@
+/**
+ * Finds the rows whose timestamps are in the future, because a host with a wrong clock wrote them, and the deletions
+ * that have lost to those rows. For example, a host writes a row at 12:00, but dates it next year. A deletion at 12:05
+ * then has no effect. A restore that repairs the timestamps repeats that deletion.
+ */
+import { type Hlc, originNode, type RowWrite } from "@patina/base";
+import type { Database } from "@patina/sqlite";
+import { Origins } from "../log/origins.js";
+import { eachRow } from "../rows/rows.js";
+import { readTombstone } from "../rows/tombstones.js";
+import { UnknownColumns } from "../rows/unknown-columns.js";
+import { RESERVED_PREFIX } from "../sql/reserved.js";
+import { tablesOf } from "../tables/hidden.js";
+import { readMeta, type Table } from "../tables/layout.js";
+import { parseSchema } from "../tables/schema.js";
+
+/**
+ * Finds the rows that are deleted in `sound`, a database without future timestamps, but that survive in `db` because of
+ * a timestamp above `now`. Returns the writes that delete them again. A deletion from before the writer's last correct
+ * timestamp is skipped, because the writer must have recreated the row after it.
+ */
+export function beatenDeletions(db: Database, sound: Database, now: Hlc): RowWrite[] {
+  const origins = new Origins(db);
+  const lastCorrectTimestamp = sound
+    .prepare("SELECT max(hlc) FROM _patina_origins WHERE origin LIKE ? || '%'")
+    .pluck()
+    .safeIntegers(true);
+  const deletions: RowWrite[] = [];
+  const userTables = tablesIn(db).filter(({ name, isHidden }) => !isHidden && !name.startsWith(RESERVED_PREFIX));
+  for (const table of userTables) {
+    for (const { key, keyBytes, clock } of rowsFromFuture(db, table, now)) {
+      const tombstone = readTombstone(sound, table.name, keyBytes);
+      // Skip rows that were not deleted, or whose epochs differ: a change of owner decides regardless of the time.
+      if (tombstone?.epoch !== clock.epoch) continue;
+      const correctUntil = lastCorrectTimestamp.get(originNode(origins.originOf(clock.origin))) as Hlc | null;
+      if (correctUntil === null || tombstone.hlc <= correctUntil) continue;
+      const values = Object.fromEntries(table.key.map((name, at) => [name, key[at] ?? null]));
+      deletions.push({ table: table.name, values, deleted: true, asOwner: true });
+    }
+  }
+  return deletions;
+}
+
+export function* rowsFromFuture(db: Database, table: Table, now: Hlc) {
+  for (const { clock, ...row } of eachRow(db, table, new UnknownColumns(db)))
+    if (clock !== undefined && clock.hlc > now) yield { ...row, clock };
+}
+
+export function tablesIn(db: Database): Table[] {
+  return tablesOf(db, parseSchema(readMeta(db, "schema") ?? ""));
+}

@@ -1,0 +1,67 @@
+/**
+ * Finds the deletions that a restore would undo, but of which the old database has no record, because it has purged
+ * their tombstones. `salvage.ts` saves them with the other lost writes.
+ *
+ * They are found by comparing the two databases. If the restored database has a row, and the old database once applied
+ * the version (transaction) that wrote it but now has neither the row nor a tombstone, then the row was deleted.
+ */
+import { hlcToMs, holds, type SqlValue, valueToJson } from "@patina/base";
+import { Database } from "@patina/sqlite";
+import { Origins } from "../log/origins.js";
+import { encodeKey } from "../rows/row-codec.js";
+import { readTombstone } from "../rows/tombstones.js";
+import { Quarantine } from "../log/quarantine.js";
+import { horizonOf } from "../log/purge-history.js";
+import { quoteName } from "../sql/tokens.js";
+import { RESERVED_PREFIX } from "../sql/reserved.js";
+import type { Table } from "../tables/layout.js";
+import { extractorOf } from "./read-only-extractor.js";
+import { type OnUnreadable, readable, type SalvagedRow } from "./salvaged-row.js";
+
+/** `db` is the old database. `restored` is the path of the database that replaces it. */
+export function* purgedDeletions(db: Database, restored: string, onUnreadable: OnUnreadable): Generator<SalvagedRow> {
+  const origins = new Origins(db);
+  // The horizon is the timestamp of the latest purged tombstone, or 0 if none was ever purged.
+  const horizon = horizonOf(db);
+  if (horizon === 0n) return;
+  const { tables } = extractorOf(db, origins);
+  const quarantine = new Quarantine(db, origins);
+  const at = new Date(hlcToMs(horizon)).toISOString();
+  db.prepare("ATTACH ? AS restored").run(restored);
+  const findUnknownRow = db.prepare("SELECT 1 FROM main._patina_aside WHERE tbl = ? AND key = ?");
+
+  for (const table of tables.values()) {
+    if (!isComparable(db, table)) continue;
+    const { name } = table;
+    const candidates = readable(() => rowsOnlyInRestored(db, table, horizon), onUnreadable);
+    for (const [storedOrigin, storedVersion, epoch, ...key] of candidates) {
+      const origin = String(storedOrigin);
+      const version = Number(storedVersion);
+      const keyBytes = encodeKey(key);
+      // If the row's version was never applied here, its absence does not prove a deletion.
+      if (!holds(origins.holding(origin), version) || quarantine.versions(origin).has(version)) continue;
+      // Nothing was purged if the tombstone is still there, or if the row is stored outside its table.
+      if (readTombstone(db, name, keyBytes) !== undefined || findUnknownRow.get(name, keyBytes) !== undefined) continue;
+      const values = Object.fromEntries(table.key.map((column, i) => [column, valueToJson(key[i] ?? null)]));
+      yield { table: name, values, deleted: true, origin, version, at, epoch: Number(epoch), forgotten: true };
+    }
+  }
+}
+
+/** Whether this is a user's table whose key columns also exist in the restored database. */
+function isComparable(db: Database, { name, rowsTable, key, isHidden }: Table): boolean {
+  const restoredColumns = db.prepare("SELECT name FROM pragma_table_info(?, 'restored')").pluck().all(rowsTable);
+  if (isHidden || name.startsWith(RESERVED_PREFIX)) return false;
+  return key.every((column) => restoredColumns.includes(column));
+}
+
+/** The writer, version, epoch and key of each row that only the restored database has, up to the time `horizon`. */
+function rowsOnlyInRestored(db: Database, table: Table, horizon: bigint): Iterable<SqlValue[]> {
+  const rows = quoteName(table.rowsTable);
+  const keyOf = (alias: string): string => table.key.map((it) => `${alias}.${quoteName(it)}`).join();
+  // In this query, `old` is the row as of the checkpoint, and `now` is the row in the database that is being replaced.
+  const sql = `SELECT known.origin, old._patina_version, old._patina_epoch, ${keyOf("old")} FROM restored.${rows} AS old
+        JOIN restored._patina_origins AS known ON known.idx = old._patina_origin
+        WHERE old._patina_hlc <= ? AND NOT EXISTS (SELECT 1 FROM main.${rows} AS now WHERE (${keyOf("now")}) = (${keyOf("old")}))`;
+  return db.prepare(sql).raw().safeIntegers(true).iterate(horizon) as Iterable<SqlValue[]>;
+}

@@ -1,0 +1,48 @@
+/**
+ * Assembles an `Extractor`, which rebuilds past transactions from the current rows, for a database file that is open
+ * read-only. Incremental checkpoints and the saving of rows before a restore both use it.
+ */
+import { Database } from "@patina/sqlite";
+import { Quarantine } from "../log/quarantine.js";
+import { SupersededRows } from "../log/superseded-rows.js";
+import { GenerationFence } from "../log/generation-fence.js";
+import { Extractor } from "../log/extract.js";
+import { LogReader } from "../log/log-reader.js";
+import { Origins } from "../log/origins.js";
+import { UnknownRows } from "../rows/unknown-rows.js";
+import { UnknownColumns } from "../rows/unknown-columns.js";
+import { OwnershipMarks } from "../rows/ownership-marks.js";
+import { rowsOf } from "../rows/rows.js";
+import { DroppedNames } from "../rows/dropped-names.js";
+import { tablesOf } from "../tables/hidden.js";
+import { parseSchema } from "../tables/schema.js";
+import { readDrops } from "../tables/schema-history.js";
+import { readMeta, type Table } from "../tables/layout.js";
+import { defaultDatabaseLimits } from "../sqlite/limits.js";
+
+/** Pass this to `Extractor.extract`: only a running agent caches the original bytes of changes. */
+export const NO_CACHED_CHANGES = (): undefined => undefined;
+
+/** An extractor for a read-only connection, and the tables by name. */
+export function extractorOf(
+  db: Database,
+  origins: Origins,
+): { readonly extractor: Extractor; readonly tables: ReadonlyMap<string, Table> } {
+  const unknownData = { columns: new UnknownColumns(db), rows: new UnknownRows(db) };
+  const tables = tablesOf(db, parseSchema(readMeta(db, "schema") ?? ""));
+  const rows = rowsOf(db, tables, unknownData);
+  const { rows: unknownRows } = unknownData;
+  const reader = new LogReader(db, rows, unknownRows, new OwnershipMarks(db));
+  const dropped = new DroppedNames(readDrops(db));
+  const supersededRows = new SupersededRows({
+    db,
+    rows,
+    unknownRows,
+    dropped,
+    origins,
+    rowsMax: defaultDatabaseLimits.transactionRowsMax,
+  });
+  const fence = new GenerationFence(db, origins);
+  const extractor = new Extractor(reader, origins, new Quarantine(db, origins), fence, supersededRows);
+  return { extractor, tables: new Map(tables.map((table) => [table.name, table])) };
+}

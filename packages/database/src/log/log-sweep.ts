@@ -1,0 +1,93 @@
+/**
+ * Removes dead keys from the change log, in batches, for `ChangeLog`. The log's entries list the keys of the rows that
+ * each version (transaction) wrote. A key is dead once a later version has overwritten its row.
+ *
+ * If any key in a batch is dead, all its entries are deleted and written again. Entries that shrink in place would
+ * leave their pages nearly empty, because SQLite merges pages only when almost nothing is left on them.
+ */
+import type { Database, PreparedStatement } from "@patina/sqlite";
+import { decodeKeys, type LoggedKey, type LogReader } from "./log-reader.js";
+import type { Origins } from "./origins.js";
+import { writeEntry } from "./log-entries.js";
+
+type LogPosition = readonly [origin: number, version: number, part: number];
+type Entry = [...LogPosition, count: number, keys: Buffer];
+
+const BEFORE_FIRST_ENTRY: LogPosition = [-1, 0, 0];
+
+type BatchResult =
+  | { readonly isLast: false; readonly removedKeys: number }
+  | { readonly isLast: true; readonly liveKeysInLog: number };
+
+export class LogSweep {
+  readonly #db: Database;
+  readonly #origins: Origins;
+  readonly #reader: LogReader;
+  readonly #readEntriesAfter: PreparedStatement;
+  readonly #deleteRange: PreparedStatement;
+  /** The last entry that the running sweep has checked, and how many keys it has kept. Undefined between sweeps. */
+  #sweepProgress: { readonly after: LogPosition; readonly kept: number } | undefined;
+
+  constructor(db: Database, reader: LogReader, origins: Origins) {
+    this.#origins = origins;
+    this.#db = db;
+    this.#reader = reader;
+    this.#readEntriesAfter = db
+      .prepare(
+        `SELECT origin, version, part, count, keys FROM _patina_log
+         WHERE (origin, version, part) > (?, ?, ?) ORDER BY origin, version, part`,
+      )
+      .raw();
+    this.#deleteRange = db.prepare(
+      `DELETE FROM _patina_log
+       WHERE (origin, version, part) > (?, ?, ?) AND (origin, version, part) <= (?, ?, ?)`,
+    );
+  }
+
+  get isRunning(): boolean {
+    return this.#sweepProgress !== undefined;
+  }
+
+  /** Checks about `keysMax` keys, one entry at least. It starts a sweep if none is running. */
+  nextBatch(keysMax: number): BatchResult {
+    const { after, kept } = this.#sweepProgress ?? { after: BEFORE_FIRST_ENTRY, kept: 0 };
+    const { entries, checkedCount } = this.#readBatch(after, keysMax);
+    const liveKeysByEntry = entries.map((entry) => this.#keysToKeep(entry));
+    const liveCount = liveKeysByEntry.reduce((total, { length }) => total + length, 0);
+    const [origin, version, part] = entries.at(-1) ?? after;
+    if (liveCount < checkedCount) {
+      this.#deleteRange.run(...after, origin, version, part);
+      entries.forEach((entry, i) => this.#putBack(entry, liveKeysByEntry[i] ?? []));
+    }
+    // A batch that is not full has reached the end of the log.
+    if (checkedCount < keysMax) {
+      this.#sweepProgress = undefined;
+      return { isLast: true, liveKeysInLog: kept + liveCount };
+    }
+    this.#sweepProgress = { after: [origin, version, part], kept: kept + liveCount };
+    return { isLast: false, removedKeys: checkedCount - liveCount };
+  }
+
+  #readBatch(after: LogPosition, keysMax: number): { entries: Entry[]; checkedCount: number } {
+    const entries: Entry[] = [];
+    let checkedCount = 0;
+    for (const entry of this.#readEntriesAfter.iterate(...after) as Iterable<Entry>) {
+      entries.push(entry);
+      const [, , , keyCount] = entry;
+      checkedCount += keyCount;
+      if (checkedCount >= keysMax) break;
+    }
+    return { entries, checkedCount };
+  }
+
+  #keysToKeep([origin, version, , , bytes]: Entry): LoggedKey[] {
+    // A merge can bring rows ahead of their version. `ChangeLog.unheld` needs all those keys, even the dead ones.
+    const latestHeldVersion = this.#origins.holding(this.#origins.originOf(origin)).head;
+    if (version > latestHeldVersion) return decodeKeys(bytes);
+    return decodeKeys(bytes).filter((key) => this.#reader.isCurrent(origin, version, key));
+  }
+
+  #putBack([origin, version, part]: Entry, keys: readonly LoggedKey[]): void {
+    if (keys.length > 0) writeEntry(this.#db, origin, version, part, keys);
+  }
+}

@@ -1,0 +1,107 @@
+/**
+ * Runs the queries for `SnapshotReader`, which sends all rows of the database to a peer. Depending on the cursor's
+ * phase, the rows come from one of the schema's tables, from `_patina_aside` (rows of tables that the schema lacks), or
+ * from `_patina_tombstones` (deleted rows). Each row is returned in its replicated form, with its values encoded as
+ * `state`, and with its clock, which names the time and the transaction of its last change.
+ */
+import type { SqlValue } from "@patina/base";
+import type { Database, PreparedStatement } from "@patina/sqlite";
+import type { OwnershipMarks } from "../rows/ownership-marks.js";
+import { decodeKey, encodeKey, encodeState, type RowChange } from "../rows/row-codec.js";
+import { type Clock, clockOf, type TableRows, type UnknownData } from "../rows/rows.js";
+import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
+import { quoteName } from "../sql/tokens.js";
+import { type Cursor, CURSOR_BYTES_MAX, PHASE } from "./snapshot-cursor.js";
+
+export interface SnapshotRowsParts {
+  readonly db: Database;
+  readonly rows: ReadonlyMap<string, TableRows>;
+  readonly unknownData: UnknownData;
+  readonly marks: OwnershipMarks;
+}
+
+interface SnapshotRow {
+  readonly row: RowChange;
+  /** Undefined for a row that was inserted directly into the SQLite file. Such a row is skipped. */
+  readonly clock: Clock | undefined;
+}
+
+export class SnapshotRows {
+  readonly #parts: SnapshotRowsParts;
+  readonly #statements = new Map<string, PreparedStatement>();
+
+  constructor(parts: SnapshotRowsParts) {
+    this.#parts = parts;
+  }
+
+  /** The rows of the cursor's table or phase, from its key on. The caller must not write until it has read them all. */
+  *after(cursor: Cursor): Generator<SnapshotRow, void, void> {
+    const { marks, db } = this.#parts;
+    for (const { row, clock } of this.#readPhase(cursor)) {
+      // The ownership mark (the hand-over timestamp and the last owner) is replicated together with the row.
+      const mark = marks.read(db, row.table, row.key, row.epoch);
+      yield { row: mark === undefined ? row : { ...row, ...mark }, clock };
+    }
+  }
+
+  #readPhase(cursor: Cursor): Iterable<SnapshotRow> {
+    if (cursor.phase === PHASE.unknownRows) return this.#unknownRows(cursor);
+    if (cursor.phase === PHASE.tombstones) return this.#tombstones(cursor);
+    const table = this.#parts.rows.get(cursor.table)?.table;
+    return table === undefined ? [] : this.#knownRows(table, cursor.key);
+  }
+
+  /** Runs a query such as `SELECT id, values…, clock… FROM t WHERE (id) > (?) ORDER BY id`. */
+  *#knownRows(table: Table, after: Uint8Array): Generator<SnapshotRow, void, void> {
+    const { db, unknownData } = this.#parts;
+    const key = table.key.map(quoteName).join(", ");
+    const columns = [key, ...table.values.map(({ column }) => quoteName(column)), ...CLOCK_COLUMNS].join(", ");
+    const isAtStart = after.length === 0;
+    const where = isAtStart ? "" : `WHERE (${key}) > (${table.key.map(() => "?").join(", ")})`;
+    const params = isAtStart ? [] : decodeKey(after, CURSOR_BYTES_MAX);
+    const sql = `SELECT ${columns} FROM ${quoteName(table.rowsTable)} ${where} ORDER BY ${key}`;
+    for (const cells of this.#iterate(sql, params)) {
+      const keyBytes = encodeKey(cells.slice(0, table.key.length));
+      const values = cells.slice(table.key.length);
+      const clock = clockOf(values, table.values.length);
+      const state = encodeState(table, values, unknownData.columns.read(db, table.name, keyBytes));
+      const { epoch, hlc } = clock ?? { epoch: 0, hlc: 0n };
+      yield { row: { table: table.name, key: keyBytes, epoch, hlc, state }, clock };
+    }
+  }
+
+  *#unknownRows(cursor: Cursor): Generator<SnapshotRow, void, void> {
+    for (const { row, extra: state, clock } of this.#sideTableRows("_patina_aside", "state", cursor)) {
+      yield { row: { ...row, state: state as Uint8Array }, clock };
+    }
+  }
+
+  *#tombstones(cursor: Cursor): Generator<SnapshotRow, void, void> {
+    for (const { row, extra: app, clock } of this.#sideTableRows("_patina_tombstones", "app", cursor)) {
+      yield { row: { ...row, state: undefined, app: typeof app === "string" ? app : undefined }, clock };
+    }
+  }
+
+  /** Reads the columns that unknown rows and tombstones have in common, and one extra column. */
+  *#sideTableRows(sideTable: string, extraColumn: string, { table, key }: Cursor) {
+    const select = `SELECT tbl, key, epoch, hlc, origin, version, ${extraColumn} FROM ${sideTable}`;
+    const sql = `${select} WHERE (tbl, key) > (?, ?) ORDER BY tbl, key`;
+    for (const [tbl, keyBytes, epoch, hlc, origin, version, extra] of this.#iterate(sql, [table, key])) {
+      const clock = { epoch: Number(epoch), hlc: hlc as bigint, origin: Number(origin), version: Number(version) };
+      yield {
+        row: { table: tbl as string, key: keyBytes as Uint8Array, epoch: clock.epoch, hlc: clock.hlc },
+        extra,
+        clock,
+      };
+    }
+  }
+
+  #iterate(sql: string, params: readonly SqlValue[]): Iterable<SqlValue[]> {
+    let statement = this.#statements.get(sql);
+    if (statement === undefined) {
+      statement = this.#parts.db.prepare(sql).raw().safeIntegers(true);
+      this.#statements.set(sql, statement);
+    }
+    return statement.iterate(...params) as Iterable<SqlValue[]>;
+  }
+}

@@ -1,0 +1,88 @@
+/**
+ * Creates the TEMP triggers through which `Capture` learns which rows a user's SQL touches. Every trigger calls one SQL
+ * function, whose arguments form an event: its kind, the table's index, the row's key, and any details. For example:
+ *
+ *   CREATE TEMP TRIGGER … AFTER INSERT ON … BEGIN SELECT _patina_touch(0, 3, NEW."id"); END
+ *
+ * An updated row still has its old clock (timestamp and hash), because users' SQL cannot set those columns. The
+ * triggers therefore report the clock only when a row leaves its key, through a DELETE or an UPDATE of the key. They
+ * also report the hidden columns then, because a REPLACE deletes the row and inserts it again without them.
+ */
+import type { Database } from "@patina/sqlite";
+import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
+import { quoteName } from "../sql/tokens.js";
+
+export const TOUCH = "_patina_touch";
+
+/** The kinds of events. */
+export const EVENT = {
+  /** A row was inserted or updated. */
+  written: 0n,
+  /** A row has left its key. The details are its clock columns, its app, its owner and its hidden columns. */
+  gone: 1n,
+  /** An UPDATE of the key has moved a row to this key. */
+  movedHere: 2n,
+  /** The detail of these two is the previous app or owner. */
+  appChanged: 3n,
+  ownerChanged: 4n,
+  /** Before and after an INSERT, only in tables whose keys SQLite would generate. */
+  inserting: 5n,
+  inserted: 6n,
+} as const;
+
+const ALWAYS = "";
+
+export function createTriggers(db: Database, table: Table, index: number): void {
+  const rows = quoteName(table.rowsTable);
+  const trigger = (name: string, event: string, whenClause: string, kind: bigint, args: string): void => {
+    db.exec(`CREATE TEMP TRIGGER ${quoteName(`_patina_${name}_${table.name}`)} ${event} ON main.${rows}
+      ${whenClause} BEGIN SELECT ${TOUCH}(${kind}, ${index}, ${args}); END`);
+  };
+  const ownerColumn = table.values[table.ownerIndex]?.column;
+  const newKey = keyArguments(table, "NEW");
+  const goneArgs = goneArguments(table, ownerColumn);
+
+  if (table.isRowidKey) trigger("inserting", "BEFORE INSERT", ALWAYS, EVENT.inserting, newKey);
+  trigger("insert", "AFTER INSERT", ALWAYS, table.isRowidKey ? EVENT.inserted : EVENT.written, newKey);
+  trigger("delete", "AFTER DELETE", ALWAYS, EVENT.gone, goneArgs);
+  trigger("update", afterUpdateOf(table, table.insertColumns), ALWAYS, EVENT.written, newKey);
+
+  // An UPDATE of the key is reported twice: the row leaves its old key, and arrives at the new one.
+  const onKeyUpdate = afterUpdateOf(table, table.key);
+  trigger("leave", onKeyUpdate, whenChanged(table.key), EVENT.gone, goneArgs);
+  trigger("arrive", onKeyUpdate, whenChanged(table.key), EVENT.movedHere, newKey);
+
+  const reportOldValue = (name: string, column: string, kind: bigint): void => {
+    const args = `${keyArguments(table, "OLD")}, ${oldValue(column)}`;
+    trigger(name, `AFTER UPDATE OF ${quoteName(column)}`, whenChanged([column]), kind, args);
+  };
+  if (table.appColumn !== undefined) reportOldValue("app", table.appColumn, EVENT.appChanged);
+  if (ownerColumn !== undefined) reportOldValue("owner", ownerColumn, EVENT.ownerChanged);
+}
+
+function keyArguments(table: Table, row: "OLD" | "NEW"): string {
+  return table.key.map((name) => `${row}.${quoteName(name)}`).join(", ");
+}
+
+/** `touched-rows.ts` reads these arguments by position. */
+function goneArguments(table: Table, ownerColumn: string | undefined): string {
+  const clock = CLOCK_COLUMNS.map((name) => `OLD.${name}`);
+  const hidden = table.values.filter(({ isHidden }) => isHidden).map(({ column }) => oldValue(column));
+  return [keyArguments(table, "OLD"), ...clock, oldValue(table.appColumn), oldValue(ownerColumn), ...hidden].join(", ");
+}
+
+/** NULL if the table has no such column. */
+function oldValue(column: string | undefined): string {
+  return column === undefined ? "NULL" : `OLD.${quoteName(column)}`;
+}
+
+function afterUpdateOf(table: Table, columns: readonly string[]): string {
+  // An INTEGER PRIMARY KEY is the rowid, which has other names too.
+  const rowids = ["rowid", "oid", "_rowid_"].filter((name) => !table.writable.has(name));
+  return `AFTER UPDATE OF ${[...columns, ...rowids].map(quoteName).join(", ")}`;
+}
+
+function whenChanged(columns: readonly string[]): string {
+  const conditions = columns.map((name) => `OLD.${quoteName(name)} IS NOT NEW.${quoteName(name)}`);
+  return `WHEN ${conditions.join(" OR ")}`;
+}

@@ -1,0 +1,109 @@
+/**
+ * Decides whether a row that a user's SQL has touched has really changed, for `CapturedWrites`. For example,
+ * `UPDATE t SET n = n` touches every row, but leaves nothing to replicate.
+ *
+ * The SQL has already overwritten the old values, so the comparison uses the row's old clock (its timestamp and hash).
+ * If the new values give the same hash, the row is unchanged. Otherwise it becomes a pending row, which `LocalWriter`
+ * gives a new timestamp and replicates.
+ */
+import { must } from "@patina/base";
+import type { Origins } from "../log/origins.js";
+import { unknownColumnsLeft, isUnchanged, type NeedsStamp, type PendingRow } from "../rows/pending-row.js";
+import { encodeState } from "../rows/row-codec.js";
+import { changedColumns, type HashedClock, type StoredRow, type TableRows, UNSTAMPED } from "../rows/rows.js";
+import type { UnknownRow } from "../rows/unknown-rows.js";
+import type { TouchedRow } from "./touched-rows.js";
+
+export class TouchedRowReader {
+  readonly #origins: Pick<Origins, "originOf">;
+  readonly #tables: ReadonlyMap<string, TableRows>;
+  readonly #needsStamp: NeedsStamp;
+
+  constructor(origins: Pick<Origins, "originOf">, tables: ReadonlyMap<string, TableRows>, needsStamp: NeedsStamp) {
+    this.#origins = origins;
+    this.#tables = tables;
+    this.#needsStamp = needsStamp;
+  }
+
+  /** The row after the SQL; undefined if it did not change. */
+  readIfChanged(touched: TouchedRow): PendingRow | undefined {
+    const { table, key, keyBytes } = touched;
+    const rows = must(this.#tables.get(table.name), `statements for ${table.name}`);
+    const row = restoreHidden(rows, touched, rows.read(key, keyBytes));
+    // The key may have had a row that did not fit the schema, and was therefore stored outside the table.
+    const unknownRow = row?.clock === undefined ? rows.readUnknown(keyBytes) : undefined;
+    const before = previousClock(touched, row) ?? unknownRow?.clock;
+    const existed = before !== undefined;
+    const app = previousApp(rows, touched, row);
+    const owner = previousOwner(rows, touched, row, unknownRow);
+    // The row was created and deleted again within the transaction.
+    if (row === undefined && !existed) return undefined;
+
+    // A deleted row has no state (encoded values).
+    let state: Uint8Array | undefined;
+    const unknownColumns = row === undefined ? [] : unknownColumnsLeft(rows.table, row.values, row.unknownColumns);
+    if (row !== undefined) {
+      rows.assertText(key, row.values);
+      state = encodeState(rows.table, row.values, unknownColumns);
+      const hasSameValues = existed && isUnchanged(this.#origins, table, keyBytes, before, state);
+      if (hasSameValues && !this.#needsStamp(rows, key, { values: row.values, clock: before })) {
+        // Restore the old clock if a REPLACE cleared it, or if the row came from another key.
+        if (row.clock?.hash !== before.hash) rows.stamp(key, before);
+        return undefined;
+      }
+    }
+
+    const tombstone = existed ? undefined : rows.tombstone(keyBytes);
+    return {
+      rows,
+      key,
+      keyBytes,
+      before,
+      state,
+      values: row?.values,
+      unknownColumns,
+      todo: "stamp", // The SQL has already written the values, so only the timestamp is left to set.
+      hlc: undefined,
+      epoch: before?.epoch ?? tombstone?.epoch ?? 0,
+      hasTombstone: tombstone !== undefined,
+      appBefore: existed ? app : undefined,
+      ownerBefore: existed ? owner : undefined,
+    };
+  }
+}
+
+/** A REPLACE resets the hidden columns, which users' SQL cannot set. This writes their previous values back. */
+function restoreHidden(rows: TableRows, touched: TouchedRow, row: StoredRow | undefined): StoredRow | undefined {
+  const { key, hiddenBefore, isMovedHere } = touched;
+  if (row === undefined || hiddenBefore === undefined || isMovedHere) return row;
+  // `hiddenBefore` has one value for each hidden column, in the order of `table.values`.
+  const remainingHiddenValues = [...hiddenBefore];
+  const values = rows.table.values.map(
+    ({ isHidden }, i) => (isHidden ? remainingHiddenValues.shift() : row.values[i]) ?? null,
+  );
+  const changed = changedColumns(row.values.slice(0, values.length), values);
+  if (changed.length > 0) rows.update(key, changed, values, row.clock ?? UNSTAMPED);
+  return { ...row, values };
+}
+
+/** The triggers saved the clock of a deleted row. An updated row still carries it, unless it came from another key. */
+function previousClock(touched: TouchedRow, row: StoredRow | undefined): HashedClock | undefined {
+  if (touched.removedClock !== undefined) return touched.removedClock;
+  return touched.isMovedHere ? undefined : row?.clock;
+}
+
+/** The triggers report the previous app only if it may have changed. Otherwise the row still shows it. */
+function previousApp(rows: TableRows, touched: TouchedRow, row: StoredRow | undefined): string | undefined {
+  return touched.appBefore === undefined ? rows.appOf(touched.key, row?.values) : touched.appBefore.app;
+}
+
+/** Like `previousApp`, for the owner. */
+function previousOwner(
+  rows: TableRows,
+  touched: TouchedRow,
+  row: StoredRow | undefined,
+  unknownRow: UnknownRow | undefined,
+): string | undefined {
+  const storedOwner = unknownRow === undefined ? rows.ownerOf(row?.values) : rows.ownerOfUnknown(unknownRow);
+  return touched.ownerBefore === undefined ? storedOwner : touched.ownerBefore.owner;
+}

@@ -1,0 +1,115 @@
+/**
+ * Stores the rows of one authorised local write, for `LocalWriter`, and returns them as a change to send to peers.
+ * The write gets the next version (sequence number) of this database's origin (writer id). The steps are:
+ *
+ * 1. Write each row with its new timestamp (`hlc`) and hash, or write a tombstone if the row is deleted.
+ * 2. Append the keys to the change log, from which the version can be rebuilt for a peer that misses it.
+ * 3. Update the digest, the sum of all row hashes, and record that this database holds the version.
+ * 4. Encode the change. Doing so inside the transaction means that the rows need not be read again to be sent.
+ */
+import { type Change, type Hlc, type HlcClock, type OriginId, Ranges } from "@patina/base";
+import type { Database } from "@patina/sqlite";
+import { nextLink } from "../log/hash-chain.js";
+import type { ChangeLog } from "../log/change-log.js";
+import type { Digest } from "../log/digest.js";
+import { noteLink } from "../log/kept-links.js";
+import type { Origins } from "../log/origins.js";
+import type { Owners } from "../owners/ownership.js";
+import type { PendingRow } from "../rows/pending-row.js";
+import { encodeBody, rowHash } from "../rows/row-codec.js";
+
+export interface VersionWriterParts {
+  readonly owners: Owners;
+  readonly log: ChangeLog;
+  readonly origins: Origins;
+  readonly digest: Digest;
+  readonly clock: HlcClock;
+  /** This database's own origin. */
+  readonly self: OriginId;
+}
+
+/** A deleted or missing row adds nothing to the digest. */
+const NO_ROW_HASH = 0n;
+
+export class VersionWriter {
+  readonly #parts: VersionWriterParts;
+
+  constructor(parts: VersionWriterParts) {
+    this.#parts = parts;
+  }
+
+  /** Call it inside a transaction, with at least one row. */
+  write(db: Database, pending: readonly PendingRow[], wallMs: number): Change {
+    const { origins, owners, clock, self, log } = this.#parts;
+    const version = origins.holding(self).head + 1;
+    const hlc = clock.tick(wallMs);
+    const origin = origins.indexOf(self, db);
+    // A row has an `hlc` of its own only if the client gave it an explicit timestamp.
+    const hashes = pending.map((row) => this.#writeRow(row, row.hlc ?? hlc, origin, version));
+    for (const row of pending) owners.noteWritten(db, row);
+    const keys = pending.map(({ rows, keyBytes }) => ({ table: rows.table.name, key: keyBytes }));
+    log.append(db, origin, version, keys);
+    // From here on, only the commit itself can fail, so it is safe to update the in-memory state.
+    this.#updateDigestAndRowCount(pending, hashes);
+    origins.hold(self, Ranges.of(version, version), hlc, db);
+    return this.#extendHashChain(db, version, hlc, encodeRows(pending, hlc));
+  }
+
+  /** Writes the row with its timestamp, and returns its new hash. `origin` is the local index of `self`. */
+  #writeRow(row: PendingRow, hlc: Hlc, origin: number, version: number): bigint {
+    // `state` is the encoded form of `values`. `todo` is what the table still needs, since SQL may have run already.
+    const { rows, key, keyBytes, epoch, state, values, todo } = row;
+    const isDeletion = state === undefined || values === undefined;
+    if (isDeletion) {
+      if (todo === "delete") rows.delete(key);
+      rows.clearUnknown(keyBytes);
+      rows.putTombstone(keyBytes, { epoch, hlc, origin, version }, row.appBefore);
+      return NO_ROW_HASH;
+    }
+    const hash = rowHash(rows.table.name, keyBytes, { epoch, hlc, origin: this.#parts.self, version }, state);
+    const clock = { epoch, hlc, origin, version, hash };
+    if (todo === "insert") rows.upsert(key, values, clock);
+    else if (typeof todo === "object") rows.update(key, todo.update, values, clock);
+    else rows.stamp(key, clock);
+    // Replace any data of this row that is stored outside the table because the schema has no place for it.
+    rows.clearUnknown(keyBytes, row.unknownColumns);
+    // If the row changes its app, the old app must keep this timestamp. A recreated row's old app is in its tombstone.
+    const isRecreated = row.hasTombstone && rows.table.appColumn !== undefined;
+    const appBefore = isRecreated ? rows.tombstone(keyBytes)?.app : row.appBefore;
+    rows.noteAppLeft(appBefore, rows.appOf(key, values), hlc);
+    if (row.hasTombstone) rows.dropTombstone(keyBytes);
+    return hash;
+  }
+
+  /** `hashes[i]` is the new hash of `pending[i]`. */
+  #updateDigestAndRowCount(pending: readonly PendingRow[], hashes: readonly bigint[]): void {
+    const { digest, log } = this.#parts;
+    pending.forEach(({ rows, keyBytes, before, state }, i) => {
+      // This is 1 for a new row, -1 for a deleted one, and otherwise 0.
+      log.noteGrowth(Number(state !== undefined) - Number(before !== undefined));
+      const hashDifference = (hashes[i] ?? NO_ROW_HASH) - (before?.hash ?? NO_ROW_HASH);
+      digest.add(rows.table.name, keyBytes, hashDifference);
+    });
+  }
+
+  /**
+   * Adds the version to this origin's hash chain, by which peers detect a cloned database, and returns the change with
+   * its link. If the chain's end is unknown, the change has no link.
+   */
+  #extendHashChain(db: Database, version: number, hlc: Hlc, body: Uint8Array): Change {
+    const { origins, self } = this.#parts;
+    const previousLink = origins.link(self);
+    const link = previousLink && nextLink(previousLink, { version, hlc, body });
+    origins.setLink(self, link);
+    if (link === undefined) return { origin: self, version, hlc, body };
+    noteLink(db, link);
+    return { origin: self, version, hlc, body, chain: link.chain };
+  }
+}
+
+function encodeRows(pending: readonly PendingRow[], hlc: Hlc): Uint8Array {
+  const changes = pending.map(({ rows, keyBytes, epoch, hlc: explicitHlc, state, appBefore: app, mark }) => {
+    return { table: rows.table.name, key: keyBytes, epoch, hlc: explicitHlc ?? hlc, state, app, ...mark };
+  });
+  return encodeBody(changes, hlc);
+}

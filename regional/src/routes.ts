@@ -42,52 +42,28 @@ export interface RegionalParts {
 }
 
 export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; readonly handlers: ExtraHandlers } {
-  const { daemon, workers, appReader, worker, endpointRules: rules, routers } = parts;
+  const { daemon, workers, appReader, worker, endpointRules: rules } = parts;
   const { cluster } = daemon.database;
-  const { view, feed, watchFeed, watches, waiting, source } = worker;
-  const onFailure = (): void => routers.noteFailure();
-  const finder = new PlacementFinder({
-    region: cluster.name,
-    parts: worker.parts,
-    staleMs: () => staleMsOf(daemon),
-    view,
-    source,
-    isWholeFleet: () => routers.isWholeFleet,
-    rules,
-    onFailure,
-  });
+  const { view, feed, watchFeed, watches } = worker;
   const streams = new AppStreams({ feed, watchFeed, cluster, rules, hasSynced: () => daemon.hasSynced });
   const app = new Hono();
 
   serve(app, API.listRegionApps, async (c) =>
-    (c.req.query("count") === "true" ? appCount : appList)(daemon, appReader),
+    c.req.query("count") === "true" ? appCount(daemon, appReader) : appList(daemon, appReader),
   );
   serve(app, API.explainInRegion, (c) =>
     explainApp({ ...parts, availability: workers.availability }, c.req.param("app")),
   );
   addBorderRoutes(app, parts);
   addWorkerReportRoute(app, parts);
-  serve(app, API.getPlacement, async (c) => {
-    const waited = await awaitRequestedWrite(c, waiting);
-    const query = new URL(c.req.url).searchParams;
-    if (waited.waited === true) query.delete("wait"); // This agent has the write, so the router need not wait for it.
-    const isEverywhere = query.get("everywhere") === "true" || query.has("regions");
-    const placement = await finder.find({ app: c.req.param("app"), isEverywhere, query });
-    c.status(PLACEMENT_STATUS[placement.result]);
-    return { ...placement, ...(waited.waited === true ? { hasWaited: true } : {}) };
-  });
-  const endpoints = addEndpointsRoute(app, { view, rules, ownRegion: cluster.name, seed: daemon.nodeId });
-  const placements = directPlacement(finder, {
-    onChanged: (listener) => {
-      worker.parts.onChanged(listener);
-      routers.onWholeFleetChanged(() => listener(undefined));
-    },
-  });
-  const direct: DirectRoute = (url, request) => endpoints(url, request) ?? placements(url, request);
+  const fastPlacement = addPlacementRoute(app, parts);
+  const fastEndpoints = addEndpointsRoute(app, { view, rules, ownRegion: cluster.name, seed: daemon.nodeId });
+  const direct: DirectRoute = (url, request) => fastEndpoints(url, request) ?? fastPlacement(url, request);
   serve(app, API.watchApp, async (c) => {
     if (c.req.query("everywhere") === "true") return streamWatch(c, watches, c.req.param("app"));
     const problem = appNameProblem(c.req.param("app"));
     if (problem !== undefined) throw new AppError("bad-request", `no app has this name: ${problem}`);
+    // `leaseOf(c).share` identifies the client, for the limit on open streams.
     return streamLines(c, (gone) => streams.watch(c.req.param("app"), limitOf(c), gone, leaseOf(c).share));
   });
   addInstancesRoute(app, parts);
@@ -99,6 +75,39 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
     [LINK_PATH, linkSocket(feed)],
   ]);
   return { routes: app, handlers: { direct, sockets } };
+}
+
+/** Serves an app's placement: the regions in which it runs, with their machines. Returns the route's fast path. */
+function addPlacementRoute(app: Hono, { daemon, worker, endpointRules: rules, routers }: RegionalParts): DirectRoute {
+  const { cluster } = daemon.database;
+  const { view, waiting, source } = worker;
+  const onFailure = (): void => routers.noteFailure();
+  const finder = new PlacementFinder({
+    region: cluster.name,
+    parts: worker.parts,
+    staleMs: () => staleMsOf(daemon),
+    view,
+    source,
+    isWholeFleet: () => routers.isWholeFleet,
+    rules,
+    onFailure,
+  });
+  serve(app, API.getPlacement, async (c) => {
+    const { waited: hasWrite = false } = await awaitRequestedWrite(c, waiting);
+    const query = new URL(c.req.url).searchParams;
+    if (hasWrite) query.delete("wait"); // The router need not wait for it too.
+    const isEverywhere = query.get("everywhere") === "true" || query.has("regions");
+    const placement = await finder.find({ app: c.req.param("app"), isEverywhere, query });
+    c.status(PLACEMENT_STATUS[placement.result]);
+    return hasWrite ? { ...placement, hasWaited: true } : placement;
+  });
+  return directPlacement(finder, {
+    onChanged: (listener) => {
+      worker.parts.onChanged(listener);
+      // Undefined clears the cached responses of all apps.
+      routers.onWholeFleetChanged(() => listener(undefined));
+    },
+  });
 }
 
 function addInstancesRoute(app: Hono, { daemon, appReader, workers, worker: { waiting, parts } }: RegionalParts): void {

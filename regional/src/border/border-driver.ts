@@ -3,6 +3,10 @@
  * made by `Border`, a state machine without I/O; "border" is the publisher's name in settings and routes. This driver
  * feeds it the agent's events, runs its timers, and sends its requests. Every regional agent runs a driver, but
  * normally only one agent per region publishes at a time.
+ *
+ * For example, when the first machine of `shop` starts, the driver reports `shop` as `touched`. The state machine asks
+ * for a timer (`wake`), after which the driver has it examine the app (`look`). It then asks to `send` an index row
+ * with the app's class, `serving` or `standby`, and the driver reports whether the router has accepted the row.
  */
 import type { Sign } from "@patina/api";
 import { appNameProblem, unreachable } from "@patina/base";
@@ -15,10 +19,18 @@ import { systemNow } from "@patina/system";
 import type { Routers } from "../routers/routers.js";
 import type { PlacementClass } from "../machines/app-reader.js";
 import { GlobalClient } from "./global-client.js";
+import { logReport, unpublishableText } from "./publisher-reports.js";
+import {
+  auditRequest,
+  heartbeatRequest,
+  lastHeartbeatRequest,
+  publishRequest,
+  type RouterRequest,
+} from "./router-requests.js";
 import { RevokedHosts } from "./revoked-hosts.js";
 import { ReplacementBackoff } from "./replacement-backoff.js";
 import { DatabaseView } from "./database-view.js";
-import { BORDER, PLACEMENT_VIEW } from "../tier.js";
+import { BORDER } from "../tier.js";
 
 export interface BorderDriverOptions {
   readonly daemon: Daemon;
@@ -33,15 +45,15 @@ export interface BorderDriverOptions {
 
 export class BorderDriver {
   readonly #daemon: Daemon;
-  readonly #border: Border;
+  readonly #stateMachine: Border;
   readonly #view: DatabaseView;
-  readonly #globals: GlobalClient;
+  readonly #routerClient: GlobalClient;
   readonly #routers: Routers;
   readonly #beforeRequest: () => Promise<void>;
   readonly #replacementBackoff = new ReplacementBackoff();
   readonly #timers = new Set<NodeJS.Timeout>();
   #isStopped = false;
-  #reportedRowCount = 0;
+  #wrongRowCount = 0;
 
   constructor({
     daemon,
@@ -58,7 +70,7 @@ export class BorderDriver {
     const apis = (): string[] => routers.inOrder(region);
     const revokedHosts = new RevokedHosts(daemon);
     const onAccepted = (): void => daemon.confirmTime();
-    this.#globals = new GlobalClient({
+    this.#routerClient = new GlobalClient({
       apis,
       region,
       generation,
@@ -70,81 +82,23 @@ export class BorderDriver {
     const summary = { ...defaultBorderConfig.summary, holdDownMs };
     const config = { ...defaultBorderConfig, summary };
     this.#view = new DatabaseView(daemon);
-    this.#border = new Border({ view: this.#view, generation, globals: apis().length, config });
+    this.#stateMachine = new Border({ view: this.#view, generation, globals: apis().length, config });
     this.#routers = routers;
     routers.onChanged(() => this.#step({ kind: "globals", count: apis().length }));
   }
 
-  /**
-   * The publisher's counters since the agent started, for `GET /v1/border`. `doubts` counts the index rows that routers
-   * have reported as wrong, and `examined` counts how often an app's class was read.
-   */
-  get counts(): BorderCounts & Record<"doubts" | "examined", number> & Pick<Border, "isPublishing" | "keepsSummary"> {
-    const { isPublishing, keepsSummary, counts } = this.#border;
-    return { ...counts, doubts: this.#reportedRowCount, examined: this.#view.examined, isPublishing, keepsSummary };
-  }
-
-  /**
-   * The class (`serving` or `standby`) that this agent has computed for the app, even if it is not published yet.
-   * Undefined for an unknown app.
-   */
-  advertised(app: string): PlacementClass | undefined {
-    return this.#border.advertised(app);
-  }
-
-  /**
-   * The class to use for an app when the SQL view `app_placement` fails on its rows. Only the first few agents in the
-   * publishing order keep a summary of all apps, from which they know the last class. Any other agent assumes
-   * `standby`, so that it still lists the app's machines.
-   */
-  lastClass(app: string): PlacementClass | undefined {
-    const known = this.#border.advertised(app);
-    if (known !== undefined || this.#border.keepsSummary) return known;
-    return this.#view.classOf(app) === undefined ? undefined : "standby";
-  }
-
-  /**
-   * Handles a router's report of wrong index rows. Returns true if this agent is the publisher, and will repair them.
-   */
-  onWrongRows(rows: readonly { readonly app: string | null; readonly reason: string }[]): boolean {
-    this.#reportedRowCount += rows.length;
-    const [first] = rows;
-    if (first === undefined || !this.#border.isPublishing) return false;
-    this.#daemon.log.warn({ rows: rows.length, first }, "a router found invalid rows of this region");
-    this.#step({ kind: "doubts", apps: rows.map(({ app }) => app) });
-    return true;
-  }
-
-  /**
-   * Confirms, for an operator, the withdrawals that were put on hold because too many apps vanished at once. Returns
-   * the number of apps.
-   */
-  confirmWithdrawals(): number {
-    const { held } = this.#border.counts;
-    this.#daemon.log.warn({ apps: held }, "an operator confirmed the held withdrawals");
-    this.#step({ kind: "confirm-withdrawals" });
-    return held;
-  }
-
-  /**
-   * Explains why an existing app's name cannot be published. Undefined if the name is valid, or the app does not exist.
-   */
-  problemOf(app: string): string | undefined {
-    const problem = appNameProblem(app);
-    return problem === undefined || this.#view.classOf(app) === undefined ? undefined : problem;
-  }
-
   start(addressColumn = defaultEndpointRules.addressColumn): void {
-    this.#daemon.watchFinding("unpublishable-apps", () => unpublishableText(this.#border.unpublishable));
+    this.#daemon.watchFinding("unpublishable-apps", () => unpublishableText(this.#stateMachine.unpublishable));
     // A region without routers may be used as a plain replicated database, whose schema needs no apps.
     const hasRouters = (): boolean => this.#routers.inOrder(this.#daemon.database.cluster.name).length > 0;
     this.#daemon.watchFinding("schema-without-apps", () => (hasRouters() ? this.#view.schemaFault : undefined));
     this.#daemon.watchFinding("unpublished-tables", () =>
       hasRouters() || this.#routers.isStandalone ? this.#view.unpublishedTables(addressColumn) : undefined,
     );
+    // Only the first few agents in the publishing order keep a summary of all apps, and so need the changed ones.
     this.#daemon.onEvent((event) => {
       if (mayChangeRole(event)) this.#step({ kind: "region-changed" });
-      if (event.kind !== "changed" || !this.#border.keepsSummary) return;
+      if (event.kind !== "changed" || !this.#stateMachine.keepsSummary) return;
       // A row that has moved from one app to another affects both.
       const apps = event.rows.flatMap(({ app, appBefore }) => [app ?? [], appBefore ?? []].flat());
       if (apps.length > 0) this.#step({ kind: "touched", apps });
@@ -160,96 +114,47 @@ export class BorderDriver {
 
   #step(input: BorderInput): void {
     if (this.#isStopped) return;
-    for (const effect of this.#border.handle(input, systemNow())) this.#perform(effect);
+    for (const effect of this.#stateMachine.handle(input, systemNow())) this.#perform(effect);
   }
 
   /** Re-examines as many changed apps as fit into one short time slice. */
   #examineChangedApps(): void {
     const until = systemNow().monotonicMs + BORDER.sliceMs;
-    while (this.#border.touchedCount > 0 && systemNow().monotonicMs < until) this.#step({ kind: "look" });
+    while (this.#stateMachine.touchedCount > 0 && systemNow().monotonicMs < until) this.#step({ kind: "look" });
   }
 
   #perform(effect: BorderEffect): void {
-    const { log } = this.#daemon;
     switch (effect.kind) {
       case "send":
-        return this.#sendRequest(
-          () => this.#globals.publish(effect.to, effect.rows),
-          () => ({ kind: "sent" }),
-          { kind: "send-failed" },
-          "summary rows could not be published yet",
-        );
+        return this.#sendRequest(publishRequest(this.#routerClient, effect));
       case "heartbeat":
-        return this.#sendRequest(
-          () => this.#globals.heartbeat(effect.to, effect.beat),
-          () => undefined,
-          { kind: "heartbeat-failed", to: effect.to },
-          "the heartbeat did not arrive",
-        );
+        return this.#sendRequest(heartbeatRequest(this.#routerClient, effect));
       case "read-sums":
       case "read-index":
-        return this.#sendRequest(
-          () => this.#audit(effect),
-          (input) => input,
-          { kind: "index-failed" },
-          "the index could not be audited",
-        );
+        return this.#sendRequest(auditRequest(this.#routerClient, effect));
       case "read-standing":
-        return this.#sendRequest(
-          () => this.#globals.readLastHeartbeat(effect.to),
-          (standing) => ({ kind: "standing", standing }),
-          { kind: "standing-failed", to: effect.to },
-          "cannot read this region's entries from the global tier",
-        );
+        return this.#sendRequest(lastHeartbeatRequest(this.#routerClient, effect));
       case "wake":
         return this.#after(effect.afterMs, () => {
           this.#step({ kind: "wake", timer: effect.timer });
           if (effect.timer.kind === "look") this.#examineChangedApps();
         });
       case "role":
-        log.info(effect, effect.publishing ? "this agent publishes for its region" : "another agent publishes");
-        return;
       case "unreadable":
-        log.error({ app: effect.app }, `${PLACEMENT_VIEW} failed for this app; its published placement is unchanged`);
-        return;
       case "held":
-        if (effect.apps === 0) log.info(effect, "no withdrawals are held back any more");
-        else
-          log.error(
-            effect,
-            `too many apps would be withdrawn at once, so the index keeps them. If they are really gone, run \`patina apps withdraw --region ${this.#daemon.database.cluster.name}\``,
-          );
-        return;
       case "repair":
-        log.warn({ missing: effect.missing, ghosts: effect.ghosts }, "the index was repaired");
-        return;
       case "refused":
-        log.error(
-          { app: effect.app },
-          "this app is not in the index, because the region has reached its limit of apps",
-        );
-        return;
+        return logReport(this.#daemon, effect);
       default:
         return unreachable(effect);
     }
-  }
-
-  async #audit(request: Extract<BorderEffect, { kind: "read-sums" | "read-index" }>): Promise<BorderInput> {
-    if (request.kind === "read-sums")
-      return { kind: "sums", sums: await this.#globals.readSums(request.to, request.count) };
-    return { kind: "index", rows: await this.#globals.readIndex(request.to, request.parts) };
   }
 
   /**
    * Sends a request to a router, and feeds the result back into the state machine. While this agent is backing off
    * because a restore has replaced its generation, the request fails without being sent.
    */
-  #sendRequest<T>(
-    request: () => Promise<T>,
-    onAnswer: (answer: T) => BorderInput | undefined,
-    onFailure: BorderInput,
-    failureMessage: string,
-  ): void {
+  #sendRequest<T>({ send, onAnswer, onFailure, failureMessage }: RouterRequest<T>): void {
     const handleFailure = (thrown: unknown): BorderInput => {
       if (!this.#isStopped) this.#logFailure(thrown, failureMessage);
       this.#routers.noteFailure();
@@ -258,7 +163,7 @@ export class BorderDriver {
     const isPaused = this.#replacementBackoff.isPaused(systemNow().monotonicMs);
     const result = isPaused
       ? Promise.resolve(onFailure)
-      : this.#beforeRequest().then(request).then(onAnswer, handleFailure);
+      : this.#beforeRequest().then(send).then(onAnswer, handleFailure);
     void result.then((input) => {
       if (input !== undefined) this.#step(input);
     });
@@ -283,6 +188,67 @@ export class BorderDriver {
     }, delayMs);
     this.#timers.add(timer);
   }
+
+  // The rest serves the HTTP routes.
+
+  /**
+   * The publisher's counters since the agent started, for `GET /v1/border`. `doubts` counts the index rows that routers
+   * have reported as wrong, and `examined` counts how often an app's class was read.
+   */
+  get counts(): BorderCounts & Record<"doubts" | "examined", number> & Pick<Border, "isPublishing" | "keepsSummary"> {
+    const { isPublishing, keepsSummary, counts } = this.#stateMachine;
+    return { ...counts, doubts: this.#wrongRowCount, examined: this.#view.examined, isPublishing, keepsSummary };
+  }
+
+  /**
+   * The class (`serving` or `standby`) that this agent has computed for the app, even if it is not published yet.
+   * Undefined for an unknown app.
+   */
+  advertised(app: string): PlacementClass | undefined {
+    return this.#stateMachine.advertised(app);
+  }
+
+  /**
+   * The class to use for an app when the SQL view `app_placement` fails on its rows. Only the first few agents in the
+   * publishing order keep a summary of all apps, from which they know the last class. Any other agent assumes
+   * `standby`, so that it still lists the app's machines.
+   */
+  lastClass(app: string): PlacementClass | undefined {
+    const advertised = this.#stateMachine.advertised(app);
+    if (advertised !== undefined || this.#stateMachine.keepsSummary) return advertised;
+    return this.#view.classOf(app) === undefined ? undefined : "standby";
+  }
+
+  /**
+   * Handles a router's report of wrong index rows. Returns true if this agent is the publisher, and will repair them.
+   */
+  onWrongRows(rows: readonly { readonly app: string | null; readonly reason: string }[]): boolean {
+    this.#wrongRowCount += rows.length;
+    const [first] = rows;
+    if (first === undefined || !this.#stateMachine.isPublishing) return false;
+    this.#daemon.log.warn({ rows: rows.length, first }, "a router found invalid rows of this region");
+    this.#step({ kind: "doubts", apps: rows.map(({ app }) => app) });
+    return true;
+  }
+
+  /**
+   * Confirms, for an operator, the withdrawals that were put on hold because too many apps vanished at once. Returns
+   * the number of apps.
+   */
+  confirmWithdrawals(): number {
+    const { held } = this.#stateMachine.counts;
+    this.#daemon.log.warn({ apps: held }, "an operator confirmed the held withdrawals");
+    this.#step({ kind: "confirm-withdrawals" });
+    return held;
+  }
+
+  /**
+   * Explains why an existing app's name cannot be published. Undefined if the name is valid, or the app does not exist.
+   */
+  problemOf(app: string): string | undefined {
+    const problem = appNameProblem(app);
+    return problem === undefined || this.#view.classOf(app) === undefined ? undefined : problem;
+  }
 }
 
 /**
@@ -297,17 +263,6 @@ function mayChangeRole(event: AgentEvent): boolean {
   if (event.kind === "changed") return event.rows.some(({ table }) => ROLE_TABLES.has(table));
   // These events can change which members are running, or whether this agent's replica is fit to publish from.
   return ["member", "synced", "doubled", "merge", "freshness"].includes(event.kind);
-}
-
-const NAMED_MAX = 5;
-
-function unpublishableText(apps: ReadonlyMap<string, string>): string | undefined {
-  if (apps.size === 0) return undefined;
-  const named = [...apps]
-    .slice(0, NAMED_MAX)
-    .map(([app, problem]) => `${JSON.stringify(app.slice(0, 40))} (${problem})`);
-  const more = apps.size > NAMED_MAX ? ` and ${apps.size - NAMED_MAX} more` : "";
-  return `these apps cannot be published, so routers do not find them: ${named.join(", ")}${more}`;
 }
 
 /** Signs requests with the member's current certificate, which proves the region. */

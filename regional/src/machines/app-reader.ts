@@ -11,6 +11,10 @@ import { PLACEMENT_VIEW } from "../tier.js";
 import { derivedView } from "./derived-view.js";
 import { ViewDefinition } from "./view-definition.js";
 
+/** A name that SQLite may store as an integer, such as `42` but not `042`. Up to 18 digits always fit into 64 bits. */
+const INTEGER_NAME = /^(0|[1-9]\d{0,17})$/;
+const DEFINES_NO_APPS = 0;
+
 export type PlacementClass = "serving" | "standby";
 
 export interface AppPlacement {
@@ -29,7 +33,7 @@ export class AppReader {
   readonly #lastClass: LastClass;
   readonly #definition: ViewDefinition;
   /** Caches `#source` for the current schema, because it is needed for every changed app. */
-  #view: { readonly schema: string; readonly source: string | undefined } | undefined;
+  #cachedSource: { readonly schema: string; readonly source: string | undefined } | undefined;
 
   constructor(database: ReplicatedDatabase, lastClass: LastClass = () => undefined) {
     this.#database = database;
@@ -43,13 +47,13 @@ export class AppReader {
    */
   get #source(): string | undefined {
     const schema = this.#database.schemas.sql;
-    if (this.#view?.schema !== schema) {
+    if (this.#cachedSource?.schema !== schema) {
       const sql = "SELECT 1 FROM sqlite_schema WHERE type = 'view' AND lower(name) = ?";
       const hasOwnView = this.#database.read(sql, [PLACEMENT_VIEW]).length > 0;
       const derived = derivedView(this.#database);
-      this.#view = { schema, source: hasOwnView ? PLACEMENT_VIEW : derived && `(${derived})` };
+      this.#cachedSource = { schema, source: hasOwnView ? PLACEMENT_VIEW : derived && `(${derived})` };
     }
-    return this.#view.source;
+    return this.#cachedSource.source;
   }
 
   /** Explains why the schema prevents the region from publishing any app. Undefined if the schema is fine. */
@@ -86,7 +90,10 @@ export class AppReader {
    * then not publish, because it would withdraw the apps that the other agents have.
    */
   get definition(): number | undefined {
-    return this.#definition.version ?? (this.#database.schemas.unadopted === undefined ? 0 : undefined);
+    const { version } = this.#definition;
+    if (version !== undefined) return version;
+    const hasClusterSchema = this.#database.schemas.unadopted === undefined;
+    return hasClusterSchema ? DEFINES_NO_APPS : undefined;
   }
 
   /** Lists every app that appears in a row, even if the view omits it. */
@@ -125,8 +132,8 @@ export class AppReader {
     // After an app's last machine has moved away, keep the app for a while. Subscribers then learn from this region
     // where the machine went, until the other region's update reaches them.
     if (currentClass === undefined) return hasMovedLately(this.#database, app) ? { app, class: "standby" } : undefined;
-    const known = currentClass === "unreadable" ? this.#lastClass(app) : currentClass;
-    if (known !== undefined) return { app, class: known };
+    const usableClass = currentClass === "unreadable" ? this.#lastClass(app) : currentClass;
+    if (usableClass !== undefined) return { app, class: usableClass };
     throw new AppError("not-ready", `${PLACEMENT_VIEW} fails on the rows of app ${app}`, {
       hint: "Correct that row, or the view.",
     });
@@ -139,7 +146,7 @@ export class AppReader {
     const asText = readClass(app);
     // Retry a numeric name as a number, because in a UNION SQLite compares a numeric column with text without
     // converting either.
-    const rows = asText.length === 0 && /^(0|[1-9]\d{0,17})$/.test(app) ? readClass(BigInt(app)) : asText;
+    const rows = asText.length === 0 && INTEGER_NAME.test(app) ? readClass(BigInt(app)) : asText;
     if (rows === "unreadable") return rows;
     const [row] = rows;
     return row === undefined ? undefined : classFrom(row[0]);

@@ -7,8 +7,10 @@
  * are left out, and only counted.
  */
 import { type SqlValue, valueToJson } from "@patina/base";
-import { quoteName, type ReplicatedDatabase } from "@patina/database";
-import { appCondition, bytesOf, type Group, groupsOf, type Instance, isStarted, STATE } from "./instances.js";
+import { quoteName } from "@patina/database";
+import { AND_NOT_DESTROYED, countNotDestroyed, DESTROYED, type RowSource, selectAppRows } from "./app-row-queries.js";
+import { type Group, groupsOf, type Instance, isStarted, STATE } from "./instances.js";
+import { estimateRowBytes } from "./row-size.js";
 
 /** The limits for one app. Rows beyond them are counted, but left out. */
 const ROWS_MAX = 50_000;
@@ -16,18 +18,10 @@ const APP_BYTES_MAX = 24 << 20;
 /** The free allowance, per app and per row. Only bytes beyond it are charged to the shared budget. */
 const FREE_BYTES = { app: 16 << 10, row: 2 << 10 };
 /**
- * In a shortened row, longer values become NULL. Endpoint lists need the key and the tags, so those columns have the
- * higher limit.
- */
-const SHORT_BYTES = { usual: 300, needed: 16 << 10 };
-/**
  * Destroyed machines are listed only while the list is shorter than this. They are merely history, so omitted ones do
  * not count as left out.
  */
 const WITH_DESTROYED_MAX = 1000;
-const DESTROYED = "destroyed";
-
-type RowSource = Pick<ReplicatedDatabase, "apps" | "columns" | "read" | "rows">;
 
 interface CachedRow {
   readonly row: Instance;
@@ -68,13 +62,16 @@ export class AppRows {
     this.#database = database;
     this.#app = app;
     this.#groups = groupsOf(database);
-    if (this.#readAll(budget)) return;
-    this.exceededBudget = budget < APP_BYTES_MAX && this.#rowsById.size < ROWS_MAX ? budget : undefined;
+    const fitsInFull = this.#tryReadAll(budget);
+    if (fitsInFull) return;
+
+    const couldLargerBudgetHelp = budget < APP_BYTES_MAX && this.#rowsById.size < ROWS_MAX;
+    this.exceededBudget = couldLargerBudgetHelp ? budget : undefined;
     this.#rowsById.clear();
     this.isShortened = true;
     this.bytes = 0;
     this.#destroyedCount = 0;
-    this.isPartial = !this.#readAll(budget);
+    this.isPartial = !this.#tryReadAll(budget);
   }
 
   get size(): number {
@@ -91,13 +88,19 @@ export class AppRows {
     if (this.#listed !== undefined) return this.#listed;
     const started: Instance[] = [];
     const others: Instance[] = [];
-    let roomForDestroyed = WITH_DESTROYED_MAX - (this.#rowsById.size - this.#destroyedCount);
+    const notDestroyedCount = this.#rowsById.size - this.#destroyedCount;
+    let roomForDestroyed = WITH_DESTROYED_MAX - notDestroyedCount;
     for (const { row } of this.#rowsById.values()) {
+      if (row[STATE] === DESTROYED) {
+        if (roomForDestroyed <= 0) continue;
+        roomForDestroyed--;
+      }
       if (isStarted(row)) started.push(row);
-      else if (row[STATE] !== DESTROYED || roomForDestroyed-- > 0) others.push(row);
+      else others.push(row);
     }
-    const leftOut = this.isPartial ? this.#countNotDestroyed() - (this.#rowsById.size - this.#destroyedCount) : 0;
-    return (this.#listed = { machines: started.concat(others), leftOut });
+    const leftOut = this.isPartial ? countNotDestroyed(this.#database, this.#groups, this.#app) - notDestroyedCount : 0;
+    this.#listed = { machines: started.concat(others), leftOut };
+    return this.#listed;
   }
 
   /**
@@ -109,76 +112,70 @@ export class AppRows {
     if (group === undefined) return true;
     this.#listed = undefined;
     const byKey = group.key.map((name) => ` AND ${quoteName(name)} = ?`).join("");
-    const [values] = this.#database.read(`${this.#select(group)}${byKey}`, [this.#app, ...key]);
-    const id = idOf(table, key);
+    const sql = selectAppRows(this.#database, group, this.isShortened) + byKey;
+    const [values] = this.#database.read(sql, [this.#app, ...key]);
     if (values === undefined) {
-      this.#set(id, undefined);
+      this.#delete(idOf(table, key));
       return true;
     }
-    if (this.#add(group, values, budget)) return true;
-    // The row does not fit. If the rows are already shortened, reading them again would not help, so it is left out.
-    this.isPartial = this.isShortened;
-    return this.isShortened;
+    if (this.#tryAdd(group, values, budget)) return true;
+    if (!this.isShortened) return false;
+    // The rows are already shortened, so reading them again would not help, and this row is left out.
+    this.isPartial = true;
+    return true;
   }
 
   /** Reads all rows of the app. Returns false if it had to stop at a limit. */
-  #readAll(budget: number): boolean {
+  #tryReadAll(budget: number): boolean {
     for (const group of this.#groups) {
-      const sql = `${this.#select(group)} AND ${group.where}`;
+      const sql = `${selectAppRows(this.#database, group, this.isShortened)} AND ${group.where}`;
       const mayBeDestroyed = group.columns.includes(STATE) && !group.isStarted;
       const hasEnoughDestroyed = (): boolean => mayBeDestroyed && this.#destroyedCount >= WITH_DESTROYED_MAX;
       for (const values of this.#database.rows(sql, [this.#app])) {
-        if (!this.#add(group, values, budget)) return false;
+        if (!this.#tryAdd(group, values, budget)) return false;
         if (hasEnoughDestroyed()) break;
       }
       if (!hasEnoughDestroyed()) continue;
       // No more destroyed machines are wanted, so let SQLite skip them while reading the rest of the group.
-      for (const values of this.#database.rows(`${sql} AND ${STATE} IS NOT '${DESTROYED}'`, [this.#app]))
-        if (!this.#add(group, values, budget)) return false;
+      for (const values of this.#database.rows(sql + AND_NOT_DESTROYED, [this.#app]))
+        if (!this.#tryAdd(group, values, budget)) return false;
     }
     return true;
   }
 
-  /**
-   * Builds a query for a row's columns, followed by its key. Shortening is cheap in SQL, because SQLite knows a value's
-   * length without reading the value.
-   */
-  #select(group: Group): string {
-    const short = (name: string): string => {
-      const isNeeded = group.key.includes(name) || ["id", "tags"].includes(name);
-      return `iif(octet_length(${quoteName(name)}) > ${SHORT_BYTES[isNeeded ? "needed" : "usual"]}, NULL, ${quoteName(name)})`;
-    };
-    const keys = group.key.map(quoteName).join();
-    return `SELECT ${this.isShortened ? group.columns.map(short).join() : "*"}, ${keys} ${appCondition(this.#database, group.table)}`;
-  }
-
   /** Adds or replaces a row. Returns false if it does not fit, in which case its previous version is removed too. */
-  #add({ table, columns }: Group, values: readonly SqlValue[], budget: number): boolean {
-    const id = idOf(table, values.slice(columns.length));
+  #tryAdd({ table, columns }: Group, values: readonly SqlValue[], budget: number): boolean {
+    const key = values.slice(columns.length); // The query repeats the key after the columns.
+    const id = idOf(table, key);
     const row: Record<string, unknown> = {};
     for (const [at, name] of columns.entries()) row[name] = valueToJson(values[at] ?? null);
     const isSurplusDestroyed = row[STATE] === DESTROYED && this.#destroyedCount >= WITH_DESTROYED_MAX;
-    this.#set(id, isSurplusDestroyed ? undefined : { row, bytes: bytesOf(values) });
-    if (this.#rowsById.size <= ROWS_MAX && this.bytes <= APP_BYTES_MAX && this.excess <= budget) return true;
-    this.#set(id, undefined);
+    if (isSurplusDestroyed) this.#delete(id);
+    else this.#set(id, { row, bytes: estimateRowBytes(values) });
+    const isWithinAppLimits = this.#rowsById.size <= ROWS_MAX && this.bytes <= APP_BYTES_MAX;
+    if (isWithinAppLimits && this.excess <= budget) return true;
+    this.#delete(id);
     return false;
   }
 
-  /** Sets or deletes a row, and updates the totals. A changed row keeps its position in the map. */
-  #set(id: string, kept: CachedRow | undefined): void {
-    const before = this.#rowsById.get(id);
-    this.bytes += (kept?.bytes ?? 0) - (before?.bytes ?? 0);
-    this.#destroyedCount += Number(kept?.row[STATE] === DESTROYED) - Number(before?.row[STATE] === DESTROYED);
-    if (kept === undefined) this.#rowsById.delete(id);
-    else this.#rowsById.set(id, kept);
+  /** A changed row keeps its position in the map. */
+  #set(id: string, cached: CachedRow): void {
+    this.#subtractFromTotals(id);
+    this.bytes += cached.bytes;
+    if (cached.row[STATE] === DESTROYED) this.#destroyedCount++;
+    this.#rowsById.set(id, cached);
   }
 
-  #countNotDestroyed(): number {
-    return this.#groups.reduce((count, { table, columns, where }) => {
-      const living = columns.includes(STATE) ? ` AND ${STATE} IS NOT '${DESTROYED}'` : "";
-      const sql = `SELECT count(*) ${appCondition(this.#database, table)} AND ${where}${living}`;
-      return count + Number(this.#database.read(sql, [this.#app])[0]?.[0] ?? 0);
-    }, 0);
+  #delete(id: string): void {
+    this.#subtractFromTotals(id);
+    this.#rowsById.delete(id);
+  }
+
+  #subtractFromTotals(id: string): void {
+    const cached = this.#rowsById.get(id);
+    if (cached === undefined) return;
+    this.bytes -= cached.bytes;
+    if (cached.row[STATE] === DESTROYED) this.#destroyedCount--;
   }
 }
 

@@ -2,26 +2,22 @@
  * Serves two HTTP streams of JSON lines, for clients and polling routers: `/v1/apps/:app/watch` for one app, and
  * `/v1/catalog` for all apps of the region. Each stream subscribes to a feed, the same source of app updates that
  * serves the routers' WebSocket links, and converts the updates into the route's public format.
+ *
+ * An update carries a `part`, which is the app's state in this region: its machines, and any reasons to avoid them.
  */
-import { AppError, FairShares } from "@patina/base";
+import { AppError } from "@patina/base";
 import { truncateMachines, type EndpointRules } from "@patina/endpoints";
-import type { AppReply, Feed, LinkReply, LinkRequest, RegionPart } from "@patina/view";
+import type { AppReply, Feed, LinkReply, RegionPart } from "@patina/view";
+import { feedLines, QUIET } from "./feed-lines.js";
+import { type Lines, StreamLimit } from "./stream-limit.js";
 
-/**
- * The limits on open streams. At a limit, the client with the most streams loses its oldest, or gets `too-many` if it
- * is the one asking.
- */
+/** The limits on open streams. */
 const WATCHES_MAX = 4096;
 const CATALOGS_MAX = 64;
 /** How often an idle stream sends `{}` to keep its connection open. */
 const WATCH_KEEPALIVE_MS = 5000;
 const CATALOG_KEEPALIVE_MS = 2000;
-/**
- * The most output that is queued for a slow client. Beyond this, the feed remembers only the names of the changed apps.
- */
-const WAITING_MAX = { lines: 64, chars: 1 << 20 };
-
-type Lines = AsyncGenerator<string, void, void>;
+const KEEPALIVE_LINE = "{}\n";
 
 export interface StreamsInputs {
   /** The feed for catalogs. */
@@ -35,127 +31,62 @@ export interface StreamsInputs {
 
 export class AppStreams {
   readonly #inputs: StreamsInputs;
-  readonly #watches = new FairShares<AbortController>();
-  readonly #catalogs = new FairShares<AbortController>();
-  /**
-   * The last converted line. All watchers of an app receive a change in succession, so they can share one conversion.
-   */
-  #last: { readonly sent: string; readonly limit: number; readonly line: string | undefined } | undefined;
+  readonly #watches = new StreamLimit(WATCHES_MAX);
+  readonly #catalogs = new StreamLimit(CATALOGS_MAX);
+  /** All watchers of an app receive a change in succession, so they can share one conversion. */
+  #lastConversion: { readonly feedLine: string; readonly limit: number; readonly line: string | undefined } | undefined;
 
   constructor(inputs: StreamsInputs) {
     this.#inputs = inputs;
   }
 
   /**
-   * Streams the app's state after every change, and ends if this agent cannot determine the state. `gone` fires when
-   * the client disconnects, and `share` identifies the client for the limit on streams. Throws `too-many`.
+   * Streams the app's state, with at most `limit` machines, after every change. The stream ends if this agent cannot
+   * determine the state. `client` identifies the caller for the limit on streams. Throws `too-many`.
    */
-  watch(app: string, limit: number, gone: AbortSignal, share = ""): Lines {
-    makeRoom(this.#watches, share, WATCHES_MAX);
-    return counted(this.#watches, share, gone, (signal) => this.#watch(app, limit, signal));
-  }
-
-  /** Streams every app, then a `synced` line, and then each app that changes. Throws `not-ready` or `too-many`. */
-  catalog(gone: AbortSignal, share = ""): Lines {
-    if (!this.#inputs.hasSynced()) throw new AppError("not-ready", "this agent has not caught up with its region yet");
-    makeRoom(this.#catalogs, share, CATALOGS_MAX);
-    return counted(this.#catalogs, share, gone, (signal) => this.#catalog(signal));
+  watch(app: string, limit: number, disconnected: AbortSignal, client = ""): Lines {
+    return this.#watches.admit(client, disconnected, (signal) => this.#watch(app, limit, signal));
   }
 
   async *#watch(app: string, limit: number, signal: AbortSignal): Lines {
     let previousLine = "";
-    for await (const sent of this.#replies({ follow: app }, WATCH_KEEPALIVE_MS, signal)) {
-      // A timeout counts as an unchanged state, for which only a keepalive is sent.
-      const line = sent === undefined ? previousLine : this.#watchLineOf(sent, limit);
+    for await (const feedLine of feedLines(this.#inputs.watchFeed, { follow: app }, WATCH_KEEPALIVE_MS, signal)) {
+      const line = feedLine === QUIET ? previousLine : this.#toWatchLine(feedLine, limit);
       if (line === undefined) return;
-      yield line === previousLine ? lineOf({}) : line;
+      yield line === previousLine ? KEEPALIVE_LINE : line;
       previousLine = line;
     }
   }
 
-  /**
-   * Converts a line of the feed into a line of a watch. Undefined if the feed has reported a failure instead of the
-   * app's state.
-   */
-  #watchLineOf(sent: string, limit: number): string | undefined {
-    if (this.#last?.limit === limit && this.#last.sent === sent) return this.#last.line;
+  /** Returns undefined if the feed has reported a failure instead of the app's state. */
+  #toWatchLine(feedLine: string, limit: number): string | undefined {
+    const last = this.#lastConversion;
+    if (last?.limit === limit && last.feedLine === feedLine) return last.line;
     const { cluster, rules } = this.#inputs;
-    const { part } = JSON.parse(sent) as AppReply<RegionPart>;
-    this.#last = { sent, limit, line: part && lineOf({ region: cluster.name, ...truncatedPart(part, limit, rules) }) };
-    return this.#last.line;
+    const { part } = JSON.parse(feedLine) as AppReply<RegionPart>;
+    const line = part && jsonLine({ region: cluster.name, ...truncatedPart(part, limit, rules) });
+    this.#lastConversion = { feedLine, limit, line };
+    return line;
+  }
+
+  /** Streams every app, then a `synced` line, and then each app that changes. Throws `not-ready` or `too-many`. */
+  catalog(disconnected: AbortSignal, client = ""): Lines {
+    if (!this.#inputs.hasSynced()) throw new AppError("not-ready", "this agent has not caught up with its region yet");
+    return this.#catalogs.admit(client, disconnected, (signal) => this.#catalog(signal));
   }
 
   async *#catalog(signal: AbortSignal): Lines {
-    yield lineOf({ generation: this.#inputs.cluster.generation });
-    for await (const sent of this.#replies({ all: true }, CATALOG_KEEPALIVE_MS, signal)) {
-      const reply = sent === undefined ? undefined : (JSON.parse(sent) as LinkReply<RegionPart>);
-      // The only reply without an app says that every app has been sent once. An app's failure is not passed on.
-      if (reply === undefined) yield lineOf({});
-      else if (!("app" in reply)) yield lineOf({ synced: true });
-      else if (reply.part !== undefined) yield lineOf(catalogLineOf(reply.app, reply.part));
-    }
-  }
-
-  /**
-   * Subscribes to a feed and yields its lines. After `quietMs` without a line it yields undefined, so that the caller
-   * can send a keepalive.
-   */
-  async *#replies(request: LinkRequest, quietMs: number, signal: AbortSignal): AsyncGenerator<string | undefined> {
-    const state = { waiting: [] as string[], isOver: false, wake: (): void => undefined };
-    const end = (): void => {
-      state.isOver = true;
-      state.wake();
-    };
-    const send = (line: string): void => {
-      state.waiting.push(line);
-      state.wake();
-    };
-    const isFull = (): boolean =>
-      state.waiting.length >= WAITING_MAX.lines ||
-      state.waiting.reduce((sum, { length }) => sum + length, 0) >= WAITING_MAX.chars;
-    const reader = this.#inputs["follow" in request ? "watchFeed" : "feed"].open({ send, isFull, end });
-    signal.addEventListener("abort", end, { once: true });
-    reader.handle(request);
-    try {
-      while (!state.isOver && !signal.aborted) {
-        let timer: NodeJS.Timeout | undefined;
-        // Sleep until a line arrives, the stream ends, or `quietMs` has passed.
-        if (state.waiting.length === 0)
-          await new Promise<void>((wake) => (timer = setTimeout((state.wake = wake), quietMs)));
-        clearTimeout(timer);
-        const line = state.waiting.shift();
-        if (!state.isOver) yield line;
+    yield jsonLine({ generation: this.#inputs.cluster.generation });
+    for await (const feedLine of feedLines(this.#inputs.feed, { all: true }, CATALOG_KEEPALIVE_MS, signal)) {
+      if (feedLine === QUIET) {
+        yield KEEPALIVE_LINE;
+        continue;
       }
-    } finally {
-      reader.close();
+      const reply = JSON.parse(feedLine) as LinkReply<RegionPart>;
+      // The only reply without an app says that every app has been sent once. An app's failure is not passed on.
+      if (!("app" in reply)) yield jsonLine({ synced: true });
+      else if (reply.part !== undefined) yield jsonLine(catalogEntry(reply.app, reply.part));
     }
-  }
-}
-
-function makeRoom(open: FairShares<AbortController>, share: string, max: number): void {
-  if (open.size < max) return;
-  const loser = open.itemToEvictFor(share);
-  if (loser === undefined)
-    throw new AppError("too-many", `${max} such streams are open, and this caller has its share`, {
-      hint: "Ask another agent.",
-    });
-  open.delete(loser);
-  loser.abort();
-}
-
-/** Registers the stream in `open` for as long as it runs, so that `makeRoom` can count and abort it. */
-async function* counted(
-  open: FairShares<AbortController>,
-  share: string,
-  gone: AbortSignal,
-  linesUntil: (signal: AbortSignal) => Lines,
-): Lines {
-  const eviction = new AbortController();
-  open.hold(eviction, share);
-  try {
-    yield* linesUntil(AbortSignal.any([gone, eviction.signal]));
-  } finally {
-    open.delete(eviction);
   }
 }
 
@@ -168,7 +99,7 @@ function truncatedPart({ nodes: _nodes, ...part }: RegionPart, limit: number, ru
   return { age_ms: 0, ...part, machines, ...(leftOut === 0 ? {} : { left_out: leftOut }) };
 }
 
-function catalogLineOf(
+function catalogEntry(
   app: string,
   { class: cls, machines, hosts, moves, out, left_out: leftOut }: RegionPart,
 ): object {
@@ -183,6 +114,6 @@ function catalogLineOf(
   };
 }
 
-function lineOf(document: object): string {
+function jsonLine(document: object): string {
   return `${JSON.stringify(document)}\n`;
 }

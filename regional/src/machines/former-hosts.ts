@@ -2,6 +2,8 @@
  * Finds the machines that were left behind when a new host took over a worker name. For example, if `iad-2` is replaced
  * by a new host with the same name, the old host's rows still say `iad-2`, but those machines are probably gone. Such
  * "waiting" machines get no traffic until the new host writes or adopts their rows.
+ *
+ * A host is identified by the node ids that its agent has had. A row's `nodes` are those of the host it came from.
  */
 import { areAutoRemoved, areAllRemoved, holderAt, previousHolder } from "@patina/endpoints";
 import type { WorkerRow } from "@patina/database";
@@ -32,7 +34,7 @@ export class FormerHosts {
   /** The cached waiting machines by worker. Only names that several hosts have used have an entry. */
   readonly #cache = new Map<string, { readonly atMs: number; readonly machines: readonly WaitingMachine[] }>();
   /** The apps of each worker's waiting machines. A change to one of these apps invalidates the worker's cache entry. */
-  readonly #apps = new Map<string, ReadonlySet<string | undefined>>();
+  readonly #appsByWorker = new Map<string, ReadonlySet<string | undefined>>();
 
   constructor(daemon: Inputs, workers: Workers, addressColumn: string) {
     this.#daemon = daemon;
@@ -40,7 +42,7 @@ export class FormerHosts {
     this.#addressColumn = addressColumn;
     daemon.onEvent((event) => {
       if (event.kind !== "changed") return;
-      for (const [worker, apps] of this.#apps)
+      for (const [worker, apps] of this.#appsByWorker)
         if (event.rows.some(({ appBefore }) => apps.has(appBefore))) this.forget(worker);
     });
   }
@@ -48,7 +50,7 @@ export class FormerHosts {
   /** Invalidates the cache for a worker. Call it when the worker's hosts or administrative state have changed. */
   forget(worker: string): void {
     this.#cache.delete(worker);
-    this.#apps.delete(worker);
+    this.#appsByWorker.delete(worker);
   }
 
   /**
@@ -60,10 +62,10 @@ export class FormerHosts {
     const cached = this.#cache.get(worker);
     const atMs = this.#daemon.now().monotonicMs;
     if (cached !== undefined && atMs - cached.atMs < READ_AGAIN_MS) return cached.machines;
-    const found = this.#machinesAmong(this.#rowsOf(worker));
-    const machines = found.map(({ id, row }) => ({ id, isAutoRemoved: this.#awaitsDrop(worker, row) }));
+    const found = this.#machinesAmong(this.#rowsWithoutTraffic(worker));
+    const machines = found.map(({ id, row }) => ({ id, isAutoRemoved: this.#awaitsAutoDeletion(worker, row) }));
     if (hasSynced) this.#cache.set(worker, { atMs, machines });
-    if (found.length > 0) this.#apps.set(worker, new Set(found.map(({ app }) => app)));
+    if (found.length > 0) this.#appsByWorker.set(worker, new Set(found.map(({ app }) => app)));
     return machines;
   }
 
@@ -78,9 +80,10 @@ export class FormerHosts {
     const present = holderAt(hosts, Infinity)?.nodes ?? [];
     const isFromHost = (row: WorkerRow, host: readonly string[]): boolean =>
       row.nodes.some((node) => host.includes(node));
-    return this.#rowsOf(worker).filter(
-      (row) => !isFromHost(row, present) && (isFromHost(row, previous) || !this.#awaitsDrop(worker, row)),
-    );
+    return this.#rowsWithoutTraffic(worker).filter((row) => {
+      if (isFromHost(row, present)) return false;
+      return isFromHost(row, previous) || !this.#awaitsAutoDeletion(worker, row);
+    });
   }
 
   /**
@@ -91,13 +94,12 @@ export class FormerHosts {
     const { database } = this.#daemon;
     const { node, worker } = database.owners.self;
     if (database.workers.nodesNamed(worker).every((it) => it === node)) return [];
-    return this.#machinesAmong(database.workerRows.of(worker).filter(({ nodes }) => !nodes.includes(node))).map(
-      ({ id }) => id,
-    );
+    const otherHostsRows = database.workerRows.of(worker).filter(({ nodes }) => !nodes.includes(node));
+    return this.#machinesAmong(otherHostsRows).map(({ id }) => id);
   }
 
   /** The worker's rows that came from a host which gets no traffic. */
-  #rowsOf(worker: string): WorkerRow[] {
+  #rowsWithoutTraffic(worker: string): WorkerRow[] {
     const workerRows = this.#daemon.database.workerRows.of(worker);
     return workerRows.filter(({ nodes }) => !nodes.some((node) => this.#workers.getsTraffic(node)));
   }
@@ -106,7 +108,7 @@ export class FormerHosts {
    * Whether an automatic removal is going to delete the row. `claimants` are the nodes of all hosts that the row may
    * belong to.
    */
-  #awaitsDrop(worker: string, { nodes, claimants }: WorkerRow): boolean {
+  #awaitsAutoDeletion(worker: string, { nodes, claimants }: WorkerRow): boolean {
     const orders = this.#daemon.database.orders.of(worker);
     return areAutoRemoved(orders, nodes) && areAllRemoved(orders, claimants);
   }

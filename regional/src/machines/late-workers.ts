@@ -14,7 +14,7 @@ export interface LateWorkersInputs extends Pick<Daemon, "freshness" | "members">
 export class LateWorkers {
   readonly #daemon: LateWorkersInputs;
   /** For each late worker, the monotonic time up to which this agent has all its writes. */
-  #late: ReadonlyMap<string, number> = new Map();
+  #completeUntilMs: ReadonlyMap<string, number> = new Map();
 
   constructor(daemon: LateWorkersInputs) {
     this.#daemon = daemon;
@@ -25,18 +25,19 @@ export class LateWorkers {
     const { freshness, database } = this.#daemon;
     // If the whole replica is stale, its age already applies to all apps, and reading most of them again would only add
     // load.
-    if (freshness.staleSinceMs !== undefined || freshness.late.size + this.#late.size === 0) return [];
+    if (freshness.staleSinceMs !== undefined) return [];
+    if (freshness.late.size === 0 && this.#completeUntilMs.size === 0) return [];
     // A dead worker's machines are not listed, so its missing writes must not increase the age of any list.
     const nodesNotDead = new Set(
       this.#daemon.members().flatMap(({ nodeId, state }) => (state === "dead" ? [] : nodeId)),
     );
-    const before = this.#late;
+    const before = this.#completeUntilMs;
     const late = new Map<string, number>();
     for (const [node, atMs] of freshness.late) {
       const worker = nodesNotDead.has(node) ? database.workers.all().get(node) : undefined;
       if (worker !== undefined) late.set(worker, Math.min(atMs, late.get(worker) ?? Infinity));
     }
-    this.#late = late;
+    this.#completeUntilMs = late;
     return [...new Set([...before.keys(), ...late.keys()])].filter((it) => before.get(it) !== late.get(it));
   }
 
@@ -45,9 +46,9 @@ export class LateWorkers {
    * worker name.
    */
   of(machines: readonly MachineRow[], columns: readonly string[]): { workers: string[]; ageMs: number } {
-    const workers = [...this.#late.keys()]
+    const workers = [...this.#completeUntilMs.keys()]
       .filter((worker) => machines.some((row) => columns.some((column) => String(row[column]) === worker)))
       .sort();
-    return { workers, ageMs: Math.max(0, ...workers.map((worker) => msSince(this.#late.get(worker)))) };
+    return { workers, ageMs: Math.max(0, ...workers.map((worker) => msSince(this.#completeUntilMs.get(worker)))) };
   }
 }

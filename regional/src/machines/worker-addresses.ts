@@ -11,7 +11,7 @@ import { WORKERS_TABLE_NAME } from "@patina/database";
 export class WorkerAddresses {
   readonly #daemon: Pick<Daemon, "members" | "onEvent" | "database">;
   /** The IP address or host name of each worker, without a port. */
-  readonly #hosts = new Map<string, string>();
+  readonly #addressByWorker = new Map<string, string>();
   /** Tracking starts only with the first call of `of`. */
   #isTracking = false;
 
@@ -23,11 +23,14 @@ export class WorkerAddresses {
   ) {
     this.#daemon = daemon;
     const own = parseAddress(ownAddress)?.host;
-    if (own !== undefined) this.#hosts.set(daemon.database.owners.self.worker, own);
+    if (own !== undefined) this.#addressByWorker.set(daemon.database.owners.self.worker, own);
     daemon.onEvent((event) => {
-      const haveNamesChanged = event.kind === "changed" && event.rows.some(({ table }) => table === WORKERS_TABLE_NAME);
-      if (!this.#isTracking || !(haveNamesChanged || event.kind === "member")) return;
-      for (const worker of this.#learn(event.kind === "member" ? [event.member] : daemon.members())) onChanged(worker);
+      if (!this.#isTracking) return;
+      if (event.kind === "member") {
+        for (const worker of this.#learn([event.member])) onChanged(worker);
+      } else if (event.kind === "changed" && event.rows.some(({ table }) => table === WORKERS_TABLE_NAME)) {
+        for (const worker of this.#learn(daemon.members())) onChanged(worker);
+      }
     });
   }
 
@@ -41,9 +44,12 @@ export class WorkerAddresses {
     const found = new Map<string, string>();
     for (const column of Object.keys(hosts)) {
       for (const { [column]: worker, [addressColumn]: address } of machines) {
-        const host = typeof worker === "string" && !found.has(worker) ? this.#hosts.get(worker) : undefined;
-        // The colons make the comparison match the whole host, whether or not the address has a port.
-        if (host !== undefined && !`${String(address)}:`.startsWith(`${host}:`)) found.set(String(worker), host);
+        if (typeof worker !== "string" || found.has(worker)) continue;
+        const host = this.#addressByWorker.get(worker);
+        if (host === undefined) continue;
+        // With the colons, the host `10.0.0.1` matches `10.0.0.1` and `10.0.0.1:80`, but not `10.0.0.12`.
+        const isAtHostAddress = `${String(address)}:`.startsWith(`${host}:`);
+        if (!isAtHostAddress) found.set(worker, host);
       }
     }
     return found.size === 0 ? undefined : Object.fromEntries(found);
@@ -54,13 +60,15 @@ export class WorkerAddresses {
    * known address, so that a dead host does not override the host that has taken over its name.
    */
   #learn(members: ReturnType<Daemon["members"]>): string[] {
-    const hosts = this.#hosts;
+    const hosts = this.#addressByWorker;
     const { workers, owners } = this.#daemon.database;
     return members.flatMap(({ nodeId, address, state }) => {
       const worker = workers.all().get(nodeId);
       const host = parseAddress(address)?.host;
-      if (worker === undefined || host === undefined || hosts.get(worker) === host) return [];
-      if (hosts.has(worker) && (!isUpFor("work", state) || worker === owners.self.worker)) return [];
+      if (worker === undefined || host === undefined) return [];
+      if (hosts.get(worker) === host) return [];
+      const mayReplace = isUpFor("work", state) && worker !== owners.self.worker;
+      if (hosts.has(worker) && !mayReplace) return [];
       hosts.set(worker, host);
       return worker;
     });

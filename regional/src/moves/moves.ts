@@ -15,13 +15,14 @@ import {
   valueToJson,
   safeWallMsOf,
 } from "@patina/base";
-import { API, type Body, type GivenAnswer, MOVED_TABLE } from "@patina/contract";
+import { API, type GivenAnswer, MOVED_TABLE } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { type MoveNote, WORKER_COLUMN } from "@patina/endpoints";
-import { isAsRead, isExpired, isUnfinished, type MachineAt } from "@patina/moves";
+import { isExpired, isUnfinished, type MachineAt } from "@patina/moves";
 import { quoteName, rowsTable } from "@patina/database";
 import { systemNow } from "@patina/system";
 import type { Hono } from "hono";
+import { appOf, assertMovable, assertRowUnchanged, assertSameId, type NotedStep, type Step } from "./step-checks.js";
 
 const MOVES = "_patina_moves";
 /** The most expired notes that one step deletes. */
@@ -30,24 +31,22 @@ const EXPIRED_NOTES_MAX = 100;
 const UNFINISHED_AFTER_MS = 600_000;
 const NAMED_MAX = 5;
 
-type Step = Body<typeof API.stepMove>;
-type NotedStep = Exclude<Step, { kind: "take" }>;
 type AgentDatabase = Daemon["database"];
 type Values = Readonly<Record<string, SqlValue>>;
 
 export function addMoveRoutes(app: Hono, daemon: Daemon): void {
-  serve(app, API.getMove, (c) => stateOf(daemon, c.req.query("table") ?? MOVED_TABLE, c.req.param("id")));
+  serve(app, API.getMove, (c) => moveResponse(daemon, c.req.query("table") ?? MOVED_TABLE, c.req.param("id")));
   serve(app, API.stepMove, async (c) => {
     const step = await bodyOf(c, API.stepMove);
-    const outcome = await daemon.write({ kind: "rows", rows: writesOf(daemon, step) });
+    const outcome = await daemon.write({ kind: "rows", rows: stepWrites(daemon, step) });
     if (!outcome.ok) throw outcome.error;
-    return stateOf(daemon, step.table, step.id);
+    return moveResponse(daemon, step.table, step.id);
   });
   daemon.watchFinding("unfinished-moves", () => unfinishedText(daemon));
 }
 
-function stateOf({ database }: Daemon, table: string, id: string): GivenAnswer<typeof API.getMove> {
-  const { region, row, note, app, writtenMs, noteApp, notedMs, nowMs } = machineAt(database, table, id);
+function moveResponse({ database }: Daemon, table: string, id: string): GivenAnswer<typeof API.getMove> {
+  const { region, row, note, app, writtenMs, noteApp, notedMs, nowMs } = readMachine(database, table, id);
   const column = database.apps.worker(table, WORKER_COLUMN);
   const worker = column === undefined ? undefined : row?.[column];
   return {
@@ -67,7 +66,8 @@ function stateOf({ database }: Daemon, table: string, id: string): GivenAnswer<t
   };
 }
 
-function machineAt(database: AgentDatabase, table: string, id: string): MachineAt {
+/** Reads the machine's row and its note. Either may be missing in this region. */
+function readMachine(database: AgentDatabase, table: string, id: string): MachineAt {
   assertMovable(database, table);
   const values = database.readObject(table, { id })?.values;
   const noteValues = database.readObject(MOVES, { tbl: table, id })?.values;
@@ -84,21 +84,14 @@ function machineAt(database: AgentDatabase, table: string, id: string): MachineA
   };
 }
 
-function appOf({ apps }: AgentDatabase, table: string, values: Readonly<Record<string, unknown>>): string {
-  const appValue = values[apps.column(table) ?? ""];
-  return typeof appValue === "string" || typeof appValue === "number" || typeof appValue === "bigint"
-    ? String(appValue)
-    : "";
-}
-
 /**
  * Translates a step into writes. `take` claims an existing row for this worker, `arrive` writes a row that comes from
  * another region, and `depart` deletes the row. Every step except `take` also writes a note.
  */
-function writesOf({ database }: Daemon, requestedStep: Step): RowWrite[] {
-  const { table, id } = requestedStep;
-  const machine = machineAt(database, table, id);
-  assertSameId(requestedStep);
+function stepWrites({ database }: Daemon, step: Step): RowWrite[] {
+  const { table, id } = step;
+  const machine = readMachine(database, table, id);
+  assertSameId(step);
   const current = database.readObject(table, { id });
   const column = database.apps.worker(table, WORKER_COLUMN);
   const ownerValues = column === undefined ? {} : { [column]: database.owners.self.worker };
@@ -108,18 +101,19 @@ function writesOf({ database }: Daemon, requestedStep: Step): RowWrite[] {
     if (current.tag === undefined) return { table, values, claim: true };
     return { table, values, claim: true, condition: { kind: "at", tags: [current.tag] } };
   };
-  if (requestedStep.kind === "take") {
+  if (step.kind === "take") {
     if (current === undefined) throw new AppError("row-absent", `${table} has no machine ${id}`);
-    return [claiming({ ...current.values, ...toValues(requestedStep.set), ...ownerValues })];
+    return [claiming({ ...current.values, ...toValues(step.set), ...ownerValues })];
   }
-  assertRowUnchanged(database, requestedStep, machine);
-  const app =
-    requestedStep.kind === "arrive"
-      ? appOf(database, table, requestedStep.row)
-      : (requestedStep.app ?? machine.app ?? machine.noteApp ?? "");
-  const notes = noteWrites(database, requestedStep, app);
-  if (requestedStep.kind === "arrive") return [claiming({ ...toValues(requestedStep.row), ...ownerValues }), ...notes];
-  return requestedStep.kind === "depart" ? [{ ...claiming({ id }), deleted: true }, ...notes] : notes;
+  assertRowUnchanged(database, step, machine);
+  if (step.kind === "arrive") {
+    const notes = noteWrites(database, step, appOf(database, table, step.row));
+    return [claiming({ ...toValues(step.row), ...ownerValues }), ...notes];
+  }
+  const app = step.app ?? machine.app ?? machine.noteApp ?? "";
+  const notes = noteWrites(database, step, app);
+  if (step.kind === "depart") return [{ ...claiming({ id }), deleted: true }, ...notes];
+  return notes;
 }
 
 /** Stores the step's note, and deletes some that have expired. */
@@ -134,51 +128,6 @@ function noteWrites({ moves }: AgentDatabase, { table, id, note, seen }: NotedSt
     { ...noteWrite, condition },
     ...expiredNotes.slice(0, EXPIRED_NOTES_MAX).map((move) => moves.forgetting(move)),
   ];
-}
-
-/** Rejects a step that changes the row's id, because that would create a second machine. */
-function assertSameId(requestedStep: Step): void {
-  if (requestedStep.kind !== "arrive" && requestedStep.kind !== "take") return;
-  const { id } = toValues(
-    requestedStep.kind === "arrive" ? requestedStep.row : { id: requestedStep.id, ...requestedStep.set },
-  );
-  if (String(id) === requestedStep.id) return;
-  throw new AppError("bad-request", `a move cannot change the id of ${requestedStep.id}`, {
-    hint: "Leave id out of --set. For another id, create a new row and delete this one.",
-  });
-}
-
-/** Rejects a step if the row has changed since the command read it and planned the step. */
-function assertRowUnchanged(
-  database: AgentDatabase,
-  { kind, table, id, note, read }: NotedStep,
-  machine: MachineAt,
-): void {
-  // `read` describes the row on which the step was planned, and is null if there was none.
-  if (read !== undefined) {
-    if (isAsRead(read && { app: read.app, writtenMs: read.written_at }, machine)) return;
-    throw new AppError("version-mismatch", `the row of ${id} has changed since it was read`, { hint: "Try again." });
-  }
-  // The command of an earlier release sends no `read`, and deletes every other row with this id. Its note carries a
-  // copy of the row at the destination, which shows whether that row really replaces this one.
-  if (kind !== "depart" || machine.row === undefined) return;
-  const isLeaving = machine.note?.state === "leaving" && machine.note.number === note.number;
-  if (note.row !== undefined && (isLeaving || appOf(database, table, note.row) === machine.app)) return;
-  throw new AppError(
-    "bad-request",
-    `${id} stays in ${machine.region}, since ${note.region} has no row that replaces it`,
-    {
-      hint: "Run `patina move MACHINE --to WORKER` with the same release as this agent.",
-    },
-  );
-}
-
-function assertMovable({ apps }: AgentDatabase, table: string): void {
-  const key = apps.key(table).join();
-  if (key === "id" && apps.column(table) !== undefined) return;
-  throw new AppError("bad-request", `machines cannot move in table ${table}`, {
-    hint: "Its primary key must be the column id, and a comment `-- @app COLUMN` above it must name the app's column.",
-  });
 }
 
 function toJson(values: Values): Record<string, unknown> {

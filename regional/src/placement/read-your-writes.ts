@@ -29,8 +29,8 @@ export class WriteWaiter {
   }
 
   /**
-   * Returns true once this agent has the write, and false at once for a write of another region. Throws `not-ready` after the
-   * deadline, and `too-many`.
+   * Returns true once this agent has the write, and false at once for a write of another region. Throws `not-ready`
+   * after the deadline, and `too-many`.
    */
   async until({ origin, version }: Token, withinMs: number): Promise<boolean> {
     if (!this.#isOurs(origin)) return false;

@@ -7,30 +7,20 @@
  *
  * While the worker's replica is stale, it also reads its own region through the router.
  */
-import { appNameProblem, asAppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import type { CatalogParts } from "@patina/features";
 import { everySeconds } from "@patina/system";
-import { connectToRouters, settled, systemClock as clock, Watches } from "@patina/view-io";
+import { connectToRouters, systemClock as clock, Watches } from "@patina/view-io";
 import { watchView } from "@patina/telemetry";
 import {
-  type AppReply,
-  columnsOf,
-  connectLocally,
-  defaultLinkConfig,
   defaultViewConfig as viewConfig,
-  Feed,
-  Link,
+  type Feed,
   type OwnRegion,
-  type RegionLink,
-  type RegionPart,
   routerLinkConfig,
-  sizeOfRegionPart,
   View,
   WorkerSource,
 } from "@patina/view";
-import { appNames } from "../machines/app-list.js";
 import type { AppReader } from "../machines/app-reader.js";
 import { OwnWrites } from "../machines/own-writes.js";
 import { PeerProbe } from "../machines/peer-probe.js";
@@ -40,8 +30,10 @@ import type { MachineAvailability } from "../machines/machine-availability.js";
 import type { Workers } from "../machines/workers.js";
 import type { Routers } from "../routers/routers.js";
 import { FollowedFile } from "./followed-file.js";
+import { ownCatalog } from "./own-catalog.js";
 import { OwnNames } from "./own-names.js";
-import { parseToken, WriteWaiter } from "./read-your-writes.js";
+import { WriteWaiter } from "./read-your-writes.js";
+import { openRouterFeed, openWatchFeed } from "./region-feeds.js";
 
 export interface WorkerViewOptions {
   readonly daemon: Daemon;
@@ -80,7 +72,7 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
   const { address, advertise = address } = daemon.config.gossip;
   const parts = new RegionParts({ ...options, ownAddress: advertise });
   const waiting = new WriteWaiter(daemon);
-  const feed = feedOf(options, parts, waiting);
+  const feed = openRouterFeed(options, parts, waiting);
   const probe = new PeerProbe(daemon);
   const source = new WorkerSource({
     clock,
@@ -93,10 +85,12 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
     keepMs,
     onUpdate: watchView(daemon.metrics.registry, { followed: () => view.size, watchers: () => watches.watchers }),
   });
-  source.link.onStatusChange(() => (source.link.failure === undefined ? undefined : routers.noteFailure()));
+  source.link.onStatusChange(() => {
+    if (source.link.failure !== undefined) routers.noteFailure();
+  });
   daemon.watchFinding(
     "unreachable-routers",
-    () => (routers.isStandalone ? undefined : linkFault(source.link)),
+    () => (routers.isStandalone ? undefined : unreachableRoutersText(source.link)),
     FAILING_SECONDS,
   );
   daemon.watchFinding("oversized-apps", () => parts.fault);
@@ -105,12 +99,12 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
   const watches: Watches = new Watches({ view, rules, ownRegion: daemon.database.cluster.name, isOff: () => false });
   const restartLog = async (path: string): Promise<void> => daemon.restartLogOf(path);
   const file = new FollowedFile({ dir: daemon.config.node_dir, log: daemon.log, source, view, keepMs, restartLog });
-  const watchFeed = watchFeedOf(parts, source, daemon.database.cluster.generation);
+  const watchFeed = openWatchFeed(parts, source, daemon.database.cluster.generation);
   daemon.onStop(async () => {
     await file.settled();
-    for (const part of [watchFeed, watches, file, view, source, parts]) part.close();
+    for (const component of [watchFeed, watches, file, view, source, parts]) component.close();
   });
-  const catalog = ownCatalog(options, { feed, source, view });
+  const catalog = ownCatalog({ daemon, rules, feed, source, view });
   return { parts, waiting, feed, watchFeed, source, view, watches, catalog };
 }
 
@@ -118,7 +112,7 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
  * The text of `unreachable-routers`. If other workers can reach the routers, only this finding shows that this worker's
  * data about other regions is ageing.
  */
-function linkFault({ failure }: WorkerSource["link"]): string | undefined {
+function unreachableRoutersText({ failure }: WorkerSource["link"]): string | undefined {
   return failure === undefined
     ? undefined
     : `this worker cannot reach any router, so it is serving the last known endpoints of other regions: ${failure}`;
@@ -130,6 +124,7 @@ function linkFault({ failure }: WorkerSource["link"]): string | undefined {
  */
 function watchIsolation({ daemon, workers }: WorkerViewOptions, source: WorkerSource, probe: PeerProbe): void {
   const { name } = daemon.database.cluster;
+  // `borrowed` is this region's data as read through a router.
   const isIsolated = (): boolean => workers.cutOffSinceMs !== undefined && source.borrowed.isCurrent;
   daemon.onStop(everySeconds(1, () => probe.tick(isIsolated())));
   daemon.watchFinding("isolated-worker", () => {
@@ -138,64 +133,6 @@ function watchIsolation({ daemon, workers }: WorkerViewOptions, source: WorkerSo
       ? `this worker reaches a router but no other host of ${name}, so it sends its clients to other regions`
       : `this worker gets no gossip from ${name}, so it takes that region's endpoint lists from a router, and its clients stay in ${name}`;
   });
-}
-
-function feedOf(
-  { daemon, appReader, workers, availability }: WorkerViewOptions,
-  parts: RegionParts,
-  waiting: WriteWaiter,
-): Feed {
-  const { generation } = daemon.database.cluster;
-  const feed = new Feed({
-    clock,
-    appsMax: viewConfig.appsMax,
-    source: {
-      replyOf: (app) => parts.replyOf(app),
-      // `unreached` tells the router that this worker reaches less than half of its region, and `witnessed` that it
-      // still knows which hosts are running. `uneven` means that some member is late or stale.
-      status: () => ({
-        generation,
-        lag_ms: 0,
-        excluded: availability.excluded,
-        ...(daemon.hasSynced ? {} : { behind: true }),
-        ...(workers.cutOffSinceMs === undefined ? {} : { unreached: 1 }),
-        ...(workers.hasRollCall && { witnessed: true }),
-        ...(daemon.freshness.staleSinceMs === undefined ? {} : { stale_ms: staleMsOf(daemon) }),
-        ...(daemon.freshness.isUneven ? { uneven: true } : {}),
-      }),
-      // An agent with an unwritable disk cannot catch up, and its old data is better than no response.
-      apps: () => (parts.hasSynced() || daemon.database.refusesWrites ? appNames(daemon, appReader) : undefined),
-      wait: async (token, withinMs) => waiting.until(parseToken(token), withinMs),
-    },
-  });
-  parts.onChanged((app) => (app === undefined ? feed.changedAll() : feed.changed(app)));
-  daemon.onStop(() => feed.close());
-  return feed;
-}
-
-/** `borrowed` holds the apps that a stale worker reads through a router. No reply is sent while one is on its way. */
-function watchFeedOf(parts: RegionParts, { borrowed }: WorkerSource, generation: number): Feed {
-  const replyOf = (app: string): AppReply<RegionPart> | undefined => {
-    if (borrowed.isAwaited(app)) return undefined;
-    const reply = parts.replyOf(app);
-    const replacement = borrowed.replacementFor(app, reply.part);
-    if (replacement === undefined) return reply;
-    const { part, staleMs } = replacement;
-    return { app, part: staleMs > (part.age_ms ?? 0) ? { ...part, age_ms: staleMs } : part };
-  };
-  const feed = new Feed({
-    clock,
-    appsMax: viewConfig.appsMax,
-    source: {
-      replyOf,
-      status: () => ({ generation, lag_ms: 0 }),
-      hold: (app) => borrowed.hold(app),
-      release: (app) => borrowed.release(app),
-    },
-  });
-  parts.onChanged((app) => (app === undefined ? feed.changedAll() : feed.changed(app)));
-  borrowed.onChanged((app) => feed.changed(app));
-  return feed;
 }
 
 /**
@@ -232,50 +169,6 @@ function ownRegion(
       });
       listeners.add(listener);
       parts.onChanged(listener);
-    },
-  };
-}
-
-/**
- * Subscribes to an app, and returns a promise if its data is still on the way. The catalog has every app, but a stale
- * worker gets a router's data only for subscribed apps. If the view is full, the catalog's own data is used.
- */
-function follow(view: View, app: string): Promise<unknown> | undefined {
-  try {
-    if (appNameProblem(app) !== undefined || !view.poll(app, "own").isPending) return undefined;
-  } catch (thrown) {
-    if (asAppError(thrown).code !== "too-many") throw thrown;
-    return undefined;
-  }
-  return settled(view, app, "own").catch(() => undefined);
-}
-
-/** Supplies the catalog of this region's machines, by subscribing to the worker's own feed as a router would. */
-function ownCatalog(
-  { daemon, rules }: WorkerViewOptions,
-  { feed, source, view }: Pick<WorkerView, "feed" | "source" | "view">,
-): CatalogParts {
-  const { name } = daemon.database.cluster;
-  // Both ends of this link are in the same process, so there is no connection that pings would have to test.
-  const config = { ...defaultLinkConfig, pingEveryMs: 1000 };
-  return {
-    rules,
-    keepMs: Infinity,
-    regions: () => [name],
-    mayHave: () => true,
-    follow: (app) => follow(view, app),
-    onRegion: (listener) => {
-      const connect = connectLocally<RegionPart>(feed, clock);
-      const link: RegionLink = new Link({
-        clock,
-        config,
-        connect,
-        columns: columnsOf(rules),
-        agents: () => [name],
-        sizeOf: sizeOfRegionPart,
-      });
-      daemon.onStop(() => link.close());
-      listener(name, link, source.borrowed);
     },
   };
 }

@@ -5,8 +5,9 @@
  * - A region with two publishers, one on each side of a network partition, reports `divided-region`.
  * - An agent that can reach less than half of its region learns which hosts are still running (the "roll call").
  *
- * `OtherAgents` interprets the responses. An "unknown peer" is an agent that the routers list, but that this agent has
- * no contact with.
+ * Each poll asks the routers, lets `OtherAgents` interpret the response, and tries to join one "unknown peer": an agent
+ * that the routers list, but that this agent has no contact with. An agent that started empty `isUnproven` until it has
+ * ruled out that its region already exists, and `mustJoin` while it is waiting for unknown peers.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
@@ -47,7 +48,7 @@ const isLive = (state: string | undefined): boolean => isUpFor("presence", state
 export class RegionFinder implements RouterReports {
   readonly #daemon: Daemon;
   readonly #routers: Routers;
-  readonly #others: OtherAgents;
+  readonly #otherAgents: OtherAgents;
   readonly #rng = new Rng(newSeed());
   readonly #beganMs = systemNow().monotonicMs;
   readonly #stopped = new AbortController();
@@ -56,27 +57,27 @@ export class RegionFinder implements RouterReports {
    * True if `isUndivided` or the roll call has been used since the last request. The routers are then polled more
    * often.
    */
-  #isWanted = false;
+  #wasReportUsed = false;
 
   constructor(daemon: Daemon, routers: Routers) {
     this.#daemon = daemon;
     this.#routers = routers;
-    this.#others = new OtherAgents(daemon.joining.beganEmpty);
+    this.#otherAgents = new OtherAgents(daemon.joining.beganEmpty);
   }
 
   /** Starts polling. An empty agent first waits for one response or its timeout, before it serves and publishes. */
   async start(): Promise<void> {
     this.#daemon.onStop(() => this.#stopped.abort());
-    this.#daemon.watchFinding("divided-region", () => this.#fault());
+    this.#daemon.watchFinding("divided-region", () => this.#dividedRegionText());
     this.#daemon.onEvent((event) => {
-      // `mustJoin` means that this agent started empty, and is waiting for peers that the routers have listed.
-      if (event.kind === "synced" && this.#others.mustJoin) setImmediate(() => this.#reassess());
-      if (event.kind !== "member" || !(isLive(event.member.state) || isLive(event.previous))) return;
+      if (event.kind === "synced" && this.#otherAgents.mustJoin) setImmediate(() => this.#recheckUnknownPeers());
+      if (event.kind !== "member") return;
+      const isOrWasLive = isLive(event.member.state) || isLive(event.previous);
+      if (!isOrWasLive) return;
       const api = usableApi(event.member.meta.api);
-      if (api !== undefined) this.#others.noteMet(api, systemNow().monotonicMs);
+      if (api !== undefined) this.#otherAgents.noteMet(api, systemNow().monotonicMs);
     });
-    // `isUnproven` means that this agent started empty, and has not yet ruled out that its region already exists.
-    if (this.#others.isUnproven) await this.#askRouters();
+    if (this.#otherAgents.isUnproven) await this.#askRouters();
     void this.#pollUntilStopped();
   }
 
@@ -85,21 +86,22 @@ export class RegionFinder implements RouterReports {
    * this agent's first heartbeat could overwrite the heartbeat that leads to the existing region.
    */
   async assertMayPublish(): Promise<void> {
-    const failure = this.#others.isUnproven ? await this.#askRouters() : undefined;
-    if (!this.#others.isUnproven) return;
+    const failure = this.#otherAgents.isUnproven ? await this.#askRouters() : undefined;
+    if (!this.#otherAgents.isUnproven) return;
     throw failure ?? new AppError("not-ready", "this agent is empty, and the routers know other agents of its region");
   }
 
   /** A region without routers has nobody to ask, so it always counts as undivided. */
   isUndivided(): boolean {
-    this.#isWanted = true;
+    this.#wasReportUsed = true;
     const hasRouters = this.#routers.inOrder(this.#daemon.database.cluster.name).length > 0;
-    return !hasRouters || this.#others.isUndivided(systemNow().monotonicMs);
+    return !hasRouters || this.#otherAgents.isUndivided(systemNow().monotonicMs);
   }
 
+  /** The agents that have contacted a router recently. Undefined if no router has responded, or too many would ask. */
   roll(): Roll | undefined {
     if (this.#liveAgentCount > ROLL_CALL.agentsMax) return undefined;
-    this.#isWanted = true;
+    this.#wasReportUsed = true;
     return this.#rollCalls.at(systemNow().monotonicMs);
   }
 
@@ -112,10 +114,10 @@ export class RegionFinder implements RouterReports {
     let polledMs = -Infinity;
     while (!signal.aborted) {
       const nowMs = systemNow().monotonicMs;
-      const pauseMs = this.#isWanted ? ROLL_CALL.askEveryMs : this.#liveAgentCount * PAUSE_MS;
-      if (this.#others.mustJoin || nowMs - polledMs >= pauseMs) {
+      const pauseMs = this.#wasReportUsed ? ROLL_CALL.askEveryMs : this.#liveAgentCount * PAUSE_MS;
+      if (this.#otherAgents.mustJoin || nowMs - polledMs >= pauseMs) {
         polledMs = nowMs;
-        this.#isWanted = false;
+        this.#wasReportUsed = false;
         await this.#askRouters();
         // This is not awaited: a peer behind a partition takes the whole timeout, and this agent must stay in the
         // routers' roll call.
@@ -137,7 +139,7 @@ export class RegionFinder implements RouterReports {
       asAppError((thrown as AggregateError).errors[0]),
     );
     if (answer instanceof AppError) {
-      this.#reassess();
+      this.#recheckUnknownPeers();
       return answer;
     }
     this.#assess(answer.regions.find((it) => it.region === name && it.generation === generation));
@@ -148,15 +150,15 @@ export class RegionFinder implements RouterReports {
    * Rechecks the peers that the routers listed last. An empty agent thus stops waiting as soon as it meets them, even
    * while the routers are down.
    */
-  #reassess(): void {
-    if (this.#others.mustJoin) this.#assess({ apis: this.#others.unknownAgents, ageMs: 0, solePublisherMs: 0 });
+  #recheckUnknownPeers(): void {
+    if (this.#otherAgents.mustJoin) this.#assess({ apis: this.#otherAgents.unknownAgents, ageMs: 0, solePublisherMs: 0 });
   }
 
   #assess(region: RegionAtRouter | undefined): void {
     if (this.#stopped.signal.aborted) return;
-    const hadToJoin = this.#others.mustJoin;
-    this.#others.update(region, this.#knownAgents(), systemNow().monotonicMs);
-    const { mustJoin } = this.#others;
+    const hadToJoin = this.#otherAgents.mustJoin;
+    this.#otherAgents.update(region, this.#knownAgents(), systemNow().monotonicMs);
+    const { mustJoin } = this.#otherAgents;
     if (mustJoin !== hadToJoin) this.#daemon.joining.setMustJoin(mustJoin);
   }
 
@@ -166,12 +168,15 @@ export class RegionFinder implements RouterReports {
    */
   async #contactUnknownPeer(): Promise<void> {
     const { config, hasSynced, joining, database } = this.#daemon;
-    const hasSeeds = config.gossip.seeds.some((seed) => seed !== (config.gossip.advertise ?? config.gossip.address));
-    const api = this.#rng.pick(this.#others.unknownAgents);
-    if (api === undefined || (joining.beganEmpty && hasSeeds && !hasSynced)) return;
-    const found = await this.#ask(api, API.listMembers, membersDocument).catch(() => undefined); // The next round tries another.
-    if (found?.cluster.name === database.cluster.name && !this.#stopped.signal.aborted)
-      joining.call(found.self.address);
+    const ownAddress = config.gossip.advertise ?? config.gossip.address;
+    const hasSeeds = config.gossip.seeds.some((seed) => seed !== ownAddress);
+    const isNewAgent = joining.beganEmpty && !hasSynced;
+    const api = this.#rng.pick(this.#otherAgents.unknownAgents);
+    if (api === undefined) return;
+    if (isNewAgent && hasSeeds) return;
+    // After a failure, the next poll tries another peer.
+    const peer = await this.#ask(api, API.listMembers, membersDocument).catch(() => undefined);
+    if (peer?.cluster.name === database.cluster.name && !this.#stopped.signal.aborted) joining.call(peer.self.address);
   }
 
   /**
@@ -182,18 +187,20 @@ export class RegionFinder implements RouterReports {
     const enlisted = new Set(database.members.roster()).add(nodeId);
     const live = this.#daemon.members().filter((it) => isLive(it.state) && enlisted.has(it.nodeId));
     const apis = new Set([apiUrl, ...live.map(({ meta }) => meta.api)].flatMap((api) => usableApi(api) ?? []));
-    return { apis, hasPast: enlisted.size + database.members.evicted().length > live.length + 1 };
+    const everMemberCount = enlisted.size + database.members.evicted().length;
+    const liveCountWithSelf = live.length + 1;
+    return { apis, hasPast: everMemberCount > liveCountWithSelf };
   }
 
   /** The text of the finding `divided-region`. */
-  #fault(): string | undefined {
-    const { unknownAgents, mustJoin } = this.#others;
+  #dividedRegionText(): string | undefined {
+    const { unknownAgents, mustJoin } = this.#otherAgents;
     // Every new agent waits for a moment, which is not worth reporting.
     if (systemNow().monotonicMs - this.#beganMs < PAUSE_MS) return undefined;
     const remedy = "Check that the gossip port is open between them";
     if (mustJoin)
       return `this agent is empty, and waits for ${unknownAgents[0]}, which the routers know for its region. ${remedy}. If those hosts are gone, the wait ends five minutes after their last heartbeat`;
-    const rival = this.#others.rival;
+    const rival = this.#otherAgents.rival;
     if (rival === undefined || this.#knownAgents().apis.has(rival)) return undefined;
     return `the region is divided: ${rival} publishes for it, and does not reach this agent. ${remedy}`;
   }

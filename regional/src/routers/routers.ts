@@ -3,16 +3,17 @@
  * worker asks the routers that it knows for their members, or asks a peer while no router responds. It saves the list
  * in `routers.json` for its next start. A standalone worker, whose fleet has had no routers so far, learns of its first
  * routers in the same ways.
+ *
+ * The list has the `configured` URLs, the `learned` ones, and as `silent` those that failed in the last round.
  */
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { PatinaClient } from "@patina/api";
 import { isUpFor, Rng } from "@patina/base";
-import { API, type Route } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { afterAnswers, type RouterAnswers, type RouterList, routersInOrder, withRouters } from "@patina/border";
+import { afterAnswers, type RouterList, routersInOrder, withRouters } from "@patina/border";
 import { BackgroundFile, everySecondsWithoutOverlap, newSeed, readJsonFile, systemNow } from "@patina/system";
 import { z } from "zod";
+import { askPeerForRouters, askRoutersForMembers } from "./router-queries.js";
 import { checkStandalone, type StandaloneCheckOptions } from "./standalone.js";
 
 /** The shortest pause between two rounds of requests. */
@@ -23,11 +24,8 @@ const PAUSE_MIN_SECONDS = 5;
  */
 const PAUSE_PER_MEMBER_MS = 5000;
 const PAUSE_MAX_MS = 3_600_000;
-const TIMEOUT_MS = 2000;
+const AS_SOON_AS_POSSIBLE = -Infinity;
 
-const member = z.object({ state: z.string(), meta: z.object({ api: z.string() }) });
-const membersDocument = z.object({ self: member, members: z.array(member) });
-const fleetDocument = z.object({ global: z.array(z.string()) });
 const savedListSchema = z.object({
   configured: z.array(z.string()),
   learned: z.array(z.string()),
@@ -45,12 +43,117 @@ export class Routers {
   readonly #isConfiguredStandalone: boolean;
   #isWholeFleet = false;
   #list: RouterList;
-  #nextRoundMs = -Infinity;
+  #nextRoundMs = AS_SOON_AS_POSSIBLE;
 
   constructor(configured: readonly string[], isConfiguredStandalone = false) {
     this.#list = { configured, learned: [], silent: [] };
     this.#isConfiguredStandalone = isConfiguredStandalone;
   }
+
+  /** The routers' URLs in order of preference. Callers that pass the same key get the same order. */
+  inOrder(key: string): string[] {
+    return routersInOrder(this.#list, key);
+  }
+
+  onChanged(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Loads the saved list, and keeps it up to date until the agent stops. */
+  start(agent: Agent): void {
+    if (!this.#learnsRouters) return;
+    const path = join(agent.config.node_dir, "routers.json");
+    const saved = readSavedList(path);
+    this.#restoreList(saved, agent);
+    const file = new BackgroundFile(path, (err) => {
+      if (err !== undefined)
+        agent.log.warn({ err }, "cannot keep the addresses of the global agents for the next start");
+    });
+    this.onChanged(() => {
+      agent.log.info(this.#list, "the known global agents have changed");
+      file.write(JSON.stringify(this.#list));
+    });
+    if (saved === undefined && !this.isStandalone) file.write(JSON.stringify(this.#list));
+    if (this.#isConfiguredStandalone) this.#checkStandalone(agent);
+    agent.onStop(async () => {
+      this.#stopped.abort();
+      await file.settled();
+    });
+    this.#startRounds(agent);
+  }
+
+  /** Without `global.apis` or `global.standalone`, a region may be a plain replicated database, and joins no fleet. */
+  get #learnsRouters(): boolean {
+    return this.#isConfiguredStandalone || this.#list.configured.length > 0;
+  }
+
+  #restoreList(saved: RouterList | undefined, agent: Agent): void {
+    if (this.#list.configured.length === 0) {
+      // Reinstalling an old join bundle must not make the worker forget that its fleet has routers.
+      const savedApis = saved === undefined ? [] : [...saved.configured, ...saved.learned];
+      this.#setList(withRouters({ ...this.#list, allowsHttp: agent.apiUrl.startsWith("http:") }, savedApis));
+    } else if (saved !== undefined && isDeepStrictEqual(saved.configured, this.#list.configured)) {
+      // The saved list is used only if `global.apis` is unchanged, because a new value may point to a different global
+      // tier.
+      this.#setList(withRouters({ ...saved, learned: [] }, saved.learned));
+    }
+  }
+
+  #startRounds(agent: Agent): void {
+    const runRoundIfDue = async (): Promise<void> => {
+      if (!this.isStandalone && systemNow().monotonicMs >= this.#nextRoundMs) await this.#round(agent);
+    };
+    void runRoundIfDue().then(() => {
+      if (this.#stopped.signal.aborted) return;
+      const stopRounds = everySecondsWithoutOverlap(PAUSE_MIN_SECONDS, runRoundIfDue);
+      this.#stopped.signal.addEventListener("abort", stopRounds);
+    });
+  }
+
+  /** Asks every known router which routers are running. If none responds, it asks a random peer instead. */
+  async #round(agent: Agent): Promise<void> {
+    const answers = await askRoutersForMembers([...this.#list.configured, ...this.#list.learned]);
+    this.#setList(afterAnswers(this.#list, answers));
+    const peers = agent.members().filter(({ state }) => isUpFor("work", state));
+    if (answers.size > 0) {
+      // The pause is random, so that a region's workers do not all ask at once, and one of them always has a recent
+      // list. On average it is half of `pauseMs`, hence the factor 2.
+      const pauseMs = Math.min(PAUSE_MAX_MS, peers.length * PAUSE_PER_MEMBER_MS * 2);
+      this.#nextRoundMs = systemNow().monotonicMs + this.#rng.float() * pauseMs;
+      return;
+    }
+    const peer = this.#rng.pick(peers);
+    if (peer !== undefined) await this.#learnFrom(peer.meta.api);
+  }
+
+  /** Adds the routers that a peer knows. Returns whether the peer has responded. */
+  async #learnFrom(peerApi: string): Promise<boolean> {
+    const response = await askPeerForRouters(peerApi);
+    if (response !== undefined) this.#setList(withRouters(this.#list, response.global));
+    return response !== undefined;
+  }
+
+  /** Brings the next round forward. Call it when a request to a router has failed. */
+  noteFailure(): void {
+    this.#nextRoundMs = AS_SOON_AS_POSSIBLE;
+  }
+
+  /** Handles the URLs that a router has sent unasked. They are used only while no known router is responding. */
+  onIntroduced(apis: readonly string[]): void {
+    const { configured, learned, silent } = this.#list;
+    this.noteFailure();
+    const reachesNoRouter = [...configured, ...learned].every((api) => silent.includes(api));
+    if (this.#learnsRouters && reachesNoRouter) this.#setList(withRouters(this.#list, apis));
+  }
+
+  #setList(list: RouterList): void {
+    if (this.#stopped.signal.aborted || isDeepStrictEqual(list, this.#list)) return;
+    this.#list = list;
+    if (!this.isStandalone) this.#setWholeFleet(false);
+    for (const listener of this.#listeners) listener();
+  }
+
+  // The rest concerns fleets without routers.
 
   /** The configuration says that the fleet has no routers, and this worker knows of none. */
   get isStandalone(): boolean {
@@ -69,72 +172,7 @@ export class Routers {
     this.#wholeFleetListeners.push(listener);
   }
 
-  /** A region with neither `global.apis` nor `global.standalone` may be a plain replicated database, and joins no fleet. */
-  get #learnsRouters(): boolean {
-    return this.#isConfiguredStandalone || this.#list.configured.length > 0;
-  }
-
-  /** The routers' URLs in order of preference. Callers that pass the same key get the same order. */
-  inOrder(key: string): string[] {
-    return routersInOrder(this.#list, key);
-  }
-
-  onChanged(listener: () => void): void {
-    this.#listeners.push(listener);
-  }
-
-  /** Brings the next round forward. Call it when a request to a router has failed. */
-  noteFailure(): void {
-    this.#nextRoundMs = -Infinity;
-  }
-
-  /** Handles the URLs that a router has sent unasked. They are used only while no known router is responding. */
-  onIntroduced(apis: readonly string[]): void {
-    const { configured, learned, silent } = this.#list;
-    this.noteFailure();
-    // `silent` has the routers that did not respond in the last round.
-    if (this.#learnsRouters && [...configured, ...learned].every((api) => silent.includes(api)))
-      this.#setList(withRouters(this.#list, apis));
-  }
-
-  /** Loads the saved list, and keeps it up to date until the agent stops. */
-  start(agent: Agent): void {
-    if (!this.#learnsRouters) return;
-    const path = join(agent.config.node_dir, "routers.json");
-    const saved = readSavedList(path);
-    if (this.#list.configured.length === 0) {
-      // Reinstalling an old join bundle must not make the worker forget that its fleet has routers.
-      const known = saved === undefined ? [] : [...saved.configured, ...saved.learned];
-      this.#setList(withRouters({ ...this.#list, allowsHttp: agent.apiUrl.startsWith("http:") }, known));
-    } else if (saved !== undefined && isDeepStrictEqual(saved.configured, this.#list.configured)) {
-      // The saved list is used only if `global.apis` is unchanged, because a new value may point to a different global
-      // tier.
-      this.#setList(withRouters({ ...saved, learned: [] }, saved.learned));
-    }
-    const file = new BackgroundFile(path, (err) => {
-      if (err !== undefined)
-        agent.log.warn({ err }, "cannot keep the addresses of the global agents for the next start");
-    });
-    this.onChanged(() => {
-      agent.log.info(this.#list, "the known global agents have changed");
-      file.write(JSON.stringify(this.#list));
-    });
-    if (saved === undefined && !this.isStandalone) file.write(JSON.stringify(this.#list));
-    if (this.#isConfiguredStandalone) this.#checkStandalone(agent);
-    agent.onStop(async () => {
-      this.#stopped.abort();
-      await file.settled();
-    });
-    const runRoundIfDue = async (): Promise<void> => {
-      if (!this.isStandalone && systemNow().monotonicMs >= this.#nextRoundMs) await this.#round(agent);
-    };
-    void runRoundIfDue().then(() => {
-      if (this.#stopped.signal.aborted) return;
-      // `everySecondsWithoutOverlap` starts the timer now, and returns the function that stops it.
-      this.#stopped.signal.addEventListener("abort", everySecondsWithoutOverlap(PAUSE_MIN_SECONDS, runRoundIfDue));
-    });
-  }
-
+  /** Keeps asking the peers whether the fleet really has no routers, and warns once if it has some. */
   #checkStandalone(agent: Agent): void {
     let hasWarned = false;
     const warn = (): void => {
@@ -159,63 +197,6 @@ export class Routers {
     if (this.#stopped.signal.aborted || isWholeFleet === this.#isWholeFleet) return;
     this.#isWholeFleet = isWholeFleet;
     for (const listener of this.#wholeFleetListeners) listener();
-  }
-
-  /** Asks every known router which routers are running. If none responds, it asks a random peer instead. */
-  async #round(agent: Agent): Promise<void> {
-    const answers = await this.#askRouters();
-    this.#setList(afterAnswers(this.#list, answers));
-    const peers = agent.members().filter(({ state }) => isUpFor("work", state));
-    if (answers.size > 0) {
-      // The pause is random, so that a region's workers do not all ask at once, and one of them always has a recent
-      // list.
-      const pauseMs = Math.min(PAUSE_MAX_MS, peers.length * PAUSE_PER_MEMBER_MS * 2);
-      this.#nextRoundMs = systemNow().monotonicMs + this.#rng.float() * pauseMs;
-      return;
-    }
-    const peer = this.#rng.pick(peers);
-    if (peer !== undefined) await this.#learnFrom(peer.meta.api);
-  }
-
-  /** Adds the routers that a peer knows. Returns whether the peer has responded. */
-  async #learnFrom(peerApi: string): Promise<boolean> {
-    const response = await this.#ask(peerApi, API.getFleet, fleetDocument);
-    if (response !== undefined) this.#setList(withRouters(this.#list, response.global));
-    return response !== undefined;
-  }
-
-  async #askRouters(): Promise<RouterAnswers> {
-    const answers = new Map<string, string[]>();
-    const asking = [...this.#list.configured, ...this.#list.learned].map(async (api) => {
-      // Check that this is still a router. Its address may have been reassigned to a worker, whose members are not
-      // routers.
-      if ((await this.#ask(api, API.getIndex, z.object({}))) === undefined) return;
-      const answer = await this.#ask(api, API.listMembers, membersDocument);
-      if (answer === undefined) return;
-      const running = [answer.self, ...answer.members].filter(({ state }) => isUpFor("presence", state));
-      answers.set(
-        api,
-        running.map(({ meta }) => meta.api),
-      );
-    });
-    await Promise.all(asking);
-    return answers;
-  }
-
-  /**
-   * Returns undefined after any failure. Nothing is logged, because publishing and lookups run into the same failures
-   * and report them.
-   */
-  async #ask<T>(api: string, route: Route, schema: z.ZodType<T>): Promise<T | undefined> {
-    const answer = new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(route);
-    return schema.safeParse(await answer.catch(() => undefined)).data;
-  }
-
-  #setList(list: RouterList): void {
-    if (this.#stopped.signal.aborted || isDeepStrictEqual(list, this.#list)) return;
-    this.#list = list;
-    if (!this.isStandalone) this.#setWholeFleet(false);
-    for (const listener of this.#listeners) listener();
   }
 }
 

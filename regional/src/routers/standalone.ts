@@ -12,6 +12,7 @@ import { everySeconds, newSeed, systemNow } from "@patina/system";
 const PEERS_ASKED_MAX = 4;
 /** A confirmed setting is rechecked this often, because a new router introduces itself to only some of the workers. */
 const CHECK_EVERY_MS = 5000;
+const AS_SOON_AS_POSSIBLE = -Infinity;
 
 export interface StandaloneCheckOptions {
   readonly agent: Pick<
@@ -28,7 +29,7 @@ export interface StandaloneCheckOptions {
 /** Runs until the agent stops. */
 export function checkStandalone({ agent, isStandalone, learnFrom, onResult }: StandaloneCheckOptions): void {
   const rng = new Rng(newSeed());
-  let nextCheckMs = -Infinity;
+  let nextCheckMs = AS_SOON_AS_POSSIBLE;
   let isAsking = false;
   let hasPeerConfirmed = false;
   const isCurrent = (): boolean => agent.hasSynced && agent.freshness.staleSinceMs === undefined;
@@ -36,7 +37,7 @@ export function checkStandalone({ agent, isStandalone, learnFrom, onResult }: St
   const check = async (): Promise<void> => {
     if (!isStandalone()) return;
     if (!isCurrent()) {
-      nextCheckMs = -Infinity;
+      nextCheckMs = AS_SOON_AS_POSSIBLE;
       hasPeerConfirmed = false;
       return onResult(false);
     }
@@ -50,13 +51,12 @@ export function checkStandalone({ agent, isStandalone, learnFrom, onResult }: St
     if (peers.length === 0) return;
     isAsking = true;
     const chosenPeers = rng.shuffle(peers).slice(0, PEERS_ASKED_MAX);
-    const answers = await Promise.all(chosenPeers.map(async ({ meta }) => learnFrom(meta.api)));
+    const responded = await Promise.all(chosenPeers.map(async ({ meta }) => learnFrom(meta.api)));
     isAsking = false;
-    if (!answers.includes(true) || !isCurrent()) return;
-    hasPeerConfirmed ||= isLagMeasured(
-      agent,
-      peers.map(({ nodeId }) => nodeId),
-    );
+    if (!responded.includes(true) || !isCurrent()) return;
+    // If a peer knew a router, `learnFrom` has added it, and the caller ignores the confirmation.
+    const peerNodes = peers.map(({ nodeId }) => nodeId);
+    if (!hasPeerConfirmed) hasPeerConfirmed = isLagMeasured(agent, peerNodes);
     if (!hasPeerConfirmed) return;
     nextCheckMs = systemNow().monotonicMs + CHECK_EVERY_MS;
     onResult(true);

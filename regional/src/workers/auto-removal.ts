@@ -1,8 +1,12 @@
 /**
  * Removes hosts that stay away for longer than the region's `auto-remove` limit. Only the region's coordinator does
- * this. It records how long each host has been absent, evicts the host and hides its machines at the limit, and deletes
- * ("drops") its rows three days later; `AbsenceTracker` decides when each step is due. The host may still be running
- * behind a network partition, so it can revert every step when it returns (see `own-return.ts`).
+ * this. Each absent host has a replicated record, `absence/NODE`, among its worker's "orders" (administrative state).
+ * `AbsenceTracker` decides when the record advances, and this class writes each step:
+ * 1. It records how long the host has been absent.
+ * 2. At the limit (`isRemoved`), it evicts the host, and the host's machines are hidden.
+ * 3. Three days later (`droppedIn`), it deletes ("drops") the host's rows.
+ *
+ * The host may still be running behind a network partition, so it can revert every step when it returns.
  */
 import type { RowWrite } from "@patina/base";
 import { PATINA } from "@patina/daemon";
@@ -33,7 +37,7 @@ export class AutoRemoval {
   readonly #workers: Workers;
   readonly #routerReports: RouterReports;
   readonly #absenceTracker: AbsenceTracker;
-  readonly #failedMs = new Map<string, number>();
+  readonly #lastFailureMsByHost = new Map<string, number>();
   /**
    * When this agent was last in a minority. Absences count only from then on, because an isolated agent cannot tell who
    * is really away.
@@ -54,10 +58,10 @@ export class AutoRemoval {
     const limitSeconds = this.#daemon.database.orders.of(WHOLE_REGION)["auto-remove"]?.detail;
     if (limitSeconds === undefined || this.#isWriting || !isCoordinator()) return;
     const nowMs = this.#daemon.now().monotonicMs;
-    for (const [id, atMs] of this.#failedMs) if (nowMs - atMs > RETRY_AFTER_MS) this.#failedMs.delete(id);
+    for (const [id, atMs] of this.#lastFailureMsByHost) if (nowMs - atMs > RETRY_AFTER_MS) this.#lastFailureMsByHost.delete(id);
     const due = this.#absenceTracker
       .due(this.#absentHosts(), limitSeconds * 1000, nowMs, () => this.#routerReports.isUndivided())
-      .filter(([{ id }]) => !this.#failedMs.has(id));
+      .filter(([{ id }]) => !this.#lastFailureMsByHost.has(id));
     this.#isWriting = true;
     void this.#writeAll(due.slice(0, HOSTS_AT_ONCE_MAX)).finally(() => (this.#isWriting = false));
   }
@@ -80,16 +84,8 @@ export class AutoRemoval {
         const records = nodes.map((node) => absenceOf(orders, node));
         const sinceMs = Math.max(this.#cutOffUntilMs, ...absences.map((it) => it.sinceMs));
         const isDeparted = absences.every(({ isRecorded }) => isRecorded);
-        return [
-          {
-            id: nodes.join(),
-            worker,
-            nodes,
-            sinceMs,
-            isDeparted,
-            record: records.includes(undefined) ? undefined : records[0],
-          },
-        ];
+        const record = records.includes(undefined) ? undefined : records[0];
+        return [{ id: nodes.join(), worker, nodes, sinceMs, isDeparted, record }];
       });
     });
   }
@@ -97,7 +93,7 @@ export class AutoRemoval {
   async #writeAll(due: readonly [AbsentWorkerHost, AbsenceRecord][]): Promise<void> {
     for (const [host, record] of due) {
       await this.#write(host, record).catch((err: unknown) => {
-        this.#failedMs.set(host.id, this.#daemon.now().monotonicMs);
+        this.#lastFailureMsByHost.set(host.id, this.#daemon.now().monotonicMs);
         this.#daemon.log.warn({ err, worker: host.worker }, "cannot remove a worker that has stayed away");
       });
     }
@@ -108,12 +104,13 @@ export class AutoRemoval {
     const { database, log, events } = this.#daemon;
     const { worker, nodes, record } = host;
     // `droppedIn` is the generation in which the rows are deleted. A new value means that the deletion is due.
-    const leaseDeletions = next.droppedIn === record?.droppedIn ? [] : await this.#dropRows(host);
-    await writeRows(this.#daemon, [
-      ...nodes.map((node) => database.orders.ordering(worker, `absence/${node}`, this.#daemon.now().wallMs, next)),
-      ...(next.isRemoved === true ? nodes.flatMap((node) => database.members.eviction(node) ?? []) : []),
-      ...leaseDeletions,
-    ]);
+    const isDeletionDue = next.droppedIn !== record?.droppedIn;
+    const leaseDeletions = isDeletionDue ? await this.#dropRows(host) : [];
+    const recordWrites = nodes.map((node) =>
+      database.orders.ordering(worker, `absence/${node}`, this.#daemon.now().wallMs, next),
+    );
+    const evictions = next.isRemoved === true ? nodes.flatMap((node) => database.members.eviction(node) ?? []) : [];
+    await writeRows(this.#daemon, [...recordWrites, ...evictions, ...leaseDeletions]);
     if (next.isRemoved === record?.isRemoved) return;
     log.info({ worker }, "removed a worker that has stayed away");
     await events.done(PATINA, { action: "remove", subject: worker }, "it stayed away, so its rows are hidden");
@@ -144,7 +141,8 @@ export class AutoRemoval {
         `${rows.length} rows; it stayed away`,
       );
     }
-    if (rows.length < workerRows.length || !this.#workers.down.has(worker)) return [];
+    const isNameStillUsed = rows.length < workerRows.length || !this.#workers.down.has(worker);
+    if (isNameStillUsed) return [];
     return database.registrars.of(worker).map(({ source }) => database.registrars.forgetting(worker, source));
   }
 }

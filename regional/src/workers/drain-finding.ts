@@ -27,14 +27,16 @@ export function watchDrains(daemon: HostAgent, availability: MachineAvailability
   const describeWorkerDrain = drainOrigin(daemon, worker, worker);
   const describeRegionDrain = drainOrigin(daemon, WHOLE_REGION, `region ${region}`);
   daemon.watchFinding("drained", () => {
-    const texts = [
-      availability.isRegionDrained &&
-        lifeCycle.isCoordinator &&
+    const texts: string[] = [];
+    if (availability.isRegionDrained && lifeCycle.isCoordinator)
+      texts.push(
         `this region is drained${describeRegionDrain()}. To end the drain, run \`patina region resume --region ${region}\``,
-      availability.requestedExclusionOf(worker) === "drained" &&
+      );
+    if (availability.requestedExclusionOf(worker) === "drained")
+      texts.push(
         `this worker is drained${describeWorkerDrain()}. To end the drain, run \`patina workers resume ${shellWord(worker)} --region ${region}\``,
-    ];
-    return texts.filter(Boolean).join("; ") || undefined;
+      );
+    return texts.length === 0 ? undefined : texts.join("; ");
   });
 }
 

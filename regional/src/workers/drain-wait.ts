@@ -57,7 +57,7 @@ export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
   const deadlineMs = monotonicMs() + wait.withinMs;
   const errorsByAgent = new Map<string, string>();
   const routerChecks = checksOfRouters(wait);
-  const isUnconfirmed = (): boolean => routerChecks.length > 0 && wait.routers.every((api) => errorsByAgent.has(api));
+  const haveAllRoutersFailed = (): boolean => routerChecks.length > 0 && wait.routers.every((api) => errorsByAgent.has(api));
   let pending = [...checksOfMembers(wait), ...routerChecks];
   // An agent whose check fails is reported, but no longer awaited. After the deadline, checks stay pending without
   // being run.
@@ -69,13 +69,17 @@ export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
       return false;
     });
   };
-  for (let routerRetries = 0; ;) {
+  let routerRetries = 0;
+  for (;;) {
     const stillPending = await mapLimited(pending, isPending);
     pending = pending.filter((_, at) => stillPending[at]);
     // Retry if no router has responded. They may all have been busy, and without them nothing is known about the other
     // regions' lists.
     const hasTime = monotonicMs() + ROUTER_RETRY_AFTER_MS + TIMEOUT_MS < deadlineMs;
-    if (pending.length === 0 && isUnconfirmed() && hasTime && routerRetries++ < ROUTER_RETRIES_MAX) {
+    const mayRetry = hasTime && routerRetries < ROUTER_RETRIES_MAX;
+    const lacksOnlyRouters = pending.length === 0 && haveAllRoutersFailed();
+    if (lacksOnlyRouters && mayRetry) {
+      routerRetries++;
       await delay(ROUTER_RETRY_AFTER_MS);
       for (const api of wait.routers) errorsByAgent.delete(api);
       pending = routerChecks;
@@ -83,16 +87,18 @@ export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
     if (pending.length === 0 || monotonicMs() > deadlineMs || wait.signal.aborted) break;
     await delay(POLL_EVERY_MS);
   }
-  const { database } = wait.daemon;
-  const dead = wait.daemon
-    .members()
-    .filter(({ state, nodeId }) => state === "dead" && !database.members.isNodeEvicted(nodeId));
-  const silent = { apis: dead.map(({ meta }) => meta.api), path: pathOf(wait.worker) };
   const listing = [...new Set(pending.map(({ api }) => api))];
-  return { listing, unasked: [...errorsByAgent.values()], silent, ...(isUnconfirmed() && { unconfirmed: true }) };
+  const progress = { listing, unasked: [...errorsByAgent.values()], silent: deadMembers(wait) };
+  return haveAllRoutersFailed() ? { ...progress, unconfirmed: true } : progress;
 }
 
-function pathOf(worker: string): string {
+function deadMembers({ daemon, worker }: DrainWait): DrainProgress["silent"] {
+  const { members } = daemon.database;
+  const dead = daemon.members().filter(({ state, nodeId }) => state === "dead" && !members.isNodeEvicted(nodeId));
+  return { apis: dead.map(({ meta }) => meta.api), path: drainStatePath(worker) };
+}
+
+function drainStatePath(worker: string): string {
   return worker === WHOLE_REGION ? API.getRegion.path : urlOf(API.getWorker, { path: { name: worker } });
 }
 
@@ -100,7 +106,7 @@ function pathOf(worker: string): string {
  * An agent's endpoint lists reflect its database immediately, so it is enough to check that it has the drain's record.
  */
 function checksOfMembers({ daemon, worker }: DrainWait): DrainCheck[] {
-  const path = pathOf(worker);
+  const path = drainStatePath(worker);
   // A member that does not know the worker yet responds with 404. It lacks the drain's record too, so polling
   // continues.
   const isListing = async (client: PatinaClient): Promise<boolean> =>

@@ -4,7 +4,7 @@
  * "lift" an order is to clear it. In an adoption, a host takes over the machine rows of former hosts that had the same
  * worker name.
  */
-import { AppError, asAppError, coordinatorOf, ERRORS, type RowWrite } from "@patina/base";
+import { AppError, coordinatorOf, type RowWrite } from "@patina/base";
 import { holderAt, type OrderDetails, type OrderKind, removedNodes } from "@patina/endpoints";
 import { deletionOf, type WorkerRow } from "@patina/database";
 import { shellWord } from "@patina/health";
@@ -13,10 +13,19 @@ import type { MachineAvailability } from "../machines/machine-availability.js";
 import { withMachines } from "./worker-rows.js";
 import type { Workers } from "../machines/workers.js";
 import { inTransactions, writeRows } from "./write-rows.js";
+import { Adoption } from "./adoption.js";
 
-/** An adoption order expires after this time, because by then the rows may no longer be those that the operator saw. */
-const ADOPTION_MS_MAX = 3_600_000;
-const ADOPTED_AT_ONCE_MAX = 500;
+/** The removal time of a worker that has never been removed as a whole. */
+const NEVER_REMOVED_MS = 0;
+
+interface Removal {
+  readonly nodes: readonly string[];
+  readonly rows: readonly WorkerRow[];
+  /** The time that the removal is recorded with. */
+  readonly atMs: number;
+  /** Further writes for the first transaction. */
+  readonly extraWrites?: readonly RowWrite[];
+}
 
 export interface Removed {
   readonly evicted: number;
@@ -27,12 +36,13 @@ export class LifeCycle {
   readonly #daemon: HostAgent;
   readonly #workers: Workers;
   readonly #availability: MachineAvailability;
-  #isAdopting = false;
+  readonly #adoption: Adoption;
 
   constructor(daemon: HostAgent, workers: Workers, availability: MachineAvailability) {
     this.#daemon = daemon;
     this.#workers = workers;
     this.#availability = availability;
+    this.#adoption = new Adoption(daemon, workers, availability);
   }
 
   /**
@@ -62,7 +72,7 @@ export class LifeCycle {
   }
 
   async lift(worker: string, kinds: readonly OrderKind[]): Promise<void> {
-    await writeRows(this.#daemon, this.#liftings(worker, kinds));
+    await writeRows(this.#daemon, this.#writesToLift(worker, kinds));
   }
 
   /**
@@ -102,57 +112,12 @@ export class LifeCycle {
     const holder = running ?? holderAt(hosts, Infinity)?.nodes.at(-1);
     if (holder === undefined || hosts.length < 2) return undefined;
     await this.order(worker, `adoption/${holder}`, undefined);
-    return running !== undefined && this.#hasTakenOver(worker, holder) ? holder : undefined;
+    return running !== undefined && this.#adoption.hasTakenOver(worker, holder) ? holder : undefined;
   }
 
   /** Carries out an adoption order that is addressed to this host. Call it every second. */
   tick(): void {
-    const { database, nodeId, hasSynced, log } = this.#daemon;
-    const { worker } = database.owners.self;
-    const kind = `adoption/${nodeId}` as const;
-    const order = database.orders.of(worker)[kind];
-    if (order === undefined || !hasSynced || this.#isAdopting) return;
-    const isInTime = Math.abs(this.#daemon.now().wallMs - order.atMs) < ADOPTION_MS_MAX;
-    // A valid order waits until this host has taken over. An expired one is lifted without adopting anything.
-    if (isInTime && !this.#hasTakenOver(worker, nodeId)) return;
-    this.#isAdopting = true;
-    void this.#rewrite(isInTime ? this.#availability.formerHosts.adoptable(worker) : [])
-      .then(async () => this.lift(worker, [kind]))
-      .catch((err: unknown) => log.debug({ err }, "cannot adopt the machines of former hosts yet"))
-      .finally(() => (this.#isAdopting = false));
-  }
-
-  /**
-   * Whether `node` holds the worker name, and no former host still gets traffic. Before that, an adoption would find no
-   * rows to adopt.
-   */
-  #hasTakenOver(worker: string, node: string): boolean {
-    const hosts = this.#daemon.database.workerRows.hosts(worker);
-    const holder = holderAt(hosts, Infinity);
-    const others = hosts.flatMap((host) => (host === holder ? [] : host.nodes));
-    return holder?.nodes.includes(node) === true && !others.some((other) => this.#workers.getsTraffic(other));
-  }
-
-  /**
-   * Rewrites the rows in batches. A rejected batch is split in half, so that neither its size nor one bad row blocks
-   * the other rows. `status` continues to report a row that could not be adopted.
-   */
-  async #rewrite(rows: readonly WorkerRow[]): Promise<void> {
-    const { database, log } = this.#daemon;
-    const batchSize = Math.min(ADOPTED_AT_ONCE_MAX, Math.ceil(rows.length / 2));
-    if (rows.length <= ADOPTED_AT_ONCE_MAX) {
-      try {
-        return await writeRows(
-          this.#daemon,
-          rows.flatMap((row) => database.workerRows.rewriting(row) ?? []),
-        );
-      } catch (err) {
-        // The agent is at fault rather than the rows, so splitting the batch would not help.
-        if (ERRORS[asAppError(err).code].http >= 500) throw err;
-        if (rows.length === 1) return log.warn({ err, table: rows[0]?.table }, "cannot adopt a row of a former host");
-      }
-    }
-    for (let at = 0; at < rows.length; at += batchSize) await this.#rewrite(rows.slice(at, at + batchSize));
+    this.#adoption.tick(async (worker, kind) => this.lift(worker, [kind]));
   }
 
   /** Evicts the worker's agents and deletes its rows. Throws `bad-request` while its agent runs. */
@@ -163,16 +128,16 @@ export class LifeCycle {
         hint: `Run \`patina workers drain ${shellWord(worker)} --wait\`, and stop the host or its agent. Then remove it. For former hosts of this name, add --former.`,
       });
     }
-    return this.#remove(
-      worker,
-      this.#workers.nodesOf(worker),
-      database.workerRows.of(worker),
-      this.#daemon.now().wallMs,
-      [
-        ...this.#liftings(worker, ["drain", "shutdown", ...this.#activeOrders(worker, "transfer")]),
+    return this.#remove(worker, {
+      nodes: this.#workers.nodesOf(worker),
+      rows: database.workerRows.of(worker),
+      atMs: this.#daemon.now().wallMs,
+      extraWrites: [
+        ...this.#writesToLift(worker, ["drain", "shutdown", ...this.#activeOrders(worker, "transfer")]),
+        // Delete the worker's leases.
         ...database.registrars.of(worker).map(({ source }) => database.registrars.forgetting(worker, source)),
       ],
-    );
+    });
   }
 
   /**
@@ -196,37 +161,25 @@ export class LifeCycle {
     if (nodes.length === 0) return { evicted: 0, rows: 0 };
     // Keep the existing removal time. A restore deletes all of a worker's rows up to that time, so a later time would
     // include the running host's rows.
-    return this.#remove(
-      worker,
-      nodes,
-      database.workerRows.of(worker).filter(isFormer),
-      database.orders.of(worker).removal?.atMs ?? 0,
-      [],
-    );
+    const atMs = database.orders.of(worker).removal?.atMs ?? NEVER_REMOVED_MS;
+    return this.#remove(worker, { nodes, rows: database.workerRows.of(worker).filter(isFormer), atMs });
   }
 
-  /**
-   * Records the removal as of `atMs`, evicts the nodes, and deletes the rows. `extraWrites` join the first transaction.
-   */
-  async #remove(
-    worker: string,
-    nodes: readonly string[],
-    rows: readonly WorkerRow[],
-    atMs: number,
-    extraWrites: readonly RowWrite[],
-  ): Promise<Removed> {
+  /** Records the removal, evicts the nodes, and deletes the rows. */
+  async #remove(worker: string, { nodes, rows, atMs, extraWrites = [] }: Removal): Promise<Removed> {
     const { orders, members } = this.#daemon.database;
     const evictions = nodes.flatMap((node) => members.eviction(node) ?? []);
-    const [first = [], ...rest] = inTransactions(rows.map(deletionOf));
+    const [firstDeletions = [], ...laterBatches] = inTransactions(rows.map(deletionOf));
+    const allRemovedNodes = new Set([...removedNodes(orders.of(worker)), ...nodes]);
     await writeRows(this.#daemon, [
-      orders.ordering(worker, "removal", atMs, [...new Set([...removedNodes(orders.of(worker)), ...nodes])]),
+      orders.ordering(worker, "removal", atMs, [...allRemovedNodes]),
       // If a host returns, this order makes it delete the rows that it has written in the meantime.
       ...nodes.map((node) => orders.ordering(worker, `clearing/${node}`, this.#daemon.now().wallMs, undefined)),
       ...extraWrites,
       ...evictions,
-      ...first,
+      ...firstDeletions,
     ]);
-    for (const deletions of rest) await writeRows(this.#daemon, deletions);
+    for (const deletions of laterBatches) await writeRows(this.#daemon, deletions);
     return { evicted: evictions.length, rows: rows.length };
   }
 
@@ -242,7 +195,7 @@ export class LifeCycle {
     );
   }
 
-  #liftings(worker: string, kinds: readonly OrderKind[]): RowWrite[] {
+  #writesToLift(worker: string, kinds: readonly OrderKind[]): RowWrite[] {
     return kinds.map((kind) => this.#daemon.database.orders.lifting(worker, kind, this.#daemon.now().wallMs));
   }
 }

@@ -1,14 +1,17 @@
 /**
  * Claims this agent's worker name, such as `iad-2`, in the region's replicated records. Several hosts can have the same
- * name, for example when a host is replaced, and the name then belongs to the oldest host that is up. While another
- * host holds the name, this agent rejects writes. Each host's name record, the entry `tenure/NODE` in `_patina_orders`,
- * says when the host got the name, and when it took the name over from another host.
+ * name, for example when a host is replaced, and the name then belongs to the oldest host that is up.
+ * 1. Once the agent has caught up, it records its name. A new host also writes `tenure/NODE`, an entry in
+ *    `_patina_orders` that says when it got the name.
+ * 2. While an older host holds the name, this agent rejects writes, and a new agent stays unready.
+ * 3. When the older hosts are gone, it records that it has taken over.
  */
 import { AppError, hlcToMs, type RowWrite, type Write, safeWallMsOf } from "@patina/base";
-import { holderAt, HOST_STATES, withTakeover } from "@patina/endpoints";
+import { HOST_STATES } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
 import type { HostAgent } from "../machines/host-agent.js";
 import type { Workers } from "../machines/workers.js";
+import { takeoverWrites } from "./name-takeover.js";
 import { writeRows } from "./write-rows.js";
 
 export const REPLACED = "this worker was removed, and a new host has its name, so this agent takes no writes";
@@ -35,6 +38,55 @@ export class OwnName {
       !database.workers.all().has(nodeId) && database.orders.of(this.#worker)[`tenure/${nodeId}`] === undefined;
   }
 
+  /**
+   * Writes any name records that are due. Call it every second, and whenever workers change. The writes fail until the
+   * agent accepts writes at all.
+   */
+  tick(): void {
+    const rows = this.#isWriting ? [] : this.#pendingWrites();
+    if (rows.length === 0) {
+      // The agent must notice that it has been ready even if nobody requests `/readyz`.
+      this.#updateReadiness();
+      return;
+    }
+    this.#isWriting = true;
+    void writeRows(this.#daemon, rows)
+      .then(() => this.#workers.refresh())
+      .catch((err: unknown) => {
+        this.#hasBeenReady = true;
+        this.#daemon.log.debug({ err }, "cannot name this agent's worker yet");
+      })
+      .finally(() => (this.#isWriting = false));
+  }
+
+  /**
+   * The writes that are due: first the record of this node's name, and later those for taking over from another host.
+   */
+  #pendingWrites(): RowWrite[] {
+    const { database, nodeId } = this.#daemon;
+    const worker = this.#worker;
+    const kind = `tenure/${nodeId}` as const;
+    const tenure = database.orders.of(worker)[kind];
+    // Use a time after every row in the replica, even if this host's clock is behind.
+    const nowMs = Math.max(Math.floor(safeWallMsOf(this.#daemon.now())), hlcToMs(database.highWater()) + 1);
+    // Empty once the region has recorded this node under this name.
+    const namingWrites = database.workers.naming(nodeId, worker);
+    if (namingWrites.length > 0) {
+      // Catch up first. A host that has lost its disk would otherwise record itself as a new host.
+      if (!this.#daemon.hasSynced) return [];
+      // A restore can revert the row with the node's name, but keeps its `tenure` record. The host is not new in that
+      // case.
+      const wasRevertedByRestore = tenure !== undefined && !database.workers.all().has(nodeId);
+      const isNewHost = !wasRevertedByRestore && this.#workers.isDistinct;
+      return isNewHost ? [...namingWrites, database.orders.ordering(worker, kind, nowMs, [])] : namingWrites;
+    }
+    const hosts = database.workerRows.hosts(worker);
+    // A removed host never takes over, or two removed hosts would take the name from each other for ever.
+    if (hosts.length === 1 || this.#workers.stateOf(nodeId) === "removed") return [];
+    const { runningDuplicates } = this;
+    return takeoverWrites({ daemon: this.#daemon, workers: this.#workers, worker, hosts, runningDuplicates }, nowMs);
+  }
+
   /** The other reachable nodes that have this agent's worker name. */
   get runningDuplicates(): string[] {
     return this.#workers.reachableNodesOf(this.#worker).filter((node) => node !== this.#daemon.nodeId);
@@ -46,13 +98,43 @@ export class OwnName {
    * cannot write becomes ready regardless.
    */
   get unreadyReasons(): string[] {
+    const reason = this.#updateReadiness();
+    return reason === undefined ? [] : [reason];
+  }
+
+  /** Returns why the agent is not ready, or else remembers that it has been ready. */
+  #updateReadiness(): string | undefined {
     const { database, hasSynced } = this.#daemon;
-    if (this.#hasBeenReady || !hasSynced) return [];
-    const isRecording = this.#isUnnamed || (this.#isNew && (this.#isWriting || this.#pendingWrites().length > 0));
+    if (this.#hasBeenReady || !hasSynced) return undefined;
+    const isRecording = this.#isRecordingName();
     const conflict = this.#isNew ? this.nameConflict?.message : undefined;
     const reason = conflict ?? (isRecording ? this.#recordingMessage : undefined);
     this.#hasBeenReady = reason === undefined || database.refusesWrites;
-    return this.#hasBeenReady || reason === undefined ? [] : [reason];
+    return this.#hasBeenReady ? undefined : reason;
+  }
+
+  #isRecordingName(): boolean {
+    const recordedName = this.#daemon.database.workers.all().get(this.#daemon.nodeId);
+    if (recordedName !== this.#worker) return true;
+    if (!this.#isNew) return false;
+    return this.#isWriting || this.#pendingWrites().length > 0;
+  }
+
+  get #recordingMessage(): string {
+    return `this agent is recording its worker's name, ${this.#worker}`;
+  }
+
+  /**
+   * Rejects a write unless this agent holds its name. Its registrar would otherwise overwrite and delete the other
+   * host's rows. Internal records such as drains and tokens belong to no worker, and are always allowed.
+   */
+  assertMayWrite(write: Write): void {
+    const { refusal } = this;
+    if (refusal === undefined) return;
+    const { registrars } = this.#daemon.database;
+    const isInternal = ({ table, asOwner }: RowWrite): boolean =>
+      asOwner === true || (table.startsWith("_patina_") && table !== registrars.table);
+    if (write.kind !== "rows" || !write.rows.every(isInternal)) throw refusal;
   }
 
   /** The error that explains why this agent may not act for its worker. Undefined if it holds the name. */
@@ -75,120 +157,5 @@ export class OwnName {
     return new AppError("not-ready", message, {
       hint: `That host's agent may only be restarting. Wait a minute, or if it is gone, run \`patina workers remove ${shellWord(this.#worker)} --former\`.`,
     });
-  }
-
-  /**
-   * Rejects a write unless this agent holds its name. Its registrar would otherwise overwrite and delete the other
-   * host's rows. Internal records such as drains and tokens belong to no worker, and are always allowed.
-   */
-  assertMayWrite(write: Write): void {
-    const { refusal } = this;
-    if (refusal === undefined) return;
-    const { registrars } = this.#daemon.database;
-    const isInternal = ({ table, asOwner }: RowWrite): boolean =>
-      asOwner === true || (table.startsWith("_patina_") && table !== registrars.table);
-    if (write.kind !== "rows" || !write.rows.every(isInternal)) throw refusal;
-  }
-
-  /**
-   * Writes any name records that are due. Call it every second, and whenever workers change. The writes fail until the
-   * agent accepts writes at all.
-   */
-  tick(): void {
-    const rows = this.#isWriting ? [] : this.#pendingWrites();
-    // Reading the getter updates `#hasBeenReady`, which must happen even if nobody requests `/readyz`.
-    if (rows.length === 0) return void this.unreadyReasons;
-    this.#isWriting = true;
-    void writeRows(this.#daemon, rows)
-      .then(() => this.#workers.refresh())
-      .catch((err: unknown) => {
-        this.#hasBeenReady = true;
-        this.#daemon.log.debug({ err }, "cannot name this agent's worker yet");
-      })
-      .finally(() => (this.#isWriting = false));
-  }
-
-  get #isUnnamed(): boolean {
-    return this.#daemon.database.workers.all().get(this.#daemon.nodeId) !== this.#worker;
-  }
-
-  get #recordingMessage(): string {
-    return `this agent is recording its worker's name, ${this.#worker}`;
-  }
-
-  /**
-   * The writes that are due: first the record of this node's name, and later those for taking over from another host.
-   */
-  #pendingWrites(): RowWrite[] {
-    const { database, nodeId } = this.#daemon;
-    const worker = this.#worker;
-    const kind = `tenure/${nodeId}` as const;
-    const tenure = database.orders.of(worker)[kind];
-    // Use a time after every row in the replica, even if this host's clock is behind.
-    const nowMs = Math.max(Math.floor(safeWallMsOf(this.#daemon.now())), hlcToMs(database.highWater()) + 1);
-    // Empty once the region has recorded this node under this name.
-    const namingWrites = database.workers.naming(nodeId, worker);
-    if (namingWrites.length > 0) {
-      // Catch up first. A host that has lost its disk would otherwise record itself as a new host.
-      if (!this.#daemon.hasSynced) return [];
-      // A restore can revert the row with the node's name, but keeps its `tenure` record. The host is not new in that
-      // case.
-      const isNew = (tenure === undefined || database.workers.all().has(nodeId)) && this.#workers.isDistinct;
-      return isNew ? [...namingWrites, database.orders.ordering(worker, kind, nowMs, [])] : namingWrites;
-    }
-    const hosts = database.workerRows.hosts(worker);
-    const ownHost = hosts.find(({ nodes }) => nodes.includes(nodeId));
-    // A removed host never takes over, or two removed hosts would take the name from each other for ever.
-    if (ownHost === undefined || hosts.length === 1 || this.#workers.stateOf(nodeId) === "removed") return [];
-    // The holder at the time `Infinity` is the host with the latest takeover, or else the oldest.
-    const isTakingOver = holderAt(hosts, Infinity) !== ownHost && this.#mayTakeOver();
-    return [
-      ...this.#endingShutdownOf(
-        hosts.flatMap((host) => (host === ownHost ? [] : host.nodes)),
-        tenure?.atMs ?? 0,
-      ),
-      ...(isTakingOver
-        ? [database.orders.ordering(worker, kind, tenure?.atMs ?? 0, withTakeover(ownHost, nowMs))]
-        : []),
-    ];
-  }
-
-  /**
-   * Whether no older host stands in the way of a takeover. An older host that is restarting does not, because a row
-   * that is handed to this name in the meantime is meant for this host.
-   */
-  #mayTakeOver(): boolean {
-    const { database } = this.#daemon;
-    const { olderNodes } = this.#workers;
-    const mayRun = (node: string): boolean =>
-      this.runningDuplicates.includes(node) || this.#workers.stateOf(node) === "awaited";
-    if (olderNodes.some(mayRun)) return false;
-    // A repeated takeover requires a record that the older hosts are gone. Two hosts that can reach the region, but not
-    // each other, would otherwise pass the name back and forth.
-    const isGone = (node: string): boolean =>
-      database.members.departure(node) !== undefined || !database.members.roster().includes(node);
-    // The `detail` of a name record lists the times of the host's takeovers.
-    const hasTakenOver = (database.orders.of(this.#worker)[`tenure/${this.#daemon.nodeId}`]?.detail.length ?? 0) > 0;
-    return !hasTakenOver || olderNodes.every(isGone);
-  }
-
-  /**
-   * If another host with this name has shut down, returns the writes that clear its drain and evict it. The drain must
-   * not apply to this host, and nobody needs to wait for the other agent to restart.
-   */
-  #endingShutdownOf(others: readonly string[], namedMs: number): RowWrite[] {
-    const { orders, members } = this.#daemon.database;
-    const { shutdown } = orders.of(this.#worker);
-    if (shutdown === undefined || this.runningDuplicates.length > 0) return [];
-    // A shutdown record from an earlier release does not name its node, so its time decides whether it is another
-    // host's.
-    const shutDownNodes = others.filter((node) =>
-      shutdown.detail === "" ? shutdown.atMs < namedMs : node === shutdown.detail,
-    );
-    if (shutDownNodes.length === 0) return [];
-    return [
-      orders.lifting(this.#worker, "shutdown", this.#daemon.now().wallMs),
-      ...shutDownNodes.flatMap((node) => members.eviction(node) ?? []),
-    ];
   }
 }

@@ -3,6 +3,9 @@
  * Kubernetes registrars, which belong to a cluster instead of a worker. When a lease expires ("lapses"), the machines
  * that it covers count as unhealthy. Routine renewals stay in memory. The agent writes a replicated row only when a
  * lease begins, expires or resumes, or when its holder's report changes. A lease's name is called its `source`.
+ *
+ * The database stores Kubernetes leases under `NO_WORKER`. `registrars.writing` and `registrars.forgetting` build the
+ * writes that store and delete a lease.
  */
 import { AppError, type RowWrite } from "@patina/base";
 import {
@@ -14,14 +17,11 @@ import {
   RegistrarLeases,
   type RegistrarReport,
   type RegistrarState,
-  rowPrefix,
-  SCHEDULER_LEASES_MAX,
   UnwrittenLapses,
 } from "@patina/endpoints";
-import { shellWord } from "@patina/health";
 import { bootId } from "@patina/system";
 import type { HostAgent } from "../machines/host-agent.js";
-import { withMachines } from "./worker-rows.js";
+import { SchedulerLeases } from "./scheduler-leases.js";
 import { writeRows } from "./write-rows.js";
 
 /** The most Kubernetes leases in a region. They are limited because every agent reads them all each second. */
@@ -30,30 +30,56 @@ const CLUSTERS_MAX = 256;
 export class OwnRegistrars {
   readonly #daemon: HostAgent;
   readonly #workerLeases: RegistrarLeases;
-  readonly #unwritten = new UnwrittenLapses();
+  readonly #schedulerLeases: SchedulerLeases;
+  readonly #unwrittenExpiries = new UnwrittenLapses();
   readonly #kubernetesLeases: ClusterLeases;
+  /** Says whether the agent that holds a Kubernetes lease is up, and whether this agent is the coordinator. */
   readonly #holders: Holders;
   #writeQueue: Promise<void> = Promise.resolve();
 
   constructor(daemon: HostAgent, holders: Holders) {
     this.#daemon = daemon;
     this.#holders = holders;
-    this.#workerLeases = new RegistrarLeases(bootId() ?? "", this.#stored());
+    this.#workerLeases = new RegistrarLeases(bootId() ?? "", this.#storedWorkerLeases());
+    this.#schedulerLeases = new SchedulerLeases(daemon, this.#workerLeases);
     this.#kubernetesLeases = new ClusterLeases(daemon.database.owners.self.worker);
   }
 
   /** Renews a lease. The promise resolves once any resulting change has been written. */
   async renew(source: string, report: RegistrarReport): Promise<void> {
+    if (!isKubernetesLease(source)) return this.#renewWorkerLease(source, report);
+    return this.#write(() => this.#renewKubernetesLease(source, report));
+  }
+
+  /**
+   * Renews one of this worker's leases. It writes only that lease, so that another lease's pending write cannot make
+   * the renewal fail.
+   */
+  async #renewWorkerLease(source: string, report: RegistrarReport): Promise<void> {
+    const { registrars, owners } = this.#daemon.database;
+    // Renew in memory before queueing, so that this lease does not expire behind another lease's slow write.
+    if (!this.#schedulerLeases.isNew(source)) this.#workerLeases.renew(source, report);
+    return this.#enqueue(async () => {
+      const wasNew = this.#schedulerLeases.isNew(source);
+      if (wasNew) await this.#schedulerLeases.makeRoom();
+      this.#workerLeases.renew(source, report);
+      const due = this.#workerLeases.due(this.#storedWorkerLeases()).filter((state) => state.source === source);
+      const writes = due.map((state) => registrars.writing(owners.self.worker, state));
+      await writeRows(this.#daemon, writes).catch((thrown: unknown) => {
+        if (wasNew) this.#workerLeases.forget(source);
+        throw thrown;
+      });
+    });
+  }
+
+  #renewKubernetesLease(source: string, report: RegistrarReport): RowWrite[] {
     const { registrars } = this.#daemon.database;
-    if (clusterOfSource(source) === undefined) return this.#renewOwn(source, report);
-    return this.#write(() => {
       const stored = registrars.of(NO_WORKER);
       if (stored.length >= CLUSTERS_MAX && !stored.some((it) => it.source === source))
         throw new AppError("too-many", `this region has the registrars of ${CLUSTERS_MAX} clusters or namespaces`, {
           hint: "Remove one with `patina register --kubernetes NAME --leave`.",
         });
       return this.#kubernetesLeases.renew(source, report, stored).map((state) => registrars.writing(NO_WORKER, state));
-    });
   }
 
   /**
@@ -62,10 +88,9 @@ export class OwnRegistrars {
    */
   async forget(source: string, isForced = false): Promise<void> {
     const { registrars, owners } = this.#daemon.database;
-    if (isSchedulerLease(source)) return this.#enqueue(async () => this.#release(source, isForced));
+    if (isSchedulerLease(source)) return this.#enqueue(async () => this.#schedulerLeases.release(source, { isForced }));
     this.#workerLeases.forget(source);
-    if (clusterOfSource(source) === undefined)
-      return this.#write(() => [registrars.forgetting(owners.self.worker, source)]);
+    if (!isKubernetesLease(source)) return this.#write(() => [registrars.forgetting(owners.self.worker, source)]);
     // A whole cluster's rows include those of its namespaces, so release the namespaces' leases too.
     return this.#write(() => {
       const namespaceLeases = registrars.of(NO_WORKER).filter((it) => it.source.startsWith(`${source}:`));
@@ -78,101 +103,22 @@ export class OwnRegistrars {
    * although their agent could not write the expiry.
    */
   tick(): ReadonlyMap<string, readonly string[]> {
-    const { database, lapses, nodeId } = this.#daemon;
+    const { database } = this.#daemon;
     this.#workerLeases.tick(database.refusesWrites);
     this.#kubernetesLeases.tick(database.registrars.of(NO_WORKER), this.#holders);
     if (!database.refusesWrites) this.#writeDue();
-    // Agents exchange their unwritten expiries as bit masks. `lapses.own` is this agent's report, `heard` has the
-    // reports of its peers, and `asked` lists the peers from which it requests them.
-    lapses.own = this.#workerLeases.unwritten(this.#stored());
-    const ownReport = lapses.own.leases === 0 ? [] : [[nodeId, lapses.own.leases] as const];
-    return this.#unwritten.tick(new Map([...lapses.heard, ...ownReport]), new Set([...lapses.asked, nodeId]));
-  }
-
-  /**
-   * Renews one of this worker's leases. It writes only that lease, so that another lease's pending write cannot make
-   * the renewal fail.
-   */
-  async #renewOwn(source: string, report: RegistrarReport): Promise<void> {
-    const { registrars, owners } = this.#daemon.database;
-    const isNew = (): boolean =>
-      isSchedulerLease(source) && !this.#workerLeases.schedulers(this.#stored()).includes(source);
-    // Renew in memory before queueing, so that this lease does not expire behind another lease's slow write.
-    if (!isNew()) this.#workerLeases.renew(source, report);
-    return this.#enqueue(async () => {
-      const wasNew = isNew();
-      if (wasNew) await this.#makeRoom();
-      this.#workerLeases.renew(source, report);
-      const due = this.#workerLeases.due(this.#stored()).filter((state) => state.source === source);
-      await writeRows(
-        this.#daemon,
-        due.map((state) => registrars.writing(owners.self.worker, state)),
-      ).catch((thrown: unknown) => {
-        if (wasNew) this.#workerLeases.forget(source);
-        throw thrown;
-      });
-    });
-  }
-
-  /**
-   * At the limit of scheduler leases, releases an expired lease that covers no rows. Throws `too-many` if there is
-   * none.
-   */
-  async #makeRoom(): Promise<void> {
-    const stored = this.#stored();
-    const names = this.#workerLeases.schedulers(stored);
-    if (names.length < SCHEDULER_LEASES_MAX) return;
-    const unused = stored.find(
-      ({ source, isLapsed }) => isLapsed && isSchedulerLease(source) && !this.#coversRows(source),
-    );
-    if (unused !== undefined) return this.#release(unused.source, false);
-    const { worker } = this.#daemon.database.owners.self;
-    throw new AppError(
-      "too-many",
-      `the worker ${worker} already has ${SCHEDULER_LEASES_MAX} leases of schedulers: ${names.sort().join(", ")}`,
-      {
-        hint: `Reuse one of these names, or release a lease with \`patina workers release ${shellWord(worker)} LEASE\`.`,
-      },
-    );
-  }
-
-  async #release(source: string, isForced: boolean): Promise<void> {
-    const { registrars, owners } = this.#daemon.database;
-    const { worker } = owners.self;
-    const isExpired = this.#stored().some((it) => it.source === source && it.isLapsed);
-    if (isExpired && !isForced && this.#coversRows(source)) {
-      throw new AppError(
-        "lease-in-use",
-        `the lease ${source} has expired, and releasing it would make its machines count as healthy again`,
-        {
-          hint: `Delete the rows whose ids begin with ${rowPrefix(worker, source)} first. If those machines still run, add --force, or force=true in the API.`,
-        },
-      );
-    }
-    await writeRows(this.#daemon, [registrars.forgetting(worker, source)]);
-    this.#workerLeases.forget(source);
-  }
-
-  #coversRows(source: string): boolean {
-    const { database } = this.#daemon;
-    const { worker } = database.owners.self;
-    return withMachines(database, [worker], rowPrefix(worker, source)).length > 0;
-  }
-
-  #stored(): RegistrarState[] {
-    const { registrars, owners } = this.#daemon.database;
-    return registrars.of(owners.self.worker);
+    return this.#exchangeUnwrittenExpiries();
   }
 
   #writeDue(): void {
-    if (this.#due().length === 0) return;
-    this.#write(() => this.#due()).catch((err: unknown) =>
+    if (this.#dueWrites().length === 0) return;
+    this.#write(() => this.#dueWrites()).catch((err: unknown) =>
       this.#daemon.log.debug({ err }, "cannot record the state of a registrar yet"),
     );
   }
 
   /** The writes that bring the leases' rows up to date with their state in memory. */
-  #due(): RowWrite[] {
+  #dueWrites(): RowWrite[] {
     const { registrars, owners } = this.#daemon.database;
     const { worker } = owners.self;
     // An agent that has not caught up must not expire a Kubernetes lease, which may long since have moved to another
@@ -187,6 +133,23 @@ export class OwnRegistrars {
     ];
   }
 
+  /** An agent that cannot write an expiry, for example on a full disk, reports it to its peers in a bit mask. */
+  #exchangeUnwrittenExpiries(): ReadonlyMap<string, readonly string[]> {
+    const { lapses, nodeId } = this.#daemon;
+    const ownReport = this.#workerLeases.unwritten(this.#storedWorkerLeases());
+    lapses.own = ownReport;
+    const { heard: peerMasks, asked: askedPeers } = lapses;
+    const masksByNode = new Map(peerMasks);
+    const hasUnwrittenExpiries = ownReport.leases !== 0;
+    if (hasUnwrittenExpiries) masksByNode.set(nodeId, ownReport.leases);
+    return this.#unwrittenExpiries.tick(masksByNode, new Set([...askedPeers, nodeId]));
+  }
+
+  #storedWorkerLeases(): RegistrarState[] {
+    const { registrars, owners } = this.#daemon.database;
+    return registrars.of(owners.self.worker);
+  }
+
   async #write(decide: () => readonly RowWrite[]): Promise<void> {
     return this.#enqueue(async () => writeRows(this.#daemon, decide()));
   }
@@ -197,4 +160,8 @@ export class OwnRegistrars {
     this.#writeQueue = written.catch(() => undefined); // The caller gets the error.
     await written;
   }
+}
+
+function isKubernetesLease(source: string): boolean {
+  return clusterOfSource(source) !== undefined;
 }

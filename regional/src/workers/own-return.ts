@@ -1,8 +1,9 @@
 /**
- * Handles what the region decided about this host while it was away, for example behind a network partition. If the
- * region removed the host automatically, the agent cancels the removal, and rewrites ("rescues") the rows that the
- * region had deleted. If an operator removed the host, the removal stands, and the agent deletes the rows that it wrote
- * in the meantime.
+ * Handles what the region decided about this host while it was away, for example behind a network partition. After
+ * rows are deleted, or the workers' "orders" (replicated administrative records) change, a check takes three steps:
+ * 1. If an automatic removal has deleted ("dropped") this host's rows, it rewrites ("rescues") them from local copies.
+ * 2. If an operator has removed the host, the removal stands, and it deletes the rows that the host wrote meanwhile.
+ * 3. It clears ("lifts") the record of the host's absence, which cancels an automatic removal.
  */
 import { asAppError, messageOf } from "@patina/base";
 import { PATINA } from "@patina/daemon";
@@ -24,8 +25,8 @@ const GATHER_MS = 20;
 
 export class OwnReturn {
   readonly #daemon: HostAgent;
-  #isDue = true;
-  #isWorking = false;
+  #isCheckDue = true;
+  #isChecking = false;
   /** Why the last attempt to rewrite this worker's deleted rows failed, if it did. */
   failure: string | undefined;
 
@@ -35,8 +36,8 @@ export class OwnReturn {
       if (event.kind !== "changed") return;
       const mayBeRemoval = event.rows.some(({ table, kind }) => kind === "delete" || table === ORDERS.table);
       if (!mayBeRemoval) return;
-      if (!this.#isDue) setTimeout(() => this.tick(), GATHER_MS).unref();
-      this.#isDue = true;
+      if (!this.#isCheckDue) setTimeout(() => this.tick(), GATHER_MS).unref();
+      this.#isCheckDue = true;
     });
   }
 
@@ -45,18 +46,18 @@ export class OwnReturn {
    * second.
    */
   tick(): void {
-    if (!this.#isDue || this.#isWorking) return;
-    this.#isDue = false;
-    this.#isWorking = true;
-    void this.#work()
+    if (!this.#isCheckDue || this.#isChecking) return;
+    this.#isCheckDue = false;
+    this.#isChecking = true;
+    void this.#reconcile()
       .catch((err: unknown) => {
-        this.#isDue = true;
+        this.#isCheckDue = true;
         this.#daemon.log.debug({ err }, "cannot record this worker's return yet");
       })
-      .finally(() => (this.#isWorking = false));
+      .finally(() => (this.#isChecking = false));
   }
 
-  async #work(): Promise<void> {
+  async #reconcile(): Promise<void> {
     const { database, nodeId, log, events } = this.#daemon;
     const { worker } = database.owners.self;
     await this.#rescueRows();
@@ -99,7 +100,7 @@ export class OwnReturn {
       hasMore = next.hasMore;
     }
     this.failure = failure;
-    this.#isDue ||= failure !== undefined;
+    this.#isCheckDue ||= failure !== undefined;
     if (rescuedCount > 0)
       log.warn({ rows: rescuedCount }, "wrote this worker's rows again, which the region had dropped in its absence");
   }

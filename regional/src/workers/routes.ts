@@ -2,11 +2,13 @@
  * The HTTP routes behind `patina workers` and `patina region drain`. They list, drain, resume and remove workers, drain
  * and resume the whole region, and set its limit for automatic removal. `LifeCycle` makes the changes, and each change
  * is recorded in the event log together with the client that requested it.
+ *
+ * A change is stored as an "order", a replicated record about a worker or `WHOLE_REGION`. To "lift" it is to clear it.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { bodyOf, leaseOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
-import { API, DRAIN_WAIT_MS_MAX, type GivenAnswer } from "@patina/contract";
+import { API, DRAIN_WAIT_MS_MAX } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { WHOLE_REGION } from "@patina/endpoints";
 import { monotonicMs } from "@patina/system";
@@ -19,8 +21,8 @@ import type { Routers } from "../routers/routers.js";
 import { type DrainProgress, untilDrained } from "./drain-wait.js";
 import { addLeaseRoutes } from "./lease-routes.js";
 import type { Removed } from "./life-cycle.js";
+import { regionState, workerList, type WorkerState, workerState } from "./state-responses.js";
 import type { WorkerParts } from "./worker-parts.js";
-import { machineCounts } from "./worker-rows.js";
 
 const ADOPTED_WITHIN_MS = 5000;
 const POLL_EVERY_MS = 50;
@@ -32,14 +34,12 @@ export interface WorkerRouteParts {
   readonly routers: Routers;
 }
 
-type WorkerState = GivenAnswer<typeof API.getWorker>;
-
-const waitMs = z.coerce.number().min(0).max(DRAIN_WAIT_MS_MAX).optional();
+const waitMsSchema = z.coerce.number().min(0).max(DRAIN_WAIT_MS_MAX).optional();
 
 export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
-  const { lifeCycle, registrars, ownName, availability } = parts.workers;
+  const { lifeCycle, registrars, availability } = parts.workers;
   const { worker: self } = parts.daemon.database.owners.self;
-  const { events, database } = parts.daemon;
+  const { events } = parts.daemon;
   const requestedWorker = (c: Context): string => {
     const worker = c.req.param("name") ?? "";
     lifeCycle.assertKnown(worker);
@@ -72,7 +72,15 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
     remove(c, "former hosts of ", async (worker) => lifeCycle.removeFormer(worker)),
   );
   serve(app, API.listNamesakeMachines, () => ({ ids: availability.formerHosts.idsFromOtherHosts() }));
-  // A host drains and resumes itself around a reboot, which it may do only while it holds its worker name.
+  addRebootRoutes(app, parts, self);
+  addRegionRoutes(app, parts);
+  addLeaseRoutes(app, registrars, self);
+}
+
+/** A host drains and resumes itself around a reboot, which it may do only while it holds its worker name. */
+function addRebootRoutes(app: Hono, parts: WorkerRouteParts, self: string): void {
+  const { lifeCycle, ownName } = parts.workers;
+  const { events, database } = parts.daemon;
   serve(app, API.drainHost, async (c) => {
     if (ownName.refusal !== undefined) throw ownName.refusal;
     return drain(c, parts, self, "shutdown", workerState);
@@ -84,8 +92,6 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
     if (wasDrained) await events.done(leaseOf(c), { action: "boot", subject: self });
     return workerState(parts, self);
   });
-  addRegionRoutes(app, parts);
-  addLeaseRoutes(app, registrars, self);
 }
 
 /**
@@ -116,7 +122,7 @@ function addRegionRoutes(app: Hono, parts: WorkerRouteParts): void {
   });
   serve(app, API.drainRegion, async (c) => drain(c, parts, WHOLE_REGION, "drain", regionState));
   serve(app, API.resumeRegion, async (c) => {
-    const operation = { action: "resume", subject: subjectOf(parts, WHOLE_REGION) };
+    const operation = { action: "resume", subject: eventSubject(parts, WHOLE_REGION) };
     await events.during(leaseOf(c), operation, async () => lifeCycle.lift(WHOLE_REGION, ["drain"]));
     return regionState(parts);
   });
@@ -144,8 +150,8 @@ async function drain<State>(
   stateOf: (parts: WorkerRouteParts, worker: string) => State,
 ): Promise<State | (State & DrainProgress)> {
   const { daemon, appReader, routers, workers } = parts;
-  const withinMs = valid(waitMs, c.req.query("wait_ms"), "wait_ms");
-  await daemon.events.during(leaseOf(c), { action: kind, subject: subjectOf(parts, worker) }, async () =>
+  const withinMs = valid(waitMsSchema, c.req.query("wait_ms"), "wait_ms");
+  await daemon.events.during(leaseOf(c), { action: kind, subject: eventSubject(parts, worker) }, async () =>
     workers.lifeCycle.order(worker, kind, kind === "shutdown" ? daemon.nodeId : undefined),
   );
   const isRegion = worker === WHOLE_REGION;
@@ -159,65 +165,12 @@ async function drain<State>(
   };
 }
 
-function subjectOf({ daemon }: WorkerRouteParts, worker: string): string {
+function eventSubject({ daemon }: WorkerRouteParts, worker: string): string {
   return worker === WHOLE_REGION ? `region ${daemon.database.cluster.name}` : worker;
 }
 
 function rowsText({ rows }: Removed): string {
   return `${rows} rows deleted`;
-}
-
-function regionState({ daemon: { database }, workers }: WorkerRouteParts): GivenAnswer<typeof API.getRegion> {
-  const seconds = database.orders.of(WHOLE_REGION)["auto-remove"]?.detail;
-  const drained = workers.availability.isRegionDrained;
-  return { region: database.cluster.name, drained, auto_remove_seconds: seconds ?? null };
-}
-
-function workerState(
-  { daemon: { database }, workers: { workers, availability } }: WorkerRouteParts,
-  worker: string,
-): WorkerState {
-  const states = workers.agentsOf(worker).map(({ state }) => state);
-  const isRunning = workers.reachableNodesOf(worker).length > 0;
-  const isDown = workers.down.has(worker);
-  // A worker that does not count as down yet has either just stopped, or has had no contact with this agent.
-  const stateIfAway = workers.down.get(worker)?.state ?? (states.includes("left") ? "left" : "unheard");
-  const agentState = isRunning ? "running" : stateIfAway;
-  const downReason = isDown ? "down" : null;
-  return {
-    region: database.cluster.name,
-    worker,
-    agent: states.length === 0 ? "none" : agentState,
-    hosts: workers.nodesOf(worker).map((node) => ({ node, state: workers.stateOf(node) })),
-    drained: availability.requestedExclusionOf(worker) !== undefined || availability.isAutoRemoved(worker),
-    // `out` says why the worker gets no traffic, and `avoided` why other workers are merely preferred.
-    out: availability.exclusionOf(worker) ?? (availability.isRegionDrained ? "region-drained" : downReason),
-    avoided: availability.unconfirmed.get(worker),
-    registrars: Object.fromEntries(
-      availability.registrarsOf(worker).map((it) => [it.source, it.isLapsed ? "silent" : "running"]),
-    ),
-    transfer: database.orders.of(worker).transfer === undefined ? undefined : true,
-  };
-}
-
-/** `workers` has one entry for each agent. `details` has one for each name, also for workers without an agent. */
-function workerList(parts: WorkerRouteParts, isDetailed: boolean): GivenAnswer<typeof API.listWorkers> {
-  const { daemon, workers } = parts;
-  const { database, nodeId, apiUrl } = daemon;
-  const apis = new Map([...daemon.members().map((it) => [it.nodeId, it.meta.api] as const), [nodeId, apiUrl]]);
-  const agents = [...database.workers.all()].map(([node, worker]) => {
-    return {
-      worker,
-      node,
-      api: apis.get(node) ?? null,
-      state: workers.workers.down.get(worker)?.state ?? ("up" as const),
-    };
-  });
-  const list = { ...regionState(parts), self: database.owners.self.worker, workers: agents };
-  if (!isDetailed) return list;
-  const counts = machineCounts(database);
-  const names = [...new Set([...workers.workers.names(), ...counts.keys()])].sort();
-  return { ...list, details: names.map((it) => ({ ...workerState(parts, it), machines: counts.get(it) ?? 0 })) };
 }
 
 function valid<T>(schema: z.ZodType<T>, value: unknown, what: string): T {

@@ -5,7 +5,8 @@
  */
 import type { HostAgent, SilentNodes, RouterReports } from "../machines/host-agent.js";
 import { AutoRemoval } from "./auto-removal.js";
-import { watchOwnHost, watchWorkers } from "./findings.js";
+import { watchWorkers } from "./findings.js";
+import { watchOwnHost } from "./own-host-findings.js";
 import { LifeCycle } from "./life-cycle.js";
 import { OwnName } from "./own-name.js";
 import { OwnReturn } from "./own-return.js";

@@ -25,6 +25,8 @@ const MACHINES_MAX = 500;
 /** The list of hosts is limited, because a name that an autoscaling group reuses can have had very many. */
 const HOSTS_MAX = 10;
 const TIMEOUT_MS = 1000;
+/** Less than any real duration, so that `Math.max` prefers a known one. */
+const UNKNOWN_MS = -1;
 
 export function addWorkerReportRoute(app: Hono, parts: Parts): void {
   serve(app, API.getWorkerReport, async (c) => {
@@ -47,9 +49,11 @@ async function hostsOf(
   const agents = workers.agentsOf(worker).filter(({ isFormerName }) => isFormerName !== true);
   const hosts = agents.map(({ node, departure }) => {
     const absence = workers.absenceOf(node);
-    const absentMs = Math.max(departure?.agoMs ?? -1, absence === undefined ? -1 : monotonicMs - absence.sinceMs);
-    // How long the host has been up or absent, where -1 means unknown.
-    const forMs = node === reachableNode ? (agentStatus.upMs ?? -1) : absentMs;
+    const observedAbsenceMs = absence === undefined ? UNKNOWN_MS : monotonicMs - absence.sinceMs;
+    const recordedAbsenceMs = departure?.agoMs ?? UNKNOWN_MS;
+    const absentMs = Math.max(recordedAbsenceMs, observedAbsenceMs);
+    // How long the host has been up or absent.
+    const forMs = node === reachableNode ? (agentStatus.upMs ?? UNKNOWN_MS) : absentMs;
     return {
       node,
       state: workers.stateOf(node),

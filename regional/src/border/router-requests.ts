@@ -1,0 +1,63 @@
+/**
+ * Translates between the publisher's state machine (`Border`) and its HTTP client. For each request that the state
+ * machine asks for, this file says which call to make, and which input reports its success or failure.
+ */
+import type { BorderEffect, BorderInput, PublishedHeartbeat } from "@patina/border";
+import type { GlobalClient } from "./global-client.js";
+
+export interface RouterRequest<T> {
+  readonly send: () => Promise<T>;
+  /** Returns undefined if the state machine need not hear of a success. */
+  readonly onAnswer: (answer: T) => BorderInput | undefined;
+  readonly onFailure: BorderInput;
+  readonly failureMessage: string;
+}
+
+type Effect<Kind> = Extract<BorderEffect, { kind: Kind }>;
+
+export function publishRequest(client: GlobalClient, { to, rows }: Effect<"send">): RouterRequest<void> {
+  return {
+    send: () => client.publish(to, rows),
+    onAnswer: () => ({ kind: "sent" }),
+    onFailure: { kind: "send-failed" },
+    failureMessage: "summary rows could not be published yet",
+  };
+}
+
+export function heartbeatRequest(client: GlobalClient, { to, beat }: Effect<"heartbeat">): RouterRequest<void> {
+  return {
+    send: () => client.heartbeat(to, beat),
+    onAnswer: () => undefined,
+    onFailure: { kind: "heartbeat-failed", to },
+    failureMessage: "the heartbeat did not arrive",
+  };
+}
+
+/** An audit reads the checksums or the rows of the region's part of the index, to compare them with its apps. */
+export function auditRequest(
+  client: GlobalClient,
+  effect: Effect<"read-sums" | "read-index">,
+): RouterRequest<BorderInput> {
+  return {
+    send: async () => {
+      if (effect.kind === "read-sums") return { kind: "sums", sums: await client.readSums(effect.to, effect.count) };
+      return { kind: "index", rows: await client.readIndex(effect.to, effect.parts) };
+    },
+    onAnswer: (input) => input,
+    onFailure: { kind: "index-failed" },
+    failureMessage: "the index could not be audited",
+  };
+}
+
+/** The region's "standing" is the age and the sender of its last heartbeat at a router. */
+export function lastHeartbeatRequest(
+  client: GlobalClient,
+  { to }: Effect<"read-standing">,
+): RouterRequest<PublishedHeartbeat | undefined> {
+  return {
+    send: () => client.readLastHeartbeat(to),
+    onAnswer: (standing) => ({ kind: "standing", standing }),
+    onFailure: { kind: "standing-failed", to },
+    failureMessage: "cannot read this region's entries from the global tier",
+  };
+}

@@ -1,0 +1,111 @@
+/**
+ * Gathers what gossip and the replicated records say about the region's agents. `Workers` calls `gatherAgentFacts` on
+ * each refresh, and decides from the result which workers are down.
+ *
+ * A worker is a name such as `iad-2`, which several hosts may use in succession. Each host's agent is a node with its
+ * own id. The "roster" is the replicated list of current members, and "orders" are administrative records about a
+ * worker, such as its removal.
+ */
+import { hlcToMs, isUpFor } from "@patina/base";
+import { type AgentSeen, areAllRemoved, isInTransfer, removedNodes, replacedNodes } from "@patina/endpoints";
+import type { HostAgent } from "./host-agent.js";
+import type { AgentSelection } from "./refresh-scope.js";
+
+export type AgentFactsSource = Pick<
+  HostAgent,
+  "credentials" | "deadAtLastStop" | "hasCaughtUpWith" | "members" | "nodeId" | "database"
+>;
+
+interface AgentFacts {
+  readonly agents: AgentSeen[];
+  /** True if this agent was removed, and a new host has taken its worker name. */
+  readonly isSelfReplaced: boolean;
+  readonly memberCount: number;
+}
+
+/** Describes the agents on the roster, and every agent that has or had one of the names in `workers`. */
+export function gatherAgentFacts(
+  daemon: AgentFactsSource,
+  { roster, workers, formerNames }: AgentSelection,
+  wallMs: number,
+): AgentFacts {
+  const { database, nodeId, deadAtLastStop } = daemon;
+  const ownWorker = database.owners.self.worker;
+  const workerByNode = new Map<string, string>();
+  for (const worker of workers) for (const node of database.workers.nodesNamed(worker)) workerByNode.set(node, worker);
+  // A removed node no longer represents its worker once a new host has taken the name.
+  const replaced = replacedNodes(workerByNode, (worker) => database.orders.of(worker));
+  const gossipStates = new Map(daemon.members().map(({ nodeId: node, state }) => [node, state]));
+  const sinceRestoreMs = msSinceRestore(daemon, wallMs);
+
+  const nodes = new Set([...roster, ...workerByNode.keys()]);
+  const currentAgents = [...nodes].map((node): AgentSeen => {
+    const isSelf = node === nodeId;
+    const state = isSelf ? "alive" : gossipStates.get(node);
+    const departure = database.members.departure(node);
+    const recordedName = workerByNode.get(node);
+    // This agent knows its own name even before the region has recorded it.
+    const claimedName = isSelf ? ownWorker : recordedName;
+    const worker = replaced.has(node) ? undefined : recordedName;
+    // A restore has taken the node off the roster, but its host is expected back.
+    const isAwaited = database.members.wasDropped(node) && !database.members.isNodeEvicted(node);
+    return {
+      node,
+      worker,
+      state,
+      departure: departure && { how: departure.how, agoMs: wallMs - hlcToMs(departure.hlc) },
+      wasDead: deadAtLastStop.has(node),
+      awaitedForMs: isAwaited ? sinceRestoreMs : undefined,
+      isBehind: !isSelf && !daemon.hasCaughtUpWith(node),
+      isEnlisted: roster.has(node),
+      isRemoved: claimedName !== undefined && removedNodes(database.orders.of(claimedName)).includes(node),
+      isInTransfer: worker !== undefined && isInTransfer(database.orders.of(worker), node, wallMs),
+      isUnnamed: isSelf && recordedName !== ownWorker,
+      olderNodes: claimedName !== undefined && isUpFor("work", state) ? olderNodesOf(daemon, node, claimedName) : [],
+    };
+  });
+  // Each former name of a renamed node appears as a separate agent that is gone, so that its machines get no traffic.
+  const formerNameAgents = formerNames.map(({ node, worker }): AgentSeen => {
+    return { node: `${node}/${worker}`, worker, state: undefined, isEnlisted: false, isFormerName: true };
+  });
+  return {
+    agents: [...currentAgents, ...formerNameAgents],
+    isSelfReplaced: replaced.has(nodeId) && workerByNode.get(nodeId) === ownWorker,
+    memberCount: Math.max(roster.size, gossipStates.size),
+  };
+}
+
+/**
+ * The time since the region resumed after a restore, which limits how long its former members are awaited. Undefined
+ * unless the restore also took this agent off the roster, because a new host has no reason to expect the old ones.
+ */
+function msSinceRestore({ database, nodeId }: AgentFactsSource, wallMs: number): number | undefined {
+  if (!database.members.wasDropped(nodeId)) return undefined;
+  const firstJoinTimestamp = database.members.firstEnlistment();
+  return firstJoinTimestamp === undefined ? 0 : wallMs - hlcToMs(firstJoinTimestamp);
+}
+
+/** The nodes of the hosts that got the worker name before `node`, except removed ones. */
+export function olderNodesOf(daemon: AgentFactsSource, node: string, worker: string): string[] {
+  const { database } = daemon;
+  if (database.workers.nodesNamed(worker).every((it) => it === node)) return [];
+  const hosts = database.workerRows.hosts(worker);
+  const hostIndex = hosts.findIndex(({ nodes }) => nodes.includes(node));
+  const isRecorded = hostIndex !== -1;
+  // An unrecorded host follows all recorded ones, unless it is assumed to be one of them with a new disk.
+  if (!isRecorded && !isDistinctHost(daemon)) return [];
+  const olderHosts = isRecorded ? hosts.slice(0, hostIndex) : hosts;
+  const removed = removedNodes(database.orders.of(worker));
+  return olderHosts.flatMap(({ nodes }) => nodes).filter((it) => !removed.includes(it));
+}
+
+/**
+ * Whether this host counts as different from earlier hosts with its worker name. A host without a certificate gets a
+ * new node id with each new disk, so it is assumed to be the same host unless the earlier ones were removed.
+ */
+export function isDistinctHost({ database, credentials }: AgentFactsSource): boolean {
+  if (credentials !== undefined) return true;
+  const { worker } = database.owners.self;
+  const earlierNodes = database.workers.nodesNamed(worker);
+  return earlierNodes.length > 0 && areAllRemoved(database.orders.of(worker), earlierNodes);
+}

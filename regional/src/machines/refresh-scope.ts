@@ -1,0 +1,89 @@
+/**
+ * Decides which worker names the next refresh of `Workers` evaluates. A region remembers every host that it has ever
+ * had, so a refresh covers only the names that are in use, and those whose records have changed. For example, a worker
+ * that was evicted last year is evaluated at startup, found to be down, and then skipped until an operator removes it.
+ */
+import type { ChangedRow } from "@patina/base";
+import { recordKindOf, MEMBERS_TABLE_NAME, ORDER_RECORDS, ORDERS, WORKERS_TABLE_NAME } from "@patina/database";
+import type { HostAgent } from "./host-agent.js";
+
+/** The agents that one refresh covers. */
+export interface AgentSelection {
+  /** The node ids of the current members, including this agent. */
+  readonly roster: ReadonlySet<string>;
+  readonly workers: ReadonlySet<string>;
+  /** The names that renamed nodes had before. */
+  readonly formerNames: readonly { readonly node: string; readonly worker: string }[];
+}
+
+export class RefreshScope {
+  readonly #daemon: Pick<HostAgent, "database" | "nodeId">;
+  readonly #workers = new Set<string>();
+  #hasChangedNodes = false;
+
+  constructor(daemon: Pick<HostAgent, "database" | "nodeId">) {
+    this.#daemon = daemon;
+  }
+
+  /** Whether a node's gossip state or records have changed since the last refresh began. */
+  get hasChangedNodes(): boolean {
+    return this.#hasChangedNodes;
+  }
+
+  /** Adds the names that are in use, and returns what this refresh covers. */
+  beginRefresh(): AgentSelection {
+    const { database, nodeId } = this.#daemon;
+    this.#hasChangedNodes = false;
+    const roster = new Set([...database.members.roster(), nodeId]);
+    const formerNames = database.workers.formerNames();
+    for (const node of roster) this.#includeWorkerOf(node);
+    for (const { worker } of formerNames) this.#workers.add(worker);
+    const ownWorker = database.owners.self.worker;
+    if (database.workers.nodesNamed(ownWorker).length > 0) this.#workers.add(ownWorker);
+    return { roster, workers: this.#workers, formerNames };
+  }
+
+  includeAll(): void {
+    for (const worker of this.#daemon.database.workers.all().values()) this.#workers.add(worker);
+  }
+
+  skipUntilChanged(worker: string): void {
+    this.#workers.delete(worker);
+  }
+
+  noteChangedRow({ table, key }: ChangedRow): void {
+    if (table === MEMBERS_TABLE_NAME || table === WORKERS_TABLE_NAME) {
+      // In these two tables, the first part of each record's key is a node id.
+      const recordKey = String(key[0]);
+      const keyParts = recordKindOf(table, recordKey)?.key.partsIn(recordKey);
+      this.noteChangedNode(keyParts?.[0] ?? "");
+    } else if (table === ORDERS.table) {
+      // An order is an administrative record about a worker, such as a drain.
+      const [worker, orderKind] = key;
+      if (orderKind === "removal") this.#workers.add(String(worker));
+    }
+  }
+
+  noteChangedNode(node: string): void {
+    this.#includeWorkerOf(node);
+    this.#hasChangedNodes = true;
+  }
+
+  #includeWorkerOf(node: string): void {
+    const worker = this.#daemon.database.workers.all().get(node);
+    if (worker !== undefined) this.#workers.add(worker);
+  }
+}
+
+/**
+ * Whether a changed row affects which agent represents a worker (names, removals, and `tenure`, the record of when a
+ * host got its name), or for how long (transfers to another region).
+ */
+export function affectsWorkerNames({ table, key }: ChangedRow): boolean {
+  if (table === WORKERS_TABLE_NAME) return true;
+  if (table !== ORDERS.table) return false;
+  const orderKind = String(key[1]);
+  const { removal, transfer, tenure } = ORDER_RECORDS;
+  // `partsIn` parses a key, and returns undefined if it is of another kind.
+  return [removal, transfer, tenure].some((record) => record.key.partsIn(orderKind) !== undefined);
+}

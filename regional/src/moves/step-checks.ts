@@ -1,0 +1,68 @@
+/**
+ * Rejects the steps of `patina move` that would duplicate or lose a machine. `take` claims an existing row for a
+ * worker, `arrive` writes a row that comes from another region, and `depart` deletes the row. Every step except `take`
+ * carries a "note", the region's record of the move.
+ */
+import { toValues } from "@patina/api";
+import { AppError } from "@patina/base";
+import type { API, Body } from "@patina/contract";
+import type { Daemon } from "@patina/daemon";
+import { isAsRead, type MachineAt } from "@patina/moves";
+
+export type Step = Body<typeof API.stepMove>;
+export type NotedStep = Exclude<Step, { kind: "take" }>;
+type AgentDatabase = Daemon["database"];
+
+export function assertMovable({ apps }: AgentDatabase, table: string): void {
+  const key = apps.key(table).join();
+  if (key === "id" && apps.column(table) !== undefined) return;
+  throw new AppError("bad-request", `machines cannot move in table ${table}`, {
+    hint: "Its primary key must be the column id, and a comment `-- @app COLUMN` above it must name the app's column.",
+  });
+}
+
+/** Rejects a step that changes the row's id, because that would create a second machine. */
+export function assertSameId(step: Step): void {
+  if (step.kind !== "arrive" && step.kind !== "take") return;
+  const { id } = toValues(
+    step.kind === "arrive" ? step.row : { id: step.id, ...step.set },
+  );
+  if (String(id) === step.id) return;
+  throw new AppError("bad-request", `a move cannot change the id of ${step.id}`, {
+    hint: "Leave id out of --set. For another id, create a new row and delete this one.",
+  });
+}
+
+/** Rejects a step if the row has changed since the command read it and planned the step. */
+export function assertRowUnchanged(database: AgentDatabase, step: NotedStep, machine: MachineAt): void {
+  // `read` describes the row on which the step was planned, and is null if there was none.
+  const { id, read } = step;
+  if (read === undefined) return assertSafeLegacyStep(database, step, machine);
+    if (isAsRead(read && { app: read.app, writtenMs: read.written_at }, machine)) return;
+    throw new AppError("version-mismatch", `the row of ${id} has changed since it was read`, { hint: "Try again." });
+}
+
+/**
+ * The command of an earlier release sends no `read`, and deletes every other row with this id. Its note carries a copy
+ * of the row at the destination, which shows whether that row really replaces this one.
+ */
+function assertSafeLegacyStep(database: AgentDatabase, { kind, table, id, note }: NotedStep, machine: MachineAt): void {
+  if (kind !== "depart" || machine.row === undefined) return;
+  const isLeaving = machine.note?.state === "leaving" && machine.note.number === note.number;
+  if (note.row !== undefined && (isLeaving || appOf(database, table, note.row) === machine.app)) return;
+  throw new AppError(
+    "bad-request",
+    `${id} stays in ${machine.region}, since ${note.region} has no row that replaces it`,
+    {
+      hint: "Run `patina move MACHINE --to WORKER` with the same release as this agent.",
+    },
+  );
+}
+
+/** The app that a row belongs to, or an empty string if it names none. */
+export function appOf({ apps }: AgentDatabase, table: string, values: Readonly<Record<string, unknown>>): string {
+  const appValue = values[apps.column(table) ?? ""];
+  return typeof appValue === "string" || typeof appValue === "number" || typeof appValue === "bigint"
+    ? String(appValue)
+    : "";
+}

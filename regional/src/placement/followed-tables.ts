@@ -1,0 +1,141 @@
+/**
+ * The format of `followed.db`, in which a worker saves the apps that it subscribes to. `FollowedFile` decides when to
+ * read and write. An app's state, with its machines in other regions, is called a `part`.
+ *
+ * A small app is one row of `apps`, which each change replaces. A large app's changes are appended to `patches`
+ * instead, until they are as long as the app itself. For example, an app of 100 KiB is rewritten after 50 small
+ * patches. The single row of `link` has the time of the last contact with a router, and the regions' locations.
+ */
+import type { Database } from "@patina/sqlite";
+import { applyPatch, type FleetPart, type KnownPlace, type PartPatch, patchOf } from "@patina/view";
+
+/**
+ * All times are Unix milliseconds. `stale_since` is null while a router is keeping the app up to date; the app was then
+ * current until `link.current_at`. A large app's changes are appended to `patches`, and its last patch has its times.
+ * Agents of 0.2.0 read only `apps`, so a large app is always flagged as stale in that table.
+ */
+export const CREATE_TABLES = `
+  CREATE TABLE IF NOT EXISTS apps (app TEXT PRIMARY KEY, part TEXT NOT NULL, arrived REAL NOT NULL, stale_since REAL);
+  CREATE TABLE IF NOT EXISTS patches (app TEXT NOT NULL, base REAL NOT NULL, patch TEXT NOT NULL, arrived REAL NOT NULL, stale_since REAL);
+  CREATE INDEX IF NOT EXISTS patches_by_app ON patches (app);
+  CREATE TABLE IF NOT EXISTS link (one INTEGER PRIMARY KEY, current_at REAL NOT NULL, regions TEXT NOT NULL);`;
+
+/** An app whose JSON is shorter than this fits into one page, so it is always written in full rather than patched. */
+const PATCHED_CHARS_MIN = 4096;
+/** Each patch counts as at least this long, which limits how many must be applied at startup. */
+const PATCH_CHARS_MIN = 2048;
+
+interface SavedApp {
+  readonly app: string;
+  readonly part: FleetPart;
+  readonly arrivedMs: number;
+  readonly staleSinceMs: number | null;
+}
+
+/** The saved state of a large app, against which its next patch is computed. */
+interface Patched {
+  part: FleetPart;
+  /**
+   * The `arrived` value of the app's row in `apps`. A patch with a different base is obsolete, because an agent of
+   * 0.2.0 has since replaced that row.
+   */
+  readonly base: number;
+  /** How many more characters of patches may be appended before the app is rewritten in full. */
+  charsLeft: number;
+}
+
+export class FollowedTables {
+  /** The apps in the file, and how each one's next change will be saved. */
+  readonly apps = new Map<string, Patched | "in-full">();
+
+  /** Reads all apps, with their patches applied. `expireApps` must have run, which marks every app as stale. */
+  *read(db: Database): Generator<SavedApp & { readonly staleSinceMs: number }> {
+    type Row = [app: string, text: string, arrivedMs: number, staleSinceMs: number];
+    const rows = db.prepare<[], Row>("SELECT app, part, arrived, stale_since FROM apps").raw();
+    const patches = db
+      .prepare<[string], Row>("SELECT app, patch, arrived, stale_since FROM patches WHERE app = ? ORDER BY rowid")
+      .raw();
+    for (const baseRow of rows.iterate()) {
+      const [app, text] = baseRow;
+      const patchRows = text.length < PATCHED_CHARS_MIN ? [] : patches.all(app);
+      let part = JSON.parse(text) as FleetPart;
+      for (const [, patch] of patchRows) part = applyPatch(part, JSON.parse(patch) as PartPatch);
+      const [, , arrivedMs, staleSinceMs] = patchRows.at(-1) ?? baseRow;
+      yield { app, part, arrivedMs, staleSinceMs };
+      this.apps.set(app, "in-full");
+    }
+  }
+
+  /** Appends the app's changes as a patch. Returns false if the app has to be written in full instead. */
+  tryPatch(statements: Statements, { app, part, arrivedMs, staleSinceMs }: SavedApp): boolean {
+    const saved = this.apps.get(app);
+    if (saved === undefined || saved === "in-full") return false;
+    const text = JSON.stringify(patchOf(saved.part, part) ?? {});
+    saved.part = part;
+    saved.charsLeft -= Math.max(PATCH_CHARS_MIN, text.length);
+    if (saved.charsLeft < 0) return false;
+    statements.appendPatch.run(app, saved.base, text, arrivedMs, staleSinceMs);
+    return true;
+  }
+
+  /** `currentAtMs` is the last time at which the app was known to be up to date. */
+  writeInFull(statements: Statements, { app, part, arrivedMs, staleSinceMs }: SavedApp, currentAtMs: number): void {
+    const text = JSON.stringify(part);
+    if (this.apps.has(app)) statements.remove(app);
+    if (text.length < PATCHED_CHARS_MIN) {
+      statements.putApp.run(app, text, arrivedMs, staleSinceMs);
+      this.apps.set(app, "in-full");
+      return;
+    }
+    // For agents of 0.2.0, a large app is flagged as stale in `apps`. An empty patch carries its real times.
+    const base = arrivedMs;
+    statements.putApp.run(app, text, base, currentAtMs);
+    statements.appendPatch.run(app, base, "{}", arrivedMs, staleSinceMs);
+    this.apps.set(app, { part, base, charsLeft: text.length });
+  }
+
+  remove(statements: Statements, app: string): void {
+    statements.remove(app);
+    this.apps.delete(app);
+  }
+}
+
+/** Prepares a file of the previous process for reading, and deletes the apps last current before `oldestMs`. */
+export function expireApps(db: Database, oldestMs: number): void {
+    // The apps that were current in the previous process have been stale since its last contact with a router.
+    for (const table of ["apps", "patches"])
+      db.exec(`UPDATE ${table} SET stale_since = (SELECT current_at FROM link) WHERE stale_since IS NULL`);
+    db.exec("DELETE FROM patches WHERE base IS NOT (SELECT arrived FROM apps WHERE app = patches.app)");
+    const lastCurrentSql = "coalesce((SELECT max(stale_since) FROM patches WHERE app = apps.app), stale_since, 0)";
+  db.prepare(`DELETE FROM apps WHERE ${lastCurrentSql} < ?`).run(oldestMs);
+}
+
+export function readRegions(db: Database): KnownPlace[] {
+    const regions = db.prepare<[], string>("SELECT regions FROM link").pluck().get();
+  return JSON.parse(regions ?? "[]") as KnownPlace[];
+}
+
+export function writeContact(
+  db: Database,
+  contactMs: number,
+  regions: readonly { readonly region: string; readonly location: KnownPlace["location"] }[],
+): void {
+  db.prepare("REPLACE INTO link VALUES (1, ?, ?)").run(contactMs, JSON.stringify(regions));
+}
+
+interface Statements {
+  readonly putApp: { run(app: string, part: string, arrivedMs: number, staleSinceMs: number | null): void };
+  readonly appendPatch: {
+    run(app: string, base: number, patch: string, arrivedMs: number, staleSinceMs: number | null): void;
+  };
+  readonly remove: (app: string) => void;
+}
+
+export function prepareStatements(db: Database): Statements {
+  const deletions = ["apps", "patches"].map((table) => db.prepare(`DELETE FROM ${table} WHERE app = ?`));
+  return {
+    putApp: db.prepare("REPLACE INTO apps VALUES (?, ?, ?, ?)"),
+    appendPatch: db.prepare("INSERT INTO patches VALUES (?, ?, ?, ?, ?)"),
+    remove: (app: string): void => deletions.forEach((it) => it.run(app)),
+  };
+}

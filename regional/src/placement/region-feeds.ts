@@ -1,0 +1,81 @@
+/**
+ * Creates a worker's two feeds. A feed sends an app's state in this region (a `part`) to its subscribers whenever the
+ * state changes. Routers always get the worker's own replica, with a status that says how reliable it is. Clients that
+ * watch an app get a router's data instead while that replica is stale.
+ */
+import type { Daemon } from "@patina/daemon";
+import { systemClock as clock } from "@patina/view-io";
+import { type AppReply, defaultViewConfig as viewConfig, Feed, type RegionPart, type WorkerSource } from "@patina/view";
+import { appNames } from "../machines/app-list.js";
+import type { AppReader } from "../machines/app-reader.js";
+import type { RegionParts } from "../machines/region-parts.js";
+import { staleMsOf } from "../machines/staleness.js";
+import type { MachineAvailability } from "../machines/machine-availability.js";
+import type { Workers } from "../machines/workers.js";
+import { parseToken, type WriteWaiter } from "./read-your-writes.js";
+
+interface RouterFeedInputs {
+  readonly daemon: Daemon;
+  readonly appReader: AppReader;
+  readonly workers: Workers;
+  readonly availability: MachineAvailability;
+}
+
+export function openRouterFeed(
+  { daemon, appReader, workers, availability }: RouterFeedInputs,
+  parts: RegionParts,
+  waiting: WriteWaiter,
+): Feed {
+  const { generation } = daemon.database.cluster;
+  const feed = new Feed({
+    clock,
+    appsMax: viewConfig.appsMax,
+    source: {
+      replyOf: (app) => parts.replyOf(app),
+      status: () => ({
+        generation,
+        lag_ms: 0,
+        excluded: availability.excluded,
+        ...(!daemon.hasSynced && { behind: true }),
+        // This worker reaches less than half of its region.
+        ...(workers.cutOffSinceMs !== undefined && { unreached: 1 }),
+        // Even so, it knows from the routers which hosts are running.
+        ...(workers.hasRollCall && { witnessed: true }),
+        ...(daemon.freshness.staleSinceMs !== undefined && { stale_ms: staleMsOf(daemon) }),
+        // Some member is late or stale.
+        ...(daemon.freshness.isUneven && { uneven: true }),
+      }),
+      // An agent with an unwritable disk cannot catch up, and its old data is better than no response.
+      apps: () => (parts.hasSynced() || daemon.database.refusesWrites ? appNames(daemon, appReader) : undefined),
+      wait: async (token, withinMs) => waiting.until(parseToken(token), withinMs),
+    },
+  });
+  parts.onChanged((app) => (app === undefined ? feed.changedAll() : feed.changed(app)));
+  daemon.onStop(() => feed.close());
+  return feed;
+}
+
+/** `borrowed` holds the apps that a stale worker reads through a router. No reply is sent while one is on its way. */
+export function openWatchFeed(parts: RegionParts, { borrowed }: WorkerSource, generation: number): Feed {
+  const replyOf = (app: string): AppReply<RegionPart> | undefined => {
+    if (borrowed.isAwaited(app)) return undefined;
+    const reply = parts.replyOf(app);
+    const replacement = borrowed.replacementFor(app, reply.part);
+    if (replacement === undefined) return reply;
+    const { part, staleMs } = replacement;
+    return { app, part: staleMs > (part.age_ms ?? 0) ? { ...part, age_ms: staleMs } : part };
+  };
+  const feed = new Feed({
+    clock,
+    appsMax: viewConfig.appsMax,
+    source: {
+      replyOf,
+      status: () => ({ generation, lag_ms: 0 }),
+      hold: (app) => borrowed.hold(app),
+      release: (app) => borrowed.release(app),
+    },
+  });
+  parts.onChanged((app) => (app === undefined ? feed.changedAll() : feed.changed(app)));
+  borrowed.onChanged((app) => feed.changed(app));
+  return feed;
+}

@@ -1,0 +1,64 @@
+/**
+ * Holds the results of the health census, which counts a region's machines app by app. Recording an app replaces its
+ * earlier counts, and adjusts the region's totals by the difference.
+ */
+import { appNameProblem } from "@patina/base";
+import { UNHEALTHY_APPS_MAX } from "@patina/contract";
+import { type AppHealth, type Cause, HEALTHS, isAllFailing, NO_MACHINES } from "@patina/endpoints";
+
+/**
+ * How long an app must be failing before it is reported, because every new app fails until its first check succeeds.
+ */
+const WARN_AFTER_MS = 15_000;
+
+export class HealthTally {
+  readonly totals = { ...NO_MACHINES };
+  readonly #nowMs: () => number;
+  /** The machine counts of each app that has at least one counted machine. */
+  readonly #byApp = new Map<string, AppHealth>();
+  readonly #failingSinceMs = new Map<string, number>();
+  /** The apps that are meant to serve but have no healthy machine, each with the cause. */
+  readonly #unhealthy = new Map<string, Cause>();
+
+  constructor(nowMs: () => number) {
+    this.#nowMs = nowMs;
+  }
+
+  /** `cause` says why the app is unhealthy, and is undefined if it is not. */
+  record(app: string, health: AppHealth, cause: Cause | undefined): void {
+    const before = this.#byApp.get(app) ?? NO_MACHINES;
+    for (const kind of HEALTHS) this.totals[kind] += health[kind] - before[kind];
+    if (HEALTHS.some((kind) => health[kind] > 0)) this.#byApp.set(app, health);
+    else this.#byApp.delete(app);
+
+    if (!isAllFailing(health)) this.#failingSinceMs.delete(app);
+    else if (!this.#failingSinceMs.has(app)) this.#failingSinceMs.set(app, this.#nowMs());
+
+    // Apps with invalid names are skipped: no client can request them, and `unpublishable-apps` already reports them.
+    if (cause === undefined || appNameProblem(app) !== undefined) this.#unhealthy.delete(app);
+    else this.#unhealthy.set(app, cause);
+  }
+
+  /** The apps that have a result. An app may appear twice. */
+  recordedApps(): string[] {
+    return [...this.#byApp.keys(), ...this.#unhealthy.keys()];
+  }
+
+  unhealthyApps(): { byCause: Partial<Record<Cause, string[]>>; isTruncated: boolean } {
+    const byCause: Partial<Record<Cause, string[]>> = {};
+    let listedCount = 0;
+    for (const [app, cause] of this.#unhealthy) {
+      if (listedCount === UNHEALTHY_APPS_MAX) return { byCause, isTruncated: true };
+      byCause[cause] ??= [];
+      byCause[cause].push(app);
+      listedCount++;
+    }
+    return { byCause, isTruncated: false };
+  }
+
+  /** The apps whose machines have all been failing their health checks for a while. */
+  failingApps(): string[] {
+    const latestMs = this.#nowMs() - WARN_AFTER_MS;
+    return [...this.#failingSinceMs].flatMap(([app, sinceMs]) => (sinceMs <= latestMs ? app : []));
+  }
+}

@@ -1,0 +1,55 @@
+/**
+ * Defines the findings (health warnings) that arise when a host is replaced or returns. For example, a new host that
+ * is named `iad-2` may find the old `iad-2` still running, or inherit its machine rows or its drain. The daemon calls
+ * each function passed to `watchFinding` every second. It returns the finding's text, or undefined if all is well.
+ */
+import { shellWord } from "@patina/health";
+import type { HostAgent } from "../machines/host-agent.js";
+import type { MachineAvailability } from "../machines/machine-availability.js";
+import { type OwnName, REPLACED } from "./own-name.js";
+import type { OwnReturn } from "./own-return.js";
+import { joinNames } from "./finding-names.js";
+
+/** Within this time, a script that re-images a drained host should have resumed it. */
+const INHERITED_MS_MAX = 3_600_000;
+
+export function watchOwnHost(
+  daemon: HostAgent,
+  availability: MachineAvailability,
+  ownName: OwnName,
+  ownReturn: OwnReturn,
+): void {
+  const { worker } = daemon.database.owners.self;
+  const name = shellWord(worker);
+  daemon.watchFinding("duplicate-worker", () => {
+    const { nameConflict, runningDuplicates: others } = ownName;
+    // `removed-worker` already reports a host that has been replaced.
+    if (nameConflict !== undefined)
+      return nameConflict.message === REPLACED ? undefined : `${nameConflict.message}. ${nameConflict.hint}`;
+    return others.length === 0
+      ? undefined
+      : `node ${joinNames(others, " and ")} also runs with the name ${name}. Stop one host, or give its worker another name`;
+  });
+  daemon.watchFinding("waiting-machines", () => {
+    const ids = availability.formerHosts.waiting(worker).flatMap(({ id, isAutoRemoved }) => (isAutoRemoved ? [] : id));
+    return ids.length === 0 || ownName.nameConflict !== undefined
+      ? undefined
+      : `machines of a former host with this worker's name get no traffic: ${joinNames(ids, ", ")}. If they run here, write them again, or run \`patina workers resume ${name} --adopt\`. Otherwise, delete them with \`patina workers remove ${name} --former\``;
+  });
+  daemon.watchFinding("inherited-drain", () => {
+    // The `tenure` record says when this host got its worker name.
+    const orders = daemon.database.orders.of(worker);
+    const tenure = orders[`tenure/${daemon.nodeId}`];
+    if (orders.drain === undefined || tenure === undefined) return undefined;
+    const isInherited = orders.drain.atMs < tenure.atMs;
+    return isInherited && daemon.now().wallMs - tenure.atMs > INHERITED_MS_MAX
+      ? `the name ${name} was drained before this host got it, so its machines get no traffic. End the drain with \`patina workers resume ${name}\`, or drain the worker again to confirm it`
+      : undefined;
+  });
+  daemon.watchFinding(
+    "dropped-rows",
+    () =>
+      ownReturn.failure &&
+      `the region has dropped rows of this worker in its absence, and they cannot be written again yet: ${ownReturn.failure}`,
+  );
+}

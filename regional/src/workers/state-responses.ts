@@ -1,0 +1,73 @@
+/**
+ * Builds the responses that describe a region and its workers, for the routes behind `patina workers`. A worker is a
+ * name such as `iad-2`. Several hosts may have used it, and each host's agent is a node with its own id.
+ */
+import type { API, GivenAnswer } from "@patina/contract";
+import type { Daemon } from "@patina/daemon";
+import { WHOLE_REGION } from "@patina/endpoints";
+import type { WorkerParts } from "./worker-parts.js";
+import { machineCounts } from "./worker-rows.js";
+
+interface StateSources {
+  readonly daemon: Daemon;
+  readonly workers: WorkerParts;
+}
+
+export type WorkerState = GivenAnswer<typeof API.getWorker>;
+
+export function regionState({ daemon: { database }, workers }: StateSources): GivenAnswer<typeof API.getRegion> {
+  const seconds = database.orders.of(WHOLE_REGION)["auto-remove"]?.detail;
+  const drained = workers.availability.isRegionDrained;
+  return { region: database.cluster.name, drained, auto_remove_seconds: seconds ?? null };
+}
+
+export function workerState(
+  { daemon: { database }, workers: { workers, availability } }: StateSources,
+  worker: string,
+): WorkerState {
+  const downReason = workers.down.has(worker) ? "down" : null;
+  return {
+    region: database.cluster.name,
+    worker,
+    agent: agentState(workers, worker),
+    hosts: workers.nodesOf(worker).map((node) => ({ node, state: workers.stateOf(node) })),
+    drained: availability.requestedExclusionOf(worker) !== undefined || availability.isAutoRemoved(worker),
+    // `out` says why the worker gets no traffic, and `avoided` why other workers are merely preferred.
+    out: availability.exclusionOf(worker) ?? (availability.isRegionDrained ? "region-drained" : downReason),
+    avoided: availability.unconfirmed.get(worker),
+    registrars: Object.fromEntries(
+      availability.registrarsOf(worker).map((it) => [it.source, it.isLapsed ? "silent" : "running"]),
+    ),
+    transfer: database.orders.of(worker).transfer === undefined ? undefined : true,
+  };
+}
+
+function agentState(workers: WorkerParts["workers"], worker: string): WorkerState["agent"] {
+  const agents = workers.agentsOf(worker);
+  if (agents.length === 0) return "none";
+  if (workers.reachableNodesOf(worker).length > 0) return "running";
+  const absence = workers.down.get(worker);
+  if (absence !== undefined) return absence.state;
+  // A worker that does not count as down yet has either just stopped, or has had no contact with this agent.
+  return agents.some(({ state }) => state === "left") ? "left" : "unheard";
+}
+
+/** `workers` has one entry for each agent. `details` has one for each name, also for workers without an agent. */
+export function workerList(parts: StateSources, isDetailed: boolean): GivenAnswer<typeof API.listWorkers> {
+  const { daemon, workers } = parts;
+  const { database, nodeId, apiUrl } = daemon;
+  const apis = new Map([...daemon.members().map((it) => [it.nodeId, it.meta.api] as const), [nodeId, apiUrl]]);
+  const agents = [...database.workers.all()].map(([node, worker]) => {
+    return {
+      worker,
+      node,
+      api: apis.get(node) ?? null,
+      state: workers.workers.down.get(worker)?.state ?? ("up" as const),
+    };
+  });
+  const list = { ...regionState(parts), self: database.owners.self.worker, workers: agents };
+  if (!isDetailed) return list;
+  const counts = machineCounts(database);
+  const names = [...new Set([...workers.workers.names(), ...counts.keys()])].sort();
+  return { ...list, details: names.map((it) => ({ ...workerState(parts, it), machines: counts.get(it) ?? 0 })) };
+}

@@ -1,0 +1,32 @@
+/**
+ * Caches which of some workers have machines, for findings (health warnings) that are evaluated every second. Each
+ * finding has its own cache. It expires when workers or their administrative state change, or after `READ_EVERY_MS`.
+ */
+import type { HostAgent } from "../machines/host-agent.js";
+import type { MachineAvailability } from "../machines/machine-availability.js";
+import { withMachines } from "./worker-rows.js";
+
+/** How long to cache which workers have machines. The query scans the whole table if the worker column has no index. */
+const READ_EVERY_MS = 30_000;
+
+export class WorkersWithMachines {
+  readonly #daemon: HostAgent;
+  #last: { readonly atMs: number; readonly found: readonly string[] } | undefined;
+
+  constructor(daemon: HostAgent, availability: MachineAvailability) {
+    this.#daemon = daemon;
+    availability.onChanged(() => this.forget());
+  }
+
+  forget(): void {
+    this.#last = undefined;
+  }
+
+  /** Returns those of `workers` that have machines. `workers` is called only if the cache has expired. */
+  among(workers: () => readonly string[]): readonly string[] {
+    const nowMs = this.#daemon.now().monotonicMs;
+    if (this.#last === undefined || nowMs - this.#last.atMs >= READ_EVERY_MS)
+      this.#last = { atMs: nowMs, found: withMachines(this.#daemon.database, workers()) };
+    return this.#last.found;
+  }
+}

@@ -23,20 +23,23 @@ export { shareDirectory, type ShareReport } from "./file/share-directory.js";
 export { markDamaged } from "./gc/damage-marks.js";
 export { prune, type PruneReport } from "./gc/prune.js";
 export { isFutureDated, newestAt } from "./manifest/future-dated.js";
-export { listCheckpoints, readChain, readManifest, timeOf } from "./manifest/catalog.js";
-export { type Branches, type Chain, ChainSearch, type Damaged } from "./manifest/chain-search.js";
+export { readManifest, timeOf } from "./manifest/catalog.js";
+export { listCheckpoints } from "./manifest/list-checkpoints.js";
+export { readChain } from "./manifest/read-chain.js";
+export { type Branches, type Chain, ChainSearch } from "./manifest/chain-search.js";
+export type { Damaged } from "./manifest/known-damage.js";
 export { damagedCheckpoint, damageIn, type Finding } from "./manifest/damage.js";
 export { isDamage, isOutage, isUnreadable, isWrongStore, isWorthWaitingFor } from "./store-failure.js";
 export type { Examination, Probe } from "./doctor/examination.js";
 export { examineStore } from "./doctor/examine-store.js";
 export { findSettings } from "./doctor/find-settings.js";
 export { withManifestCache } from "./manifest/manifest-cache.js";
+export type { GenerationRecord } from "./manifest/generation-record.js";
 export {
-  type GenerationRecord,
-  recordedOrSpareGeneration,
   latestGeneration,
   openGeneration,
   recordedGeneration,
+  recordedOrSpareGeneration,
 } from "./manifest/generation.js";
 export { generationAfter, newestGeneration, type CurrentGeneration } from "./manifest/current-generation.js";
 export {
@@ -53,7 +56,8 @@ export {
   type Work,
 } from "./manifest/keys.js";
 export { DEFAULT_LIMITS } from "./limits.js";
-export { type CheckpointFacts, chunkKeyOf, type Manifest, manifestHoldings } from "./manifest/manifest.js";
+export { manifestHoldings } from "./manifest/holdings-text.js";
+export { type CheckpointFacts, chunkKeyOf, type Manifest } from "./manifest/manifest.js";
 export { MemoryObjectStore } from "./memory/memory-object-store.js";
 export type { ObjectStore } from "./object-store.js";
 export {
@@ -66,14 +70,8 @@ export {
 export { type Proof, readProofs, recordProof } from "./proof/proof.js";
 export { RETENTION_POLICIES, type RetentionName } from "./retention/policy.js";
 export type { OnProgress, Progress } from "./progress.js";
-export {
-  chainBytes,
-  completeRestore,
-  DATABASE_FILE,
-  type FetchedDelta,
-  restoreDataDir,
-  quarantineDataDir,
-} from "./restoring/restore.js";
+export { chainBytes, DATABASE_FILE, type FetchedDelta } from "./restoring/fetch-chain.js";
+export { completeRestore, quarantineDataDir, restoreDataDir } from "./restoring/restore.js";
 export { assertDiskSpace } from "./restoring/disk-space.js";
 export { claimPeriod } from "./schedule/claim.js";
 export { DEFAULT_SCHEDULE, type Due, dueAt, type ScheduleConfig } from "./schedule/due.js";
@@ -88,14 +86,10 @@ export {
   textOfKeyRing,
   withNewKey,
 } from "./sealing/key-ring.js";
-export {
-  findStoreKey,
-  isRotated,
-  KEY_COPIES,
-  keyCopiesIn,
-  retireOldKeys,
-  rewrapStoreKey,
-} from "./sealing/store-key.js";
+export { keyCopiesIn } from "./sealing/key-copies.js";
+export { isRotated, retireOldKeys, rewrapStoreKey } from "./sealing/key-rotation.js";
+export { findStoreKey } from "./sealing/store-key.js";
+export { KEY_COPIES } from "./sealing/stored-key-records.js";
 export {
   type IncomingMove,
   readIncomingMove,
@@ -107,25 +101,20 @@ export {
 } from "./moving/move-records.js";
 export { type Copied, StoreCopy } from "./moving/store-copy.js";
 export { hasCheckpoints, listAllCheckpoints } from "./manifest/whole-store.js";
-export { packInCallingThread, unpackInCallingThread } from "./taking/chunking.js";
+export { packInCallingThread, unpackInCallingThread } from "./taking/chunk-codec.js";
 export { takeCheckpoint } from "./taking/take.js";
 export { markUnrestorable, verifyCheckpoint, type VerifyReport } from "./restoring/verify.js";
 export { ignoredProxy } from "./s3/ignored-proxy.js";
 export { DEFAULT_S3_LIMITS } from "./s3/s3-limits.js";
 export { UPLOAD_MS_MAX } from "./gc/gc-timing.js";
-export { type CatalogEntry, tryReadManifest, includes, tipsOf } from "./manifest/branches.js";
+export { type CatalogEntry, tryReadManifest } from "./manifest/branches.js";
+export { includes, tipsOf } from "./manifest/version-vectors.js";
 export { readNewestManifests } from "./manifest/newest-checkpoints.js";
 export { keepRecords, type KeptRecords } from "./manifest/keep-records.js";
 export { readSpare } from "./manifest/spare.js";
 export { noteWaiting, readWaiting, WAITING_PERIOD_MS } from "./manifest/waiting.js";
 export { hasNotice, postNotices } from "./manifest/revocation-notices.js";
-export {
-  authoritiesOf,
-  type Claimant,
-  claimStore,
-  foreignStore,
-  type OwnershipVerdict,
-  checkOwnership,
-} from "./manifest/owner.js";
+export { authoritiesOf } from "./manifest/owner-records.js";
+export { checkOwnership, type Claimant, claimStore, foreignStore, type OwnershipVerdict } from "./manifest/owner.js";
 export { guardWrites } from "./guarded-object-store.js";
 export { type LostWrites, noteLostWrites, readLostWrites } from "./manifest/lost-writes.js";

@@ -15,14 +15,16 @@ import { S3ObjectStore, type S3Options } from "./s3/s3-object-store.js";
 import { parseS3Url } from "./s3/s3-url.js";
 import { type Entropy, type KeyRing, readKeyRing } from "./sealing/key-ring.js";
 import { SealedObjectStore } from "./sealing/sealed-object-store.js";
-import { isFirstKeyRecord, type KeptKey } from "./sealing/store-key.js";
+import type { KeptKey } from "./sealing/key-copies.js";
+import { isFirstKeyRecord } from "./sealing/stored-key-records.js";
 import { UnsealedObjectStore } from "./sealing/unsealed-object-store.js";
 
 const HINT = "Use s3://bucket/prefix, file:///absolute/directory, or memory:name for a store in this process's memory.";
 
 export interface OpenObjectStore extends Pick<S3Options, "entropy" | "toleratesRace"> {
   /**
-   * This host's clock: used by stores without their own (memory, a read-only directory), and compared with the clock of S3.
+   * This host's clock: used by stores without their own (memory, a read-only directory), and compared with the clock of
+   * S3.
    */
   readonly wallMs?: () => number;
   readonly s3Limits?: Partial<S3Limits>;

@@ -22,7 +22,7 @@ const ARCHIVES = new Set(["GLACIER", "DEEP_ARCHIVE"]);
 export function judgeExpiry(rules: readonly LifecycleRule[], prefix: string): Omit<Probe, "question"> {
   const [soonest] = rules
     .filter((rule) => affectsCheckpoints(rule, prefix))
-    .flatMap(lossesOf)
+    .flatMap(destructiveActions)
     .sort((a, b) => a.days - b.days);
   if (soonest === undefined) return good("no lifecycle rule deletes or archives checkpoints");
   const { days, what } = soonest;
@@ -42,7 +42,8 @@ export function judgeOldVersions(rules: readonly LifecycleRule[], prefix: string
   const [days] = rules
     .filter((rule) => coversAll(rule, prefix))
     // Patina writes each key only once, so a rule that keeps the newest few versions never deletes anything.
-    .flatMap(({ NoncurrentVersionExpiration: it }) => (it?.NewerNoncurrentVersions ? [] : (it?.NoncurrentDays ?? [])))
+    .filter((rule) => !rule.NoncurrentVersionExpiration?.NewerNoncurrentVersions)
+    .flatMap((rule) => rule.NoncurrentVersionExpiration?.NoncurrentDays ?? [])
     .sort((a, b) => a - b);
   return days === undefined
     ? advice(
@@ -65,31 +66,28 @@ function coversAll(rule: LifecycleRule, storePrefix: string): boolean {
   const prefix = prefixOf(rule);
   // S3 nests a filter's conditions under `And` if there are several.
   const sizes = rule.Filter?.And ?? rule.Filter;
-  return (
-    prefix !== undefined &&
-    `${storePrefix}v1/`.startsWith(prefix) &&
-    !sizes?.ObjectSizeGreaterThan &&
-    !sizes?.ObjectSizeLessThan
-  );
+  if (sizes?.ObjectSizeGreaterThan || sizes?.ObjectSizeLessThan) return false;
+  return prefix !== undefined && `${storePrefix}v1/`.startsWith(prefix);
 }
 
 /**
  * Returns the prefix that a rule applies to, or undefined if the rule is disabled or needs a tag. Patina sets no tags.
  */
 function prefixOf({ Status, Filter, Prefix }: LifecycleRule): string | undefined {
-  if (Status !== "Enabled" || Filter?.Tag !== undefined || (Filter?.And?.Tags?.length ?? 0) > 0) return undefined;
+  const needsTag = Filter?.Tag !== undefined || (Filter?.And?.Tags?.length ?? 0) > 0;
+  if (Status !== "Enabled" || needsTag) return undefined;
   return Filter?.Prefix ?? Filter?.And?.Prefix ?? Prefix ?? "";
 }
 
 /** Lists the rule's actions that make objects unreadable, each with the age in days at which it does so. */
-function lossesOf({
+function destructiveActions({
   ID = "without a name",
   Expiration,
   Transitions = [],
 }: LifecycleRule): { days: number; what: string }[] {
   const archiving = Transitions.filter(({ StorageClass = "" }) => ARCHIVES.has(StorageClass));
-  const actions = [["deletes", Expiration] as const, ...archiving.map((it) => ["archives", it] as const)];
-  return actions.flatMap(([verb, when]) => {
+  const actions = [{ verb: "deletes", when: Expiration }, ...archiving.map((when) => ({ verb: "archives", when }))];
+  return actions.flatMap(({ verb, when }) => {
     // Once its date has passed, a rule applies to every object, however new.
     if (when?.Date !== undefined)
       return [{ days: 0, what: `rule ${ID} ${verb} all objects from ${when.Date.toISOString().slice(0, 10)} on` }];

@@ -4,8 +4,7 @@
  *
  * To create an object, it writes `.tmp/<pid>-<n>`, calls fdatasync, links the file to its final name, syncs the
  * directory, and unlinks the temporary file. link(2) fails if the name exists, so an object is never overwritten, and a
- * name never appears without its complete content. Files that a killed process leaves in `.tmp` are never listed, and
- * are deleted a day later.
+ * name never appears without its complete content.
  *
  * Hosts with different user ids share a store through the group of a setgid directory: see `access.ts`.
  */
@@ -13,8 +12,6 @@ import type { Stats } from "node:fs";
 import { type FileHandle, link, open, readdir, readFile, stat, unlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { AppError, type ErrorCode, messageOf } from "@patina/base";
-import { exists, isErrno, syncPath, unlessAbsent } from "../restoring/durable-file.js";
 import {
   checkKey,
   checkPrefix,
@@ -23,51 +20,30 @@ import {
   type ObjectStore,
   type StoredObject,
 } from "../object-store.js";
+import { isErrno, syncPath, unlessAbsent } from "../restoring/durable-file.js";
 import type { Access } from "./access.js";
-import { deniedHint } from "./denied-hint.js";
+import { fileStoreError } from "./file-errors.js";
 import { accessOf, grant, inFolder } from "./folder.js";
+import { tryReadingAndWritingIn, tryWritingIn } from "./permission-trial.js";
 
 export const TMP = ".tmp";
-/** Listings skip this directory. It exists if the store has its own volume, and only root may read it. */
-export const LOST_AND_FOUND = "lost+found";
-/** `tryObjects` samples this many entries from each end of a sorted folder, which are the oldest and the newest. */
-const TRIED_PER_END = 16;
+
 /** No write takes this long, so an older temporary file must belong to a process that has died. */
 const ABANDONED_AFTER_MS = 86_400_000;
-const HINTS: Readonly<Record<string, string>> = {
-  ELOOP: "Replace the symbolic link with the directory that it leads to.",
-  ENOSPC: "Free space on the volume.",
-  EROFS:
-    "Mount the volume writable. Under systemd, the agent's unit must also allow the path: see ops/guide/operate/install.md#disks-and-units.",
-  EPERM: "Use a file system with hard links: they are what makes a create atomic.",
-  ENOTSUP: "Use a file system with hard links: they are what makes a create atomic.",
-};
-
-/** Maps file system errors to the codes that an S3 store uses, so that scripts can treat both kinds of store alike. */
-const CODES: Readonly<Record<string, ErrorCode>> = {
-  EACCES: "object-store-access-denied",
-  EROFS: "object-store-access-denied",
-  ENOSPC: "object-store-full",
-  EDQUOT: "object-store-full",
-  EIO: "object-store-unreachable",
-  ESTALE: "object-store-unreachable",
-  ENOTCONN: "object-store-unreachable",
-  EHOSTDOWN: "object-store-unreachable",
-  ETIMEDOUT: "object-store-timeout",
-};
+/** Listings skip this directory. It exists if the store has its own volume, and only root may read it. */
+export const LOST_AND_FOUND = "lost+found";
 
 export class FileObjectStore implements ObjectStore {
   readonly url: string;
   readonly #root: string;
   readonly #wallMs: (() => number) | undefined;
-  #nextFileNumber = 0;
-  /** Whether `.tmp` has been cleaned up, which only the first write does. */
-  #isTidied = false;
+  readonly #temporaries: TemporaryFiles;
 
   /** `wallMs` is this host's clock, which `now` falls back on if the file system is read-only. */
   constructor(root: string, wallMs?: () => number) {
     this.#root = root;
     this.#wallMs = wallMs;
+    this.#temporaries = new TemporaryFiles(root);
     this.url = pathToFileURL(root).href;
   }
 
@@ -76,8 +52,8 @@ export class FileObjectStore implements ObjectStore {
     const folderNames = key.split("/").slice(0, -1);
     return this.#withErrorContext("write", key, async () =>
       inFolder(this.#root, folderNames, async (folder) =>
-        this.#withTemporary(bytes, accessOf(folder), async (temporary) => {
-          await this.#tidyOnce(temporary);
+        this.#temporaries.withFile(bytes, accessOf(folder), async (temporary) => {
+          await this.#temporaries.deleteAbandonedOnce(temporary);
           return linkIfAbsent(temporary, join(folder.path, basename(key)));
         }),
       ),
@@ -121,14 +97,14 @@ export class FileObjectStore implements ObjectStore {
   }
 
   /**
-   * The file system's clock, read from the modification time of a new file. On a network mount this is the server's clock. A
-   * read-only file system uses this host's clock, since restores must work there; a wrong clock does no harm, because
-   * nothing can be deleted.
+   * The file system's clock, read from the modification time of a new file. On a network mount this is the server's
+   * clock. A read-only file system uses this host's clock, since restores must work there; a wrong clock does no harm,
+   * because nothing can be deleted.
    */
   async now(): Promise<number> {
     return this.#withErrorContext("get the time for", "", async () => {
       try {
-        return Math.floor(await this.#withTemporary(new Uint8Array(), undefined, modifiedAtMs));
+        return Math.floor(await this.#temporaries.withFile(new Uint8Array(), undefined, modifiedAtMs));
       } catch (error) {
         if (this.#wallMs !== undefined && isErrno(error, "EROFS")) return Math.floor(this.#wallMs());
         throw error;
@@ -146,7 +122,7 @@ export class FileObjectStore implements ObjectStore {
    * own.
    */
   async tryWriting(): Promise<void> {
-    await this.#withErrorContext("write", "", async () => this.#tryFolder(await this.#nearestFolder(TMP)));
+    await this.#withErrorContext("write", "", async () => tryWritingIn(this.#root, TMP, this.#temporaries));
   }
 
   /**
@@ -154,38 +130,7 @@ export class FileObjectStore implements ObjectStore {
    * no files behind.
    */
   async tryObjects(folder: string): Promise<void> {
-    await this.#withErrorContext("use", folder, async () => {
-      const nearest = await this.#nearestFolder(folder);
-      const folderExists = nearest === join(this.#root, folder);
-      await (folderExists ? this.#tryTree(nearest) : this.#tryFolder(nearest));
-    });
-  }
-
-  /** Returns the path of `folder` if it exists, and otherwise the path of its nearest existing ancestor. */
-  async #nearestFolder(folder: string): Promise<string> {
-    const path = join(this.#root, folder);
-    return folder === "." || (await exists(path)) ? path : this.#nearestFolder(dirname(folder));
-  }
-
-  /**
-   * Tests that the folder can be written, and that a sample of its files can be opened. It descends into subfolders.
-   */
-  async #tryTree(folder: string): Promise<void> {
-    await this.#tryFolder(folder);
-    const entries = (await readdir(folder, { withFileTypes: true })).filter(({ name }) => !name.startsWith("."));
-    entries.sort((a, b) => (a.name < b.name ? -1 : 1));
-    for (const entry of new Set([...entries.slice(0, TRIED_PER_END), ...entries.slice(-TRIED_PER_END)])) {
-      const path = join(folder, entry.name);
-      if (entry.isDirectory()) await this.#tryTree(path);
-      else if (entry.isFile()) await (await unlessAbsent(open(path, "r")))?.close();
-    }
-  }
-
-  /** Creates and deletes a test file. Its name starts with a dot, so listings ignore it. */
-  async #tryFolder(folder: string): Promise<void> {
-    const { path, handle } = await this.#createFile(folder, ".trial-");
-    await handle.close();
-    await unlink(path);
+    await this.#withErrorContext("use", folder, () => tryReadingAndWritingIn(this.#root, folder, this.#temporaries));
   }
 
   /** Returns the keys of all files under `folder`, which is empty or ends in a slash. */
@@ -200,47 +145,6 @@ export class FileObjectStore implements ObjectStore {
     return found.flat();
   }
 
-  /** Runs `work` with a durable temporary file, which gets its final owner and mode before it can be linked. */
-  async #withTemporary<T>(
-    bytes: Uint8Array,
-    access: Access | undefined,
-    work: (temporary: string) => Promise<T>,
-  ): Promise<T> {
-    return inFolder(this.#root, [TMP], async (folder) => {
-      const { path, handle } = await this.#createFile(folder.path, "");
-      try {
-        await fillAndClose(handle, bytes, access);
-        return await work(path);
-      } finally {
-        await unlink(path);
-      }
-    });
-  }
-
-  /**
-   * Creates a file with an unused name. It retries on a collision, because processes in different containers may have
-   * the same pid.
-   */
-  async #createFile(folder: string, prefix: string): Promise<{ path: string; handle: FileHandle }> {
-    for (;;) {
-      const path = join(folder, `${prefix}${process.pid}-${this.#nextFileNumber++}`);
-      const handle = await openNew(path);
-      if (handle !== undefined) return { path, handle };
-    }
-  }
-
-  /** Deletes abandoned files in `.tmp`. Their age is measured against the newest file there, by the file system's own clock. */
-  async #tidyOnce(newest: string): Promise<void> {
-    if (this.#isTidied) return;
-    this.#isTidied = true;
-    const nowMs = (await stat(newest)).mtimeMs;
-    for (const name of await readdir(dirname(newest))) {
-      const path = join(dirname(newest), name);
-      const found = await unlessAbsent(stat(path));
-      if (found !== undefined && nowMs - found.mtimeMs > ABANDONED_AFTER_MS) await unlessAbsent(unlink(path));
-    }
-  }
-
   #path(key: string): string {
     checkKey(key);
     return join(this.#root, key);
@@ -251,14 +155,7 @@ export class FileObjectStore implements ObjectStore {
     try {
       return await work();
     } catch (error) {
-      const code = error instanceof Error && "code" in error ? String(error.code) : "";
-      const hint = code === "EACCES" ? await deniedHint(this.#root) : HINTS[code];
-      const message = `cannot ${verb} ${key || "the objects"} in ${this.url}: ${messageOf(error)}`;
-      throw new AppError(CODES[code] ?? "object-store", message, {
-        cause: error,
-        ...(hint === undefined ? {} : { hint }),
-        details: { object: key, store: this.url },
-      });
+      throw await fileStoreError(error, { verb, key, root: this.#root, url: this.url });
     }
   }
 }
@@ -269,28 +166,6 @@ function factsOf({ size, mtimeMs }: Stats): ObjectFacts {
 
 async function modifiedAtMs(path: string): Promise<number> {
   return (await stat(path)).mtimeMs;
-}
-
-/**
- * Writes and syncs a new file. After a change of owner or mode it uses fsync, because fdatasync need not persist those.
- */
-async function fillAndClose(handle: FileHandle, bytes: Uint8Array, access: Access | undefined): Promise<void> {
-  try {
-    if (access !== undefined) await grant(handle, access);
-    await handle.writeFile(bytes);
-    await (access === undefined ? handle.datasync() : handle.sync());
-  } finally {
-    await handle.close();
-  }
-}
-
-async function openNew(path: string): Promise<FileHandle | undefined> {
-  try {
-    return await open(path, "wx", 0o660);
-  } catch (error) {
-    if (isErrno(error, "EEXIST")) return undefined;
-    throw error;
-  }
 }
 
 /** Syncs the directory even if the object exists, since the process that created it may not have done so yet. */
@@ -314,6 +189,87 @@ async function unlessNoObject<T>(result: Promise<T>): Promise<T | undefined> {
     return await unlessAbsent(result);
   } catch (error) {
     if (isErrno(error, "EISDIR")) return undefined;
+    throw error;
+  }
+}
+
+/** Creates the files in `.tmp`. Those that a killed process leaves are never listed, and are deleted a day later. */
+class TemporaryFiles {
+  readonly #root: string;
+  #nextFileNumber = 0;
+  #hasDeletedAbandoned = false;
+
+  constructor(root: string) {
+    this.#root = root;
+  }
+
+  /**
+   * Runs `work` with a durable temporary file, and deletes the file afterwards. `access` is the owner, group and mode
+   * that the file needs before it can be linked. Without it, this process's user and umask apply.
+   */
+  async withFile<T>(bytes: Uint8Array, access: Access | undefined, work: (path: string) => Promise<T>): Promise<T> {
+    return inFolder(this.#root, [TMP], async (folder) => {
+      const { path, handle } = await this.#createIn(folder.path);
+      try {
+        await fillAndClose(handle, bytes, access);
+        return await work(path);
+      } finally {
+        await unlink(path);
+      }
+    });
+  }
+
+  /** Creates and deletes a test file. Its name starts with a dot, so listings ignore it. */
+  async tryCreatingIn(folder: string): Promise<void> {
+    const { path, handle } = await this.#createIn(folder, ".trial-");
+    await handle.close();
+    await unlink(path);
+  }
+
+  /**
+   * Creates a file with an unused name. It retries on a collision, because processes in different containers may have
+   * the same pid.
+   */
+  async #createIn(folder: string, namePrefix = ""): Promise<{ path: string; handle: FileHandle }> {
+    for (;;) {
+      const path = join(folder, `${namePrefix}${process.pid}-${this.#nextFileNumber++}`);
+      const handle = await openNew(path);
+      if (handle !== undefined) return { path, handle };
+    }
+  }
+
+  /** Cleans up `.tmp` on the first call. `newFile` was just created there, and so gives the file system's own time. */
+  async deleteAbandonedOnce(newFile: string): Promise<void> {
+    if (this.#hasDeletedAbandoned) return;
+    this.#hasDeletedAbandoned = true;
+    const nowMs = (await stat(newFile)).mtimeMs;
+    const folder = dirname(newFile);
+    for (const name of await readdir(folder)) {
+      const path = join(folder, name);
+      const found = await unlessAbsent(stat(path));
+      if (found !== undefined && nowMs - found.mtimeMs > ABANDONED_AFTER_MS) await unlessAbsent(unlink(path));
+    }
+  }
+}
+
+/**
+ * Writes and syncs a new file. After a change of owner or mode it uses fsync, because fdatasync need not persist those.
+ */
+async function fillAndClose(handle: FileHandle, bytes: Uint8Array, access: Access | undefined): Promise<void> {
+  try {
+    if (access !== undefined) await grant(handle, access);
+    await handle.writeFile(bytes);
+    await (access === undefined ? handle.datasync() : handle.sync());
+  } finally {
+    await handle.close();
+  }
+}
+
+async function openNew(path: string): Promise<FileHandle | undefined> {
+  try {
+    return await open(path, "wx", 0o660);
+  } catch (error) {
+    if (isErrno(error, "EEXIST")) return undefined;
     throw error;
   }
 }

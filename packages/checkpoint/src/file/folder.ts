@@ -1,10 +1,11 @@
 /**
- * Opens and creates the folders of an object store that is a directory, and gives new entries the owner, group and mode
- * that `access.ts` chooses.
+ * Walks down to a folder, such as `v1/iad/m`, in an object store that is a directory, and creates any missing folders
+ * on the way. `FileObjectStore` does this for each write. A folder is called shared if its Unix group may use it too.
  *
  * Root needs special care, because another user could replace a folder with a symbolic link, and so make root write
  * outside the store. Root therefore opens one folder after the other without following symbolic links. It then
- * addresses entries through the folder's descriptor in /proc, because Node has no openat(2).
+ * addresses entries through the folder's descriptor in /proc, because Node has no openat(2). For root, a `Folder`
+ * thus has an open `handle` and a `path` such as `/proc/self/fd/21`, and keeps its real path in `name`.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -14,12 +15,19 @@ import { basename, dirname, join } from "node:path";
 import { exists, isErrno, makeDirectory, syncPath, unlessAbsent } from "../restoring/durable-file.js";
 import { type Access, accessIn, followsDefaultAcl, isShared, isWritableOnlyByRoot, modesOf } from "./access.js";
 
+/** Linux shows each open descriptor here. Unlike a folder's real path, such a path cannot be redirected by a link. */
 export const DESCRIPTORS = "/proc/self/fd";
+
 const OPEN_FOLDER = constants.O_RDONLY | constants.O_DIRECTORY;
+
 /** The mode that is passed to mkdir. The process's umask still applies to it. */
 const USUAL_FOLDER_MODE = 0o770;
+
 /** The errors with which sandboxes, NFS with root squashing, and file systems without owners reject chown or chmod. */
 const CANNOT_CHANGE = ["EPERM", "EACCES", "EINVAL", "ENOTSUP", "ENOSYS"];
+
+/** The user or group id that tells chown(2) to leave that id as it is. */
+export const UNCHANGED_ID = -1;
 
 export interface Folder {
   /** The path for system calls. When running as root, it is the path of `handle` in /proc. */
@@ -40,18 +48,18 @@ export async function inFolder<T>(
   names: readonly string[],
   work: (folder: Folder) => Promise<T>,
 ): Promise<T> {
-  const isRoot = process.geteuid?.() === 0 && existsSync(DESCRIPTORS);
+  const isSuperuser = process.geteuid?.() === 0 && existsSync(DESCRIPTORS);
   // Other users can address an existing folder by its path, whereas root must always walk down to it.
-  const existing = isRoot ? undefined : await unlessAbsent(folderAt(join(root, ...names)));
+  const existing = isSuperuser ? undefined : await unlessAbsent(folderAt(join(root, ...names)));
   if (existing !== undefined) return work(existing);
   // If the store itself must be created as shared, start one level higher, and create it like any other folder.
   if (await isMissingFromSharedFolder(root)) return inFolder(dirname(root), [basename(root), ...names], work);
   await makeDirectory(root);
-  let folder = isRoot ? await openFolder(root, root, OPEN_FOLDER) : await folderAt(root);
+  let folder = isSuperuser ? await openFolder(root, root, OPEN_FOLDER) : await folderAt(root);
   try {
     for (const name of names) {
       const parent = folder;
-      folder = (await unlessAbsent(enter(parent, name))) ?? (await create(parent, name));
+      folder = (await unlessAbsent(enter(parent, name))) ?? (await createAndEnter(parent, name));
       await parent.handle?.close();
     }
     return await work(folder);
@@ -72,22 +80,6 @@ async function isMissingFromSharedFolder(path: string): Promise<boolean> {
 /** Returns the access for a new entry in the folder. Only root has a `handle`, and only root may set owners. */
 export function accessOf({ stats, handle }: Folder): Access | undefined {
   return accessIn(stats, handle !== undefined);
-}
-
-/** Applies `access` to a file or folder that this process has just created, as far as the file system allows that. */
-export async function grant(handle: FileHandle, access: Access): Promise<void> {
-  const created = await handle.stat();
-  // In a folder that is not shared, keep a mode that came from a default ACL, or its users would be locked out.
-  if (access.isShared || !followsDefaultAcl(created)) await setGroupAndMode(handle, created, access);
-  if (access.owner !== undefined) await ifAllowed(handle.chown(access.owner, -1));
-}
-
-async function setGroupAndMode(handle: FileHandle, created: Stats, access: Access): Promise<void> {
-  if (created.gid !== access.gid && process.geteuid?.() === 0) await ifAllowed(handle.chown(-1, access.gid));
-  // If the entry did not get the folder's group, keep it private. Otherwise the wrong group would gain access.
-  const isSharing = access.isShared && (await handle.stat()).gid === access.gid;
-  const modes = modesOf({ ...access, isShared: isSharing });
-  await ifAllowed(handle.chmod(created.isDirectory() ? modes.folder : modes.file));
 }
 
 async function folderAt(path: string): Promise<Folder> {
@@ -119,12 +111,16 @@ async function enter(parent: Folder, name: string): Promise<Folder> {
   }
 }
 
-async function create(parent: Folder, name: string): Promise<Folder> {
-  const access = accessOf(parent);
+async function createAndEnter(parent: Folder, name: string): Promise<Folder> {
+  await createFolder(parent, name, accessOf(parent));
+  return enter(parent, name);
+}
+
+/** Creates the folder, and syncs its parent. Without `access`, this process's own user and umask apply. */
+async function createFolder(parent: Folder, name: string, access: Access | undefined): Promise<void> {
   const isCreated = access !== undefined && (await createInChild(parent, name, access));
   if (!isCreated) await createInThisProcess(parent, name, access);
   await syncPath(parent.path);
-  return enter(parent, name);
 }
 
 /**
@@ -173,14 +169,6 @@ async function createInThisProcess(parent: Folder, name: string, access: Access 
   throw new Error(`neither /bin/sh nor this process could create ${join(parent.name, name)} for the store's group`);
 }
 
-async function ifAllowed(change: Promise<void>): Promise<void> {
-  try {
-    await change;
-  } catch (error) {
-    if (!isErrno(error, ...CANNOT_CHANGE)) throw error;
-  }
-}
-
 /**
  * Replaces the folder's /proc path in an error message with its real name, because the /proc path tells the reader
  * nothing.
@@ -190,4 +178,28 @@ export function withFolderName(error: unknown, { path, name }: Pick<Folder, "pat
   if (error instanceof Error && path !== name)
     error.message = error.message.replaceAll(new RegExp(`${path}(?!\\d)`, "g"), () => name);
   return error;
+}
+
+/** Applies `access` to a file or folder that this process has just created, as far as the file system allows that. */
+export async function grant(handle: FileHandle, access: Access): Promise<void> {
+  const created = await handle.stat();
+  // In a folder that is not shared, keep a mode that came from a default ACL, or its users would be locked out.
+  if (access.isShared || !followsDefaultAcl(created)) await setGroupAndMode(handle, created, access);
+  if (access.owner !== undefined) await ifAllowed(handle.chown(access.owner, UNCHANGED_ID));
+}
+
+async function setGroupAndMode(handle: FileHandle, created: Stats, access: Access): Promise<void> {
+  if (created.gid !== access.gid && process.geteuid?.() === 0) await ifAllowed(handle.chown(UNCHANGED_ID, access.gid));
+  // If the entry did not get the folder's group, keep it private. Otherwise the wrong group would gain access.
+  const isSharing = access.isShared && (await handle.stat()).gid === access.gid;
+  const modes = modesOf({ ...access, isShared: isSharing });
+  await ifAllowed(handle.chmod(created.isDirectory() ? modes.folder : modes.file));
+}
+
+async function ifAllowed(change: Promise<void>): Promise<void> {
+  try {
+    await change;
+  } catch (error) {
+    if (!isErrno(error, ...CANNOT_CHANGE)) throw error;
+  }
 }

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { skipBecause } from "@patina/base/testing";
 import { afterAll, expect, test } from "vitest";
-import { readChain } from "../manifest/catalog.js";
+import { readChain } from "../manifest/read-chain.js";
 import { restoreDataDir } from "../restoring/restore.js";
 import { takeCheckpoint } from "../taking/take.js";
 import { sampleFacts, writeSampleImage } from "../testing/sample.js";

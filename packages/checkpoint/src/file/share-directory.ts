@@ -12,7 +12,7 @@ import { AppError, messageOf } from "@patina/base";
 import { isErrno } from "../restoring/durable-file.js";
 import { MODES } from "./access.js";
 import { LOST_AND_FOUND, TMP } from "./file-object-store.js";
-import { DESCRIPTORS, withFolderName } from "./folder.js";
+import { DESCRIPTORS, UNCHANGED_ID, withFolderName } from "./folder.js";
 
 /** Everything that Patina creates at the top of a store. */
 const TOP_FOLDERS = [TMP, "doctor", "moves", "sealing", "v1"];
@@ -81,11 +81,15 @@ async function shareTree(handle: FileHandle, name: string, gid: number, report: 
   }
   const mode = stats.isDirectory() ? MODES.shared.folder : MODES.shared.file;
   if (stats.gid !== gid || (stats.mode & MODE_BITS) !== mode) {
-    await handle.chown(-1, gid);
+    await handle.chown(UNCHANGED_ID, gid);
     await handle.chmod(mode);
     report.changed++;
   }
-  if (!stats.isDirectory()) return;
+  if (stats.isDirectory()) await shareChildren(handle, name, gid, report);
+}
+
+/** Reaches the folder's entries through its descriptor in /proc. `name` is the folder's real path, for messages. */
+async function shareChildren(handle: FileHandle, name: string, gid: number, report: ShareReport): Promise<void> {
   const path = `${DESCRIPTORS}/${handle.fd}`;
   for (const entry of await readdir(path, { withFileTypes: true })) {
     if (!shouldShare(entry.name)) continue;

@@ -8,7 +8,8 @@ import { join } from "node:path";
 import { AppError } from "@patina/base";
 import { sized } from "@patina/base/testing";
 import { afterAll, describe, expect, test, vi } from "vitest";
-import { listCheckpoints, readChain } from "../manifest/catalog.js";
+import { listCheckpoints } from "../manifest/list-checkpoints.js";
+import { readChain } from "../manifest/read-chain.js";
 import { openGeneration } from "../manifest/generation.js";
 import {
   chunkKey,

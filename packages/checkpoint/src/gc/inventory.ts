@@ -5,17 +5,16 @@
  */
 import type { AppError } from "@patina/base";
 import { forEachConcurrent } from "../for-each-concurrent.js";
-import { tryReadManifest, includes } from "../manifest/branches.js";
-import { listCheckpoints } from "../manifest/catalog.js";
-import { latestGeneration } from "../manifest/generation.js";
-import { manifestKey, INITIAL_CHECKPOINT_GENERATION, partsOfId } from "../manifest/keys.js";
-import { readLostWrites } from "../manifest/lost-writes.js";
+import type { CatalogEntry } from "../manifest/branches.js";
+import { manifestKey } from "../manifest/keys.js";
+import { listCheckpoints } from "../manifest/list-checkpoints.js";
 import { chunkKeyOf, type Manifest, parseManifest } from "../manifest/manifest.js";
 import type { ObjectStore } from "../object-store.js";
-import { isDamage } from "../store-failure.js";
 import { listProofs, type Proof, readProofs } from "../proof/proof.js";
-import type { StoredCheckpoint, RetentionFacts } from "../retention/retention.js";
+import type { RetentionFacts, StoredCheckpoint } from "../retention/retention.js";
+import { isDamage } from "../store-failure.js";
 import { readPins } from "./pin.js";
+import { pinnedByHistory } from "./pinned-checkpoints.js";
 import { readTrashLists, type TrashList } from "./trash-list.js";
 
 export interface Inventory extends RetentionFacts {
@@ -43,59 +42,53 @@ export async function readInventory(objects: ObjectStore, cluster: string): Prom
   for (const base of (await listProofs(objects, cluster)).keys())
     if (!proofs.has(base)) pinned.set(base, "the record of its test restore is damaged");
   const checkpoints = await listCheckpoints(objects, cluster);
-  // Keep the checkpoint that the last restore started from. If its record is damaged, keep every checkpoint that a
-  // restore has prepared; their ids have a special generation number.
-  const generationRecord = await orDamage(latestGeneration(objects, cluster));
-  if (generationRecord instanceof Error) {
-    for (const { id } of checkpoints.filter(({ generation }) => generation === INITIAL_CHECKPOINT_GENERATION))
-      pinned.set(id, "the record of the newest generation is damaged, and may name it");
-  } else if (generationRecord !== undefined && generationRecord.manifestId !== null) {
-    pinned.set(generationRecord.manifestId, `generation ${generationRecord.generation} began with it`);
-  }
-  for (const id of await checkpointsWithMissingWrites(objects, cluster, checkpoints.at(-1)?.id))
-    pinned.set(id, "it has writes that the newest checkpoint lacks");
-  const stored: StoredCheckpoint[] = [];
-  const chunks = new Map<string, readonly string[]>();
-  const unreadable: { readonly id: string; readonly takenAtMs: number; readonly error: AppError }[] = [];
-  await forEachConcurrent(checkpoints, READS_AT_ONCE, async ({ id, ...parts }) => {
-    const manifestOrDamage = await orDamage(manifestOf(objects, cluster, id));
-    if (manifestOrDamage === undefined) return; // Another run has deleted it meanwhile.
-    if (manifestOrDamage instanceof Error) unreadable.push({ id, takenAtMs: parts.takenAtMs, error: manifestOrDamage });
-    const manifest = manifestOrDamage instanceof Error ? undefined : manifestOrDamage;
-    stored.push({ id, ...parts, parent: manifest?.parent ?? null });
-    chunks.set(id, manifest?.content.chunks.map((chunk) => chunkKeyOf(objects, cluster, chunk)) ?? []);
-  });
+  for (const [id, reason] of await pinnedByHistory(objects, cluster, checkpoints)) pinned.set(id, reason);
+  const manifests = await readManifests(objects, cluster, checkpoints);
   const verified = new Set(proofs.keys());
-  for (const { id } of unreadable) verified.delete(id);
-  // This is -Infinity if no base is verified, so that any unreadable manifest blocks pruning.
-  const newestVerifiedMs = Math.max(...stored.flatMap(({ id, takenAtMs }) => (verified.has(id) ? takenAtMs : [])));
-  const blocking = unreadable.find(({ takenAtMs }) => takenAtMs >= newestVerifiedMs);
-  if (blocking !== undefined) throw blocking.error;
-  return { nowMs, trashLists, pinned, proofs, verified, stored, chunks };
+  for (const { id } of manifests.unreadable) verified.delete(id);
+  assertDamageIsObsolete(manifests, verified);
+  return { nowMs, trashLists, pinned, proofs, verified, stored: manifests.stored, chunks: manifests.chunks };
 }
 
-/**
- * Returns the checkpoints in which members have found writes that they lack, unless the newest checkpoint has those
- * writes by now.
- */
-async function checkpointsWithMissingWrites(objects: ObjectStore, cluster: string, newestId = ""): Promise<string[]> {
-  const generation = partsOfId(newestId)?.generation;
-  const notes = generation === undefined ? [] : await readLostWrites(objects, cluster, generation);
-  if (notes.length === 0) return [];
-  const newest = (await tryReadManifest(objects, cluster, newestId)) ?? { holdings: {} };
-  // The cause `ahead` means that the noted checkpoint had writes which the members lacked.
-  return notes.flatMap((note) => (note.cause === "ahead" && !includes(newest, note) ? note.id : []));
+interface ManifestContents {
+  /** All checkpoints. One whose manifest is unreadable appears without a parent and without chunks. */
+  readonly stored: StoredCheckpoint[];
+  readonly chunks: Map<string, readonly string[]>;
+  readonly unreadable: { readonly id: string; readonly takenAtMs: number; readonly error: AppError }[];
 }
 
-async function manifestOf(objects: ObjectStore, cluster: string, id: string): Promise<Manifest | undefined> {
+async function readManifests(
+  objects: ObjectStore,
+  cluster: string,
+  checkpoints: readonly CatalogEntry[],
+): Promise<ManifestContents> {
+  const contents: ManifestContents = { stored: [], chunks: new Map(), unreadable: [] };
+  await forEachConcurrent(checkpoints, READS_AT_ONCE, async (checkpoint) => {
+    const { id, takenAtMs } = checkpoint;
+    let manifest: Manifest | undefined;
+    try {
+      manifest = await readManifestIfPresent(objects, cluster, id);
+      if (manifest === undefined) return; // Another run has deleted it meanwhile.
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      contents.unreadable.push({ id, takenAtMs, error });
+    }
+    contents.stored.push({ ...checkpoint, parent: manifest?.parent ?? null });
+    contents.chunks.set(id, manifest?.content.chunks.map((chunk) => chunkKeyOf(objects, cluster, chunk)) ?? []);
+  });
+  return contents;
+}
+
+async function readManifestIfPresent(objects: ObjectStore, cluster: string, id: string): Promise<Manifest | undefined> {
   const bytes = await objects.get(manifestKey(cluster, id));
   return bytes === undefined ? undefined : parseManifest(cluster, id, bytes);
 }
 
-/** Returns an error about damage instead of throwing it. Other errors are still thrown. */
-async function orDamage<T>(reading: Promise<T>): Promise<T | AppError> {
-  return reading.catch((thrown: unknown) => {
-    if (isDamage(thrown)) return thrown;
-    throw thrown;
-  });
+/** Throws the error of an unreadable manifest, unless a later base (full checkpoint) has passed a test restore. */
+function assertDamageIsObsolete({ stored, unreadable }: ManifestContents, verified: ReadonlySet<string>): void {
+  const verifiedBases = stored.filter(({ id }) => verified.has(id));
+  // This is -Infinity if no base is verified, so that any unreadable manifest blocks pruning.
+  const newestVerifiedMs = Math.max(...verifiedBases.map(({ takenAtMs }) => takenAtMs));
+  const blocking = unreadable.find(({ takenAtMs }) => takenAtMs >= newestVerifiedMs);
+  if (blocking !== undefined) throw blocking.error;
 }

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, expect, test } from "vitest";
-import { listCheckpoints } from "../manifest/catalog.js";
+import { listCheckpoints } from "../manifest/list-checkpoints.js";
 import { FileObjectStore } from "../file/file-object-store.js";
 import { trashPrefix } from "../manifest/keys.js";
 import { recordProof } from "../proof/proof.js";

@@ -6,13 +6,12 @@
  * all remaining checkpoints are therefore complete. At worst some unused chunks remain, which the next run marks.
  */
 import { AppError } from "@patina/base";
-import { chunkPrefix, claimPrefix, manifestKey, pinPrefix, proofPrefix, checkpointOfKey } from "../manifest/keys.js";
-import { obsoleteSpares } from "../manifest/spare.js";
+import { chunkPrefix, manifestKey } from "../manifest/keys.js";
 import type { ObjectStore } from "../object-store.js";
 import type { Retention } from "../retention/retention.js";
-import { obsoleteDamageMarks } from "./damage-marks.js";
-import { CLAIMS_FOR_MS, GRACE_MS, PIN_FOR_MS, SWEEP_MS_MAX, SWEEP_UNTIL_MS, TRASH_FOR_MS } from "./gc-timing.js";
+import { GRACE_MS, SWEEP_MS_MAX, SWEEP_UNTIL_MS } from "./gc-timing.js";
 import type { Inventory } from "./inventory.js";
+import { obsoleteRecordKeys } from "./obsolete-records.js";
 
 export interface Swept {
   readonly manifests: number;
@@ -29,8 +28,11 @@ export async function sweep(
   { inventory, retention }: { readonly inventory: Inventory; readonly retention: Retention },
 ): Promise<Swept> {
   const { nowMs, trashLists } = inventory;
-  const age = (atMs: number): number => nowMs - atMs;
-  const dueLists = trashLists.filter(({ markedAtMs: at }) => age(at) >= GRACE_MS && age(at) < SWEEP_UNTIL_MS);
+  // A list may be swept from one day after it was written, until it is four days old.
+  const dueLists = trashLists.filter(({ markedAtMs }) => {
+    const ageMs = nowMs - markedAtMs;
+    return ageMs >= GRACE_MS && ageMs < SWEEP_UNTIL_MS;
+  });
   const remove = remover(objects, nowMs);
   // A marked checkpoint is deleted only if the retention policy still wants it gone (`go`, which is newest first).
   const deletedCheckpoints = retention.go.filter(({ id }) => dueLists.some(({ manifests }) => manifests.has(id)));
@@ -44,7 +46,7 @@ export async function sweep(
     dueLists.some((list) => list.objects.has(key) && modifiedAtMs <= list.markedAtMs);
   const deletedChunks = unreferencedChunks.filter(({ key, modifiedAtMs }) => isDue(key, modifiedAtMs));
   for (const { key } of deletedChunks) await remove(key);
-  await removeAged(objects, cluster, inventory, remove);
+  for (const key of await obsoleteRecordKeys(objects, cluster, inventory)) await remove(key);
   return {
     manifests: deletedCheckpoints.length,
     objects: deletedChunks.length,
@@ -61,29 +63,6 @@ async function listUnreferencedChunks(
 ): ReturnType<ObjectStore["list"]> {
   const needed = new Set([...chunks].flatMap(([id, keys]) => (deletedIds.has(id) ? [] : keys)));
   return (await objects.list(chunkPrefix(cluster))).filter(({ key }) => !needed.has(key));
-}
-
-/**
- * Deletes expired bookkeeping objects (claims, pins, spares and trash lists), and the test restore records and damage
- * markers of deleted objects.
- */
-async function removeAged(
-  objects: ObjectStore,
-  cluster: string,
-  { nowMs, trashLists, stored }: Inventory,
-  remove: (key: string) => Promise<void>,
-): Promise<void> {
-  const keysOlderThan = async (prefix: string, forMs: number): Promise<string[]> =>
-    (await objects.list(prefix)).flatMap(({ key, modifiedAtMs }) => (nowMs - modifiedAtMs > forMs ? [key] : []));
-  const storedIds = new Set(stored.map(({ id }) => id));
-  const proofs = (await keysOlderThan(proofPrefix(cluster), GRACE_MS)).filter(
-    (key) => !storedIds.has(checkpointOfKey(key) ?? ""),
-  );
-  const lists = trashLists.flatMap(({ key, markedAtMs }) => (nowMs - markedAtMs > TRASH_FOR_MS ? [key] : []));
-  const claims = await keysOlderThan(claimPrefix(cluster), CLAIMS_FOR_MS);
-  const pins = await keysOlderThan(pinPrefix(cluster), PIN_FOR_MS);
-  const obsolete = [...(await obsoleteDamageMarks(objects, cluster)), ...(await obsoleteSpares(objects, cluster))];
-  for (const key of [...claims, ...pins, ...proofs, ...lists, ...obsolete]) await remove(key);
 }
 
 /**

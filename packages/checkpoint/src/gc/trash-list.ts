@@ -4,10 +4,10 @@
  */
 import { z } from "zod";
 import { canonicalBytes } from "../manifest/canonical-json.js";
-import { findingOf } from "../manifest/damage.js";
-import { jsonIn } from "../manifest/generation.js";
 import { trashKey, trashPrefix } from "../manifest/keys.js";
+import { jsonIn } from "../manifest/record-text.js";
 import type { ObjectStore } from "../object-store.js";
+import { isDamage } from "../store-failure.js";
 
 const trashListSchema = z.object({
   fmt: z.literal(1),
@@ -59,8 +59,7 @@ async function readList(objects: ObjectStore, key: string): Promise<Marked | und
     const bytes = await objects.get(key);
     return bytes && trashListSchema.safeParse(jsonIn(bytes)).data;
   } catch (thrown) {
-    // This call rethrows any error that is not about damage.
-    findingOf(thrown, key);
+    if (!isDamage(thrown)) throw thrown;
     return undefined;
   }
 }

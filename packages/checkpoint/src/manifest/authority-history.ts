@@ -35,10 +35,13 @@ export function replacementTimes(oldestFirst: readonly OwnerRecord[]): Map<strin
  * host that missed a step of a rotation, and still trusts only the old CA, would declare the new CA to be replaced.
  */
 export function replacedBy(trusted: readonly string[], oldestFirst: readonly OwnerRecord[]): string[] {
-  // The candidates are the CAs in the first record that has a trusted CA. Those that appear earlier are older.
+  // For example, a rotation from A to B leaves the records [A] and [A, B]. For a member that trusts only B, the first
+  // record with a trusted CA is [A, B]. A also appears before that record, so it is older, and has been replaced.
   const firstTrustedAt = oldestFirst.findIndex(({ authorities }) => authorities.some((it) => trusted.includes(it)));
+  const firstTrustedRecord = oldestFirst[firstTrustedAt];
+  if (firstTrustedRecord === undefined) return [];
+  const earlierRecords = oldestFirst.slice(0, firstTrustedAt);
+  const isOlder = (authority: string): boolean => earlierRecords.some((it) => it.authorities.includes(authority));
   const alreadyReplaced = replacementTimes(oldestFirst);
-  const isOlder = (authority: string): boolean =>
-    oldestFirst.slice(0, firstTrustedAt).some((it) => it.authorities.includes(authority));
-  return (oldestFirst[firstTrustedAt]?.authorities ?? []).filter((it) => isOlder(it) && !alreadyReplaced.has(it));
+  return firstTrustedRecord.authorities.filter((it) => isOlder(it) && !alreadyReplaced.has(it));
 }

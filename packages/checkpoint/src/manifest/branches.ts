@@ -5,9 +5,9 @@
  *
  * This file therefore compares the checkpoints' version vectors (`holdings`), which list the transactions that each
  * contains. A checkpoint that is not contained in any other is called the tip of a branch. Usually there is only one
- * tip.
+ * tip. Checkpoints are compared within one generation, the numbered period between two restores. The checkpoint from
+ * which a restore starts a generation is its initial checkpoint.
  */
-import { Ranges } from "@patina/base";
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import type { ObjectStore } from "../object-store.js";
 import { isUnreadable } from "../store-failure.js";
@@ -15,6 +15,7 @@ import { initialCheckpointOf } from "./generation.js";
 import { type IdParts, manifestKey } from "./keys.js";
 import { readLostWrites } from "./lost-writes.js";
 import { type Manifest, parseManifest } from "./manifest.js";
+import { tipsOf } from "./version-vectors.js";
 
 /** What a listing of the store reveals about a checkpoint, without reading any object. */
 export interface CatalogEntry extends IdParts {
@@ -22,8 +23,6 @@ export interface CatalogEntry extends IdParts {
   /** The size of the manifest itself, not of the checkpoint's data. */
   readonly manifestBytes: number;
 }
-
-type WithHoldings = Pick<Manifest, "holdings">;
 
 /**
  * How many of the newest manifests are compared. This covers three hours of a busy region, or three days of a quiet
@@ -38,32 +37,6 @@ const COMPARED_BYTES_MAX = 32 * 2 ** 20;
  */
 const BASES_MAX = 14;
 const READS_AT_ONCE = 16;
-
-/** Whether `whole` holds every version of `part`. */
-export function includes(whole: WithHoldings, part: WithHoldings): boolean {
-  return Object.entries(part.holdings).every(([origin, versions]) => {
-    const versionsInWhole = whole.holdings[origin] ?? "";
-    return versionsInWhole === versions || Ranges.parse(versions).subtract(Ranges.parse(versionsInWhole)).isEmpty;
-  });
-}
-
-/**
- * Returns the states that no other state includes, those with the most versions first. Among equal states, it keeps the
- * newest.
- */
-export function tipsOf<State extends WithHoldings>(newestFirst: readonly State[]): State[] {
-  let tips: State[] = [];
-  for (const state of newestFirst) {
-    if (tips.some((tip) => includes(tip, state))) continue;
-    // This state is a new tip, and replaces the tips that it includes.
-    tips = [...tips.filter((tip) => !includes(state, tip)), state];
-  }
-  return tips.sort((a, b) => versionsIn(b) - versionsIn(a));
-}
-
-function versionsIn({ holdings }: WithHoldings): number {
-  return Object.values(holdings).reduce((sum, versions) => sum + Ranges.parse(versions).size, 0);
-}
 
 /**
  * Returns the ids of the tips in the generation of the first entry. If that entry's manifest is unreadable, only its id
@@ -95,21 +68,23 @@ export async function findTips(
   return isNewestReadable ? tipsOf(manifests).map(({ id }) => id) : ids.slice(0, 1);
 }
 
+/** Reading every manifest would take too long, so this picks the recent ones, and older ones that may be tips. */
 async function selectForComparison(
   objects: ObjectStore,
   cluster: string,
   newestFirst: readonly CatalogEntry[],
 ): Promise<CatalogEntry[]> {
-  const sameGeneration = newestFirst.filter(({ generation }) => generation === newestFirst[0]?.generation);
+  const [newest] = newestFirst;
+  if (newest === undefined) return [];
+  const sameGeneration = newestFirst.filter(({ generation }) => generation === newest.generation);
   // The list is newest first, so the entry after a base is the checkpoint that was taken just before it.
   const beforeBases = new Set(
     sameGeneration.filter((_, at) => sameGeneration[at - 1]?.level === "base").slice(0, BASES_MAX),
   );
   // Always include checkpoints that are recorded as having writes which the members lack. A busy region can take a
   // thousand newer checkpoints before an operator reacts to the warning.
-  const notes =
-    sameGeneration[0] === undefined ? [] : await readLostWrites(objects, cluster, sameGeneration[0].generation);
-  const idsWithMissingWrites = new Set(notes.flatMap(({ id, cause }) => (cause === "ahead" ? id : [])));
+  const notes = await readLostWrites(objects, cluster, newest.generation);
+  const idsWithMissingWrites = new Set(notes.filter(({ cause }) => cause === "ahead").map(({ id }) => id));
   let bytes = 0;
   return sameGeneration.filter((entry, at) => {
     const isRecent = at < COMPARED_MAX && bytes <= COMPARED_BYTES_MAX;

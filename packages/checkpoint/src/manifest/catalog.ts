@@ -1,61 +1,23 @@
 /**
- * Lists a cluster's checkpoints in the object store, and reads their manifests (the objects that describe them). It
- * also resolves an operator's choice, which can be an id, `latest` or a time, to one checkpoint. A checkpoint's chain
- * is the base and the deltas that are needed to restore it.
+ * Resolves an operator's choice of checkpoint, called `which`, and reads its manifest (the object that describes it).
+ * The choice is an id, `latest`, or a time such as `10 minutes ago`. The last two are resolved in three steps:
+ *
+ * 1. Find the newest checkpoint that was taken up to that time.
+ * 2. Check for a restore between that checkpoint and that time. Each restore starts a new numbered generation from an
+ *    initial checkpoint, which is then the answer.
+ * 3. Otherwise compare the checkpoint with earlier ones, and take the one with the most writes. The newest may come
+ *    from an agent that was partitioned.
  */
-import { AppError, hlcToMs, readTime, TIME_FORMS } from "@patina/base";
-import { type CatalogEntry, findTips } from "./branches.js";
-import { newestAt } from "./future-dated.js";
-import { damageIn, damaged, missing, damageError } from "./damage.js";
-import { generationAt, recordedOrSpareGeneration } from "./generation.js";
-import {
-  beforeManifests,
-  isManifestId,
-  manifestIdOf,
-  manifestKey,
-  manifestPrefix,
-  INITIAL_CHECKPOINT_GENERATION,
-  partsOfId,
-} from "./keys.js";
-import { type Manifest, parseManifest } from "./manifest.js";
+import { AppError, hlcToMs, readTime } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
 import { isUnreadable } from "../store-failure.js";
-
-/** The most checkpoints that an error message lists. */
-const NAMED_MAX = 5;
-
-/**
- * A longer chain must be damaged, because a new base or a delta of a longer level starts a shorter chain long before
- * this.
- */
-const CHAIN_MAX = 1000;
-
-/** The point at which a listing starts. The listing continues through all later generations. */
-export interface Since {
-  readonly generation: number;
-  readonly takenAtMs?: number;
-}
-
-/**
- * Lists checkpoints oldest first: by generation, then by time. A busy region keeps about 30,000, so routine work should
- * pass `since` or `most`.
- */
-export async function listCheckpoints(
-  objects: ObjectStore,
-  cluster: string,
-  since?: Since,
-  most?: number,
-): Promise<CatalogEntry[]> {
-  const found = await objects.list(manifestPrefix(cluster), {
-    ...(since && { after: beforeManifests(cluster, since.generation, since.takenAtMs) }),
-    ...(most !== undefined && { most }),
-  });
-  return found.flatMap(({ key, bytes }) => {
-    const id = manifestIdOf(key);
-    const parts = id === undefined ? undefined : partsOfId(id);
-    return id === undefined || parts === undefined ? [] : [{ id, ...parts, manifestBytes: bytes }];
-  });
-}
+import { type CatalogEntry, findTips } from "./branches.js";
+import { damageError, missing } from "./damage.js";
+import { newestAt } from "./future-dated.js";
+import { generationAt, NO_GENERATION, recordedOrSpareGeneration } from "./generation.js";
+import { INITIAL_CHECKPOINT_GENERATION, isManifestId, manifestKey, partsOfId } from "./keys.js";
+import { listCheckpoints, unknownCheckpointError } from "./list-checkpoints.js";
+import { type Manifest, parseManifest } from "./manifest.js";
 
 /**
  * Reads the manifest that `which` selects. `which` is an id, "latest", or a time with a zone, such as
@@ -106,7 +68,8 @@ export async function timeOf(objects: ObjectStore, which: string): Promise<numbe
   if (which === "latest" || isManifestId(which)) return undefined;
   // Only a relative time needs the store's clock. Avoid reading it otherwise, since that fails in a directory that
   // cannot be written.
-  return readTime(which, { nowMs: /^\d{4}-/.test(which) ? 0 : await objects.now() })?.atMs;
+  const startsWithYear = /^\d{4}-/.test(which);
+  return readTime(which, { nowMs: startsWithYear ? 0 : await objects.now() })?.atMs;
 }
 
 /**
@@ -127,39 +90,18 @@ async function newestCheckpointAt(
       ? newestAt(regularCheckpoints, await objects.now())
       : regularCheckpoints.findLast(({ takenAtMs }) => takenAtMs <= atMs);
   // The candidate stands, unless a restore had started a later generation by that time.
-  const record = await generationAt(objects, cluster, { atMs: atMs ?? Infinity, after: candidate?.generation ?? 0 });
-  if (record === undefined) return candidate?.id;
+  const after = candidate?.generation ?? NO_GENERATION;
+  const laterGeneration = await generationAt(objects, cluster, { atMs: atMs ?? Infinity, after });
+  if (laterGeneration === undefined) return candidate?.id;
+  const { generation, manifestId: initialId } = laterGeneration;
   // Once another restore has followed, a generation's initial checkpoint may have been pruned, which is not damage.
-  if (record.generation < (await recordedOrSpareGeneration(objects, cluster)))
-    return listed.find(({ id }) => id === record.manifestId)?.id;
-  if (record.manifestId !== null) return record.manifestId;
-  throw new AppError(
-    "checkpoint-unknown",
-    `generation ${record.generation} of ${cluster} began empty and has no checkpoint yet`,
-    {
-      hint: "Take one: `patina checkpoint create`. Or name one of an earlier generation by its id.",
-    },
-  );
-}
-
-/**
- * Returns the manifests that are needed to restore a checkpoint, in order: its base, the deltas in between, and its
- * own.
- */
-export async function readChain(objects: ObjectStore, cluster: string, which: string): Promise<Manifest[]> {
-  const chain = [await readManifest(objects, cluster, which)];
-  // Keep prepending the parent of the chain's first manifest until that is a base, which has no parent.
-  for (let first = chain[0]; first !== undefined && first.parent !== null; first = chain[0]) {
-    const parentParts = partsOfId(first.parent);
-    const isEarlier =
-      parentParts !== undefined && parentParts.takenAtMs <= first.takenAtMs && first.parent !== first.id;
-    if (!isEarlier || chain.length > CHAIN_MAX) {
-      const key = manifestKey(cluster, first.id);
-      throw damageIn(first.id, damageError(damaged(key, "an earlier parent", first.parent)));
-    }
-    chain.unshift(await readParent(objects, cluster, first.parent, first.id));
-  }
-  return chain;
+  const currentGeneration = await recordedOrSpareGeneration(objects, cluster);
+  if (generation < currentGeneration) return listed.find(({ id }) => id === initialId)?.id;
+  if (initialId !== null) return initialId;
+  const message = `generation ${generation} of ${cluster} began empty and has no checkpoint yet`;
+  throw new AppError("checkpoint-unknown", message, {
+    hint: "Take one: `patina checkpoint create`. Or name one of an earlier generation by its id.",
+  });
 }
 
 /**
@@ -173,36 +115,14 @@ async function withoutLaterWrites(
   atMs: number,
 ): Promise<CatalogEntry[]> {
   const idsWithLaterWrites = new Set<string>();
-  for (const { id } of allCheckpoints.filter(({ takenAtMs }) => takenAtMs === atMs - (atMs % 1000))) {
+  const startOfSecondMs = atMs - (atMs % 1000);
+  for (const { id } of allCheckpoints.filter(({ takenAtMs }) => takenAtMs === startOfSecondMs)) {
     const manifest = await readManifest(objects, cluster, id).catch((thrown: unknown) => {
       if (!isUnreadable(thrown)) throw thrown; // A restore reports the damage.
     });
-    if (manifest !== undefined && hlcToMs(BigInt(manifest.hlc)) > atMs) idsWithLaterWrites.add(id);
+    if (manifest === undefined) continue;
+    const latestWriteMs = hlcToMs(BigInt(manifest.hlc));
+    if (latestWriteMs > atMs) idsWithLaterWrites.add(id);
   }
   return allCheckpoints.filter(({ id }) => !idsWithLaterWrites.has(id));
-}
-
-async function readParent(objects: ObjectStore, cluster: string, id: string, child: string): Promise<Manifest> {
-  try {
-    const bytes = await objects.get(manifestKey(cluster, id));
-    if (bytes !== undefined) return parseManifest(cluster, id, bytes);
-    throw damageError(missing(manifestKey(cluster, id), `the parent of ${child}`));
-  } catch (thrown) {
-    throw damageIn(id, thrown);
-  }
-}
-
-async function unknownCheckpointError(objects: ObjectStore, cluster: string, which: string): Promise<AppError> {
-  const ids = (await listCheckpoints(objects, cluster)).map(({ id }) => id).reverse();
-  const named = ids.slice(0, NAMED_MAX);
-  const more = ids.length > named.length ? ` and ${ids.length - named.length} older` : "";
-  const what = which === "latest" ? "any checkpoint" : `checkpoint ${which}`;
-  const there = ids.length === 0 ? "there is none" : `there are ${named.join(", ")}${more}`;
-  return new AppError("checkpoint-unknown", `${objects.url} does not hold ${what} of ${cluster}: ${there}`, {
-    hint:
-      ids.length === 0
-        ? "Take one: `patina checkpoint create`."
-        : `Name one of these, \`latest\`, or a time such as ${TIME_FORMS}.`,
-    details: { checkpoints: named },
-  });
 }

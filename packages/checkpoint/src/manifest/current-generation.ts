@@ -6,13 +6,10 @@
  * bucket is emptied, the members stay in their generation and simply write new checkpoints. This file therefore
  * considers both the records and the generation numbers in the checkpoints' ids.
  */
-import { listCheckpoints, readManifest } from "./catalog.js";
-import {
-  type GenerationRecord,
-  recordedOrSpareGeneration,
-  latestGeneration,
-  recordedGeneration,
-} from "./generation.js";
+import { readManifest } from "./catalog.js";
+import { listCheckpoints } from "./list-checkpoints.js";
+import type { GenerationRecord } from "./generation-record.js";
+import { latestGeneration, recordedGeneration, recordedOrSpareGeneration } from "./generation.js";
 import type { ObjectStore } from "../object-store.js";
 import { isDamage } from "../store-failure.js";
 

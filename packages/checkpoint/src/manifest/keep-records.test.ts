@@ -6,7 +6,8 @@ import { MemoryObjectStore } from "../memory/memory-object-store.js";
 import { latestGeneration, openGeneration } from "./generation.js";
 import { keepRecords } from "./keep-records.js";
 import { generationKey, ownerKey, sparePrefix } from "./keys.js";
-import { authoritiesOf, claimStore } from "./owner.js";
+import { authoritiesOf } from "./owner-records.js";
+import { claimStore } from "./owner.js";
 
 const DAY = 86_400_000;
 const RECORD = { generation: 2, parent: 1, reason: "test", floor: "1234", atMs: 1, by: "ann" };

@@ -5,10 +5,11 @@
  * records from it. Nothing is overwritten or deleted.
  */
 import type { ObjectStore } from "../object-store.js";
-import { recordedGeneration, generationInSpare } from "./generation.js";
+import { generationInSpare, NO_GENERATION, recordedGeneration } from "./generation.js";
 import { generationKey, noticeKey, noticePrefix, ownerPrefix } from "./keys.js";
+import { textAt } from "./record-text.js";
 import { NOTICE } from "./revocation-notices.js";
-import { type Copy, readSpare, textAt, textsOf, writeSpare } from "./spare.js";
+import { copiedKeysUnder, type Copy, readSpare, type Spare, validTextsOf, writeSpare } from "./spare.js";
 
 export interface KeptRecords {
   /** The keys of records that were missing and have been recreated. */
@@ -38,37 +39,74 @@ export async function keepRecords(
   revoked: readonly string[] = [],
 ): Promise<KeptRecords> {
   const spare = await readSpare(objects, cluster);
-  const keysAt = async (prefix: string): Promise<string[]> => (await objects.list(prefix)).map(({ key }) => key);
-  const copiedKeysAt = (prefix: string): string[] =>
-    spare.copies.flatMap(({ key }) => (key.startsWith(prefix) ? key : []));
-  const generation = Math.max(await recordedGeneration(objects, cluster), generationInSpare(spare));
-  const ownerKeys = [
-    ...new Set([...copiedKeysAt(ownerPrefix(cluster)), ...(await keysAt(ownerPrefix(cluster)))]),
-  ].sort();
-  const copies: Copy[] = [];
-  const keysInStore = new Set(await keysAt(noticePrefix(cluster)));
-  const damaged: string[] = [];
-  // Generation 0 means that the cluster was never restored, and so has no generation record.
-  const generationKeys = generation === 0 ? [] : [generationKey(cluster, generation)];
-  for (const key of [...generationKeys, ...ownerKeys]) {
-    const stored = await textAt(objects, key);
-    const validTexts = textsOf(key, stored, spare.copies);
-    copies.push(...validTexts.map((text) => ({ key, text })));
-    if (stored !== undefined) keysInStore.add(key);
-    if (stored !== undefined && !validTexts.includes(stored)) damaged.push(key);
-  }
-  // All notices have the same text, so they can be copied without being read.
-  const noticeKeys = new Set([
-    ...copiedKeysAt(noticePrefix(cluster)),
-    ...revoked.map((node) => noticeKey(cluster, node)),
-  ]);
-  copies.push(...[...noticeKeys].slice(-NOTICES_MAX).map((key) => ({ key, text: NOTICE })));
+  const recordKeys = await generationAndOwnerKeys(objects, cluster, spare);
+  const storedNoticeKeys = await storedKeysUnder(noticePrefix(cluster), objects);
+  const records = await inspectRecords(objects, recordKeys, spare);
+  const copies = [...records.validCopies, ...noticeCopies(cluster, spare, revoked)];
+  await renewSpare(objects, cluster, spare, copies);
+  const putBack = await recreateMissing(objects, copies, new Set([...storedNoticeKeys, ...records.storedKeys]));
+  return { putBack, damaged: records.damagedKeys };
+}
 
-  const isOld = (await objects.now()) - (spare.writtenAtMs ?? -Infinity) >= RENEW_AFTER_MS;
+/** Returns the keys of the newest generation's record and of all owner records, even if only their copies survive. */
+async function generationAndOwnerKeys(objects: ObjectStore, cluster: string, spare: Spare): Promise<string[]> {
+  const generation = Math.max(await recordedGeneration(objects, cluster), generationInSpare(spare));
+  const copiedKeys = copiedKeysUnder(ownerPrefix(cluster), spare.copies);
+  const storedKeys = await storedKeysUnder(ownerPrefix(cluster), objects);
+  const ownerKeys = [...new Set([...copiedKeys, ...storedKeys])].sort();
+  const wasNeverRestored = generation === NO_GENERATION;
+  return wasNeverRestored ? ownerKeys : [generationKey(cluster, generation), ...ownerKeys];
+}
+
+async function storedKeysUnder(prefix: string, objects: ObjectStore): Promise<string[]> {
+  return (await objects.list(prefix)).map(({ key }) => key);
+}
+
+interface InspectedRecords {
+  /** The valid versions of each record, oldest first, whether from the store or from the old spare. */
+  readonly validCopies: Copy[];
+  /** The records that exist in the store, including the damaged ones. */
+  readonly storedKeys: string[];
+  readonly damagedKeys: string[];
+}
+
+async function inspectRecords(objects: ObjectStore, keys: readonly string[], spare: Spare): Promise<InspectedRecords> {
+  const records: InspectedRecords = { validCopies: [], storedKeys: [], damagedKeys: [] };
+  for (const key of keys) {
+    const storedText = await textAt(objects, key);
+    const validTexts = validTextsOf(key, storedText, spare.copies);
+    records.validCopies.push(...validTexts.map((text) => ({ key, text })));
+    if (storedText === undefined) continue;
+    records.storedKeys.push(key);
+    if (!validTexts.includes(storedText)) records.damagedKeys.push(key);
+  }
+  return records;
+}
+
+/** All notices have the same text, so they can be copied without being read. */
+function noticeCopies(cluster: string, spare: Spare, revoked: readonly string[]): Copy[] {
+  const keys = new Set(copiedKeysUnder(noticePrefix(cluster), spare.copies));
+  for (const node of revoked) keys.add(noticeKey(cluster, node));
+  return [...keys].slice(-NOTICES_MAX).map((key) => ({ key, text: NOTICE }));
+}
+
+async function renewSpare(objects: ObjectStore, cluster: string, spare: Spare, copies: readonly Copy[]): Promise<void> {
+  const nowMs = await objects.now();
+  if (copies.length === 0) return;
+  // A missing or damaged spare has no time, and counts as old.
+  const isOld = spare.writtenAtMs === undefined || nowMs - spare.writtenAtMs >= RENEW_AFTER_MS;
   const isChanged = JSON.stringify(copies) !== JSON.stringify(spare.copies);
-  if (copies.length > 0 && (isOld || isChanged)) await writeSpare(objects, cluster, { ...spare, copies });
-  // If a missing record has several copies, the map keeps the last one, which is the newest.
-  const missing = new Map(copies.flatMap(({ key, text }) => (keysInStore.has(key) ? [] : [[key, text] as const])));
-  for (const [key, text] of missing) await objects.putIfAbsent(key, Buffer.from(text));
-  return { putBack: [...missing.keys()], damaged };
+  if (isOld || isChanged) await writeSpare(objects, cluster, { ...spare, copies });
+}
+
+/** Writes each missing record from its newest copy, which is the last one. Returns the keys of those records. */
+async function recreateMissing(
+  objects: ObjectStore,
+  copies: readonly Copy[],
+  storedKeys: ReadonlySet<string>,
+): Promise<string[]> {
+  const missingTexts = new Map<string, string>();
+  for (const { key, text } of copies) if (!storedKeys.has(key)) missingTexts.set(key, text);
+  for (const [key, text] of missingTexts) await objects.putIfAbsent(key, Buffer.from(text));
+  return [...missingTexts.keys()];
 }

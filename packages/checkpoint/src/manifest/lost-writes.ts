@@ -11,7 +11,7 @@ import type { ObjectStore } from "../object-store.js";
 import { canonicalBytes } from "./canonical-json.js";
 import { lostPrefix } from "./keys.js";
 import { holdingsSchema, type Manifest } from "./manifest.js";
-import { jsonOf, textAt } from "./spare.js";
+import { jsonOf, textAt } from "./record-text.js";
 
 /** Only this many of the newest notes are read. */
 const READ_MAX = 10;

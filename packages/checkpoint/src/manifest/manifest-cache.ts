@@ -23,12 +23,17 @@ export function withManifestCache(objects: ObjectStore, cluster: string): Object
       const { after = "", most } = range;
       if (prefix !== manifestsPrefix) return objects.list(prefix, range);
       // Only a request for the complete listing fills the cache. Until then, requests for a range go to the store.
-      if (after === "" && most === undefined) completeListing ??= await objects.list(prefix);
-      return completeListing?.filter(({ key }) => key > after).slice(0, most) ?? objects.list(prefix, range);
+      if (completeListing === undefined) {
+        const wantsEverything = after === "" && most === undefined;
+        if (!wantsEverything) return objects.list(prefix, range);
+        completeListing = await objects.list(prefix);
+      }
+      return completeListing.filter(({ key }) => key > after).slice(0, most);
     },
     get: async (key) => {
       const bytes = cached.get(key) ?? (await objects.get(key));
-      if (bytes !== undefined && key.startsWith(manifestsPrefix) && !cached.has(key) && cachedBytes < CACHE_BYTES_MAX) {
+      if (bytes === undefined || cached.has(key)) return bytes;
+      if (key.startsWith(manifestsPrefix) && cachedBytes < CACHE_BYTES_MAX) {
         cached.set(key, bytes);
         cachedBytes += bytes.length;
       }

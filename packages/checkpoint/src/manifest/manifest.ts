@@ -4,13 +4,14 @@
  * overwritten, so a checkpoint exists if and only if its manifest does. Its id contains the hash of its content, so any
  * change is detected.
  */
-import { AppError, type Holding, type Holdings, heldVersions, messageOf, type OriginId, Ranges } from "@patina/base";
+import { AppError, type Holdings, messageOf, type OriginId } from "@patina/base";
 import { z } from "zod";
-import { canonicalBytes, canonicalJson, type Json, sha256Hex } from "./canonical-json.js";
-import { damaged, damageError } from "./damage.js";
-import { chunkKey, type Level, LEVELS, manifestIdFor, manifestKey } from "./keys.js";
 import { CHUNK_BYTES_MAX, STORED_BYTES_MAX } from "../limits.js";
 import type { ObjectStore } from "../object-store.js";
+import { canonicalBytes, canonicalJson, type Json, sha256Hex } from "./canonical-json.js";
+import { damaged, damageError } from "./damage.js";
+import { formatHoldings } from "./holdings-text.js";
+import { chunkKey, type Level, LEVELS, manifestIdFor, manifestKey } from "./keys.js";
 
 /** The newest `minReader` that this release understands. */
 const READER = 2;
@@ -21,6 +22,7 @@ const count = z.number().int().nonnegative();
 const sha256 = z.string().regex(/^[0-9a-f]{64}$/);
 const hex = z.string().regex(/^([0-9a-f]{2})+$/);
 const origin = z.string().regex(/^[0-9a-f]{48}$/);
+/** A list of numbers and ranges, such as `1-4,7`. It may be empty. */
 const spans = z.string().regex(/^(\d{1,16}(-\d{1,16})?(,\d{1,16}(-\d{1,16})?)*)?$/);
 
 export const holdingsSchema = z.record(origin, spans);
@@ -38,7 +40,7 @@ const chunk = z.object({
   copy: count.positive().optional(),
 });
 
-const content = z
+const contentSchema = z
   .object({ bytes: count, sha256, chunks: z.array(chunk).max(1_000_000) })
   .refine(({ bytes, chunks }) => chunks.reduce((sum, { bytes: part }) => sum + part, 0) === bytes, {
     message: "the chunks do not add up to the full size",
@@ -83,7 +85,7 @@ const manifestSchema = z.object({
    */
   scrubbed: z.literal(true).optional(),
   /** The size, hash and chunks of the image or the delta. */
-  content,
+  content: contentSchema,
 });
 
 export type Manifest = z.infer<typeof manifestSchema>;
@@ -108,7 +110,7 @@ export interface CheckpointFacts {
 
 /** Throws `bad-request` for facts that a manifest cannot record. */
 export function buildManifest(cluster: string, facts: CheckpointFacts, described: ContentDescription): Manifest {
-  const content = {
+  const fields = {
     fmt: 1,
     minReader: described.chunks.some(({ copy }) => copy !== undefined) ? READER_OF_COPIES : 1,
     cluster,
@@ -123,14 +125,14 @@ export function buildManifest(cluster: string, facts: CheckpointFacts, described
     },
     app: facts.app,
     schema: { hash: facts.schema.hash, sql: facts.schema.sql },
-    holdings: writtenHoldings(facts.holdings),
+    holdings: formatHoldings(facts.holdings),
     hlc: facts.hlc.toString(),
     digest: facts.digest,
     tables: facts.tables,
     ...(facts.isScrubbed === true && { scrubbed: true }),
     content: described,
   };
-  const parsed = manifestSchema.omit({ id: true }).safeParse(content);
+  const parsed = manifestSchema.omit({ id: true }).safeParse(fields);
   if (parsed.success) return { ...parsed.data, id: idOf(parsed.data, facts) };
   throw new AppError("bad-request", `invalid checkpoint metadata: ${z.prettifyError(parsed.error)}`);
 }
@@ -140,8 +142,8 @@ export function manifestBytes(manifest: Manifest): Uint8Array {
 }
 
 /**
- * Throws `checkpoint-damaged` if the content does not match the id, and `checkpoint-unknown` if only a newer release can read
- * it.
+ * Throws `checkpoint-damaged` if the content does not match the id, and `checkpoint-unknown` if only a newer release
+ * can read it.
  */
 export function parseManifest(cluster: string, id: string, bytes: Uint8Array): Manifest {
   const key = manifestKey(cluster, id);
@@ -167,16 +169,11 @@ export function chunkKeyOf(
   return chunkKey(cluster, objects.contentName(chunk.id), chunk.copy);
 }
 
-/** The versions that the restored state holds, in the form that gossip uses. */
-export function manifestHoldings(manifest: Manifest): Map<OriginId, Holding> {
-  return new Map(Object.entries(manifest.holdings).map(([key, writtenText]) => [key, readHolding(writtenText)]));
-}
-
 /** Parses the JSON of a manifest, and throws unless its hash matches `id`. */
 function verifiedContent(key: string, id: string, bytes: Uint8Array): Readonly<Record<string, Json>> {
   const content = parseObject(key, bytes);
-  const { id: writtenText, ...rest } = content;
-  if (writtenText !== id) throw damageError(damaged(key, `id ${id}`, `id ${JSON.stringify(writtenText)}`));
+  const { id: statedId, ...rest } = content;
+  if (statedId !== id) throw damageError(damaged(key, `id ${id}`, `id ${JSON.stringify(statedId)}`));
   const { takenAtMs, generation, level } = rest;
   const computed = idOf(rest, {
     takenAtMs: Number(takenAtMs),
@@ -203,21 +200,4 @@ function parseObject(key: string, bytes: Uint8Array): Readonly<Record<string, Js
 
 function idOf(content: Json, facts: { takenAtMs: number; generation: number; level: string }): string {
   return manifestIdFor(facts, sha256Hex(canonicalJson(content)));
-}
-
-/** Converts each origin's versions to a text such as `1-4,7`. */
-function writtenHoldings(holdings: Holdings): Record<OriginId, string> {
-  return Object.fromEntries([...holdings].map(([key, holding]) => [key, heldVersions(holding).toString()]));
-}
-
-/** Converts a text such as `1-4,7` to the highest version (7) and the gaps below it (5-6). */
-function readHolding(writtenText: string): Holding {
-  const versions = Ranges.from(
-    writtenText.split(",").flatMap((span) => {
-      const [low = "", high = low] = span.split("-");
-      return low === "" ? [] : [[Number(low), Number(high)] as const];
-    }),
-  );
-  const head = versions.spans.at(-1)?.[1] ?? 0;
-  return { head, gaps: Ranges.of(1, head).subtract(versions) };
 }

@@ -6,7 +6,7 @@
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import type { ObjectStore } from "../object-store.js";
 import { type CatalogEntry, tryReadManifest } from "./branches.js";
-import { listCheckpoints } from "./catalog.js";
+import { listCheckpoints } from "./list-checkpoints.js";
 import { isFutureDated } from "./future-dated.js";
 import type { Manifest } from "./manifest.js";
 
@@ -42,16 +42,7 @@ const READS_AT_ONCE = 16;
 
 /** Returns the manifests newest first. It skips those that are unreadable or dated in the future. */
 export async function readNewestManifests(objects: ObjectStore, query: NewestManifestsQuery): Promise<Manifest[]> {
-  let bytesSoFar = 0;
-  const entries = (await listNewest(objects, query))
-    .filter(({ id }, at) => at === 0 || query.known?.has(id) !== true)
-    .filter(({ manifestBytes }, at) => {
-      if (at >= READ_MAX) return false;
-      // The size is added after the check, so that the newest manifest is read however large it is.
-      const isWithinLimit = bytesSoFar <= READ_BYTES_MAX;
-      bytesSoFar += manifestBytes;
-      return isWithinLimit;
-    });
+  const entries = selectForReading(await listNewest(objects, query), query);
   const manifestsById = new Map<string, Manifest | undefined>();
   await forEachConcurrent(entries, READS_AT_ONCE, async ({ id }) => {
     manifestsById.set(id, await tryReadManifest(objects, query.cluster.name, id));
@@ -92,4 +83,18 @@ async function listNewest(
     fromMs = listsFromEarliest ? earliestMs : (earliestMs + latestMs) / 2;
   }
   return newestPage.toReversed();
+}
+
+function selectForReading(newestFirst: readonly CatalogEntry[], { known }: NewestManifestsQuery): CatalogEntry[] {
+  const selected: CatalogEntry[] = [];
+  let selectedBytes = 0;
+  for (const entry of newestFirst) {
+    // An entry's size is added after this check, so that the newest manifest is read however large it is.
+    if (selected.length >= READ_MAX || selectedBytes > READ_BYTES_MAX) break;
+    const isNewest = selected.length === 0;
+    if (!isNewest && known?.has(entry.id) === true) continue;
+    selected.push(entry);
+    selectedBytes += entry.manifestBytes;
+  }
+  return selected;
 }

@@ -6,11 +6,13 @@
  */
 import { AppError, originNode } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
-import { replacementTimes, type OwnerRecord, ownerRecordSchema, replacedBy } from "./authority-history.js";
+import { replacedBy, replacementTimes } from "./authority-history.js";
 import { tryReadManifest } from "./branches.js";
-import { listCheckpoints } from "./catalog.js";
-import { ownerKey, ownerPrefix } from "./keys.js";
-import { type Copy, jsonOf, readSpare, type Spare, textAt, textsOf, withChecksum } from "./spare.js";
+import { ownerKey } from "./keys.js";
+import { listCheckpoints } from "./list-checkpoints.js";
+import { type Owners, parseOwners, readOwnerTexts } from "./owner-records.js";
+import { withChecksum } from "./record-text.js";
+import { readSpare } from "./spare.js";
 
 /** An agent or operator that wants to use the store, described by the evidence of which fleet it belongs to. */
 export interface Claimant {
@@ -36,14 +38,6 @@ const SEARCHED_MAX = 8;
 /** A claim is retried only if another writer has just taken the next record number. */
 const CLAIM_TRIES_MAX = 5;
 
-/** The valid owner records, oldest first, and all the CAs that they name. */
-interface Owners {
-  readonly records: readonly OwnerRecord[];
-  readonly authorities: ReadonlySet<string>;
-  /** The number of the next record. */
-  readonly next: number;
-}
-
 /** Checks whether the checkpoints belong to the claimant's fleet, without writing anything. */
 export async function checkOwnership(
   objects: ObjectStore,
@@ -51,20 +45,6 @@ export async function checkOwnership(
   claimant: Claimant,
 ): Promise<OwnershipVerdict> {
   return judge(objects, cluster, claimant, await ownersFor(objects, cluster, claimant));
-}
-
-/**
- * Returns all CAs that the cluster has had, and when the old ones were replaced. Pass `spare` if it has already been
- * read.
- */
-export async function authoritiesOf(
-  objects: ObjectStore,
-  cluster: string,
-  spare?: Spare,
-): Promise<{ known: ReadonlySet<string>; ended: ReadonlyMap<string, number> }> {
-  const { copies } = spare ?? (await readSpare(objects, cluster));
-  const { authorities, records } = ownersIn(cluster, await readOwners(objects, cluster), copies);
-  return { known: authorities, ended: replacementTimes(records) };
 }
 
 /**
@@ -81,13 +61,15 @@ export async function claimStore(
   for (let tries = 0; tries < CLAIM_TRIES_MAX; tries++) {
     const owners = await ownersFor(objects, cluster, claimant, isForced);
     const verdict = isForced ? "own" : await judge(objects, cluster, claimant, owners);
-    // Only an agent, which is a claimant with an `issuer`, may declare that a CA has been replaced.
-    const replacedAuthorities = claimant.issuer === undefined ? [] : replacedBy(authorities, owners.records);
-    // A forced claim makes the claimant's CAs valid again, even if an earlier record says that they were replaced.
+    if (verdict !== "own") return verdict;
+    // Only an agent may declare that a CA has been replaced.
+    const isAgent = claimant.issuer !== undefined;
+    const replacedAuthorities = isAgent ? replacedBy(authorities, owners.records) : [];
+    // A forced claim adopts the claimant's CAs: they are valid again, even if a record says that they were replaced.
     const adopted = isForced && authorities.some((it) => replacementTimes(owners.records).has(it));
-    const needsRecord =
-      adopted || replacedAuthorities.length > 0 || authorities.some((it) => !owners.authorities.has(it));
-    if (verdict !== "own" || !needsRecord) return verdict;
+    const changesValidity = adopted || replacedAuthorities.length > 0;
+    const hasNewAuthority = authorities.some((it) => !owners.authorities.has(it));
+    if (!changesValidity && !hasNewAuthority) return verdict;
     const nowMs = Math.floor(await objects.now());
     const replacedAtMs = Object.fromEntries(replacedAuthorities.map((it) => [it, nowMs]));
     const record = withChecksum({ fmt: 1, authorities: [...authorities], ended: replacedAtMs, adopted });
@@ -134,35 +116,15 @@ async function ownersFor(
   { authorities }: Claimant,
   isForced = false,
 ): Promise<Owners> {
-  const stored = await readOwners(objects, cluster);
-  const owners = ownersIn(cluster, stored, []);
+  const stored = await readOwnerTexts(objects, cluster);
+  const owners = parseOwners(cluster, stored, []);
   const areAuthoritiesRecorded = authorities.length > 0 && authorities.every((it) => owners.authorities.has(it));
   // Records are numbered consecutively from 1, so a lower count means that one is missing or damaged.
   const hasAllRecords = owners.records.length === owners.next - 1;
-  if (areAuthoritiesRecorded && hasAllRecords && !isForced && replacedBy(authorities, owners.records).length === 0)
-    return owners;
-  return ownersIn(cluster, stored, (await readSpare(objects, cluster)).copies);
-}
-
-/** The text of each record, by its key. */
-async function readOwners(objects: ObjectStore, cluster: string): Promise<Map<string, string | undefined>> {
-  const stored = new Map<string, string | undefined>();
-  for (const { key } of await objects.list(ownerPrefix(cluster))) stored.set(key, await textAt(objects, key));
-  return stored;
-}
-
-/**
- * Parses the owner records from their stored texts and their copies. A damaged record without a copy is ignored.
- * Members can then still prove ownership by their writes in the checkpoints.
- */
-function ownersIn(cluster: string, stored: ReadonlyMap<string, string | undefined>, copies: readonly Copy[]): Owners {
-  const copied = copies.flatMap(({ key }) => (key.startsWith(ownerPrefix(cluster)) ? key : []));
-  const keys = [...new Set([...stored.keys(), ...copied])].sort();
-  const records = keys
-    .flatMap((key) => textsOf(key, stored.get(key), copies))
-    .flatMap((text) => ownerRecordSchema.safeParse(jsonOf(text)).data ?? []);
-  const lastNumber = Math.max(0, ...keys.map((key) => Number(/(\d+)\.json$/.exec(key)?.[1] ?? 0)));
-  return { records, authorities: new Set(records.flatMap((it) => it.authorities)), next: lastNumber + 1 };
+  const isUpToDate = areAuthoritiesRecorded && replacedBy(authorities, owners.records).length === 0;
+  const mayAddRecord = isForced || !isUpToDate;
+  if (hasAllRecords && !mayAddRecord) return owners;
+  return parseOwners(cluster, stored, (await readSpare(objects, cluster)).copies);
 }
 
 export function foreignStore({ url }: Pick<ObjectStore, "url">, cluster: string): AppError {

@@ -5,7 +5,8 @@
  */
 import type { ObjectStore } from "../object-store.js";
 import { noticeKey, noticePrefix } from "./keys.js";
-import { readSpare, type Spare, textAt } from "./spare.js";
+import { textAt, UNREADABLE_TEXT } from "./record-text.js";
+import { readSpare, type Spare } from "./spare.js";
 
 /** The content of every notice. Only the notice's key says which host is revoked. */
 export const NOTICE = '{"fmt":1}';
@@ -22,7 +23,7 @@ export async function postNotices(objects: ObjectStore, cluster: string, nodes: 
  */
 export async function hasNotice(objects: ObjectStore, cluster: string, node: string, spare?: Spare): Promise<boolean> {
   const key = noticeKey(cluster, node);
-  // `textAt` returns undefined for a missing notice, and "" for one that is archived or fails authentication.
-  if (((await textAt(objects, key)) ?? "") !== "") return true;
+  const text = await textAt(objects, key);
+  if (text !== undefined && text !== UNREADABLE_TEXT) return true;
   return (spare ?? (await readSpare(objects, cluster))).copies.some((copy) => copy.key === key);
 }

@@ -3,7 +3,7 @@
  * starting agent never accepts data loss on its own, and would wait for an operator. A checkpoint is superseded if a
  * restorable one has the same writes, or builds on a later base (full checkpoint).
  */
-import { includes } from "./branches.js";
+import { includes } from "./version-vectors.js";
 import type { Manifest } from "./manifest.js";
 
 type State = Pick<Manifest, "takenAtMs" | "holdings" | "digest">;

@@ -7,7 +7,7 @@ import { z } from "zod";
 import type { ObjectStore } from "../object-store.js";
 import { canonicalBytes } from "./canonical-json.js";
 import { waitingKey, waitingPrefix } from "./keys.js";
-import { jsonOf, textAt } from "./spare.js";
+import { jsonOf, textAt } from "./record-text.js";
 
 /** All agents of a cluster share one note for each period. */
 export const WAITING_PERIOD_MS = 60_000;

@@ -10,7 +10,7 @@
  */
 import { generationOfKey } from "../manifest/keys.js";
 import type { ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
-import { SEALING } from "../sealing/store-key.js";
+import { SEALING } from "../sealing/stored-key-records.js";
 import { readIncomingMove, readMoveMarker, movedError, unfinishedMove } from "./move-records.js";
 
 export class MoveCheckingObjectStore implements ObjectStore {

@@ -13,9 +13,9 @@
 import { AppError, printable } from "@patina/base";
 import { z } from "zod";
 import { canonicalBytes } from "../manifest/canonical-json.js";
-import { jsonIn } from "../manifest/generation.js";
+import { jsonIn } from "../manifest/record-text.js";
 import type { ObjectStore, StoredObject } from "../object-store.js";
-import { SEALING } from "../sealing/store-key.js";
+import { SEALING } from "../sealing/stored-key-records.js";
 
 const MARKER_KEYS = [`${SEALING}moved-1.json`, `${SEALING}moved-2.json`] as const;
 const BEGUN = "moves/begun.json";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { guardWrites } from "../guarded-object-store.js";
-import { listCheckpoints } from "../manifest/catalog.js";
+import { listCheckpoints } from "../manifest/list-checkpoints.js";
 import { latestGeneration, openGeneration } from "../manifest/generation.js";
 import { manifestKey, noticeKey, pinKey, trashKey } from "../manifest/keys.js";
 import { chunkKeyOf, type Manifest } from "../manifest/manifest.js";

@@ -7,12 +7,11 @@
  * would silently present an older state as the newest.
  */
 import { forEachConcurrent } from "../for-each-concurrent.js";
-import { damaged, damageError, type Finding, findingOf } from "../manifest/damage.js";
-import { CONTENT_NAMED, clusterOfKey, manifestIdOf } from "../manifest/keys.js";
+import { type Finding, findingOf } from "../manifest/damage.js";
+import { clusterOfKey, CONTENT_NAMED, manifestIdOf } from "../manifest/keys.js";
 import { type ChunkDescription, chunkKeyOf, parseManifest } from "../manifest/manifest.js";
 import type { ObjectStore } from "../object-store.js";
-import { readChunk } from "../taking/chunk-object.js";
-import { decodeChunk, packInCallingThread } from "../taking/chunking.js";
+import { copyChunk, writeAndVerify } from "./chunk-copy.js";
 
 /**
  * These two limits keep at most 16 chunks in memory. Most checkpoints have one small chunk, so latency matters most.
@@ -44,7 +43,7 @@ export class StoreCopy {
    * The chunk copies that this pass has started, by key in the new store. A chunk that checkpoints share is copied only
    * once.
    */
-  readonly #chunks = new Map<string, Promise<void>>();
+  readonly #startedChunkCopies = new Map<string, Promise<void>>();
   readonly #copied = { checkpoints: 0, bytes: 0, findings: [] as Finding[] };
 
   constructor(from: ObjectStore, to: ObjectStore) {
@@ -59,7 +58,7 @@ export class StoreCopy {
 
   /** Copies what the new store lacks now. */
   async pass(onProgress: (done: number, total: number) => void = () => undefined): Promise<void> {
-    this.#chunks.clear(); // An agent may have rewritten a chunk that was missing in the previous pass.
+    this.#startedChunkCopies.clear(); // An agent may have rewritten a chunk that was missing in the previous pass.
     const present = new Set((await this.#to.list("v1/")).map(({ key }) => key));
     // Chunks (`CONTENT_NAMED`) are left out here, because they are copied together with their manifests.
     const keysToCopy = (await this.#from.list("v1/"))
@@ -67,8 +66,9 @@ export class StoreCopy {
       .filter((key) => !present.has(key) && !CONTENT_NAMED.test(key) && !LEFT_BEHIND.test(key));
     let done = 0;
     // Copy the manifests first, because the other records refer to checkpoints.
-    for (const areManifests of [true, false]) {
-      const keys = keysToCopy.filter((key) => (manifestIdOf(key) !== undefined) === areManifests);
+    const manifestKeys = keysToCopy.filter((key) => manifestIdOf(key) !== undefined);
+    const otherKeys = keysToCopy.filter((key) => manifestIdOf(key) === undefined);
+    for (const keys of [manifestKeys, otherKeys]) {
       await forEachConcurrent(keys, RECORDS_AT_ONCE, async (key) => {
         await this.#copyRecord(key);
         onProgress(++done, keysToCopy.length);
@@ -89,12 +89,14 @@ export class StoreCopy {
     if (id !== undefined && bytes !== UNREADABLE) {
       await forEachConcurrent(this.#chunksIn(cluster, id, bytes, key), CHUNKS_AT_ONCE, async (chunk) => {
         const targetKey = chunkKeyOf(this.#to, cluster, chunk);
-        if (!this.#chunks.has(targetKey)) this.#chunks.set(targetKey, this.#copyChunk(cluster, chunk));
-        await this.#chunks.get(targetKey);
+        if (!this.#startedChunkCopies.has(targetKey))
+          this.#startedChunkCopies.set(targetKey, this.#copyChunk(cluster, chunk));
+        await this.#startedChunkCopies.get(targetKey);
       });
       this.#copied.checkpoints++;
     }
-    await this.#write(key, bytes);
+    await writeAndVerify(this.#to, key, bytes);
+    this.#copied.bytes += bytes.length;
   }
 
   /** Returns the chunks that a manifest lists. A damaged manifest is recorded as a finding, and gives no chunks. */
@@ -108,39 +110,8 @@ export class StoreCopy {
   }
 
   async #copyChunk(cluster: string, chunk: ChunkDescription): Promise<void> {
-    // The keys can differ, because an encrypted store derives its object names from its encryption key.
-    const sourceKey = chunkKeyOf(this.#from, cluster, chunk);
-    const targetKey = chunkKeyOf(this.#to, cluster, chunk);
-    if ((await intactAt(this.#to, targetKey, chunk)) !== undefined) return; // An interrupted run has written it.
-    const stored = await intactAt(this.#from, sourceKey, chunk);
-    if (stored !== undefined) return this.#write(targetKey, stored);
-    const { plain, finding } = await readChunk(this.#from, cluster, chunk);
-    if (plain === undefined) {
-      if (finding !== undefined) this.#copied.findings.push(finding);
-      return;
-    }
-    // The chunk's own object is damaged, but another object had the same content. Compressing it again may give bytes
-    // that do not match the manifest. Readers accept such bytes only as a fallback copy, so they then go under another
-    // key.
-    const packed = (await packInCallingThread(plain)).stored;
-    const matchesManifest = (await decodeChunk(targetKey, chunk, packed)) instanceof Uint8Array;
-    const fallbackKey = chunkKeyOf(this.#to, cluster, { ...chunk, copy: (chunk.copy ?? 0) + 1 });
-    if (matchesManifest) await this.#write(targetKey, packed);
-    else await this.#to.putIfAbsent(fallbackKey, packed);
+    const { verifiedBytes, finding } = await copyChunk(this.#from, this.#to, cluster, chunk);
+    this.#copied.bytes += verifiedBytes;
+    if (finding !== undefined) this.#copied.findings.push(finding);
   }
-
-  async #write(key: string, bytes: Uint8Array): Promise<void> {
-    await this.#to.putIfAbsent(key, bytes);
-    const readBack = await this.#to.get(key);
-    if (readBack === undefined || Buffer.compare(readBack, bytes) !== 0)
-      throw damageError(damaged(`${key} in ${this.#to.url}`, "the bytes that were copied", "others"));
-    this.#copied.bytes += bytes.length;
-  }
-}
-
-/** Returns the stored bytes if they decode to the chunk, or undefined if the object is missing or damaged. */
-async function intactAt(objects: ObjectStore, key: string, chunk: ChunkDescription): Promise<Uint8Array | undefined> {
-  // `findingOf` rethrows every error that is not about damage.
-  const stored = await objects.get(key).catch((thrown: unknown) => void findingOf(thrown, key));
-  return stored !== undefined && (await decodeChunk(key, chunk, stored)) instanceof Uint8Array ? stored : undefined;
 }

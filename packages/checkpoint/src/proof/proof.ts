@@ -1,11 +1,11 @@
 /**
- * The record of a test restore (a drill): a member restored a checkpoint completely, and the result matched the manifest. The
- * record marks the base as verified, and its duration predicts that of a real restore.
+ * The record of a test restore (a drill): a member restored a checkpoint completely, and the result matched the
+ * manifest. The record marks the base as verified, and its duration predicts that of a real restore.
  */
 import { z } from "zod";
 import { canonicalBytes } from "../manifest/canonical-json.js";
 import { checkpointOfKey, proofKey, proofPrefix } from "../manifest/keys.js";
-import { jsonOf, textAt } from "../manifest/spare.js";
+import { jsonOf, textAt } from "../manifest/record-text.js";
 import type { ObjectStore } from "../object-store.js";
 
 /** How many of a base's newest proofs are tried in order to find an intact one. */

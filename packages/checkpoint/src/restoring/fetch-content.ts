@@ -8,7 +8,8 @@ import { must } from "@patina/base";
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import { sha256Hex } from "../manifest/canonical-json.js";
 import { readChunk } from "../taking/chunk-object.js";
-import { hashFile, type Unpack } from "../taking/chunking.js";
+import type { Unpack } from "../taking/chunk-codec.js";
+import { hashFile } from "../taking/chunking.js";
 import { damaged, damageError } from "../manifest/damage.js";
 import { manifestKey } from "../manifest/keys.js";
 import { DEFAULT_LIMITS } from "../limits.js";
@@ -22,9 +23,9 @@ export interface FetchOptions {
 }
 
 /**
- * Writes the content to `toPath` and syncs it. Intact chunks of an interrupted attempt are kept. Every chunk is checked on
- * arrival, and the complete file on disk. The first mismatch is thrown as `checkpoint-damaged`, and the caller discards the
- * file.
+ * Writes the content to `toPath` and syncs it. Intact chunks of an interrupted attempt are kept. Every chunk is checked
+ * on arrival, and the complete file on disk. The first mismatch is thrown as `checkpoint-damaged`, and the caller
+ * discards the file.
  */
 export async function fetchContent(
   objects: ObjectStore,

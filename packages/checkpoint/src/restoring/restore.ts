@@ -8,37 +8,37 @@
  *   <dir>.restore-<id>    the new state, being built     the old state stays, and the next restore resumes the work
  *   <dir>.restored-<id>   the new state, complete        the old state stays
  *   <dir>.<quarantine>    the old state, moved aside     `completeRestore` moves the new state into place
- *   <dir>.anew            see `quarantineDataDir`        `completeRestore` moves it into place
+ *   <dir>.anew            a fresh, almost empty state    `completeRestore` moves it into place
  *
  * The data directory must not be a mount point, because a mount point cannot be renamed.
  */
-import { copyFile, readdir, rename, stat, unlink, writeFile } from "node:fs/promises";
-import { basename, dirname, join, resolve } from "node:path";
+import { copyFile, rename, unlink, writeFile } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
 import { AppError, asAppError, messageOf, must } from "@patina/base";
 import { whilePinned } from "../gc/pin.js";
-import { exists, isErrno, makeDirectory, removeTree, syncPath, syncTree, unlessAbsent } from "./durable-file.js";
-import { fetchContent } from "./fetch-content.js";
-import { damageIn } from "../manifest/damage.js";
-import { assertDiskSpace } from "./disk-space.js";
-import type { Unpack } from "../taking/chunking.js";
-import { isManifestId } from "../manifest/keys.js";
 import type { Manifest } from "../manifest/manifest.js";
 import type { ObjectStore } from "../object-store.js";
-import { isDamage } from "../store-failure.js";
 import { ignoreProgress, type OnProgress } from "../progress.js";
+import { isDamage } from "../store-failure.js";
+import type { Unpack } from "../taking/chunk-codec.js";
+import { assertDiskSpace } from "./disk-space.js";
+import { exists, isErrno, makeDirectory, removeTree, syncPath, syncTree, unlessAbsent } from "./durable-file.js";
+import { chainBytes, DATABASE_FILE, fetchChain, type FetchedDelta } from "./fetch-chain.js";
+import {
+  assertReplaceable,
+  BUILDING,
+  bytesIn,
+  discardLeftovers,
+  leftovers,
+  namesIn,
+  READY,
+} from "./restore-directories.js";
 
-/** The database's name in a data directory. */
-export const DATABASE_FILE = "state.db";
-
-/** The caller may create this file to keep agents out. A directory with only this file counts as empty. */
-const LOCK_FILE = "lock";
 /**
  * This file exists while the downloaded image is being modified. Such a directory cannot be reused after an
  * interruption.
  */
 const ALTERED = "altered";
-const BUILDING = ".restore-";
-const READY = ".restored-";
 const ANEW = ".anew";
 
 export interface RestoreDataDir {
@@ -50,8 +50,8 @@ export interface RestoreDataDir {
   /** Whether a directory that holds data may be moved to quarantine. */
   readonly replace: boolean;
   /**
-   * Checks the restored image, applies the deltas and rewrites identities. It may write other files beside the image, such as
-   * the node's identity, and must close the database. If it throws, the restore ends and changes nothing.
+   * Checks the restored image, applies the deltas and rewrites identities. It may write other files beside the image,
+   * such as the node's identity, and must close the database. If it throws, the restore ends and changes nothing.
    */
   readonly prepare: (imagePath: string, deltas: readonly FetchedDelta[]) => Promise<void>;
   /** The old directory is renamed to `<dataDir>.<quarantineName>`. */
@@ -66,11 +66,6 @@ export interface RestoreDataDir {
   readonly unpack?: Unpack;
 }
 
-export interface FetchedDelta {
-  readonly path: string;
-  readonly manifest: Manifest;
-}
-
 export interface Restored {
   /** Where the old state was moved, if there was any. */
   readonly quarantine: string | undefined;
@@ -82,10 +77,10 @@ export interface Restored {
  */
 export async function restoreDataDir(restore: RestoreDataDir): Promise<Restored> {
   const { id, cluster } = must(restore.chain.at(-1), "a checkpoint to restore");
-  return whilePinned(restore.objects, cluster, id, () => restoreWhole(restore));
+  return whilePinned(restore.objects, cluster, id, () => buildAndSwap(restore));
 }
 
-async function restoreWhole(restore: RestoreDataDir): Promise<Restored> {
+async function buildAndSwap(restore: RestoreDataDir): Promise<Restored> {
   const { chain, replace, isDone = () => true, onProgress = ignoreProgress } = restore;
   const manifest = must(chain.at(-1), "a checkpoint to restore");
   const dataDir = resolve(restore.dataDir);
@@ -97,8 +92,9 @@ async function restoreWhole(restore: RestoreDataDir): Promise<Restored> {
   // An interrupted restore may only have lacked its last rename. If it restored the same checkpoint, the work is done.
   const completedId = await completeRestore(dataDir);
   if (completedId === manifest.id && isDone(join(dataDir, DATABASE_FILE)))
-    return { quarantine: await pathIfThere(quarantine) };
-  await assertReplaceable(dataDir, quarantine, replace);
+    return { quarantine: (await exists(quarantine)) ? quarantine : undefined };
+  await assertReplaceable(dataDir, quarantine, { replace });
+
   const building = `${dataDir}${BUILDING}${manifest.id}`;
   const ready = `${dataDir}${READY}${manifest.id}`;
   await discardLeftovers(dataDir, building);
@@ -106,7 +102,7 @@ async function restoreWhole(restore: RestoreDataDir): Promise<Restored> {
   await makeDirectory(building);
   await build(restore, building, report);
   // Check again, because the directories may have changed during the download.
-  await assertReplaceable(dataDir, quarantine, replace);
+  await assertReplaceable(dataDir, quarantine, { replace });
   await move(building, ready);
   report("quarantine");
   const hasOldData = (await namesIn(dataDir)).length > 0;
@@ -118,61 +114,8 @@ async function restoreWhole(restore: RestoreDataDir): Promise<Restored> {
 }
 
 /**
- * Finishes a restore, or a call of `quarantineDataDir`, that was killed after the old directory had been moved away. Must run
- * before anything is written to a data directory: an agent would otherwise take the missing directory for a first start.
- * Returns the id of the checkpoint that it moved into place, if any.
- */
-export async function completeRestore(dataDir: string): Promise<string | undefined> {
-  const dataPath = resolve(dataDir);
-  if ((await namesIn(dataPath)).length > 0) return undefined;
-  const id = (await leftovers(dataPath, READY)).at(-1);
-  if (id !== undefined) await move(`${dataPath}${READY}${id}`, dataPath);
-  else if (await exists(dataPath + ANEW)) await move(dataPath + ANEW, dataPath);
-  return id;
-}
-
-/**
- * Moves a data directory to quarantine, and puts a new one in its place with copies of the files in `keep`. Returns the path of
- * the quarantine.
- */
-export async function quarantineDataDir(
-  dataDir: string,
-  quarantineName: string,
-  keep: readonly string[],
-): Promise<string> {
-  const dataPath = resolve(dataDir);
-  const quarantine = `${dataPath}.${quarantineName}`;
-  await assertReplaceable(dataPath, quarantine, true);
-  await removeTree(dataPath + ANEW); // An interrupted call left it.
-  await makeDirectory(dataPath + ANEW);
-  for (const name of keep) await unlessAbsent(copyFile(join(dataPath, name), join(dataPath + ANEW, name)));
-  await syncTree(dataPath + ANEW);
-  await move(dataPath, quarantine);
-  await move(dataPath + ANEW, dataPath);
-  return quarantine;
-}
-
-/** Throws `data-dir-not-empty` if the directory holds data that may not or cannot be moved to `quarantine`. */
-async function assertReplaceable(dataDir: string, quarantine: string, replace: boolean): Promise<void> {
-  const present = (await namesIn(dataDir)).filter((name) => name !== LOCK_FILE);
-  if (present.length === 0) return;
-  if (!replace) {
-    throw new AppError("data-dir-not-empty", `${dataDir} holds data (${present.slice(0, 5).join(", ")})`, {
-      hint: `Restore into an empty directory, or with --replace, which moves it to ${quarantine}.`,
-      details: { directory: dataDir },
-    });
-  }
-  if (await exists(quarantine)) {
-    throw new AppError("data-dir-not-empty", `${quarantine} exists, so ${dataDir} cannot move there`, {
-      hint: "Move or delete that directory.",
-      details: { directory: quarantine },
-    });
-  }
-}
-
-/**
- * Fetches everything before anything is altered, so that the next restore can reuse the files of an interrupted one. After an
- * interruption while the image was being altered, the next restore starts over.
+ * Fetches everything before anything is altered, so that the next restore can reuse the files of an interrupted one.
+ * After an interruption while the image was being altered, the next restore starts over.
  */
 async function build(
   restore: RestoreDataDir,
@@ -204,63 +147,40 @@ async function build(
   }
 }
 
-/** Writes the base as the database, and the deltas beside it. */
-async function fetchChain(restore: RestoreDataDir, building: string): Promise<FetchedDelta[]> {
-  const { objects, chain, unpack, onProgress: report = ignoreProgress } = restore;
-  const total = chainBytes(chain);
-  const deltas: FetchedDelta[] = [];
-  let fetchedBytes = 0;
-  for (const [index, manifest] of chain.entries()) {
-    const path = join(building, index === 0 ? DATABASE_FILE : `delta-${index}`);
-    const done = fetchedBytes;
-    const onProgress: OnProgress = (at) => report({ phase: at.phase, done: done + at.done, total });
-    try {
-      await fetchContent(objects, manifest, path, { onProgress, unpack });
-    } catch (thrown) {
-      throw damageIn(manifest.id, thrown);
-    }
-    if (index > 0) deltas.push({ path, manifest });
-    fetchedBytes += manifest.content.bytes;
-  }
-  return deltas;
+/**
+ * Finishes a restore, or a call of `quarantineDataDir`, that was killed after the old directory had been moved away.
+ * Must run before anything is written to a data directory: an agent would otherwise take the missing directory for a
+ * first start. Returns the id of the checkpoint that it moved into place, if any.
+ */
+export async function completeRestore(dataDir: string): Promise<string | undefined> {
+  const dataPath = resolve(dataDir);
+  if ((await namesIn(dataPath)).length > 0) return undefined;
+  const id = (await leftovers(dataPath, READY)).at(-1);
+  if (id !== undefined) await move(`${dataPath}${READY}${id}`, dataPath);
+  else if (await exists(dataPath + ANEW)) await move(dataPath + ANEW, dataPath);
+  return id;
 }
 
-/** The uncompressed size of the image and the deltas. */
-export function chainBytes(chain: readonly Manifest[]): number {
-  return chain.reduce((sum, { content }) => sum + content.bytes, 0);
-}
-
-/** Deletes the directories that earlier restores left behind, apart from the path `except`. */
-async function discardLeftovers(dataDir: string, except: string): Promise<void> {
-  for (const infix of [BUILDING, READY]) {
-    for (const id of await leftovers(dataDir, infix)) {
-      const path = `${dataDir}${infix}${id}`;
-      if (path !== except) await removeTree(path);
-    }
-  }
-}
-
-/** The checkpoints of which an earlier restore left a directory, oldest first. */
-async function leftovers(dataDir: string, infix: string): Promise<string[]> {
-  const start = basename(dataDir) + infix;
-  const ids = (await namesIn(dirname(dataDir)))
-    .filter((name) => name.startsWith(start))
-    .map((name) => name.slice(start.length));
-  return ids.filter(isManifestId).sort();
-}
-
-/** The size of the files in a directory; 0 if it does not exist. */
-async function bytesIn(directory: string): Promise<number> {
-  const sizes = (await namesIn(directory)).map(async (name) => (await stat(join(directory, name))).size);
-  return (await Promise.all(sizes)).reduce((sum, size) => sum + size, 0);
-}
-
-async function namesIn(directory: string): Promise<string[]> {
-  return (await unlessAbsent(readdir(directory))) ?? [];
-}
-
-async function pathIfThere(path: string): Promise<string | undefined> {
-  return (await exists(path)) ? path : undefined;
+/**
+ * Moves a data directory to quarantine, and puts a new one in its place with copies of the files in `keep`. Returns the
+ * path of the quarantine.
+ */
+export async function quarantineDataDir(
+  dataDir: string,
+  quarantineName: string,
+  keep: readonly string[],
+): Promise<string> {
+  const dataPath = resolve(dataDir);
+  const quarantine = `${dataPath}.${quarantineName}`;
+  const freshDirectory = dataPath + ANEW;
+  await assertReplaceable(dataPath, quarantine, { replace: true });
+  await removeTree(freshDirectory); // An interrupted call may have left it.
+  await makeDirectory(freshDirectory);
+  for (const name of keep) await unlessAbsent(copyFile(join(dataPath, name), join(freshDirectory, name)));
+  await syncTree(freshDirectory);
+  await move(dataPath, quarantine);
+  await move(freshDirectory, dataPath);
+  return quarantine;
 }
 
 /** Renames, and syncs the parent directory, so that the steps reach the disk in order. */
@@ -270,13 +190,11 @@ async function move(from: string, to: string): Promise<void> {
     await syncPath(dirname(to));
   } catch (error) {
     const isMount = isErrno(error, "EBUSY", "EXDEV");
-    throw new AppError("store-failed", `cannot move ${from} to ${to}: ${messageOf(error)}`, {
+    const message = `cannot move ${from} to ${to}: ${messageOf(error)}`;
+    if (!isMount) throw new AppError("store-failed", message, { cause: error });
+    throw new AppError("store-failed", message, {
       cause: error,
-      ...(isMount
-        ? {
-            hint: "Use a directory inside the mounted volume as the data directory, because a mount point cannot be renamed.",
-          }
-        : {}),
+      hint: "Use a directory inside the mounted volume as the data directory, because a mount point cannot be renamed.",
     });
   }
 }

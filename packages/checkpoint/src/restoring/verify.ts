@@ -4,7 +4,7 @@
  * agents' regular checks and `patina checkpoint verify` both use this file.
  */
 import { forEachConcurrent } from "../for-each-concurrent.js";
-import { readChain } from "../manifest/catalog.js";
+import { readChain } from "../manifest/read-chain.js";
 import { headChunk, readChunk } from "../taking/chunk-object.js";
 import { damaged, type Finding, findingOf } from "../manifest/damage.js";
 import { damagedKey, damagedPrefix, manifestKey, unrestorableKey } from "../manifest/keys.js";
@@ -45,7 +45,7 @@ export async function verifyCheckpoint(
   objects: ObjectStore,
   cluster: string,
   which: string,
-  { data, readsUpToBytes = 0, concurrency = DEFAULT_LIMITS.concurrency }: VerifyOptions,
+  { data: isFullCheck, readsUpToBytes = 0, concurrency = DEFAULT_LIMITS.concurrency }: VerifyOptions,
   onProgress: OnProgress = ignoreProgress,
 ): Promise<VerifyReport> {
   const chain = await chainOrFinding(objects, cluster, which);
@@ -58,19 +58,23 @@ export async function verifyCheckpoint(
   const findings: Finding[] = [];
   const spared: Finding[] = [];
   // A quick check cannot see damage inside an object, so it consults the markers that test restores have left.
-  const listed = data ? [] : await objects.list(damagedPrefix(cluster), { most: MARKS_MAX });
+  const listed = isFullCheck ? [] : await objects.list(damagedPrefix(cluster), { most: MARKS_MAX });
   const damageMarkers = new Set<string | undefined>(listed.map(({ key }) => key));
   for (const { id } of chain.filter((it) => damageMarkers.has(unrestorableKey(cluster, it.id))))
     findings.push(damaged(manifestKey(cluster, id), "a checkpoint that can be restored", "a failed test restore"));
   let done = 0;
   await forEachConcurrent(chunks.values(), concurrency, async (chunk) => {
     const isSuspect = damageMarkers.has(damagedKey(cluster, chunkKeyOf(objects, cluster, chunk)));
-    const { plain, finding } =
-      data || isSuspect || chunk.stored <= readsUpToBytes
-        ? await readChunk(objects, cluster, chunk)
-        : { plain: undefined, finding: await headChunk(objects, cluster, chunk) };
-    // If `readChunk` returns the content (`plain`) despite a finding, it has used an intact copy of the damaged object.
-    if (finding !== undefined) (plain === undefined ? findings : spared).push(finding);
+    const needsReading = isSuspect || chunk.stored <= readsUpToBytes;
+    if (isFullCheck || needsReading) {
+      const { plain: content, finding } = await readChunk(objects, cluster, chunk);
+      // If there is content despite a finding, it came from an intact copy of the damaged object.
+      const list = content === undefined ? findings : spared;
+      if (finding !== undefined) list.push(finding);
+    } else {
+      const sizeProblem = await headChunk(objects, cluster, chunk);
+      if (sizeProblem !== undefined) findings.push(sizeProblem);
+    }
     done += chunk.bytes;
     onProgress({ phase: "verify", done, total });
   });

@@ -20,19 +20,17 @@ export function limitDeletedBases(
 ): Retention {
   const baseCount = stored.filter(({ level }) => level === "base").length;
   const basesMax = Math.max(1, Math.floor(baseCount * BASES_SHARE_MAX));
-  const newlyExpiredBases = retention.go.filter(({ id }) => partsOfId(id)?.level === "base" && !alreadyMarked.has(id)); // Newest first.
-  const postponed = new Set(
-    newlyExpiredBases.slice(0, Math.max(0, newlyExpiredBases.length - basesMax)).map(({ id }) => id),
-  );
+  const newlyExpiredBases = retention.go
+    .map(({ id }) => id)
+    .filter((id) => partsOfId(id)?.level === "base" && !alreadyMarked.has(id));
+  // The list is newest first. If 5 of 12 bases expire, the oldest 3 are deleted, and the first 2 are postponed.
+  const excessCount = Math.max(0, newlyExpiredBases.length - basesMax);
+  const postponed = new Set(newlyExpiredBases.slice(0, excessCount));
+  const why = `deletion postponed: one run deletes at most ${basesMax} of ${baseCount} bases`;
+  const postponedVerdicts = [...postponed].map((id) => ({ id, why }));
   return {
     ...retention,
-    keep: [
-      ...retention.keep,
-      ...[...postponed].map((id) => ({
-        id,
-        why: `deletion postponed: one run deletes at most ${basesMax} of ${baseCount} bases`,
-      })),
-    ],
+    keep: [...retention.keep, ...postponedVerdicts],
     go: retention.go.filter(({ id }) => !postponed.has(id)),
   };
 }

@@ -5,6 +5,9 @@
  * Ages are measured from the newest checkpoint rather than from now, so that nothing expires while no checkpoint can be
  * taken. Only bases (full checkpoints) that have passed a test restore count towards the policy, because an untested
  * base may not be restorable. Everything that a kept checkpoint depends on is kept too.
+ *
+ * The other checkpoints are deltas, which build on a parent. From the longest interval to the shortest, the levels are
+ * `base` (daily), `d2` (hourly), `d1` (every 5 minutes) and `d0` (every 10 seconds).
  */
 import { isFutureDated } from "../manifest/future-dated.js";
 import { type IdParts, LEVELS } from "../manifest/keys.js";
@@ -66,17 +69,14 @@ export function decideRetention(facts: RetentionFacts, policy: RetentionPolicy):
       keep(id, `a ${level} within its retention period`);
   }
   keepAncestors(facts.stored, whyById);
-  // `why` is set only for kept checkpoints. For the others, `gone` is the reason for their deletion.
-  const verdicts = allNewestFirst.map(({ id, level }) => ({
-    id,
-    why: whyById.get(id),
-    gone: whyGone(level, facts, id),
-  }));
-  return {
-    asOfMs,
-    keep: verdicts.flatMap(({ id, why }) => (why === undefined ? [] : [{ id, why }])),
-    go: verdicts.flatMap(({ id, why, gone }) => (why === undefined ? [{ id, why: gone }] : [])),
-  };
+  const kept: Verdict[] = [];
+  const deleted: Verdict[] = [];
+  for (const { id, level } of allNewestFirst) {
+    const reasonToKeep = whyById.get(id);
+    if (reasonToKeep === undefined) deleted.push({ id, why: reasonToDelete(level, facts, id) });
+    else kept.push({ id, why: reasonToKeep });
+  }
+  return { asOfMs, keep: kept, go: deleted };
 }
 
 /**
@@ -100,17 +100,17 @@ function keepBases(
   const verified = bases.filter(({ id }) => verifiedIds.has(id));
   const [newestVerified] = verified;
   keep(newestVerified?.id, "the newest verified base");
-  for (const { id } of bases.slice(0, newestVerified === undefined ? bases.length : bases.indexOf(newestVerified)))
-    keep(id, "newer than any verified base");
+  const untestedNewBases = newestVerified === undefined ? bases : bases.slice(0, bases.indexOf(newestVerified));
+  for (const { id } of untestedNewBases) keep(id, "newer than any verified base");
   keepNewestPerPeriod(verified, policy.daily, dayOf, "daily", keep);
   keepNewestPerPeriod(verified, policy.weekly, weekOf, "weekly", keep);
   keepNewestPerPeriod(verified, policy.monthly, monthOf, "monthly", keep);
   for (const { id } of verified.slice(0, policy.verifiedMin)) keep(id, `one of ${policy.verifiedMin} verified bases`);
   // The newest verified bases may all date from one day, so keep one from another day as well.
-  keep(
-    verified.find((it) => newestVerified !== undefined && dayOf(it) !== dayOf(newestVerified))?.id,
-    "a verified base of another day",
-  );
+  if (newestVerified !== undefined) {
+    const fromAnotherDay = verified.find((it) => dayOf(it) !== dayOf(newestVerified));
+    keep(fromAnotherDay?.id, "a verified base of another day");
+  }
   if (verified.length >= policy.verifiedMin) return;
   for (const { id } of bases) keep(id, `there are fewer than ${policy.verifiedMin} verified bases`);
 }
@@ -142,7 +142,7 @@ function keepAncestors(stored: readonly StoredCheckpoint[], whyById: Map<string,
   }
 }
 
-function whyGone(level: StoredCheckpoint["level"], { verified }: RetentionFacts, id: string): string {
+function reasonToDelete(level: StoredCheckpoint["level"], { verified }: RetentionFacts, id: string): string {
   if (level !== "base") return `a ${level} past its retention period`;
   return verified.has(id)
     ? "not needed as a daily, weekly or monthly base"

@@ -9,13 +9,12 @@
  * response, so restarting the whole operation could run into a closed connection at the same step every time.
  */
 import { createHash } from "node:crypto";
-import { addAbortSignal, type Readable } from "node:stream";
-import type { GetObjectCommandOutput, ListObjectsV2CommandOutput, S3Client } from "@aws-sdk/client-s3";
-import { AppError } from "@patina/base";
+import type { S3Client } from "@aws-sdk/client-s3";
 import type { ObjectFacts, StoredObject } from "../object-store.js";
 import { yieldingSlices } from "../yielding-slices.js";
+import { checkDigest, factsInHeadReply, nextPageToken, objectsIn, readBody } from "./replies.js";
 import type { Attempt } from "./retries.js";
-import { CorruptError, nameOf, NotS3Error, statusOf, TruncatedError } from "./s3-error.js";
+import { nameOf, statusOf } from "./s3-error.js";
 import type { S3Limits } from "./s3-limits.js";
 import type { S3Location } from "./s3-url.js";
 import { s3Sdk } from "./sdk.js";
@@ -54,10 +53,7 @@ const WRITE_ID = "patina-write";
  */
 export const CREATE_ONLY_PROBE = ".create-only";
 
-/** Objects in these storage classes cannot be read immediately. */
-const ARCHIVES = new Set(["GLACIER", "DEEP_ARCHIVE"]);
-
-/** Throws the SDK's errors, and those of `s3-error.ts` for invalid replies that the SDK accepts. */
+/** Throws the SDK's errors, and those of `request-errors.ts` for invalid replies that the SDK accepts. */
 // Not `Bucket`: TypeScript 7.1 would compile the key `Bucket` of the requests to an alias of the class.
 export class S3Bucket {
   readonly #sdk = s3Sdk();
@@ -79,10 +75,11 @@ export class S3Bucket {
   async put(key: string, bytes: Uint8Array, send: Send, writeId?: string): Promise<"created" | "exists"> {
     const outcome = await this.write(key, bytes, send, writeId);
     if (outcome !== "unsure") return outcome;
-    const stored = await this.#find(key, send);
+    const stored = await this.#getOrConfirmAbsent(key, send);
+    if (stored === undefined) return "exists";
     // An object without a write id is judged by its bytes alone.
-    const isOurs = stored !== undefined && (stored.writeId ?? writeId) === writeId;
-    return isOurs && Buffer.compare(stored.bytes, bytes) === 0 ? "created" : "exists";
+    const mayBeOurs = stored.writeId === undefined || stored.writeId === writeId;
+    return mayBeOurs && Buffer.compare(stored.bytes, bytes) === 0 ? "created" : "exists";
   }
 
   /** Like `put`, but does not find out who created an existing object. */
@@ -104,18 +101,24 @@ export class S3Bucket {
         checkDigest(reply.ETag, reply.ServerSideEncryption, digest.toString("hex"));
         return "created";
       } catch (error) {
-        // R2 and Google accept one write per key per second, so the loser of a race may get 429 instead of 412.
-        const isThrottled = statusOf(error) === 429 && key !== CREATE_ONLY_PROBE;
-        const winner = isThrottled ? await this.#read(key, abortSignal).catch(() => undefined) : undefined;
-        // Status 412 means that If-None-Match found an existing object.
-        if (statusOf(error) !== 412 && winner === undefined) throw error;
+        if (!(await this.#failedBecauseExists(key, error, abortSignal))) throw error;
         return isRepeat ? "unsure" : "exists";
       }
     });
   }
 
+  async #failedBecauseExists(key: string, putError: unknown, abortSignal: AbortSignal): Promise<boolean> {
+    // Status 412 means that If-None-Match found an existing object.
+    if (statusOf(putError) === 412) return true;
+    // R2 and Google accept one write per key per second, so the loser of a race may get 429 instead of 412.
+    if (statusOf(putError) !== 429) return false;
+    if (key === CREATE_ONLY_PROBE) return false; // Throttling does not show that the server respects If-None-Match.
+    const existing = await this.#getObject(key, abortSignal).catch(() => undefined);
+    return existing !== undefined;
+  }
+
   async get(key: string, send: Send): Promise<Uint8Array | undefined> {
-    return (await this.#find(key, send))?.bytes;
+    return (await this.#getOrConfirmAbsent(key, send))?.bytes;
   }
 
   /**
@@ -126,11 +129,13 @@ export class S3Bucket {
   async head(key: string, send: Send): Promise<ObjectFacts | undefined> {
     const firstOutcome = await send(async (signal) =>
       this.#headObject(key, signal).catch((error: unknown) => {
-        if (![400, 403, 404].includes(statusOf(error) ?? 0)) throw error;
-        return statusOf(error) === 404 ? "missing" : "refused";
+        const status = statusOf(error);
+        if (status === 404) return "missing" as const;
+        if (status === 400 || status === 403) return "refused" as const;
+        throw error;
       }),
     );
-    if (typeof firstOutcome !== "string") return firstOutcome;
+    if (firstOutcome !== "missing" && firstOutcome !== "refused") return firstOutcome;
     const listed = await this.#findByListing(key, send);
     if (listed === undefined) return undefined;
     // The object exists. Either another writer has just created it, or access really is denied, and a second HEAD fails
@@ -141,20 +146,18 @@ export class S3Bucket {
 
   async list(prefix: string, { from, after, most }: PageRange, abortSignal: AbortSignal): Promise<Page> {
     const { bucket, prefix: storePrefix } = this.#place;
+    const isFirstPage = from === undefined;
     const page = await this.#client.send(
       new this.#sdk.ListObjectsV2Command({
         Bucket: bucket,
         Prefix: storePrefix + prefix,
         MaxKeys: most,
         ContinuationToken: from,
-        StartAfter: after === undefined || from !== undefined ? undefined : storePrefix + after,
+        StartAfter: isFirstPage && after !== undefined ? storePrefix + after : undefined,
       }),
       { abortSignal },
     );
-    // Some servers send a token, often an empty one, with the last page too.
-    const next = page.IsTruncated === true ? (page.NextContinuationToken ?? "") : undefined;
-    // Without a new token, the listing would request the same page forever.
-    if (next === "" || (next !== undefined && next === from)) throw new NotS3Error("the list cannot be continued");
+    const next = nextPageToken(page, from);
     return { objects: objectsIn(page, storePrefix.length), next };
   }
 
@@ -177,16 +180,16 @@ export class S3Bucket {
    * That error counts as absence only if a LIST succeeds and lacks the key. Otherwise the method reads again, since the
    * object may have been created in between.
    */
-  async #find(key: string, send: Send): Promise<ReadObject | undefined> {
+  async #getOrConfirmAbsent(key: string, send: Send): Promise<ReadObject | undefined> {
     const firstOutcome = await send(async (signal) =>
-      this.#read(key, signal).catch((error: unknown) => {
+      this.#getObject(key, signal).catch((error: unknown) => {
         if (nameOf(error) !== "AccessDenied") throw error;
         return "denied" as const;
       }),
     );
     if (firstOutcome !== "denied") return firstOutcome;
     if ((await this.#findByListing(key, send)) === undefined) return undefined;
-    return send(async (signal) => this.#read(key, signal));
+    return send(async (signal) => this.#getObject(key, signal));
   }
 
   /**
@@ -202,10 +205,10 @@ export class S3Bucket {
     }
   }
 
-  async #read(key: string, abortSignal: AbortSignal): Promise<ReadObject | undefined> {
+  async #getObject(key: string, abortSignal: AbortSignal): Promise<ReadObject | undefined> {
     try {
       const reply = await this.#client.send(new this.#sdk.GetObjectCommand(this.#locationOf(key)), { abortSignal });
-      return { bytes: await this.#readBody(reply, abortSignal), writeId: reply.Metadata?.[WRITE_ID] };
+      return { bytes: await readBody(reply, this.#limits, abortSignal), writeId: reply.Metadata?.[WRITE_ID] };
     } catch (error) {
       if (nameOf(error) === "NoSuchKey") return undefined;
       throw error;
@@ -214,75 +217,10 @@ export class S3Bucket {
 
   async #headObject(key: string, abortSignal: AbortSignal): Promise<ObjectFacts> {
     const reply = await this.#client.send(new this.#sdk.HeadObjectCommand(this.#locationOf(key)), { abortSignal });
-    const { ContentLength: bytes, LastModified, ETag } = reply;
-    if (bytes === undefined || LastModified === undefined || ETag === undefined) {
-      throw new NotS3Error("the reply has no length, time or tag");
-    }
-    const isArchived = reply.ArchiveStatus !== undefined || ARCHIVES.has(reply.StorageClass ?? "");
-    return { bytes, modifiedAtMs: wholeSeconds(LastModified), ...(isArchived && { isArchived }) };
-  }
-
-  async #readBody(reply: GetObjectCommandOutput, signal: AbortSignal): Promise<Uint8Array> {
-    const { ContentLength: length, ETag, ServerSideEncryption } = reply;
-    if (length === undefined || reply.Body === undefined) throw new NotS3Error("the reply has no Content-Length");
-    const body = addAbortSignal(signal, reply.Body as Readable);
-    if (length > this.#limits.objectBytes) {
-      body.destroy();
-      throw new AppError("object-store", `an object of ${length} bytes is too large to be part of a checkpoint`, {
-        hint: `The limit is ${this.#limits.objectBytes} bytes. Does another program write into this prefix?`,
-      });
-    }
-    const bytes = Buffer.allocUnsafeSlow(length);
-    const hash = createHash("md5");
-    let receivedBytes = 0;
-    try {
-      for await (const part of body as AsyncIterable<Buffer>) {
-        receivedBytes += part.copy(bytes, receivedBytes);
-        hash.update(part);
-      }
-    } catch (error) {
-      if (signal.aborted || nameOf(error) === "TimeoutError") throw error;
-      throw new TruncatedError(`${receivedBytes} of ${length} bytes arrived`, { cause: error });
-    }
-    if (receivedBytes !== length) throw new TruncatedError(`${receivedBytes} of ${length} bytes arrived`);
-    checkDigest(ETag, ServerSideEncryption, hash.digest("hex"));
-    return bytes;
+    return factsInHeadReply(reply);
   }
 
   #locationOf(key: string): { Bucket: string; Key: string } {
     return { Bucket: this.#place.bucket, Key: this.#place.prefix + key };
   }
-}
-
-function objectsIn(page: ListObjectsV2CommandOutput, prefixLength: number): StoredObject[] {
-  if (page.Name === undefined || page.IsTruncated === undefined) throw notAListError();
-  return (page.Contents ?? []).map(({ Key, Size, LastModified }) => {
-    if (Key === undefined || Size === undefined || LastModified === undefined) throw notAListError();
-    return { key: Key.slice(prefixLength), bytes: Size, modifiedAtMs: wholeSeconds(LastModified) };
-  });
-}
-
-/**
- * Throws if the ETag differs from the expected MD5. The check is skipped if the tag is not an MD5 of the stored bytes:
- * when it has another format, or the server has encrypted the object with a KMS key.
- */
-function checkDigest(tag: string | undefined, encryption: string | undefined, expected: string): void {
-  if (tag === undefined) throw new NotS3Error("the reply has no ETag");
-  const reportedDigest = tag.replaceAll('"', "");
-  if (
-    encryption?.startsWith("aws:kms") === true ||
-    !/^[0-9a-f]{32}$/.test(reportedDigest) ||
-    reportedDigest === expected
-  )
-    return;
-  throw new CorruptError(`MD5 ${expected} became ${reportedDigest}`);
-}
-
-/** HEAD reports whole seconds and LIST milliseconds, so both are rounded down. */
-function wholeSeconds(date: Date): number {
-  return Math.floor(date.getTime() / 1000) * 1000;
-}
-
-function notAListError(): NotS3Error {
-  return new NotS3Error("the reply is not a list of objects");
 }

@@ -5,7 +5,8 @@
  */
 import type { S3Client } from "@aws-sdk/client-s3";
 import { messageOf } from "@patina/base";
-import { isCredentialError, RoleUnreachableError } from "./s3-error.js";
+import { RoleUnreachableError } from "./request-errors.js";
+import { isCredentialError } from "./s3-error.js";
 
 type Source = S3Client["config"]["credentials"];
 type Keys = Awaited<ReturnType<Source>>;

@@ -3,8 +3,8 @@
  * proxy. There is no standard for these variables, so this file follows the rules that curl and Go have in common. It
  * also explains to the operator why a proxy setting is being ignored.
  */
-import { BlockList, isIP } from "node:net";
-import { type HostSettings, isLoopback } from "@patina/system";
+import type { HostSettings } from "@patina/system";
+import { matchesNoProxy } from "./no-proxy.js";
 
 /**
  * Returns the proxy to use, or undefined for a direct connection. A proxy that does not speak HTTP, such as SOCKS, is
@@ -24,14 +24,15 @@ export function whyIgnored({ protocol, hostname, port }: URL, settings: HostSett
   const host = hostname.replace(/^\[|\]$/g, "");
   const forProtocol = variable(isHttps ? "https_proxy" : "http_proxy", settings);
   const proxyVariable = forProtocol ?? variable("all_proxy", settings);
-  if (proxyVariable === undefined || bypassesProxy(host, Number(port || (isHttps ? 443 : 80)), settings))
-    return undefined;
-  const proxyOrProblem =
-    forProtocol === undefined ? "only HTTPS_PROXY is read. Set that" : readProxy(forProtocol.value);
-  const why = isHttps ? proxyOrProblem : "an http:// endpoint never uses a proxy. Use https:// and HTTPS_PROXY";
-  // A URL instead of a text means that the proxy is usable, and so is not ignored.
-  if (typeof why !== "string") return undefined;
-  return `${proxyVariable.name} is ignored, and the store is dialled directly: ${why}, or add ${host} to NO_PROXY if it needs no proxy`;
+  if (proxyVariable === undefined) return undefined;
+  const defaultPort = isHttps ? 443 : 80;
+  if (bypassesProxy(host, Number(port || defaultPort), settings)) return undefined;
+  const warning = (why: string): string =>
+    `${proxyVariable.name} is ignored, and the store is dialled directly: ${why}, or add ${host} to NO_PROXY if it needs no proxy`;
+  if (!isHttps) return warning("an http:// endpoint never uses a proxy. Use https:// and HTTPS_PROXY");
+  if (forProtocol === undefined) return warning("only HTTPS_PROXY is read. Set that");
+  const proxyOrProblem = readProxy(forProtocol.value);
+  return proxyOrProblem instanceof URL ? undefined : warning(proxyOrProblem);
 }
 
 /** Reads an environment variable. The lower-case name takes precedence over the upper-case one. */
@@ -73,33 +74,5 @@ function escaped(part: string): string {
 }
 
 function bypassesProxy(host: string, port: number, settings: HostSettings): boolean {
-  const name = host.toLowerCase().replace(/\.$/, "");
-  const exceptions = (variable("no_proxy", settings)?.value ?? "").toLowerCase().split(/[\s,]+/);
-  return isLoopback(name) || exceptions.some((entry) => covers(entry, name, port));
-}
-
-/**
- * Whether an entry of `NO_PROXY` matches the host. An entry is `*`, a domain, an address or a network, and may end in a
- * port.
- */
-function covers(entry: string, host: string, port: number): boolean {
-  if (entry === "*") return true;
-  const [, bracketed, plain, onlyPort] = /^(?:\[(.+)\]|([^:]+))(?::(\d+))?$/.exec(entry) ?? [];
-  if (onlyPort !== undefined && Number(onlyPort) !== port) return false;
-  // An IPv6 address without brackets does not match the pattern, and is taken whole.
-  const domainOrNetwork = bracketed ?? plain ?? entry;
-  if (isIP(host) !== 0) return isInNetwork(host, domainOrNetwork);
-  const domain = domainOrNetwork.replace(/^\*?\./, "").replace(/\.$/, "");
-  return domain !== "" && (host === domain || host.endsWith(`.${domain}`));
-}
-
-function isInNetwork(ip: string, network: string): boolean {
-  const [, networkAddress = "", bits] = /^([^/]+)(?:\/(\d+))?$/.exec(network) ?? [];
-  if (isIP(networkAddress) !== isIP(ip)) return false;
-  const [family, bitsMax] = isIP(ip) === 4 ? (["ipv4", 32] as const) : (["ipv6", 128] as const);
-  const prefix = Number(bits ?? bitsMax);
-  if (prefix > bitsMax) return false;
-  const list = new BlockList();
-  list.addSubnet(networkAddress, prefix, family);
-  return list.check(ip, family);
+  return matchesNoProxy(variable("no_proxy", settings)?.value ?? "", host, port);
 }

@@ -28,7 +28,7 @@ export class Retries {
    * Whether a request has succeeded, and no outage has outlasted `outageMs` since. Only then is an outage worth waiting
    * for.
    */
-  #hasWorked = false;
+  #expectsRecovery = false;
 
   constructor(limits: S3Limits) {
     this.#limits = limits;
@@ -42,21 +42,22 @@ export class Retries {
     for (let count = 1; ; count++) {
       try {
         const result = await attempt(AbortSignal.timeout(attemptMs), count > 1);
-        this.#hasWorked = true;
+        this.#expectsRecovery = true;
         return result;
       } catch (thrown) {
         const error = explain(thrown, earlier);
         earlier = thrown;
         // Two kinds of failure are retried: an outage of the store, and a one-off failure of this request. Only an
         // outage is retried beyond the usual number of attempts.
-        const isDown = isOutage(error) && !isOneOffFailure(thrown);
-        if (!isDown && !isOneOffFailure(thrown)) throw error;
+        const isOneOff = isOneOffFailure(thrown); // For example, a write conflict or bytes corrupted in transit.
+        if (!isOneOff && !isOutage(error)) throw error;
+        const isDown = !isOneOff;
         // The server may close a keep-alive connection at any time, so allow one retry even if retries are turned off.
-        const attemptsMax = this.#hasWorked && isClosedConnection(thrown) ? Math.max(attempts, 2) : attempts;
+        const attemptsMax = this.#expectsRecovery && isClosedConnection(thrown) ? Math.max(attempts, 2) : attempts;
         outageDeadline ??= AbortSignal.timeout(outageMs);
         // The outage has lasted too long. Later requests, such as those that clean up, must not each wait for it again.
-        if (isDown && outageDeadline.aborted) this.#hasWorked = false;
-        const waitsForRecovery = isDown && this.#hasWorked;
+        if (isDown && outageDeadline.aborted) this.#expectsRecovery = false;
+        const waitsForRecovery = isDown && this.#expectsRecovery;
         if (count >= attemptsMax && !waitsForRecovery) throw error;
       }
       await delay(Math.min(PAUSE_MS_MAX, FIRST_PAUSE_MS * 2 ** (count - 1)));

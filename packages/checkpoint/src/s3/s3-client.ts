@@ -4,7 +4,7 @@
  * such as a captive portal.
  */
 import type { S3Client } from "@aws-sdk/client-s3";
-import { NotS3Error } from "./s3-error.js";
+import { NotS3Error } from "./request-errors.js";
 import type { S3Limits } from "./s3-limits.js";
 import type { S3Location } from "./s3-url.js";
 import { s3Sdk } from "./sdk.js";

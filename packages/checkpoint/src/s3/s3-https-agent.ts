@@ -11,7 +11,7 @@ import { hostAuthorities, hostSettings } from "@patina/system";
 import { Agent, type AgentConnectOpts } from "agent-base";
 import { HttpsProxyAgent } from "https-proxy-agent";
 import { proxyFor } from "./proxy-choice.js";
-import { ProxyRefusedError, ProxyUnreachableError } from "./s3-error.js";
+import { ProxyRefusedError, ProxyUnreachableError } from "./request-errors.js";
 import type { S3Limits } from "./s3-limits.js";
 
 const DIRECT = "direct";

@@ -20,19 +20,21 @@ import {
 import { CREATE_ONLY_PROBE, S3Bucket, type Send } from "./bucket.js";
 import { ConcurrencyLimit } from "./concurrency-limit.js";
 import { CreateOnlyCheck } from "./create-only-check.js";
+import { CredentialRefresher } from "./credential-refresher.js";
 import { ignoredProxy } from "./ignored-proxy.js";
+import { NotS3Error } from "./request-errors.js";
 import { type Attempt, Retries } from "./retries.js";
 import { createS3Client } from "./s3-client.js";
-import { NotS3Error, s3Error } from "./s3-error.js";
+import { s3Error } from "./s3-error.js";
 import { DEFAULT_S3_LIMITS, type S3Limits } from "./s3-limits.js";
 import type { S3Location } from "./s3-url.js";
-import { CredentialRefresher } from "./credential-refresher.js";
 
 /**
  * From this size on, an upload has a timeout that depends on its size, instead of the idle timeout. The kernel and
  * proxies buffer megabytes at once, so a slow but healthy upload would look idle to this process.
  */
-const LARGE_BYTES = 128 << 10;
+const LARGE_BYTES = 128 * 1024;
+const NO_IDLE_TIMEOUT = 0;
 
 /** The longest page that S3 sends. */
 const PAGE_KEYS_MAX = 1000;
@@ -77,7 +79,7 @@ export class S3ObjectStore implements ObjectStore {
     this.#concurrency = new ConcurrencyLimit(this.#limits.concurrency, this.#limits.waiting);
     this.#retries = new Retries(this.#limits);
     this.#options = options;
-    this.client = createS3Client(place, this.#limits, ({ dateMs }) => this.#onReply(dateMs));
+    this.client = createS3Client(place, this.#limits, ({ dateMs }) => this.#recordServerTime(dateMs));
     this.#credentials = new CredentialRefresher(this.client.config.credentials, place.profile, this.#limits.keysKeptMs);
     this.#bucket = new S3Bucket(this.client, place, this.#limits);
     const probe: Send = async (request) => this.#request("write", CREATE_ONLY_PROBE, request);
@@ -86,12 +88,12 @@ export class S3ObjectStore implements ObjectStore {
 
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
     checkKey(key);
+    const isCreateOnly = await this.#checkCreateOnly(key);
     // If the server would overwrite an existing object, checking first is the best that can be done.
-    if (!(await this.#refusesOverwrite(key)) && (await this.head(key)) !== undefined) return "exists";
-    const { idleMs, uploadBytesPerSecondMin } = this.#limits;
+    if (!isCreateOnly && (await this.head(key)) !== undefined) return "exists";
     const isLarge = bytes.length >= LARGE_BYTES;
-    const bucket = isLarge ? (this.#largeUploads ??= this.#withoutIdleLimit()) : this.#bucket;
-    const attemptMs = isLarge ? idleMs + Math.ceil((bytes.length / uploadBytesPerSecondMin) * 1000) : undefined;
+    const bucket = isLarge ? this.#bucketForLargeUploads() : this.#bucket;
+    const attemptMs = isLarge ? this.#largeUploadTimeoutMs(bytes.length) : this.#limits.attemptMs;
     const randomId = this.#options.entropy?.(WRITE_ID_BYTES);
     const writeId = randomId && Buffer.from(randomId).toString("hex");
     return bucket.put(key, bytes, async (request) => this.#request("write", key, request, attemptMs), writeId);
@@ -131,13 +133,13 @@ export class S3ObjectStore implements ObjectStore {
     const send: Send = async (request) =>
       this.#request("get the time for", "", async (...attempt) => {
         const reply = await request(...attempt);
-        // `#onReply` has just set `#serverMs` from the response's Date header.
+        // `#recordServerTime` has just set `#serverMs` from the response's Date header.
         if (this.#serverMs === undefined) throw new NotS3Error("the reply has no Date");
         nowMs = this.#serverMs;
         return reply;
       });
     // Every response has a Date header. A HEAD costs a twelfth of a LIST, but needs an extra LIST if the object is
-    // missing, so it is used only once the test object exists.
+    // missing, so it is used only once the test of If-None-Match has left its object, `CREATE_ONLY_PROBE`.
     if (this.createOnly?.hasRun === true) await this.#bucket.head(CREATE_ONLY_PROBE, send);
     else await send(async (signal) => this.#bucket.list(CREATE_ONLY_PROBE, { most: 1 }, signal));
     return nowMs;
@@ -147,14 +149,22 @@ export class S3ObjectStore implements ObjectStore {
     return sha256;
   }
 
-  #withoutIdleLimit(): S3Bucket {
+  /** With the default limits, 8 MiB get 15 s plus the 512 s that they take at 16 KiB/s. */
+  #largeUploadTimeoutMs(bytes: number): number {
+    const { idleMs, uploadBytesPerSecondMin } = this.#limits;
+    return idleMs + Math.ceil((bytes / uploadBytesPerSecondMin) * 1000);
+  }
+
+  #bucketForLargeUploads(): S3Bucket {
+    if (this.#largeUploads !== undefined) return this.#largeUploads;
     const client = createS3Client(
       this.place,
-      { ...this.#limits, idleMs: 0 },
-      ({ dateMs }) => this.#onReply(dateMs),
+      { ...this.#limits, idleMs: NO_IDLE_TIMEOUT },
+      ({ dateMs }) => this.#recordServerTime(dateMs),
       this.client.config.credentials,
     );
-    return new S3Bucket(client, this.place, this.#limits);
+    this.#largeUploads = new S3Bucket(client, this.place, this.#limits);
+    return this.#largeUploads;
   }
 
   /** Makes one request within the limits on concurrency and time, and converts its errors to `AppError`. */
@@ -170,17 +180,19 @@ export class S3ObjectStore implements ObjectStore {
    * Whether the server can be relied on not to overwrite objects. If it cannot, this throws unless `toleratesRace`
    * allows the key.
    */
-  async #refusesOverwrite(key: string): Promise<boolean> {
+  async #checkCreateOnly(key: string): Promise<boolean> {
     if (this.createOnly === undefined) return false;
     const isTolerant = this.#options.toleratesRace?.(key) === true;
     // Repeat a failed test before rejecting a write, because the server may have been fixed.
-    if (!this.createOnly.hasRun || (this.createOnly.fault !== undefined && !isTolerant)) await this.createOnly.run();
-    const { fault } = this.createOnly;
-    if (fault !== undefined && !isTolerant) throw fault;
-    return fault === undefined;
+    const wouldReject = this.createOnly.fault !== undefined && !isTolerant;
+    if (!this.createOnly.hasRun || wouldReject) await this.createOnly.run();
+    const { fault: overwriteError } = this.createOnly;
+    if (overwriteError === undefined) return true;
+    if (isTolerant) return false;
+    throw overwriteError;
   }
 
-  #onReply(dateMs: number | undefined): void {
+  #recordServerTime(dateMs: number | undefined): void {
     this.#serverMs = dateMs;
     const { wallMs } = this.#options;
     if (dateMs !== undefined && wallMs !== undefined) this.#skewMs = wallMs() - dateMs;

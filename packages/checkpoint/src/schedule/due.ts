@@ -38,8 +38,8 @@ export interface Due {
 }
 
 /**
- * The longest of `levels` without a checkpoint in its current period; undefined if nothing is due. Checkpoints dated in the
- * future do not count.
+ * The longest of `levels` without a checkpoint in its current period; undefined if nothing is due. Checkpoints dated in
+ * the future do not count.
  */
 export function dueAt(
   nowMs: number,
@@ -52,15 +52,12 @@ export function dueAt(
     return { level: "base", period: Math.floor(nowMs / periodMs.base) };
   for (const level of levels) {
     const period = Math.floor(nowMs / periodMs[level]);
-    if (Math.floor(newestMs(newest, level) / periodMs[level]) < period) return { level, period };
+    const thisAndLongerLevels = LEVELS.slice(0, LEVELS.indexOf(level) + 1);
+    const isCovered = thisAndLongerLevels.some((each) => {
+      const takenAtMs = newest.get(each);
+      return takenAtMs !== undefined && Math.floor(takenAtMs / periodMs[level]) >= period;
+    });
+    if (!isCovered) return { level, period };
   }
   return undefined;
-}
-
-/** When the newest checkpoint of this level or a longer one was taken. */
-function newestMs(newest: Newest, level: Level): number {
-  return Math.max(
-    -Infinity,
-    ...LEVELS.slice(0, LEVELS.indexOf(level) + 1).map((each) => newest.get(each) ?? -Infinity),
-  );
 }

@@ -5,7 +5,8 @@ import { MemoryObjectStore } from "../memory/memory-object-store.js";
 import type { ObjectStore } from "../object-store.js";
 import { type KeyRing, newKeyRing, withNewKey } from "./key-ring.js";
 import { SealedObjectStore } from "./sealed-object-store.js";
-import { isRotated, keyCopiesIn, retireOldKeys, rewrapStoreKey } from "./store-key.js";
+import { keyCopiesIn } from "./key-copies.js";
+import { isRotated, retireOldKeys, rewrapStoreKey } from "./key-rotation.js";
 
 const DAY_MS = 86_400_000;
 const [FIRST, SECOND] = ["sealing/0000000001.json", "sealing/0000000002.json"];

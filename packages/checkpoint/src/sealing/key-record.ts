@@ -35,13 +35,13 @@ export interface Opened {
  * The result of reading a record:
  *
  * - `opened`: the store's key was decrypted.
- * - `other`: the ring lacks the wrapping key.
- * - `refused`: the ring has a key with that id, but decryption failed.
+ * - `unknown-key`: the ring lacks the wrapping key.
+ * - `undecryptable`: the ring has a key with that id, but decryption failed.
  * - `junk`: the bytes are not a key record.
  */
 export type UnwrapResult =
   | Opened
-  | { readonly kind: "other" | "refused"; readonly by: string }
+  | { readonly kind: "unknown-key" | "undecryptable"; readonly by: string }
   | { readonly kind: "junk" };
 
 /** Returns a new record of `key`, encrypted with the ring's current key. */
@@ -60,7 +60,7 @@ export function readRecord(bytes: Uint8Array, ring: KeyRing): UnwrapResult {
   if (record === undefined) return { kind: "junk" };
   const { mode, by, nonce } = record;
   const wrapping = ring.keys.find(({ id }) => id === by);
-  if (wrapping === undefined) return { kind: "other", by };
+  if (wrapping === undefined) return { kind: "unknown-key", by };
   const wrapped = Buffer.from(record.wrapped, "hex");
   try {
     const decipher = createDecipheriv("aes-256-gcm", Buffer.from(wrapping.key, "hex"), Buffer.from(nonce, "hex"));
@@ -68,7 +68,7 @@ export function readRecord(bytes: Uint8Array, ring: KeyRing): UnwrapResult {
     const key = Buffer.concat([decipher.update(wrapped.subarray(0, 32)), decipher.final()]);
     return { kind: "opened", by, mode, key };
   } catch {
-    return { kind: "refused", by };
+    return { kind: "undecryptable", by };
   }
 }
 

@@ -16,7 +16,8 @@ import { CONTENT_NAMED } from "../manifest/keys.js";
 import type { ListRange, ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
 import { SealCache, type SealingOptions } from "./seal-cache.js";
 import type { Seal } from "./seals.js";
-import { type KeptKey, SEALING } from "./store-key.js";
+import type { KeptKey } from "./key-copies.js";
+import { SEALING } from "./stored-key-records.js";
 
 export class SealedObjectStore implements ObjectStore {
   readonly url: string;
@@ -39,11 +40,15 @@ export class SealedObjectStore implements ObjectStore {
     this.#refuseReserved(key);
     const seal = await this.#sealCache.forReading();
     // There is no seal while the store is empty, in which case the object cannot exist.
-    const stored = seal === undefined ? undefined : await this.#inner.get(key);
-    if (seal === undefined || stored === undefined || this.#isStoredPlain(key)) return stored;
-    // If authentication fails, the store may have a new key, so reload the key and try once more.
-    const bytes = (await seal.open(key, stored)) ?? (await (await this.#sealCache.reload())?.open(key, stored));
+    if (seal === undefined) return undefined;
+    const stored = await this.#inner.get(key);
+    if (stored === undefined || this.#isStoredPlain(key)) return stored;
+    const bytes = await seal.open(key, stored);
     if (bytes !== undefined) return bytes;
+    // Authentication has failed. The store may have a new key, so reload the key and try once more.
+    const reloadedSeal = await this.#sealCache.reload();
+    const bytesAfterReload = await reloadedSeal?.open(key, stored);
+    if (bytesAfterReload !== undefined) return bytesAfterReload;
     // A chunk is requested by a hash from an authentic manifest, so a failure counts as damage. A record may be a
     // forgery.
     if (CONTENT_NAMED.test(key)) throw damageError(damaged(key, "data encrypted with this store's key", "other bytes"));

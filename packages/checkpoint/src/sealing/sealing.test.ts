@@ -16,14 +16,14 @@ import { MemoryObjectStore } from "../memory/memory-object-store.js";
 import type { Manifest } from "../manifest/manifest.js";
 import type { ObjectStore } from "../object-store.js";
 import { openCheckpointStore } from "../open-object-store.js";
-import { type Pack, packInCallingThread } from "../taking/chunking.js";
+import { type Pack, packInCallingThread } from "../taking/chunk-codec.js";
 import { takeCheckpoint } from "../taking/take.js";
 import { OBJECT_STORE_CASES } from "../testing/object-store-suite.js";
 import { sampleFacts, writeSampleImage } from "../testing/sample.js";
 import { verifyCheckpoint } from "../restoring/verify.js";
 import { type KeyRing, newKeyRing, readKeyRing, withNewKey } from "./key-ring.js";
 import { SealedObjectStore } from "./sealed-object-store.js";
-import { retireOldKeys, rewrapStoreKey } from "./store-key.js";
+import { retireOldKeys, rewrapStoreKey } from "./key-rotation.js";
 import { UnsealedObjectStore } from "./unsealed-object-store.js";
 
 const MODES = ["signed", "encrypted"] as const;

@@ -5,7 +5,7 @@
  */
 import { AppError } from "@patina/base";
 import type { ListRange, ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
-import { isSealed } from "./store-key.js";
+import { isSealed } from "./stored-key-records.js";
 
 export class UnsealedObjectStore implements ObjectStore {
   readonly url: string;

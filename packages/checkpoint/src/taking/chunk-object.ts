@@ -8,7 +8,7 @@ import { STORED_BYTES_MAX } from "../limits.js";
 import { chunkKey } from "../manifest/keys.js";
 import { type ChunkDescription, chunkKeyOf } from "../manifest/manifest.js";
 import type { ObjectStore } from "../object-store.js";
-import { decodeChunk, type Unpack } from "./chunking.js";
+import { decodeChunk, type Unpack } from "./chunk-codec.js";
 
 export interface ChunkRead {
   /** The uncompressed content, or undefined if no copy is intact. */
@@ -51,8 +51,8 @@ export async function headChunk(
 }
 
 /**
- * The content and the description of an object if it is an intact copy of the chunk, however it was compressed; undefined
- * otherwise.
+ * The content and the description of an object if it is an intact copy of the chunk, however it was compressed;
+ * undefined otherwise.
  */
 export async function intactObject(
   objects: ObjectStore,

@@ -6,7 +6,7 @@
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { UPLOAD_MS_MAX } from "../gc/gc-timing.js";
 import { chunkKey, manifestKey } from "../manifest/keys.js";
-import type { Pack } from "./chunking.js";
+import type { Pack } from "./chunk-codec.js";
 import { checkLimits, type CheckpointLimits, DEFAULT_LIMITS } from "../limits.js";
 import {
   buildManifest,

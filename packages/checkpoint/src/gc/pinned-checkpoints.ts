@@ -1,0 +1,47 @@
+/**
+ * Finds the checkpoints that pruning must keep whatever their age, because of the cluster's history. `inventory.ts`
+ * calls this once for each run. There are two cases:
+ *
+ * - The initial checkpoint, from which the last restore started the current generation (period between two restores).
+ * - A checkpoint in which an agent has found writes that its database lacks. It may hold the only copy of them.
+ */
+import { type CatalogEntry, tryReadManifest } from "../manifest/branches.js";
+import { latestGeneration } from "../manifest/generation.js";
+import { INITIAL_CHECKPOINT_GENERATION } from "../manifest/keys.js";
+import { readLostWrites } from "../manifest/lost-writes.js";
+import { includes } from "../manifest/version-vectors.js";
+import type { ObjectStore } from "../object-store.js";
+import { isDamage } from "../store-failure.js";
+
+/** Returns the reason to keep each such checkpoint, by its id. */
+export async function pinnedByHistory(
+  objects: ObjectStore,
+  cluster: string,
+  oldestFirst: readonly CatalogEntry[],
+): Promise<Map<string, string>> {
+  const reasons = new Map<string, string>();
+  try {
+    const record = await latestGeneration(objects, cluster);
+    if (record !== undefined && record.manifestId !== null)
+      reasons.set(record.manifestId, `generation ${record.generation} began with it`);
+  } catch (thrown) {
+    if (!isDamage(thrown)) throw thrown;
+    const initialCheckpoints = oldestFirst.filter(({ generation }) => generation === INITIAL_CHECKPOINT_GENERATION);
+    for (const { id } of initialCheckpoints)
+      reasons.set(id, "the record of the newest generation is damaged, and may name it");
+  }
+  const newest = oldestFirst.at(-1);
+  if (newest === undefined) return reasons;
+  for (const id of await checkpointsAheadOf(objects, cluster, newest))
+    reasons.set(id, "it has writes that the newest checkpoint lacks");
+  return reasons;
+}
+
+/** Returns the checkpoints that agents have noted as `ahead` of their data, unless `newest` has those writes by now. */
+async function checkpointsAheadOf(objects: ObjectStore, cluster: string, newest: CatalogEntry): Promise<string[]> {
+  const notes = await readLostWrites(objects, cluster, newest.generation);
+  if (notes.length === 0) return [];
+  const noWrites = { holdings: {} };
+  const newestWrites = (await tryReadManifest(objects, cluster, newest.id)) ?? noWrites;
+  return notes.filter((note) => note.cause === "ahead" && !includes(newestWrites, note)).map(({ id }) => id);
+}

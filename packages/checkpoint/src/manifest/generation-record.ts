@@ -1,0 +1,84 @@
+/**
+ * Defines the record that starts a generation (the numbered period between two restores of a cluster), and reads one
+ * such record from the object store for `generation.ts`.
+ *
+ * If the record is missing or damaged, the reader falls back on its copy in the spare. The spare is an object into
+ * which agents regularly copy the cluster's small records.
+ */
+import { AppError } from "@patina/base";
+import { z } from "zod";
+import type { ObjectStore } from "../object-store.js";
+import { isUnreadable } from "../store-failure.js";
+import { damaged, damageError, type Finding, missing } from "./damage.js";
+import { generationKey } from "./keys.js";
+import { checksumOf, jsonOf } from "./record-text.js";
+import { readSpare, validTextsOf } from "./spare.js";
+
+const generationSchema = z.object({
+  fmt: z.literal(1),
+  cluster: z.string(),
+  generation: z.number().int().positive(),
+  /** The number of the previous generation. */
+  parent: z.number().int().nonnegative(),
+  reason: z.string(),
+  /** The id of the generation's initial checkpoint, or null if the generation starts empty. */
+  manifestId: z.string().nullable(),
+  /** A timestamp in decimal. All writes in this generation have greater timestamps. */
+  floor: z.string().regex(/^\d{1,20}$/),
+  atMs: z.number().int().nonnegative(),
+  by: z.string(),
+  /** The JSON state that the restore command needs to resume after an interruption. Agents do not read it. */
+  resume: z.string().optional(),
+  /**
+   * The ids of checkpoints that were rejected because their host was revoked or its CA replaced. Agents save their rows
+   * in a file.
+   */
+  refused: z.array(z.string()).optional(),
+});
+
+export type GenerationRecord = z.infer<typeof generationSchema>;
+
+/** Reads and validates a generation's record. Throws a damage error if it is missing or invalid, and has no copy. */
+export async function readGeneration(objects: ObjectStore, cluster: string, generation: number): Promise<GenerationRecord> {
+  const key = generationKey(cluster, generation);
+  const expected = `the record of generation ${generation} of ${cluster}`;
+  const text = await textOfRecord(objects, cluster, key);
+  if (text === undefined) throw unreadableRecordError(missing(key, expected));
+  // A record without a checksum is accepted, because release 0.2.0 wrote none.
+  const parsed = generationSchema.safeParse(checksumOf(text) === "wrong" ? undefined : jsonOf(text));
+  if (!parsed.success)
+    throw unreadableRecordError(damaged(key, expected, `${Buffer.byteLength(text)} bytes that are not a valid record`));
+  const { data: record } = parsed;
+  if (record.cluster === cluster && record.generation === generation) return record;
+  throw unreadableRecordError(damaged(key, expected, `that of generation ${record.generation} of ${record.cluster}`));
+}
+
+/**
+ * Reads a record, and falls back on its copy if it is missing or damaged. Throws `checkpoint-forged` if the record
+ * fails authentication in a signed or encrypted store, and has no copy.
+ */
+async function textOfRecord(objects: ObjectStore, cluster: string, key: string): Promise<string | undefined> {
+  const bytesOrError = await objects.get(key).catch((thrown: unknown) => {
+    if (isUnreadable(thrown)) return thrown;
+    throw thrown;
+  });
+  const stored = bytesOrError instanceof Uint8Array ? Buffer.from(bytesOrError).toString("utf8") : undefined;
+  if (stored !== undefined && checksumOf(stored) === "right") return stored;
+  const { copies } = await readSpare(objects, cluster);
+  const newestValidText = validTextsOf(key, stored, copies).at(-1);
+  if (newestValidText !== undefined) return newestValidText;
+  if (bytesOrError instanceof AppError) throw bytesOrError;
+  return stored; // The caller reports the record as missing or damaged.
+}
+
+/**
+ * The usual hint, to choose another checkpoint, does not help with a damaged record. Opening the next generation writes
+ * a new one.
+ */
+function unreadableRecordError(finding: Finding): AppError {
+  const { code, message, details } = damageError(finding);
+  return new AppError(code, message, {
+    hint: "Put the object's earlier version back, or open the next generation: `patina region rollback --region REGION --to CHECKPOINT`, or `restore`, with a checkpoint's id.",
+    details,
+  });
+}

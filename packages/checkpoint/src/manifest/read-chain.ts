@@ -1,0 +1,50 @@
+/**
+ * Reads the chain of a checkpoint, for restores and verification. A delta holds only the changes since its parent, so
+ * this file follows the parents in the manifests (the checkpoints' descriptions) back to a base, a full checkpoint.
+ */
+import type { ObjectStore } from "../object-store.js";
+import { readManifest } from "./catalog.js";
+import { damaged, damageError, damageIn, missing } from "./damage.js";
+import { manifestKey, partsOfId } from "./keys.js";
+import { type Manifest, parseManifest } from "./manifest.js";
+
+/**
+ * A longer chain must be damaged, because a new base or a delta of a longer level starts a shorter chain long before
+ * this.
+ */
+const CHAIN_MAX = 1000;
+
+/**
+ * Returns the manifests that are needed to restore a checkpoint, in order: its base, the deltas in between, and its
+ * own.
+ */
+export async function readChain(objects: ObjectStore, cluster: string, which: string): Promise<Manifest[]> {
+  let oldest = await readManifest(objects, cluster, which);
+  const chain = [oldest];
+  while (oldest.parent !== null) {
+    if (!canBeParent(oldest.parent, oldest) || chain.length > CHAIN_MAX) {
+      const key = manifestKey(cluster, oldest.id);
+      throw damageIn(oldest.id, damageError(damaged(key, "an earlier parent", oldest.parent)));
+    }
+    oldest = await readParent(objects, cluster, oldest.parent, oldest.id);
+    chain.unshift(oldest);
+  }
+  return chain;
+}
+
+/** A parent must be another checkpoint that is no newer than its child, or the chain could be a loop. */
+function canBeParent(parentId: string, child: Manifest): boolean {
+  if (parentId === child.id) return false;
+  const parent = partsOfId(parentId);
+  return parent !== undefined && parent.takenAtMs <= child.takenAtMs;
+}
+
+async function readParent(objects: ObjectStore, cluster: string, id: string, child: string): Promise<Manifest> {
+  try {
+    const bytes = await objects.get(manifestKey(cluster, id));
+    if (bytes !== undefined) return parseManifest(cluster, id, bytes);
+    throw damageError(missing(manifestKey(cluster, id), `the parent of ${child}`));
+  } catch (thrown) {
+    throw damageIn(id, thrown);
+  }
+}

@@ -1,0 +1,60 @@
+/**
+ * Reads, parses and checksums the small JSON records that a cluster keeps beside its checkpoints, such as the record of
+ * which fleet owns the store. The functions report damage in their results instead of throwing, so that callers can
+ * skip the record or use a copy.
+ */
+import { z } from "zod";
+import type { ObjectStore } from "../object-store.js";
+import { isUnreadable } from "../store-failure.js";
+import { canonicalBytes, canonicalJson, type Json, sha256Hex } from "./canonical-json.js";
+
+const objectSchema = z.record(z.string(), z.json());
+
+/** Stands for the text of a record that is archived or fails authentication. It is invalid JSON, like other damage. */
+export const UNREADABLE_TEXT = "";
+
+/** Reads a record as text. Returns undefined if it is missing, and `UNREADABLE_TEXT` if it cannot be read. */
+export async function textAt(objects: ObjectStore, key: string): Promise<string | undefined> {
+  try {
+    const bytes = await objects.get(key);
+    return bytes && Buffer.from(bytes).toString("utf8");
+  } catch (thrown) {
+    if (isUnreadable(thrown) && thrown.details["object"] === key) return UNREADABLE_TEXT;
+    throw thrown;
+  }
+}
+
+/** Parses JSON. Returns undefined if the text is not valid JSON. */
+export function jsonOf(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Parses UTF-8 JSON. Returns undefined if the bytes are not valid JSON. */
+export function jsonIn(bytes: Uint8Array): unknown {
+  return jsonOf(Buffer.from(bytes).toString("utf8"));
+}
+
+/**
+ * Serialises a record with a checksum, because a flipped bit can turn one valid record into another. Earlier releases
+ * ignore the extra field.
+ */
+export function withChecksum(record: Readonly<Record<string, Json | undefined>>): Uint8Array {
+  return canonicalBytes({ ...record, sha256: sha256Hex(canonicalJson(record)) });
+}
+
+/** Verifies a record's checksum. `none` means that the record has no checksum. Invalid JSON counts as `wrong`. */
+export function checksumOf(text: string): "right" | "wrong" | "none" {
+  const record = objectSchema.safeParse(jsonOf(text)).data;
+  if (record === undefined) return "wrong";
+  const { sha256, ...rest } = record;
+  if (sha256 === undefined) return "none";
+  try {
+    return sha256 === sha256Hex(canonicalJson(rest)) ? "right" : "wrong";
+  } catch {
+    return "wrong"; // The damage has produced a number that is not a safe integer.
+  }
+}

@@ -47,21 +47,31 @@ async function listApps(options: Flags): Promise<void> {
   // Unfiltered JSON is sorted by name, because a script that pages through it could otherwise miss an app whose health
   // changes between two pages.
   const order = options.output === "json" && health === undefined ? "name" : "health";
-  // Routers of 0.4.0 know only the older name of this filter.
-  const query = { limit, after, order, ...(health && { health: health === "unhealthy" ? "hurt" : health }) };
+  // `hurt` is the API's older name for unhealthy, and the only one that routers of 0.4.0 know.
+  const filter = health === "unhealthy" ? "hurt" : health;
+  const query = { limit, after, order, ...(filter && { health: filter }) };
   const page = await agent.call(API.listAppHealth, { query });
   print(options.output, page, () => renderTable(["app", "regions", "health"], page.apps.map(rowOf)));
-  // `hurt` summarises the unhealthy apps of the whole fleet, not just those on this page.
-  const { down, degraded, emptied, uncounted } = page.hurt;
-  const unhealthy = down.count + (health === "down" ? 0 : degraded.count);
-  const nextPageHint =
-    health === undefined
-      ? `${page.total} apps in total; continue with`
-      : `${health === "emptied" ? emptied?.count : unhealthy} such apps; continue with --health ${health}`;
-  if (page.next !== null) note(pc.dim(`${nextPageHint} --after ${shellWord(page.next)}`));
+  if (page.next !== null) note(pc.dim(`${nextPageHint(page, health)} --after ${shellWord(page.next)}`));
+  warnIfIncomplete(page, health);
+}
+
+function nextPageHint({ total, hurt: fleetTotals }: Page, health: string | undefined): string {
+  if (health === undefined) return `${total} apps in total; continue with`;
+  return `${countMatching(fleetTotals, health)} such apps; continue with --health ${health}`;
+}
+
+/** Counts the matching apps of the whole fleet, not just those on this page. */
+function countMatching({ down, degraded, emptied }: Page["hurt"], health: string): number | undefined {
+  if (health === "emptied") return emptied?.count;
+  return health === "down" ? down.count : down.count + degraded.count;
+}
+
+function warnIfIncomplete({ hurt: { uncounted, emptied } }: Page, health: string | undefined): void {
   if (uncounted.length > 0)
     note(`${pc.yellow("warning")} Not all apps in ${uncounted.join(", ")} are counted, so more may be unhealthy.`);
-  const unchecked = health === "emptied" ? uncheckedText(emptied?.unchecked ?? []) : undefined;
+  if (health !== "emptied") return;
+  const unchecked = uncheckedText(emptied?.unchecked ?? []);
   if (unchecked !== undefined) note(`${pc.yellow("warning")} ${unchecked}.`);
 }
 

@@ -5,6 +5,7 @@
  */
 import { AppError, EXIT } from "@patina/base";
 import { prune, type PruneReport, RETENTION_POLICIES, type RetentionName } from "@patina/checkpoint";
+import type { Fleet } from "@patina/operator";
 import { askAgents, openFleetStore } from "@patina/restore";
 import { newDbId } from "@patina/system";
 import { type Command, Option } from "commander";
@@ -38,36 +39,42 @@ async function run(options: PruneFlags): Promise<void> {
     throw new AppError("bad-request", "--dry-run and --yes exclude each other", { hint: "Use only one of them." });
   const fleet = await fleetOf(options);
   const { policy, force = false } = options;
-  const isRealRun = await announcePlan(
-    dryRunUnlessYes(options),
-    clustersOf(fleet, options).map(
-      (it) =>
-        `delete the checkpoints of ${it} that were marked a day ago, and mark those that the policy ${policy} no longer keeps`,
-    ),
+  const clusters = clustersOf(fleet, options);
+  const plan = clusters.map(
+    (it) =>
+      `delete the checkpoints of ${it} that were marked a day ago, and mark those that the policy ${policy} no longer keeps`,
   );
+  const isRealRun = await announcePlan(dryRunUnlessYes(options), plan);
   const reports: PruneReport[] = [];
-  for (const cluster of clustersOf(fleet, options)) {
-    const claimant = operatorClaimant(fleet, cluster);
-    // With `change`, opening the store also checks that its checkpoints belong to this fleet.
-    const change = isRealRun
-      ? ({ work: "prune", claimant, running: await askAgents(fleet, cluster) } as const)
-      : undefined;
-    const objects = await openFleetStore(fleet, cluster, { change });
-    const notes = await notesOf(fleet, cluster);
-    if (notes === undefined && isRealRun && !force) throw noMemberError(cluster);
-    const noted = (notes ?? []).map(({ manifest }) => manifest);
-    // A random id identifies this run.
-    const by = newDbId().slice(0, 8);
-    const event = new ReportedEvent(fleet, cluster, "prune", `by the policy ${policy}`);
-    if (isRealRun)
-      await event.begin("Some checkpoints may already be deleted. Those that the policy keeps are intact.");
-    const work = async (): Promise<PruneReport> =>
-      prune({ objects, cluster, policy, noted, by, isDryRun: !isRealRun, force });
-    reports.push(await event.around(work, (report) => eventOutcomeOf(report, force)));
-  }
+  for (const cluster of clusters) reports.push(await pruneCluster(fleet, cluster, { policy, force, isRealRun }));
   print(options.output, reports, () => reports.map(textOf).join("\n"));
   // An objection is a reason why pruning is unsafe, such as a missing checkpoint. `--force` overrides it.
   if (reports.some(({ objections }) => objections.length > 0 && !force)) process.exitCode = EXIT.findings;
+}
+
+async function pruneCluster(
+  fleet: Fleet,
+  cluster: string,
+  { policy, force, isRealRun }: { policy: RetentionName; force: boolean; isRealRun: boolean },
+): Promise<PruneReport> {
+  // With `change`, opening the store also checks that its checkpoints belong to this fleet. `claimant` is the evidence.
+  const claimant = operatorClaimant(fleet, cluster);
+  const change = isRealRun ? ({ work: "prune", claimant, running: await askAgents(fleet, cluster) } as const) : undefined;
+  const objects = await openFleetStore(fleet, cluster, { change });
+
+  // Notes are the members' own records of their checkpoints, which reveal any that the store has lost.
+  const notes = await notesOf(fleet, cluster);
+  const needsNotes = isRealRun && !force;
+  if (needsNotes && notes === undefined) throw noMemberError(cluster);
+  const notedIds = (notes ?? []).map(({ manifest }) => manifest);
+
+  const runId = newDbId().slice(0, 8);
+  const audit = new ReportedEvent(fleet, cluster, "prune", `by the policy ${policy}`);
+  if (isRealRun) await audit.begin("Some checkpoints may already be deleted. Those that the policy keeps are intact.");
+  return audit.around(
+    async () => prune({ objects, cluster, policy, noted: notedIds, by: runId, isDryRun: !isRealRun, force }),
+    (report) => eventOutcomeOf(report, force),
+  );
 }
 
 function eventOutcomeOf(

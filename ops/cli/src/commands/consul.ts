@@ -3,12 +3,12 @@
  * Patina. Operators run it during a migration, before they switch clients over. It compares each Consul datacenter with
  * a Patina region, and fails if a difference persists that `--accept` does not allow.
  */
-import { AppError, EXIT, printable } from "@patina/base";
+import { AppError, EXIT } from "@patina/base";
 import { findRegionAgent } from "@patina/operator";
-import { assertMayRead, compareCatalogs, type Compared, ConsulApi, datacentersOf, isNamedBy } from "@patina/registrar";
+import { assertMayRead, compareCatalogs, ConsulApi, datacentersOf, isNamedBy } from "@patina/registrar";
 import type { Command } from "commander";
-import { pc } from "../colours.js";
-import { counted, note, print, renderTable } from "../output.js";
+import { note, print } from "../output.js";
+import { type Result, comparisonText } from "./consul-text.js";
 import { collect, type CommonOptions, fleetOf, secondsIn, withCommon } from "./options.js";
 
 interface CompareFlags extends CommonOptions {
@@ -19,12 +19,8 @@ interface CompareFlags extends CommonOptions {
   readonly within: number;
 }
 
-type Result = Compared & { readonly datacenter: string; readonly region: string | null };
-
 /** The default for `--within`. It is several times longer than a change takes to reach either catalog. */
 const WITHIN_SECONDS = 5;
-/** The table truncates longer reasons. JSON output has the full text. */
-const REASON_CHARS_MAX = 160;
 
 export function addConsul(program: Command): void {
   const consul = program.command("consul").description("check a migration from Consul");
@@ -66,9 +62,15 @@ async function compare(services: readonly string[], flags: CompareFlags): Promis
     const pair = { consul, datacenter, region: agent, isOfConsulNodes: flags.consulNodes === true, accept };
     results.push({ datacenter, region, ...(await compareCatalogs(pair, services, flags.within * 1000)) });
   }
+  report(results, services, flags);
+}
+
+/** Prints the results, and sets the exit status. */
+function report(results: readonly Result[], services: readonly string[], flags: CompareFlags): void {
+  const { accept = [] } = flags;
   const unknownServices = services.filter((name) => results.every((it) => it.unknown.includes(name.toLowerCase())));
   const lacking = unknownServices.map((name) => `neither side has the service ${name}\n`);
-  print(flags.output, { datacenters: results }, () => [...results.map(textOf), ...lacking].join(""));
+  print(flags.output, { datacenters: results }, () => [...results.map(comparisonText), ...lacking].join(""));
   const accepted = results.flatMap((it) => it.accepted);
   for (const pattern of accept)
     if (!accepted.some((it) => isNamedBy(pattern, it))) note(`--accept ${pattern} matches no difference`);
@@ -76,36 +78,9 @@ async function compare(services: readonly string[], flags: CompareFlags): Promis
     if (flags.output === "table")
       note("If none of the clients that you move depends on a difference, pass its name to --accept.");
     process.exitCode = EXIT.findings;
+    return;
   }
   // A misspelt service or a token without permissions also yields no differences, which must not look like a successful
   // migration.
-  else if (unknownServices.length > 0 || results.every((it) => it.services === 0)) process.exitCode = EXIT.absent;
-}
-
-function textOf({ datacenter, services, instances, differences, accepted }: Result): string {
-  if (services === 0 && differences.length === 0)
-    return `${datacenter}: ${pc.yellow("no service to compare")}. Check the names, and Consul's token\n`;
-  const successText = accepted.length > 0 ? "only accepted differences" : "no difference";
-  const verdict = differences.length === 0 ? pc.green(successText) : pc.red(counted(differences.length, "difference"));
-  const line = `${datacenter}: ${verdict} in ${counted(services, "service")} with ${counted(instances, "passing instance")}\n`;
-  // These differences concern no single instance, so they get a table of their own.
-  const isGeneral = ({ field }: { field: string }): boolean => field === "unsupported" || field === "hidden";
-  const instanceRows = differences
-    .filter((it) => !isGeneral(it))
-    .map(({ name, node, id, consul, patina, reason }) => [
-      name,
-      node,
-      id,
-      consul,
-      patina,
-      reason.slice(0, REASON_CHARS_MAX),
-    ]);
-  const generalRows = differences.filter(isGeneral).map(({ name, reason }) => [name, reason]);
-  const parts = [
-    instanceRows.length > 0 &&
-      renderTable(["difference", "node", "id", "consul", "patina", "likely reason"], instanceRows),
-    generalRows.length > 0 && renderTable(["difference", "reason"], generalRows),
-    accepted.length > 0 && `accepted: ${printable([...new Set(accepted.map(({ name }) => name))].join(", "))}\n`,
-  ];
-  return line + parts.filter(Boolean).join("\n");
+  if (unknownServices.length > 0 || results.every((it) => it.services === 0)) process.exitCode = EXIT.absent;
 }

@@ -5,7 +5,8 @@ import type { AddressInfo } from "node:net";
 import { PatinaClient } from "@patina/api/client";
 import type { Endpoint } from "@patina/endpoints";
 import { expect, onTestFinished, test } from "vitest";
-import { effectOf, effectOnApp } from "./drain-effect.js";
+import { effectOnApp } from "./drain-app-effect.js";
+import { effectOf } from "./drain-effect.js";
 
 /** Such as `iad-1:primary`. */
 function endpoint(text: string): Endpoint {

@@ -4,25 +4,20 @@
  * leave it without a healthy endpoint. Consul DNS names are checked separately, because they cover only one region.
  */
 import type { PatinaClient } from "@patina/api/client";
-import { appNameProblem, messageOf } from "@patina/base";
-import { API } from "@patina/contract";
-import { CONSUL_DOMAIN, type Endpoint } from "@patina/endpoints";
-import { isUnreachable, mapLimited } from "@patina/operator";
+import { appNameProblem } from "@patina/base";
+import { CONSUL_DOMAIN } from "@patina/endpoints";
+import { mapLimited } from "@patina/operator";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { countDownOnTerminal } from "../operations/destructive.js";
 import { counted, note, type OutputFormat, print } from "../output.js";
+import type { DrainTarget } from "./drain-app-effect.js";
+import { DrainLookups } from "./drain-lookups.js";
 
 export interface EffectFlags {
   readonly dryRun?: boolean;
   readonly force?: boolean;
   readonly output: OutputFormat;
-}
-
-/** The worker to drain, or the whole region if `worker` is absent. */
-export interface DrainTarget {
-  readonly region: string;
-  readonly worker?: string;
 }
 
 /**
@@ -39,16 +34,6 @@ export interface Effect {
 }
 
 const NAMED_MAX = 20;
-/** The placeholder that a worker reports as a missing region when it cannot query a router. */
-const ALL_OTHERS = "(all others)";
-const ATTEMPTS_PER_APP = 2;
-/**
- * After this many consecutive lookups without a response, the remaining apps are skipped, because each would wait for
- * its timeout.
- */
-const UNANSWERED_MAX = 100;
-/** The app names and tags that can appear in a Consul DNS name. */
-const VALID_IN_CONSUL_NAME = { app: /^[\w-]+$/, tag: /^[\w.-]+$/ };
 
 /** Adds `--dry-run` and `--force`. The parameter `force` is the help text for the latter. */
 export function withEffect(command: Command, force: string): Command {
@@ -61,35 +46,6 @@ export function withEffect(command: Command, force: string): Command {
 }
 
 /**
- * Computes the effect of a drain on one app. A name under `service.consul` returns only machines in the client's
- * region, so it can stop resolving even though the app runs elsewhere.
- */
-export function effectOnApp(app: string, endpoints: readonly Endpoint[], ...drained: readonly DrainTarget[]) {
-  const isDrained = (it: Endpoint): boolean =>
-    drained.some(({ region, worker }) => it.region === region && (worker === undefined || it.worker === worker));
-  // Only healthy endpoints count. The list can also have machines of an unreachable worker or region, which may be
-  // dead.
-  const stays = (it: Endpoint): boolean => !isDrained(it) && it.health === "passing";
-  const namesOf = (some: readonly Endpoint[]): string[] =>
-    some.flatMap(({ tags = [] }) => [
-      app,
-      ...tags.filter((tag) => VALID_IN_CONSUL_NAME.tag.test(tag)).map((tag) => `${tag.toLowerCase()}.${app}`),
-    ]);
-  const namesLostIn = (region: string): string[] => {
-    const local = VALID_IN_CONSUL_NAME.app.test(app) ? endpoints.filter((it) => it.region === region) : [];
-    const staying = new Set(namesOf(local.filter(stays)));
-    return namesOf(local.filter(isDrained)).filter((name) => !staying.has(name));
-  };
-  const regions = new Set(drained.map(({ region }) => region));
-  const lostNames = [...new Set([...regions].flatMap(namesLostIn))];
-  return {
-    isStranded: endpoints.some(isDrained) && !endpoints.some(stays),
-    // If the app's own name is lost, so are all its tagged names, which are then not worth listing.
-    names: (lostNames.includes(app) ? [app] : lostNames).map((name) => `${name}.service.${CONSUL_DOMAIN}`),
-  };
-}
-
-/**
  * Looks up each app, and computes the effect of draining all the targets together. `find` returns the agent to query,
  * which is a router or a worker.
  */
@@ -98,46 +54,25 @@ export async function effectOf(
   apps: readonly string[],
   ...drained: readonly DrainTarget[]
 ): Promise<Effect> {
-  const names = apps.filter((app) => appNameProblem(app) === undefined);
-  // The agent is found on first use, and shared by all lookups.
-  let agent: Promise<PatinaClient> | undefined;
-  let unansweredInARow = 0;
-  let firstFailure = "";
-  // Returns undefined if the app could not be checked.
-  const endpointsOf = async (app: string): Promise<readonly Endpoint[] | undefined> => {
-    for (let attempt = 0; attempt < ATTEMPTS_PER_APP && unansweredInARow < UNANSWERED_MAX; attempt++) {
-      try {
-        agent ??= find();
-        const client = await agent;
-        const found = await client.call(API.getPlacement, { path: { app }, query: { everywhere: true } });
-        unansweredInARow = 0;
-        const { result, endpoints = [], missing } = found;
-        // A worker without a router cannot see other regions. That matters only if the app looks stranded without them.
-        const mayRunElsewhere =
-          missing.some(({ region }) => region === ALL_OTHERS) && effectOnApp(app, endpoints, ...drained).isStranded;
-        if (result !== "unknown" && !mayRunElsewhere) return endpoints;
-        firstFailure ||= missing.map((it) => `${it.region}: ${it.reason}`).join("; ");
-      } catch (thrown) {
-        if (!isUnreachable(thrown)) throw thrown;
-        unansweredInARow++;
-        firstFailure ||= messageOf(thrown);
-      }
+  const validApps = apps.filter((app) => appNameProblem(app) === undefined);
+  const lookups = new DrainLookups(find, drained);
+  const stranded: string[] = [];
+  const lostNames: string[] = [];
+  const unchecked: string[] = [];
+  await mapLimited(validApps, async (app) => {
+    const effect = await lookups.check(app);
+    if (effect === "unchecked") {
+      unchecked.push(app);
+      return;
     }
-    return undefined;
-  };
-  const effects = await mapLimited(names, async (app) => {
-    const endpoints = await endpointsOf(app);
-    return { app, effect: endpoints && effectOnApp(app, endpoints, ...drained) };
+    if (effect.isStranded) stranded.push(app);
+    lostNames.push(...effect.names);
   });
-  const unchecked = effects.flatMap(({ app, effect }) => (effect === undefined ? app : [])).sort();
-  const nullIfInconclusive = (found: string[]): string[] | null =>
-    found.length === 0 && unchecked.length > 0 ? null : found.sort();
+  if (unchecked.length === 0) return { only_here: stranded.sort(), consul_names: lostNames.sort() };
   return {
-    only_here: nullIfInconclusive(effects.flatMap(({ app, effect }) => (effect?.isStranded === true ? app : []))),
-    consul_names: nullIfInconclusive(effects.flatMap(({ effect }) => effect?.names ?? [])),
-    ...(unchecked.length > 0 && {
-      unchecked: { apps: unchecked, checked: names.length - unchecked.length, reason: firstFailure },
-    }),
+    only_here: stranded.length > 0 ? stranded.sort() : null,
+    consul_names: lostNames.length > 0 ? lostNames.sort() : null,
+    unchecked: { apps: unchecked.sort(), checked: validApps.length - unchecked.length, reason: lookups.firstFailure },
   };
 }
 
@@ -158,10 +93,13 @@ export async function warnOfLosses({ force }: EffectFlags, drained: DrainTarget,
 }
 
 function lossesOf({ region }: DrainTarget, effect: Effect): string[] {
-  const { consul_names: names } = effect;
-  const consul = (some: readonly string[]): string =>
-    `${counted(some.length, "Consul name")} would stop resolving for clients in ${region}: ${listed(some)}. Only APP.query.${CONSUL_DOMAIN} fails over to other regions`;
-  return [...strandedTexts(effect), ...(names?.length ? [consul(names)] : [])];
+  const losses = strandedTexts(effect);
+  const names = effect.consul_names ?? [];
+  if (names.length > 0)
+    losses.push(
+      `${counted(names.length, "Consul name")} would stop resolving for clients in ${region}: ${listed(names)}. Only APP.query.${CONSUL_DOMAIN} fails over to other regions`,
+    );
+  return losses;
 }
 
 /** Describes the stranded and the unchecked apps. Returns an empty list if every app also runs elsewhere. */

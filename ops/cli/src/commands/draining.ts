@@ -115,27 +115,30 @@ async function queryPartitionedAgents({ silent }: Progress): Promise<{ listing: 
 export async function drainWith<T extends Progress>(sendDrain: SendDrain<T>, flags: WaitFlags): Promise<T> {
   if (flags.wait !== true) return sendDrain({});
   const deadlineMs = monotonicMs() + flags.timeout;
-  for (;;) {
-    const waitMs = Math.ceil(Math.max(1, Math.min(DRAIN_WAIT_MS_MAX, deadlineMs - monotonicMs())));
-    const answer = await sendDrain({ query: { wait_ms: waitMs }, timeoutMs: waitMs + REQUEST_TIMEOUT_MS });
-    const partitioned = await queryPartitionedAgents(answer);
-    const listing = [...(answer.listing ?? []), ...partitioned.listing];
-    const errors = [...(answer.unasked ?? []), ...partitioned.errors];
-    if (listing.length === 0) {
-      for (const reason of errors) note(`${pc.yellow("not confirmed")} ${reason}`);
-      if (answer.unconfirmed === true)
-        note(`${pc.yellow("warning")} no router has confirmed the drain, so other regions may still list the machines`);
+  let stillListing: string[];
+  do {
+    // Each request is a long poll, which the API limits to DRAIN_WAIT_MS_MAX.
+    const remainingMs = Math.max(1, deadlineMs - monotonicMs());
+    const waitMs = Math.ceil(Math.min(DRAIN_WAIT_MS_MAX, remainingMs));
+    const progress = await sendDrain({ query: { wait_ms: waitMs }, timeoutMs: waitMs + REQUEST_TIMEOUT_MS });
+    const partitioned = await queryPartitionedAgents(progress);
+    stillListing = [...(progress.listing ?? []), ...partitioned.listing];
+    if (stillListing.length === 0) {
+      warnIfUnconfirmed(progress, partitioned.errors);
       await delay(flags.grace);
-      return answer;
+      return progress;
     }
     await delay(RETRY_AFTER_MS);
-    if (monotonicMs() < deadlineMs) continue;
-    throw new AppError(
-      "not-ready",
-      `the drain is recorded, but these agents still list the machines: ${listing.join(", ")}`,
-      {
-        hint: "Run `patina status`. These agents may be behind a network partition.",
-      },
-    );
-  }
+  } while (monotonicMs() < deadlineMs);
+  throw new AppError(
+    "not-ready",
+    `the drain is recorded, but these agents still list the machines: ${stillListing.join(", ")}`,
+    { hint: "Run `patina status`. These agents may be behind a network partition." },
+  );
+}
+
+function warnIfUnconfirmed({ unasked = [], unconfirmed }: Progress, queryErrors: readonly string[]): void {
+  for (const reason of [...unasked, ...queryErrors]) note(`${pc.yellow("not confirmed")} ${reason}`);
+  if (unconfirmed === true)
+    note(`${pc.yellow("warning")} no router has confirmed the drain, so other regions may still list the machines`);
 }

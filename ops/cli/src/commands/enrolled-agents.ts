@@ -26,11 +26,11 @@ export async function withEnrolled(fleet: Fleet, region: string, distrusted: str
     const apisToAsk = [...new Set(candidates)].filter((api) => api !== distrusted).slice(0, ASKED_MAX);
     return Promise.any(apisToAsk.map(async (api) => membersAt(api, region))).catch(() => undefined);
   };
-  const running =
-    (await membersAtAny(apis)) ??
-    (await membersAtAny(
-      [...(await publishedBy(fleet.global, region)), ...lastSeen(region)].filter((api) => !apis.includes(api)),
-    ));
+  let running = await membersAtAny(apis);
+  if (running === undefined) {
+    const fallbackApis = [...(await publishedBy(fleet.global, region)), ...lastSeen(region)];
+    running = await membersAtAny(fallbackApis.filter((api) => !apis.includes(api)));
+  }
   const enrolled = [...new Set(running)]
     .filter((api) => !apis.includes(api))
     .map((api) => ({ name: new URL(api).host, api }));

@@ -1,18 +1,21 @@
 /**
  * Gathers the facts for `patina apps explain`: the app's endpoint list, each region's own report on the app, and the
- * app's recent history. A router normally collects the regions' reports. If no router is available, this file queries
- * workers directly, and returns their reports in the same format.
+ * app's recent history. The `kind` of the `ResolvingAgent` says who supplies them:
+ *
+ * - `routers`: one router collects the facts from all regions. This is the normal case.
+ * - `standalone`: the fleet has one region and no routers, so a worker answers.
+ * - `workers`: a worker answers in place of the routers. During a router outage, the `workers` field also has a client
+ *   or a connection error for each region, and the regions are queried separately.
  */
 import type { PatinaClient } from "@patina/api/client";
-import { AppError, appNameProblem, asAppError, messageOf } from "@patina/base";
+import { AppError, appNameProblem, messageOf } from "@patina/base";
 import { type Answer, API, HISTORY_PAGE } from "@patina/contract";
 import { type Endpoint, type History, mergeHistories } from "@patina/endpoints";
 import { findRouter, type Fleet } from "@patina/operator";
 import { note } from "../output.js";
 import { askJournals, hasNoGaps } from "./ask-journals.js";
+import { type Explanation, TIMEOUT_MS, explainFromWorkers } from "./explain-from-workers.js";
 import { type ResolvingAgent, resolvingAgent } from "./resolving-agent.js";
-
-type Explanation = Answer<typeof API.explain>;
 
 export interface Explained extends Explanation {
   /** How the app's traffic is split between regions and machines. */
@@ -29,7 +32,6 @@ export interface ExplainQuestion {
 }
 
 export const HISTORY_DAYS = 7;
-const TIMEOUT_MS = 10_000;
 
 export async function gatherFacts(fleet: Fleet, app: string, { near, tag }: ExplainQuestion): Promise<Explained> {
   const resolving = await preferRouter(fleet, await resolvingAgent(fleet, app, near));
@@ -58,42 +60,6 @@ async function preferRouter(fleet: Fleet, resolving: ResolvingAgent): Promise<Re
   if (resolving.kind !== "workers" || resolving.workers !== undefined) return resolving;
   const router = await findRouter(fleet).catch(() => undefined);
   return router === undefined ? resolving : { kind: "routers", agent: router, agents: fleet.global };
-}
-
-/**
- * Builds an explanation in a router's format from the workers' reports. Workers have no index and receive no region
- * heartbeats, so those fields get placeholder values.
- */
-async function explainFromWorkers({ agent, workers = new Map() }: ResolvingAgent, app: string): Promise<Explanation> {
-  const ask = async (worker: PatinaClient) =>
-    worker.call(API.explainInRegion, { path: { app }, timeoutMs: TIMEOUT_MS });
-  const others = [...workers].filter(([, worker]) => worker !== agent);
-  const [ownReport, { result, complete, missing, regions }, ...otherEntries] = await Promise.all([
-    ask(agent),
-    agent.call(API.getPlacement, { path: { app }, query: { everywhere: true } }),
-    ...others.map(async ([region, worker]) =>
-      regionEntryOf(region, worker instanceof AppError ? worker : await ask(worker).catch(asAppError)),
-    ),
-  ]);
-  const { region, node, synced, peers } = ownReport;
-  // In a router's format, `asks` lists the regions that a lookup of the app queries.
-  const asks = [...new Set([region, ...regions.map((it) => it.region)])];
-  return {
-    app,
-    verdict: { result, complete, missing },
-    router: { node, synced, peers, index: [], map: [], asks, quarantine: [] },
-    regions: [regionEntryOf(region, ownReport), ...otherEntries],
-  };
-}
-
-function regionEntryOf(
-  region: string,
-  says: Answer<typeof API.explainInRegion> | AppError,
-): Explanation["regions"][number] {
-  const unmeasured = { region, ageMs: 0, rttMs: null };
-  return says instanceof AppError
-    ? { ...unmeasured, generation: null, grade: "stale", circuit: "open", says: null, problem: says.message }
-    : { ...unmeasured, generation: says.generation, grade: "fresh", circuit: "closed", says };
 }
 
 /** Never throws, because the rest of the explanation is useful without the history. */

@@ -18,15 +18,20 @@ const PUBLISHED_WITHIN_MS = 20_000;
  * Whether a region is unreachable or out of sync, a row is quarantined, or the router's map disagrees with a region.
  */
 export function hasIndexFault(facts: Explained, nowMs: number): boolean {
-  const { router, regions, history, answered_by: answeredBy } = facts;
-  const isFaulty = ({ region, grade, says }: Explained["regions"][number]): boolean => {
-    if (says === null || grade !== "fresh" || !says.synced || says.problem !== undefined) return true;
-    const latestChange = history.changes.find((it) => it.region === region);
-    const isSettled = latestChange === undefined || nowMs - Date.parse(latestChange.at) > PUBLISHED_WITHIN_MS;
-    const classInMap = router.map.find((it) => it.region === region)?.class ?? null;
-    return answeredBy === "router" && isSettled && classInMap !== says.class;
-  };
-  return !router.synced || quarantineLines(facts).length > 0 || regions.some(isFaulty);
+  if (!facts.router.synced || quarantineLines(facts).length > 0) return true;
+  return facts.regions.some((entry) => hasRegionFault(facts, entry, nowMs));
+}
+
+function hasRegionFault(facts: Explained, entry: Explained["regions"][number], nowMs: number): boolean {
+  const { region, grade: heartbeatGrade, says: report } = entry;
+  if (report === null || heartbeatGrade !== "fresh") return true;
+  if (!report.synced || report.problem !== undefined) return true;
+  if (facts.answered_by !== "router") return false; // A worker has no map to compare.
+  const latestChange = facts.history.changes.find((it) => it.region === region);
+  const isSettled = latestChange === undefined || nowMs - Date.parse(latestChange.at) > PUBLISHED_WITHIN_MS;
+  // An app's class in a region is `serving`, `standby`, or null if the app is not there.
+  const classInMap = facts.router.map.find((it) => it.region === region)?.class ?? null;
+  return isSettled && classInMap !== report.class;
 }
 
 export function indexText(facts: Explained): string {
@@ -55,36 +60,42 @@ function quarantineLines({ app, router, regions }: Explained): string[] {
 
 /** Renders the app's index rows, and shows for each whether the router's map has the same class and timestamp. */
 function mapText({ index, map }: Explained["router"]): string {
-  const inMap = new Map(map.map((route) => [route.region, route]));
-  const rows = index.map(
-    ({ region, class: cls, generation, high_water: stamp, high_water_ms: ms, origin, version }) => {
-      const route = inMap.get(region);
-      const agrees = route?.class === cls && route.high_water === stamp;
-      let asMapped = "the same";
-      if (route === undefined) asMapped = pc.red("not in the map");
-      else if (!agrees) asMapped = pc.yellow(`still ${route.class}`);
-      return [region, cls, generation, new Date(ms).toISOString(), `${origin.slice(0, 8)}:${version}`, asMapped];
-    },
-  );
+  const routeByRegion = new Map(map.map((route) => [route.region, route]));
+  const compareWithMap = (row: (typeof index)[number]): string => {
+    const route = routeByRegion.get(row.region);
+    if (route === undefined) return pc.red("not in the map");
+    const agrees = route.class === row.class && route.high_water === row.high_water;
+    return agrees ? "the same" : pc.yellow(`still ${route.class}`);
+  };
+  const rows = index.map((row) => {
+    const timestamp = new Date(row.high_water_ms).toISOString();
+    const writtenBy = `${row.origin.slice(0, 8)}:${row.version}`;
+    return [row.region, row.class, row.generation, timestamp, writtenBy, compareWithMap(row)];
+  });
   return renderTable(["region", "class", "generation", "high-water", "written by", "map"], rows);
 }
 
 function regionsText(regions: Explained["regions"], isRouter: boolean): string {
-  const rows = regions.map(({ region, generation, grade, ageMs, circuit, rttMs, says, problem }) => {
-    const heard = `${(ageMs / 1000).toFixed(1)} s`;
-    const rtt = rttMs === null ? "-" : `${rttMs.toFixed(1)} ms`;
-    const start = [region, generation, grade, heard, circuit, rtt];
-    if (says === null) return [...start, "-", "-", "-", pc.red(problem ?? "")];
-    const health = [
-      ...(says.problem === undefined ? [] : [says.problem]),
-      ...(says.synced ? [] : ["not synced"]),
-      ...(says.gaps > 0 ? [`${says.gaps} gaps`] : []),
-      ...(says.quarantined > 0 ? [`${says.quarantined} quarantined`] : []),
-    ];
-    return [...start, says.class ?? "not here", says.machines, says.advertised ?? "no", health.join(", ") || "ok"];
-  });
   const head = ["region", "generation", "grade", "heard", "circuit", "rtt", "says", "machines", "advertises", "health"];
-  const shown = <T>(cells: readonly T[]): T[] =>
-    cells.filter((_, at) => isRouter || !ROUTER_COLUMNS.has(head[at] ?? ""));
-  return renderTable(shown(head), rows.map(shown));
+  const rows = regions.map((entry) => [...connectionCells(entry), ...reportCells(entry)]);
+  if (isRouter) return renderTable(head, rows);
+  const isShown = head.map((column) => !ROUTER_COLUMNS.has(column));
+  const withoutRouterColumns = <T>(cells: readonly T[]): T[] => cells.filter((_, column) => isShown[column]);
+  return renderTable(withoutRouterColumns(head), rows.map(withoutRouterColumns));
+}
+
+/** The router's view of its connection to the region: heartbeats, circuit breaker and round-trip time. */
+function connectionCells({ region, generation, grade, ageMs, circuit, rttMs }: Explained["regions"][number]): unknown[] {
+  const rtt = rttMs === null ? "-" : `${rttMs.toFixed(1)} ms`;
+  return [region, generation, grade, `${(ageMs / 1000).toFixed(1)} s`, circuit, rtt];
+}
+
+function reportCells({ says: report, problem }: Explained["regions"][number]): unknown[] {
+  if (report === null) return ["-", "-", "-", pc.red(problem ?? "")];
+  const faults: string[] = [];
+  if (report.problem !== undefined) faults.push(report.problem);
+  if (!report.synced) faults.push("not synced");
+  if (report.gaps > 0) faults.push(`${report.gaps} gaps`);
+  if (report.quarantined > 0) faults.push(`${report.quarantined} quarantined`);
+  return [report.class ?? "not here", report.machines, report.advertised ?? "no", faults.join(", ") || "ok"];
 }

@@ -7,9 +7,10 @@ import { changeText, type Endpoint, formatAddress } from "@patina/endpoints";
 import { ago, duration } from "@patina/health";
 import { pc } from "../colours.js";
 import { renderTable } from "../output.js";
-import { type Advice, isUnreachableRegion } from "./explain-advice.js";
+import type { Advice } from "./explain-advice.js";
 import { type Explained, type ExplainQuestion, HISTORY_DAYS } from "./explain-facts.js";
 import { hasIndexFault, indexText } from "./explain-index.js";
+import { isUnreachableRegion } from "./explain-verdict.js";
 import { beforeAndAfter } from "./history.js";
 
 export interface Layout extends ExplainQuestion {
@@ -21,7 +22,7 @@ const MACHINES_SHOWN = { usual: 10, verbose: 100 };
 const COLOURS = { up: String, degraded: pc.yellow, down: pc.red, empty: pc.red, absent: pc.yellow, unknown: pc.yellow };
 
 /** For each thing that can monitor an endpoint, a note on how far the reader can trust a listed endpoint to work. */
-const WATCHERS = {
+const MONITOR_NOTES = {
   nothing:
     "If nothing checks an endpoint, Patina returns it even when its address is wrong or its service has crashed.",
   registrar:
@@ -63,30 +64,36 @@ function tableOfSome(head: readonly string[], rows: readonly (readonly unknown[]
 }
 
 function endpointsText(facts: Explained, shownMax: number): string {
-  // A lease covers the machines whose ids start with its prefix, and its holder is what monitors them.
-  const watcherOf = ({ id, region }: Endpoint): keyof typeof WATCHERS => {
-    const leases = facts.regions.find((it) => it.region === region)?.says?.leases;
-    return leases === undefined ? "unknown" : (leases.find(({ prefix }) => id.startsWith(prefix))?.holder ?? "nothing");
-  };
   const shown = facts.endpoints.slice(0, shownMax);
   const rows = shown.map((it) => {
     const isCurrent = it.health === "passing" && !isUnreachableRegion(facts, it.region);
     const address = formatAddress(it.host, it.port) + (isCurrent ? "" : pc.yellow(" (last known)"));
-    return [it.region, it.id, address, it.worker, watcherOf(it)];
+    return [it.region, it.id, address, it.worker, whatMonitors(it, facts)];
   });
-  const meanings = [...new Set(shown.map(watcherOf))].flatMap((it) => WATCHERS[it] ?? []);
+  const monitors = new Set(shown.map((it) => whatMonitors(it, facts)));
+  const notes = [...monitors].flatMap((it) => MONITOR_NOTES[it] ?? []);
   const table = tableOfSome(["region", "machine", "address", "worker", "checked by"], rows, facts.endpoints.length);
-  return table + meanings.map((text) => `${text}\n`).join("");
+  return table + notes.map((text) => `${text}\n`).join("");
+}
+
+/** A program that monitors machines holds a lease, which covers the machines whose ids start with its prefix. */
+function whatMonitors({ id, region }: Endpoint, facts: Explained): keyof typeof MONITOR_NOTES {
+  const regionReport = facts.regions.find((it) => it.region === region)?.says;
+  if (regionReport?.leases === undefined) return "unknown";
+  const lease = regionReport.leases.find(({ prefix }) => id.startsWith(prefix));
+  return lease?.holder ?? "nothing";
 }
 
 /** Lists the machines that get no traffic. Those with a fault come before those that were stopped on purpose. */
 function excludedText({ regions }: Explained, shownMax: number): string {
-  const rows = regions
-    .flatMap(({ region, says }) => (says?.not_passing_machines ?? []).map((it) => ({ region, ...it })))
-    .sort((a, b) => Number(a.cause === undefined) - Number(b.cause === undefined))
-    .slice(0, shownMax)
-    .map(({ region, address, id, why }) => [region, id, address, why]);
-  const total = regions.reduce((sum, { says }) => sum + (says?.not_passing ?? 0), 0);
+  const machines = regions.flatMap(({ region, says: report }) =>
+    (report?.not_passing_machines ?? []).map((it) => ({ region, ...it })),
+  );
+  const faulty = machines.filter(({ cause }) => cause !== undefined);
+  const stopped = machines.filter(({ cause }) => cause === undefined);
+  const shown = [...faulty, ...stopped].slice(0, shownMax);
+  const rows = shown.map(({ region, address, id, why }) => [region, id, address, why]);
+  const total = regions.reduce((sum, { says: report }) => sum + (report?.not_passing ?? 0), 0);
   return tableOfSome(["region", "machine", "address", "reason"], rows, total);
 }
 
@@ -97,7 +104,9 @@ function excludedText({ regions }: Explained, shownMax: number): string {
 function splitText(facts: Explained, { near, tag, verbose }: Layout): string {
   const { regions = [], machines = [] } = facts.shares ?? {};
   const isWeighted = machines.some(({ weight }) => weight !== 1);
-  const isWanted = (near ?? tag ?? verbose) !== undefined || isWeighted || (regions.length > 1 && machines.length > 0);
+  const isRequested = [near, tag, verbose].some((flag) => flag !== undefined);
+  const spansRegions = regions.length > 1 && machines.length > 0;
+  const isWanted = isRequested || isWeighted || spansRegions;
   if (!isWanted || regions.length === 0) return "";
   const percent = (share: number): string => `${Number((100 * share).toPrecision(3))} %`;
   const regionRows = regions.map(({ region, passing, counted, share, why }) => {

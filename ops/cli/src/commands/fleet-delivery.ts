@@ -1,17 +1,15 @@
 /**
- * Delivers join bundles for commands such as `patina fleet add` and `patina fleet renew`. A join bundle holds one
- * host's configuration and private keys. By default, bundles are saved as files for the operator to copy. With `--ssh`,
- * each bundle is piped directly to `patina join` on its host.
+ * Delivers join bundles for commands such as `patina fleet add` and `patina fleet renew`. A join bundle holds the
+ * configuration and private keys of one host, which the fleet directory calls a `machine`. By default, bundles are
+ * saved as files for the operator to copy. With `--ssh`, each bundle is piped directly to `patina join` on its host.
  */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { AppError, messageOf } from "@patina/base";
+import { AppError } from "@patina/base";
 import { type FleetDir, type FleetHost, type JoinBundle, joinBundleFor } from "@patina/provisioning";
 import { writeSecret } from "@patina/system";
 import { pc } from "../colours.js";
 import { counted, note } from "../output.js";
+import { type Step, runOverSsh } from "./fleet-ssh.js";
 
 export interface SshFlags {
   readonly ssh?: boolean;
@@ -23,13 +21,6 @@ export interface BundleFlags extends SshFlags {
   readonly out: string;
 }
 
-/** A shell command that runs as root on a host. The script is wrapped in single quotes, so it must not contain any. */
-interface Step {
-  readonly what: string;
-  readonly script: string;
-  readonly input?: string | Buffer;
-}
-
 interface Delivery {
   readonly machine: FleetHost;
   readonly file: JoinBundle;
@@ -37,37 +28,6 @@ interface Delivery {
   readonly path: string;
   /** Runs on the host before it joins. */
   readonly preparation?: Step | undefined;
-}
-
-/** The exit status of `ssh` when it cannot connect or log in, or loses the connection. */
-const SSH_FAILED = 255;
-const COMMAND_MISSING = 127;
-const SSH_OPTIONS = ["-T", "-o", "ConnectTimeout=20", "-o", "ServerAliveInterval=20"];
-const DEBIAN_MAGIC = "!<arch>\ndebian-binary";
-/**
- * Installs the Debian package from standard input. The file must be world-readable, because apt reads it as an
- * unprivileged user. apt waits for its lock, because a host that has just booted may still be installing updates.
- */
-const INSTALL = [
-  "deb=$(mktemp --suffix=.deb)",
-  'trap "rm -f $deb" EXIT',
-  'cat >"$deb"',
-  'chmod 644 "$deb"',
-  'DEBIAN_FRONTEND=noninteractive apt-get install -qq -o DPkg::Lock::Timeout=120 "$deb"',
-].join(" && ");
-
-/** Returns the step that installs the package at `path`. Throws `bad-request` unless the file is a Debian package. */
-export function installationOf(path: string): Step {
-  const hint = "Name Patina's .deb file. On hosts without apt, install Patina yourself, and leave out --install.";
-  let input: Buffer;
-  try {
-    input = readFileSync(path);
-  } catch (cause) {
-    throw new AppError("bad-request", `--install: ${messageOf(cause)}`, { cause, hint });
-  }
-  if (input.toString("latin1", 0, DEBIAN_MAGIC.length) !== DEBIAN_MAGIC)
-    throw new AppError("bad-request", `--install: ${path} is not a Debian package`, { hint });
-  return { what: "installing the package", script: INSTALL, input };
 }
 
 export async function deliveriesFor(
@@ -120,18 +80,13 @@ export async function deliverOverSsh(deliveries: readonly Delivery[], { sshUser 
   const undelivered = new Set(deliveries);
   const failures: AppError[] = [];
   for (const delivery of deliveries) {
-    const { machine, file, preparation } = delivery;
-    const joining = {
-      what: `joining ${machine.cluster} as ${machine.name}`,
-      script: "patina join -",
-      input: JSON.stringify(file),
-    };
-    // `runOn` returns undefined on success, so the host joins only if its preparation has not failed.
-    const failure =
-      (preparation && (await runOn(machine, sshUser, preparation))) ?? (await runOn(machine, sshUser, joining));
-    if (failure === undefined) undelivered.delete(delivery);
-    else failures.push(failure);
-    if (failure !== undefined && failure.code !== "agent-unreachable") break;
+    const failure = await prepareAndJoin(delivery, sshUser);
+    if (failure === undefined) {
+      undelivered.delete(delivery);
+      continue;
+    }
+    failures.push(failure);
+    if (failure.code !== "agent-unreachable") break;
   }
   const last = failures.at(-1);
   if (last === undefined) return;
@@ -146,35 +101,15 @@ export async function deliverOverSsh(deliveries: readonly Delivery[], { sshUser 
   );
 }
 
-/**
- * Runs a step over SSH, and returns an error if it fails. The host's output goes to standard error, because scripts
- * read the list of bundles from standard output.
- */
-async function runOn(
-  { address }: FleetHost,
-  user: string,
-  { what, script, input = "" }: Step,
-): Promise<AppError | undefined> {
-  note(`${address}: ${what}`);
-  const command = `${user === "root" ? "" : "sudo -n "}sh -c '${script}'`;
-  const ssh = spawn("ssh", [...SSH_OPTIONS, "-l", user, "--", address, command], {
-    stdio: ["pipe", process.stderr, "inherit"],
-  });
-  ssh.stdin.on("error", () => undefined).end(input); // The exit status tells why ssh has stopped reading.
-  try {
-    await once(ssh, "close");
-  } catch (cause) {
-    return new AppError("config-invalid", `cannot run ssh: ${messageOf(cause)}`, {
-      cause,
-      hint: "Install OpenSSH's client.",
-    });
+/** Returns the error of the first step that fails, if any. */
+async function prepareAndJoin({ machine, file, preparation }: Delivery, user: string): Promise<AppError | undefined> {
+  if (preparation !== undefined) {
+    const failure = await runOverSsh(machine, user, preparation);
+    if (failure !== undefined) return failure;
   }
-  if (ssh.exitCode === 0) return undefined;
-  if (ssh.exitCode === SSH_FAILED)
-    return new AppError("agent-unreachable", `${address}: the SSH connection failed`, {
-      hint: `Check that \`ssh ${user}@${address}\` works.`,
-    });
-  return new AppError("config-invalid", `${address}: ${what} failed with status ${ssh.exitCode ?? ssh.signalCode}`, {
-    hint: ssh.exitCode === COMMAND_MISSING ? "Install Patina on that host." : "See the host's output above.",
+  return runOverSsh(machine, user, {
+    what: `joining ${machine.cluster} as ${machine.name}`,
+    script: "patina join -",
+    input: JSON.stringify(file),
   });
 }

@@ -1,18 +1,21 @@
 /**
  * Implements `patina fleet init` and `patina region add`, which create or update the fleet directory on the operator's
- * workstation. They validate the settings, create a CA for the global tier and for each region, and save the checkpoint
- * key. No host is contacted: hosts receive the settings later, in their join bundles.
+ * workstation. The directory holds a CA for the global tier and for each region, the key for checkpoints (backups), and
+ * the `FleetPlan`, which has the settings and the list of hosts (`machines`).
+ *
+ * The commands first validate everything, then write the directory, and finally tell the operator what to do next. No
+ * host is contacted: hosts receive the settings later, in their join bundles.
  */
-import { isIP } from "node:net";
 import { resolve } from "node:path";
 import { AppError } from "@patina/base";
-import { type KeyRing, openObjectStore, type RetentionName } from "@patina/checkpoint";
+import { openObjectStore, type RetentionName } from "@patina/checkpoint";
 import { shellWord } from "@patina/health";
 import { GLOBAL_CLUSTER, isSameStore } from "@patina/operator";
-import { AGENT_PORTS, CLUSTER_NAME, FleetDir, type FleetPlan, variablesSchema } from "@patina/provisioning";
+import { FleetDir, type FleetPlan } from "@patina/provisioning";
 import { pc } from "../colours.js";
 import { note } from "../output.js";
-import { chosenKey, type KeyFlags, noteKeyBackup } from "./fleet-store.js";
+import { checkRegionNames, checkDns, checkRegister, locationIn, variableOf } from "./fleet-init-flags.js";
+import { type KeyFlags, keyForInit, makeKeyCurrent } from "./fleet-store-key.js";
 import { regionMissing } from "./region-option.js";
 
 export interface InitFlags extends KeyFlags {
@@ -28,8 +31,6 @@ export interface InitFlags extends KeyFlags {
   readonly env?: readonly string[] | false;
 }
 
-const PORT_MAX = 65_535;
-
 /**
  * Adds regions to an existing fleet. Throws `fleet-unknown` if the directory has none, so that a wrong `--dir` does not
  * create a second fleet.
@@ -40,14 +41,11 @@ export async function addRegions(flags: InitFlags): Promise<void> {
 }
 
 export async function init(flags: InitFlags): Promise<void> {
-  const { region: regions = [], dir, checkpoints, retention, location, standalone, dns, register, env } = flags;
+  const { region: regions = [], dir, checkpoints, retention, location, standalone, dns, register } = flags;
   if (typeof dns === "string") checkDns(dns);
   if (typeof register === "string") await checkRegister(register);
   if (checkpoints !== undefined) openObjectStore(checkpoints); // This only validates the URL.
-  const wrong = regions.find((region) => !CLUSTER_NAME.test(region) || region === GLOBAL_CLUSTER);
-  if (wrong !== undefined) {
-    throw new AppError("bad-request", `${wrong} cannot be a region's name: use lower-case letters, digits and dashes`);
-  }
+  checkRegionNames(regions);
   const fleet = new FleetDir(dir);
   if (fleet.isNew && regions.length === 0) throw regionMissing(false);
   const locations = Object.fromEntries(location.map((text) => locationIn(text, regions)));
@@ -55,42 +53,18 @@ export async function init(flags: InitFlags): Promise<void> {
   const settings = { checkpoints, retention, locations, standalone, dns, register };
   fleet.planWith(regions, settings); // Rejects invalid settings before anything is written.
   if (before !== undefined) checkSecondRegion(before, regions);
-  // `--no-env` clears the saved variables, and `--env` adds to them. Undefined leaves them as they are.
-  const variables = env === false ? {} : env && { ...fleet.variables(), ...Object.fromEntries(env.map(variableOf)) };
-  const key = await keyOf(fleet, before, flags);
+  const variables = flags.env === undefined ? undefined : updatedVariables(fleet, flags.env);
+  const key = await keyForInit(fleet, before, flags);
+
   // The key is saved first. Otherwise an interruption could leave a fleet that appears to use no key.
   if (key !== undefined) fleet.keys.prepare(key.store, key.ring);
   if (variables !== undefined) fleet.writeVariables(variables);
-  const { machines, standalone: isStandalone } = await fleet.init(regions, settings);
-  const relistedHosts = machines
-    .filter(({ cluster }) => before?.retired.includes(cluster) === true)
-    .map(({ name }) => name);
-  if (relistedHosts.length > 0) note(`These hosts of a retired region are listed again: ${relistedHosts.join(", ")}.`);
-  if (key !== undefined) {
-    const isKept = flags.checkpointKey === undefined && fleet.keys.present()?.names === key.ring.names;
-    if (isKept) note(`The fleet already has a key for ${key.ring.mode} checkpoints, so no new key was generated.`);
-    fleet.adoptKey(key.store);
-    noteKeyBackup(fleet);
-  }
-  if (machines.length > 0) noteOtherStore(before?.checkpoints, checkpoints);
-  if (checkpoints !== undefined) {
-    note(
-      `The checkpoint store has not been tested. To test it, run \`patina checkpoint doctor ${shellWord(checkpoints)}\` on a host that has access to it.`,
-    );
-  }
-  if (regions.length === 0) return note(`${dir} is updated. Hosts get the new settings from \`patina fleet renew\`.`);
-  note(
-    `${dir} holds the CAs of the global tier and of ${regions.join(", ")}. Back it up, because you cannot add hosts without it.`,
-  );
-  if (machines.some(({ cluster }) => cluster === GLOBAL_CLUSTER)) {
-    note(
-      "Run `patina fleet renew --global --ssh`, or join the routers again by hand, so that the global tier accepts the new regions.",
-    );
-  }
-  // Suggest the next step. A new fleet that is not standalone needs its routers first.
-  const cluster = isStandalone === true || machines.length > 0 ? `--region ${regions[0]}` : "--global";
-  note(pc.dim(`  patina fleet add NAME ${cluster} --address HOST --ssh`));
-  note(pc.dim(`  export PATINA_IDENTITY=${resolve(fleet.operator)}     # for --addr and contexts`));
+  const after = await fleet.init(regions, settings);
+  if (before !== undefined) noteRelistedHosts(before, after);
+  if (key !== undefined) makeKeyCurrent(fleet, key, flags);
+
+  if (after.machines.length > 0) noteOtherStore(before?.checkpoints, checkpoints);
+  noteNextSteps(fleet, after, flags);
 }
 
 /**
@@ -116,34 +90,15 @@ function checkSecondRegion(
   );
 }
 
-async function checkRegister(flags: string): Promise<void> {
-  const words = (await import("./join.js")).parseRegisterFlags(flags);
-  if (/--services[ =](?!\/)/.test(words.join(" "))) {
-    throw new AppError("bad-request", "--register: --services needs an absolute path on the workers", {
-      hint: "Write --register '--services /etc/patina/services'.",
-    });
-  }
+/** `--no-env` clears the saved variables, and `--env` adds to them. */
+function updatedVariables(fleet: FleetDir, env: readonly string[] | false): Record<string, string> {
+  if (env === false) return {};
+  return { ...fleet.variables(), ...Object.fromEntries(env.map(variableOf)) };
 }
 
-function checkDns(text: string): void {
-  const [, ipv4, ipv6, port] = /^(?:([\d.]+):|\[(.*:.*)\]:)?([1-9]\d*)$/.exec(text) ?? [];
-  const hint = "Write --dns 8600 for all addresses of each worker, or --dns 127.0.0.1:8600.";
-  if (port === undefined || Number(port) > PORT_MAX || isIP(ipv4 ?? ipv6 ?? "::") === 0)
-    throw new AppError("bad-request", `--dns ${text}: must be a port, or an IP address with a port`, { hint });
-  if (AGENT_PORTS.includes(Number(port)))
-    throw new AppError("bad-request", `--dns ${text}: the agents need that port themselves`, { hint });
-}
-
-/** Reads a variable named by `--env` from the environment. Errors never quote the value, which may be a secret. */
-function variableOf(name: string): [string, string] {
-  const hint = "Export the variable, and give only its name, as in --env AWS_ACCESS_KEY_ID.";
-  if (!variablesSchema.keyType.safeParse(name).success)
-    throw new AppError("bad-request", "--env takes the names of variables", { hint });
-  const { data: value } = variablesSchema.valueType.safeParse(process.env[name]);
-  if (value !== undefined) return [name, value];
-  throw new AppError("bad-request", `--env ${name}: the variable is unset or empty, or has a control character`, {
-    hint,
-  });
+function noteRelistedHosts(before: FleetPlan, after: FleetPlan): void {
+  const names = after.machines.filter(({ cluster }) => before.retired.includes(cluster)).map(({ name }) => name);
+  if (names.length > 0) note(`These hosts of a retired region are listed again: ${names.join(", ")}.`);
 }
 
 function noteOtherStore(former: string | undefined, next: string | undefined): void {
@@ -155,46 +110,24 @@ function noteOtherStore(former: string | undefined, next: string | undefined): v
   );
 }
 
-/**
- * Returns the checkpoint key that the flags select, if any. Throws `sealing-mismatch` if that key would lock existing
- * hosts out of their store.
- */
-async function keyOf(
-  { keys }: FleetDir,
-  before: ReturnType<FleetDir["read"]> | undefined,
-  flags: InitFlags,
-): Promise<{ store: string; ring: KeyRing } | undefined> {
-  const currentKey = keys.present();
-  const url = flags.checkpoints ?? before?.checkpoints;
-  // Reuse a key that an interrupted run created, because the operator may already have backed it up.
-  const existingKey = currentKey ?? (url === undefined ? undefined : keys.prepared(openObjectStore(url).url));
-  const ring = await chosenKey(flags, existingKey);
-  if (ring === undefined) return undefined;
-  if (url === undefined) throw new AppError("bad-request", "a key needs a store", { hint: "Add --checkpoints URL." });
-  const isInUse = before !== undefined && before.machines.length > 0 && isSameStore(before.checkpoints, url);
-  // Two rings with the same `names` are versions of the same key file. If the directory has no key, `--checkpoint-key`
-  // is accepted, because hosts may already have that key in their local settings.
-  const isKeyOfHosts = currentKey === undefined ? flags.checkpointKey !== undefined : currentKey.names === ring.names;
-  if (!isInUse || isKeyOfHosts) return { store: openObjectStore(url).url, ring };
-  throw new AppError(
-    "sealing-mismatch",
-    `the fleet's hosts use ${url} with ${currentKey === undefined ? "no" : "another"} key`,
-    {
-      hint: "`patina fleet move-store NEW-URL --encrypt` gives a running fleet a new key.",
-    },
+function noteNextSteps(fleet: FleetDir, { machines, standalone }: FleetPlan, flags: InitFlags): void {
+  const { region: regions = [], dir, checkpoints } = flags;
+  if (checkpoints !== undefined) {
+    note(
+      `The checkpoint store has not been tested. To test it, run \`patina checkpoint doctor ${shellWord(checkpoints)}\` on a host that has access to it.`,
+    );
+  }
+  if (regions.length === 0) return note(`${dir} is updated. Hosts get the new settings from \`patina fleet renew\`.`);
+  note(
+    `${dir} holds the CAs of the global tier and of ${regions.join(", ")}. Back it up, because you cannot add hosts without it.`,
   );
-}
-
-function locationIn(text: string, regions: readonly string[]): [string, { lat: number; lon: number }] {
-  const [, region = "", lat, lon] = /^(.+)=(-?[\d.]+),(-?[\d.]+)$/.exec(text) ?? [];
-  const location = { lat: Number(lat), lon: Number(lon) };
-  if (regions.includes(region) && Math.abs(location.lat) <= 90 && Math.abs(location.lon) <= 180)
-    return [region, location];
-  throw new AppError(
-    "bad-request",
-    `--location ${text}: must name a region from --region, with its latitude and longitude`,
-    {
-      hint: "Write --location iad=38.9,-77.5.",
-    },
-  );
+  if (machines.some(({ cluster }) => cluster === GLOBAL_CLUSTER)) {
+    note(
+      "Run `patina fleet renew --global --ssh`, or join the routers again by hand, so that the global tier accepts the new regions.",
+    );
+  }
+  // A new fleet that is not standalone needs its routers first.
+  const cluster = standalone === true || machines.length > 0 ? `--region ${regions[0]}` : "--global";
+  note(pc.dim(`  patina fleet add NAME ${cluster} --address HOST --ssh`));
+  note(pc.dim(`  export PATINA_IDENTITY=${resolve(fleet.operator)}     # for --addr and contexts`));
 }

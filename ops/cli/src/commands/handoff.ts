@@ -1,8 +1,7 @@
 /**
  * Implements `patina handoff`, which changes the owner of a row. The owner is the only worker whose agent may write the
  * row. The owner can give the row away (`--to`), or another worker can take it from an owner that is gone (`--claim`).
- * `--list` shows rows that two workers have claimed (`doubtful` in the API), and writes that were rejected because the
- * row had changed owner (`fenced`).
+ * The output shows the row's epoch, a number that rises with each change of owner.
  */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, messageOf, printable } from "@patina/base";
@@ -10,9 +9,9 @@ import { type Answer, API, type Arguments } from "@patina/contract";
 import { agentsOf, findAgent, type Fleet, type FleetAgent } from "@patina/operator";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
-import { askEach } from "./ask-each.js";
 import { recorded } from "../operations/operation.js";
 import { note, print, renderTable } from "../output.js";
+import { listConflicts } from "./handoff-list.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
 interface RowFlags extends CommonOptions {
@@ -25,14 +24,6 @@ type HandoffFlags = Partial<RowFlags> & CommonOptions & { to?: string; claim?: b
 const KEY_HELP = "the values of the row's primary key, in order, separated by spaces or commas";
 
 type HandoffResult = Answer<typeof API.handOff>;
-
-interface Contested {
-  readonly table: string;
-  readonly key: readonly unknown[];
-  readonly epoch: number;
-  readonly owner: string | null;
-  readonly other?: string | null;
-}
 
 export function addHandoff(program: Command): void {
   const handoff: Command = recorded(withCommon(program.command("handoff")))
@@ -54,7 +45,7 @@ export function addHandoff(program: Command): void {
       ).conflicts(["to", "claim"]),
     )
     .action(async (table: string | undefined, key: string[], options: HandoffFlags) => {
-      if (options.list === true) return list(options);
+      if (options.list === true) return listConflicts(options);
       if (table === undefined || key.length === 0)
         return handoff.error(`error: missing required argument '${table === undefined ? "table" : "key"}'`);
       const { region } = options;
@@ -67,7 +58,7 @@ export function addHandoff(program: Command): void {
   withCommon(handoff.command("list", { hidden: true }))
     .option("--region <region>", "list only this region (default: all regions)")
     // Commander stores an option on the parent command if both define it, so the parent's options are included.
-    .action(async (_none: unknown, command: Command) => list(command.optsWithGlobals()));
+    .action(async (_none: unknown, command: Command) => listConflicts(command.optsWithGlobals()));
   recorded(withCommon(program.command("claim", { hidden: true })))
     .description("take a row over from a worker that is gone")
     .argument("<table>")
@@ -85,8 +76,8 @@ async function handOver(table: string, key: string[], options: HandoffFlags): Pr
     });
   }
   const agents = selectAgents(await fleetOf(options), region, agent);
-  let refused: AppError | undefined;
-  const tried: string[] = [];
+  let errorToReport: AppError | undefined;
+  const failures: string[] = [];
   for (const { name, api } of agents) {
     try {
       const client = new PatinaClient(api);
@@ -96,12 +87,12 @@ async function handOver(table: string, key: string[], options: HandoffFlags): Pr
       // Only the owner's agent can give a row away, so the next agent is tried.
       if (!(thrown instanceof AppError) || !/^(not-owner|agent-unreachable)$/.test(thrown.code)) throw thrown;
       // If every agent fails, `not-owner` is the more useful error, so it takes precedence.
-      if (thrown.code === "not-owner" || refused === undefined) refused = thrown;
-      tried.push(`${name}: ${messageOf(thrown)}`);
+      if (thrown.code === "not-owner" || errorToReport === undefined) errorToReport = thrown;
+      failures.push(`${name}: ${messageOf(thrown)}`);
     }
   }
-  if (agents.length > 1) note(tried.join("\n"));
-  throw refused ?? new AppError("region-unreachable", `region ${region} has no agents`);
+  if (agents.length > 1) note(failures.join("\n"));
+  throw errorToReport ?? new AppError("region-unreachable", `region ${region} has no agents`);
 }
 
 /**
@@ -132,33 +123,6 @@ function printResult({ output }: CommonOptions, result: HandoffResult): void {
     const rows = result.rows.map(({ table, key, owner, epoch }) => [table, key.join(","), owner, epoch]);
     return renderTable(["table", "key", "owner", "epoch"], rows);
   });
-}
-
-async function list(options: CommonOptions & { region?: string }): Promise<void> {
-  const fleet = await fleetOf(options);
-  const regions = options.region === undefined ? Object.keys(fleet.regions) : [options.region];
-  const requests = regions.map(async (region) => {
-    const reports = await askEach(agentsOf(fleet, region), (client) => client.call(API.listHandoffs));
-    return reports.map((report) => ({ region, ...report }));
-  });
-  const reports = (await Promise.all(requests)).flat();
-  print(options.output, { agents: reports }, () => {
-    const rows = reports.flatMap(({ region, agent, doubtful, fenced }) => [
-      ...doubtful.map((row) => [
-        region,
-        agent,
-        "doubtful",
-        ...cellsOf(row),
-        `also claimed by ${row.other ?? "no worker"}`,
-      ]),
-      ...fenced.map((row) => [region, agent, "fenced", ...cellsOf(row), `version ${row.version} came too late`]),
-    ]);
-    return renderTable(["region", "agent", "found", "table", "key", "owner", "epoch", "what"], rows);
-  });
-}
-
-function cellsOf({ table, key, owner, epoch }: Contested): unknown[] {
-  return [table, key.join(","), owner, epoch];
 }
 
 function selectAgents(fleet: Fleet, region: string, name: string | undefined): FleetAgent[] {

@@ -1,17 +1,41 @@
 /**
- * Resolves the argument of `patina workers remove` to a host, and collects what the removal needs to know about it. The
- * argument is first looked up as a worker name. Failing that, it may identify a cluster member such as a router, by
- * name, address or node id. Finally, it may be a host that exists only in the operator's fleet directory.
+ * Resolves the argument of `patina workers remove` to a host, and collects what the removal needs to know about it.
+ * Three lookups are tried in order:
+ *
+ * 1. A worker with that name, such as `iad-3`. If a new host has reused the name, the worker has several nodes.
+ * 2. A cluster member, such as a router, with that name, address or node id.
+ * 3. An entry in the fleet directory, which is the operator's local list of hosts. Its cluster may be lost.
  */
-import { PatinaClient } from "@patina/api/client";
+import type { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, isUpFor } from "@patina/base";
 import { API } from "@patina/contract";
-import { agentsOfCluster, entryAgentOf, findRouter, type Fleet, GLOBAL_CLUSTER, isUnreachable } from "@patina/operator";
+import { agentsOfCluster, findRouter, type Fleet, GLOBAL_CLUSTER, isUnreachable } from "@patina/operator";
 import type { FleetDir, FleetHost } from "@patina/provisioning";
 import { findWorker } from "./find-worker.js";
+import { refuseIfOutOfReach } from "./host-out-of-reach.js";
 import { findHost } from "./revoking.js";
 
-type Flags = { readonly region?: string } & Partial<Readonly<Record<"former" | "keepRows" | "force", boolean>>>;
+interface Flags {
+  readonly region?: string;
+  readonly former?: boolean;
+  readonly keepRows?: boolean;
+  readonly force?: boolean;
+}
+
+interface Search {
+  readonly fleet: Fleet;
+  readonly dir: FleetDir | undefined;
+  readonly directoryHosts: readonly FleetHost[];
+  /** The command's argument. */
+  readonly name: string;
+  readonly flags: Flags;
+}
+
+/** `worker` is the member's worker name, if it has one. */
+type Member = Pick<Host, "nodes" | "client" | "isRunning"> & { readonly worker: string | undefined };
+
+const NOT_FOUND_CODES = ["member-unknown", "region-unreachable", "region-unknown"];
+const NOT_A_WORKER = { machines: undefined, wasRemoved: false };
 
 export interface Host {
   readonly name: string;
@@ -27,97 +51,83 @@ export interface Host {
   readonly listed: FleetHost | undefined;
 }
 
-const PROBE_TIMEOUT_MS = 2000;
-
 /**
  * Throws `member-unknown` if there is no such host, and `region-unreachable` if its cluster is unreachable from here
  * but the host may be running.
  */
 export async function hostOf(fleet: Fleet, dir: FleetDir | undefined, name: string, flags: Flags): Promise<Host> {
-  const machines = dir?.read().machines ?? [];
-  const listedIn = (cluster: string | undefined): FleetHost[] =>
-    machines.filter((it) => it.name === name && it.cluster === (cluster ?? it.cluster));
+  const search = { fleet, dir, directoryHosts: dir?.read().machines ?? [], name, flags };
+  if (flags.region === GLOBAL_CLUSTER)
+    return findMemberOrEntry(search, new AppError("member-unknown", `there is no router ${name}`));
   try {
-    // Routers are not workers, so go straight to the member lookup in the `catch` block.
-    if (flags.region === GLOBAL_CLUSTER) throw new AppError("member-unknown", `there is no router ${name}`);
-    const worker = await workerOf(fleet, name, flags);
-    return { ...worker, listed: listedIn(worker.cluster)[0] };
+    const worker = await lookUpWorker(fleet, name, flags);
+    return { ...worker, listed: entriesWithName(search, worker.cluster)[0] };
   } catch (thrown) {
-    // The name is not a known worker, so try the cluster's members and the fleet directory.
-    const [listed, ...others] = listedIn(flags.region);
-    // Without --region, the cluster is known only if exactly one host in the directory has this name.
-    const cluster = flags.region ?? (others.length === 0 ? listed?.cluster : undefined);
-    const isUnknown = ["member-unknown", "region-unreachable", "region-unknown"].includes(asAppError(thrown).code);
-    // `--former` applies only to worker names, so it has no fallback.
-    if (!isUnknown || cluster === undefined || flags.former === true) throw thrown;
-    const baseFields = { name, cluster, machines: undefined, wasRemoved: false, listed };
-    const node = listed && dir?.nodeOf(listed);
-    const member = await memberOf(fleet, cluster, node ?? name).catch(async (memberError: unknown) => {
-      // The host is not in the directory either. For a region, the worker lookup's error is the more helpful one.
-      if (listed === undefined) throw cluster === GLOBAL_CLUSTER ? memberError : thrown;
-      // A host that only the directory knows can be removed, unless its cluster may be running out of reach.
-      if (flags.force === true || !isUnreachable(memberError) || !(await mayBeRunningOutOfReach(fleet, cluster)))
-        return undefined;
-      throw new AppError("region-unreachable", `this host cannot reach ${cluster}, so ${name} may still be running`, {
-        hint: `Nothing was changed. Point --addr at an agent of ${cluster}. If the host is gone or compromised, add --force.`,
-      });
-    });
-    const nodes = node === undefined ? [] : [{ node, api: undefined }];
-    if (member === undefined) return { ...baseFields, nodes, client: undefined, isRunning: false };
-    const { worker: workerName, ...found } = member;
-    const directoryEntry = machines.find((it) => it.cluster === cluster && dir?.nodeOf(it) === found.nodes[0]?.node);
-    // A member that was given by address or node id may still be a worker, whose rows have to be deleted too.
-    const worker =
-      workerName === undefined || flags.keepRows === true
-        ? undefined
-        : await workerOf(fleet, workerName, { region: cluster });
-    // If several nodes share the worker name, only this node is removed, because the worker's rows may belong to
-    // another host.
-    return { ...(worker?.nodes.length === 1 ? worker : { ...baseFields, ...found }), listed: directoryEntry };
+    if (!NOT_FOUND_CODES.includes(asAppError(thrown).code)) throw thrown;
+    return findMemberOrEntry(search, thrown);
   }
 }
 
-async function workerOf(fleet: Fleet, name: string, flags: Flags): Promise<Omit<Host, "listed">> {
-  const { client, region: cluster, agent, out } = await findWorker(fleet, name, flags);
+async function lookUpWorker(fleet: Fleet, name: string, flags: Flags): Promise<Omit<Host, "listed">> {
+  const { client, region: cluster, agent: agentState, out: adminState } = await findWorker(fleet, name, flags);
   const { workers, details = [] } = await client.call(API.listWorkers, { query: { details: true } });
-  const nodes = workers.flatMap(({ worker, node, api }) => (worker === name ? { node, api: api ?? undefined } : []));
+  const nodes = workers.filter(({ worker }) => worker === name).map(({ node, api }) => ({ node, api: api ?? undefined }));
   const machines = details.find(({ worker }) => worker === name)?.machines ?? 0;
-  const isRunning = agent === "running" && (await isAlive(client, nodes));
-  return { name, cluster, nodes, client, isRunning, machines, wasRemoved: out === "removed" };
+  const isRunning = agentState === "running" && (await isAlive(client, nodes));
+  return { name, cluster, nodes, client, isRunning, machines, wasRemoved: adminState === "removed" };
+}
+
+function entriesWithName({ directoryHosts, name }: Search, onlyCluster: string | undefined): readonly FleetHost[] {
+  const entries = directoryHosts.filter((it) => it.name === name);
+  return onlyCluster === undefined ? entries : entries.filter((it) => it.cluster === onlyCluster);
+}
+
+/** Runs lookups 2 and 3. `notFoundError` says why the first lookup found nothing. */
+async function findMemberOrEntry(search: Search, notFoundError: unknown): Promise<Host> {
+  const { fleet, dir, name, flags } = search;
+  // `--former` applies only to worker names, so it has no fallback.
+  if (flags.former === true) throw notFoundError;
+  const [entry, ...otherEntries] = entriesWithName(search, flags.region);
+  // Without --region, the cluster is known only if exactly one host in the directory has this name.
+  const cluster = flags.region ?? (otherEntries.length === 0 ? entry?.cluster : undefined);
+  if (cluster === undefined) throw notFoundError;
+
+  const entryNode = entry && dir?.nodeOf(entry);
+  let member: Member;
+  try {
+    member = await lookUpMember(fleet, cluster, entryNode ?? name);
+  } catch (memberError) {
+    // If all lookups have failed in a region, the worker lookup's error is the more helpful one.
+    if (entry === undefined) throw cluster === GLOBAL_CLUSTER ? memberError : notFoundError;
+    if (flags.force !== true && isUnreachable(memberError)) await refuseIfOutOfReach(fleet, cluster, name);
+    const nodes = entryNode === undefined ? [] : [{ node: entryNode, api: undefined }];
+    return { name, cluster, ...NOT_A_WORKER, listed: entry, nodes, client: undefined, isRunning: false };
+  }
+  return hostFromMember(search, cluster, member);
 }
 
 /** Looks up a cluster member. This is used for routers, and for hosts given by address or node id. */
-async function memberOf(
-  fleet: Fleet,
-  cluster: string,
-  given: string,
-): Promise<Pick<Host, "nodes" | "client" | "isRunning"> & { readonly worker: string | undefined }> {
+async function lookUpMember(fleet: Fleet, cluster: string, given: string): Promise<Member> {
   const { node, api, worker } = await findHost(fleet, cluster, given);
   // Any agent of the cluster will do, but the host that is being removed is tried last.
-  const others = agentsOfCluster(fleet, cluster).toSorted((a, b) => Number(a.api === api) - Number(b.api === api));
-  const client = await findRouter({ ...fleet, global: others });
+  const agents = agentsOfCluster(fleet, cluster);
+  const candidates = [...agents.filter((it) => it.api !== api), ...agents.filter((it) => it.api === api)];
+  // `findRouter` picks a reachable agent from `global`, so it also works for a region's agents.
+  const client = await findRouter({ ...fleet, global: candidates });
   return { nodes: [{ node, api }], client, isRunning: await isAlive(client, [{ node }]), worker };
 }
 
-/**
- * Whether a cluster that does not respond may be running, and merely be unreachable from here. Removing its host would
- * then be dangerous, because the revocation would still reach the other tier, and cannot be reverted.
- */
-async function mayBeRunningOutOfReach(fleet: Fleet, cluster: string): Promise<boolean> {
-  const routerView = await findRouter(fleet)
-    .then(async (router) => router.call(API.listRegions))
-    .catch(() => undefined);
-  // No router can say. If this command runs through a tunnel or a local socket, that alone may explain the silence.
-  if (routerView === undefined) return entryAgentOf(fleet) !== undefined;
-  const region = routerView.regions.find((it) => it.region === cluster);
-  // If the routers have no recent heartbeat from the region either, it really is down.
-  if (region?.grade !== "fresh") return false;
-  // If one of the published addresses responds, the region is reachable, and only the agents in the fleet directory are
-  // down.
-  const probes = region.apis.map(async (api) =>
-    new PatinaClient(api, { timeoutMs: PROBE_TIMEOUT_MS }).call(API.getLiveness),
-  );
-  return (await Promise.any(probes).catch(() => undefined)) === undefined;
+/** A member that was given by address or node id may still be a worker, whose rows have to be deleted too. */
+async function hostFromMember(search: Search, cluster: string, member: Member): Promise<Host> {
+  const { fleet, dir, directoryHosts, name, flags } = search;
+  const { nodes, client, isRunning } = member;
+  const listed = directoryHosts.find((it) => it.cluster === cluster && dir?.nodeOf(it) === nodes[0]?.node);
+  if (member.worker !== undefined && flags.keepRows !== true) {
+    const worker = await lookUpWorker(fleet, member.worker, { region: cluster });
+    // If several nodes share the worker name, the rows may belong to another host, so only this node is removed.
+    if (worker.nodes.length === 1) return { ...worker, listed };
+  }
+  return { name, cluster, ...NOT_A_WORKER, listed, nodes, client, isRunning };
 }
 
 export async function isAlive(client: PatinaClient, nodes: readonly { readonly node: string }[]): Promise<boolean> {

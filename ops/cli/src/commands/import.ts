@@ -1,42 +1,19 @@
 /**
- * Implements `patina import`, which streams a CSV, NDJSON or JSON file of any size into a table. Rows are committed in
- * batches, so an interrupted import can be continued with `--skip`. With `--corrosion`, the command instead copies the
- * tables of a Corrosion agent's database. Parsing and loading are in @patina/importer, and this file handles options,
- * Ctrl-C and reporting.
+ * Defines `patina import`, which has two modes. `import TABLE FILE` streams a file into a table, and is implemented in
+ * `import-file.ts`. `import --corrosion FILE` copies all tables from the database of an agent of Corrosion, Fly.io's
+ * service discovery system. With `--prune`, the copy also deletes rows, so it shows a plan and records an audit event.
  */
-import { createReadStream, statSync } from "node:fs";
-import type { Readable } from "node:stream";
-import type { PatinaClient } from "@patina/api/client";
-import { AppError, asAppError, messageOf, EXIT } from "@patina/base";
-import { API } from "@patina/contract";
-import { agentsOf, findRegionAgent, findRouter, type Fleet, GLOBAL_CLUSTER } from "@patina/operator";
-import {
-  copyCorrosion,
-  IMPORT_FORMATS,
-  type ImportFormat,
-  type LoadState,
-  loadTable,
-  type ReadFlags,
-  RejectsFile,
-  sourceLines,
-  withFile,
-} from "@patina/importer";
-import { parseSchema, type TableSchema } from "@patina/database";
-import { systemNow } from "@patina/system";
+import { AppError } from "@patina/base";
+import { copyCorrosion, IMPORT_FORMATS } from "@patina/importer";
+import { GLOBAL_CLUSTER } from "@patina/operator";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { importProgress } from "./import-progress.js";
-import { Rejections } from "./import-rejections.js";
 import { destructive, type DestructiveFlags, announcePlan } from "../operations/destructive.js";
 import { ReportedEvent } from "../operations/operation.js";
-import { onCtrlC } from "../operations/interruption.js";
-import { counted, note, print, renderTable, seconds } from "../output.js";
-import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { counted, note, print, renderTable } from "../output.js";
+import { type FileImportFlags, importFile, agentFinder } from "./import-file.js";
+import { collect, fleetOf, withCommon } from "./options.js";
 
-interface ImportFlags extends CommonOptions, ReadFlags {
-  readonly region?: string;
-  readonly global?: boolean;
-  readonly skip: number;
-  readonly rejects?: string;
+interface ImportFlags extends FileImportFlags {
   readonly corrosion?: string;
   readonly prune?: boolean;
   readonly allowGaps?: boolean;
@@ -123,16 +100,21 @@ async function importAny(
   file: string,
   options: ImportFlags & DestructiveFlags,
 ): Promise<void> {
-  const { corrosion, prune: isPruned = false, allowGaps: allowsGaps = false, without = [] } = options;
-  const hasCorrosionFlag = corrosion !== undefined || isPruned || allowsGaps || without.length > 0;
+  const { corrosion, prune, allowGaps, without } = options;
+  const hasCorrosionFlag = [corrosion, prune, allowGaps, without].some((flag) => flag !== undefined);
   if (table !== undefined && !hasCorrosionFlag) return importFile(table, file, options);
   if (table !== undefined || corrosion === undefined) {
     throw new AppError("bad-request", "specify either a table or a Corrosion database", {
       hint: "Write `import TABLE FILE` or `import --corrosion FILE [--prune]`.",
     });
   }
+  return importCorrosion(corrosion, options);
+}
+
+async function importCorrosion(corrosion: string, options: ImportFlags & DestructiveFlags): Promise<void> {
+  const { prune: isPruned = false, allowGaps: allowsGaps = false, without = [] } = options;
   const fleet = await fleetOf(options);
-  const connect = connectorOf(fleet, options);
+  const connect = agentFinder(fleet, options);
   const event = new ReportedEvent(fleet, options.region ?? GLOBAL_CLUSTER, "import", `${corrosion}, with --prune`);
   const confirm = async (deletions: ReadonlyMap<string, number>): Promise<boolean> => {
     const plan = [...deletions].map(
@@ -146,140 +128,6 @@ async function importAny(
   const wanted = { isPruned, allowsGaps, without, confirm, onNote: note };
   const copied = await event.around(async () => copyCorrosion(corrosion, connect, wanted));
   print(options.output, copied, () => renderTable(["table", "rows", "changed", "deleted"], copied.map(Object.values)));
-}
-
-async function importFile(table: string, file: string, options: ImportFlags): Promise<void> {
-  const format = formatOf(file, options.format);
-  const connect = connectorOf(await fleetOf(options), options);
-  const schema = await tableOf(await connect(), table);
-  const { input, bytes, bytesRead } = open(file);
-  const rejects = options.rejects === undefined ? undefined : new RejectsFile(options.rejects);
-  const rejections = new Rejections(options.output);
-  let isStopped = false;
-  const stopListening = onCtrlC(() => {
-    isStopped = true; // The current request still completes. A second Ctrl-C exits immediately.
-    input.destroy();
-  });
-  const progress = importProgress(options.output, bytes);
-  const beganMs = systemNow().monotonicMs;
-  let latestState: LoadState = { line: options.skip, read: 0, changed: 0, rejected: 0 };
-  const end = (how: End): void => {
-    progress.end();
-    rejects?.close();
-    rejections.end(options.rejects ?? "");
-    report(options, latestState, beganMs, how);
-  };
-  try {
-    latestState = await loadTable({
-      table,
-      lines: sourceLines(input, schema, {
-        ...options,
-        format,
-        onHeader: (header) => rejects?.setHeader(header),
-        onNote: note,
-      }),
-      skip: options.skip,
-      connect,
-      isStopped: () => isStopped,
-      onProgress: (state) => progress.update((latestState = state), bytesRead()),
-      ...(rejects && { onRejected: (error, row) => (rejects.add(row), rejections.add(error)) }),
-    });
-  } catch (thrown) {
-    end("failed");
-    throw unreadableFile(thrown, file);
-  } finally {
-    stopListening();
-    input.destroy(); // An open pipe would keep the process alive.
-  }
-  end(isStopped ? "stopped" : "done");
-  if (isStopped) process.exitCode = EXIT.interrupted;
-  else if (latestState.rejected > 0) process.exitCode = EXIT.findings;
-}
-
-type End = "done" | "stopped" | "failed";
-
-/** Reports how much was imported, also after an error or Ctrl-C. */
-function report({ output }: ImportFlags, state: LoadState, beganMs: number, end: End): void {
-  const elapsedMs = Math.max(1, systemNow().monotonicMs - beganMs);
-  const { line, read, changed, rejected } = state;
-  if (output === "json") {
-    const rows = { rows_read: read, rows_changed: changed, rows_rejected: rejected };
-    process.stdout.write(`${JSON.stringify({ end, committed_lines: line, ...rows, time: elapsedMs / 1000 })}\n`);
-  } else {
-    const rate = Math.round((read * 1000) / elapsedMs);
-    process.stdout.write(`${counted(read, "row")} read, ${changed} changed, in ${seconds(elapsedMs)} (${rate}/s)\n`);
-  }
-  if (end !== "done" && line > 0)
-    note(
-      `rows up to ${state.countsObjects === true ? "object" : "line"} ${line} were imported: continue with --skip ${line}`,
-    );
-}
-
-/** Returns a function that finds a reachable agent in the target cluster. */
-function connectorOf(fleet: Fleet, { region, global }: ImportFlags): () => Promise<PatinaClient> {
-  const hasOneTarget = region === undefined ? global === true : global !== true;
-  if (!hasOneTarget) {
-    throw new AppError("bad-request", "the target is missing: --region REGION or --global", {
-      hint: "Give one of the two.",
-    });
-  }
-  if (region === undefined) return () => findRouter(fleet);
-  // Throws if the region is unknown.
-  agentsOf(fleet, region);
-  return () => findRegionAgent(fleet, region);
-}
-
-async function tableOf(client: PatinaClient, name: string): Promise<TableSchema> {
-  const { sql } = await client.call(API.getSchema);
-  const { tables } = parseSchema(sql);
-  const table = tables.find((it) => it.name === name);
-  if (table !== undefined) return table;
-  throw new AppError("table-unknown", `no such table: ${name}`, {
-    hint: `The tables are ${tables.map((it) => it.name).join(", ")}.`,
-  });
-}
-
-/**
- * Chooses the format from `--format` or the file's extension. Returns undefined for a pipe, whose format is detected
- * from its content.
- */
-function formatOf(file: string, format: ImportFormat | undefined): ImportFormat | undefined {
-  if (format !== undefined || file === "-" || file.startsWith("/dev/")) return format;
-  if (/\.(csv|tsv|psv|tab|txt)$/i.test(file)) return "csv";
-  if (/\.json$/i.test(file)) return "json";
-  if (/\.(ndjson|jsonl)$/i.test(file)) return "ndjson";
-  throw new AppError("bad-request", `the name ${file} has no known extension`, {
-    hint: "Add --format csv, ndjson or json. Unpack an archive first, and save a workbook as CSV.",
-  });
-}
-
-interface Opened {
-  readonly input: Readable;
-  /** The file's size. Undefined for standard input. */
-  readonly bytes: number | undefined;
-  readonly bytesRead: () => number;
-}
-
-function open(file: string): Opened {
-  if (file === "-") return { input: process.stdin, bytes: undefined, bytesRead: () => 0 };
-  try {
-    const { size } = statSync(file);
-    const input = createReadStream(file, { highWaterMark: 256 << 10 });
-    return { input, bytes: size, bytesRead: () => input.bytesRead };
-  } catch (cause) {
-    throw new AppError("bad-request", `cannot read ${file}: ${messageOf(cause)}`, { cause, hint: "Name a file." });
-  }
-}
-
-/**
- * Adds the file's name to errors about the input. Other errors from Patina, such as an unreachable agent, are
- * unchanged.
- */
-function unreadableFile(thrown: unknown, file: string): AppError {
-  if (thrown instanceof AppError)
-    return thrown.code === "bad-request" || "line" in thrown.details ? withFile(file, thrown) : thrown;
-  const { message } = asAppError(thrown);
-  return new AppError("bad-request", `cannot read ${file}: ${message}`, { cause: thrown, hint: "Name a file." });
 }
 
 function lineCount(text: string): number {

@@ -1,7 +1,11 @@
 /**
  * Handles the tokens that were issued with a credential that `patina revoke` is about to revoke. Revoking a certificate
- * or token normally also revokes every token that it created. This file lists those tokens for the plan, and lets the
- * operator keep some of them by becoming their issuer.
+ * or token normally also revokes every token that it created. For example, revoking a former colleague's certificate
+ * would revoke the token that they made for CI. This file lists those tokens for the plan, and lets the operator keep
+ * some of them by becoming their issuer.
+ *
+ * A token's `right` is its permission. Join tokens, with which hosts enrol, have the right `join`. They are not revoked
+ * themselves, but lose any extension of their lifetime that the credential granted.
  */
 import { X509Certificate } from "node:crypto";
 import { AppError, printable } from "@patina/base";
@@ -71,30 +75,32 @@ export async function takeOverTokens(
   kept: readonly IssuedToken[],
 ): Promise<Kept> {
   const operatorKeys = certificateFor(fleet, cluster, process.env);
-  if (
-    kept.length > 0 &&
-    operatorKeys !== undefined &&
-    ids.includes(certificateId(new X509Certificate(operatorKeys.certificate).serialNumber))
-  ) {
-    throw new AppError("bad-request", "you cannot keep tokens while revoking the certificate that you are using", {
-      hint: "Run the command as another operator.",
-    });
-  }
+  if (kept.length > 0 && operatorKeys !== undefined) refuseSelfRevocation(operatorKeys.certificate, ids);
   const { wallMs } = systemNow();
-  for (const { id, expires } of kept.filter(({ right }) => right === "join"))
-    await extendToken(fleet, cluster, id, Math.ceil((Date.parse(expires) - wallMs) / 1000) + 1);
-  return kept.flatMap(({ id, right, expires, fingerprint }): Kept => {
-    if (right === "join") return [];
+  const joinTokens = kept.filter(({ right }) => right === "join");
+  for (const { id, expires } of joinTokens) {
+    const remainingSeconds = Math.ceil((Date.parse(expires) - wallMs) / 1000);
+    await extendToken(fleet, cluster, id, remainingSeconds + 1);
+  }
+  const apiTokens = kept.filter(({ right }) => right !== "join");
+  return apiTokens.map(({ id, right, expires, fingerprint }): Kept[number] => {
     // Only an `operate` token carries its issuer's signature, and only an operator with a certificate can sign.
-    if (right !== "operate" || operatorKeys === undefined) return [{ id }];
+    if (right !== "operate" || operatorKeys === undefined) return { id };
     if (fingerprint === undefined)
       throw new AppError("switched-off", `an agent of ${cluster} runs a release that cannot keep the token ${id}`, {
         hint: "Upgrade the cluster first.",
       });
-    const endMs = Date.parse(expires);
-    return [
-      { id, signed: { ...signGrant(operatorKeys, takeoverOf(id, fingerprint, endMs), wallMs), expires_ms: endMs } },
-    ];
+    const expiresMs = Date.parse(expires);
+    const signature = signGrant(operatorKeys, takeoverOf(id, fingerprint, expiresMs), wallMs);
+    return { id, signed: { ...signature, expires_ms: expiresMs } };
+  });
+}
+
+function refuseSelfRevocation(operatorCertificate: string, revokedIds: readonly string[]): void {
+  const { serialNumber } = new X509Certificate(operatorCertificate);
+  if (!revokedIds.includes(certificateId(serialNumber))) return;
+  throw new AppError("bad-request", "you cannot keep tokens while revoking the certificate that you are using", {
+    hint: "Run the command as another operator.",
   });
 }
 

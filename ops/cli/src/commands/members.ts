@@ -62,50 +62,46 @@ async function evict(
 async function members(options: CommonOptions & { region?: string; global?: boolean }): Promise<void> {
   const fleet = await fleetToRead(options);
   const documents: MembersDocument[] = [];
-  const names = new Map<string, string>();
+  const nameByNode = new Map<string, string>();
   for (const cluster of clustersOf(fleet, options)) {
     try {
       const client = cluster === "global" ? await findRouter(fleet) : await findRegionAgent(fleet, cluster);
       const document = await client.call(API.listMembers);
       documents.push(document);
       // The member list names only routers. Workers' names take another request, and only the table shows them.
-      for (const [node, name] of Object.entries(document.names ?? {})) names.set(node, name);
-      const workerList =
-        cluster === "global" || options.output === "json" ? undefined : await client.call(API.listWorkers);
-      for (const { node, worker } of workerList?.workers ?? []) names.set(node, worker);
+      for (const [node, name] of Object.entries(document.names ?? {})) nameByNode.set(node, name);
+      if (cluster === "global" || options.output === "json") continue;
+      const { workers } = await client.call(API.listWorkers);
+      for (const { node, worker } of workers) nameByNode.set(node, worker);
     } catch (thrown) {
       if (!isUnreachable(thrown)) throw thrown;
       note(`missing ${cluster}: ${messageOf(thrown)}`);
       process.exitCode = EXIT.unreachable;
     }
   }
-  const rows = documents.flatMap(({ cluster, self, members: others, unheard = [], evicted = [] }) => [
-    ...[self, ...others]
-      .toSorted((a, b) => (a.address < b.address ? -1 : 1))
-      .map((member) => [
-        cluster.name,
-        member.nodeId.slice(0, 8),
-        evicted.includes(member.nodeId) ? pc.dim(`${member.state}, evicted`) : stateText(member.state),
-        member.address,
-        member.meta.api,
-        names.get(member.nodeId),
-      ]),
-    ...unheard.map(({ nodeId }) => [
-      cluster.name,
-      nodeId.slice(0, 8),
-      stateText("unheard"),
-      null,
-      null,
-      names.get(nodeId),
-    ]),
-  ]);
+  const rows = documents.flatMap((document) => memberRows(document, nameByNode));
   print(options.output, documents, () => renderTable(["cluster", "node", "state", "gossip", "api", "name"], rows));
-  for (const { cluster, self } of documents)
-    note(
-      pc.dim(
-        `${cluster.name}: generation ${cluster.generation}, as seen by ${names.get(self.nodeId) ?? self.nodeId.slice(0, 8)}`,
-      ),
-    );
+  for (const { cluster, self } of documents) {
+    const observer = nameByNode.get(self.nodeId) ?? shortId(self.nodeId);
+    note(pc.dim(`${cluster.name}: generation ${cluster.generation}, as seen by ${observer}`));
+  }
+}
+
+function memberRows(document: MembersDocument, nameByNode: ReadonlyMap<string, string>): unknown[][] {
+  const { cluster, self, members: others, unheard = [], evicted = [] } = document;
+  const byAddress = [self, ...others].toSorted((a, b) => (a.address < b.address ? -1 : 1));
+  const rows: unknown[][] = [];
+  for (const { nodeId, state, address, meta } of byAddress) {
+    const stateCell = evicted.includes(nodeId) ? pc.dim(`${state}, evicted`) : stateText(state);
+    rows.push([cluster.name, shortId(nodeId), stateCell, address, meta.api, nameByNode.get(nodeId)]);
+  }
+  for (const { nodeId } of unheard)
+    rows.push([cluster.name, shortId(nodeId), stateText("unheard"), null, null, nameByNode.get(nodeId)]);
+  return rows;
+}
+
+function shortId(nodeId: string): string {
+  return nodeId.slice(0, 8);
 }
 
 function clustersOf(fleet: Fleet, { region, global }: { region?: string; global?: boolean }): string[] {

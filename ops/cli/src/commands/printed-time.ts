@@ -4,70 +4,15 @@
  * `Date.parse` is not used because it ignores unknown words, and could silently select the wrong time for a restore.
  */
 import { AppError, TIME_FORMS } from "@patina/base";
+import { isAmbiguousZone, MONTHS, WEEKDAYS, ZONE_MINUTES } from "./printed-time-names.js";
 
-/**
- * Any prefix of at least three letters matches. The Dutch, German and French names that begin like the English ones are
- * included.
- */
-const MONTHS = [
-  "january januari janvier",
-  "february februari",
-  "march mars",
-  "april",
-  "may",
-  "june juni",
-  "july juli",
-  "augustus",
-  "september septembre",
-  "october octobre",
-  "november novembre",
-  "december",
-];
-const WEEKDAYS = ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
-
-/**
- * The abbreviations that have a single offset in the time zone database, by hours ahead of UTC. CDT and PST have their
- * American meanings, as in the email standard.
- */
-const ZONES: readonly (readonly [hours: number, names: string])[] = [
-  [-11, "sst"],
-  [-10, "hst"],
-  [-9, "akst hdt"],
-  [-8, "akdt pst"],
-  [-7, "mst pdt"],
-  [-6, "mdt"],
-  [-5, "cdt est"],
-  [-4, "ast edt"],
-  [-3.5, "nst"],
-  [-3, "adt"],
-  [-2.5, "ndt"],
-  [0, "gmt ut utc wet z"],
-  [1, "bst cet wat west"],
-  [2, "cat cest eet sast"],
-  [3, "eat eest idt msk"],
-  [5, "pkt"],
-  [7, "wib"],
-  [8, "awst hkt wita"],
-  [9, "jst kst wit"],
-  [9.5, "acst"],
-  [10, "aest chst"],
-  [10.5, "acdt"],
-  [11, "aedt"],
-  [12, "nzst"],
-  [13, "nzdt"],
-];
-const ZONE_MINUTES = new Map(
-  ZONES.flatMap(([hours, names]) => names.split(" ").map((it) => [it, hours * 60] as const)),
-);
-/** CST is used in both America and China, and IST in India, Ireland and Israel. */
-const AMBIGUOUS_ZONES = new Set(["cst", "ist"]);
-/** Hosts in these zones print a US abbreviation for their own local time, so the abbreviation is ambiguous there. */
-const AMBIGUOUS_IN_LOCAL_ZONE: Readonly<Record<string, string>> = { "Asia/Manila": "pst", "America/Havana": "cdt" };
-
+/** Matches `2026-12-22` and `2026/12/22`, and the `t` that joins an ISO date to its time. */
 const NUMERIC_DAY = /\b(\d{4})([-/])(\d\d?)\2(\d\d?)(?:t(?=\d)|\b)/;
 /** Matches dates such as `29-Dec-2026`, whose dashes must not be read as UTC offsets. */
 const JOINED_DAY = /\b([a-z\d]+)([-/.])([a-z]{3,}|(?<=[a-z].)\d\d?)\2(\d+)\b:?/;
+/** Matches `14:32`, `14:32:00.5` and `2:32 p.m.`, but not the `01:00` of the offset `+01:00`. */
 const CLOCK = /(?<![\d+-])(\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?)(?!\d) *(?:([ap])\.?m\b\.?)?/;
+/** Matches `+01:00`, `-0500` and `utc+1`. */
 const OFFSET = /(?:\b(?:utc|gmt|ut) *)?([+-])(\d\d?)(?::?([0-5]\d))?(?![\d:])/g;
 /** JavaScript spells the zone out after its offset. */
 const SPELLED_ZONE = /(?<=gmt[+-]\d{4}) \([^\d()]+\)$/;
@@ -80,7 +25,10 @@ interface Parts {
   month?: number;
   day?: string;
   weekday?: number;
+  /** `today` or `yesterday`. */
   relativeDay?: string;
+  clock?: string;
+  /** Every UTC offset that the text states or names, in minutes. */
   readonly zoneMinutes: Set<number>;
   ambiguousZone?: string;
 }
@@ -91,35 +39,49 @@ interface Parts {
  */
 export function rewritePrintedTime(typed: string, localZone: string): string | undefined {
   const parts: Parts = { zoneMinutes: new Set() };
-  let clock: string | undefined;
-  // Cut the numeric date, the clock time and any UTC offsets out of the text, recording each on the way. The words that
+  // Cut the numeric date, the clock time and any UTC offsets out of the text, recording each in `parts`. The words that
   // remain are then classified one by one.
-  const rest = typed
-    .toLowerCase()
-    .replaceAll("\u2212", "-")
-    .replaceAll(/\s+/g, " ")
-    .trim()
-    .replace(SPELLED_ZONE, "")
-    .replace(SYSTEMD_AGE, "")
-    .replace(NUMERIC_DAY, (_, year: string, __, month: string, day: string) => {
-      Object.assign(parts, { year, month: Number(month), day });
-      return " ";
-    })
-    .replace(JOINED_DAY, " $1 $3 $4 ")
-    .replace(CLOCK, (_, time: string, amOrPm: string | undefined) => {
-      clock = amOrPm === undefined ? time : `${time} ${amOrPm}m`;
-      return " ";
-    })
-    .replaceAll(OFFSET, (_, sign: string, hours: string, minutes = "0") => {
-      parts.zoneMinutes.add((sign === "-" ? -1 : 1) * (Number(hours) * 60 + Number(minutes)));
-      return " ";
-    });
+  let rest = normalise(typed);
+  rest = takeNumericDate(rest, parts);
+  rest = rest.replace(JOINED_DAY, " $1 $3 $4 "); // `29-dec-2026` becomes three words.
+  rest = takeClock(rest, parts);
+  rest = takeOffsets(rest, parts);
   const words = rest.split(/[ ,()]+|\.(?: |$)/).filter((word) => word !== "" && word !== "at");
   if (!words.every((word) => assignWord(word, parts, localZone))) return undefined;
-  const day = dayOf(typed, parts);
+
+  const day = formatDate(typed, parts);
+  if (day === undefined) return undefined;
   // The text must have a clock time or a date with a year. A date alone means midnight.
-  if (day === undefined || (clock === undefined && parts.year === undefined)) return undefined;
-  return `${day} ${clock ?? "00:00"}${zoneOf(typed, parts)}`.trim();
+  if (parts.clock === undefined && parts.year === undefined) return undefined;
+  return `${day} ${parts.clock ?? "00:00"}${formatZone(typed, parts)}`.trim();
+}
+
+function normalise(typed: string): string {
+  const unicodeMinus = "\u2212";
+  const text = typed.toLowerCase().replaceAll(unicodeMinus, "-").replaceAll(/\s+/g, " ").trim();
+  return text.replace(SPELLED_ZONE, "").replace(SYSTEMD_AGE, "");
+}
+
+function takeNumericDate(text: string, parts: Parts): string {
+  return text.replace(NUMERIC_DAY, (_match, year: string, _separator, month: string, day: string) => {
+    Object.assign(parts, { year, month: Number(month), day });
+    return " ";
+  });
+}
+
+function takeClock(text: string, parts: Parts): string {
+  return text.replace(CLOCK, (_match, time: string, amOrPm: string | undefined) => {
+    parts.clock = amOrPm === undefined ? time : `${time} ${amOrPm}m`;
+    return " ";
+  });
+}
+
+function takeOffsets(text: string, parts: Parts): string {
+  return text.replaceAll(OFFSET, (_match, sign: string, hours: string, minutes = "0") => {
+    const distance = Number(hours) * 60 + Number(minutes);
+    parts.zoneMinutes.add(sign === "-" ? -distance : distance);
+    return " ";
+  });
 }
 
 /**
@@ -131,10 +93,10 @@ function assignWord(word: string, parts: Parts, localZone: string): boolean {
     parts[key] = value;
     return isFree;
   };
-  if (AMBIGUOUS_ZONES.has(word) || AMBIGUOUS_IN_LOCAL_ZONE[localZone] === word) return set("ambiguousZone", word);
+  if (isAmbiguousZone(word, localZone)) return set("ambiguousZone", word);
   const zone = ZONE_MINUTES.get(word);
   if (zone !== undefined) {
-    // A zone may be named twice, as in `+01:00 CET`. `zoneOf` rejects offsets that disagree.
+    // A zone may be named twice, as in `+01:00 CET`. `formatZone` rejects offsets that disagree.
     parts.zoneMinutes.add(zone);
     return true;
   }
@@ -147,26 +109,33 @@ function assignWord(word: string, parts: Parts, localZone: string): boolean {
 }
 
 /** Returns the date, "" if the text has no date, or undefined if the date is incomplete. */
-function dayOf(typed: string, { year, month, day, weekday, relativeDay }: Parts): string | undefined {
-  if ((year ?? month ?? day ?? weekday) === undefined) return relativeDay ?? "";
+function formatDate(typed: string, { year, month, day, weekday, relativeDay }: Parts): string | undefined {
+  const hasCalendarPart = [year, month, day, weekday].some((part) => part !== undefined);
+  if (!hasCalendarPart) return relativeDay ?? "";
   if (year === undefined || month === undefined || relativeDay !== undefined) return undefined;
   const date = `${year}-${twoDigits(month)}-${twoDigits(day ?? 1)}`;
-  if (weekday === undefined || new Date(Date.UTC(Number(year), month - 1, Number(day ?? 1))).getUTCDay() === weekday)
-    return date;
+  const actualWeekday = new Date(Date.UTC(Number(year), month - 1, Number(day ?? 1))).getUTCDay();
+  if (weekday === undefined || weekday === actualWeekday) return date;
   throw ambiguityError(`the day of the week in ${typed} does not match ${date}`, "Correct one of them.");
 }
 
 /**
  * Returns the UTC offset, or "" if the text has no zone. An ambiguous abbreviation is accepted only next to an offset.
  */
-function zoneOf(typed: string, { zoneMinutes, ambiguousZone }: Parts): string {
+function formatZone(typed: string, { zoneMinutes, ambiguousZone }: Parts): string {
   const [minutes, other] = zoneMinutes;
   const remedy = "Use a single UTC offset instead, such as +08:00.";
   if (other !== undefined) throw ambiguityError(`${typed} names two time zones`, remedy);
-  if (minutes !== undefined)
-    return ` ${minutes < 0 ? "-" : "+"}${twoDigits(Math.floor(Math.abs(minutes) / 60))}:${twoDigits(Math.abs(minutes) % 60)}`;
+  if (minutes !== undefined) return ` ${formatOffset(minutes)}`;
   if (ambiguousZone === undefined) return "";
   throw ambiguityError(`${ambiguousZone.toUpperCase()} is the name of several time zones`, remedy);
+}
+
+/** For example, -210 becomes `-03:30`. */
+function formatOffset(minutes: number): string {
+  const sign = minutes < 0 ? "-" : "+";
+  const distance = Math.abs(minutes);
+  return `${sign}${twoDigits(Math.floor(distance / 60))}:${twoDigits(distance % 60)}`;
 }
 
 function ambiguityError(message: string, remedy: string): AppError {

@@ -1,0 +1,60 @@
+/**
+ * Checks that a signed or encrypted checkpoint store stays readable. Before `patina checkpoint rotate-key --retire`
+ * deletes the old keys, every agent must have the new key. `patina checkpoint verify` also counts the key records,
+ * which are the redundant copies of the store's own key that are kept in the store.
+ */
+import { AppError, asAppError } from "@patina/base";
+import { KEY_COPIES, keyCopiesIn, type KeyRing, openKeyRecords, readKeyRing } from "@patina/checkpoint";
+import type { Fleet } from "@patina/operator";
+import { keyUsers, locateFleetStore, storesOf, surveyFleet } from "@patina/restore";
+import { note } from "../output.js";
+import { type CommonOptions, namedFleet } from "./options.js";
+
+/**
+ * Returns the fleet whose agents must have the new key before the old ones are retired. Returns undefined if the user
+ * specified none, or if it cannot be loaded and `--force` is set.
+ */
+export async function fleetToCheck(options: CommonOptions & { force?: boolean }): Promise<Fleet | undefined> {
+  return namedFleet(options).catch((thrown: unknown) => {
+    const isUnnamed = asAppError(thrown).code === "fleet-unknown" && options.fleet === undefined;
+    if (!isUnnamed && options.force !== true) throw thrown;
+    return undefined;
+  });
+}
+
+export async function assertOldKeysUnused(url: string, { keys }: KeyRing, fleet: Fleet | undefined): Promise<void> {
+  if (fleet === undefined)
+    return note("No fleet was specified, so the command did not check whether agents still need an old key.");
+  const isFleetStore = storesOf(fleet).includes(url);
+  const hostsLackingKey = keyUsers(
+    await surveyFleet(fleet),
+    keys.map(({ id }) => id),
+    isFleetStore,
+  );
+  if (hostsLackingKey.length === 0) return;
+  throw new AppError(
+    "not-ready",
+    `these hosts may still need an old key, so none was retired:\n  ${hostsLackingKey.join("\n  ")}`,
+    {
+      hint: "Give them the new key file first; `patina fleet renew` writes join bundles that contain it. --force retires the old keys anyway.",
+    },
+  );
+}
+
+/**
+ * Tells the operator if a store has fewer intact key records than it should. This does not fail a verification, because
+ * every checkpoint is still readable, and stores written by earlier releases have only one record.
+ */
+export async function noteKeyCopies(fleet: Fleet, clusters: readonly string[]): Promise<void> {
+  const located = await Promise.all(clusters.map(async (it) => locateFleetStore(fleet, it)));
+  for (const [url, keyFile] of new Map(located.map((it) => [it.store, it.keyFile]))) {
+    if (keyFile === undefined) continue;
+    const { intactAtMs, damaged, newest } = await keyCopiesIn(openKeyRecords(url), await readKeyRing(keyFile));
+    // `newest` is the highest record number, so 0 means that the store has no key records yet.
+    if (newest === 0 || intactAtMs.length === KEY_COPIES) continue;
+    const which = damaged.length === 0 ? "" : ` (damaged: ${damaged.join(", ")})`;
+    note(
+      `${url} has ${intactAtMs.length} of ${KEY_COPIES} intact records of its key${which}. A running agent adds the rest.`,
+    );
+  }
+}

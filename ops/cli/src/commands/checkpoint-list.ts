@@ -1,0 +1,62 @@
+/**
+ * Implements `patina checkpoint list [URL]`, which lists each cluster's backups, oldest first. It normally reads the
+ * object store directly, so it also works while a cluster is down. With a URL, it needs no fleet at all.
+ */
+import { openStore } from "@patina/backup";
+import { type CatalogEntry, listAllCheckpoints, listCheckpoints } from "@patina/checkpoint";
+import { API } from "@patina/contract";
+import { entryAgentOf, entryAgentsOf, type Fleet, isLocalSocket } from "@patina/operator";
+import { openFleetStore } from "@patina/restore";
+import { note, print, renderTable } from "../output.js";
+import { findClusterAgent, type ClusterFlags, clustersOf } from "./checkpoint-clusters.js";
+import { fleetToRead } from "./options.js";
+
+export async function list(url: string | undefined, options: ClusterFlags & { keyFile?: string }): Promise<void> {
+  const byCluster = url === undefined ? await listOfFleet(options) : await listAt(url, options);
+  // Sort by time, because the store's order would put the checkpoints that restores began with first.
+  const entries = [...byCluster].flatMap(([cluster, listed]) =>
+    listed.toSorted((a, b) => a.takenAtMs - b.takenAtMs).map((entry) => ({ cluster, ...entry })),
+  );
+  print(options.output, entries, () =>
+    renderTable(
+      ["cluster", "id", "taken"],
+      entries.map(({ cluster, id, takenAtMs }) => [cluster, id, new Date(takenAtMs).toISOString()]),
+    ),
+  );
+}
+
+async function listOfFleet(options: ClusterFlags): Promise<Map<string, CatalogEntry[]>> {
+  const fleet = await fleetToRead(options);
+  const clusters = clustersOf(fleet, options);
+  if (isLocalSocket(entryAgentOf(fleet)?.through)) return listThroughLocalAgents(fleet, clusters);
+  const byCluster = new Map<string, CatalogEntry[]>();
+  for (const cluster of clusters) {
+    const objects = await openFleetStore(fleet, cluster);
+    byCluster.set(cluster, await listCheckpoints(objects, cluster));
+  }
+  return byCluster;
+}
+
+/** When the command uses a host's local socket, only the agent has the store's key and credentials. */
+async function listThroughLocalAgents(fleet: Fleet, clusters: readonly string[]): Promise<Map<string, CatalogEntry[]>> {
+  const clustersOnHost = new Set(entryAgentsOf(fleet).map(({ cluster }) => cluster));
+  const byCluster = new Map<string, CatalogEntry[]>();
+  for (const cluster of clusters) {
+    if (clusters.length > 1 && !clustersOnHost.has(cluster)) {
+      note(`${cluster} is left out, because this host has no agent in that cluster.`);
+      continue;
+    }
+    const agent = await findClusterAgent(fleet, cluster);
+    const { checkpoints } = await agent.call(API.listCheckpoints);
+    byCluster.set(cluster, [...checkpoints]);
+  }
+  return byCluster;
+}
+
+async function listAt(url: string, options: ClusterFlags & { keyFile?: string }): Promise<Map<string, CatalogEntry[]>> {
+  const objects = await openStore({ store: url, keyFile: options.keyFile });
+  const cluster = options.global === true ? "global" : options.region;
+  return cluster === undefined
+    ? listAllCheckpoints(objects)
+    : new Map([[cluster, await listCheckpoints(objects, cluster)]]);
+}

@@ -1,0 +1,114 @@
+/**
+ * Builds the command that `patina apps explain` suggests for reverting a run of harmful changes, and the advice that
+ * goes with it. For example:
+ *
+ *     patina region undo --region iad --to 2026-12-22T14:31:59.999Z --where "app = 'web'" --dry-run
+ *
+ * An undo copies rows back from a checkpoint (a backup), which `--to` selects. `--where` limits the undo to one app's
+ * rows, and `--until` leaves rows alone that were written after the given time.
+ */
+import { printable } from "@patina/base";
+import { type HistoryChange, WORKER_SOURCES } from "@patina/endpoints";
+import { sqlWord } from "./suggestions.js";
+
+export interface NextStep {
+  readonly advice: string;
+  readonly command?: string;
+}
+
+interface AppInRegion {
+  readonly app: string;
+  /** The column that holds app names. Undefined if the region's tables use different columns. */
+  readonly appColumn: string | undefined;
+  readonly region: string;
+  /** All recorded changes to the app's machines in the region, newest first. */
+  readonly changes: readonly HistoryChange[];
+}
+
+interface ChangesToUndo {
+  readonly run: readonly HistoryChange[];
+  readonly newest: HistoryChange;
+  readonly oldest: HistoryChange;
+  /** A description of the run for the operator. */
+  readonly text: string;
+  readonly isRecent: boolean;
+  /** Whether the history was cut off, so that the run may have begun before `oldest`. */
+  readonly isTruncated: boolean;
+}
+
+/** A change is normally in a checkpoint after this time, since by default one is taken every ten seconds. */
+const CHECKPOINTED_WITHIN_MS = 15_000;
+
+export function undoStep(target: AppInRegion, toUndo: ChangesToUndo): NextStep {
+  const { region, changes } = target;
+  const beganMs = Date.parse(toUndo.oldest.at);
+  const { flags, scope } = selectRows(target, toUndo);
+  const adviceAtSource = adviceForManagedRow(toUndo.newest);
+  const lines = [
+    `If the last change (${toUndo.text}) was a mistake, ${adviceAtSource ?? "preview its undo"}.`,
+    adviceAtSource === undefined
+      ? "An undo restores rows, and does not start machines."
+      : "An undo skips these rows while that program is running. If it has exited, preview the undo.",
+    scope,
+  ];
+  const previousChange = changes.find(({ at }) => at < toUndo.oldest.at);
+  if (previousChange !== undefined && beganMs - Date.parse(previousChange.at) < CHECKPOINTED_WITHIN_MS)
+    lines.push(
+      "The app also changed a few seconds earlier. The checkpoint may lack that change, so check the addresses in the preview.",
+    );
+  if (toUndo.isTruncated)
+    lines.push("The history is too long to show when the change began, so you may need an earlier --to.");
+  // The checkpoint must be older than the first change.
+  const to = new Date(beganMs - 1).toISOString();
+  const command = `patina region undo --region ${region} --to ${to}${flags} --dry-run`;
+  return { advice: lines.join("\n"), command };
+}
+
+/** Returns the flags that select the rows to undo, each after a space, and a sentence that explains what they cover. */
+function selectRows(
+  { app, appColumn, changes }: AppInRegion,
+  { run, isRecent }: ChangesToUndo,
+): { flags: string; scope: string } {
+  const affectedIds = new Set(run.map(({ id }) => id));
+  const lastWrite = changes.find(({ id }) => affectedIds.has(id));
+  const until = ` --until ${lastWrite?.at}`;
+  if (appColumn === undefined) {
+    const scope = "It covers every app that changed at the same time, so add --where if the preview shows too much.";
+    return { flags: until, scope };
+  }
+  const where = whereFlag(app, appColumn);
+  // One wrong DELETE usually hits many apps, and those that keep some machines show no other sign of it.
+  const isOneDelete = run.every(({ at, to: rowAfter }) => rowAfter === null && at === lastWrite?.at);
+  if (isRecent && isOneDelete)
+    return { flags: until, scope: `It covers every app that this write changed. To limit it, add${where}.` };
+  // If the app has no later change to protect, --until is omitted. The history misses writes to other columns, such as
+  // a scheduler's timestamp, and --until would keep rows with such a write from being reverted.
+  if (lastWrite === changes[0]) {
+    const scope = `To include other apps that changed at the same time, replace --where with${until}.`;
+    return { flags: where, scope };
+  }
+  return { flags: until + where, scope: "To include other apps that changed at the same time, leave out --where." };
+}
+
+function whereFlag(app: string, column: string): string {
+  const quotedColumn = column === "app" ? column : `[${column}]`;
+  const condition = `${quotedColumn} = '${app.replaceAll("'", "''")}'`;
+  return ` --where ${sqlWord(condition)}`;
+}
+
+/**
+ * If a registrar or scheduler manages the changed row, returns advice on reverting the change at its source. The ids of
+ * such rows begin with `WORKER/SOURCE/`, as in `iad-1/docker/web`, or with `k8s/CLUSTER/` for pods.
+ */
+function adviceForManagedRow({ id, from: rowBefore }: HistoryChange): string | undefined {
+  const worker = rowBefore?.worker ?? "";
+  if (worker === "")
+    return id.startsWith("k8s/") ? "roll it back in Kubernetes, from where a registrar copies the pods" : undefined;
+  const workerPrefix = `${worker}/`;
+  if (!id.startsWith(workerPrefix)) return undefined;
+  const [source = "", idAtSource] = id.slice(workerPrefix.length).split("/");
+  if (idAtSource === undefined) return undefined;
+  return WORKER_SOURCES.includes(source)
+    ? `restore the service on ${printable(worker)}, whose registrar writes these rows (source: ${source})`
+    : `deploy again through the scheduler that holds the lease ${printable(source)} on ${printable(worker)}`;
+}

@@ -1,0 +1,91 @@
+/**
+ * Implements `patina fleet add`, which lists a host in the operator's fleet directory, and creates its join bundle (the
+ * host's configuration and keys). The bundle is saved as a file, or delivered with `--ssh`. Adding a listed host again
+ * recreates its bundle.
+ *
+ * The `plan` is the directory's description of the fleet, in which hosts are called `machines`. A signer is a worker
+ * that issues certificates to enrolling hosts. Other hosts need new bundles to learn of a new signer, or of its new
+ * address, so the command creates those too.
+ */
+import { dirname, join } from "node:path";
+import { AppError } from "@patina/base";
+import { GLOBAL_CLUSTER } from "@patina/operator";
+import { FleetDir, joinBundleFor, prepareSigner, withHost, type FleetHost, type FleetPlan } from "@patina/provisioning";
+import { canonicalHost, MACHINE_NAME } from "@patina/security";
+import { writeSecret } from "@patina/system";
+import { pc } from "../colours.js";
+import { note } from "../output.js";
+import { deliverOverSsh, deliveriesFor, distributeBundles, type SshFlags } from "./fleet-delivery.js";
+import { installationOf } from "./fleet-ssh.js";
+
+interface AddFlags extends SshFlags {
+  readonly install?: string;
+  readonly dir: string;
+  readonly address: string;
+  readonly out?: string;
+  readonly signer?: boolean;
+  readonly days?: number;
+}
+
+export async function addHost(cluster: string, name: string, flags: AddFlags): Promise<void> {
+  const { dir, address, out = `${name}.machine` } = flags;
+  checkAddressAndName(address, name);
+  const fleet = new FleetDir(dir);
+  const plan = fleet.read(cluster);
+  const preparation = flags.install === undefined ? undefined : installationOf(flags.install);
+
+  const isThisHost = (host: FleetHost): boolean => host.cluster === cluster && host.name === name;
+  const previousEntry = plan.machines.find(isThisHost);
+  // A signer that is added again remains a signer, because its host still has the signing key.
+  const signer = flags.signer ?? previousEntry?.signer;
+  const days = flags.days ?? previousEntry?.days;
+  // A host that is added again at the same address keeps the other fields of its entry.
+  const entryAtSameAddress = previousEntry?.address === address ? previousEntry : undefined;
+  const { plan: nextPlan, machine } = withHost(plan, { ...entryAtSameAddress, cluster, name, address, signer, days });
+
+  const isNewSigner = signer === true && entryAtSameAddress?.signer !== true;
+  const affectedHosts = isNewSigner ? await prepareSigner(fleet, cluster) : [];
+  const otherHosts = affectedHosts.filter((host) => !isThisHost(host));
+  noteMissingRouters(nextPlan);
+
+  const needsNewCertificate = days !== previousEntry?.days;
+  const bundle = await joinBundleFor(fleet, nextPlan, machine, needsNewCertificate);
+  if (flags.ssh !== true) writeSecret(out, `${JSON.stringify(bundle)}\n`);
+  fleet.write(nextPlan);
+  if (plan.standalone !== nextPlan.standalone)
+    note(
+      "The fleet is no longer standalone. Once all routers have joined, update the workers' join bundles: patina fleet renew --ssh",
+    );
+
+  const otherBundlesDir = join(dirname(out), "machines");
+  if (flags.ssh === true) {
+    const otherDeliveries = await deliveriesFor(fleet, otherHosts, otherBundlesDir);
+    return deliverOverSsh([{ machine, file: bundle, path: out, preparation }, ...otherDeliveries], flags);
+  }
+  printSavedBundle({ cluster, name, address }, out);
+  if (otherHosts.length === 0) return;
+  note("Before any host enrols, these hosts must install new join bundles to learn of the signer:");
+  await distributeBundles(fleet, otherHosts, { dir, out: otherBundlesDir });
+}
+
+function checkAddressAndName(address: string, name: string): void {
+  if (canonicalHost(address) === undefined || address.startsWith("["))
+    throw new AppError("bad-request", `--address ${address}: must be a name or an address without a port`);
+  if (!MACHINE_NAME.test(name))
+    throw new AppError("bad-request", `${name}: must be up to 63 letters, digits, dots or dashes`);
+}
+
+function noteMissingRouters({ standalone, machines }: FleetPlan): void {
+  if (standalone === true || machines.some(({ cluster }) => cluster === GLOBAL_CLUSTER)) return;
+  note(
+    "The fleet has no routers yet. Add them and run `patina fleet renew`, or declare a single region with `patina fleet init --standalone`.",
+  );
+}
+
+function printSavedBundle({ cluster, name, address }: FleetHost, out: string): void {
+  process.stdout.write(`${address} ${out}\n`);
+  note(
+    `${out} is the join bundle for ${name} of ${cluster}. It contains a private key, so copy it securely to ${address}, and delete it after use.`,
+  );
+  note(pc.dim(`  patina join ${out}     # on ${address}`));
+}

@@ -1,0 +1,124 @@
+/**
+ * Chooses the key that signs or encrypts a fleet's checkpoints, for `patina fleet init` and `patina fleet move-store`.
+ * The flags either generate a key or name a key file, whose content is called a key ring.
+ *
+ * The fleet directory saves a key in two stages, so that an interrupted command finds the same key when it is run
+ * again. The key is first _prepared_ for one store. Once the directory names that store, the key is _adopted_, and
+ * becomes the fleet's current key (`keys.present()`).
+ */
+import { AppError } from "@patina/base";
+import { type KeyRing, newKeyRing, openObjectStore, readKeyRing } from "@patina/checkpoint";
+import { isSameStore } from "@patina/operator";
+import type { FleetDir, FleetPlan } from "@patina/provisioning";
+import { newBytes } from "@patina/system";
+import { type Command, Option } from "commander";
+import { note } from "../output.js";
+
+export interface KeyFlags {
+  readonly encrypt?: boolean;
+  readonly sign?: boolean;
+  readonly checkpointKey?: string;
+}
+
+interface KeyForStore {
+  readonly store: string;
+  readonly ring: KeyRing;
+}
+
+export function withKeyOptions(command: Command): Command {
+  return command
+    .addOption(
+      new Option("--encrypt", "generate a key, and encrypt checkpoints with it").conflicts(["sign", "checkpointKey"]),
+    )
+    .addOption(
+      new Option("--sign", "generate a key, and sign checkpoints without encrypting them").conflicts("checkpointKey"),
+    )
+    .option("--checkpoint-key <file>", "use an existing key file from `patina checkpoint keygen`");
+}
+
+/**
+ * Returns the key that the flags select, if any. `before` has the settings and hosts of an existing fleet. Throws
+ * `sealing-mismatch` if the key would lock those hosts out of their store.
+ */
+export async function keyForInit(
+  { keys }: FleetDir,
+  before: FleetPlan | undefined,
+  flags: KeyFlags & { readonly checkpoints?: string },
+): Promise<KeyForStore | undefined> {
+  const currentKey = keys.present();
+  const url = flags.checkpoints ?? before?.checkpoints;
+  // Reuse a key that an interrupted run created, because the operator may already have backed it up.
+  const existingKey = currentKey ?? (url === undefined ? undefined : keys.prepared(openObjectStore(url).url));
+  const ring = await chosenKey(flags, existingKey);
+  if (ring === undefined) return undefined;
+  if (url === undefined) throw new AppError("bad-request", "a key needs a store", { hint: "Add --checkpoints URL." });
+
+  const hasHosts = before !== undefined && before.machines.length > 0;
+  const isStoreInUse = hasHosts && isSameStore(before.checkpoints, url);
+  // If the directory has no key, `--checkpoint-key` is accepted, because hosts may have it in their local settings.
+  const mayHostsHaveKey = currentKey === undefined ? flags.checkpointKey !== undefined : isSameKey(currentKey, ring);
+  if (!isStoreInUse || mayHostsHaveKey) return { store: openObjectStore(url).url, ring };
+  throw new AppError(
+    "sealing-mismatch",
+    `the fleet's hosts use ${url} with ${currentKey === undefined ? "no" : "another"} key`,
+    { hint: "`patina fleet move-store NEW-URL --encrypt` gives a running fleet a new key." },
+  );
+}
+
+/** Adopts the key from `keyForInit`, after it has been prepared. */
+export function makeKeyCurrent(fleet: FleetDir, { store, ring }: KeyForStore, flags: KeyFlags): void {
+  const isReused = flags.checkpointKey === undefined && isSameKey(fleet.keys.present(), ring);
+  if (isReused) note(`The fleet already has a key for ${ring.mode} checkpoints, so no new key was generated.`);
+  fleet.adoptKey(store);
+  noteKeyBackup(fleet);
+}
+
+/**
+ * Chooses and prepares the key for the store that the fleet is moving to. Without a key option, this is the key that an
+ * earlier run prepared, or else the current key. `isAlreadyCopied` means that an earlier run has filled the new store.
+ */
+export async function prepareKeyForMove(
+  { keys }: FleetDir,
+  store: string,
+  flags: KeyFlags,
+  { currentKey, isAlreadyCopied }: { readonly currentKey: KeyRing | undefined; readonly isAlreadyCopied: boolean },
+): Promise<KeyRing | undefined> {
+  const earlierChoice = keys.prepared(store) ?? (isAlreadyCopied ? currentKey : undefined);
+  const choice = (await chosenKey(flags, earlierChoice)) ?? earlierChoice ?? currentKey;
+  // Once a run has prepared a key or filled the store, its choice is final, even if it was to use no key.
+  const isChoiceFinal = earlierChoice !== undefined || isAlreadyCopied;
+  if (isChoiceFinal && !isSameKey(choice, earlierChoice)) {
+    const which = earlierChoice === undefined ? "no" : "another";
+    throw new AppError("sealing-mismatch", `${store} has ${which} key already`, {
+      hint: "Objects are never overwritten, so a different key needs an empty bucket or prefix. To continue with this store, omit the key option.",
+    });
+  }
+  // Prefer the current key file, which may have been rotated since an earlier run copied it.
+  const isCopyOfCurrentKey = flags.checkpointKey === undefined && isSameKey(choice, currentKey);
+  const ring = isCopyOfCurrentKey ? currentKey : choice;
+  if (ring !== undefined && !isAlreadyCopied) keys.prepare(store, ring);
+  return ring;
+}
+
+/**
+ * Returns the key that the flags select, if any. `existing` is a key from an earlier run, which is reused if it has the
+ * requested mode.
+ */
+export async function chosenKey(
+  { encrypt, sign, checkpointKey }: KeyFlags,
+  existing: KeyRing | undefined,
+): Promise<KeyRing | undefined> {
+  if (checkpointKey !== undefined) return readKeyRing(checkpointKey);
+  if (encrypt !== true && sign !== true) return undefined;
+  const mode = encrypt === true ? "encrypted" : "signed";
+  return existing?.mode === mode ? existing : newKeyRing(mode, newBytes);
+}
+
+/** Whether two rings are versions of one key file, or both absent. A rotation does not change the `names` field. */
+function isSameKey(a: KeyRing | undefined, b: KeyRing | undefined): boolean {
+  return a?.names === b?.names;
+}
+
+export function noteKeyBackup({ keys }: FleetDir): void {
+  note(`${keys.path} is the only key to the checkpoints: keep a copy away from this workstation and from the store.`);
+}

@@ -2,7 +2,8 @@
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
 import { adoptImage } from "./adopt-image.js";
-import { describeImage, mergeImages, queryImage } from "./edit-image.js";
+import { describeImage, queryImage } from "./edit-image.js";
+import { mergeImages } from "./merge-images.js";
 import { takeDelta } from "./files/delta.js";
 import { scrubImage, takeImage } from "./files/image.js";
 import { rowsTable } from "./tables/layout.js";

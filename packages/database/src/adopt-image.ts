@@ -7,16 +7,16 @@
  * (writer) in the checkpoint is closed at its last version, and new timestamps must be above a floor. The writes that
  * the restore reverted are then rejected, even if a member that missed the restore sends them.
  */
-import { AppError, type Hlc, messageOf } from "@patina/base";
-import { Database } from "@patina/sqlite";
-import { scrub, storedHashesAddUp } from "./check/scrub.js";
+import { AppError, type Hlc } from "@patina/base";
+import type { Database } from "@patina/sqlite";
+import { storedHashesAddUp } from "./check/scrub.js";
 import { readDelta } from "./files/delta.js";
-import { type ImageFacts, readFacts } from "./files/image.js";
 import { Digest } from "./log/digest.js";
 import { readMeta, rowsTable, writeMeta } from "./tables/layout.js";
 import { SYSTEM_TABLES } from "./tables/system-tables.js";
 import { FROM_CHECKPOINT } from "./deletions.js";
 import { ReplicatedDatabase } from "./replicated-database.js";
+import { checkFacts, checkRows, damaged, inImage } from "./image-checks.js";
 
 export interface AdoptImage {
   readonly cluster: string;
@@ -62,15 +62,12 @@ export function adoptImage(imagePath: string, options: AdoptImage): void {
 
 /** An image from an earlier release can lack system tables. Opening it as a `ReplicatedDatabase` creates them. */
 function lacksSystemTables(imagePath: string): boolean {
-  let names: unknown[] = [];
-  inImage(imagePath, (image) => (names = image.prepare("SELECT name FROM sqlite_schema").pluck().all()));
+  const names = inImage(imagePath, (image) => image.prepare("SELECT name FROM sqlite_schema").pluck().all());
   return SYSTEM_TABLES.some(({ name }) => !names.includes(rowsTable(name)));
 }
 
 function schemaIn(imagePath: string): string {
-  let schemaSql = "";
-  inImage(imagePath, (image) => (schemaSql = readMeta(image, "schema") ?? ""));
-  return schemaSql;
+  return inImage(imagePath, (image) => readMeta(image, "schema") ?? "");
 }
 
 /** Opens the image as a database. As a side effect, the image adopts `schemaSql` if that extends its own schema. */
@@ -101,21 +98,18 @@ function applyDeltas(imagePath: string, options: AdoptImage, deltas: NonNullable
   const database = openWith(imagePath, options, schemaIn(imagePath));
   try {
     for (const [index, { path, digest }] of deltas.entries()) {
+      const part = index + 1;
       try {
         for (const { changes, empties } of readDelta(path)) database.apply(changes, empties);
       } catch (thrown) {
-        throw thrown instanceof AppError && thrown.code === "checkpoint-damaged"
-          ? damaged(thrown.message, index + 1)
-          : thrown;
+        const isDamage = thrown instanceof AppError && thrown.code === "checkpoint-damaged";
+        throw isDamage ? damaged(thrown.message, part) : thrown;
       }
       // The delta's digest was taken after the data of dropped tables and columns had been erased.
       while (database.schemas.isErasing) database.maintain(ERASED_AT_ONCE);
       const actualDigest = database.digest();
       if (actualDigest !== digest)
-        throw damaged(
-          `its rows do not follow from the checkpoint before: digest ${actualDigest}, not ${digest}`,
-          index + 1,
-        );
+        throw damaged(`its rows do not follow from the checkpoint before: digest ${actualDigest}, not ${digest}`, part);
     }
     database.makeDurable();
   } finally {
@@ -133,45 +127,4 @@ function openGeneration(image: Database, { generation, floor }: AdoptImage): voi
     writeMeta(image, "floor", String(floor));
     image.exec("INSERT OR REPLACE INTO _patina_closed SELECT idx, head FROM _patina_origins");
   })();
-}
-
-function inImage(imagePath: string, work: (image: Database) => void): void {
-  let image: Database;
-  try {
-    image = new Database(imagePath, { fileMustExist: true });
-  } catch (cause) {
-    throw damaged(`the image does not open: ${messageOf(cause)}`);
-  }
-  try {
-    work(image);
-  } finally {
-    image.close();
-  }
-}
-
-function checkFacts(image: Database, expected: { cluster: string; digest: string }): void {
-  let facts: ImageFacts;
-  try {
-    facts = readFacts(image);
-  } catch (cause) {
-    throw damaged(`the image cannot be read: ${messageOf(cause)}`);
-  }
-  if (facts.cluster !== expected.cluster)
-    throw damaged(`it belongs to cluster ${facts.cluster}, not ${expected.cluster}`);
-  if (facts.digest !== expected.digest) throw damaged(`its digest is ${facts.digest}, not ${expected.digest}`);
-}
-
-function checkRows(image: Database): void {
-  const check = image.pragma("quick_check(1)", { simple: true });
-  if (check !== "ok") throw damaged(`quick_check says ${String(check)}`);
-  const [finding] = scrub(image);
-  if (finding === undefined) return;
-  throw damaged(`the rows of ${finding.table} (bucket ${finding.bucket}) do not add up to its digest`);
-}
-
-function damaged(what: string, part = 0): AppError {
-  return new AppError("checkpoint-damaged", what, {
-    hint: "Restore from an earlier checkpoint; run `checkpoint verify`.",
-    details: { part },
-  });
 }

@@ -1,8 +1,10 @@
 /** A copy by plain queries has the users' data exactly, whether shown, hidden or unknown, and merges like the members themselves. */
 import { afterAll, afterEach, expect, test } from "vitest";
 import { Ranges, type RowWrite } from "@patina/base";
-import { copyTables, schemaAt, selectIn } from "./copy-tables.js";
-import { createImage, openImage } from "./edit-image.js";
+import { copyTables } from "./copy-tables.js";
+import { schemaAt, selectIn } from "./copy-source.js";
+import { createImage } from "./edit-image.js";
+import { openImage } from "./image-access.js";
 import type { ReplicatedDatabase } from "./replicated-database.js";
 import { openTestDatabase, Scratch, scrubbed } from "./testing/scratch-database.js";
 

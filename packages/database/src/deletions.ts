@@ -7,6 +7,9 @@
  * A replica that has missed a purged deletion would keep a row that all others have deleted. Each member therefore
  * tells its peers what it has purged before it sends them changes, and an outdated replica then merges all of that
  * member's rows (`merge/merges.ts`).
+ *
+ * An origin is a writer, and a version is the number of one of its transactions. `Heads` maps each origin to a version,
+ * and stands for all versions up to that one: `{a: 7}` means the first seven transactions of `a`.
  */
 import type { Heads, Hlc, OriginId } from "@patina/base";
 import type { PreparedStatement } from "@patina/sqlite";
@@ -17,6 +20,9 @@ import { TombstoneCollector } from "./log/tombstone-collector.js";
 
 /** A key in `_patina_meta` that exists from a restore until the replica has caught up with all members. */
 export const FROM_CHECKPOINT = "from-checkpoint";
+
+/** No tombstone is older than this cutoff. */
+const PURGE_NOTHING: Hlc = 0n;
 
 export class Deletions {
   readonly collector: TombstoneCollector;
@@ -29,7 +35,7 @@ export class Deletions {
   readonly #readPurgedVersions: PreparedStatement;
   #isFromCheckpoint: boolean;
   /** The cached result of `forgotten`, which is valid until the collector's `revision` changes. */
-  #forgotten: { readonly revision: number; readonly heads: Heads } | undefined;
+  #purgedCache: { readonly revision: number; readonly heads: Heads } | undefined;
 
   constructor(context: DatabaseContext) {
     const { plain, limits } = context;
@@ -48,11 +54,11 @@ export class Deletions {
    */
   noteStable(heads: Heads, before: Hlc, beforeIfMany: Hlc, settled = heads): void {
     const { origins, quarantine } = this.#context;
-    // Tombstones that are newer than a quarantined change must stay, because that change may still be retried. A cutoff
-    // of 0 purges nothing.
-    const cutoff = quarantine.capAtOldest(this.keepsOldTombstones ? 0n : before);
+    // A quarantined change could not be applied yet, but may be retried. Newer tombstones must stay to defeat it.
+    const cutoff = quarantine.capAtOldest(this.keepsOldTombstones ? PURGE_NOTHING : before);
     const cutoffIfMany = quarantine.capAtOldest(beforeIfMany);
-    // Rows that a merge delivered ahead of their version keep their tombstones too.
+    // A merge of a peer's rows can deliver a row before the rest of its transaction. These `unheld` rows keep their
+    // tombstones too.
     const unheld = new Set(this.#context.engine.log.unheld().map(({ table, key }) => rowId(table, key)));
     this.collector.begin(origins.byIndex(heads), cutoff, cutoffIfMany, { heads: settled, unheld });
   }
@@ -73,11 +79,11 @@ export class Deletions {
    */
   forgotten(): Heads {
     const { revision } = this.collector;
-    if (this.#forgotten?.revision !== revision) this.#forgotten = { revision, heads: this.#readForgotten() };
-    return this.#forgotten.heads;
+    if (this.#purgedCache?.revision !== revision) this.#purgedCache = { revision, heads: this.#loadPurged() };
+    return this.#purgedCache.heads;
   }
 
-  #readForgotten(): Heads {
+  #loadPurged(): Heads {
     const rows = this.#context.guard.read(() => this.#readPurgedVersions.all()) as [origin: number, version: number][];
     return new Map(
       rows.map(([origin, version]): [OriginId, number] => [this.#context.origins.originOf(origin), version]),

@@ -47,10 +47,15 @@ export interface EngineParts {
   readonly sql: Database;
   /** The connection for all other work. It has no triggers. */
   readonly plain: Database;
+  /** Replicated rows and values for which this member's schema has no table or column. */
   readonly unknownData: UnknownData;
+  /** The version vector: which transactions of each writer (origin) this database has applied. */
   readonly origins: Origins;
+  /** Rejects the writes that the last restore reverted. */
   readonly fence: GenerationFence;
+  /** Replicated changes that could not be applied. */
   readonly quarantine: Quarantine;
+  /** The sums of the row hashes, which replicas compare. */
   readonly digest: Digest;
   readonly clock: HlcClock;
   readonly sync: SyncState;
@@ -59,7 +64,9 @@ export interface EngineParts {
   readonly owners: Owners;
   readonly moves: MoveNotes;
   readonly limits: DatabaseLimits;
+  /** Called before each remote row is merged, for the watchdog. */
   readonly onRow: RowWatch;
+  /** Whether a row needs a new timestamp even if a write changes none of its values. */
   readonly needsStamp: NeedsStamp;
 }
 
@@ -97,6 +104,8 @@ export class Engine {
     const tablesByName = byName(tables);
     const userTables = schema.tables.flatMap(({ name }) => tablesByName.get(name) ?? []);
     this.#tables = byName(userTables);
+
+    // Each connection gets its own transactions and row statements. `captured` is the connection with the triggers.
     // These objects mirror tables in memory. Each transaction saves them on commit, and reloads them on rollback.
     const mirrors = [origins, digest, quarantine];
     const captured = { transactions: new Transactions(sql, mirrors, sync), rows: rowsOf(sql, tables, unknownData) };
@@ -108,6 +117,8 @@ export class Engine {
     this.log = new ChangeLog(db, reader, origins);
     const droppedNames = new DroppedNames(drops);
     const sharedParts = { log: this.log, origins, digest, clock, owners, dropped: droppedNames, limits };
+
+    // Local writes: whole rows (objects), changes of owner (handoffs), and users' SQL (statements).
     const capture = new Capture(sql, userTables, limits.touchesMax);
     this.writer = new LocalWriter({
       ...sharedParts,
@@ -120,6 +131,8 @@ export class Engine {
       moves: parts.moves,
       self,
     });
+
+    // Housekeeping: erasing dropped tables and columns, and sweeping the quarantine.
     this.eraser = new Eraser({ db, rows: plain.rows, unknownData, digest, origins }, drops);
     const { rows: unknownRows } = unknownData;
     const rowsMax = limits.transactionRowsMax;
@@ -132,6 +145,8 @@ export class Engine {
       rowsMax,
     });
     this.quarantineSweep = new QuarantineSweep({ db, supersededRows, origins, quarantine });
+
+    // Replication: applying peers' changes, and reading single transactions (extractor) or all rows (snapshot).
     this.applier = new RemoteApplier({
       ...sharedParts,
       ...plain,
@@ -142,13 +157,11 @@ export class Engine {
       quarantine,
     });
     this.extractor = new Extractor(reader, origins, quarantine, parts.fence, supersededRows);
-    const { rows } = plain;
-    const { marks } = owners;
     this.snapshot = new SnapshotReader({
       db,
-      rows,
+      rows: plain.rows,
       unknownData,
-      marks,
+      marks: owners.marks,
       origins,
       fence: parts.fence,
       schemaSql: schema.sql,

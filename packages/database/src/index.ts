@@ -25,23 +25,20 @@ export type { Repaired } from "./repair.js";
 export { compareSample, type Sample } from "./check/sample.js";
 export { adoptImage, type AdoptImage } from "./adopt-image.js";
 export {
-  copyTokens,
   createImage,
   deletionsBeatenIn,
   describeImage,
   hasAppliedSchema,
-  mergeOrigins,
-  mergeImages,
-  prepareNextGeneration,
   queryImage,
   restampImage,
-  revokedIn,
   keepDroppedRows,
-  revokeIn,
-  type CarriedOverState,
   trySchema,
 } from "./edit-image.js";
-export { copyTables, schemaAt, type Select, selectIn } from "./copy-tables.js";
+export { copyTokens, revokedIn, revokeIn } from "./image-tokens.js";
+export { mergeImages, mergeOrigins } from "./merge-images.js";
+export { type CarriedOverState, prepareNextGeneration } from "./next-generation.js";
+export { copyTables } from "./copy-tables.js";
+export { schemaAt, type Select, selectIn } from "./copy-source.js";
 export type { CheckpointNote, CheckpointNotes } from "./tables/checkpoint-notes.js";
 export { DEFAULT_DELTA_LIMITS, type Delta, type DeltaLimits, readDelta, takeDelta } from "./files/delta.js";
 export { convertToImage, type ImageFacts, leastImageBytes, scrubImage, takeImage } from "./files/image.js";
@@ -91,7 +88,8 @@ export {
   recordsById,
 } from "./tables/access-rows.js";
 export { ACCESS_RECORDS, type DetailsOf } from "./records/access-records.js";
-export { ORDER_RECORDS, TIME_MS_MAX } from "./records/cluster-records.js";
+export { ORDER_RECORDS } from "./records/cluster-records.js";
+export { TIME_MS_MAX } from "./records/detail-codecs.js";
 export { recordKindOf } from "./records/registry.js";
 export { compareFiles, differenceText } from "./tables/schema-files.js";
 export type { SchemaPlan } from "./tables/schema-plan.js";

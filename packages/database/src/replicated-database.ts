@@ -21,11 +21,11 @@ import {
   type HeldVersions,
   type Hlc,
   HlcClock,
-  holds,
   type Holdings,
+  holds,
   type LookupBudget,
-  type OriginId,
   originId,
+  type OriginId,
   originNode,
   type Ownership,
   type Ranges,
@@ -42,7 +42,7 @@ import { CheckpointNotes } from "./tables/checkpoint-notes.js";
 import { Merges } from "./merge/merges.js";
 import { Deletions } from "./deletions.js";
 import { Digest } from "./log/digest.js";
-import { Engine, type DatabaseContext } from "./engine.js";
+import { type DatabaseContext, Engine } from "./engine.js";
 import type { Extract } from "./log/extract.js";
 import { UnknownColumns } from "./rows/unknown-columns.js";
 import { adoptDbId, checkCluster, nameDatabase } from "./files/identity.js";
@@ -66,7 +66,6 @@ import { Quarantine, type QuarantineCursor, type QuarantinedChange } from "./log
 import { RecentChanges } from "./log/recent-changes.js";
 import { Repairs } from "./repair.js";
 import { parseSchema, type Schema } from "./tables/schema.js";
-import { assertUsable } from "./tables/schema-plan.js";
 import { readDrops, SCHEMAS_TABLE } from "./tables/schema-history.js";
 import { Schemas } from "./migration/schemas.js";
 import type { SnapshotPiece } from "./log/snapshot.js";
@@ -75,6 +74,7 @@ import { totalChanges } from "./sqlite/transactions.js";
 import { WriteGuard } from "./sqlite/write-guard.js";
 import { DroppedRows } from "./workers/dropped-rows.js";
 import { WorkerRows } from "./workers/worker-rows.js";
+import { assertUsable } from "./tables/schema-rules.js";
 
 export class ReplicatedDatabase {
   readonly cluster: ClusterId;
@@ -83,7 +83,7 @@ export class ReplicatedDatabase {
   readonly #context: DatabaseContext;
   readonly #newDbId: () => DbId;
   readonly #guard: WriteGuard;
-  readonly #recent: RecentChanges;
+  readonly #recentChanges: RecentChanges;
   readonly members: Members;
   /** The owners of rows, and recorded conflicts between them. */
   readonly owners: Owners;
@@ -107,7 +107,7 @@ export class ReplicatedDatabase {
   readonly moves: MoveNotes;
   readonly #activeSchema: ActiveSchema;
   /** Counts the calls of `maintain`, so that its tasks can take turns. */
-  #turn = 0;
+  #maintenanceCalls = 0;
   /** The value of `writeMark` up to which another thread has synced the file (see `noteFlushed`). */
   #writeCountAtSync: number | undefined;
 
@@ -125,7 +125,7 @@ export class ReplicatedDatabase {
     this.#sql = sql;
     this.#plain = plain;
     this.#guard = new WriteGuard(options.path, limits.walBytesMax);
-    this.#recent = new RecentChanges(limits.recentBytesMax);
+    this.#recentChanges = new RecentChanges(limits.recentBytesMax);
     try {
       createEngineTables(sql);
       this.cluster = { name: options.cluster.name, generation: checkCluster(sql, options.cluster, options.path) };
@@ -161,13 +161,13 @@ export class ReplicatedDatabase {
       this.#activeSchema = new ActiveSchema(context, adoption);
       this.schemas = new Schemas({ db: plain, author: options.node, adoption, context });
       this.apps = new Apps(context, (text, params) => this.read(text, params));
-      this.repairs = new Repairs(context, (rows) => this.#onSystemRows(rows));
+      this.repairs = new Repairs(context, (rows) => this.#refreshSystemState(rows));
       this.deletions = new Deletions(context);
       this.workerRows = new WorkerRows(context, this.workers, this.orders);
       this.droppedRows = new DroppedRows(context, this.workerRows, this.workers);
       this.chains = new Chains(context);
       this.lineage = new Lineage(plain, this.#guard, options.place);
-      this.merges = new Merges(context, this.deletions.collector, (rows) => this.#onSystemRows(rows));
+      this.merges = new Merges(context, this.deletions.collector, (rows) => this.#refreshSystemState(rows));
       // A new schema may accept changes that are in quarantine.
       if (previousSchemaSql !== schema.sql) this.#activeSchema.retryAll();
     } catch (thrown) {
@@ -238,8 +238,8 @@ export class ReplicatedDatabase {
     const outcomes = this.#guard.write(() => this.#engine.writer.commit(this.schemas.withRecords(writes), wallMs));
     for (const outcome of outcomes) {
       if (!outcome.ok || outcome.change === undefined) continue;
-      this.#recent.add(outcome.change);
-      this.#onSystemRows(outcome.rows);
+      this.#recentChanges.add(outcome.change);
+      this.#refreshSystemState(outcome.rows);
     }
     return outcomes;
   }
@@ -264,14 +264,14 @@ export class ReplicatedDatabase {
     const { origins } = this.#context;
     const newChanges = changes.filter(({ origin, version }) => !holds(origins.holding(origin), version));
     const outcome = this.#guard.write(() => this.#engine.applier.apply(changes, empties, dependencies));
-    this.#recent.addApplied(newChanges, outcome);
-    return this.#complete(outcome);
+    this.#recentChanges.addApplied(newChanges, outcome);
+    return this.#finishApply(outcome);
   }
 
   /** Merges a piece of a peer's snapshot and marks nothing as held. Throws like `commit`. */
   join(changes: readonly Change[], dependencies: Heads): ApplyOutcome {
     const outcome = this.#guard.write(() => this.#engine.applier.join(changes, dependencies));
-    return this.#complete(outcome);
+    return this.#finishApply(outcome);
   }
 
   /** Reads the next piece of a snapshot of all rows, of about `bytesMax` bytes. Throws `store-failed`. */
@@ -320,7 +320,7 @@ export class ReplicatedDatabase {
    * or when the budget of row `lookups` is used up. Throws `store-failed` if the rows cannot be read.
    */
   extract(origin: OriginId, wanted: Ranges, bytesMax: number, lookups?: LookupBudget): Extract {
-    const recent = (version: number): Change | undefined => this.#recent.get(origin, version);
+    const recent = (version: number): Change | undefined => this.#recentChanges.get(origin, version);
     const { extractor, transactions } = this.#engine;
     return this.#guard.read(() =>
       transactions.read(() => extractor.extract(origin, wanted, bytesMax, recent, lookups)),
@@ -341,9 +341,9 @@ export class ReplicatedDatabase {
    * erased.
    */
   comparableDigest(): string | undefined {
-    return this.isComplete && this.quarantinedCount() === 0 && this.#engine.eraser.isDone
-      ? this.#context.digest.total().toString("hex")
-      : undefined;
+    const hasAppliedEverything = this.isComplete && this.quarantinedCount() === 0;
+    if (!hasAppliedEverything || !this.#engine.eraser.isDone) return undefined;
+    return this.#context.digest.total().toString("hex");
   }
 
   /** Whether the database holds every version that its rows depend on. If not, it may lack rows that nobody deleted. */
@@ -392,7 +392,7 @@ export class ReplicatedDatabase {
     // Erasing dropped data has priority. Otherwise the tombstone collector takes turns with the log's sweep, because it
     // keeps revisiting tombstones that must stay.
     const dueSweepers = eraser.isDue ? [eraser] : [this.deletions.collector, log].filter(({ isDue }) => isDue);
-    const sweeper = dueSweepers[this.#turn++ % dueSweepers.length];
+    const sweeper = dueSweepers[this.#maintenanceCalls++ % dueSweepers.length];
     // The quarantine is always due under a flood of writes, so it runs beside the others, not in turn.
     const sweepers = [sweeper, quarantineSweep.isDue ? quarantineSweep : undefined].filter((it) => it !== undefined);
     if (sweepers.length === 0) return false;
@@ -402,7 +402,7 @@ export class ReplicatedDatabase {
   }
 
   /** Refreshes in-memory state after system tables have changed. Returns the rows that a new schema made visible. */
-  #onSystemRows(rows: readonly ChangedRow[]): readonly ChangedRow[] {
+  #refreshSystemState(rows: readonly ChangedRow[]): readonly ChangedRow[] {
     for (const { table, key } of rows) {
       if (table === MEMBERS_TABLE.name) this.members.reload(String(key[0]));
       else if (table === WORKERS_TABLE_NAME) this.workers.reload(String(key[0]));
@@ -448,7 +448,7 @@ export class ReplicatedDatabase {
   /** Retries a few quarantined changes in one transaction. `next` is undefined at the end. Throws like `apply`. */
   retryQuarantined(after: QuarantineCursor | undefined): { outcome: ApplyOutcome; next: QuarantineCursor | undefined } {
     const { outcome, next } = this.#activeSchema.retrySome(after);
-    return { outcome: this.#complete(outcome), next };
+    return { outcome: this.#finishApply(outcome), next };
   }
 
   /**
@@ -462,8 +462,8 @@ export class ReplicatedDatabase {
   }
 
   /** Completes an outcome with the rows that a new schema made visible, and with unreported conflicts. */
-  #complete(outcome: ApplyOutcome): ApplyOutcome {
-    const newlyVisibleRows = this.#onSystemRows(outcome.rows);
+  #finishApply(outcome: ApplyOutcome): ApplyOutcome {
+    const newlyVisibleRows = this.#refreshSystemState(outcome.rows);
     const conflicts = [...outcome.conflicts, ...this.owners.unreported.splice(0)];
     return {
       ...outcome,

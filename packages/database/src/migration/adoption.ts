@@ -17,8 +17,8 @@ import { migrate } from "./migrate.js";
 import { parseSchema, type Schema } from "../tables/schema.js";
 import { compareFiles } from "../tables/schema-files.js";
 import { schemaHistory } from "../tables/schema-history.js";
-import { assertUsable } from "../tables/schema-plan.js";
 import { isReserved } from "../sql/reserved.js";
+import { assertUsable } from "../tables/schema-rules.js";
 
 export interface RefusedFiles {
   readonly sql: string;
@@ -64,15 +64,20 @@ export class Adoption {
     const storedSchema = storedSql === undefined ? undefined : parseSchema(storedSql);
     const [latest] = schemaHistory(this.#db);
     if (latest !== undefined) return this.#tryMigrate(() => parseSchema(latest.sql), storedSchema);
-    const initialSchema = storedSchema ?? readFiles();
-    if (storedSchema === undefined) assertUsable(initialSchema);
+    if (storedSchema === undefined) return this.#initialiseNewDatabase(readFiles());
     // An existing database is migrated to its stored schema too, because that creates any missing system tables.
-    migrate(this.#db, initialSchema, this.#unknownData);
-    return storedSchema === undefined ? initialSchema : this.#extend(storedSchema, readFiles);
+    migrate(this.#db, storedSchema, this.#unknownData);
+    return this.#adoptFilesIfTheyFit(storedSchema, readFiles);
+  }
+
+  #initialiseNewDatabase(files: Schema): Schema {
+    assertUsable(files);
+    migrate(this.#db, files, this.#unknownData);
+    return files;
   }
 
   /** Adopts the schema files if they neither remove nor redefine a table or column. Returns the schema now in use. */
-  #extend(storedSchema: Schema, readFiles: () => Schema): Schema {
+  #adoptFilesIfTheyFit(storedSchema: Schema, readFiles: () => Schema): Schema {
     let files: Schema | undefined;
     try {
       files = readFiles();

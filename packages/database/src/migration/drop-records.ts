@@ -19,36 +19,46 @@ import type { Database } from "@patina/sqlite";
 import { hashOf } from "../rows/row-codec.js";
 import { splitName } from "../rows/dropped-names.js";
 import { parseSchema, type Schema } from "../tables/schema.js";
-import {
-  listedNames,
-  namesIn,
-  type RecordKind,
-  recordText,
-  schemaHistory,
-  SCHEMAS_TABLE_NAME,
-} from "../tables/schema-history.js";
+import { listedNames, schemaHistory, SCHEMAS_TABLE_NAME } from "../tables/schema-history.js";
+import { type DropEventKind, recordText } from "../tables/drop-events.js";
+import { namesIn } from "../tables/next-schema-version.js";
 
 /** Adds the records of dropped and added names to each schema version in a local write. */
 export function withRecords(db: Database, current: Schema, write: Write): Write {
   if (write.kind !== "rows" || !write.rows.some(({ table }) => table === SCHEMAS_TABLE_NAME)) return write;
-  const rows = write.rows.flatMap((row) => (row.table === SCHEMAS_TABLE_NAME ? recordsOf(db, current, row) : [row]));
+  const rows = write.rows.flatMap((row) => (row.table === SCHEMAS_TABLE_NAME ? versionWithRecords(db, current, row) : [row]));
   return { ...write, rows };
 }
 
 /** Returns the row of a schema version, followed by the records for the names that it drops and adds. */
-function recordsOf(db: Database, current: Schema, row: RowWrite): RowWrite[] {
+function versionWithRecords(db: Database, current: Schema, row: RowWrite): RowWrite[] {
   const text = (column: string): string => String(row.values[column] ?? "");
   const version = Number(row.values["version"]);
   const author = text("author");
-  const record = (kind: RecordKind, name: string, key: string): RowWrite => {
+  const record = (kind: DropEventKind, name: string, key: string): RowWrite => {
     const values = { version: recordKey(key), sql: recordText(kind, version, name), author };
     return { table: SCHEMAS_TABLE_NAME, values };
   };
-  // Maps each dropped name in the previous version to whether its drop already has a record.
-  const previouslyListed = listedNames(db);
-  const givenNames = text("dropped")
-    .split(",")
-    .filter((name) => name !== "");
+  const { newDrops, storedList } = compareDroppedLists(listedNames(db), text("dropped"));
+  // Before the first version nothing can have been dropped.
+  const additions = schemaHistory(db).length === 0 ? [] : addedColumns(current, text("sql"));
+  return [
+    { ...row, values: { ...row.values, dropped: storedList } },
+    ...newDrops.map((name) => record("dropped", name, name)),
+    ...additions.map((name) => record("added", name, `${name} ${version} ${author}`)),
+  ];
+}
+
+/**
+ * Finds the names that a new version drops, and builds the comma-separated list that the version stores.
+ * `previouslyListed` maps each dropped name in the previous version to whether its drop has a record. If that version
+ * listed `a` without a record, the given list "a,b" drops `b`, and is stored as "a,b,b".
+ */
+function compareDroppedLists(
+  previouslyListed: ReadonlyMap<string, boolean>,
+  givenList: string,
+): { newDrops: string[]; storedList: string } {
+  const givenNames = givenList.split(",").filter((name) => name !== "");
   const distinctNames = [...new Set(givenNames)];
   // A name is being dropped now if the previous version did not list it, or if the caller lists it a second time.
   const newDrops = distinctNames.filter(
@@ -58,13 +68,7 @@ function recordsOf(db: Database, current: Schema, row: RowWrite): RowWrite[] {
   const namesWithRecord = distinctNames.filter(
     (name) => previouslyListed.get(name) === true || newDrops.includes(name),
   );
-  // Before the first version nothing can have been dropped.
-  const additions = schemaHistory(db).length === 0 ? [] : addedColumns(current, text("sql"));
-  return [
-    { ...row, values: { ...row.values, dropped: [...distinctNames, ...namesWithRecord].join(",") } },
-    ...newDrops.map((name) => record("dropped", name, name)),
-    ...additions.map((name) => record("added", name, `${name} ${version} ${author}`)),
-  ];
+  return { newDrops, storedList: [...distinctNames, ...namesWithRecord].join(",") };
 }
 
 /** Each `table.column` that a schema adds to the existing tables. */

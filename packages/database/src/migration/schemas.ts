@@ -10,8 +10,9 @@ import { withRecords } from "./drop-records.js";
 import type { Eraser } from "./eraser.js";
 import { hiddenNames } from "../tables/hidden.js";
 import type { Schema } from "../tables/schema.js";
-import { dropVersion, schemaHistory, type SchemaVersion, schemaWrite } from "../tables/schema-history.js";
+import { schemaHistory, type SchemaVersion, schemaWrite } from "../tables/schema-history.js";
 import { planChange, type PlannedSchema } from "./trial.js";
+import { dropVersion } from "../tables/next-schema-version.js";
 
 export interface SchemasParts {
   readonly db: Database;

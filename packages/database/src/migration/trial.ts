@@ -8,14 +8,16 @@ import { AppError, messageOf, must, type NodeId, type RowWrite } from "@patina/b
 import { Database } from "@patina/sqlite";
 import { UnknownColumns } from "../rows/unknown-columns.js";
 import { UnknownRows } from "../rows/unknown-rows.js";
-import { isWord, quoteName, tokenize } from "../sql/tokens.js";
+import { quoteName } from "../sql/tokens.js";
 import { isFatal } from "../sqlite/sqlite-error.js";
 import { createEngineTables, readMeta, rowsTable } from "../tables/layout.js";
 import { parseSchema, type Schema } from "../tables/schema.js";
-import { nextVersion, schemaHistory, schemaWrite } from "../tables/schema-history.js";
-import { byName, type SchemaPlan } from "../tables/schema-plan.js";
+import { schemaHistory, schemaWrite } from "../tables/schema-history.js";
+import type { SchemaPlan } from "../tables/schema-plan.js";
 import { refusalOf } from "./adoption.js";
 import { changeTables, type Tables } from "./migrate.js";
+import { nextVersion } from "../tables/next-schema-version.js";
+import { type RowsToCopy, touchedTables } from "./touched-tables.js";
 
 export interface SchemaChange {
   readonly sql: string;
@@ -33,7 +35,10 @@ export interface PlannedSchema {
 
 const TABLES_PER_TRIAL = 32;
 
-/** Throws `schema-invalid`, `schema-destructive`, `schema-too-large`, `bad-request`, or `disk-full` without room for the copies. */
+/**
+ * Throws `schema-invalid`, `schema-destructive`, `schema-too-large`, `bad-request`, or `disk-full` without room for the
+ * copies.
+ */
 export function planChange(db: Database, change: SchemaChange): PlannedSchema {
   const current = parseSchema(must(readMeta(db, "schema"), "a schema"));
   const history = schemaHistory(db);
@@ -56,46 +61,13 @@ export function refusalOfTrial(db: Database, wanted: Schema): AppError | undefin
 function tryAll(db: Database, current: Schema, wanted: Schema): void {
   const touched = [...touchedTables(current, wanted)];
   for (let at = 0; at < touched.length; at += TABLES_PER_TRIAL) {
-    tryOut(db, new Map(touched.slice(at, at + TABLES_PER_TRIAL)), current, wanted);
+    tryGroup(db, new Map(touched.slice(at, at + TABLES_PER_TRIAL)), current, wanted);
   }
-}
-
-/**
- * Maps the lower-case name of each affected table to whether its trial needs all rows. Only a new expression, such as a
- * CHECK, can fail for one row and succeed for another. For any other change, one row is enough, because SQLite only
- * checks whether the table is empty.
- */
-function touchedTables(current: Schema, wanted: Schema): Map<string, boolean> {
-  const touched = new Map<string, boolean>();
-  const touch = (table: string, hasExpression: boolean): void => {
-    touched.set(table.toLowerCase(), hasExpression || touched.get(table.toLowerCase()) === true);
-  };
-  const tables = byName(current.tables);
-  const indexes = byName(current.indexes);
-  for (const { name, createSql, columns } of wanted.tables) {
-    if (tables.get(name)?.createSql === createSql) continue;
-    const existingColumns = byName(tables.get(name)?.columns ?? []);
-    const tokensOfNewColumns = columns.flatMap((column) =>
-      existingColumns.has(column.name) ? [] : tokenize(column.definition),
-    );
-    // AS introduces the expression of a generated column.
-    const hasExpression = tokensOfNewColumns.some((token) => isWord(token, "CHECK", "AS"));
-    touch(name, hasExpression);
-  }
-  const tablesWithGeneratedColumns = byName(
-    wanted.tables.filter(({ columns }) => columns.some(({ isGenerated }) => isGenerated)),
-  );
-  for (const { name, sql, table } of wanted.indexes) {
-    // The pattern matches an index that ends with a list of names, and so has no expression and no WHERE clause.
-    const hasOnlyPlainColumns = /^[^(]*\([\w\s,"]*\)$/.test(sql) && !tablesWithGeneratedColumns.has(table);
-    if (indexes.get(name)?.sql !== sql) touch(table, !hasOnlyPlainColumns);
-  }
-  return touched;
 }
 
 /** Copies one group of tables to a scratch database, and migrates them there. Throws if SQLite rejects the change. */
-function tryOut(db: Database, touched: ReadonlyMap<string, boolean>, current: Schema, wanted: Schema): void {
-  const partOf = ({ tables, indexes }: Schema): Tables => ({
+function tryGroup(db: Database, touched: ReadonlyMap<string, RowsToCopy>, current: Schema, wanted: Schema): void {
+  const onlyTouched = ({ tables, indexes }: Schema): Tables => ({
     tables: tables.filter(({ name }) => touched.has(name.toLowerCase())),
     indexes: indexes.filter(({ table }) => touched.has(table.toLowerCase())),
   });
@@ -103,19 +75,19 @@ function tryOut(db: Database, touched: ReadonlyMap<string, boolean>, current: Sc
   try {
     copy.exec("BEGIN");
     createEngineTables(copy);
-    copyRows(db, copy, "_patina_hidden", true);
-    const needsAll = new Map([...touched].map(([name, needsAllRows]) => [rowsTable(name), needsAllRows]));
+    copyRows(db, copy, "_patina_hidden", "all"); // The definitions of removed tables and columns, which may return.
+    const touchedByStoredName = new Map([...touched].map(([name, rowsToCopy]) => [rowsTable(name), rowsToCopy]));
     // Tables are sorted first, so that they exist before their indexes are created.
     const objects = db.prepare(
       "SELECT type, tbl_name, sql FROM sqlite_schema WHERE sql NOTNULL ORDER BY type <> 'table'",
     );
     for (const [type, table, sql] of objects.raw().all() as [string, string, string][]) {
-      const needsAllRows = needsAll.get(table.toLowerCase());
-      if (needsAllRows === undefined || type === "trigger") continue;
+      const rowsToCopy = touchedByStoredName.get(table.toLowerCase());
+      if (rowsToCopy === undefined || type === "trigger") continue;
       copy.exec(sql);
-      if (type === "table") copyRows(db, copy, table, needsAllRows);
+      if (type === "table") copyRows(db, copy, table, rowsToCopy);
     }
-    changeTables(copy, partOf(current), partOf(wanted), {
+    changeTables(copy, onlyTouched(current), onlyTouched(wanted), {
       columns: new UnknownColumns(copy),
       rows: new UnknownRows(copy),
     });
@@ -131,11 +103,11 @@ function tryOut(db: Database, touched: ReadonlyMap<string, boolean>, current: Sc
   }
 }
 
-function copyRows(from: Database, to: Database, table: string, needsAllRows: boolean): void {
+function copyRows(from: Database, to: Database, table: string, rowsToCopy: RowsToCopy): void {
   const stored = to.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(table) as string[];
   const name = quoteName(table);
   const columns = stored.map(quoteName).join(", ");
   const insert = to.prepare(`INSERT INTO ${name} (${columns}) VALUES (${stored.map(() => "?").join(", ")})`);
-  const rows = from.prepare(`SELECT ${columns} FROM ${name} ${needsAllRows ? "" : "LIMIT 1"}`);
+  const rows = from.prepare(`SELECT ${columns} FROM ${name} ${rowsToCopy === "all" ? "" : "LIMIT 1"}`);
   for (const row of rows.raw().safeIntegers(true).iterate()) insert.run(row);
 }

@@ -5,8 +5,9 @@
  * and restore them unchanged.
  */
 import { z } from "zod";
-import { RECORD_TABLES, timeMs } from "./cluster-records.js";
+import { RECORD_TABLES } from "./cluster-records.js";
 import { type Details, KeyForm, parsedJson, type RecordKind } from "./kind.js";
+import { timeMs } from "./detail-codecs.js";
 
 export type AccessKind<T> = RecordKind<T> & { readonly details: Details<T> };
 

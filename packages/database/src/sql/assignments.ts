@@ -25,7 +25,7 @@ export function assignmentsOf(tokens: Tokens, columnsOf: (table: string) => read
   return tokens.flatMap((token, i) => {
     if (token.depth > 0) return [];
     if (isWord(token, "INTO")) columns = insertedColumns(tokens, i + 1, columnsOf);
-    if (isWord(token, "VALUES")) return listAt(tokens, i + 1).flatMap((row) => paired(columns, listAt(row, 1)));
+    if (isWord(token, "VALUES")) return listAt(tokens, i + 1).flatMap((row) => paired(columns, parenthesisedList(row)));
     if (isWord(token, "SET")) return listAt(tokens, i + 1).flatMap(parseSetItem);
     return isWord(token, "SELECT") ? paired(columns, resultExpressions(tokens, i + 1)) : [];
   });
@@ -37,11 +37,12 @@ function insertedColumns(
   at: number,
   columnsOf: (table: string) => readonly string[],
 ): readonly string[] {
-  const nameAt = tokens[at + 1]?.text === "." ? at + 2 : at;
-  const columnListAt = nameAt + (isWord(tokens[nameAt + 1], "AS") ? 3 : 1);
-  return tokens[columnListAt]?.text === "("
-    ? namesAt(tokens, columnListAt + 1)
-    : columnsOf(nameOf(tokens[nameAt]) ?? "");
+  const hasDatabaseName = tokens[at + 1]?.text === ".";
+  const nameAt = hasDatabaseName ? at + 2 : at;
+  let next = nameAt + 1;
+  if (isWord(tokens[next], "AS")) next += 2; // Skips `AS alias`.
+  const hasColumnList = tokens[next]?.text === "(";
+  return hasColumnList ? namesAt(tokens, next + 1) : columnsOf(nameOf(tokens[nameAt]) ?? "");
 }
 
 /** Parses one item of a SET clause, such as `a = 1` or `(a, b) = (1, 2)`. */
@@ -53,7 +54,8 @@ function parseSetItem(item: Tokens): Assignment[] {
   if (columns.length === 1) return paired(columns, [value]);
   // With several columns, `value[0]` is an opening parenthesis, followed by a subquery or a list of expressions.
   if (isWord(value[1], "WITH", "VALUES")) return [];
-  return paired(columns, isWord(value[1], "SELECT") ? resultExpressions(value, 2) : listAt(value, 1));
+  if (isWord(value[1], "SELECT")) return paired(columns, resultExpressions(value, 2));
+  return paired(columns, parenthesisedList(value));
 }
 
 /**
@@ -63,7 +65,8 @@ function parseSetItem(item: Tokens): Assignment[] {
 function resultExpressions(tokens: Tokens, at: number): Tokens[] {
   return listAt(tokens, isWord(tokens[at], "DISTINCT", "ALL") ? at + 1 : at).map((item) => {
     if (isWord(item.at(-2), "AS")) return item.slice(0, -2);
-    return item.length === 1 || nameOf(item.at(-1)) === undefined ? item : [];
+    const mayEndInAlias = item.length !== 1 && nameOf(item.at(-1)) !== undefined;
+    return mayEndInAlias ? [] : item;
   });
 }
 
@@ -78,11 +81,18 @@ function namesAt(tokens: Tokens, at: number): string[] {
   return listAt(tokens, at).map(([name]) => nameOf(name) ?? "");
 }
 
+/** Returns the items of `(a, b, c)`. */
+function parenthesisedList(tokens: Tokens): Tokens[] {
+  return listAt(tokens, 1);
+}
+
 /** The items between commas, up to the next clause or the closing parenthesis. */
 function listAt(tokens: Tokens, start: number): Tokens[] {
   const depth = tokens[start]?.depth ?? 0;
   const items: Token[][] = [[]];
-  for (let at = start, token = tokens[at]; token !== undefined && token.depth >= depth; token = tokens[++at]) {
+  for (let at = start; at < tokens.length; at++) {
+    const token = tokens[at];
+    if (token === undefined || token.depth < depth) break;
     // The FROM in `a IS DISTINCT FROM b` does not start a clause.
     const isClause = isWord(token, ...CLAUSES) && !isWord(tokens[at - 1], "DISTINCT");
     if (token.depth === depth && (isClause || token.text === ";")) break;

@@ -3,7 +3,7 @@
  * expressions with a known bound on their time and memory may run there.
  *
  * The cost is the number of copies that the expressions can make of one value. For example, `a || a` makes two copies,
- * and `hex(a)` counts as four. Subqueries, and functions that are not listed here, cost Infinity.
+ * and `hex(a)` counts as four. Subqueries, and functions that are not listed here, cost UNBOUNDED.
  */
 import { inside, itemsOf } from "./clauses.js";
 import { foldName, isWord, nameOf, type Token } from "./tokens.js";
@@ -13,6 +13,8 @@ type Tokens = readonly Token[];
 /** Returns a token's text value if it is known, and undefined for a column or an unbound parameter. */
 export type TextOf = (token: Token | undefined) => string | undefined;
 
+/** The cost of SQL whose time or memory has no known bound. It survives sums and products, and exceeds every limit. */
+export const UNBOUNDED = Infinity;
 /** How many copies of a value a cheap statement may make. A row has at most 1 MiB. */
 export const COPIES_MAX = 64;
 const DEPTH_MAX = 32;
@@ -42,27 +44,27 @@ const SMALL = setOf(
   "asc current_date current_time current_timestamp desc end false glob integer left like real text true",
 );
 
-/** Returns the most copies of one column or parameter that the expressions make per row, or Infinity if unknown. */
+/** Returns the most copies of one column or parameter that the expressions make per row, or UNBOUNDED if unknown. */
 export function copiesOf(tokens: Tokens, textOf: TextOf = literalText): number {
-  if (tokens.some(({ depth }) => depth > DEPTH_MAX || depth < 0)) return Infinity;
+  if (tokens.some(({ depth }) => depth > DEPTH_MAX || depth < 0)) return UNBOUNDED;
   const copies = new Map<string, number>();
-  // This stack has the combined growth factor of the enclosing function calls, for each open parenthesis.
-  const weights = [1];
+  // How much the enclosing calls can enlarge a value, for each open parenthesis. In `hex(hex(a))`: 1, 4 and 16.
+  const growthStack = [1];
   let mostCopies = 1;
   for (const [at, token] of tokens.entries()) {
-    if (isUnbounded(tokens, at, textOf)) return Infinity;
-    let weight = weights.at(-1) ?? 1;
+    if (isUnbounded(tokens, at, textOf)) return UNBOUNDED;
+    const growth = growthStack.at(-1) ?? 1;
     if (token.text === "(") {
-      weight *= growthOfCall(tokens, at, textOf);
-      weights.push(weight);
-    } else if (token.text === ")") weights.pop();
+      const growthInside = growth * growthOfCall(tokens, at, textOf);
+      growthStack.push(growthInside);
+      mostCopies = Math.max(mostCopies, growthInside);
+    } else if (token.text === ")") growthStack.pop();
     const name = valueNamedAt(tokens, at);
-    if (name !== undefined) {
-      // Each mention of a value adds to the copies that its earlier mentions have made.
-      weight += copies.get(name) ?? 0;
-      copies.set(name, weight);
-    }
-    mostCopies = Math.max(mostCopies, weight);
+    if (name === undefined) continue;
+    // Each mention of a value adds to the copies that its earlier mentions have made.
+    const copiesOfValue = (copies.get(name) ?? 0) + growth;
+    copies.set(name, copiesOfValue);
+    mostCopies = Math.max(mostCopies, copiesOfValue);
   }
   return mostCopies;
 }
@@ -100,11 +102,14 @@ function growthOfCall(tokens: Tokens, open: number, textOf: TextOf): number {
       .map(({ text }) => text)
       .join(" ");
     const isSmallConstant = /^\d\d?$/.test(argument);
-    return isSmallConstant ? 1 : Infinity;
+    return isSmallConstant ? 1 : UNBOUNDED;
   }
   // A format with a large or variable width, such as %1000000d, can produce a result of any length.
-  if (name === "printf" || name === "format") return /\*|\d{3}/.test(first ?? "*") ? Infinity : ESCAPING_GROWTH;
-  if (!SEARCHING.has(name) || !others.every(isShort)) return Infinity;
+  if (name === "printf" || name === "format") {
+    const mayBeWide = first === undefined || /\*|\d{3}/.test(first);
+    return mayBeWide ? UNBOUNDED : ESCAPING_GROWTH;
+  }
+  if (!SEARCHING.has(name) || !others.every(isShort)) return UNBOUNDED;
   // In the worst case, `replace(text, from, to)` turns every character into `to`.
   return name === "replace" ? Math.max(1, others[1]?.length ?? 1) : 1;
 }
@@ -116,8 +121,9 @@ function valueNamedAt(tokens: Tokens, at: number): string | undefined {
   if (token?.kind === "parameter") return token.text === "?" ? undefined : token.text.replace(/^\?0+/, "?");
   // After a comma or a dot, `*` stands for all columns rather than for a multiplication.
   if (token?.text === "*") return before?.text === "," || before?.text === "." ? "*" : undefined;
-  // Skip the names of functions and tables, and string literals. After a dot, however, a string names a column.
-  if (next?.text === "(" || next?.text === "." || (token?.kind === "string" && before?.text !== ".")) return undefined;
+  const isFunctionOrTable = next?.text === "(" || next?.text === ".";
+  const isStringLiteral = token?.kind === "string" && before?.text !== "."; // After a dot, a string names a column.
+  if (isFunctionOrTable || isStringLiteral) return undefined;
   const name = nameOf(token);
   if (name === undefined) return undefined;
   const folded = foldName(name);

@@ -36,7 +36,7 @@ export function rewriteWrite(sql: string, find: FindTarget): string {
   const verb = tokens[verbAt];
   const targetAt = targetIndex(tokens, verbAt);
   const { nameAt, target } = resolveTarget(tokens, targetAt, find);
-  refuseClauses(tokens, verbAt);
+  refuseReturning(tokens, verbAt);
   return splice(sql, tokens, { verb, targetAt, nameAt, target });
 }
 
@@ -102,7 +102,7 @@ function resolveTarget<Target extends WriteTarget>(
   return { nameAt, target };
 }
 
-function refuseClauses(tokens: readonly Token[], verbAt: number): void {
+function refuseReturning(tokens: readonly Token[], verbAt: number): void {
   const returning = tokens.slice(verbAt).find((token) => token.depth === 0 && isWord(token, "RETURNING"));
   if (returning === undefined) return;
   throw new AppError("sql-not-allowed", "RETURNING is not available in a transaction", {
@@ -131,5 +131,7 @@ function splice(sql: string, tokens: readonly Token[], { verb, targetAt, nameAt,
   const needsColumns = inserts && tokenAfterTarget?.text !== "(" && !isWord(tokenAfterTarget, "DEFAULT");
   const columns = needsColumns ? ` (${target.insertColumns.map(quoteName).join(", ")}) ` : "";
   const columnsAt = hasAlias ? (tokens[nameAt + 2]?.end ?? end) : end;
-  return `${sql.slice(0, start)}${quoteName(target.rowsTable)}${alias}${sql.slice(end, columnsAt)}${columns}${sql.slice(columnsAt)}`;
+  const beforeTarget = sql.slice(0, start);
+  const usersAlias = sql.slice(end, columnsAt);
+  return beforeTarget + quoteName(target.rowsTable) + alias + usersAlias + columns + sql.slice(columnsAt);
 }

@@ -71,10 +71,11 @@ export class Transactions {
       const isDurable = durability === "FULL";
       // After a write, the file is durable exactly if this transaction was FULL. A transaction that writes nothing
       // syncs nothing, and must leave the flag alone. Rows are therefore counted, but only if the flag could change.
-      const changesBefore = this.#sync.isDurable === isDurable ? undefined : totalChanges(this.#db);
+      const mayChangeFlag = this.#sync.isDurable !== isDurable;
+      const rowsWrittenBefore = mayChangeFlag ? totalChanges(this.#db) : 0;
       const result = work(this.#db);
       for (const mirror of this.#mirrors) mirror.flush(this.#db);
-      const changesDurability = changesBefore !== undefined && totalChanges(this.#db) > changesBefore;
+      const changesDurability = mayChangeFlag && totalChanges(this.#db) > rowsWrittenBefore;
       this.#commit.run();
       if (changesDurability) this.#sync.isDurable = isDurable;
       return result;

@@ -3,21 +3,17 @@
  * records the latest checkpoint of each level (full or incremental), and the latest one that passed a test restore.
  * Members use it to see that a due checkpoint has already been taken, or that the object store has lost one.
  */
-import { must, type RowWrite } from "@patina/base";
+import type { RowWrite } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { rowsTable } from "./layout.js";
-import { parseSchema, type TableSchema } from "./schema.js";
+import { parseSystemTable, type TableSchema } from "./schema.js";
 
 /** A system table, which users cannot write to. */
-export const CHECKPOINTS_TABLE: TableSchema = must(
-  parseSchema(
-    `CREATE TABLE _patina_checkpoints (
+export const CHECKPOINTS_TABLE: TableSchema = parseSystemTable(
+  `CREATE TABLE _patina_checkpoints (
       level TEXT NOT NULL PRIMARY KEY,
       manifest TEXT NOT NULL DEFAULT '',
       at INTEGER NOT NULL DEFAULT 0)`,
-    true, // Allows the reserved name.
-  ).tables[0],
-  "a table",
 );
 
 export interface CheckpointNote {

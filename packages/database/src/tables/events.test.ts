@@ -1,7 +1,7 @@
 /** The record of events in a real database: its order, its limit, and what it leaves untouched. */
 import { afterAll, beforeEach, expect, test } from "vitest";
 import type { RowWrite } from "@patina/base";
-import { EVENT_TEXT_CHARS_MAX } from "../records/cluster-records.js";
+import { EVENT_TEXT_CHARS_MAX } from "../records/detail-codecs.js";
 import type { ReplicatedDatabase } from "../replicated-database.js";
 import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
 import {

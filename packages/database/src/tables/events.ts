@@ -5,9 +5,10 @@
  * success.
  */
 import type { RowWrite, SqlValue } from "@patina/base";
-import { type EventDetails, eventField as field, MEMBER_RECORDS } from "../records/cluster-records.js";
+import { eventField as field, MEMBER_RECORDS } from "../records/cluster-records.js";
 import { rowsTable } from "./layout.js";
 import { MEMBERS_TABLE_NAME } from "./members.js";
+import type { EventDetails } from "../records/detail-codecs.js";
 
 /** The possible outcomes. If an operation has several, the one that comes first in this list is reported. */
 export const EVENT_OUTCOMES = ["done", "failed", "interrupted"] as const;

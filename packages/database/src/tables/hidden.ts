@@ -11,15 +11,20 @@ import { SYSTEM_TABLES } from "./system-tables.js";
 import { quoteName } from "../sql/tokens.js";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 
+/** Stored in place of a column's name if the whole table is hidden. */
+export const WHOLE_TABLE = "";
+/** Stored in place of the definition of a column that is no longer in its table. */
+const ASIDE = "";
+
 interface Hidden {
   readonly tbl: string;
-  /** Empty for a whole table. */
+  /** A column's name, or `WHOLE_TABLE`. */
   readonly name: string;
   readonly definition: string;
 }
 
 /**
- * Records a column as hidden, or a whole table if `column` is empty. `isAside` means that the column was removed from
+ * Records a column as hidden, or the `WHOLE_TABLE`. `isAside` means that the column was removed from
  * the SQLite table, and that its values are stored as unknown columns.
  */
 export function hide(
@@ -36,19 +41,16 @@ export function unhide(db: Database, table: string, column: string): void {
   db.prepare("DELETE FROM _patina_hidden WHERE tbl = ? AND name = ?").run(table, column);
 }
 
-/** Stored in place of the definition of a column that is no longer in its table. */
-const ASIDE = "";
-
 /** A hidden table with its last definition. */
 export function hiddenTable(db: Database, name: string): TableSchema | undefined {
-  const row = hiddenEntriesOf(db, name).find((it) => it.name === "");
+  const row = hiddenEntriesOf(db, name).find((it) => it.name === WHOLE_TABLE);
   return row && parseTable(row.definition);
 }
 
 /** The hidden columns that are still in the table. */
 export function hiddenColumns(db: Database, { name: table, options }: TableSchema): Column[] {
   return hiddenEntriesOf(db, table)
-    .filter(({ name, definition }) => name !== "" && definition !== ASIDE)
+    .filter(({ name, definition }) => name !== WHOLE_TABLE && definition !== ASIDE)
     .map(({ name, definition }) => {
       // Only whole tables can be parsed, so the definition becomes the second column of a dummy table.
       const sql = `CREATE TABLE t (${quoteName(`key of ${name}`)} TEXT NOT NULL PRIMARY KEY, ${definition}) ${options}`;
@@ -65,13 +67,13 @@ export interface HiddenName {
 
 export function hiddenNames(db: Database): HiddenName[] {
   return allHiddenEntries(db).map(({ tbl, name }) => {
-    return { name: name === "" ? tbl : `${tbl}.${name}`, isDroppable: !/[.,]/.test(`${tbl}${name}`) };
+    return { name: name === WHOLE_TABLE ? tbl : `${tbl}.${name}`, isDroppable: !/[.,]/.test(`${tbl}${name}`) };
   });
 }
 
 /** Returns all replicated tables in the file: the system tables, the schema's tables, and hidden tables. */
 export function tablesOf(db: Database, schema: Schema): Table[] {
-  const hidden = allHiddenEntries(db).filter(({ name }) => name === "");
+  const hidden = allHiddenEntries(db).filter(({ name }) => name === WHOLE_TABLE);
   return [
     ...SYSTEM_TABLES.map((table) => tableOf(table)),
     ...schema.tables.map((table) => tableOf(table, hiddenColumns(db, table))),

@@ -36,6 +36,9 @@ export const FORMAT = 2;
 
 /** The columns with a row's timestamp and hash, in the order that all statements use. */
 export const CLOCK_COLUMNS = ["epoch", "hlc", "origin", "version", "hash"].map((name) => RESERVED_PREFIX + name);
+export const EPOCH_COLUMN = `${RESERVED_PREFIX}epoch`;
+/** The column with the time of a row's last write, by the hybrid logical clock. */
+export const HLC_COLUMN = `${RESERVED_PREFIX}hlc`;
 
 export const CLOCK_DEFINITIONS = ["epoch", "hlc", "origin", "version"]
   .map((name) => `${RESERVED_PREFIX}${name} INTEGER NOT NULL DEFAULT 0`)
@@ -174,13 +177,10 @@ export function tableOf(schema: TableSchema, hidden: readonly Column[] = []): Ta
     rowsTable: rowsTable(schema.name),
     key: schema.key,
     isRowidKey: schema.isRowidKey,
-    keyAffinities: schema.key.map(
-      (name) =>
-        must(
-          schema.columns.find((it) => it.name === name),
-          "a key column",
-        ).affinity,
-    ),
+    keyAffinities: schema.key.map((name) => {
+      const column = schema.columns.find((it) => it.name === name);
+      return must(column, "a key column").affinity;
+    }),
     values: values.map(({ name, affinity, defaultValue }) => {
       const isHidden = hiddenColumns.some((column) => column.name === name);
       const column = isHidden ? hiddenName(name) : name;

@@ -6,22 +6,18 @@
  *
  * The same table also holds departures and events (see `records/cluster-records.ts`).
  */
-import { type DbId, type Hlc, hlcToMs, must, type NodeId, type OriginId, originId, type RowWrite } from "@patina/base";
+import { type DbId, type Hlc, hlcToMs, type NodeId, originId, type OriginId, type RowWrite } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { MEMBER_RECORDS } from "../records/cluster-records.js";
 import { rowsTable } from "./layout.js";
-import { parseSchema, type TableSchema } from "./schema.js";
+import { parseSystemTable, type TableSchema } from "./schema.js";
 
 /** A system table, which users cannot write to. */
-export const MEMBERS_TABLE: TableSchema = must(
-  parseSchema(
-    `CREATE TABLE _patina_members (
+export const MEMBERS_TABLE: TableSchema = parseSystemTable(
+  `CREATE TABLE _patina_members (
       node TEXT NOT NULL PRIMARY KEY,
       db TEXT NOT NULL DEFAULT '',
       evicted INTEGER NOT NULL DEFAULT 0)`,
-    true, // Allows the reserved name.
-  ).tables[0],
-  "a table",
 );
 
 export const MEMBERS_TABLE_NAME = MEMBERS_TABLE.name;
@@ -51,7 +47,7 @@ export class Members {
   readonly #read: PreparedStatement;
   readonly #self: { readonly node: NodeId; db: DbId };
   /** All rows except events, by key. Rows that are not members, such as departures, are always flagged as evicted. */
-  readonly #byNode = new Map<NodeId, MemberEntry>();
+  readonly #rowsByKey = new Map<NodeId, MemberEntry>();
   readonly #enlisted = new Map<NodeId, MemberEntry>();
   /** Built on demand, and discarded whenever a row changes. */
   #lists: Lists | undefined;
@@ -74,7 +70,7 @@ export class Members {
   reload(node: string): void {
     if (EVENT_KEYS.some((key) => key.partsIn(node) !== undefined)) return;
     const row = this.#read.get(node) as Row | undefined;
-    this.#byNode.delete(node);
+    this.#rowsByKey.delete(node);
     this.#enlisted.delete(node);
     if (row !== undefined) this.#put(row);
     this.#lists = undefined;
@@ -82,11 +78,11 @@ export class Members {
 
   #put({ node, db, evicted, hlc }: Row): void {
     const entry = { db, isEvicted: evicted !== 0n, hlc };
-    this.#byNode.set(node, entry);
+    this.#rowsByKey.set(node, entry);
     if (!entry.isEvicted) this.#enlisted.set(node, entry);
   }
 
-  get #current(): Lists {
+  get #currentLists(): Lists {
     if (this.#lists !== undefined) return this.#lists;
     const roster = [...this.#enlisted.keys()].sort();
     const voters = roster.filter((node) => this.departure(node) === undefined);
@@ -96,38 +92,38 @@ export class Members {
 
   /** Returns the nodes on the roster, whether they are running or not. */
   roster(): readonly NodeId[] {
-    return this.#current.roster;
+    return this.#currentLists.roster;
   }
 
   /** Returns the origin (node and database id) of each replica on the roster. */
   copies(): readonly OriginId[] {
-    return this.#current.copies;
+    return this.#currentLists.copies;
   }
 
   /** Whether the others evicted this database. */
   get isSelfEvicted(): boolean {
     const { node, db } = this.#self;
-    const entry = this.#byNode.get(node);
+    const entry = this.#rowsByKey.get(node);
     return entry?.isEvicted === true && entry.db === db;
   }
 
   /** The enlisted nodes without a recorded departure. Majorities are counted among these. */
   voters(): readonly NodeId[] {
-    return this.#current.voters;
+    return this.#currentLists.voters;
   }
 
   /**
    * Returns the evicted nodes. Other kinds of rows carry the same flag, and are told apart by the form of their keys.
    */
   evicted(): NodeId[] {
-    return [...this.#byNode.keys()]
+    return [...this.#rowsByKey.keys()]
       .filter((node) => !this.#enlisted.has(node) && MEMBER.key.partsIn(node) !== undefined)
       .sort();
   }
 
   /** How and when the node went away; undefined if it has returned since, or never went. */
   departure(node: NodeId): { readonly how: "left" | "dead"; readonly hlc: Hlc } | undefined {
-    const row = this.#byNode.get(DEPARTURE.key.of(node));
+    const row = this.#rowsByKey.get(DEPARTURE.key.of(node));
     const how = row && DEPARTURE.details.decode(row.db);
     return row && how && { how, hlc: row.hlc };
   }
@@ -136,7 +132,7 @@ export class Members {
    * Whether the last restore removed the node from the roster because it was not running. It may have rejoined since.
    */
   wasDropped(node: NodeId): boolean {
-    return this.#byNode.has(ABSENT_AT_RESTORE.key.of(node));
+    return this.#rowsByKey.has(ABSENT_AT_RESTORE.key.of(node));
   }
 
   /** Returns the timestamp of the oldest entry on the roster, or undefined if the roster is empty. */
@@ -148,18 +144,18 @@ export class Members {
 
   /** Whether the node is evicted and has not enlisted again. */
   isNodeEvicted(node: NodeId): boolean {
-    return this.#byNode.get(node)?.isEvicted === true;
+    return this.#rowsByKey.get(node)?.isEvicted === true;
   }
 
   /** Undefined unless the node is evicted. */
   evictedAtMs(node: NodeId): number | undefined {
-    const entry = this.#byNode.get(node);
+    const entry = this.#rowsByKey.get(node);
     return entry?.isEvicted === true ? hlcToMs(entry.hlc) : undefined;
   }
 
   /** Returns how long the node had been dead when it was evicted, or undefined unless it is both dead and evicted. */
   deadBeforeEvictionMs(node: NodeId): number | undefined {
-    const entry = this.#byNode.get(node);
+    const entry = this.#rowsByKey.get(node);
     const departure = this.departure(node);
     if (entry?.isEvicted !== true || departure?.how !== "dead") return undefined;
     return hlcToMs(entry.hlc) - hlcToMs(departure.hlc);
@@ -170,13 +166,13 @@ export class Members {
    */
   enlistment(): RowWrite | undefined {
     const { node, db } = this.#self;
-    if (this.#byNode.get(node)?.db === db) return undefined;
+    if (this.#rowsByKey.get(node)?.db === db) return undefined;
     return { table: MEMBERS_TABLE.name, values: { node, db, evicted: 0n } };
   }
 
   /** The write that evicts a node; undefined if the node is unknown or evicted already. */
   eviction(node: NodeId): RowWrite | undefined {
-    const entry = this.#byNode.get(node);
+    const entry = this.#rowsByKey.get(node);
     if (entry === undefined || entry.isEvicted) return undefined;
     return { table: MEMBERS_TABLE.name, values: { node, db: entry.db, evicted: 1n } };
   }

@@ -3,26 +3,22 @@
  * in memory. During a move both regions can have a row for the machine, and the notes tell readers which row is valid.
  * They also prevent the old worker from recreating the row of a machine that has moved away.
  */
-import { AppError, must, type RowWrite, type SqlValue } from "@patina/base";
+import { AppError, type RowWrite, type SqlValue } from "@patina/base";
 import type { MoveNote } from "@patina/endpoints";
 import { blocksNewRow, type StoredNote } from "@patina/moves";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { rowsTable } from "./layout.js";
-import { parseSchema, type TableSchema } from "./schema.js";
+import { parseSystemTable, type TableSchema } from "./schema.js";
 
 /** A system table, which users cannot write to. */
-export const MOVES_TABLE: TableSchema = must(
-  parseSchema(
-    `CREATE TABLE _patina_moves (
+export const MOVES_TABLE: TableSchema = parseSystemTable(
+  `CREATE TABLE _patina_moves (
       tbl TEXT NOT NULL,
       id TEXT NOT NULL,
       app TEXT NOT NULL DEFAULT '',
       at INTEGER NOT NULL DEFAULT 0,
       note TEXT NOT NULL DEFAULT '',
       PRIMARY KEY (tbl, id))`,
-    true, // Allows the reserved name.
-  ).tables[0],
-  "a table",
 );
 
 export interface StoredMove extends StoredNote {
@@ -38,12 +34,12 @@ export class MoveNotes {
   /** Each app's notes, oldest first. A list is replaced rather than modified, because readers may still hold it. */
   readonly #byApp = new Map<string, readonly StoredMove[]>();
   /** The same notes, keyed by table and machine id. */
-  readonly #byName = new Map<string, StoredMove>();
+  readonly #byMachine = new Map<string, StoredMove>();
 
   constructor(db: Database) {
     const select = `SELECT tbl, id, app, at, note FROM ${rowsTable(MOVES_TABLE.name)}`;
     this.#read = db.prepare(`${select} WHERE tbl = ? AND id = ?`).raw();
-    this.#put(new Set(), db.prepare(select).raw().all() as NoteRow[]);
+    this.#replaceNotes(new Set(), db.prepare(select).raw().all() as NoteRow[]);
   }
 
   /**
@@ -51,15 +47,15 @@ export class MoveNotes {
    * region writes thousands of notes.
    */
   reload(keys: readonly (readonly SqlValue[])[]): void {
-    const keysByName = new Map(keys.map(([table, id]) => [nameOf(String(table), String(id)), [table, id]]));
-    const rows = [...keysByName.values()].flatMap((key) => this.#read.all(...key) as NoteRow[]);
-    const outdated = new Set([...keysByName.keys()].flatMap((name) => this.#byName.get(name) ?? []));
-    for (const name of keysByName.keys()) this.#byName.delete(name);
-    this.#put(outdated, rows);
+    const keysByMachine = new Map(keys.map(([table, id]) => [machineKey(String(table), String(id)), [table, id]]));
+    const rows = [...keysByMachine.values()].flatMap((key) => this.#read.all(...key) as NoteRow[]);
+    const outdated = new Set([...keysByMachine.keys()].flatMap((name) => this.#byMachine.get(name) ?? []));
+    for (const name of keysByMachine.keys()) this.#byMachine.delete(name);
+    this.#replaceNotes(outdated, rows);
   }
 
   /** Rebuilds the list of each affected app, without the `outdated` notes and with those in `rows`. */
-  #put(outdated: ReadonlySet<StoredMove>, rows: readonly NoteRow[]): void {
+  #replaceNotes(outdated: ReadonlySet<StoredMove>, rows: readonly NoteRow[]): void {
     const newLists = new Map<string, StoredMove[]>();
     const ensureNewList = (app: string): StoredMove[] => {
       const list = newLists.get(app) ?? this.of(app).filter((move) => !outdated.has(move));
@@ -71,7 +67,7 @@ export class MoveNotes {
     for (const [table, id, app, atMs, text] of rows) {
       const move = { table, id, app, atMs, note: JSON.parse(text) as MoveNote };
       ensureNewList(app).push(move);
-      this.#byName.set(nameOf(table, id), move);
+      this.#byMachine.set(machineKey(table, id), move);
     }
     for (const [app, list] of newLists) {
       if (list.length === 0) this.#byApp.delete(app);
@@ -86,7 +82,7 @@ export class MoveNotes {
 
   /** Returns all notes, oldest first. */
   all(): readonly StoredMove[] {
-    return [...this.#byName.values()].sort(oldestFirst);
+    return [...this.#byMachine.values()].sort(oldestFirst);
   }
 
   /** The write that stores a note. */
@@ -105,8 +101,8 @@ export class MoveNotes {
    * periodically, which would otherwise recreate the row.
    */
   assertHere(table: string, key: readonly SqlValue[], app: string, nowMs: number): void {
-    if (this.#byName.size === 0) return;
-    const move = this.#byName.get(nameOf(table, String(key[0])));
+    if (this.#byMachine.size === 0) return;
+    const move = this.#byMachine.get(machineKey(table, String(key[0])));
     // Notes identify a machine by a single key column, so they never apply to a table with a composite key.
     if (move === undefined || key.length > 1 || !blocksNewRow(move, app, nowMs)) return;
     const { state, region } = move.note;
@@ -118,10 +114,10 @@ export class MoveNotes {
   }
 }
 
-function nameOf(table: string, id: string): string {
+function machineKey(table: string, id: string): string {
   return `${table}\0${id}`;
 }
 
 function oldestFirst(a: StoredMove, b: StoredMove): number {
-  return a.atMs - b.atMs || (nameOf(a.table, a.id) < nameOf(b.table, b.id) ? -1 : 1);
+  return a.atMs - b.atMs || (machineKey(a.table, a.id) < machineKey(b.table, b.id) ? -1 : 1);
 }

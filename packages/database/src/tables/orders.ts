@@ -3,31 +3,27 @@
  * cancelling it is called lifting. Orders are rows of a replicated table, so any agent can accept one, even for a
  * worker that is down. The active orders are cached in memory.
  */
-import { must, type RowWrite } from "@patina/base";
+import type { RowWrite } from "@patina/base";
 import type { OrderDetails, OrderKind, Orders } from "@patina/endpoints";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { ORDER_RECORDS } from "../records/cluster-records.js";
 import type { Details } from "../records/kind.js";
 import { rowsTable } from "./layout.js";
-import { parseSchema, type TableSchema } from "./schema.js";
+import { parseSystemTable, type TableSchema } from "./schema.js";
 
 /**
  * A system table, which users cannot write to. A lifted order keeps its row with `active = 0`, and `at` makes each
  * write differ from the previous one. Lifting therefore always produces a change, even at an agent that has not
  * received the order yet.
  */
-export const ORDERS_TABLE: TableSchema = must(
-  parseSchema(
-    `CREATE TABLE _patina_orders (
+export const ORDERS_TABLE: TableSchema = parseSystemTable(
+  `CREATE TABLE _patina_orders (
       worker TEXT NOT NULL,
       kind TEXT NOT NULL,
       active INTEGER NOT NULL DEFAULT 0,
       detail TEXT NOT NULL DEFAULT '',
       at INTEGER NOT NULL DEFAULT 0,
       PRIMARY KEY (worker, kind))`,
-    true, // Allows the reserved name.
-  ).tables[0],
-  "a table",
 );
 
 /** The table's names: `table` is for writes, and `rows` is for SQL queries. */

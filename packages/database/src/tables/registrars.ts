@@ -4,25 +4,21 @@
  * (`report`). The worker's own agent writes the row whenever this state changes, so that the other agents can judge the
  * health of the worker's machines.
  */
-import { must, type RowWrite } from "@patina/base";
+import type { RowWrite } from "@patina/base";
 import type { RegistrarState } from "@patina/endpoints";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { rowsTable } from "./layout.js";
-import { parseSchema, type TableSchema } from "./schema.js";
+import { parseSystemTable, type TableSchema } from "./schema.js";
 
 /** A system table, which users cannot write to. */
-export const REGISTRARS_TABLE: TableSchema = must(
-  parseSchema(
-    `CREATE TABLE _patina_registrars (
+export const REGISTRARS_TABLE: TableSchema = parseSystemTable(
+  `CREATE TABLE _patina_registrars (
       worker TEXT NOT NULL,
       source TEXT NOT NULL,
       lapsed INTEGER NOT NULL DEFAULT 0,
       boot TEXT NOT NULL DEFAULT '',
       report TEXT NOT NULL DEFAULT '',
       PRIMARY KEY (worker, source))`,
-    true, // Allows the reserved name.
-  ).tables[0],
-  "a table",
 );
 
 export class Registrars {

@@ -7,7 +7,8 @@ import { UnknownColumns } from "../rows/unknown-columns.js";
 import { createEngineTables, tableOf } from "./layout.js";
 import { migrate } from "../migration/migrate.js";
 import { parseSchema } from "./schema.js";
-import { assertAdditive, planSchema } from "./schema-plan.js";
+import { planSchema } from "./schema-plan.js";
+import { assertAdditive } from "./schema-rules.js";
 
 const KEY = "id TEXT NOT NULL PRIMARY KEY";
 const defaultOf = (column: string, options = ""): unknown =>

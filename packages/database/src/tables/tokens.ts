@@ -3,22 +3,17 @@
  * works at every agent, and revoking it takes effect everywhere. It also holds the other access-control records that
  * `records/access-records.ts` declares.
  */
-import { must } from "@patina/base";
 import { rowsTable } from "./layout.js";
-import { parseSchema, type TableSchema } from "./schema.js";
+import { parseSystemTable, type TableSchema } from "./schema.js";
 
 /** Users cannot write to this table. `hash` is the SHA-256 of the token, and `expires` is in Unix milliseconds. */
-export const TOKENS_TABLE: TableSchema = must(
-  parseSchema(
-    `CREATE TABLE _patina_tokens (
+export const TOKENS_TABLE: TableSchema = parseSystemTable(
+  `CREATE TABLE _patina_tokens (
       id TEXT NOT NULL PRIMARY KEY,
       name TEXT NOT NULL DEFAULT '',
       scope TEXT NOT NULL DEFAULT '',
       hash TEXT NOT NULL DEFAULT '',
       expires INTEGER NOT NULL DEFAULT 0)`,
-    true, // Allows the reserved name.
-  ).tables[0],
-  "a table",
 );
 
 /** The table's names: `table` is for writes, and `rows` is for SQL queries. */

@@ -3,17 +3,15 @@
  * only node ids, so agents need this mapping to tell whether a machine's worker is running. Membership datagrams have
  * no room for the name, so each node writes it to a replicated table, which this class caches in memory.
  */
-import { must, type NodeId, type RowWrite } from "@patina/base";
+import type { NodeId, RowWrite } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { NAME_RECORDS } from "../records/cluster-records.js";
 import { rowsTable } from "./layout.js";
-import { parseSchema, type TableSchema } from "./schema.js";
+import { parseSystemTable, type TableSchema } from "./schema.js";
 
 /** A system table, which users cannot write to. */
-export const WORKERS_TABLE: TableSchema = must(
-  parseSchema("CREATE TABLE _patina_workers (node TEXT NOT NULL PRIMARY KEY, worker TEXT NOT NULL DEFAULT '')", true)
-    .tables[0],
-  "a table",
+export const WORKERS_TABLE: TableSchema = parseSystemTable(
+  "CREATE TABLE _patina_workers (node TEXT NOT NULL PRIMARY KEY, worker TEXT NOT NULL DEFAULT '')",
 );
 
 export const WORKERS_TABLE_NAME = WORKERS_TABLE.name;

@@ -1,0 +1,53 @@
+/**
+ * Verifies the image of a downloaded checkpoint, which is a full copy of an agent's SQLite file, while `adoptImage`
+ * restores it. `checkFacts` is quick, and compares the cluster name and the digest (a fingerprint of all rows) that are
+ * stored in the file. `checkRows` is slow, because it hashes every row again. Both throw `checkpoint-damaged`.
+ */
+import { AppError, messageOf } from "@patina/base";
+import { Database } from "@patina/sqlite";
+import { scrub } from "./check/scrub.js";
+import { type ImageFacts, readFacts } from "./files/image.js";
+
+/** The parts of a checkpoint are numbered from the image. The files of later changes follow as 1, 2 and so on. */
+const IMAGE_PART = 0;
+
+export function inImage<T>(imagePath: string, work: (image: Database) => T): T {
+  let image: Database;
+  try {
+    image = new Database(imagePath, { fileMustExist: true });
+  } catch (cause) {
+    throw damaged(`the image does not open: ${messageOf(cause)}`);
+  }
+  try {
+    return work(image);
+  } finally {
+    image.close();
+  }
+}
+
+export function checkFacts(image: Database, expected: { cluster: string; digest: string }): void {
+  let facts: ImageFacts;
+  try {
+    facts = readFacts(image);
+  } catch (cause) {
+    throw damaged(`the image cannot be read: ${messageOf(cause)}`);
+  }
+  if (facts.cluster !== expected.cluster)
+    throw damaged(`it belongs to cluster ${facts.cluster}, not ${expected.cluster}`);
+  if (facts.digest !== expected.digest) throw damaged(`its digest is ${facts.digest}, not ${expected.digest}`);
+}
+
+export function checkRows(image: Database): void {
+  const check = image.pragma("quick_check(1)", { simple: true });
+  if (check !== "ok") throw damaged(`quick_check says ${String(check)}`);
+  const [finding] = scrub(image);
+  if (finding === undefined) return;
+  throw damaged(`the rows of ${finding.table} (bucket ${finding.bucket}) do not add up to its digest`);
+}
+
+export function damaged(what: string, part = IMAGE_PART): AppError {
+  return new AppError("checkpoint-damaged", what, {
+    hint: "Restore from an earlier checkpoint; run `checkpoint verify`.",
+    details: { part },
+  });
+}

@@ -1,0 +1,107 @@
+/**
+ * Merges one database file (an image) into another during a restore, without running an agent on either.
+ *
+ * An origin is a writer, a version is the number of one of its transactions, and a database's holdings list the
+ * versions that it has. If the source holds versions 1-9 of an origin and the target holds 1-6, the merge copies 7-9.
+ * If version 8 deleted a row and the source has since purged that tombstone, copying is not enough: the rows of the two
+ * files must be compared to find the deletion. The result of a merge cannot be uploaded as an incremental checkpoint.
+ */
+import { heldVersions, type Hlc, holdsUpTo, NO_HOLDING, type PurgeRecord, Ranges } from "@patina/base";
+import { PLACEHOLDER_NODE_ID } from "./adopt-image.js";
+import { queryImage } from "./edit-image.js";
+import { readFacts } from "./files/image.js";
+import { openImage, ROWS_AT_ONCE, withConnection, withDatabase } from "./image-access.js";
+import type { ReplicatedDatabase } from "./replicated-database.js";
+
+const BATCH_BYTES = 1 << 20;
+
+/** Merges the other database into `path`, with the same result as replication between two agents. */
+export function mergeImages(path: string, otherPath: string): void {
+  withDatabase(path, (target) => withDatabase(otherPath, (source) => pullInto(target, source)));
+  // The other database's schema files may have added tables or columns, whose rows would otherwise stay hidden.
+  const { schema } = withConnection(otherPath, readFacts);
+  openImage(path, PLACEHOLDER_NODE_ID, schema.sql).close();
+}
+
+/**
+ * Copies the changes of selected origins from the other database. `admits` selects them, given each origin's latest
+ * timestamp. An origin is skipped if the other database has purged one of its deletions that `path` has not received.
+ */
+export function mergeOrigins(path: string, otherPath: string, admits: (origin: string, hlc: Hlc) => boolean): void {
+  const rows = queryImage(otherPath, "SELECT origin, CAST(hlc AS TEXT) FROM _patina_origins") as [string, string][];
+  const admitted = new Set(rows.flatMap(([origin, hlc]) => (admits(origin, BigInt(hlc)) ? origin : [])));
+  const pull = (target: ReplicatedDatabase, source: ReplicatedDatabase): void => {
+    const latestPurgedVersions = source.deletions.forgotten();
+    for (const [origin, version] of latestPurgedVersions)
+      if (!holdsUpTo(target.holdings().get(origin) ?? NO_HOLDING, version)) admitted.delete(origin);
+    pullVersions(target, source, (origin) => admitted.has(origin));
+    while (target.schemas.isErasing) target.maintain(ROWS_AT_ONCE);
+  };
+  withDatabase(path, (target) => withDatabase(otherPath, (source) => pull(target, source)));
+}
+
+/** Gives `target` all changes that only `source` has, including deletions whose tombstones `source` has purged. */
+function pullInto(target: ReplicatedDatabase, source: ReplicatedDatabase): void {
+  const targetHoldings = new Map(target.holdings());
+  const { deletions: sourceDeletions } = source;
+  const purgeRecord = {
+    heads: sourceDeletions.forgotten(), // Each origin's latest version with a purged tombstone.
+    horizon: sourceDeletions.horizon, // The latest timestamp of any purged tombstone.
+    settled: sourceDeletions.settled(), // The versions that the source held in full when it purged.
+  };
+  const hasMissedPurgedDeletions = [...purgeRecord.heads].some(
+    ([origin, version]) => !holdsUpTo(targetHoldings.get(origin) ?? NO_HOLDING, version),
+  );
+  if (hasMissedPurgedDeletions) applyPurgedDeletions(target, source, purgeRecord);
+  pullVersions(target, source, () => true);
+  // The target lacks those tombstones too, so it adopts the source's record of what was purged.
+  if (hasMissedPurgedDeletions) target.merges.finish(new Map(), purgeRecord);
+  while (target.schemas.isErasing) target.maintain(ROWS_AT_ONCE);
+}
+
+/**
+ * Removes the rows that the source has deleted but no longer has tombstones for. A row must have been deleted if the
+ * source holds the version that wrote it, but lacks the row.
+ */
+function applyPurgedDeletions(
+  target: ReplicatedDatabase,
+  source: ReplicatedDatabase,
+  { settled, horizon }: PurgeRecord,
+): void {
+  // First mark every row that the source still has.
+  let after: Uint8Array | undefined;
+  do {
+    const { changes, next } = source.snapshot(after, BATCH_BYTES);
+    target.merges.mark(changes);
+    after = next;
+  } while (after !== undefined);
+  // Then sweep away the unmarked rows, but only of versions that the source had applied when it purged.
+  const versions = new Map(
+    [...source.holdings()].map(([origin, holding]) => {
+      const applied = heldVersions(holding).subtract(source.quarantinedIn(origin));
+      return [origin, applied.intersect(Ranges.of(1, settled.get(origin) ?? 0))];
+    }),
+  );
+  let isDone = false;
+  while (!isDone) isDone = target.merges.sweep(versions, horizon, ROWS_AT_ONCE).isDone;
+}
+
+/** Applies the versions (transactions) that `source` has and `target` lacks, for each wanted origin (writer). */
+function pullVersions(
+  target: ReplicatedDatabase,
+  source: ReplicatedDatabase,
+  isWanted: (origin: string) => boolean,
+): void {
+  const targetHoldings = new Map(target.holdings());
+  for (const [origin, holding] of source.holdings()) {
+    if (!isWanted(origin)) continue;
+    let missingVersions = heldVersions(holding).subtract(heldVersions(targetHoldings.get(origin) ?? NO_HOLDING));
+    while (!missingVersions.isEmpty) {
+      // Each round copies one batch. `empty` are the versions whose rows have all been overwritten.
+      const { changes, empty } = source.extract(origin, missingVersions, BATCH_BYTES);
+      target.apply(changes, empty.isEmpty ? [] : [{ origin, versions: empty }]);
+      const copiedVersions = Ranges.from(changes.map(({ version }) => [version, version]));
+      missingVersions = missingVersions.subtract(empty).subtract(copiedVersions);
+    }
+  }
+}

@@ -1,0 +1,112 @@
+/**
+ * Erases one batch of a dropped table's rows, or of a dropped column's values, on behalf of `Eraser`. A drop's name is
+ * `table` or `table.column`. Only rows written `before` the drop are touched, because the name may be in use again.
+ *
+ * Each row's `clock` holds its timestamp and its hash. Replicas compare the sum of these hashes, the digest, so every
+ * erasure also corrects the digest: it subtracts the row's old hash, and adds the new hash if the row remains.
+ */
+import type { Hlc, SqlValue } from "@patina/base";
+import type { Database } from "@patina/sqlite";
+import type { Digest } from "../log/digest.js";
+import type { Origins } from "../log/origins.js";
+import { splitName, stateWithout } from "../rows/dropped-names.js";
+import { decodeKey, encodeKey, encodeState, rowHash } from "../rows/row-codec.js";
+import type { TableRows, UnknownData } from "../rows/rows.js";
+import { quoteName } from "../sql/tokens.js";
+import { HLC_COLUMN } from "../tables/layout.js";
+import type { Drop } from "../tables/schema-history.js";
+
+export interface EraserParts {
+  readonly db: Database;
+  readonly rows: ReadonlyMap<string, TableRows>;
+  readonly unknownData: UnknownData;
+  readonly digest: Digest;
+  readonly origins: Origins;
+}
+
+interface Batch {
+  /** The last key of the previous batch, if there was one. */
+  readonly after: Uint8Array | undefined;
+  readonly rowsMax: number;
+}
+
+export class BatchEraser {
+  readonly #parts: EraserParts;
+
+  constructor(parts: EraserParts) {
+    this.#parts = parts;
+  }
+
+  /** Erases data in the table itself. Returns the keys that it visited, in order. */
+  eraseRegularRows({ name, before }: Drop, batch: Batch): Uint8Array[] {
+    const [table, column] = splitName(name);
+    const rows = this.#parts.rows.get(table);
+    if (rows === undefined) return [];
+    const keys = this.#nextKeys(rows, before, batch);
+    for (const key of keys) {
+      if (column === undefined) this.#eraseRow(rows, key);
+      else this.#eraseValue(rows, key, column);
+    }
+    return keys;
+  }
+
+  /** Does the same for unknown rows, which do not fit this member's schema and are kept encoded in a side table. */
+  eraseUnknownRows({ name, before }: Drop, { after, rowsMax }: Batch): Uint8Array[] {
+    const [table, column] = splitName(name);
+    const { db, digest, origins } = this.#parts;
+    const { rows: unknownRows } = this.#parts.unknownData;
+    const page = unknownRows.page(db, table, { after, before, rowsMax });
+    for (const { key, row } of page) {
+      if (column === undefined) {
+        unknownRows.drop(db, table, key);
+        digest.add(table, key, -row.clock.hash);
+        continue;
+      }
+      const state = stateWithout(row.state, [column]);
+      const stamp = { ...row.clock, origin: origins.originOf(row.clock.origin) };
+      const hash = rowHash(table, key, stamp, state);
+      unknownRows.put(db, table, key, { clock: { ...row.clock, hash }, state });
+      digest.add(table, key, hash - row.clock.hash);
+    }
+    return page.map(({ key }) => key);
+  }
+
+  /** Runs, for example, `SELECT id FROM … WHERE _patina_hlc < ? AND (id) > (?) ORDER BY id LIMIT ?`. */
+  #nextKeys({ table }: TableRows, before: Hlc, { after: lastKey, rowsMax }: Batch): Uint8Array[] {
+    const key = table.key.map(quoteName).join(", ");
+    const after = lastKey && decodeKey(lastKey, lastKey.length);
+    const placeholders = table.key.map(() => "?").join(", ");
+    const afterLastKey = after === undefined ? "" : `AND (${key}) > (${placeholders})`;
+    const where = `WHERE ${HLC_COLUMN} < ? ${afterLastKey}`;
+    const sql = `SELECT ${key} FROM ${quoteName(table.rowsTable)} ${where} ORDER BY ${key} LIMIT ?`;
+    const keys = this.#parts.db.prepare(sql).raw().safeIntegers(true);
+    return (keys.all(before, ...(after ?? []), rowsMax) as SqlValue[][]).map(encodeKey);
+  }
+
+  #eraseRow(rows: TableRows, keyBytes: Uint8Array): void {
+    const key = decodeKey(keyBytes, keyBytes.length);
+    const hash = rows.read(key, keyBytes)?.clock?.hash ?? 0n;
+    rows.delete(key);
+    rows.clearUnknown(keyBytes);
+    this.#parts.digest.add(rows.table.name, keyBytes, -hash);
+  }
+
+  /** Resets one column of a row to its default. The row gets a new hash, but keeps its timestamp. */
+  #eraseValue(rows: TableRows, keyBytes: Uint8Array, column: string): void {
+    const key = decodeKey(keyBytes, keyBytes.length);
+    const row = rows.read(key, keyBytes);
+    if (row?.clock === undefined) return;
+    const { table } = rows;
+    const values = table.values.map(({ name, defaultValue }, i) =>
+      name === column ? defaultValue : (row.values[i] ?? null),
+    );
+    const unknownColumns = row.unknownColumns.filter(([name]) => name !== column);
+    const stamp = { ...row.clock, origin: this.#parts.origins.originOf(row.clock.origin) };
+    const hash = rowHash(table.name, keyBytes, stamp, encodeState(table, values, unknownColumns));
+    if (hash === row.clock.hash) return;
+    const changed = table.values.flatMap(({ name }, i) => (name === column ? [i] : []));
+    rows.update(key, changed, values, { ...row.clock, hash });
+    rows.clearUnknown(keyBytes, unknownColumns);
+    this.#parts.digest.add(table.name, keyBytes, hash - row.clock.hash);
+  }
+}

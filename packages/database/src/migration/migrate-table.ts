@@ -1,0 +1,114 @@
+/**
+ * Brings one SQLite table to its new definition during a schema migration, without losing any value:
+ *
+ * - A new column is added. That costs nothing per row, because SQLite stores a default only when the row is written.
+ * - A removed column is hidden: it gets a reserved name and keeps its values, so a later schema can bring it back.
+ * - A redefined column is dropped and added again. Its values are first "moved out" to a side table (`unknownData`),
+ *   and the caller, `migrate`, moves back those that fit the new definition.
+ */
+import { AppError, type SqlValue } from "@patina/base";
+import type { Database } from "@patina/sqlite";
+import { compareColumns } from "./column-changes.js";
+import { createTable } from "./create-statements.js";
+import { moveColumnOut, moveTableOut } from "./move-data.js";
+import type { UnknownData } from "../rows/rows.js";
+import { isWord, quoteName, tokenize } from "../sql/tokens.js";
+import { isSameValue } from "../tables/affinity.js";
+import { hiddenColumns, hide, unhide, WHOLE_TABLE } from "../tables/hidden.js";
+import { hiddenName, rowsTable, type Table, tableOf } from "../tables/layout.js";
+import type { Column, Schema, TableSchema } from "../tables/schema.js";
+
+interface MigrationContext {
+  readonly unknownData: UnknownData;
+  /** The indexes of the new schema. SQLite cannot drop an indexed column, so these may have to be recreated. */
+  readonly indexes: Schema["indexes"];
+}
+
+/** Creates a table, or alters it from `before`, its current or hidden definition, to `wanted`. */
+export function migrateTable(
+  db: Database,
+  before: TableSchema | undefined,
+  wanted: TableSchema,
+  { unknownData, indexes }: MigrationContext,
+): void {
+  unhide(db, wanted.name, WHOLE_TABLE);
+  if (before === undefined) return createTable(db, wanted);
+  const hidden = hiddenColumns(db, before);
+  // ALTER TABLE cannot make this change, so the table is recreated. `migrate` moves the rows back in afterwards.
+  if (unalterableParts(before) !== unalterableParts(wanted)) {
+    moveTableOut(db, tableOf(before, hidden), unknownData);
+    for (const { name } of hidden) unhide(db, before.name, name);
+    return createTable(db, wanted);
+  }
+  const { unchanged, removed, redefined, generatedToDrop, recreatesColumn } = compareColumns(before, hidden, wanted);
+  if (recreatesColumn) {
+    // The caller recreates the indexes afterwards.
+    for (const { name, table } of indexes)
+      if (table === wanted.name) db.exec(`DROP INDEX IF EXISTS ${quoteName(name)}`);
+  }
+  // Columns are dropped before any are renamed, while the names in `before` are still valid.
+  for (const { name } of generatedToDrop.toReversed()) alter(db, wanted, `DROP COLUMN ${quoteName(name)}`);
+  // A removed column with a CHECK is moved out of the table. If it were only hidden, its CHECK could still reject the
+  // writes of members that no longer have the column.
+  const movedOut = [...redefined, ...removed.filter(hasCheck)];
+  moveColumnsOut(db, tableOf(before, hidden), movedOut, unknownData);
+  // Add the new and redefined columns, and give hidden columns that return their names back.
+  for (const column of wanted.columns) {
+    const existing = unchanged.find(({ name }) => name === column.name);
+    if (existing === undefined) addColumn(db, wanted, column);
+    else if (hidden.includes(existing)) alter(db, wanted, renaming(hiddenName(column.name), column.name));
+    unhide(db, wanted.name, column.name);
+  }
+  for (const column of removed) hideColumn(db, wanted, column);
+}
+
+/** The parts of a definition that ALTER TABLE cannot change. */
+function unalterableParts({ key, options, checks }: TableSchema): string {
+  return [...key, options, checks].join();
+}
+
+function hasCheck({ definition }: Column): boolean {
+  return tokenize(definition).some((token) => isWord(token, "CHECK"));
+}
+
+/** Moves the columns' values to the unknown columns of their rows. */
+function moveColumnsOut(db: Database, table: Table, columns: readonly Column[], unknownData: UnknownData): void {
+  let existing = table;
+  for (const { name } of columns) {
+    moveColumnOut(db, existing, name, unknownData);
+    existing = { ...existing, values: existing.values.filter((column) => column.name !== name) };
+  }
+}
+
+/**
+ * Refuses a default that its column's type would convert. SQLite gives existing rows the default as written and new
+ * rows the converted value, as with `TEXT DEFAULT 1.10`, so members would have different rows.
+ */
+function addColumn(db: Database, table: TableSchema, column: Column): void {
+  alter(db, table, `ADD COLUMN ${column.definition}`);
+  if (column.isGenerated) return;
+  const readFirstRow = db.prepare(`SELECT ${quoteName(column.name)} FROM ${quoteName(rowsTable(table.name))} LIMIT 1`);
+  const value = readFirstRow.pluck().safeIntegers(true).get() as SqlValue | undefined;
+  if (value === undefined || isSameValue(value, column.defaultValue)) return;
+  throw new AppError("schema-invalid", `${table.name}.${column.name} has a default that is not of the column's type`, {
+    hint: "Write a text in 'single quotes', and a number as SQLite shows it.",
+  });
+}
+
+/**
+ * Hides a column by renaming it. A column with a CHECK has already been moved out, so it is only recorded as hidden.
+ */
+function hideColumn(db: Database, table: TableSchema, column: Column): void {
+  const { name, definition } = column;
+  const isAside = hasCheck(column);
+  if (!isAside) alter(db, table, renaming(name, hiddenName(name)));
+  hide(db, table.name, name, { definition, isAside });
+}
+
+function alter(db: Database, table: TableSchema, change: string): void {
+  db.exec(`ALTER TABLE ${quoteName(rowsTable(table.name))} ${change}`);
+}
+
+function renaming(from: string, to: string): string {
+  return `RENAME COLUMN ${quoteName(from)} TO ${quoteName(to)}`;
+}

@@ -1,0 +1,116 @@
+/**
+ * Carries a cluster's current state over into a restored database file (an image), from which the cluster starts its
+ * next generation, the period until the next restore. Users' data goes back in time, but members, tokens, events and
+ * orders (administrative state, such as drains) must not. For example, a token that was revoked after the checkpoint
+ * must stay revoked. The edits are ordinary writes, so they can be uploaded as an incremental checkpoint.
+ */
+import { hlcToMs, type RowWrite } from "@patina/base";
+import type { OrderKind } from "@patina/endpoints";
+import { commitRows, deletionsWhere, type Editor, withDatabase } from "./image-access.js";
+import type { RestorePolicy } from "./records/kind.js";
+import { recordKindOf } from "./records/registry.js";
+import type { ReplicatedDatabase } from "./replicated-database.js";
+import { CHECKPOINTS_TABLE } from "./tables/checkpoint-notes.js";
+import { MEMBERS_TABLE } from "./tables/members.js";
+import { ORDERS } from "./tables/orders.js";
+import { TOKENS } from "./tables/tokens.js";
+import { deletionOf } from "./workers/worker-rows.js";
+
+/** The cluster's current state, which a restore carries over into the next generation. */
+export interface CarriedOverState extends Editor {
+  /** The nodes that remain members. The next generation does not wait for any other node. */
+  readonly members: ReadonlySet<string>;
+  /** The rows of all valid tokens; undefined to keep those of the image. */
+  readonly tokens: readonly RowWrite["values"][] | undefined;
+  /** The rows of the current drains and removals, or undefined to keep those in the image. */
+  readonly orders?: readonly RowWrite["values"][] | undefined;
+  /** The rows of the current event log, including the event for this restore. */
+  readonly events?: readonly RowWrite[];
+  /** Set if the image is copied to another object store, which lacks the checkpoints that the image refers to. */
+  readonly isCopy: boolean;
+}
+
+/** Writes the current state into the image at `path`. Returns the origin (writer id) of these writes. */
+export function prepareNextGeneration(path: string, state: CarriedOverState): string {
+  return withDatabase(path, (database) => carryOver(database, state), state.node);
+}
+
+function carryOver(database: ReplicatedDatabase, state: CarriedOverState): string {
+  const { members, events = [], isCopy, wallMs } = state;
+  const { validTokenIds, tokenWrites } = compareTokens(database, state);
+  // The image's voters are its members that had not departed when the checkpoint was taken.
+  const absentNodes = isCopy ? [] : database.members.voters().filter((node) => !members.has(node));
+  commitRows(database, wallMs, [
+    ...deletionsOfObsoleteRecords(database, state, validTokenIds),
+    ...tokenWrites,
+    ...replacementOfOrders(database, state),
+  ]);
+  // This is a second commit, because the removed workers are looked up in the orders that were just written.
+  const absenceRecords = absentNodes.map((node) => database.members.dropping(node));
+  commitRows(database, wallMs, [...absenceRecords, ...deletionsForRemovedWorkers(database), ...events]);
+  return database.origin;
+}
+
+/** Returns the tokens that stay valid, and the writes for those that are new or changed since the checkpoint. */
+function compareTokens(
+  database: ReplicatedDatabase,
+  { tokens }: CarriedOverState,
+): { validTokenIds: ReadonlySet<string>; tokenWrites: RowWrite[] } {
+  const rowsInImage = database.read(`SELECT id, hash FROM ${TOKENS.rows}`);
+  const hashesInImage = new Map(rowsInImage.map(([id, hash]) => [String(id), hash]));
+  if (tokens === undefined) return { validTokenIds: new Set(hashesInImage.keys()), tokenWrites: [] };
+  const newOrChanged = tokens.filter((token) => hashesInImage.get(String(token["id"])) !== token["hash"]);
+  return {
+    validTokenIds: new Set(tokens.map((token) => String(token["id"]))),
+    tokenWrites: newOrChanged.map((values) => ({ table: TOKENS.table, values })),
+  };
+}
+
+/** Each kind of record in a system table declares a restore policy, which decides whether the record is kept. */
+function deletionsOfObsoleteRecords(
+  database: ReplicatedDatabase,
+  { members, isCopy }: CarriedOverState,
+  validTokenIds: ReadonlySet<string>,
+): RowWrite[] {
+  const isKeptUnder: Record<RestorePolicy, (key: string) => boolean> = {
+    "as-checkpointed": () => true,
+    "in-same-store": () => !isCopy,
+    "if-running": (node) => members.has(node),
+    deleted: () => false,
+    // Among the tables below, only the token table uses these two policies.
+    present: (id) => validTokenIds.has(id),
+    "in-any-copy": (id) => validTokenIds.has(id),
+  };
+  const tables = [
+    { table: MEMBERS_TABLE.name, keyColumn: "node", policyOfUnknownKinds: "deleted" },
+    { table: CHECKPOINTS_TABLE.name, keyColumn: "level", policyOfUnknownKinds: "in-same-store" },
+    { table: TOKENS.table, keyColumn: "id", policyOfUnknownKinds: "present" },
+  ] as const;
+  return tables.flatMap(({ table, keyColumn, policyOfUnknownKinds }) =>
+    deletionsWhere(database, table, keyColumn, (key) => {
+      const policy = recordKindOf(table, key)?.restore ?? policyOfUnknownKinds;
+      return !isKeptUnder[policy](key);
+    }),
+  );
+}
+
+/** Returns the writes that cancel ("lift") all orders in the image, followed by the current orders. */
+function replacementOfOrders(database: ReplicatedDatabase, { orders, wallMs }: CarriedOverState): RowWrite[] {
+  if (orders === undefined) return [];
+  const cancellations = [...database.orders.all()].flatMap(([worker, ordersByKind]) =>
+    (Object.keys(ordersByKind) as OrderKind[]).map((kind) => database.orders.lifting(worker, kind, wallMs)),
+  );
+  return [...cancellations, ...orders.map((values) => ({ table: ORDERS.table, values }))];
+}
+
+/**
+ * Returns deletions for the rows of removed workers. Their machines would otherwise count as healthy again as soon as a
+ * new host took the worker's name.
+ */
+function deletionsForRemovedWorkers(database: ReplicatedDatabase): RowWrite[] {
+  return [...database.orders.all()].flatMap(([worker, { removal }]) => {
+    if (removal === undefined) return [];
+    const rowsBeforeRemoval = database.workerRows.of(worker).filter(({ hlc }) => hlcToMs(hlc) <= removal.atMs);
+    return rowsBeforeRemoval.map(deletionOf);
+  });
+}

@@ -1,0 +1,68 @@
+/**
+ * Estimates the cost per row of one INSERT, UPDATE or DELETE, so that `CheapWrites` can decide whether it may run on
+ * the agent's main thread. The cost is how many times the statement may copy one value for a row: `a || a` makes two
+ * copies. A statement that reads other rows, or exceeds a limit below, costs `UNBOUNDED`.
+ */
+import { inside, itemsOf } from "./clauses.js";
+import { COPIES_MAX, copiesOf, type TextOf, UNBOUNDED } from "./cost.js";
+import { isWord, type Token } from "./tokens.js";
+import { type FindTarget, targetOf } from "./write-statement.js";
+
+type Tokens = readonly Token[];
+
+/** The most index lookups. A lookup that finds nothing visits no row, so it cannot be counted at run time. */
+const SEEKS_MAX = 10_000;
+/** The most DO UPDATE clauses in one statement, each of which needs its own counting functions. */
+const UPSERTS_MAX = 8;
+
+/** `find` looks up a table, and `textOf` gives a token's text value if it is known. Throws for an invalid target. */
+export function copiesOfWrite(tokens: Tokens, find: FindTarget, textOf: TextOf): number {
+  if (isWord(tokens[0], "WITH")) return UNBOUNDED;
+  const afterTableName = tokens.slice(targetOf(tokens, find).nameAt + 1);
+  // A subquery or a FROM clause has no bounded cost. The FROM in `a IS DISTINCT FROM b` is only an operator.
+  const readsOtherRows = (token: Token, at: number): boolean =>
+    isWord(token, "SELECT") || (isWord(token, "FROM") && !isWord(afterTableName[at - 1], "DISTINCT"));
+  if (afterTableName.some(readsOtherRows)) return UNBOUNDED;
+  const isInsert = isWord(tokens[0], "INSERT", "REPLACE");
+  return isInsert ? copiesOfInsert(afterTableName, textOf) : copiesOfUpdateOrDelete(afterTableName, textOf);
+}
+
+function copiesOfInsert(afterTableName: Tokens, textOf: TextOf): number {
+  const body = afterTableName.slice(indexOfWord(afterTableName, "VALUES") + 1);
+  const upsertAt = indexOfWord(body, "ON");
+  const upsert = body.slice(upsertAt);
+  if (upsert.filter((token) => isWord(token, "UPDATE")).length > UPSERTS_MAX) return UNBOUNDED;
+  // The ON CONFLICT clause can copy each inserted value again, so the two numbers multiply.
+  return copiesWithinLimit(body.slice(0, upsertAt), textOf) * copiesWithinLimit(upsert, textOf);
+}
+
+function copiesOfUpdateOrDelete(afterTableName: Tokens, textOf: TextOf): number {
+  // This must run before `seeksOf`, because it also limits the nesting depth.
+  const copies = copiesWithinLimit(afterTableName, textOf);
+  if (copies === UNBOUNDED) return UNBOUNDED;
+  const whereClause = afterTableName.slice(indexOfWord(afterTableName, "WHERE"));
+  return seeksOf(whereClause) > SEEKS_MAX ? UNBOUNDED : copies;
+}
+
+function copiesWithinLimit(expressions: Tokens, textOf: TextOf): number {
+  const copies = copiesOf(expressions, textOf);
+  return copies > COPIES_MAX ? UNBOUNDED : copies;
+}
+
+/**
+ * Estimates a condition's index lookups. An index on several columns is searched once for each combination of the
+ * values in IN lists. SQLite also turns `a = 1 OR a = 2` into such a list.
+ * For example, `a IN (1, 2) AND b IN (1, 2, 3)` counts as six lookups.
+ */
+function seeksOf(condition: Tokens): number {
+  return condition.reduce((seeks, token, at) => {
+    if (isWord(token, "IN")) return seeks * Math.max(1, itemsOf(inside(condition, at + 1)).length);
+    return isWord(token, "OR") ? seeks * 2 : seeks;
+  }, 1);
+}
+
+/** Finds a keyword outside all parentheses. Returns the number of tokens if there is none. */
+function indexOfWord(tokens: Tokens, word: string): number {
+  const at = tokens.findIndex((token) => token.depth === 0 && isWord(token, word));
+  return at === -1 ? tokens.length : at;
+}

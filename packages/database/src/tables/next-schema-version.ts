@@ -1,0 +1,68 @@
+/**
+ * Builds the next version of a cluster's schema, without committing it. `nextVersion` does so for a new schema text.
+ * A table or column that the new text lacks is only hidden, and keeps its data. `dropVersion` builds the version that
+ * erases such data, for `patina schema drop`. Both take the `history` of versions with the latest first.
+ */
+import { AppError, type NodeId } from "@patina/base";
+import type { HiddenName } from "./hidden.js";
+import type { SchemaVersion } from "./schema-history.js";
+import { assertChangeSize, assertSchemaSize } from "./schema-limits.js";
+import { planSchema, type SchemaPlan } from "./schema-plan.js";
+import { assertAdditive, assertUsable } from "./schema-rules.js";
+import { parseSchema, type Schema } from "./schema.js";
+
+/**
+ * The next version with this schema; `next` is undefined if it changes nothing. Throws `schema-invalid`,
+ * `schema-destructive`, or `bad-request` for an `ignored` name that the schema does not remove.
+ */
+export function nextVersion(
+  current: Schema,
+  history: readonly SchemaVersion[],
+  { sql, author, ignored }: { readonly sql: string; readonly author: NodeId; readonly ignored: readonly string[] },
+): { readonly plan: SchemaPlan; readonly next: SchemaVersion | undefined } {
+  assertSchemaSize(sql, current);
+  const wanted = parseSchema(sql);
+  assertUsable(wanted);
+  const plan = planSchema(current, wanted);
+  assertAdditive(plan, ignored);
+  assertChangeSize(plan, wanted);
+  // The first schema to be applied always becomes a version, even if it equals the schema files.
+  const isChanged = plan.adds.length + plan.removes.length > 0 || history.length === 0;
+  const version = (history[0]?.version ?? 0) + 1;
+  const names = namesIn(wanted);
+  // A name that is used again is no longer dropped.
+  const dropped = (history[0]?.dropped ?? []).filter((name) => !names.has(name));
+  return { plan, next: isChanged ? { version, sql, author, dropped } : undefined };
+}
+
+/**
+ * Builds the schema version that erases hidden tables and columns. A name that was dropped before is listed again,
+ * because it may have new data. Throws `bad-request` for a name that is not hidden, or cannot be dropped.
+ */
+export function dropVersion(
+  history: readonly SchemaVersion[],
+  names: readonly string[],
+  hidden: readonly HiddenName[],
+  author: NodeId,
+): SchemaVersion {
+  const [latest] = history;
+  const notHidden = names.find((wanted) => !hidden.some(({ name }) => name === wanted));
+  if (latest === undefined || names.length === 0 || notHidden !== undefined) {
+    throw new AppError("bad-request", `${notHidden ?? "nothing"} is not hidden, so it cannot be dropped`, {
+      hint: `Apply a schema without it first, with --ignore. Hidden are: ${hidden.map(({ name }) => name).join(", ") || "none"}.`,
+    });
+  }
+  const undroppable = hidden.find(({ name, isDroppable }) => !isDroppable && names.includes(name));
+  if (undroppable !== undefined) {
+    throw new AppError("bad-request", `${undroppable.name} cannot be dropped: a name in it has a comma or a point`, {
+      hint: "Leave it hidden: it only takes disk space.",
+    });
+  }
+  const dropped = [...latest.dropped, ...new Set(names)];
+  return { version: latest.version + 1, sql: latest.sql, author, dropped };
+}
+
+/** All tables and `table.column`s. */
+export function namesIn({ tables }: Schema): Set<string> {
+  return new Set(tables.flatMap(({ name, columns }) => [name, ...columns.map((column) => `${name}.${column.name}`)]));
+}

@@ -6,7 +6,10 @@
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, exactInteger, exactReal, plainNumber } from "@patina/base";
 import { API } from "@patina/contract";
-import type { Token } from "@patina/database";
+import { textParameters } from "./sql-text-parameters.js";
+
+/** Stands for a value such as `1.10`, whose type only the schema can decide. */
+const DEPENDS_ON_COLUMN = undefined;
 
 /**
  * Returns a function that produces the typed values. That function fetches the schema only if a value's type depends on
@@ -19,10 +22,9 @@ export function parametersOf(
 ): (client: PatinaClient | undefined) => Promise<unknown[]> {
   const values = texts.map(evidentValue);
   return async (client) => {
-    // An undefined value is one whose type depends on its column.
-    if (!values.includes(undefined)) return values;
+    if (!values.includes(DEPENDS_ON_COLUMN)) return values;
     if (client === undefined) {
-      const text = texts[values.indexOf(undefined)];
+      const text = texts[values.indexOf(DEPENDS_ON_COLUMN)];
       throw new AppError("bad-request", `a router cannot tell whether ${text} is a number or text`, {
         hint: `Write it as text, '"${text}"', or into the statement as a number.`,
       });
@@ -30,14 +32,14 @@ export function parametersOf(
     const schema = await client.call(API.getSchema);
     const textPositions = await textParameters(sql, schema.sql);
     return texts.map((text, i) => {
-      if (values[i] !== undefined) return values[i];
+      if (values[i] !== DEPENDS_ON_COLUMN) return values[i];
       return textPositions.has(i + 1) ? text : numberOf(text);
     });
   };
 }
 
 /**
- * Converts a value whose type is clear without the schema. Returns undefined for a number such as `1.10`, which would
+ * Converts a value whose type is clear without the schema. Returns `DEPENDS_ON_COLUMN` for a number that would
  * not print back the same.
  */
 function evidentValue(text: string): unknown {
@@ -60,48 +62,4 @@ function numberOf(text: string): bigint | number {
   throw new AppError("bad-request", `the parameter ${text} is too large or too precise to be sent as a number`, {
     hint: `Round it, or send it as text: '"${text}"'.`,
   });
-}
-
-/** Returns the 1-based positions of the parameters that are stored in a text column or compared with one. */
-async function textParameters(sql: string, schemaSql: string): Promise<Set<number | undefined>> {
-  // This package is loaded on demand, because loading it takes as long as the rest of the command.
-  const { assignmentsOf, kindOf, nameOf, numberParameters, parseSchema, tokenize } = await import("@patina/database");
-  const tokens = tokenize(sql);
-  const mentioned = new Set(tokens.map((token) => nameOf(token)?.toLowerCase()));
-  const { tables, views } = parseSchema(schemaSql);
-  const isMentioned = ({ name }: { readonly name: string }): boolean => mentioned.has(name.toLowerCase());
-  // A view may read any table, so all tables count if the statement mentions a view.
-  const columns = (views.some(isMentioned) ? tables : tables.filter(isMentioned)).flatMap((table) => table.columns);
-  // The kind `other` covers declared types such as UUID, which also hold text.
-  const isText = (name = ""): boolean =>
-    columns.some((it) => it.name.toLowerCase() === name.toLowerCase() && ["text", "other"].includes(kindOf(it)));
-  // Find the tokens that make up the whole value of a text column. The callback supplies the columns for an INSERT
-  // without a column list.
-  const storedTokens = assignmentsOf(tokens, (table) => {
-    const tableColumns = tables.find(({ name }) => name.toLowerCase() === table.toLowerCase())?.columns ?? [];
-    return tableColumns.filter(({ isGenerated }) => !isGenerated).map(({ name }) => name);
-  }).flatMap(({ column, expression }) => (expression.length === 1 && isText(column) ? expression : []));
-  const comparedTokens = tokens.filter(
-    ({ kind }, i) => kind === "parameter" && isText(nameOf(comparedWith(tokens, i))),
-  );
-  const { numberOf: positions } = numberParameters(tokens);
-  return new Set([...storedTokens, ...comparedTokens].map((token) => positions.get(token)));
-}
-
-/**
- * Finds the token that the parameter at index `at` is compared with: `name` in `name = ?`, `name NOT IN (?, ?)` or `? =
- * name`.
- */
-function comparedWith(tokens: readonly Token[], at: number): Token | undefined {
-  const isOperator = (i: number): boolean => /^([=<>!]|IS|NOT|IN|LIKE|GLOB)$/.test(tokens[i]?.value ?? "");
-  // Search to the right if an operator follows the parameter, and otherwise to the left.
-  const step = isOperator(at + 1) ? 1 : -1;
-  let i = at + step;
-  // Within an IN list, step back over the earlier items and the opening parenthesis.
-  while (tokens[i]?.text === ",") i -= 2;
-  if (tokens[i]?.text === "(") i--;
-  if (!isOperator(i)) return undefined;
-  // An operator can consist of several tokens, as `NOT IN` does.
-  while (isOperator(i)) i += step;
-  return tokens[i];
 }

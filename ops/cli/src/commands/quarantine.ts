@@ -2,6 +2,8 @@
  * Implements `patina quarantine list|retry|discard`. An agent quarantines replicated changes that it cannot apply, and
  * a router also quarantines index rows that it cannot load into its in-memory map. Each agent has its own quarantine,
  * because agents may have different schemas, so these commands contact every selected agent.
+ *
+ * A change is identified by its origin, the agent database in which it was written, and its version there.
  */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, EXIT } from "@patina/base";
@@ -45,10 +47,10 @@ export function addQuarantine(program: Command): void {
 }
 
 async function list(options: QuarantineFlags): Promise<void> {
-  const answers = await askEach(agentsIn(await fleetToRead(options), options), async (client) => {
+  const answers = await askEach(selectedAgents(await fleetToRead(options), options), async (client) => {
     return client.call(API.listQuarantine, { query: { limit: LISTED_MAX } });
   });
-  const mapQuarantines = await askEach(routersIn(await fleetToRead(options), options), async (client) => {
+  const mapQuarantines = await askEach(selectedRouters(await fleetToRead(options), options), async (client) => {
     return client.call(API.listMapQuarantine);
   });
   print(options.output, [...answers, ...mapQuarantines], () => {
@@ -84,12 +86,9 @@ async function retry(options: QuarantineFlags): Promise<void> {
   const retryAt = (route: typeof API.retryQuarantine | typeof API.retryMapQuarantine) => async (client: PatinaClient) =>
     client.call(route, { timeoutMs: RETRY_TIMEOUT_MS });
   const fleet = await fleetOf(options);
-  const answers = [
-    ...(await askEach(agentsIn(fleet, options), retryAt(API.retryQuarantine))),
-    ...(await askEach(routersIn(fleet, options), retryAt(API.retryMapQuarantine))).map((answer) => {
-      return { ...answer, agent: `${answer.agent} (map)` };
-    }),
-  ];
+  const changeRetries = await askEach(selectedAgents(fleet, options), retryAt(API.retryQuarantine));
+  const mapRetries = await askEach(selectedRouters(fleet, options), retryAt(API.retryMapQuarantine));
+  const answers = [...changeRetries, ...mapRetries.map((it) => ({ ...it, agent: `${it.agent} (map)` }))];
   print(options.output, answers, () => {
     const rows = answers.map(({ agent, applied, remaining }) => [agent, applied, remaining]);
     return renderTable(["agent", "applied", "still quarantined"], rows);
@@ -99,16 +98,16 @@ async function retry(options: QuarantineFlags): Promise<void> {
 
 /** Discards the change on every agent that has it, since any remaining copy would spread again. */
 async function discard(origin: string, version: string, options: DiscardFlags): Promise<void> {
-  const wanted = changeNamed(origin, version);
-  const agents = agentsIn(await fleetOf(options), options);
+  const wanted = parseChangeId(origin, version);
+  const agents = selectedAgents(await fleetOf(options), options);
   const plan = [
     `discard version ${version} of ${origin} at each agent that has it in quarantine; its rows are then lost there`,
   ];
-  const isReal = await announcePlan(dryRunUnlessYes(options), plan);
+  const shouldDiscard = await announcePlan(dryRunUnlessYes(options), plan);
   const answers = await askEach(agents, async (client) => {
     const found = await findChange(client, wanted);
     if (found === undefined) return { found: false, discarded: false };
-    if (!isReal) return { found: true, discarded: false };
+    if (!shouldDiscard) return { found: true, discarded: false };
     const body = { origin: found.origin, version: found.version };
     return { found: true, ...(await client.call(API.discardQuarantined, { body })) };
   });
@@ -121,14 +120,14 @@ async function discard(origin: string, version: string, options: DiscardFlags): 
     return renderTable(["agent", "change", "discarded"], rows);
   });
   if (!answers.some(({ found }) => found)) process.exitCode = EXIT.absent;
-  else if (!isReal)
+  else if (!shouldDiscard)
     note("nothing was discarded. Add --yes to discard the change: its rows are then lost on the agents that list it");
 }
 
 type DiscardFlags = QuarantineFlags & DestructiveFlags;
 
 /** Parses the arguments. `patina quarantine list` shows only the first digits of an origin, so these are enough. */
-function changeNamed(origin: string, version: string): { readonly origin: string; readonly version: number } {
+function parseChangeId(origin: string, version: string): { readonly origin: string; readonly version: number } {
   if (/^[0-9a-f]{8,48}$/.test(origin) && /^[1-9]\d{0,15}$/.test(version)) return { origin, version: Number(version) };
   throw new AppError("bad-request", `${origin} ${version} is not a quarantined change`, {
     hint: "Write its origin, or the first eight digits of it, and its version, as `patina quarantine list` shows them.",
@@ -139,23 +138,22 @@ async function findChange(
   client: PatinaClient,
   { origin, version }: { readonly origin: string; readonly version: number },
 ): Promise<QuarantinedChange | undefined> {
-  // The cursor is undefined for the first page, and null after the last one.
-  let after: string | null | undefined;
-  while (after !== null) {
+  let after: string | undefined;
+  for (;;) {
     const page = await client.call(API.listQuarantine, { query: { limit: LISTED_MAX, after } });
     const found = page.changes.find((it) => it.version === version && it.origin.startsWith(origin));
     if (found !== undefined) return found;
+    if (page.next === null) return undefined;
     after = page.next;
   }
-  return undefined;
 }
 
-function agentsIn(fleet: Fleet, { region, global }: QuarantineFlags): readonly FleetAgent[] {
+function selectedAgents(fleet: Fleet, { region, global }: QuarantineFlags): readonly FleetAgent[] {
   if (global === true) return fleet.global;
   return region === undefined ? [...Object.values(fleet.regions).flat(), ...fleet.global] : agentsOf(fleet, region);
 }
 
 /** Returns the routers whose map quarantine is included, which is none if a single region is selected. */
-function routersIn(fleet: Fleet, { region }: QuarantineFlags): readonly FleetAgent[] {
+function selectedRouters(fleet: Fleet, { region }: QuarantineFlags): readonly FleetAgent[] {
   return region === undefined ? fleet.global : [];
 }

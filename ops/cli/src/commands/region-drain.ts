@@ -36,23 +36,23 @@ async function drain(region: string, options: DrainFlags): Promise<void> {
   const names = apps.map(({ app }) => app);
   const effect = await effectOf(async () => findFleetAgent(fleet), names, { region });
   if (options.dryRun === true) return printEffect(options, { region }, effect);
-  const { only_here: stranded } = effect;
-  // `stranded` lists the apps that run nowhere else. It is null if none was found, but some could not be checked.
-  if (stranded?.length !== 0 && options.force !== true) {
-    throw new AppError(
-      stranded === null ? "agent-unreachable" : "bad-request",
-      `${region} is not drained: ${strandedTexts(effect).join("; ")}`,
-      {
-        hint:
-          stranded === null
-            ? "Check `patina status`, and that you have a credential for the global tier. Or add --force."
-            : "Start such apps in another region first, or add --force to leave them without endpoints.",
-      },
-    );
-  }
+  if (options.force !== true) assertAppsRunElsewhere(region, effect);
   await warnOfLosses(options, { region }, effect);
   const state = await drainWith(async (how) => agent.call(API.drainRegion, how), options);
   print(options.output, { ...state, ...effect }, () => `${region} is drained\n`);
+}
+
+function assertAppsRunElsewhere(region: string, effect: Awaited<ReturnType<typeof effectOf>>): void {
+  // `only_here` lists the apps that run nowhere else. It is null if none was found, but some could not be checked.
+  if (effect.only_here?.length === 0) return;
+  const message = `${region} is not drained: ${strandedTexts(effect).join("; ")}`;
+  if (effect.only_here === null)
+    throw new AppError("agent-unreachable", message, {
+      hint: "Check `patina status`, and that you have a credential for the global tier. Or add --force.",
+    });
+  throw new AppError("bad-request", message, {
+    hint: "Start such apps in another region first, or add --force to leave them without endpoints.",
+  });
 }
 
 async function resume(region: string, options: CommonOptions): Promise<void> {

@@ -28,7 +28,11 @@ export function globalOption(): Option {
   return new Option("--global", "select the global tier instead of a region").implies({ region: GLOBAL });
 }
 
-/** Adds `--region`, and takes one extra argument as its value. The command's own arguments must be required, and have no parser. */
+/**
+ * Adds `--region`, and takes one extra argument as its value: `region split iad ewr` is read as
+ * `region split ewr --region iad`. The command's own arguments must be required, or the extra one could not be counted.
+ * They must also have no parser, because the action receives them as typed.
+ */
 export function withRegion(command: Command, use: RegionUse = {}): Command {
   const { help = "the region to work on", orGlobal = false, isOptional = false, formerPlace = 0 } = use;
   command.option("--region <region>", help);

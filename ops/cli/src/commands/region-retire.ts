@@ -1,8 +1,11 @@
 /**
- * Implements `patina region retire`, which removes a stopped region from the fleet in two runs. The first run takes the
- * region out of the fleet directory, and creates join bundles that make the routers stop trusting it. Once the routers
- * have installed them, the second run removes the region's apps from the global index. The hidden `region forget` is
- * the old name of the first run.
+ * Implements `patina region retire`, which removes a stopped region from the fleet. The operator runs it twice:
+ *
+ * 1. `distrustRegion` takes the region out of the fleet directory, the operator's local record of hosts and keys. It
+ *    writes new join bundles (configuration and keys) for the routers, which make them stop trusting the region's CA.
+ * 2. Once the routers have installed those, `removeApps` removes the region's apps from the global index.
+ *
+ * `retire` works out which run is due. The hidden `region forget` is the old name of the first run.
  */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
@@ -44,7 +47,7 @@ export function addRegionForget(parent: Command, name: string): void {
       inRegion(async (region, flags: ForgetFlags) => {
         const { FleetDir: Directory } = await import("@patina/provisioning");
         const dir = new Directory(flags.dir);
-        await distrustRegion(dir, region, await runningIn(dir, region), flags);
+        await distrustRegion(dir, region, await runningAgentNames(dir, region), flags);
       }),
     );
 }
@@ -52,13 +55,21 @@ export function addRegionForget(parent: Command, name: string): void {
 async function retire(region: string, flags: CommonOptions & ForgetFlags): Promise<void> {
   const fleet = await fleetOf(flags);
   const dir = await directoryOf(fleet, flags.dir);
-  // If the directory no longer lists the region, this is the second run. Without a directory, there is no first run.
-  if (dir?.read().regions.includes(region) !== true) return removeApps(fleet, region, flags, dir !== undefined);
+  // Without a directory, there is no first run.
+  if (dir === undefined) return removeApps(fleet, region, flags, { hasNewBundles: false });
+  const isSecondRun = !dir.read().regions.includes(region);
+  if (isSecondRun) return removeApps(fleet, region, flags, { hasNewBundles: true });
   // If the operator has already removed the region's CA from the routers by hand, no join bundles are needed.
-  if ((await findRouter(fleet).then(async (router) => isTrusted(router, region))) === false)
-    return removeApps(fleet, region, flags, false);
-  const respondsToRouters = await (await import("@patina/restore")).answersRouters(fleet, region);
-  const running = await runningIn(dir, region, fleet);
+  const router = await findRouter(fleet);
+  if ((await isTrusted(router, region)) === false) return removeApps(fleet, region, flags, { hasNewBundles: false });
+  await assertStopped(fleet, dir, region);
+  await distrustRegion(dir, region, [], flags);
+}
+
+async function assertStopped(fleet: Fleet, dir: FleetDir, region: string): Promise<void> {
+  const { answersRouters } = await import("@patina/restore");
+  const respondsToRouters = await answersRouters(fleet, region);
+  const running = await runningAgentNames(dir, region, fleet);
   if (running.length > 0 || respondsToRouters === true) {
     const who =
       running.length > 0
@@ -68,7 +79,6 @@ async function retire(region: string, flags: CommonOptions & ForgetFlags): Promi
       hint: "Nothing was changed. Stop its agents first: ops/guide/operate/regions.md#retiring-a-region.",
     });
   }
-  await distrustRegion(dir, region, [], flags);
 }
 
 /** Whether the router still trusts the region's CA. Returns undefined if the router does not report that. */
@@ -77,15 +87,17 @@ async function isTrusted(router: PatinaClient, region: string): Promise<boolean 
 }
 
 /** Names the region's agents that still respond, among those in the directory and in the discovered fleet. */
-async function runningIn(dir: FleetDir, region: string, discoveredFleet?: Fleet): Promise<string[]> {
+async function runningAgentNames(dir: FleetDir, region: string, discoveredFleet?: Fleet): Promise<string[]> {
   if (region === GLOBAL_CLUSTER) throw new AppError("bad-request", "the global tier cannot be retired");
   dir.read(region); // Throws if the directory has no such region.
   const listed = dir.agents();
-  useCaller(listed, process.env);
+  useCaller(listed, process.env); // Loads the user's credentials for these agents.
   const agents = [...(discoveredFleet?.regions[region] ?? []), ...(listed.regions[region] ?? [])];
-  const answers = await mapLimited([...new Map(agents.map((it) => [it.api, it])).values()], async ({ name, api }) => {
+  const agentByApi = new Map(agents.map((it) => [it.api, it]));
+  const answers = await mapLimited([...agentByApi.values()], async ({ name, api }) => {
     const client = new PatinaClient(api, { timeoutMs: PROBE_TIMEOUT_MS });
-    return (await client.call(API.getLiveness).catch(() => undefined))?.cluster === region ? [name] : [];
+    const liveness = await client.call(API.getLiveness).catch(() => undefined);
+    return liveness?.cluster === region ? [name] : [];
   });
   return answers.flat();
 }
@@ -101,8 +113,8 @@ async function distrustRegion(
   const plan = [
     `write join bundles that make the routers reject ${region}`,
     `take its ${counted(hosts.length, "host")} off the list in ${dir.dir}`,
-    ...(running.length === 0 ? [] : [`cut off agents that are still RUNNING: ${running.join(", ")}`]),
   ];
+  if (running.length > 0) plan.push(`cut off agents that are still RUNNING: ${running.join(", ")}`);
   if (!(await confirmPlan(flags, plan))) return;
   const revertCommand = `patina region add --region ${region}`;
   const event = new ReportedEvent(dir.agents(), GLOBAL_CLUSTER, "forget", `region ${region}`);
@@ -126,7 +138,7 @@ async function removeApps(
   fleet: Fleet,
   region: string,
   flags: CommonOptions & DestructiveFlags,
-  hasNewBundles: boolean,
+  { hasNewBundles }: { readonly hasNewBundles: boolean },
 ): Promise<void> {
   const router = await findRouter(fleet);
   if (hasNewBundles) await waitUntil(async () => (await isTrusted(router, region)) !== true, DISTRUSTED_WITHIN_MS);

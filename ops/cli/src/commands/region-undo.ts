@@ -84,15 +84,12 @@ function actionsOf(text: string, before: readonly Action[] = []): Action[] {
 
 async function undo(region: string, flags: UndoFlags): Promise<void> {
   const { to, until: untilMs, table: tables, where, only = [...UNDONE_BY.values()] } = flags;
-  // `to` is a checkpoint id, which contains its time, or a time. `latest` parses as NaN, and so passes this check.
-  if (untilMs !== undefined && untilMs < (partsOfId(to)?.takenAtMs ?? Date.parse(to))) {
-    const hint = "--to is a time before the mistake, and --until a time after it.";
-    throw new AppError("bad-request", "--until is earlier than --to", { hint });
-  }
+  assertUntilFollowsTo(flags);
   const fleet = await fleetOf(flags);
-  const selection = [...(tables ?? []), ...(where === undefined ? [] : [`where ${where}`])];
-  const event = new ReportedEvent(fleet, region, "undo", [`to ${to}`, ...selection].join(", "));
-  const wanted = {
+  const auditSubject = [`to ${to}`, ...(tables ?? [])];
+  if (where !== undefined) auditSubject.push(`where ${where}`);
+  const event = new ReportedEvent(fleet, region, "undo", auditSubject.join(", "));
+  const request = {
     fleet,
     region,
     to,
@@ -105,22 +102,33 @@ async function undo(region: string, flags: UndoFlags): Promise<void> {
     notesDir: join(configDir(), "undos"),
     ...rewriteOptions(dryRunUnlessYes(flags), event),
   };
-  const result = await event.around(async () => undoRegion(wanted), eventOutcomeOfRewrite);
+  const result = await event.around(async () => undoRegion(request), eventOutcomeOfRewrite);
   const { checkpoint, takenAt, until, changes, written } = result;
   print(flags.output, result, () => {
     const end = `${counted(changes, "row")} ${written ? "written" : "to write"}\n`;
     return `${region} compared with ${checkpoint}, taken ${takenAt}\n${differenceText(result)}${end}`;
   });
-  if (written) failIfUnwritten(result);
+  if (written) return failIfUnwritten(result);
+  if (changes > 0) {
+    // By the next run, `latest` could be a newer checkpoint.
+    const command = applyCommand(region, { ...flags, to: to === "latest" ? checkpoint : to }, until);
+    return note(`Nothing was changed. To write this difference and keep all later writes, run:\n  ${command}`);
+  }
   // A checkpoint that is older than --to cannot bring back rows that were written in between.
-  else if (changes === 0 && Date.parse(to) > Date.parse(takenAt))
+  if (Date.parse(to) > Date.parse(takenAt))
     note(
       `There is nothing to undo. The checkpoint lacks rows that were written between ${takenAt} and ${to}, so write those again yourself. An app's history shows its former machines and their addresses.`,
     );
-  else if (changes > 0)
-    note(
-      `Nothing was changed. To write this difference and keep all later writes, run:\n  ${applyCommand(region, { ...flags, to: to === "latest" ? checkpoint : to }, until)}`,
-    );
+}
+
+function assertUntilFollowsTo({ to, until: untilMs }: UndoFlags): void {
+  if (untilMs === undefined) return;
+  // `to` is a checkpoint id, which contains its time, or a time. `latest` parses as NaN, and so passes this check.
+  const toMs = partsOfId(to)?.takenAtMs ?? Date.parse(to);
+  if (untilMs < toMs) {
+    const hint = "--to is a time before the mistake, and --until a time after it.";
+    throw new AppError("bad-request", "--until is earlier than --to", { hint });
+  }
 }
 
 /**
@@ -129,15 +137,14 @@ async function undo(region: string, flags: UndoFlags): Promise<void> {
  */
 function applyCommand(region: string, flags: UndoFlags, until: string): string {
   const { to, table = [], where, only = [], absentOwners, reason } = flags;
-  const options = [
-    ...table.map((name) => `--table ${shellWord(name)}`),
-    where !== undefined && `--where ${sqlWord(where)}`,
-    ...[...UNDONE_BY].map(([what, action]) => only.includes(action) && `--only ${what}`),
-    flags.handoffs === true && "--handoffs",
-    flags.ignoreOldMoves === true && "--ignore-old-moves",
-    absentOwners !== "refuse" && `--absent-owners ${absentOwners}`,
-    reason !== undefined && `--reason ${shellWord(reason)}`,
-    `--to ${to} --until ${until} --yes`,
-  ];
-  return onSameFleet(["patina", "region", "undo", "--region", region, ...options].filter(Boolean).join(" "), flags);
+  const words = ["patina", "region", "undo", "--region", region];
+  for (const name of table) words.push(`--table ${shellWord(name)}`);
+  if (where !== undefined) words.push(`--where ${sqlWord(where)}`);
+  for (const [what, action] of UNDONE_BY) if (only.includes(action)) words.push(`--only ${what}`);
+  if (flags.handoffs === true) words.push("--handoffs");
+  if (flags.ignoreOldMoves === true) words.push("--ignore-old-moves");
+  if (absentOwners !== "refuse") words.push(`--absent-owners ${absentOwners}`);
+  if (reason !== undefined) words.push(`--reason ${shellWord(reason)}`);
+  words.push(`--to ${to} --until ${until} --yes`);
+  return onSameFleet(words.join(" "), flags);
 }

@@ -19,6 +19,8 @@ import { pc } from "../colours.js";
 import { note } from "../output.js";
 
 const TIMEOUT_MS = 5000;
+/** The worker with the highest rank is chosen. Each endpoint adds one if the app runs in the worker's own region. */
+const RANK = { knowsNothing: 0, knowsApp: 1, requestedByUser: Infinity };
 
 export interface ResolvingAgent extends Omit<QueryTargets, "what"> {
   readonly agent: PatinaClient;
@@ -35,8 +37,9 @@ export async function resolvingAgent(fleet: Fleet, app: string, near: string | u
   try {
     return { ...targets, agent: await findAgent(targets.agents, targets.what) };
   } catch (thrown) {
-    const fallbackWorker = targets.kind === "routers" && isUnreachable(thrown) && (await bestWorker(fleet, app, near));
-    if (!fallbackWorker) throw thrown;
+    if (targets.kind !== "routers" || !isUnreachable(thrown)) throw thrown;
+    const fallbackWorker = await bestWorker(fleet, app, near);
+    if (fallbackWorker === undefined) throw thrown;
     return fallbackWorker;
   }
 }
@@ -53,7 +56,7 @@ async function bestWorker(fleet: Fleet, app: string, near: string | undefined): 
       const agent = await findRegionAgent(fleet, region);
       const score = await knowledgeScore(agent, app, region);
       workers.set(region, agent);
-      return [{ region, agent, rank: region === near ? Infinity : score }];
+      return [{ region, agent, rank: region === near ? RANK.requestedByUser : score }];
     } catch (thrown) {
       workers.set(region, asAppError(thrown));
       return [];
@@ -75,7 +78,8 @@ async function bestWorker(fleet: Fleet, app: string, near: string | undefined): 
  * it ranks above a worker with only cached ones.
  */
 async function knowledgeScore(worker: PatinaClient, app: string, region: string): Promise<number> {
-  if (appNameProblem(app) !== undefined) return 0;
+  if (appNameProblem(app) !== undefined) return RANK.knowsNothing;
   const { result, endpoints = [] } = await worker.call(API.getEndpoints, { path: { app }, timeoutMs: TIMEOUT_MS });
-  return endpoints.some((it) => it.region === region) ? 1 + endpoints.length : Number(result === "found");
+  if (endpoints.some((it) => it.region === region)) return RANK.knowsApp + endpoints.length;
+  return result === "found" ? RANK.knowsApp : RANK.knowsNothing;
 }

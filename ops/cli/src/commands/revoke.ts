@@ -1,38 +1,26 @@
 /**
- * Implements `patina revoke token|certificate|host|list`. A revocation permanently invalidates one credential, and by
- * default also the tokens that were created with it. This file identifies the credential and shows the plan, and
- * `revoking.ts` sends the revocation to the agents.
+ * Defines `patina revoke token|certificate|host|list`. A revocation permanently invalidates one credential, and by
+ * default also the tokens that were created with it. Each subcommand identifies the credential, shows the plan, and has
+ * `revoking.ts` send the revocation to the agents. `certificate` is implemented in `revoke-certificate.ts`.
  */
-import { X509Certificate } from "node:crypto";
-import { existsSync } from "node:fs";
 import { idInToken } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { clusterFlag, shellWord } from "@patina/health";
-import { agentsOfCluster, certificateFor, findAgent, type Fleet, GLOBAL_CLUSTER } from "@patina/operator";
-import { replacedSerials, showFile } from "@patina/provisioning";
-import { certificateId, idInJoinToken, readJoinToken, tokenId } from "@patina/security";
-import { systemNow } from "@patina/system";
+import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER } from "@patina/operator";
+import { idInJoinToken, readJoinToken, tokenId } from "@patina/security";
 import { type Command, Option } from "commander";
 import { confirmPlan, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { note, print, renderTable } from "../output.js";
-import { WorkerHostIndex } from "./worker-host-index.js";
 import { clusterOf, type ClusterOptions, withCluster } from "./cluster-option.js";
-import {
-  chosenToKeep,
-  issuedLines,
-  type KeepFlags,
-  takeOverTokens,
-  tokenPlan,
-  tokensRevokedWith,
-} from "./issued-tokens.js";
+import { tokenPlan } from "./issued-tokens.js";
 import { fleetOf } from "./options.js";
-import { findHost, revokeCredential, type Revoked, revokedText, revokeHost } from "./revoking.js";
+import { certificate } from "./revoke-certificate.js";
+import { findHost, revokeCredential, revokedText, revokeHost } from "./revoking.js";
 import { revokeToken } from "./token.js";
+import { WorkerHostIndex } from "./worker-host-index.js";
 
 type Flags = ClusterOptions & DestructiveFlags;
-
-const SERIAL = /^[0-9a-f:]{16,60}$/i;
 
 export function addRevoke(program: Command): void {
   const revoke = program.command("revoke").description("permanently revoke a token or a client certificate");
@@ -61,27 +49,33 @@ export function addRevoke(program: Command): void {
 async function token(given: string, options: Flags & { join?: boolean; keepIssued?: boolean }): Promise<void> {
   const fleet = await fleetOf(options);
   const cluster = clusterOf(options);
-  // A revocation also invalidates the tokens that this one issued. Keeping those takes the route of `token revoke`.
-  if (options.keepIssued === true && idInJoinToken(given) === undefined) {
+  const isWholeJoinToken = idInJoinToken(given) !== undefined;
+  // The general revocation below would also invalidate the tokens that this one issued. `revokeToken` can keep them.
+  if (options.keepIssued === true && !isWholeJoinToken) {
     // In a real run, the agents report an unknown id.
     if (options.dryRun === true) await assertKnown(fleet, cluster, idInToken(given) ?? given);
     return revokeToken(given, options);
   }
-  const joinToken = idInJoinToken(given) === undefined ? undefined : await readJoinToken(given);
+  const joinToken = isWholeJoinToken ? await readJoinToken(given) : undefined;
   const id = joinToken?.id ?? idInToken(given) ?? given;
-  // A join token is created offline, so the cluster may not know it. Only its region can be checked, and only if the
-  // whole token was given.
-  if (joinToken === undefined && options.join !== true) await assertKnown(fleet, cluster, id);
-  else if (cluster === GLOBAL_CLUSTER || cluster !== (joinToken?.region ?? cluster)) {
-    const region = joinToken?.region ?? "REGION";
-    throw new AppError("bad-request", `this token is not for joining ${cluster}`, {
-      hint: `Write --region ${region}.`,
-    });
-  }
+  if (joinToken !== undefined || options.join === true) assertJoinsCluster(joinToken?.region, cluster);
+  else await assertKnown(fleet, cluster, id);
   if (!(await confirmPlan(options, await tokenPlan(fleet, cluster, id, {})))) return;
   const answer = await revokeCredential(fleet, cluster, tokenId(id));
   const others = (answer.tokens ?? []).filter((it) => it.id !== id);
   print(options.output, answer, () => revokedText(`token ${id}`, { ...answer, tokens: others }));
+}
+
+/**
+ * A join token, with which new hosts join a region, is created offline, so the cluster may not know it. Only its region
+ * can be checked, and `tokenRegion` is undefined if the user gave just the token's id.
+ */
+function assertJoinsCluster(tokenRegion: string | undefined, cluster: string): void {
+  const isForOtherRegion = tokenRegion !== undefined && tokenRegion !== cluster;
+  if (cluster === GLOBAL_CLUSTER || isForOtherRegion)
+    throw new AppError("bad-request", `this token is not for joining ${cluster}`, {
+      hint: `Write --region ${tokenRegion ?? "REGION"}.`,
+    });
 }
 
 /**
@@ -94,46 +88,6 @@ async function assertKnown(fleet: Fleet, cluster: string, id: string): Promise<v
   if ([...tokens, ...joins].some((it) => it.id === id || it.issuers?.includes(tokenId(id)) === true)) return;
   throw new AppError("row-absent", `${cluster} has no token ${id.slice(0, 16)}`, {
     hint: `\`patina token list ${clusterFlag(cluster)}\` shows its tokens. For the id of a join token, add --join.`,
-  });
-}
-
-async function certificate(given: string, options: Flags & KeepFlags): Promise<void> {
-  const fleet = await fleetOf(options);
-  const cluster = clusterOf(options);
-  const isSerial = !existsSync(given) && SERIAL.test(given);
-  const serial = isSerial ? given : await serialIn(given, cluster);
-  // The earlier certificates that this one replaced are revoked too. The newest comes last, because this command may be
-  // authenticating with it.
-  const serials = [...(isSerial ? [] : replacedSerials(given)), serial];
-  const revokedTokens: NonNullable<Revoked["tokens"]>[number][] = [];
-  const ids = serials.map(certificateId);
-  const issued = await tokensRevokedWith(fleet, cluster, ids);
-  const kept = chosenToKeep(issued, options);
-  const earlier = serials.length === 1 ? "" : `, with the ${serials.length - 1} that it replaced,`;
-  const plan = [`revoke certificate ${serial}${earlier} in ${cluster} permanently`, ...issuedLines(issued, kept)];
-  if (!(await confirmPlan(options, plan))) return;
-  const keep = await takeOverTokens(fleet, cluster, ids, kept);
-  for (const id of ids) revokedTokens.push(...((await revokeCredential(fleet, cluster, id, keep)).tokens ?? []));
-  const answer = { revoked: certificateId(serial), replaced: serials.slice(0, -1), tokens: revokedTokens, kept };
-  print(options.output, answer, () => revokedText(`certificate ${serial}${earlier}`, answer));
-  if (isSerial && revokedTokens.length + kept.length === 0)
-    note("Agents keep no list of certificates, so they cannot check this serial number. Make sure that it is correct.");
-  const callerKeys = certificateFor(fleet, cluster, process.env);
-  if (
-    callerKeys !== undefined &&
-    certificateId(new X509Certificate(callerKeys.certificate).serialNumber) === answer.revoked
-  )
-    note(
-      `This command used that certificate. \`patina tls client --ca DIR --out DIR --name NAME --right operate\` issues a new one for ${cluster}.`,
-    );
-}
-
-async function serialIn(path: string, cluster: string): Promise<string> {
-  const shown = await showFile(path, systemNow().wallMs);
-  const [first] = "certificates" in shown ? shown.certificates : [];
-  if (first?.client !== undefined && first.cluster === cluster) return first.serial;
-  throw new AppError("bad-request", `${path} is not a client certificate for ${cluster}`, {
-    hint: `\`patina tls show ${shellWord(path)}\` describes it. For a member's certificate, use \`patina workers remove NAME ${clusterFlag(cluster)} --revoke\`.`,
   });
 }
 

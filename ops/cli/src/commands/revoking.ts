@@ -4,7 +4,7 @@
  * partition. The command therefore contacts every affected agent directly, and reports those that it cannot reach.
  */
 import { PatinaClient } from "@patina/api/client";
-import { AppError, asAppError, isNodeId, messageOf, printable } from "@patina/base";
+import { asAppError, messageOf, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import {
   agentsOfCluster,
@@ -19,21 +19,13 @@ import { hostId } from "@patina/security";
 import { note } from "../output.js";
 import type { Kept } from "./issued-tokens.js";
 
+export { findHost } from "./resolve-host.js";
+
 const NOTIFY_TIMEOUT_MS = 3000;
 
 export type Revoked = Answer<typeof API.revoke>;
 
 type Request = (client: PatinaClient) => Promise<Revoked>;
-
-/**
- * Revokes at the first reachable agent, and returns its response. The other agents are then notified, and failures
- * there are only reported on stderr.
- */
-export async function revokeAtEach(agents: readonly FleetAgent[], cluster: string, request: Request): Promise<Revoked> {
-  const answer = await request(await anyAgent(agents, cluster));
-  await notifyEach(agents, request, "until it hears from its peers");
-  return answer;
-}
 
 export async function revokeCredential(fleet: Fleet, cluster: string, id: string, keep: Kept = []): Promise<Revoked> {
   return revokeAtEach(agentsOfCluster(fleet, cluster), cluster, revocationOf(id, keep));
@@ -63,9 +55,22 @@ export async function revokeHost(
   return ownClusterResult.value;
 }
 
-export function revokedText(what: string, { tokens = [] }: Revoked): string {
-  const tokenLines = tokens.map(({ id, name, right }) => printable(`  and token ${id} (${right}) ${name}`.trimEnd()));
-  return [`${what} is revoked`, ...tokenLines, ""].join("\n");
+/**
+ * Builds the request. Every agent must be sent the `keep` list, because an agent without it would delete those tokens,
+ * and the deletion would replicate.
+ */
+function revocationOf(id: string, keep: Kept = []): Request {
+  return async (client) => client.call(API.revoke, { body: { id, ...(keep.length > 0 && { keep }) } });
+}
+
+/**
+ * Revokes at the first reachable agent, and returns its response. The other agents are then notified, and failures
+ * there are only reported on stderr.
+ */
+export async function revokeAtEach(agents: readonly FleetAgent[], cluster: string, request: Request): Promise<Revoked> {
+  const answer = await request(await anyAgent(agents, cluster));
+  await notifyEach(agents, request, "until it hears from its peers");
+  return answer;
 }
 
 /**
@@ -81,14 +86,6 @@ async function anyAgent(agents: readonly FleetAgent[], cluster: string): Promise
   return found ?? findAgent(agents.slice(0, 1), cluster);
 }
 
-/**
- * Builds the request. Every agent must be sent the `keep` list, because an agent without it would delete those tokens,
- * and the deletion would replicate.
- */
-function revocationOf(id: string, keep: Kept = []): Request {
-  return async (client) => client.call(API.revoke, { body: { id, ...(keep.length > 0 && { keep }) } });
-}
-
 /** `until` completes the warning for an agent that was not reached, and says how long it may accept the credential. */
 async function notifyEach(agents: readonly FleetAgent[], request: Request, until: string): Promise<void> {
   await mapLimited(agents, async ({ name, api }) => {
@@ -102,54 +99,7 @@ async function notifyEach(agents: readonly FleetAgent[], request: Request, until
   });
 }
 
-/**
- * Finds a member by name, address, node id or id prefix. Throws `member-unknown` if no node matches, and `bad-request`
- * if several do.
- */
-export async function findHost(
-  fleet: Fleet,
-  cluster: string,
-  given: string,
-): Promise<{ node: string; api: string | undefined; worker: string | undefined }> {
-  const agents = agentsOfCluster(fleet, cluster);
-  // The host in question is asked last, because it may be down or compromised.
-  const client = await findAgent(
-    agents.toSorted((a, b) => Number(a.name === given) - Number(b.name === given)),
-    cluster,
-  );
-  const { self, members, unheard = [], evicted = [], names = {} } = await client.call(API.listMembers);
-  const { workers = [] } = (await client.callIfThere(API.listWorkers)) ?? {};
-  const apis = new Map([self, ...members].map(({ nodeId, meta }) => [nodeId, meta.api]));
-  const namedApi = agents.find(({ name }) => name === given)?.api;
-  // Match the argument against workers' names, routers' names, and addresses.
-  const namedNodes = [
-    ...workers.flatMap(({ worker, node }) => (worker === given ? node : [])),
-    ...Object.keys(names).filter((node) => names[node] === given),
-    ...[...apis].flatMap(([node, api]) => (api === namedApi || URL.parse(api)?.hostname === given ? node : [])),
-  ];
-  // A full node id is accepted even if the cluster no longer knows it.
-  const candidateIds = [
-    ...apis.keys(),
-    ...unheard.map(({ nodeId }) => nodeId),
-    ...evicted,
-    ...(isNodeId(given) ? [given] : []),
-  ];
-  // A prefix needs eight digits, because a shorter one could be a mistyped name, and a revocation cannot be reverted.
-  const nodes = [
-    ...new Set(
-      namedNodes.length > 0 ? namedNodes : candidateIds.filter((id) => given.length >= 8 && id.startsWith(given)),
-    ),
-  ];
-  const withState = (id: string): string =>
-    `${id} (${[self, ...members].find(({ nodeId }) => nodeId === id)?.state ?? "no member"})`;
-  const [node] = nodes;
-  if (node !== undefined && nodes.length === 1)
-    return { node, api: apis.get(node), worker: workers.find((it) => it.node === node)?.worker };
-  if (node !== undefined)
-    throw new AppError("bad-request", `${given} matches the nodes ${nodes.map(withState).join(", ")}`, {
-      hint: "Name one of them.",
-    });
-  throw new AppError("member-unknown", `${cluster} has no host ${given}`, {
-    hint: "`patina members` lists the hosts. For a host that is no longer a member, give its full node id or, with --revoke, its name in the fleet directory.",
-  });
+export function revokedText(what: string, { tokens = [] }: Revoked): string {
+  const tokenLines = tokens.map(({ id, name, right }) => printable(`  and token ${id} (${right}) ${name}`.trimEnd()));
+  return [`${what} is revoked`, ...tokenLines, ""].join("\n");
 }

@@ -4,27 +4,14 @@
  * An operator can count these rows, write selected ones back to the cluster, or dismiss the files so that agents stop
  * reporting them.
  */
-import { statSync } from "node:fs";
-import { AppError, EXIT, messageOf } from "@patina/base";
-import { API } from "@patina/contract";
-import { agentsOfCluster, findAgent, type Fleet } from "@patina/operator";
-import { salvageId } from "@patina/backup";
-import {
-  countSalvage,
-  dismissFile,
-  type HeldFile,
-  heldFiles,
-  replaySalvage,
-  RowFilter,
-  type SalvageFilters,
-  type Source,
-} from "@patina/restore";
+import { AppError, messageOf } from "@patina/base";
+import { countSalvage, dismissFile, replaySalvage, RowFilter } from "@patina/restore";
 import { type Command, InvalidArgumentError } from "commander";
 import { destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { recorded, ReportedEvent } from "../operations/operation.js";
 import { counted, note, print, renderTable } from "../output.js";
-import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
-import { timeArgument } from "./typed-times.js";
+import { collect, fleetOf, withCommon } from "./options.js";
+import { globalOption } from "./region-option.js";
 import {
   differenceText,
   eventOutcomeOfRewrite,
@@ -33,17 +20,8 @@ import {
   rewriteOptions,
   withRewriting,
 } from "./rewriting.js";
-import { globalOption } from "./region-option.js";
-
-interface SalvageFlags extends CommonOptions, SalvageFilters {
-  readonly region?: string;
-  readonly agent?: string;
-  readonly rollback?: readonly number[];
-}
-
-interface RegionFlags extends SalvageFlags {
-  readonly region: string;
-}
+import { originalsOf, type RegionFlags, type SalvageFlags, selectedFiles, sourcesOf } from "./salvage-files.js";
+import { timeArgument } from "./typed-times.js";
 
 const REGION = ["--region <region>", "the region whose saved rows to use"] as const;
 
@@ -168,60 +146,4 @@ async function dismiss(flags: RegionFlags): Promise<void> {
   });
   const dismissed = files.map(({ agent, path, bytes }) => ({ agent: agent.name, path, bytes }));
   print(flags.output, dismissed, () => renderTable(["agent", "dismissed file", "bytes"], dismissed.map(Object.values)));
-}
-
-/** The files to read, and the worker of each node. */
-async function sourcesOf(
-  fleet: Fleet,
-  files: readonly string[],
-  flags: RegionFlags,
-): Promise<{ sources: readonly Source[]; workers: Map<string, string> }> {
-  if (files.length > 0 && (flags.rollback ?? flags.agent) !== undefined)
-    throw new AppError("bad-request", "--rollback and --agent select the agents' files", {
-      hint: "Use either these options or local files, but not both.",
-    });
-  const client = await findAgent(agentsOfCluster(fleet, flags.region), flags.region);
-  const { workers = [] } = (await client.callIfThere(API.listWorkers)) ?? {};
-  const sources = files.length > 0 ? files : await selectedFiles(fleet, flags);
-  return { sources, workers: new Map(workers.map(({ node, worker }) => [node, worker])) };
-}
-
-/**
- * Returns the agents' files that the flags select. A rollback's files are included only if `--rollback` names it,
- * because they hold the bad rows that the rollback was meant to remove.
- */
-async function selectedFiles(fleet: Fleet, { region, agent, rollback }: RegionFlags): Promise<HeldFile[]> {
-  const clusterAgents = agentsOfCluster(fleet, region);
-  const agents = clusterAgents.filter(({ name }) => name === (agent ?? name));
-  if (agent !== undefined && agents.length === 0) {
-    const hint = `Its agents are ${clusterAgents.map(({ name }) => name).join(", ")}.`;
-    throw new AppError("member-unknown", `${region} has no agent ${agent}`, { hint });
-  }
-  // `silent` has a message for each agent that did not respond. A file's `rollback` is the generation that its rollback
-  // started, or null if the file does not come from a rollback.
-  const { files, silent } = await heldFiles(agents);
-  for (const text of silent) note(text);
-  if (silent.length > 0) process.exitCode = EXIT.unreachable;
-  for (const fileGeneration of new Set(files.map((file) => file.rollback))) {
-    if (fileGeneration !== null && rollback?.includes(fileGeneration) !== true)
-      note(`Rows that a rollback removed are left out: select them with --rollback ${fileGeneration}.`);
-  }
-  for (const requestedGeneration of rollback ?? []) {
-    if (!files.some((file) => file.rollback === requestedGeneration))
-      note(`No agent has rows for --rollback ${requestedGeneration}.`);
-  }
-  const selected: readonly (number | null)[] = rollback ?? [null];
-  return files.filter((file) => selected.includes(file.rollback));
-}
-
-/**
- * Returns the agents' files that correspond to these sources, so that they can be dismissed. A local copy is matched by
- * reading it again, so pipes are skipped.
- */
-async function originalsOf(fleet: Fleet, region: string, sources: readonly Source[]): Promise<HeldFile[]> {
-  // The sources are either all local paths, or all files that agents hold.
-  const paths = sources.filter((source) => typeof source === "string");
-  if (paths.length === 0) return sources.filter((source) => typeof source !== "string");
-  const ids = new Set(await Promise.all(paths.filter((path) => statSync(path).isFile()).map(salvageId)));
-  return (await heldFiles(agentsOfCluster(fleet, region))).files.filter(({ id }) => ids.has(id));
 }

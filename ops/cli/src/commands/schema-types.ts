@@ -44,17 +44,17 @@ export async function printTypes(client: PatinaClient): Promise<void> {
   printText(`// Whole numbers beyond 2^53 arrive as text.\nexport type Schema = {\n${texts.join("")}};\n`);
 }
 
-/** Renders one column. A constraint such as `CHECK (state IN ('a', 'b'))` becomes a union of string literals. */
-function fieldOf({ name, type, affinity, definition, isNullable }: Column): string {
-  const [, checkedColumn, choices = ""] =
-    /CHECK\s*\(\s*(\w+)\s+IN\s*\(((?:\s*'[\w -]*'\s*,?)+)\)\s*\)/i.exec(definition) ?? [];
-  const plainType = DECLARED[type] ?? TYPES[affinity.toLowerCase()] ?? "unknown";
-  const fieldType =
-    checkedColumn === name
-      ? choices
-          .trim()
-          .split(/\s*,\s*/)
-          .join(" | ")
-      : plainType;
-  return `    ${JSON.stringify(name)}: ${fieldType}${isNullable ? " | null" : ""};\n`;
+function fieldOf(column: Column): string {
+  return `    ${JSON.stringify(column.name)}: ${fieldType(column)}${column.isNullable ? " | null" : ""};\n`;
+}
+
+/** Matches `CHECK (state IN ('a', 'b'))`, and captures `state` and `'a', 'b'`. */
+const CHECK_IN_LIST = /CHECK\s*\(\s*(\w+)\s+IN\s*\(((?:\s*'[\w -]*'\s*,?)+)\)\s*\)/i;
+
+/** A column that is restricted to a list of strings becomes a union, such as `'a' | 'b'`. */
+function fieldType({ name, type, affinity, definition }: Column): string {
+  const [, checkedColumn, choices = ""] = CHECK_IN_LIST.exec(definition) ?? [];
+  if (checkedColumn !== name) return DECLARED[type] ?? TYPES[affinity.toLowerCase()] ?? "unknown";
+  const literals = choices.trim().split(/\s*,\s*/);
+  return literals.join(" | ");
 }

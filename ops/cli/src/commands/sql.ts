@@ -1,42 +1,22 @@
 /**
- * Implements `patina query`, which runs a SELECT, and `patina exec`, which runs a write in one region. Each region has
- * its own data, so a query runs in the selected regions in parallel, and its rows are combined with a leading `region`
- * column. If a region is unreachable, the rows of the others are still printed.
+ * Defines `patina query`, which runs a SELECT, and `patina exec`, which runs a write through one agent of a region.
+ * `exec` is implemented here, and `query` in `sql-query.ts`.
  */
 import type { PatinaClient } from "@patina/api/client";
-import { AppError, type ErrorCode, messageOf, EXIT } from "@patina/base";
-import { API, urlOf } from "@patina/contract";
-import {
-  agentsOf,
-  entryAgentOf,
-  findAgent,
-  findFleetAgent,
-  findRegionAgent,
-  findRouter,
-  type Fleet,
-  type FleetAgent,
-  GLOBAL_CLUSTER,
-  isUnreachable,
-} from "@patina/operator";
+import { AppError } from "@patina/base";
+import { agentsOf, findAgent, type FleetAgent } from "@patina/operator";
 import type { Command } from "commander";
 import { recorded } from "../operations/operation.js";
-import { counted, note, print, renderTable, seconds } from "../output.js";
+import { counted, print, seconds } from "../output.js";
 import { sqlOf } from "../sql-argument.js";
 import { parametersOf } from "../sql-parameters.js";
-import { collect, type CommonOptions, fleetOf, fleetToRead, withCommon } from "./options.js";
+import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { query } from "./sql-query.js";
 
-interface QueryFlags extends CommonOptions {
-  readonly region?: string;
-  readonly global?: boolean;
-  readonly app?: string;
-  readonly all?: boolean;
-  readonly param?: readonly string[];
-}
-
-interface RegionRows {
+interface ExecFlags extends CommonOptions {
   readonly region: string;
-  readonly columns: readonly string[];
-  readonly rows: readonly unknown[][];
+  readonly worker?: string;
+  readonly param?: readonly string[];
 }
 
 const SQL_HELP = "one SQL statement; omit it or pass - to read standard input";
@@ -68,100 +48,16 @@ export function addSql(program: Command): void {
     .action(exec);
 }
 
-async function query(given: string | undefined, options: QueryFlags): Promise<void> {
+async function exec(given: string | undefined, options: ExecFlags): Promise<void> {
   const sql = await sqlOf(given);
-  const fleet = await fleetToRead(options);
-  const targets = await targetsOf(fleet, options);
-  const parameters = parametersOf(sql, options.param);
-  const ask = async ({ client: find, scope }: Target): Promise<Omit<RegionRows, "region">> => {
-    const client = await find();
-    // Typing a parameter may need the region's schema. A router does not have it, so its client is not passed.
-    const statement = [sql, await parameters(scope === undefined ? client : undefined)];
-    return scope === undefined ? client.query(statement) : throughRouter(client, scope, statement);
-  };
-  const answered: RegionRows[] = [];
-  const missing: { region: string; reason: string }[] = [];
-  const results = await Promise.allSettled(targets.map(ask));
-  results.forEach((result, i) => {
-    const region = targets[i]?.name ?? "";
-    if (result.status === "fulfilled") answered.push({ region, ...result.value });
-    else if (isUnreachable(result.reason)) missing.push({ region, reason: messageOf(result.reason) });
-    else throw result.reason;
+  const client = await writerOf(options);
+  const result = await client.transact([[sql, await parametersOf(sql, options.param)(client)]]);
+  const [first] = result.results;
+  print(options.output, result, () => {
+    const version = result.version === null ? "nothing changed, so no version was made" : `version ${result.version}`;
+    const rows = first?.rows_affected ?? 0;
+    return `${counted(rows, "row")} affected in ${seconds((first?.time ?? 0) * 1000)}; ${version}\n`;
   });
-  const rows = answered.flatMap(({ region, rows: list }) => list.map((row) => [region, ...row]));
-  const columns = ["region", ...(answered[0]?.columns ?? [])];
-  print(options.output, { columns, rows, answered: answered.map(({ region }) => region), missing }, () =>
-    renderTable(columns, rows),
-  );
-  for (const { region, reason } of missing) note(`missing ${region}: ${reason}`);
-  if (missing.length > 0) process.exitCode = EXIT.unreachable;
-}
-
-interface Target {
-  readonly name: string;
-  readonly client: () => Promise<PatinaClient>;
-  /** Set if the client connects to a router, which forwards the query to this region. */
-  readonly scope?: string;
-}
-
-async function throughRouter(router: PatinaClient, region: string, body: unknown): Promise<Omit<RegionRows, "region">> {
-  const found = { columns: [] as string[], rows: [] as unknown[][] };
-  const path = urlOf(API.query, { query: { scope: `region:${region}` } });
-  for await (const event of router.events(path, { method: "POST", body })) {
-    const { columns, row, eoq, error, code = "sql-error" } = event as ScopedLine;
-    if (error !== undefined) throw new AppError(code, error);
-    // The router's first column is the region.
-    if (columns !== undefined) found.columns = columns.slice(1);
-    if (row !== undefined) found.rows.push(row[1].slice(1));
-    if (eoq === undefined) continue;
-    const [missing] = eoq.missing;
-    if (missing === undefined) return found;
-    throw new AppError("region-unreachable", missing.reason);
-  }
-  throw new AppError("agent-unreachable", `${router.url} ended its response before the last row`);
-}
-
-/** One line of a router's streamed response. `eoq` marks the end of the query. */
-interface ScopedLine {
-  readonly columns?: string[];
-  readonly row?: [rowNumber: number, cells: unknown[]];
-  readonly eoq?: { readonly missing: readonly { readonly reason: string }[] };
-  readonly error?: string;
-  readonly code?: ErrorCode;
-}
-
-async function targetsOf(fleet: Fleet, { region, app, all, global }: QueryFlags): Promise<Target[]> {
-  if ([region, app, all, global].filter((scope) => scope !== undefined).length > 1) {
-    throw new AppError("bad-request", "--region, --app, --all and --global exclude each other");
-  }
-  if (global === true) return [{ name: "global", client: () => findRouter(fleet) }];
-  let regions: string[];
-  if (region !== undefined) regions = [region];
-  else if (app !== undefined) regions = await regionsOf(fleet, app);
-  else regions = Object.keys(fleet.regions);
-  // Throws if a region is unknown.
-  for (const name of regions) agentsOf(fleet, name);
-  // If this host can reach only a router, for example through a tunnel, that router forwards the queries.
-  if (entryAgentOf(fleet)?.cluster === GLOBAL_CLUSTER)
-    return regions.map((name) => ({ name, scope: name, client: () => findRouter(fleet) }));
-  return regions.map((name) => ({ name, client: () => findRegionAgent(fleet, name) }));
-}
-
-async function regionsOf(fleet: Fleet, app: string): Promise<string[]> {
-  const agent = await findFleetAgent(fleet);
-  const { result, regions } = await agent.call(API.getPlacement, { path: { app }, query: { everywhere: true } });
-  if (result === "unknown" && fleet.global.length === 0)
-    throw new AppError("not-ready", `${agent.url} cannot tell whether the fleet has app ${app}`, {
-      hint: "Run `patina status`, or name a region with --region.",
-    });
-  if (regions.length === 0) throw new AppError("app-absent", `no region is known to have app ${app}`);
-  return regions.map(({ region }) => region);
-}
-
-interface ExecFlags extends CommonOptions {
-  readonly region: string;
-  readonly worker?: string;
-  readonly param?: readonly string[];
 }
 
 /**
@@ -182,17 +78,5 @@ export async function writerOf({ region, worker, ...options }: ExecFlags): Promi
   if (workerAgents.length > 0) return findAgent(workerAgents, `the worker ${worker}`);
   throw new AppError("bad-request", `${region} has no agent for the worker ${worker}`, {
     hint: `\`patina workers list --region ${region}\` lists the workers.`,
-  });
-}
-
-async function exec(given: string | undefined, options: ExecFlags): Promise<void> {
-  const sql = await sqlOf(given);
-  const client = await writerOf(options);
-  const result = await client.transact([[sql, await parametersOf(sql, options.param)(client)]]);
-  const [first] = result.results;
-  print(options.output, result, () => {
-    const version = result.version === null ? "nothing changed, so no version was made" : `version ${result.version}`;
-    const rows = first?.rows_affected ?? 0;
-    return `${counted(rows, "row")} affected in ${seconds((first?.time ?? 0) * 1000)}; ${version}\n`;
   });
 }

@@ -17,7 +17,7 @@ export interface AgentState {
   /** The agent's name. */
   readonly agent: string;
   /** The agent's entry in the fleet, which has its URL. */
-  readonly of: FleetAgent;
+  readonly fleetAgent: FleetAgent;
   /** Undefined if the agent does not answer. */
   readonly readiness: Answer<typeof API.getReadiness> | undefined;
   /** The agent may be running, but this command does not have the CA of its certificate. */
@@ -33,28 +33,20 @@ export async function readinessOf(fleetAgent: FleetAgent): Promise<AgentState> {
   const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
   // `/readyz` needs no credential, so this second request tests the credential.
   const credentialCheck = client.call(API.getFleet).then(() => undefined, asAppError);
-  return client.readiness().then(
-    async (readiness) => {
-      const error = await credentialCheck;
-      return {
-        agent: name,
-        of: fleetAgent,
-        readiness,
-        refusal: error?.code === "credential-refused" ? error.message : undefined,
-      };
-    },
-    (thrown: unknown) => ({
-      agent: name,
-      of: fleetAgent,
-      readiness: undefined,
-      isUntrusted: isUntrusted(thrown),
-      hasExpired: isExpired(thrown),
-    }),
-  );
+  try {
+    const readiness = await client.readiness();
+    const error = await credentialCheck;
+    const refusal = error?.code === "credential-refused" ? error.message : undefined;
+    return { agent: name, fleetAgent, readiness, refusal };
+  } catch (thrown) {
+    const causes = { isUntrusted: isUntrusted(thrown), hasExpired: isExpired(thrown) };
+    return { agent: name, fleetAgent, readiness: undefined, ...causes };
+  }
 }
 
+/** `hostIndex` tells apart hosts that have shared a name or an address, such as a dead host and its successor. */
 export function agentFacts(cluster: string, state: AgentState, hostIndex: WorkerHostIndex): AgentFacts {
-  const { agent, of: fleetAgent, readiness, refusal } = state;
+  const { agent, fleetAgent, readiness, refusal } = state;
   // If several hosts have used this address, the address does not identify a node.
   const [node, ...more] = hostIndex.nodesAt(fleetAgent.api);
   const soleNode = more.length === 0 ? node : undefined;

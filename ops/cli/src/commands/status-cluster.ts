@@ -48,56 +48,75 @@ export interface ClusterStatus {
 }
 
 /**
- * Builds a cluster's status from the probes of its agents. If some agents could not be probed, `down` says whether some
- * or all agents are reported to be down.
+ * Builds a cluster's status from the probes of its agents. A probe has no `readiness` if its agent did not respond. If
+ * the command runs through a tunnel and cannot probe every agent, `reportedDown` is what another agent says about them.
  */
 export async function gatherClusterStatus(
   fleet: Fleet,
   cluster: string,
   probed: readonly AgentState[],
-  down?: "some" | "all",
+  reportedDown: "none" | "some" | "all" = "none",
 ): Promise<ClusterStatus> {
-  const agentsWithReadiness = (ready: boolean): FleetAgent[] =>
-    probed.flatMap(({ of: fleetAgent, readiness }) => (readiness?.ready === ready ? fleetAgent : []));
-  const up = [...agentsWithReadiness(true), ...agentsWithReadiness(false)];
-  // The list of a large region's workers is long, so a healthy region is not asked for it.
-  const isHealthy = probed.every(({ readiness, refusal }) => readiness?.ready === true && refusal === undefined);
-  const hostIndex = isHealthy || cluster === GLOBAL_CLUSTER ? new WorkerHostIndex() : await WorkerHostIndex.at(up);
-  // A host that an operator has removed is not expected to respond, so it is not counted as down.
-  const states = probed.filter(
-    ({ of: fleetAgent, readiness }) => readiness !== undefined || !hostIndex.isRemoved(fleetAgent.api),
-  );
-  const agents = states.map((state) => agentFacts(cluster, state, hostIndex));
-  const isAllDown = down === "all" || (up.length === 0 && states.length > 0);
-  const [apps, backupFacts, memberFacts, storeFacts, pendingRestore] = await Promise.all([
-    appsIn(cluster, up),
+  const ready = probed.filter(({ readiness }) => readiness?.ready === true);
+  const unready = probed.filter(({ readiness }) => readiness?.ready === false);
+  const up = [...ready, ...unready].map(({ fleetAgent }) => fleetAgent);
+  const agents = await describeExpectedAgents(cluster, probed, up);
+
+  const noneResponded = up.length === 0 && agents.length > 0;
+  const isAllDown = reportedDown === "all" || noneResponded;
+  const isAnyDown = reportedDown !== "none" || up.length < agents.length;
+  const [apps, backupFacts, memberFacts, storeResult, pendingRestore] = await Promise.all([
+    countApps(cluster, up),
     backupAt(up),
     membershipFacts(cluster, up, fleet.global),
-    down !== undefined || up.length < states.length ? askStore(fleet, cluster, isAllDown) : undefined,
+    isAnyDown ? askStore(fleet, cluster, isAllDown) : undefined,
     up[0] && pendingRestoreAt(up[0].api),
   ]);
-  const { ageMs: storedAgeMs, isUnread, ...stored } = storeFacts ?? {};
-  const reportedTexts = agents.flatMap(({ reported = [] }) => reported.map(({ text }) => text));
+  const { ageMs: storedAgeMs, isCheckpointUnknown, ...storeFacts } = storeResult ?? {};
+
   const figures: ClusterFigures = {
     cluster,
-    agents: states.length,
-    ready: agentsWithReadiness(true).length,
+    agents: agents.length,
+    ready: ready.length,
     apps,
     checkpoint_age_ms: storedAgeMs ?? backupFacts.backup?.ageMs ?? null,
     checkpoint_waiting_ms: backupFacts.backup?.waitingMs ?? null,
-    ...(isUnread === true && { checkpoint_unknown: true }),
+    ...(isCheckpointUnknown === true && { checkpoint_unknown: true }),
     ...(backupFacts.refusal !== undefined && { refused: true }),
   };
-  // `isAllAsked` says that this command has probed every agent itself, so that `agents` is complete.
-  const facts = { cluster, agents, isAllAsked: true, ...backupFacts, ...memberFacts, ...stored, pendingRestore };
-  return { figures, facts: { ...facts, ownEnding: ownCertificateWarning(fleet, cluster, reportedTexts) }, up };
+  const agentWarnings = agents.flatMap(({ reported = [] }) => reported.map(({ text }) => text));
+  const facts = {
+    cluster,
+    agents,
+    isAllAsked: true, // This command has probed every agent itself, so `agents` is complete.
+    ...backupFacts,
+    ...memberFacts,
+    ...storeFacts,
+    pendingRestore,
+    ownEnding: ownCertificateWarning(fleet, cluster, agentWarnings), // Set if the user's certificate is expiring.
+  };
+  return { figures, facts, up };
+}
+
+/** Leaves out hosts that an operator has removed. They are not expected to respond, and so do not count as down. */
+async function describeExpectedAgents(
+  cluster: string,
+  probed: readonly AgentState[],
+  up: readonly FleetAgent[],
+): Promise<ClusterFacts["agents"]> {
+  // The list of a large region's workers is long, so a healthy region is not asked for it.
+  const isHealthy = probed.every(({ readiness, refusal }) => readiness?.ready === true && refusal === undefined);
+  const hostIndex = isHealthy || cluster === GLOBAL_CLUSTER ? new WorkerHostIndex() : await WorkerHostIndex.at(up);
+  return probed
+    .filter(({ fleetAgent, readiness }) => readiness !== undefined || !hostIndex.isRemoved(fleetAgent.api))
+    .map((state) => agentFacts(cluster, state, hostIndex));
 }
 
 interface StoreFacts extends Pick<ClusterFacts, "waiting" | "unstartedRestore" | "storeFailure"> {
   /** The age of the newest checkpoint in the store. */
   readonly ageMs?: number | undefined;
   /** Set if the store could not be read while all agents are down, so that nothing is known about the backup. */
-  readonly isUnread?: boolean;
+  readonly isCheckpointUnknown?: boolean;
 }
 
 /**
@@ -110,7 +129,7 @@ async function askStore(fleet: Fleet, cluster: string, isAllDown: boolean): Prom
   const storeStatus = await readStoreStatus(fleet, cluster, isAllDown).catch(asAppError);
   // An unreadable store matters only if no agent is left to report on the backup.
   if (storeStatus === undefined || storeStatus instanceof AppError)
-    return isAllDown ? { isUnread: true, storeFailure: storeStatus?.message } : {};
+    return isAllDown ? { isCheckpointUnknown: true, storeFailure: storeStatus?.message } : {};
   const { ageMs, waiting, unstarted } = storeStatus;
   return {
     ageMs,
@@ -123,7 +142,7 @@ async function askStore(fleet: Fleet, cluster: string, isAllDown: boolean): Prom
  * Counts a cluster's apps. The global count comes from a router's metrics, because adding up the regions would count an
  * app in two regions twice.
  */
-async function appsIn(cluster: string, agents: readonly FleetAgent[]): Promise<number | null> {
+async function countApps(cluster: string, agents: readonly FleetAgent[]): Promise<number | null> {
   for (const { api } of agents) {
     const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
     if (cluster === GLOBAL_CLUSTER) {

@@ -1,12 +1,16 @@
 /**
- * Gathers the state of the whole fleet for `patina status`. It inspects all clusters in parallel, and adds two things
- * that the routers know: which apps are unhealthy (`hurt` in the API), and which regions' heartbeats are overdue. If no
- * router responds, each region is asked for its own unhealthy apps.
+ * Gathers the state of the whole fleet for `patina status`:
+ *
+ * 1. It inspects all clusters in parallel. Each has `figures` for the table, and `facts` from which findings follow.
+ * 2. It asks the routers which apps are unhealthy (`hurt` in the API), and which regions' heartbeats are overdue.
+ * 3. If no router has listed the unhealthy apps, it asks each region for its own.
+ *
+ * A standalone fleet is a single region without routers.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
-import { byUrgency, type ClusterFacts, type UnhealthyApps, summariseEmptied, tallyOf } from "@patina/health";
+import type { UnhealthyApps } from "@patina/health";
 import {
   bestQueryTargets,
   entryAgentsOf,
@@ -16,8 +20,10 @@ import {
   mapLimited,
 } from "@patina/operator";
 import { readinessOf } from "./status-agents.js";
-import { gatherClusterStatus, type ClusterStatus } from "./status-cluster.js";
-import { fetchIndirectReports, gatherStatusIndirectly } from "./status-indirect.js";
+import { fleetAppHealth, regionAppHealth } from "./status-apps.js";
+import { type ClusterStatus, gatherClusterStatus } from "./status-cluster.js";
+import { gatherStatusIndirectly } from "./status-indirect.js";
+import { fetchIndirectReports } from "./status-reports.js";
 
 type Regions = Answer<typeof API.listRegions>;
 
@@ -25,80 +31,46 @@ const TIMEOUT_MS = 3000;
 /** An overdue heartbeat is polled this many times, so that a region that has just started has time to send one. */
 const HEARTBEAT_POLLS_MAX = 12;
 const POLL_EVERY_MS = 500;
-/** The maximum number of agents in a cluster that are tried, one after another, for the list of unhealthy apps. */
-const ASKED_MAX = 3;
 
-/** Returns the status of every cluster (`seen`), and the fleet's unhealthy apps, if any agent could list them. */
+/** Returns the status of every cluster, and the fleet's unhealthy apps, if any agent could list them. */
 export async function gatherFleetStatus(
   fleet: Fleet,
-): Promise<{ seen: ClusterStatus[]; hurt: UnhealthyApps | undefined }> {
+): Promise<{ statuses: ClusterStatus[]; hurt: UnhealthyApps | undefined }> {
   // Through a tunnel or a local socket, only the entry agents are reachable, and they report on the others.
   const entryAgents = entryAgentsOf(fleet);
   const indirectReports = entryAgents.length === 0 ? undefined : fetchIndirectReports(entryAgents);
-  const gather = async ([cluster, agents]: [string, readonly FleetAgent[]]): Promise<ClusterStatus> => {
+  const inspect = async (cluster: string, agents: readonly FleetAgent[]): Promise<ClusterStatus> => {
     const states = await mapLimited(agents, readinessOf);
-    return indirectReports === undefined
-      ? gatherClusterStatus(fleet, cluster, states)
-      : gatherStatusIndirectly(fleet, cluster, states, indirectReports);
+    if (indirectReports === undefined) return gatherClusterStatus(fleet, cluster, states);
+    return gatherStatusIndirectly(fleet, cluster, states, indirectReports);
   };
-  const globalStatus = gather([GLOBAL_CLUSTER, fleet.global]);
-  const queryTargets = bestQueryTargets(fleet);
+  const pendingGlobal = inspect(GLOBAL_CLUSTER, fleet.global);
+  const pendingTargets = bestQueryTargets(fleet);
   // The routers know every app. In a standalone fleet, the workers do.
-  const fleetWideAgents = queryTargets.then(async ({ kind, agents }) =>
-    kind === "standalone" ? agents : (await globalStatus).up,
+  const pendingAppHealth = pendingTargets.then(async ({ kind, agents }) =>
+    fleetAppHealth(kind === "standalone" ? agents : (await pendingGlobal).up),
   );
-  const [regions, appHealth] = await Promise.all([
-    Promise.all(Object.entries(fleet.regions).map(gather)),
-    // The smallest page is enough, because each page also summarises the whole fleet.
-    fleetWideAgents.then(async (agents) =>
-      firstResponse(agents, async (it) => it.call(API.listAppHealth, { query: { limit: 1 } })),
-    ),
-  ]);
-  const overdueMsByRegion = await overdueHeartbeats((await globalStatus).up, regions);
-  const completed = regions.map(async (it): Promise<ClusterStatus> => {
-    // Keep a heartbeat age that an entry agent has already reported.
-    const { cluster, unheardMs = overdueMsByRegion.get(cluster) } = it.facts;
-    return { ...it, facts: { ...it.facts, unheardMs, ...(appHealth === undefined && (await ownAppsOf(it))) } };
-  });
-  const [{ kind, partialViewError }, { figures, facts, up }] = await Promise.all([queryTargets, globalStatus]);
+  const pendingRegions = Object.entries(fleet.regions).map(async ([region, agents]) => inspect(region, agents));
+  const [regions, appHealth] = await Promise.all([Promise.all(pendingRegions), pendingAppHealth]);
+  const { figures, facts, up: routers } = await pendingGlobal;
+
+  const overdueMsByRegion = await overdueHeartbeats(routers, regions);
+  const completeRegion = async (region: ClusterStatus): Promise<ClusterStatus> => {
+    // `unheardMs` is the age of an overdue heartbeat. An entry agent may already have reported it.
+    const { cluster, unheardMs = overdueMsByRegion.get(cluster) } = region.facts;
+    const appFacts = appHealth === undefined ? await regionAppHealth(region) : {};
+    return { ...region, facts: { ...region.facts, unheardMs, ...appFacts } };
+  };
+  const completedRegions = await Promise.all(regions.map(completeRegion));
+
+  const { kind, partialViewError } = await pendingTargets;
   const global: ClusterStatus = {
     figures: kind === "standalone" ? { ...figures, apps: appHealth?.total ?? null, standalone: true } : figures,
     // If no router responds, `partialView` says why some regions may be missing from the result.
-    facts: { ...facts, partialView: up.length === 0 ? partialViewError?.message : undefined },
-    up,
+    facts: { ...facts, partialView: routers.length === 0 ? partialViewError?.message : undefined },
+    up: routers,
   };
-  return { seen: [...(await Promise.all(completed)), global], hurt: appHealth?.hurt };
-}
-
-/** Without a router, each region still knows which apps are unhealthy there, and which have just lost their last endpoint. */
-async function ownAppsOf({ up, facts }: ClusterStatus): Promise<Pick<ClusterFacts, "hurt" | "emptied">> {
-  if (up.length === 0 || facts.refusal !== undefined) return {};
-  const [{ byCause = {}, isWhole = false } = {}, emptied] = await Promise.all([
-    firstResponse(up, async (it) => it.call(API.listHurtApps)),
-    firstResponse(up, async (it) => it.call(API.listEmptiedApps)),
-  ]);
-  // An app that is already listed as unhealthy is not reported again as emptied. `isWhole` says that a list is
-  // complete.
-  const unhealthy = new Set(Object.values(byCause).flat());
-  const apps = emptied?.apps.filter(({ app }) => !unhealthy.has(app)) ?? [];
-  const reason = emptied === undefined ? "its history is unavailable" : emptied.limitation;
-  const unchecked = reason === undefined ? [] : [{ region: facts.cluster, reason }];
-  return {
-    hurt: { ...tallyOf(facts.cluster, byCause), isWhole },
-    emptied: { ...summariseEmptied(apps.sort(byUrgency)), isWhole: emptied?.isWhole ?? true, unchecked },
-  };
-}
-
-/** Returns the first successful response. Errors are ignored, because a failing agent is reported separately. */
-async function firstResponse<T>(
-  agents: readonly FleetAgent[],
-  ask: (client: PatinaClient) => Promise<T>,
-): Promise<T | undefined> {
-  for (const { api } of agents.slice(0, ASKED_MAX)) {
-    const answer = await ask(new PatinaClient(api, { timeoutMs: TIMEOUT_MS })).catch(() => undefined);
-    if (answer !== undefined) return answer;
-  }
-  return undefined;
+  return { statuses: [...completedRegions, global], hurt: appHealth?.hurt };
 }
 
 /**

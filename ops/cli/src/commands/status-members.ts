@@ -30,21 +30,17 @@ export async function membershipFacts(
     const client = new PatinaClient(agent.api, { timeoutMs: TIMEOUT_MS });
     const answer = await client.call(API.listMembers).catch(() => undefined);
     if (answer === undefined) continue;
-    const revoked = await revokedIn(cluster, client, answer);
-    const others = answer.members.filter((member) => !revoked.includes(member));
+    const revokedMembers = await revokedIn(cluster, client, answer);
+    const validMembers = [answer.self, ...answer.members.filter((member) => !revokedMembers.includes(member))];
     // A responding agent counts as revoked only if no valid member has taken over its address.
-    const revokedButRunning = up.filter(
-      ({ api }) => revoked.some(isAt(api)) && ![answer.self, ...others].some(isAt(api)),
-    );
-    const names = runningButDeclaredDead([answer.self, ...others], up);
+    const revokedButRunning = up.filter(({ api }) => revokedMembers.some(isAt(api)) && !validMembers.some(isAt(api)));
+    const partitioned = runningButDeclaredDead(validMembers, up);
+    const routerApis = cluster === GLOBAL_CLUSTER ? undefined : routers.map(({ api }) => api);
     return {
       revoked: revokedButRunning.map(({ name }) => name),
       unheard: await unheardIn(cluster, agent, answer),
-      cut: names.length === 0 ? undefined : { by: agent.name, names },
-      routerHosts: routerHostsAmong(
-        memberApis(answer),
-        cluster === GLOBAL_CLUSTER ? undefined : routers.map(({ api }) => api),
-      ),
+      cut: partitioned.length === 0 ? undefined : { by: agent.name, names: partitioned },
+      routerHosts: routerHostsAmong(memberApis(answer), routerApis),
     };
   }
   return {};
@@ -95,8 +91,7 @@ async function unheardIn(
  * skipped, because a new host may reuse a dead host's address.
  */
 function runningButDeclaredDead(members: readonly Member[], up: readonly FleetAgent[]): string[] {
-  const apisIn = (isDead: boolean): Set<string> =>
-    new Set(members.filter(({ state }) => (state === "dead") === isDead).map(({ meta }) => meta.api));
-  const [dead, others] = [apisIn(true), apisIn(false)];
-  return up.filter(({ api }) => dead.has(api) && !others.has(api)).map(({ name }) => name);
+  const deadApis = new Set(members.filter(({ state }) => state === "dead").map(({ meta }) => meta.api));
+  const otherApis = new Set(members.filter(({ state }) => state !== "dead").map(({ meta }) => meta.api));
+  return up.filter(({ api }) => deadApis.has(api) && !otherApis.has(api)).map(({ name }) => name);
 }

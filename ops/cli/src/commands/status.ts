@@ -14,13 +14,14 @@ import {
   SEVERITIES,
   type Severity,
   uncheckedText,
+  type UnhealthyApps,
   withEffects,
 } from "@patina/health";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { print, renderTable } from "../output.js";
 import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
-import type { ClusterFigures } from "./status-cluster.js";
+import type { ClusterFigures, ClusterStatus } from "./status-cluster.js";
 import { gatherFleetStatus } from "./status-fleet.js";
 import { allOnSameFleet } from "./suggestions.js";
 
@@ -44,43 +45,48 @@ export function addStatus(program: Command): void {
 }
 
 async function status(options: StatusFlags): Promise<void> {
-  const { seen: statuses, hurt } = await gatherFleetStatus(await fleetToRead(options));
-  const findings = judgeFleet({ clusters: statuses.map(({ facts }) => facts), hurt });
-  // A finding holds the further findings that it causes. This list has both.
+  const { statuses, hurt: unhealthyApps } = await gatherFleetStatus(await fleetToRead(options));
+  const findings = judgeFleet({ clusters: statuses.map(({ facts }) => facts), hurt: unhealthyApps });
+  // A finding holds the further findings that it causes, its effects. This flat list has both.
   const findingsWithEffects = withEffects(findings);
-  // Scripts treat any entry of `warnings` as something to fix, and scaling an app to zero must not fail them.
-  const listed = findingsWithEffects.filter(({ name }) => name !== "emptied-apps");
-  const clusters = statuses.map(({ figures }) => {
-    const isInCluster = ({ cluster }: Finding): boolean => cluster === figures.cluster;
-    const clusterFindings = listed.filter(isInCluster);
-    const problems = clusterFindings.filter(({ severity }) => severity === "problem").map(({ text }) => text);
-    const warnings = clusterFindings.filter(({ severity }) => severity !== "problem").map(({ text }) => text);
-    return { ...figures, problems, warnings, findings: findings.filter(isInCluster) };
-  });
+  const clusters = statuses.map(({ figures }) => clusterJson(figures, findings, findingsWithEffects));
   print(options.output, clusters, () => {
     const appFindings = findings.filter(({ subject }) => subject === APPS);
     const otherFindings = findings.filter(({ subject }) => subject !== APPS);
-    const linesOf = (group: readonly Finding[]): string => group.map((it) => findingText(it, options)).join("");
-    const table = renderTable(
-      ["cluster", "agents ready", "apps", "backup"],
-      clusters.filter((it) => it.standalone !== true).map(rowOf),
-    );
+    const render = (group: readonly Finding[]): string => group.map((it) => findingText(it, options)).join("");
     const healthy = findings.length === 0 ? `${pc.green("The fleet is healthy.")}\n` : "";
-    // Collect the regions that could not be checked for apps that recently lost their last endpoint. `hurt` is the
-    // router's report on apps, which lacks this check in older releases.
-    const uncheckedByRouter = hurt === undefined ? [] : (hurt.emptied?.unchecked ?? [OLD_ROUTER]);
-    // An unreachable region is left out here, because it is already reported as a finding.
-    const unchecked = [...uncheckedByRouter, ...statuses.flatMap(({ facts }) => facts.emptied?.unchecked ?? [])].filter(
-      ({ region }) => !findingsWithEffects.some(({ name, cluster }) => name === "lost-region" && cluster === region),
-    );
-    const limits = unchecked.length === 0 ? "" : `${pc.dim(`${uncheckedText(unchecked)}.`)}\n`;
-    return [linesOf(appFindings), table, linesOf(otherFindings), healthy + limits]
-      .filter((part) => part !== "")
-      .join("\n");
+    const footer = healthy + uncheckedRegionsText(statuses, unhealthyApps, findingsWithEffects);
+    const sections = [render(appFindings), clusterTable(clusters), render(otherFindings), footer];
+    return sections.filter((section) => section !== "").join("\n");
   });
   // `SEVERITIES` starts with the most severe.
   if (findingsWithEffects.some(({ severity }) => SEVERITIES.indexOf(severity) <= SEVERITIES.indexOf(options.failOn)))
     process.exitCode = EXIT.findings;
+}
+
+/** Builds a cluster's entry in `-o json`. */
+function clusterJson(figures: ClusterFigures, findings: readonly Finding[], findingsWithEffects: readonly Finding[]) {
+  const isInCluster = ({ cluster }: Finding): boolean => cluster === figures.cluster;
+  // `emptied-apps` names apps that recently lost their last endpoint. It is left out, because scripts treat any entry
+  // of `warnings` as something to fix, and scaling an app to zero must not fail them.
+  const toFix = findingsWithEffects.filter((it) => isInCluster(it) && it.name !== "emptied-apps");
+  const problems = toFix.filter(({ severity }) => severity === "problem").map(({ text }) => text);
+  const warnings = toFix.filter(({ severity }) => severity !== "problem").map(({ text }) => text);
+  return { ...figures, problems, warnings, findings: findings.filter(isInCluster) };
+}
+
+/** Names the regions that could not be checked for emptied apps. Routers of older releases lack that check. */
+function uncheckedRegionsText(
+  statuses: readonly ClusterStatus[],
+  routerReport: UnhealthyApps | undefined,
+  findings: readonly Finding[],
+): string {
+  const fromRouter = routerReport === undefined ? [] : (routerReport.emptied?.unchecked ?? [OLD_ROUTER]);
+  const fromRegions = statuses.flatMap(({ facts }) => facts.emptied?.unchecked ?? []);
+  // An unreachable region is left out here, because it is already reported as a finding.
+  const lostRegions = findings.filter(({ name }) => name === "lost-region").map(({ cluster }) => cluster);
+  const unchecked = [...fromRouter, ...fromRegions].filter(({ region }) => !lostRegions.includes(region));
+  return unchecked.length === 0 ? "" : `${pc.dim(`${uncheckedText(unchecked)}.`)}\n`;
 }
 
 function findingText(finding: Finding, options: CommonOptions): string {
@@ -88,6 +94,12 @@ function findingText(finding: Finding, options: CommonOptions): string {
   const step = nextStepOf(finding);
   const lines = [text, `${impact}.`, ...(step === undefined ? [] : [`${step}.`]), pc.dim(`See ${runbook}`)];
   return `${LABELS[severity]}  ${allOnSameFleet(lines.join(`\n${INDENT}`), options)}\n`;
+}
+
+/** A standalone fleet has no routers, so its global tier gets no row. */
+function clusterTable(clusters: readonly ClusterFigures[]): string {
+  const shown = clusters.filter(({ standalone }) => standalone !== true);
+  return renderTable(["cluster", "agents ready", "apps", "backup"], shown.map(rowOf));
 }
 
 function rowOf(figures: ClusterFigures): unknown[] {

@@ -10,6 +10,12 @@ import type { CommonOptions } from "./options.js";
 const ON_FLEET =
   /^patina (apps|events|members|move|query|quarantine|region(?! add)|salvage|schema|status|timeline|token|verify|workers|checkpoint (create|doctor|info|list|verify))\b/;
 
+/**
+ * The position before the first ` -- ` or ` > ` that no quote precedes, or else the end. What follows those is an
+ * argument or a file name. In `patina schema show --sql > schema.sql`, a new flag thus goes after `--sql`.
+ */
+const END_OF_FLAGS = /(?<=^[^'"]*)(?= -- | > )|$/;
+
 export type FleetFlags = Pick<CommonOptions, "fleet" | "addr">;
 
 /**
@@ -17,11 +23,13 @@ export type FleetFlags = Pick<CommonOptions, "fleet" | "addr">;
  * inherits it.
  */
 export function onSameFleet(command: string, { fleet, addr }: FleetFlags, env = process.env): string {
-  const [flag, value, inherited] =
-    fleet === undefined ? ["--addr", addr, env["PATINA_ADDR"]] : ["--fleet", fleet, env["PATINA_FLEET"]];
-  if (value === undefined || value === inherited || !ON_FLEET.test(command)) return command;
-  // The flag goes before an unquoted `--` or `>`, since what follows those is an argument or a file name.
-  return command.replace(/(?<=^[^'"]*)(?= -- | > )|$/, () => ` ${flag} ${shellWord(value)}`);
+  const { flag, value, inherited } =
+    fleet === undefined
+      ? { flag: "--addr", value: addr, inherited: env["PATINA_ADDR"] }
+      : { flag: "--fleet", value: fleet, inherited: env["PATINA_FLEET"] };
+  const wasTyped = value !== undefined && value !== inherited;
+  if (!wasTyped || !ON_FLEET.test(command)) return command;
+  return command.replace(END_OF_FLAGS, () => ` ${flag} ${shellWord(value)}`);
 }
 
 /** Applies `onSameFleet` to every command that appears between backticks in the text. */

@@ -77,7 +77,11 @@ async function answersOf({ api }: FleetAgent, paths: readonly string[]): Promise
   return answers;
 }
 
-/** Removes passwords and secret parameters from URLs, which can appear in configuration values and error messages. */
+/**
+ * Removes passwords and secret parameters from URLs, which can appear in configuration values and error messages.
+ * `s3://user:pw@host?token=abc` becomes `s3://REMOVED@host?token=REMOVED`. The first pattern also covers a URL that is
+ * percent-encoded inside another.
+ */
 export function withoutSecrets(text: string): string {
   return text
     .replaceAll(/(:\/\/|%3A%2F%2F)[^/\s"@&]+(@|%40)/gi, "$1REMOVED$2")

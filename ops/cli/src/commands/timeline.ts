@@ -58,24 +58,26 @@ async function timeline(flags: Flags): Promise<void> {
  * each region and merges the results.
  */
 async function fleetTimeline(fleet: Fleet, flags: Flags): Promise<Timeline> {
-  const missing = (cluster: string, thrown: unknown): Partial<Timeline> => {
-    if (!isUnreachable(thrown)) throw thrown;
-    const lacks = [{ cluster, reason: messageOf(thrown) }];
-    // If no routers are known, the fleet may have none. That is reported as a gap, which does not fail the command.
-    return agentsOfCluster(fleet, cluster).length === 0 && cluster === GLOBAL_CLUSTER
-      ? { gaps: lacks }
-      : { missing: lacks };
-  };
-  const fleetWide = await askJournals(
-    fleet,
-    async (agent) => agentTimeline(agent, flags),
-    ({ gaps }) => gaps.length === 0,
-  ).catch((thrown: unknown) => missing(GLOBAL_CLUSTER, thrown));
-  // The result has no `entries` if the request failed, and only then are the regions asked.
-  const regions = (fleetWide.entries === undefined ? Object.keys(fleet.regions) : []).map(async (region) =>
-    clusterTimeline(fleet, region, flags).catch((thrown: unknown) => missing(region, thrown)),
+  const ask = async (agent: PatinaClient): Promise<Timeline> => agentTimeline(agent, flags);
+  const isComplete = ({ gaps }: Timeline): boolean => gaps.length === 0;
+  const fleetWide = await askJournals(fleet, ask, isComplete).catch((thrown: unknown) =>
+    unreachableTimeline(fleet, GLOBAL_CLUSTER, thrown),
+  );
+  const hasSucceeded = fleetWide.entries !== undefined;
+  if (hasSucceeded) return mergeTimelines([fleetWide], flags.limit);
+  const regions = Object.keys(fleet.regions).map(async (region) =>
+    clusterTimeline(fleet, region, flags).catch((thrown: unknown) => unreachableTimeline(fleet, region, thrown)),
   );
   return mergeTimelines([fleetWide, ...(await Promise.all(regions))], flags.limit);
+}
+
+/** Returns a timeline without entries, which only records that the cluster is unreachable. Rethrows other errors. */
+function unreachableTimeline(fleet: Fleet, cluster: string, thrown: unknown): Partial<Timeline> {
+  if (!isUnreachable(thrown)) throw thrown;
+  const failure = { cluster, reason: messageOf(thrown) };
+  // If no routers are known, the fleet may have none. That is reported as a gap, which does not fail the command.
+  const mayHaveNoRouters = agentsOfCluster(fleet, cluster).length === 0 && cluster === GLOBAL_CLUSTER;
+  return mayHaveNoRouters ? { gaps: [failure] } : { missing: [failure] };
 }
 
 async function clusterTimeline(fleet: Fleet, cluster: string, flags: Flags): Promise<Timeline> {

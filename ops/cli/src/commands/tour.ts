@@ -1,7 +1,11 @@
 /**
- * Implements `patina tour`, a self-checking demonstration. It starts a real fleet in a temporary directory, and runs it
- * from the first write to the restore of a lost region, timing each step. Data is compared by digest, which is a hash
- * of all rows in a replica. The command exits with 0 if every step succeeds.
+ * Implements `patina tour`, a self-checking demonstration on a real fleet in a temporary directory. It times each step,
+ * and exits with 0 if all succeed:
+ *
+ * 1. Load sample machines, and resolve an app. The result is a placement, in which a region that answered is `live`.
+ * 2. Kill one agent of `iad`, write without it, and let it catch up.
+ * 3. Take a checkpoint of `iad`, delete all the region's data, and resolve the app from the other regions.
+ * 4. Restore `iad`, and check that its digest, a hash of all its rows, and the app's placement are the same as before.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -53,7 +57,7 @@ class Tour {
   readonly #dir: string;
   readonly #basePort: number;
   readonly #began = systemNow().monotonicMs;
-  #step = 0;
+  #stepNumber = 0;
 
   constructor(dir: string, basePort: number) {
     this.#dir = dir;
@@ -62,13 +66,13 @@ class Tour {
 
   async run(): Promise<void> {
     const shape = { ...DEFAULT_SHAPE, dir: this.#dir, basePort: this.#basePort, holdDownMs: undefined };
-    const fleet = await this.#timed("start three regions of three agents and a global tier of three", () =>
+    const fleet = await this.#timedStep("start three regions of three agents and a global tier of three", () =>
       LocalFleet.start(shape, () => undefined),
     );
     try {
       await this.#steps(fleet);
     } finally {
-      await this.#timed("stop everything", () => fleet.stop());
+      await this.#timedStep("stop everything", () => fleet.stop());
     }
     printText(
       pc.green(`the tour is over after ${seconds(systemNow().monotonicMs - this.#began)}: every step succeeded\n`),
@@ -79,16 +83,16 @@ class Tour {
     const { fleet: file } = fleet.layout;
     const app = await this.#load(fleet);
     const before = await this.#resolve(fleet, app, "resolve an app through the global index");
-    await this.#killOne(fleet);
-    const digest = await this.#digest(fleet);
-    const manifest = await this.#timed(`take a checkpoint of ${REGION}`, async () => {
+    await this.#surviveAgentCrash(fleet);
+    const digest = await this.#agreedDigest(fleet);
+    const manifest = await this.#timedStep(`take a checkpoint of ${REGION}`, async () => {
       const client = await findRegionAgent(file, REGION);
       return client.call(API.createCheckpoint, { timeoutMs: 120_000 });
     });
     check(manifest.digest === digest, "the checkpoint has the digest of the region");
-    await this.#destroy(fleet);
-    await this.#resolveWithout(fleet, app);
-    const restored = await this.#timed(`restore ${REGION} from the checkpoint, as a new generation`, async () => {
+    await this.#destroyRegion(fleet);
+    await this.#resolveDuringOutage(fleet, app);
+    const restored = await this.#timedStep(`restore ${REGION} from the checkpoint, as a new generation`, async () => {
       return restoreCluster({
         fleet: file,
         cluster: REGION,
@@ -101,8 +105,8 @@ class Tour {
       });
     });
     check(restored.digest === digest, "the restored digest is the one from before");
-    check((await this.#digest(fleet)) === digest, "every restored agent has the digest from before");
-    this.#say(
+    check((await this.#agreedDigest(fleet)) === digest, "every restored agent has the digest from before");
+    this.#printDetail(
       `digest before ${digest.slice(0, 16)}, after ${restored.digest.slice(0, 16)}, generation ${restored.generation}`,
     );
     const after = await this.#resolve(fleet, app, "resolve the app again");
@@ -113,10 +117,10 @@ class Tour {
   async #load(fleet: LocalFleet): Promise<string> {
     const { fleet: file } = fleet.layout;
     const machines = sampleFleet(MACHINES);
-    await this.#timed(`write ${machines.length} machines, each through a worker of its region`, () =>
+    await this.#timedStep(`write ${machines.length} machines, each through a worker of its region`, () =>
       new Loader(file).write(startJobs(machines, Object.keys(file.regions))),
     );
-    await this.#timed("wait until every agent and the index agree", async () => {
+    await this.#timedStep("wait until every agent and the index agree", async () => {
       const wrong = await waitUntilConsistent(file, await findRouter(file), SETTLE_WITHIN_MS);
       check(wrong === undefined, wrong ?? "");
     });
@@ -128,7 +132,7 @@ class Tour {
     const router = await findRouter(fleet.layout.fleet);
     const ask = async (): Promise<Placement> =>
       router.call(API.getPlacement, { path: { app }, query: { near: REGION } });
-    const placement = await this.#timed(what, async () => {
+    const placement = await this.#timedStep(what, async () => {
       let last: Placement | undefined;
       // On a busy computer a region may answer late, or from an agent that is still catching up.
       await until(`every region of ${app} answers`, async () => {
@@ -138,15 +142,15 @@ class Tour {
       return must(last, "a placement");
     });
     check(placement.result === "found", `${app} is found`);
-    this.#say(`${app}: ${regionsText(placement)}`);
+    this.#printDetail(`${app}: ${regionsText(placement)}`);
     return placement;
   }
 
-  async #killOne(fleet: LocalFleet): Promise<void> {
+  async #surviveAgentCrash(fleet: LocalFleet): Promise<void> {
     const [victim, writer, reader] = fleet.layout.agents.filter(({ cluster }) => cluster === REGION);
     const name = must(victim, "an agent").name;
-    await this.#timed(`kill -9 ${name}`, () => fleet.supervisor.kill(name));
-    await this.#timed("write on one survivor and read it on the other", async () => {
+    await this.#timedStep(`kill -9 ${name}`, () => fleet.supervisor.kill(name));
+    await this.#timedStep("write on one survivor and read it on the other", async () => {
       const sql = "INSERT INTO machines (id, app, state) VALUES ('tour-1', 'tour', 'started')";
       await new PatinaClient(must(writer, "an agent").api).transact([sql]);
       const client = new PatinaClient(must(reader, "an agent").api);
@@ -155,7 +159,7 @@ class Tour {
         return rows.length === 1;
       });
     });
-    await this.#timed(`start ${name} again and wait until it has caught up`, async () => {
+    await this.#timedStep(`start ${name} again and wait until it has caught up`, async () => {
       fleet.supervisor.start(name);
       await fleet.supervisor.ready();
       const { fleet: file } = fleet.layout;
@@ -165,15 +169,15 @@ class Tour {
     });
   }
 
-  async #destroy(fleet: LocalFleet): Promise<void> {
+  async #destroyRegion(fleet: LocalFleet): Promise<void> {
     const agents = fleet.layout.agents.filter(({ cluster }) => cluster === REGION);
-    await this.#timed(`kill every agent of ${REGION} and delete their data directories`, async () => {
+    await this.#timedStep(`kill every agent of ${REGION} and delete their data directories`, async () => {
       await Promise.all(agents.map(({ name }) => fleet.supervisor.kill(name)));
       for (const { node_dir: nodeDir } of agents) rmSync(nodeDir, { recursive: true });
     });
   }
 
-  async #resolveWithout(fleet: LocalFleet, app: string): Promise<void> {
+  async #resolveDuringOutage(fleet: LocalFleet, app: string): Promise<void> {
     const placement = await this.#resolve(
       fleet,
       app,
@@ -190,16 +194,16 @@ class Tour {
   }
 
   /** Waits until all agents of the region have the same digest, and returns it. */
-  async #digest(fleet: LocalFleet): Promise<string> {
+  async #agreedDigest(fleet: LocalFleet): Promise<string> {
     const agents = must(fleet.layout.fleet.regions[REGION], REGION);
     await until("the region's digests are equal", async () => isEqual(await digestsOf(REGION, agents)));
     const [first] = await digestsOf(REGION, agents);
     return must(first?.digest, "a digest");
   }
 
-  async #timed<T>(what: string, work: () => Promise<T>): Promise<T> {
+  async #timedStep<T>(what: string, work: () => Promise<T>): Promise<T> {
     const began = systemNow().monotonicMs;
-    printText(`${String(++this.#step).padStart(2)}. ${what} `);
+    printText(`${String(++this.#stepNumber).padStart(2)}. ${what} `);
     const result = await work().catch((thrown: unknown) => {
       printText(`${pc.red("failed")}\n`);
       throw thrown;
@@ -208,7 +212,7 @@ class Tour {
     return result;
   }
 
-  #say(text: string): void {
+  #printDetail(text: string): void {
     printText(`    ${pc.dim(text)}\n`);
   }
 }

@@ -12,6 +12,9 @@ import { rewritePrintedTime } from "./printed-time.js";
 export const TIME_HELP = "a time such as `10 minutes ago`, 14:32 or 2026-12-22T14:32Z";
 
 const HALF_DAY_MS = 12 * 3_600_000;
+/** A time without a date, such as `14:32`. */
+const CLOCK_TIME = /^\d\d?:/;
+/** Such as `2026-12-22T14:32Z`. */
 const IN_UTC = /^\d{4}-\d\d-\d\dT[\d:.]+Z$/;
 
 /** Parses a time into Unix milliseconds. */
@@ -26,15 +29,23 @@ export function timeArgument(text: string): number {
  * command runs. Any other text, such as an id or `latest`, is returned unchanged.
  */
 export function checkpointArgument(text: string): string {
-  const aheadMs = /^\d\d?:/.test(text) ? (parseTime(`today ${text}`)?.atMs ?? 0) - systemNow().wallMs : 0;
-  // A clock time that is still ahead today would be read as yesterday. A user who types 15:00 at 14:10 probably means
-  // another time zone, and must not get a checkpoint that is almost a day old.
+  if (CLOCK_TIME.test(text)) rejectLaterToday(text);
+  const time = parseAndEcho(text);
+  return time === undefined ? text : new Date(time.atMs).toISOString();
+}
+
+/**
+ * A clock time that is still ahead today would be read as yesterday. A user who types 15:00 at 14:10 probably means
+ * another time zone, and must not get a checkpoint that is almost a day old.
+ */
+function rejectLaterToday(text: string): void {
+  const today = parseTime(`today ${text}`);
+  if (today === undefined) return;
+  const aheadMs = today.atMs - systemNow().wallMs;
   if (aheadMs > 0 && aheadMs < HALF_DAY_MS)
     throw new InvalidArgumentError(
       `That time is still in the future today. Write "yesterday ${text}", or add its time zone.`,
     );
-  const time = parseAndEcho(text);
-  return time === undefined ? text : new Date(time.atMs).toISOString();
 }
 
 /**
@@ -57,10 +68,11 @@ function parseTime(text: string): ParsedTime | undefined {
   try {
     const zoneMsAt = (atMs: number): number => -new Date(atMs).getTimezoneOffset() * 60_000;
     const context = { nowMs: systemNow().wallMs, zoneMsAt };
-    return (
-      readTime(text, context) ??
-      readTime(rewritePrintedTime(text, Intl.DateTimeFormat().resolvedOptions().timeZone) ?? "", context)
-    );
+    const time = readTime(text, context);
+    if (time !== undefined) return time;
+    // The text may have been pasted from another program, so try to convert it to one of Patina's forms.
+    const localZone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+    return readTime(rewritePrintedTime(text, localZone) ?? "", context);
   } catch (thrown) {
     const { message, hint = "" } = asAppError(thrown);
     throw new InvalidArgumentError(`It is not a valid time: ${message}. ${hint}`);

@@ -14,8 +14,10 @@ const RUNNING_STATES: readonly string[] = ["up", "waiting", "catching-up", "rest
 /** A host in one of these states is not expected to return. */
 const GONE_STATES: readonly string[] = ["gone", "removed"];
 
+/** One worker name, with the state of its `agent` overall, and of each of the `hosts` that have used the name. */
 type Worker = Pick<Answer<typeof API.getWorker>, "worker" | "agent" | "hosts">;
 
+/** One host: its worker name, its node id and its URL. */
 interface WorkerNode {
   readonly worker: string;
   readonly node: string;
@@ -53,7 +55,8 @@ export class WorkerHostIndex {
 
   /** Returns the nodes that have advertised this API URL, optionally only those with the given worker name. */
   nodesAt(api: string, worker?: string): string[] {
-    return this.#nodes.flatMap((it) => (it.api === api && (worker ?? it.worker) === it.worker ? it.node : []));
+    const atUrl = this.#nodes.filter((it) => it.api === api);
+    return atUrl.filter((it) => worker === undefined || it.worker === worker).map(({ node }) => node);
   }
 
   /**
@@ -93,7 +96,8 @@ export class WorkerHostIndex {
    */
   removalCommand(node: string, region: string): string | undefined {
     const worker = this.#nodes.find((it) => it.node === node)?.worker;
-    const { hosts = [] } = this.#workers.get(worker ?? "") ?? {};
+    if (worker === undefined) return undefined;
+    const { hosts = [] } = this.#workers.get(worker) ?? {};
     const isShared = hosts.some((it) => it.node !== node && !GONE_STATES.includes(it.state));
     const former = isShared || this.successorOf(node) !== undefined ? " --former" : "";
     return worker && `patina workers remove ${shellWord(worker)}${former} --region ${region}`;

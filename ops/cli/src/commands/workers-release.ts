@@ -34,8 +34,9 @@ async function release(worker: string, lease: string, options: Flags): Promise<v
       hint: "Stop the registrar, and run `patina register --leave` on its host.",
     });
   }
-  // The last argument prefers the worker's own agent. The API lists all leases as `registrars`, whoever holds them.
-  const { region, registrars = {} } = await findWorker(await fleetOf(options), worker, options, true);
+  const prefersOwnAgent = true;
+  // The API lists all leases as `registrars`, whoever holds them.
+  const { region, registrars = {} } = await findWorker(await fleetOf(options), worker, options, prefersOwnAgent);
   if (!Object.hasOwn(registrars, lease)) {
     throw new AppError("bad-request", `the worker ${worker} has no lease ${lease}`, {
       hint: `\`patina workers list --region ${region}\` shows the leases.`,

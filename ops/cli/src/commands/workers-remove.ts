@@ -2,29 +2,26 @@
  * Implements `patina workers remove`, which takes workers or routers out of the fleet. It evicts each host, so that its
  * cluster stops waiting for it, and deletes the worker's rows. With `--revoke`, it also permanently revokes the host's
  * certificate, and removes the host from the operator's fleet directory.
+ *
+ * Each name is first looked up as a `Host`. Only a worker has a count of `machines`. `listed` is the host's entry in
+ * the fleet directory, and if only that directory knows the host, there is no `client` for its cluster.
  */
-import { AppError, printable } from "@patina/base";
+import { printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { shellWord } from "@patina/health";
-import { findFleetAgent, type Fleet, mapLimited, waitUntil } from "@patina/operator";
+import { type Fleet, waitUntil } from "@patina/operator";
 import type { FleetDir } from "@patina/provisioning";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { directoryOf } from "../contexts/fleet-dir.js";
-import { confirmPlan, destructive, isOnTerminal, type DestructiveFlags } from "../operations/destructive.js";
+import { confirmPlan, destructive } from "../operations/destructive.js";
 import { counted, note, print } from "../output.js";
 import { withDir } from "./dir-option.js";
-import { effectOf, strandedTexts } from "./drain-effect.js";
 import { ignoreUnknownMember } from "./find-worker.js";
 import { type Host, hostOf, isAlive } from "./host-to-remove.js";
-import { type CommonOptions, fleetOf } from "./options.js";
+import { fleetOf } from "./options.js";
 import { globalOption } from "./region-option.js";
 import { revokedText, revokeHost } from "./revoking.js";
-
-type Flags = CommonOptions &
-  DestructiveFlags & { readonly region?: string; readonly dir: string } & Partial<
-    Readonly<Record<"former" | "revoke" | "keepRows" | "force", boolean>>
-  >;
+import { assertStopped, lastMachineWarnings, removalSteps, type RemoveFlags } from "./workers-remove-plan.js";
 
 type Removed = Answer<typeof API.removeWorker> | { readonly region: string; readonly worker: string; readonly rows: 0 };
 
@@ -51,30 +48,15 @@ export function addRemove(command: Command): void {
 }
 
 /** Looks up all hosts before removing any, so that a typo in one name changes nothing. */
-async function remove(names: readonly string[], flags: Flags): Promise<void> {
+async function remove(names: readonly string[], flags: RemoveFlags): Promise<void> {
   const fleet = await fleetOf(flags);
   const dir = flags.revoke === true ? await directoryOf(fleet, flags.dir) : undefined;
   const hosts: Host[] = [];
   for (const name of names) hosts.push(await hostOf(fleet, dir, name, flags));
-  const running = hosts.find(({ isRunning }) => isRunning);
-  // `--former` spares the running host, and `--revoke --force` is meant to shut one out.
-  const allowsRunning = flags.former === true || (flags.revoke === true && flags.force === true);
-  if (running !== undefined && !allowsRunning) {
-    // Only a worker has a count of `machines`, and only a worker can be drained.
-    const drain =
-      running.machines === undefined
-        ? "Stop"
-        : `Run \`patina workers drain ${shellWord(running.name)} --wait\`, and stop`;
-    throw new AppError(
-      "bad-request",
-      `the agent of ${running.machines === undefined ? "" : "worker "}${running.name} is still running`,
-      {
-        hint: `${drain} the host or its agent. Then remove it. For former hosts of this name, add --former. For a compromised host, add --revoke --force.`,
-      },
-    );
-  }
-  const steps = hosts.flatMap((host) => planOf(host, flags));
-  if (!(await confirmPlan(flags, [...steps, ...(await lastMachineWarnings(fleet, hosts, flags))]))) return;
+  assertStopped(hosts, flags);
+  const steps = hosts.flatMap((host) => removalSteps(host, flags));
+  const warnings = await lastMachineWarnings(fleet, hosts, flags);
+  if (!(await confirmPlan(flags, [...steps, ...warnings]))) return;
   const removed: Removed[] = [];
   const lines: string[] = [];
   try {
@@ -90,43 +72,6 @@ async function remove(names: readonly string[], flags: Flags): Promise<void> {
   }
   if (flags.former !== true && flags.revoke !== true)
     note(pc.dim("Its certificate stays valid. If the host is gone for good, run this again with --revoke."));
-}
-
-/**
- * Warns of apps that would lose their last healthy machine, because an app without rows is no longer reported as down
- * afterwards. The hosts are checked together, since an app may be spread over exactly these hosts. The check runs only
- * on a terminal or in a dry run, so that scripts do not wait for the routers.
- */
-async function lastMachineWarnings(fleet: Fleet, hosts: readonly Host[], flags: Flags): Promise<string[]> {
-  const isPlanRead = flags.dryRun === true || isOnTerminal();
-  if (!isPlanRead || flags.former === true || flags.keepRows === true) return [];
-  const workers = hosts.filter(({ machines = 0 }) => machines > 0);
-  const reports = await mapLimited(workers, async ({ name, client }) =>
-    client?.call(API.getWorker, { path: { name }, query: { apps: true } }),
-  );
-  const apps = new Set(reports.flatMap((report) => report?.apps ?? []));
-  const targets = workers.map(({ name, cluster }) => ({ region: cluster, worker: name }));
-  const effect = await effectOf(async () => findFleetAgent(fleet), [...apps], ...targets);
-  return strandedTexts(effect).map((text) => `risk leaving apps without a healthy machine (${text})`);
-}
-
-/**
- * Lists the steps for one host. `listed` is its entry in the fleet directory. It has no `client` if only that directory
- * knows it, and no `machines` if it is not a worker.
- */
-function planOf({ name, cluster, nodes, client, machines, isRunning, listed }: Host, flags: Flags): string[] {
-  if (flags.former === true) return [`evict the former hosts of ${name} from ${cluster}, and delete their rows`];
-  const hasRows = machines !== undefined && flags.keepRows !== true;
-  const revoking =
-    nodes.length === 0 && listed === undefined
-      ? `revoke NOTHING, since no host has the name ${name}`
-      : `revoke the certificate of ${name} permanently${isRunning ? ", while its agent is RUNNING" : ""}`;
-  return [
-    ...(flags.revoke === true ? [revoking] : []),
-    ...(listed === undefined ? [] : [`take ${name} off the list in ${flags.dir}`]),
-    ...(client === undefined ? [] : [`evict ${name} from ${cluster}`]),
-    ...(hasRows ? [`delete all its rows, including ${counted(machines, "machine")}`] : []),
-  ];
 }
 
 async function revoke(fleet: Fleet, dir: FleetDir | undefined, host: Host): Promise<void> {
@@ -145,8 +90,9 @@ async function revoke(fleet: Fleet, dir: FleetDir | undefined, host: Host): Prom
 }
 
 /** Removes a worker together with its rows. Any other host, or a worker with `--keep-rows`, is only evicted. */
-async function removeOne({ name, cluster, nodes, client, machines }: Host, flags: Flags): Promise<Removed> {
-  if (client !== undefined && machines !== undefined && flags.keepRows !== true) {
+async function removeOne({ name, cluster, nodes, client, machines }: Host, flags: RemoveFlags): Promise<Removed> {
+  const deletesRows = machines !== undefined && flags.keepRows !== true;
+  if (client !== undefined && deletesRows) {
     const route = flags.former === true ? API.removeFormerHosts : API.removeWorker;
     return client.call(route, { path: { name }, timeoutMs: REMOVE_TIMEOUT_MS });
   }
@@ -154,7 +100,7 @@ async function removeOne({ name, cluster, nodes, client, machines }: Host, flags
   return { region: cluster, worker: name, rows: 0 };
 }
 
-function resultText({ client, machines, wasRemoved }: Host, { rows }: Removed, flags: Flags): string {
+function resultText({ client, machines, wasRemoved }: Host, { rows }: Removed, flags: RemoveFlags): string {
   if (client === undefined) return "is no longer listed";
   if (machines === undefined || flags.keepRows === true) return "is evicted";
   if (flags.former === true) return `has its former hosts removed, with ${counted(rows, "row")}`;

@@ -1,7 +1,17 @@
 /**
  * Generates the bash, zsh and fish scripts that `patina completion` prints. Each script embeds the full table of
- * completions from `words.ts`, so that pressing Tab does not have to start Node. The script walks the typed words to
- * find the current subcommand, flag or argument position, and looks that up in the table.
+ * completions, so that pressing Tab does not have to start Node. Every script has the same two functions:
+ *
+ * - `_patina_words KEY` looks up the table, and fails for an unknown key.
+ * - `_patina_offer` walks the typed words to build the key. It tracks `at`, the command so far; `flag`, a flag that
+ *   still needs its value; and `place`, the number of arguments so far.
+ *
+ *   typed                          key                       offers
+ *   patina apps <Tab>              patina apps 0             subcommands, or choices for the first argument
+ *   patina apps --<Tab>            patina apps -             flags
+ *   patina status --output <Tab>   patina status --output    the flag's values
+ *
+ * Every command has a `-` key, so looking up "$at WORD -" also tests whether WORD is a subcommand.
  */
 import type { Words } from "./words.js";
 

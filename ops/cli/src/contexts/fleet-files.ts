@@ -1,7 +1,12 @@
 /**
- * Loads a fleet's description from disk for `--fleet`, without contacting any agent. The path can be a file that lists
- * the agents, or the fleet directory that `patina fleet init` created. For a fleet that was discovered over the
- * network, this file adds the checkpoint key and store from that directory.
+ * Reads what the operator's local files say about a fleet, without contacting any agent. There are two cases:
+ *
+ * - With `--fleet`, the whole description comes from disk: from a file that lists the agents, or from the fleet
+ *   directory that `patina fleet init` created.
+ * - A fleet that was discovered over the network lacks the key of its checkpoint store. `storeOfIdentity` looks for the
+ *   key beside the user's certificates, and `withStoreOf` adds it to the fleet.
+ *
+ * A discovered fleet's `successors` maps each cluster that is down to the stores to which it may have moved.
  */
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
@@ -32,21 +37,22 @@ export async function fleetInFiles(path: string | undefined): Promise<Fleet> {
 export async function storeOfIdentity(identity: string | undefined, fleet: Fleet): Promise<StoreLocation | undefined> {
   if (identity === undefined) return undefined;
   const key = join(identity, "../checkpoint-key.json");
-  const planFile = join(identity, "../fleet.json");
+  const fleetFile = join(identity, "../fleet.json");
   const keyFile = existsSync(key) ? key : undefined;
-  // `successors` has an entry for each cluster that is down.
   const isAnyDown = Object.keys(fleet.successors ?? {}).length > 0;
   // The directory is needed only for its key, or to find the store of a cluster that is down.
-  if (!existsSync(planFile) || (keyFile === undefined && !isAnyDown)) return undefined;
-  const { checkpoints: store } = Object(readJsonFile(planFile, { code: "config-invalid" })) as {
+  const isDirectoryNeeded = keyFile !== undefined || isAnyDown;
+  if (!existsSync(fleetFile) || !isDirectoryNeeded) return undefined;
+  const { checkpoints: store } = Object(readJsonFile(fleetFile, { code: "config-invalid" })) as {
     checkpoints?: unknown;
   };
   if (typeof store !== "string") return undefined;
-  // The directory belongs to this fleet if it names the same store. A cluster that is down may be remembered with a
-  // former store, so matching agents' URLs are then enough.
-  const isThisFleet =
-    isSameStore(store, fleet.checkpoints) || (isAnyDown && (await directoryOf(fleet, dirname(planFile))) !== undefined);
-  return isThisFleet ? { store, keyFile } : undefined;
+  // The directory belongs to this fleet if it names the same store.
+  if (isSameStore(store, fleet.checkpoints)) return { store, keyFile };
+  if (!isAnyDown) return undefined;
+  // A cluster that is down may be remembered with a former store, so matching agents' URLs are then enough.
+  const listsSameAgents = (await directoryOf(fleet, dirname(fleetFile))) !== undefined;
+  return listsSameAgents ? { store, keyFile } : undefined;
 }
 
 /**
@@ -54,11 +60,12 @@ export async function storeOfIdentity(identity: string | undefined, fleet: Fleet
  * key. The directory's store is also added to `successors`, the stores to which a cluster that is down may have moved.
  */
 export function withStoreOf(directory: StoreLocation | undefined, fleet: Fleet, givenKey: string | undefined): Fleet {
-  const keyOf = (store: string | undefined): string | undefined =>
+  const keyFileFor = (store: string | undefined): string | undefined =>
     givenKey ?? (isSameStore(store, directory?.store) ? directory?.keyFile : undefined);
   const successors = Object.entries(fleet.successors ?? {}).map(([cluster, locations]) => {
-    const stores = new Set([...locations, directory ?? []].flat().map(({ store }) => store));
-    return [cluster, [...stores].map((store) => ({ store, keyFile: keyOf(store) }))] as const;
+    const stores = new Set(locations.map(({ store }) => store));
+    if (directory !== undefined) stores.add(directory.store);
+    return [cluster, [...stores].map((store) => ({ store, keyFile: keyFileFor(store) }))] as const;
   });
-  return { ...fleet, checkpoint_key_file: keyOf(fleet.checkpoints), successors: Object.fromEntries(successors) };
+  return { ...fleet, checkpoint_key_file: keyFileFor(fleet.checkpoints), successors: Object.fromEntries(successors) };
 }

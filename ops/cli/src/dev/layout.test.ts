@@ -4,7 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { afterAll, expect, test } from "vitest";
-import { layoutOf, writeLayout } from "./layout.js";
+import { writeLayout } from "./config-files.js";
+import { layoutOf } from "./layout.js";
 
 const dir = mkdtempSync(join(tmpdir(), "patina-layout-"));
 afterAll(() => rmSync(dir, { recursive: true }));

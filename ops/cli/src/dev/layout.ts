@@ -1,26 +1,21 @@
 /**
  * Lays out the local fleet that `patina dev` and `patina tour` run. From a `FleetShape`, which says how many regions
- * and agents there are, it assigns each agent its directories and ports, and writes the configuration files.
- * `LocalFleet` then starts the processes.
+ * and agents there are, it assigns each agent its directories and ports. The default shape gets these ports:
+ *
+ *   7100–7123   gossip and API for each agent, the three global agents first
+ *   7124        the control API, through which other commands stop and start agents
+ *   7125–7136   three DNS ports and three Consul ports for the global agents, and then for the first region
  */
-import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { must } from "@patina/base";
 import type { Fleet, FleetAgent } from "@patina/operator";
-import { featureSections, memberPathsIn } from "@patina/provisioning";
-import { makeDirectoryDurably, writeDurably } from "@patina/system";
-import { stringify } from "smol-toml";
 
 export interface FleetShape {
   readonly dir: string;
   readonly regions: readonly string[];
   readonly agentsPerRegion: number;
   readonly globalAgents: number;
-  /**
-   * The first port. Each agent takes two, then the control API one. Then each global agent and each worker of the first region
-   * takes one for DNS and one for Consul.
-   */
+  /** The first of the fleet's consecutive ports. */
   readonly basePort: number;
   /** How long an app must be gone from a region before it is removed from the index. */
   readonly holdDownMs: number | undefined;
@@ -70,12 +65,6 @@ export interface Layout {
 }
 
 const HOST = "127.0.0.1";
-const DNS_DOMAIN = "patina.internal";
-const LOCATIONS: Readonly<Record<string, object>> = {
-  iad: { lat: 38.9, lon: -77.5 },
-  fra: { lat: 50, lon: 8.6 },
-  syd: { lat: -33.9, lon: 151.2 },
-};
 
 export function layoutOf(shape: FleetShape): Layout {
   const dir = resolve(shape.dir);
@@ -123,62 +112,4 @@ export function layoutOf(shape: FleetShape): Layout {
     controlPort,
     fleet,
   };
-}
-
-/**
- * Whether to enable row ownership. A data directory from the first release has none, and stays that way so that clients
- * written for it keep working.
- */
-function hasOwners({ config, node_dir: nodeDir }: PlacedAgent): boolean {
-  return !existsSync(nodeDir) || (existsSync(config) && readFileSync(config, "utf8").includes("machine_owners"));
-}
-
-function integrationsOf({ role, cluster, dns, consul }: PlacedAgent): object {
-  if (role === "global") return { ui: { enabled: true }, prometheus: { discovery: true }, consul: { address: consul } };
-  const listeners = dns === undefined ? {} : { dns: { address: dns, domain: DNS_DOMAIN }, consul: { address: consul } };
-  return { history: { enabled: true }, location: LOCATIONS[cluster], ...listeners };
-}
-
-/**
- * Writes each agent's configuration. `fleet.json` is written last, so its existence shows that the layout is complete.
- */
-export function writeLayout(
-  layout: Layout,
-  { holdDownMs, checkpointSchedule: schedule, hasIntegrations }: FleetShape,
-): void {
-  const globalApis = layout.fleet.global.map(({ api }) => api);
-  for (const agent of layout.agents) {
-    makeDirectoryDurably(join(agent.node_dir, ".."));
-    const peers = layout.agents.filter(({ cluster }) => cluster === agent.cluster);
-    const { keyring, ...tls } = memberPathsIn(agent.tls_dir);
-    const config = {
-      node_dir: agent.node_dir,
-      worker: agent.name,
-      cluster: { name: agent.cluster },
-      gossip: { address: agent.gossip, seeds: peers.map(({ gossip }) => gossip), keyring, tls },
-      api: {
-        address: agent.api.replace("http://", ""),
-        access: "enforce",
-        anonymous: "operate", // Only this host reaches the agents.
-        ...(agent.role === "regional" ? { authorities: layout.routersDir } : {}),
-      },
-      checkpoint: {
-        store: must(layout.fleet.checkpoints, "a checkpoint store"),
-        ...(schedule === undefined ? {} : { schedule }),
-        ...(layout.fleet.checkpoint_key_file === undefined ? {} : { key_file: layout.fleet.checkpoint_key_file }),
-      },
-      query: { readers: 1 },
-      // `featureSections` drops the sections that this tier's configuration schema does not have.
-      ...(hasIntegrations === true ? featureSections(agent.role, integrationsOf(agent)) : {}),
-      ...(agent.role === "regional"
-        ? { global: { apis: globalApis }, ...(hasOwners(agent) ? { machine_owners: true } : {}) }
-        : {
-            borders: { authorities: layout.bordersDir },
-            ...featureSections("global", { dns: { address: must(agent.dns, "an address"), domain: DNS_DOMAIN } }),
-          }),
-      ...(agent.role === "regional" && holdDownMs !== undefined ? { summary: { hold_down_ms: holdDownMs } } : {}),
-    };
-    writeDurably(agent.config, stringify(config));
-  }
-  writeDurably(join(layout.dir, "fleet.json"), `${JSON.stringify(layout.fleet, undefined, 2)}\n`);
 }

@@ -6,9 +6,10 @@
 import { AppError } from "@patina/base";
 import type { Port } from "@patina/api";
 import { listenError } from "@patina/system";
+import { writeLayout } from "./config-files.js";
 import { serveControl } from "./control-api.js";
 import { secureFleet } from "./fleet-security.js";
-import { type FleetShape, type Layout, layoutOf, writeLayout } from "./layout.js";
+import { type FleetShape, type Layout, layoutOf } from "./layout.js";
 import { Supervisor } from "./supervisor.js";
 
 export class LocalFleet {

@@ -28,7 +28,7 @@ interface Child {
 export class Supervisor {
   readonly #children: ReadonlyMap<string, Child>;
   #isStopping = false;
-  #report: ((text: string) => void) | undefined;
+  #reportRestart: ((text: string) => void) | undefined;
 
   constructor({ agents }: Layout) {
     this.#children = new Map(
@@ -45,7 +45,7 @@ export class Supervisor {
 
   /** Starts reporting each agent that exits on its own, and again when that agent is ready. */
   reportRestarts(report: (text: string) => void): void {
-    this.#report = report;
+    this.#reportRestart = report;
   }
 
   start(name: string): void {
@@ -59,7 +59,7 @@ export class Supervisor {
     const waiting = [...this.#children.values()].filter(({ wanted }) => wanted === "running");
     await Promise.all(
       waiting.map(async (child) => {
-        await this.#readyOne(child);
+        await this.#waitUntilReady(child);
         onReady(child.agent.name);
       }),
     );
@@ -108,32 +108,43 @@ export class Supervisor {
     });
     closeSync(log);
     child.process = started;
-    started.on("exit", (status, signal) => {
-      child.process = undefined;
-      if (child.wanted === "stopped" || this.#isStopping) return;
-      child.failure = `${agent.name} exited (${signal ?? `status ${status}`}): ${lastLines(agent.log)}`;
-      this.#report?.(`${agent.name} exited (${signal ?? `status ${status}`}), and is being restarted`);
-      setTimeout(() => {
-        if (child.wanted === "running" && child.process === undefined && !this.#isStopping) this.#restart(child);
-      }, RESTART_AFTER_MS);
-    });
+    started.on("exit", (status, signal) => this.#onExit(child, signal ?? `status ${status}`));
+  }
+
+  #onExit(child: Child, cause: string): void {
+    child.process = undefined;
+    if (!this.#shouldRun(child)) return;
+    const { name, log } = child.agent;
+    child.failure = `${name} exited (${cause}): ${lastLines(log)}`;
+    this.#reportRestart?.(`${name} exited (${cause}), and is being restarted`);
+    setTimeout(() => {
+      // During the pause, the agent may have been stopped, or started by hand.
+      if (this.#shouldRun(child) && child.process === undefined) this.#restart(child);
+    }, RESTART_AFTER_MS);
+  }
+
+  #shouldRun(child: Child): boolean {
+    return child.wanted === "running" && !this.#isStopping;
   }
 
   #restart(child: Child): void {
     const { name, log } = child.agent;
-    const report = this.#report;
+    const report = this.#reportRestart;
     // Note where the log ends, so that only the new process's lines are searched for a restore.
     const logStart = existsSync(log) ? statSync(log).size : 0;
     this.#spawn(child);
     if (report === undefined) return;
-    this.#readyOne(child)
-      .then(() => report(`${name} is ready again${restoreNoteIn(readFileSync(log).subarray(logStart).toString())}`))
-      .catch((thrown: unknown) =>
-        child.wanted === "running" && !this.#isStopping ? report(messageOf(thrown)) : undefined,
-      );
+    this.#waitUntilReady(child)
+      .then(() => {
+        const newLines = readFileSync(log).subarray(logStart).toString();
+        report(`${name} is ready again${restoreNoteIn(newLines)}`);
+      })
+      .catch((thrown: unknown) => {
+        if (this.#shouldRun(child)) report(messageOf(thrown));
+      });
   }
 
-  async #readyOne(child: Child): Promise<void> {
+  async #waitUntilReady(child: Child): Promise<void> {
     const client = new PatinaClient(child.agent.api, { timeoutMs: 1000 });
     // Forget earlier exits. The exit handler sets this again if the process dies during the wait.
     child.failure = undefined;

@@ -35,8 +35,10 @@ export function expandShorthands(argv: readonly string[]): string[] {
   const [node = "", script = "", first = "", ...rest] = argv;
   if (first === "version") return [node, script, "--version", ...rest];
   // A command is bare if only options follow it. A request for help must still show the help of the whole group.
-  const isBare = (rest[0] ?? "-").startsWith("-") && !rest.includes("--help") && !rest.includes("-h");
-  return ["apps", "workers"].includes(first) && isBare ? [node, script, first, "list", ...rest] : [...argv];
+  const isBare = rest[0] === undefined || rest[0].startsWith("-");
+  const wantsHelp = rest.includes("--help") || rest.includes("-h");
+  if (!isBare || wantsHelp) return [...argv];
+  return ["apps", "workers"].includes(first) ? [node, script, first, "list", ...rest] : [...argv];
 }
 
 /**
@@ -69,14 +71,22 @@ function withApp(guess: string, typed = ""): string {
  * there are none is `word` tried as a prefix.
  */
 function suggestionsFor(command: Command, word: string): string[] {
-  const descendantsOf = (parent: Command): Command[] =>
-    listedIn(parent).flatMap((child) => [child, ...descendantsOf(child)]);
-  const pathsOf = (isMeant: (name: string) => boolean): string[] =>
-    descendantsOf(command).flatMap((it) => (isMeant(it.name()) ? pathOf(it) : []));
-  const guessed = Object.entries(GUESSES)
-    .flatMap(([real, words]) => (words.split(" ").includes(word) ? `patina ${real}` : []))
+  const descendants = listedDescendants(command);
+  const fromGuesses = Object.entries(GUESSES)
+    .filter(([, guesses]) => guesses.split(" ").includes(word))
+    .map(([real]) => `patina ${real}`)
     .filter((path) => path.startsWith(`${pathOf(command)} `));
-  const named = pathsOf((name) => name === word || `${name}s` === word || (word === "ls" && name === "list"));
-  const found = [...new Set([...guessed, ...named])];
-  return found.length > 0 || word.length < PREFIX_CHARS_MIN ? found : pathsOf((name) => name.startsWith(word));
+  const fromNames = descendants.filter((it) => spellings(it.name()).includes(word)).map(pathOf);
+  const found = [...new Set([...fromGuesses, ...fromNames])];
+  if (found.length > 0 || word.length < PREFIX_CHARS_MIN) return found;
+  return descendants.filter((it) => it.name().startsWith(word)).map(pathOf);
+}
+
+function listedDescendants(parent: Command): Command[] {
+  return listedIn(parent).flatMap((child) => [child, ...listedDescendants(child)]);
+}
+
+function spellings(name: string): string[] {
+  const plural = `${name}s`;
+  return name === "list" ? [name, plural, "ls"] : [name, plural];
 }

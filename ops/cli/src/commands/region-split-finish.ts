@@ -1,0 +1,80 @@
+/**
+ * The second run of `patina region split`. Some workers have left the region `from` and joined the region `to`, but the
+ * rows of their machines are still in `from`. This run finds those workers, moves their rows, and then revokes and
+ * evicts the workers in `from`. If it is interrupted, running it again does the rest.
+ */
+import type { PatinaClient } from "@patina/api/client";
+import { API } from "@patina/contract";
+import { findRegionAgent } from "@patina/operator";
+import { pc } from "../colours.js";
+import { directoryOf } from "../contexts/fleet-dir.js";
+import { announcePlan } from "../operations/destructive.js";
+import { ReportedEvent } from "../operations/operation.js";
+import { counted, note, print } from "../output.js";
+import { ignoreUnknownMember } from "./find-worker.js";
+import { arrivedWorkers } from "./region-split-arrivals.js";
+import type { Split } from "./region-split-prepare.js";
+import { machineIdsOn, moveMachinesOf } from "./region-split-rows.js";
+import { revokeHost } from "./revoking.js";
+
+export async function finishSplit(initialSplit: Split): Promise<void> {
+  const { split, workers } = await arrivedWorkers(initialSplit);
+  const { fleet, from, to, flags } = split;
+  const source = await findRegionAgent(fleet, from);
+  const idsByWorker = new Map<string, string[]>();
+  for (const worker of workers) idsByWorker.set(worker, await machineIdsOn(source, worker, flags));
+  const toEvict = await workersToEvict(source, workers);
+  const allMachines = [...idsByWorker].flatMap(([worker, ids]) => ids.map((id) => ({ id, worker })));
+
+  const shouldProceed = await announcePlan(flags, planLines(split, idsByWorker, toEvict));
+  if (shouldProceed) {
+    const auditEvent = new ReportedEvent(fleet, from, "split", `to ${to}`);
+    await auditEvent.begin("Each machine is listed in one of the regions. Run the command again to move the rest.");
+    const work = async (): Promise<void> => {
+      for (const [worker, ids] of idsByWorker) await moveMachinesOf(split, source, worker, ids);
+      for (const worker of toEvict) await revokeAndEvict(split, source, worker);
+    };
+    await auditEvent.around(work, () => ({ outcome: "done", detail: counted(allMachines.length, "machine") }));
+  } else {
+    for (const { id, worker } of allMachines) note(pc.dim(`${id} on ${worker}`));
+  }
+  const verb = shouldProceed ? "moved" : "would move";
+  const text = `${counted(allMachines.length, "machine")} ${verb} from ${from} to ${to}\n`;
+  print(flags.output, { from, to, machines: allMachines }, () => text);
+}
+
+/**
+ * Only workers that the first run has marked for `transfer` are evicted. Scripts for earlier releases evict the worker
+ * themselves, and would fail if it were already evicted.
+ */
+async function workersToEvict(source: PatinaClient, arrived: readonly string[]): Promise<string[]> {
+  const { details = [] } = await source.call(API.listWorkers, { query: { details: true } });
+  const inTransfer = details.filter(({ transfer, out }) => transfer === true && out !== "evicted");
+  return inTransfer.map(({ worker }) => worker).filter((worker) => arrived.includes(worker));
+}
+
+function planLines({ from, to }: Split, idsByWorker: Map<string, string[]>, toEvict: readonly string[]): string[] {
+  const plan: string[] = [];
+  for (const [worker, ids] of idsByWorker)
+    if (ids.length > 0) plan.push(`move ${counted(ids.length, "machine")} of ${worker} from ${from} to ${to}`);
+  for (const worker of toEvict) plan.push(`evict ${worker} from ${from}, and revoke its certificate there`);
+  return plan.length === 0 ? ["nothing is left to move"] : plan;
+}
+
+/**
+ * Removes a transferred worker from its old region. The revocation comes first, because a rerun after an interruption
+ * skips workers that are already evicted.
+ */
+async function revokeAndEvict({ fleet, from, flags }: Split, source: PatinaClient, worker: string): Promise<void> {
+  const { workers } = await source.call(API.listWorkers);
+  const nodes = workers.filter((it) => it.worker === worker).map(({ node }) => node);
+  // The worker's address now belongs to its agent in the new region, so it is left out of the old region's agents.
+  const fleetWithoutWorker = {
+    ...fleet,
+    regions: { ...fleet.regions, [from]: (fleet.regions[from] ?? []).filter(({ name }) => name !== worker) },
+  };
+  for (const node of nodes) await revokeHost(fleetWithoutWorker, from, node, undefined);
+  const fleetDir = await directoryOf(fleet, flags.dir);
+  fleetDir?.forgetKey({ cluster: from, name: worker, address: "" });
+  for (const node of nodes) await source.call(API.evictMember, { path: { node } }).catch(ignoreUnknownMember);
+}

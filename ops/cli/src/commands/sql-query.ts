@@ -1,0 +1,126 @@
+/**
+ * Implements `patina query`. Each region has its own data, so the SELECT runs in the selected regions in parallel, and
+ * the rows are combined with a leading `region` column. If a region is unreachable, the rows of the others are still
+ * printed. The command normally asks an agent of each region, but can also have a router forward the query.
+ */
+import type { PatinaClient } from "@patina/api/client";
+import { AppError, type ErrorCode, EXIT, messageOf } from "@patina/base";
+import { API, urlOf } from "@patina/contract";
+import {
+  agentsOf,
+  entryAgentOf,
+  findFleetAgent,
+  findRegionAgent,
+  findRouter,
+  type Fleet,
+  GLOBAL_CLUSTER,
+  isUnreachable,
+} from "@patina/operator";
+import { note, print, renderTable } from "../output.js";
+import { sqlOf } from "../sql-argument.js";
+import { parametersOf } from "../sql-parameters.js";
+import { type CommonOptions, fleetToRead } from "./options.js";
+
+interface QueryFlags extends CommonOptions {
+  readonly region?: string;
+  readonly global?: boolean;
+  readonly app?: string;
+  readonly all?: boolean;
+  readonly param?: readonly string[];
+}
+
+interface RegionRows {
+  readonly region: string;
+  readonly columns: readonly string[];
+  readonly rows: readonly unknown[][];
+}
+
+interface Target {
+  readonly name: string;
+  readonly connect: () => Promise<PatinaClient>;
+  /** Set if `connect` returns a router, which forwards the query to the region. */
+  readonly isForwarded?: true;
+}
+
+export async function query(given: string | undefined, options: QueryFlags): Promise<void> {
+  const sql = await sqlOf(given);
+  const fleet = await fleetToRead(options);
+  const targets = await selectTargets(fleet, options);
+  const parameters = parametersOf(sql, options.param);
+  const ask = async ({ name, connect, isForwarded }: Target): Promise<Omit<RegionRows, "region">> => {
+    const client = await connect();
+    // Typing a parameter may need the region's schema. A router does not have it, so its client is not passed.
+    if (isForwarded === true) return throughRouter(client, name, [sql, await parameters(undefined)]);
+    return client.query([sql, await parameters(client)]);
+  };
+  const answered: RegionRows[] = [];
+  const missing: { region: string; reason: string }[] = [];
+  const results = await Promise.allSettled(targets.map(ask));
+  results.forEach((result, i) => {
+    const region = targets[i]?.name ?? "";
+    if (result.status === "fulfilled") answered.push({ region, ...result.value });
+    else if (isUnreachable(result.reason)) missing.push({ region, reason: messageOf(result.reason) });
+    else throw result.reason;
+  });
+  const rows = answered.flatMap(({ region, rows: list }) => list.map((row) => [region, ...row]));
+  const columns = ["region", ...(answered[0]?.columns ?? [])];
+  print(options.output, { columns, rows, answered: answered.map(({ region }) => region), missing }, () =>
+    renderTable(columns, rows),
+  );
+  for (const { region, reason } of missing) note(`missing ${region}: ${reason}`);
+  if (missing.length > 0) process.exitCode = EXIT.unreachable;
+}
+
+async function selectTargets(fleet: Fleet, { region, app, all, global }: QueryFlags): Promise<Target[]> {
+  if ([region, app, all, global].filter((scope) => scope !== undefined).length > 1) {
+    throw new AppError("bad-request", "--region, --app, --all and --global exclude each other");
+  }
+  if (global === true) return [{ name: "global", connect: () => findRouter(fleet) }];
+  let regions: string[];
+  if (region !== undefined) regions = [region];
+  else if (app !== undefined) regions = await regionsWithApp(fleet, app);
+  else regions = Object.keys(fleet.regions);
+  // Throws if a region is unknown.
+  for (const name of regions) agentsOf(fleet, name);
+  // If this host can reach only a router, for example through a tunnel, that router forwards the queries.
+  if (entryAgentOf(fleet)?.cluster === GLOBAL_CLUSTER)
+    return regions.map((name) => ({ name, isForwarded: true, connect: () => findRouter(fleet) }));
+  return regions.map((name) => ({ name, connect: () => findRegionAgent(fleet, name) }));
+}
+
+async function regionsWithApp(fleet: Fleet, app: string): Promise<string[]> {
+  const agent = await findFleetAgent(fleet);
+  const { result, regions } = await agent.call(API.getPlacement, { path: { app }, query: { everywhere: true } });
+  if (result === "unknown" && fleet.global.length === 0)
+    throw new AppError("not-ready", `${agent.url} cannot tell whether the fleet has app ${app}`, {
+      hint: "Run `patina status`, or name a region with --region.",
+    });
+  if (regions.length === 0) throw new AppError("app-absent", `no region is known to have app ${app}`);
+  return regions.map(({ region }) => region);
+}
+
+/** One line of a router's streamed response. `eoq` marks the end of the query. */
+interface RouterLine {
+  readonly columns?: string[];
+  readonly row?: [rowNumber: number, cells: unknown[]];
+  readonly eoq?: { readonly missing: readonly { readonly reason: string }[] };
+  readonly error?: string;
+  readonly code?: ErrorCode;
+}
+
+async function throughRouter(router: PatinaClient, region: string, body: unknown): Promise<Omit<RegionRows, "region">> {
+  const found = { columns: [] as string[], rows: [] as unknown[][] };
+  const path = urlOf(API.query, { query: { scope: `region:${region}` } });
+  for await (const event of router.events(path, { method: "POST", body })) {
+    const { columns, row, eoq, error, code = "sql-error" } = event as RouterLine;
+    if (error !== undefined) throw new AppError(code, error);
+    // The router's first column is the region.
+    if (columns !== undefined) found.columns = columns.slice(1);
+    if (row !== undefined) found.rows.push(row[1].slice(1));
+    if (eoq === undefined) continue;
+    const [missing] = eoq.missing;
+    if (missing === undefined) return found;
+    throw new AppError("region-unreachable", missing.reason);
+  }
+  throw new AppError("agent-unreachable", `${router.url} ended its response before the last row`);
+}

@@ -1,0 +1,43 @@
+/**
+ * Finds the addresses of a cluster's unheard members during fleet discovery. The agent that described the cluster knows
+ * such a member's node id and name, but not its address. This happens if agents restarted from a restore during a
+ * network partition. The addresses that the routers or the previous discovery know are probed for these node ids.
+ */
+import { printable } from "@patina/base";
+import { type FleetAgent, mapLimited } from "@patina/operator";
+import { note } from "../output.js";
+import { type Cluster, nodeAt } from "./discover-cluster.js";
+
+/**
+ * Adds each unheard member to `up` if some address responds with its node id, or to `down` if its remembered address
+ * does not respond. Any other member is left out with a warning.
+ */
+export async function withUnheard(
+  cluster: Cluster,
+  publishedApis: readonly string[],
+  rememberedAgents: readonly FleetAgent[],
+): Promise<Cluster> {
+  if (cluster.unheard === undefined || cluster.unheard.size === 0) return cluster;
+  const up = [...cluster.up];
+  const down = [...cluster.down];
+  const candidates = new Set([...publishedApis, ...rememberedAgents.map(({ api }) => api)]);
+  for (const { api } of [...up, ...down]) candidates.delete(api);
+  const nodeByApi = new Map(await mapLimited([...candidates], async (api) => [api, await nodeAt(api)] as const));
+  const hasFailedProbe = (api: string): boolean => candidates.has(api) && nodeByApi.get(api) === undefined;
+
+  const namesNotFound: string[] = [];
+  for (const [node, name] of cluster.unheard) {
+    const respondingApi = [...candidates].find((api) => nodeByApi.get(api) === node);
+    const unreachableAgent = rememberedAgents.find((it) => it.name === name && hasFailedProbe(it.api));
+    if (respondingApi !== undefined) up.push({ name, api: respondingApi });
+    else if (unreachableAgent !== undefined) down.push(unreachableAgent);
+    else namesNotFound.push(name);
+  }
+  if (namesNotFound.length > 0) {
+    const names = printable(namesNotFound.join(", "));
+    note(
+      `left out, since no address is known: ${names} of ${cluster.name}. To include them, list the agents in a file and pass it with --fleet.`,
+    );
+  }
+  return { ...cluster, up: up.toSorted((a, b) => a.name.localeCompare(b.name)), down };
+}

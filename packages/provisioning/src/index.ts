@@ -8,7 +8,8 @@
  *   check/    checks of whether an agent could start on this host
  */
 export { type Finding } from "./finding.js";
-export { AGENT_PORTS, apiOf, CLUSTER_NAME, FleetDir, type FleetPlan, type FleetHost } from "./hosts/fleet-dir.js";
+export { FleetDir } from "./hosts/fleet-dir.js";
+export { AGENT_PORTS, apiOf, CLUSTER_NAME, type FleetPlan, type FleetHost } from "./hosts/fleet-plan.js";
 export { groupIdOf } from "./hosts/agent-user.js";
 export { enrol } from "./hosts/enrol.js";
 export { onlyInShell, readEnvironmentFile } from "./hosts/environment-file.js";
@@ -20,7 +21,9 @@ export { type JoinBundle, joinBundleFor, readJoinBundle } from "./hosts/join-bun
 export { beginRound, hostsBehind, hostsInRound, nextRound, type Round, ROUNDS } from "./hosts/rotation.js";
 export { createJoinToken, prepareSigner } from "./hosts/signers.js";
 export { watchStart } from "./hosts/start-watch.js";
-export { createUser, hasSystemd, separateRouter, startService, unitsOf, DEFAULT_DIRECTORIES } from "./hosts/systemd.js";
+export { createUser, separateRouter } from "./hosts/create-users.js";
+export { hasSystemd, startService, DEFAULT_DIRECTORIES } from "./hosts/systemd.js";
+export { unitsOf } from "./hosts/units.js";
 export { home, PROGRAMS } from "./programs.js";
 export {
   type AuthorityDir,

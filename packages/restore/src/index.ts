@@ -1,6 +1,6 @@
 /**
- * The recovery procedures that run on an operator's workstation. No agent loads this package; the agent's own backup work is in
- * packages/backup.
+ * The recovery procedures that run on an operator's workstation. No agent loads this package; the agent's own backup
+ * work is in packages/backup.
  *
  *   procedures/    restores a whole cluster, or rolls a restore back
  *   undo/          reads an earlier state from a checkpoint, to revert rows or to export them
@@ -9,7 +9,7 @@
  *   store/         moves a fleet to another object store
  *   with-backup/, proof/   tests of both packages together
  */
-export { askAgents } from "./procedures/agents.js";
+export { askAgents } from "./procedures/running-agents.js";
 export { testRestorePrefix } from "./procedures/checkpoint-store.js";
 export { locateFleetStore, openFleetStore, namedStore } from "./procedures/fleet-store.js";
 export { type KeyOwner, refuseUnusedStore, storesOf } from "./procedures/rotation-guard.js";
@@ -17,10 +17,11 @@ export type { RestoreCluster, RestoredCluster } from "./procedures/request.js";
 export { readmitRegion, restoreCluster } from "./procedures/restore-cluster.js";
 export { answersRouters } from "./procedures/routers.js";
 export { readStoreStatus } from "./procedures/store-status.js";
-export type { Difference, Outcome, ShownRow } from "./rewrite/plan.js";
+export type { Difference, Outcome, ShownRow } from "./rewrite/difference.js";
 export { ABSENT_OWNERS, type RewriteOptions } from "./rewrite/rewrite.js";
 export { RowFilter, type SalvageFilters } from "./salvage/filter.js";
-export { countSalvage, replaySalvage } from "./salvage/replay.js";
+export { countSalvage } from "./salvage/count.js";
+export { replaySalvage } from "./salvage/replay.js";
 export { dismissFile, type HeldFile, heldFiles, type Source } from "./salvage/sources.js";
 export { exportCheckpoint } from "./undo/export.js";
 export { undoRegion } from "./undo/undo.js";

@@ -7,40 +7,48 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { useIdentity } from "@patina/api/client";
+import { claimantOf, isAnyRunning } from "@patina/backup";
 import { AppError, messageOf } from "@patina/base";
 import { DATABASE_FILE, isOutage } from "@patina/checkpoint";
-import { agentConfigSchema, loadConfig } from "@patina/daemon";
-import { GLOBAL_CLUSTER } from "@patina/operator";
+import { agentConfigSchema, loadConfig, type DaemonConfig } from "@patina/daemon";
 import { globalConfigSchema } from "@patina/global";
-import { claimantOf, isAnyRunning } from "@patina/backup";
+import { GLOBAL_CLUSTER } from "@patina/operator";
 import { regionalConfigSchema } from "@patina/regional";
 import { type Credentials, signIdentity } from "@patina/security";
 import { systemNow } from "@patina/system";
 import { z } from "zod";
-import { userOfUnit } from "../hosts/agent-user.js";
-import { agentServiceOf, hasSystemd, DEFAULT_DIRECTORIES } from "../hosts/systemd.js";
-import type { AccessTest } from "./directory-store.js";
 import { attempt, type Finding, note } from "../finding.js";
-import { checkSecrets } from "./open-secrets.js";
-import { checkAddress, checkOwnName, checkSeeds, checkStore, otherSeeds } from "./surroundings.js";
+import { userOfUnit } from "../hosts/agent-user.js";
+import { hasSystemd, DEFAULT_DIRECTORIES } from "../hosts/systemd.js";
+import { agentServiceOf } from "../hosts/units.js";
+import type { AccessTest } from "./directory-store.js";
 import { checkAuthorities, checkCertificate, checkDataDir, checkSchema, readCredentials } from "./files.js";
+import { checkAddress, checkOwnName, checkSeeds, otherSeeds } from "./network.js";
+import { checkSecrets } from "./open-secrets.js";
+import { checkStore, type MemberConfig } from "./surroundings.js";
 
 const { shape } = agentConfigSchema;
 
 /** Why the check is running. `join-with-units` means that `join` will start the agent through systemd afterwards. */
 type Purpose = "check" | "join" | "join-with-units";
 
-/**
- * During `join`, an outage of the store is only a note if a seed is running, because the agent can copy the data from
- * the members.
- */
+/** Parses some sections of the file. Returns undefined if they are invalid, which the whole-file check reports. */
+type LoadSections = <T>(schema: z.ZodType<T>) => T | undefined;
+
+/** What the earlier checks have read. Each field is undefined if its settings are invalid. */
+interface ParsedSetup {
+  readonly memberConfig: MemberConfig | undefined;
+  readonly dataConfig: Pick<DaemonConfig, "node_dir"> | undefined;
+  /** Also undefined if the agent uses no TLS. */
+  readonly credentials: Credentials | undefined;
+}
+
 export async function checkAgent(
   file: string,
   env: NodeJS.ProcessEnv,
   purpose: Purpose = "check",
 ): Promise<readonly Finding[]> {
-  /** Parses some sections of the file. Returns undefined if they are invalid, which the whole-file check reports. */
-  const loadSections = <T>(schema: z.ZodType<T>): T | undefined => {
+  const loadSections: LoadSections = (schema) => {
     try {
       return loadConfig(file, env, schema);
     } catch (thrown) {
@@ -61,6 +69,7 @@ export async function checkAgent(
 
   const schema = loadSections(z.looseObject({ schema: shape.schema }));
   if (schema !== undefined) await add("schema", async () => checkSchema(schema));
+
   const memberConfig = loadSections(z.looseObject({ cluster: shape.cluster, gossip: shape.gossip, api: shape.api }));
   let credentials: Credentials | undefined;
   if (memberConfig !== undefined) {
@@ -72,40 +81,74 @@ export async function checkAgent(
     await add("addresses", async () => checkAddress("gossip.address", gossip.address));
     await add("addresses", async () => checkOwnName(memberConfig));
     await add("peers", async () => checkSeeds(memberConfig));
-    // A router may name the directory of other clusters' CA certificates in `borders.authorities` instead.
-    const borders = loadSections(z.looseObject({ borders: globalConfigSchema.shape.borders }))?.borders.authorities;
-    const dir = api.authorities ?? (isGlobal ? borders : undefined);
-    const key = isGlobal ? "borders.authorities" : "api.authorities";
+    const { dir, key } = authoritiesSetting(memberConfig, loadSections, isGlobal);
     if (api.access === "enforce") await add("access", async () => checkAuthorities(dir, key, !isGlobal));
   }
+
   const apiConfig = loadSections(z.looseObject({ api: shape.api }));
   if (apiConfig !== undefined) await add("addresses", async () => checkAddress("api.address", apiConfig.api.address));
   for (const [key, address] of featureAddresses(loadSections<object>(wholeSchema) ?? {}))
     await add("addresses", async () => checkAddress(key, address));
+
   const dataConfig = loadSections(z.looseObject({ node_dir: shape.node_dir }));
   if (dataConfig !== undefined) await add("data directory", async () => checkDataDir(dataConfig.node_dir, credentials));
+
   const storeConfig = loadSections(z.looseObject({ cluster: shape.cluster, checkpoint: shape.checkpoint }));
   if (purpose === "check") findings.push(...checkSecrets(file, storeConfig?.checkpoint?.key_file));
-  if (storeConfig !== undefined) {
-    const release = actAs(credentials);
-    // The store's ownership can be checked only if the agent uses no TLS, or its certificate could be read.
-    const isIdentityKnown =
-      memberConfig !== undefined && (memberConfig.gossip.tls === undefined || credentials !== undefined);
-    const seeds = purpose !== "check" && memberConfig !== undefined ? otherSeeds(memberConfig.gossip) : [];
-    const hasRunningSeed = await isAnyRunning(seeds);
-    const claimant = isIdentityKnown ? claimantOf(credentials) : undefined;
+  if (storeConfig === undefined) return findings;
+  const setup = { memberConfig, dataConfig, credentials };
+  return [...findings, ...(await checkStoreAsAgent(file, purpose, storeConfig, setup))];
+}
+
+/** Finds the directory with other clusters' CA certificates ("authorities"), and the key that messages name. */
+function authoritiesSetting({ api }: MemberConfig, loadSections: LoadSections, isGlobal: boolean): { dir: string | undefined; key: string } {
+  // A router may name the directory in `borders.authorities` instead.
+    const borders = loadSections(z.looseObject({ borders: globalConfigSchema.shape.borders }))?.borders.authorities;
+  if (isGlobal) return { dir: api.authorities ?? borders, key: "borders.authorities" };
+  return { dir: api.authorities, key: "api.authorities" };
+}
+
+/** Finds the addresses of the optional features' listeners, whose configuration keys all end in `address`. */
+function featureAddresses(config: object): (readonly [key: string, address: string])[] {
+  const sections = Object.entries(config).filter(([name]) => !(name in shape));
+  return sections.flatMap(([name, section]) =>
+    Object.entries(Object(section) as object).flatMap(([key, value]) =>
+      key.endsWith("address") && typeof value === "string" ? [[`${name}.${key}`, value] as const] : [],
+    ),
+  );
+}
+
+/**
+ * Checks the checkpoint store with the agent's own certificate. During `join`, an outage of the store is only a note if
+ * a seed is running, because the agent can copy the data from the members.
+ */
+async function checkStoreAsAgent(
+  file: string,
+  purpose: Purpose,
+  storeConfig: Pick<DaemonConfig, "cluster" | "checkpoint">,
+  { memberConfig, dataConfig, credentials }: ParsedSetup,
+): Promise<readonly Finding[]> {
+  const stopActingAsAgent = actAs(credentials);
+  const isJoining = purpose !== "check";
+  const seeds = isJoining && memberConfig !== undefined ? otherSeeds(memberConfig.gossip) : [];
+  const hasRunningSeed = await isAnyRunning(seeds);
+
+  // The claimant is the evidence that the store belongs to this fleet. There is none if the certificate is unreadable.
+  const usesNoTls = memberConfig !== undefined && memberConfig.gossip.tls === undefined;
+  const claimant = usesNoTls || credentials !== undefined ? claimantOf(credentials) : undefined;
+
     const hasData = dataConfig !== undefined && existsSync(join(dataConfig.node_dir, DATABASE_FILE));
     // An agent with no database and no running seed can get its data only from the store.
     const needsStore = !hasRunningSeed && !hasData && storeConfig.checkpoint?.bootstrap === true;
     const accessTest = (): AccessTest => accessTestOf(file, storeConfig.cluster.name, purpose, needsStore);
-    // With a running seed, an outage of the store is not waited out ("none"). Otherwise requests are retried ("long").
-    await add("checkpoint store", async () =>
-      hasRunningSeed
-        ? checkStore({ ...storeConfig, ...dataConfig }, memberConfig, claimant, "none", accessTest).catch(noteOutage)
-        : checkStore({ ...storeConfig, ...dataConfig }, memberConfig, claimant, "long", accessTest),
-    );
-    release();
-  }
+
+  const findings = await attempt("checkpoint store", async () => {
+    const config = { ...storeConfig, ...dataConfig };
+    // "long" retries failed requests, and "none" does not wait out an outage.
+    if (!hasRunningSeed) return checkStore(config, memberConfig, claimant, "long", accessTest);
+    return checkStore(config, memberConfig, claimant, "none", accessTest).catch(noteOutage);
+  });
+  stopActingAsAgent();
   return findings;
 }
 
@@ -128,16 +171,6 @@ function noteOutage(thrown: unknown): Finding[] {
   if (!isOutage(thrown)) throw thrown;
   const effect = "The agent copies from the members, and `patina status` fails until it can read the store";
   return [note("checkpoint store", `${messageOf(thrown)}. ${effect}`)];
-}
-
-/** Finds the addresses of the optional features' listeners, whose configuration keys all end in `address`. */
-function featureAddresses(config: object): (readonly [key: string, address: string])[] {
-  const sections = Object.entries(config).filter(([name]) => !(name in shape));
-  return sections.flatMap(([name, section]) =>
-    Object.entries(Object(section) as object).flatMap(([key, value]) =>
-      key.endsWith("address") && typeof value === "string" ? [[`${name}.${key}`, value] as const] : [],
-    ),
-  );
 }
 
 /**

@@ -1,7 +1,7 @@
 /**
  * Checks that the agent will be able to write its checkpoints to a directory (a `file:` store). The check often runs as
  * root, whose access says nothing about the agent's. It therefore switches to the user of the agent's systemd unit, and
- * tries to write as that user.
+ * tries to write as that user. A directory is called shared if several users write to it through its Unix group.
  */
 import { opendirSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
@@ -40,10 +40,8 @@ export async function checkDirectoryStore(
   { user, fails }: AccessTest,
   examine: () => Promise<readonly Finding[]>,
 ): Promise<readonly Finding[]> {
-  // No write test is needed if it would run as root, or if the unit will make the agent's user own the directory.
-  if (user === undefined && process.geteuid?.() === 0) return examine();
-  if (user !== undefined && user.name !== ROUTER_USER && isGivenToAgent(directory)) return examine();
-  const obstacle = user && (await whyNotTried(directory, user));
+  if (!needsWriteTest(directory, user)) return examine();
+  const obstacle = user && (await whyUntestable(directory, user));
   if (obstacle !== undefined) return [...(await examine()), note(WHAT, obstacle)];
   const asAgent = async <T>(work: () => Promise<T>): Promise<T> => (user === undefined ? work() : asUser(user, work));
   const findings = await examine().catch(async (thrown: unknown) => {
@@ -56,33 +54,49 @@ export async function checkDirectoryStore(
   const directoryError = await errorOf(asAgent(async () => files.tryWriting()));
   const error = directoryError ?? (await errorOf(asAgent(async () => files.tryObjects(`v1/${cluster}`))));
   if (error === undefined) return [...findings, ...checkRunningAgent(directory, { user, fails })];
+  const failure = { error, isAtTopLevel: directoryError !== undefined };
+  return [...findings, describeWriteFailure(directory, { user, fails }, failure)];
+}
+
+/** No write test is needed if it would run as root, or if the unit will make the agent's user own the directory. */
+function needsWriteTest(directory: string, user: UnitUser | undefined): boolean {
+  if (user === undefined) return process.geteuid?.() !== 0;
+  return user.name === ROUTER_USER || !willUnitChangeOwner(directory);
+}
+
+function describeWriteFailure(
+  directory: string,
+  { user, fails }: AccessTest,
+  { error, isAtTopLevel }: { readonly error: AppError; readonly isAtTopLevel: boolean },
+): Finding {
   const text = `as ${user === undefined ? "this user" : `the user ${user.name}`}, ${error.message}`;
   // Only denied access can be a problem. An agent can restore from a read-only store, and a full or unreachable one may
   // recover.
-  const isRefused = errnoOf(error) === "EACCES";
-  const isUnmounted = isRefused && mayBeUnmounted(directory);
+  if (errnoOf(error) !== "EACCES") return { ...note(WHAT, text), hint: error.hint };
+  const isUnmounted = mayBeUnmounted(directory);
+  if (fails === "always") return problem(WHAT, text, error.hint);
   // The agent is stuck only if it cannot write the directory itself, and no later mount could change that.
-  const isStuck = directoryError !== undefined && !isUnmounted;
-  if (isRefused && (fails === "always" || (fails === "if-stuck" && isStuck)))
-    return [...findings, problem(WHAT, text, error.hint)];
+  const isStuck = isAtTopLevel && !isUnmounted;
+  if (fails === "if-stuck" && isStuck) return problem(WHAT, text, error.hint);
   const mount = "If a volume belongs at this empty directory, mount it first.";
   const hint = isUnmounted ? `${mount} ${error.hint ?? ""}` : error.hint;
-  return [...findings, { ...note(WHAT, text), hint }];
+  return { ...note(WHAT, text), hint };
 }
 
 /** The user may have joined the store's group after the agent started. A running process does not get a new group. */
 function checkRunningAgent(directory: string, { user, fails }: AccessTest): Finding[] {
   const stats = statSync(directory);
   const needsGroup = isShared(stats) && user?.groups.includes(stats.gid) === true;
+  if (!needsGroup) return [];
   // `runningGroups` is undefined if the agent is not running. It then gets the group when it starts.
-  if (!needsGroup || user.runningGroups?.includes(stats.gid) !== false) return [];
+  if (user.runningGroups === undefined || user.runningGroups.includes(stats.gid)) return [];
   const text = `the running agent lacks the group ${stats.gid}, because it started before ${user.name} joined that group`;
   const hint = `Run \`systemctl restart ${user.service}\`.`;
   return [fails === "always" ? problem(WHAT, text, hint) : { ...note(WHAT, text), hint }];
 }
 
 /** Returns why the directory cannot be tested as the agent's user, or undefined if it can. */
-async function whyNotTried(directory: string, user: AgentUser): Promise<string | undefined> {
+async function whyUntestable(directory: string, user: AgentUser): Promise<string | undefined> {
   const untried = `it was not tried as the user ${user.name}`;
   try {
     const error = await asUser(user, async () => errorOf(Promise.resolve(directory).then(statSync)));
@@ -94,7 +108,7 @@ async function whyNotTried(directory: string, user: AgentUser): Promise<string |
   }
 }
 
-function isGivenToAgent(directory: string): boolean {
+function willUnitChangeOwner(directory: string): boolean {
   if (resolve(directory) !== UNITS_OWN_STORE) return false;
   const stats = statSync(directory);
   return !isShared(stats) && !isMounted(directory);

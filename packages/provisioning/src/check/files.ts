@@ -49,14 +49,14 @@ export async function readCredentials(
  * Whether this is an enrolled host with an expired certificate. Only its running agent can renew it, so it must be
  * allowed to start.
  */
-function isReturning({ isEnrolled, expiresMs }: Credentials): boolean {
+function mustRenewAtStart({ isEnrolled, expiresMs }: Credentials): boolean {
   return isEnrolled && systemNow().wallMs >= expiresMs;
 }
 
 export function checkCertificate(credentials: Credentials, { api }: Pick<DaemonConfig, "api">): readonly Finding[] {
   const findings: Finding[] = [];
   const whyInvalid = validityProblem(credentials, systemNow().wallMs);
-  if (isReturning(credentials)) {
+  if (mustRenewAtStart(credentials)) {
     findings.push(note("certificate", `${whyInvalid}, so the agent first asks a signer for a new one`));
   } else if (whyInvalid !== undefined) {
     findings.push(problem("certificate", whyInvalid, "Renew it: patina tls issue --ca DIR --out DIR --renew"));

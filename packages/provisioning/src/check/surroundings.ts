@@ -1,88 +1,29 @@
 /**
- * Checks an agent's network surroundings before it starts: whether it can listen on its addresses, whether its seeds
- * respond, and whether it can use the checkpoint store that the whole cluster shares. `check-agent.ts` calls these
- * functions, and collects the problems and notes that they return.
+ * Checks the checkpoint store, the bucket or directory in which a whole cluster keeps its backups, before an agent
+ * starts. `check-agent.ts` calls `checkStore`, and collects the problems and notes. The questions are, in order:
+ *
+ *   1. Can the store be listed?
+ *   2. Does it belong to this fleet?
+ *   3. On S3, may this host write, read and delete objects?
+ *   4. Is it the store that the other agents use?
+ *   5. For a directory, can the agent's Unix user write to it?
  */
 import { existsSync } from "node:fs";
-import { createServer } from "node:net";
 import { fileURLToPath } from "node:url";
 import { PatinaClient } from "@patina/api/client";
+import { openStore, type Patience, storeLocationOf } from "@patina/backup";
 import { AppError } from "@patina/base";
-import {
-  type Claimant,
-  foreignStore,
-  ignoredProxy,
-  manifestKey,
-  type ObjectStore,
-  checkOwnership,
-} from "@patina/checkpoint";
+import { type Claimant, foreignStore, ignoredProxy, manifestKey, type ObjectStore, checkOwnership } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import type { DaemonConfig } from "@patina/daemon";
-import { openStore, type Patience, storeLocationOf } from "@patina/backup";
-import { addressesOfName, isLoopback, listenError, parseAddress, whyUnreachable } from "@patina/system";
-import { checkDirectoryStore, type AccessTest } from "./directory-store.js";
+import { parseAddress } from "@patina/system";
 import { type Finding, note, problem } from "../finding.js";
+import { checkDirectoryStore, type AccessTest } from "./directory-store.js";
+import { otherSeeds } from "./network.js";
 
 const PEER_TIMEOUT_MS = 3000;
 
-/** Tries to listen on an address. A port that is in use is only a note, because the agent may already be running. */
-export async function checkAddress(key: string, address: string): Promise<readonly Finding[]> {
-  const { host, port } = parseAddress(address);
-  const server = createServer();
-  const thrown = await new Promise<NodeJS.ErrnoException | undefined>((resolve) => {
-    server.once("error", resolve).once("listening", () => resolve(undefined));
-    server.listen(port, host);
-  });
-  server.close();
-  if (thrown === undefined) return [];
-  if (thrown.code === "EADDRINUSE")
-    return [note("addresses", `${key}: ${address} is in use by the agent or by another program`)];
-  const { hint } = listenError(thrown, key, address);
-  return [problem("addresses", `${key}: cannot listen on ${address}: ${thrown.message}`, hint)];
-}
-
-/** Notes if the host's own name resolves to loopback here. Patina works around that, but other programs may not. */
-export async function checkOwnName({ gossip }: Pick<DaemonConfig, "gossip">): Promise<readonly Finding[]> {
-  const { host } = parseAddress(gossip.advertise ?? gossip.address);
-  const { host: listening } = parseAddress(gossip.address);
-  if (isLoopback(host) || isLoopback(listening)) return [];
-  const addresses = await addressesOfName(host);
-  if (addresses.length === 0 || !addresses.every(isLoopback)) return [];
-  const effect =
-    listening === host
-      ? "so the agent listens only on loopback"
-      : "so checks and the agent's DNS use the address of this host's interface instead";
-  return [
-    note("addresses", `${host} resolves to ${addresses.join(" and ")} here, perhaps through /etc/hosts, ${effect}`),
-  ];
-}
-
-export function otherSeeds({ seeds, advertise, address }: DaemonConfig["gossip"]): string[] {
-  return seeds.filter((seed) => seed !== (advertise ?? address));
-}
-
-/**
- * Tries to reach the seeds. If none responds, that is only a note, because a cluster's first agent has no peers yet. A
- * name that does not resolve is a problem, unless another seed responds, in which case its host may simply have been
- * retired.
- */
-export async function checkSeeds({ gossip }: Pick<DaemonConfig, "gossip">): Promise<readonly Finding[]> {
-  const others = otherSeeds(gossip);
-  // Each seed is paired with the reason why it is unreachable, or with undefined if it responds.
-  const attempts = await Promise.all(others.map(async (seed) => [seed, await whyUnreachable(seed)] as const));
-  const unresolvedSeeds = attempts.filter(([, reason]) => reason?.startsWith("ENOTFOUND") === true);
-  const report = attempts.some(([, reason]) => reason === undefined) ? note : problem;
-  const findings = unresolvedSeeds.map(([seed]) =>
-    report("peers", `gossip.seeds: the name of ${seed} cannot be looked up`),
-  );
-  const unreachable = attempts.filter(([, reason]) => reason !== undefined);
-  // The note below is only for seeds whose names all resolve, but none of which responds.
-  if (unreachable.length < attempts.length || attempts.length === 0 || findings.length > 0) return findings;
-  const reasons = unreachable.map(([seed, reason]) => `${seed} (${reason})`).join(", ");
-  return [note("peers", `no seed answers: ${reasons}. That is expected only for the first agent of a cluster`)];
-}
-
-type Members = Pick<DaemonConfig, "cluster" | "gossip" | "api">;
+export type MemberConfig = Pick<DaemonConfig, "cluster" | "gossip" | "api">;
 
 /**
  * Checks that the checkpoint store is usable, does not belong to another fleet, and is the one that the peers use.
@@ -91,7 +32,7 @@ type Members = Pick<DaemonConfig, "cluster" | "gossip" | "api">;
  */
 export async function checkStore(
   { checkpoint, cluster, node_dir = "" }: Pick<DaemonConfig, "checkpoint" | "cluster"> & { readonly node_dir?: string },
-  members: Members | undefined,
+  members: MemberConfig | undefined,
   claimant: Claimant | undefined,
   patience: Patience,
   accessTest: () => AccessTest,
@@ -107,20 +48,9 @@ export async function checkStore(
     if (ownership === "foreign") throw foreignStore(objects, cluster.name);
     const permissionFindings =
       ownership === "own" && store.startsWith("s3:") ? await checkPermissions(objects, cluster.name, retention) : [];
-    // `ignoredProxy` returns a warning if the environment names a proxy that is not used for this store.
-    const proxy = ignoredProxy(store);
-    const proxyNotes = proxy === undefined ? [] : [note("checkpoint store", proxy)];
-    // A store that ignores create-only writes is just a note. The agent runs with it and `patina status` reports it, so
-    // it must not keep a host from joining.
-    const { fault } = objects.createOnly ?? {};
-    const overwriteNotes =
-      fault === undefined ? [] : [{ ...note("checkpoint store", fault.message), hint: fault.hint }];
-    return [
-      ...proxyNotes,
-      ...overwriteNotes,
-      ...permissionFindings,
-      ...(members === undefined ? [] : await checkShared(objects, members)),
-    ];
+    const notes = notesAboutStore(store, objects);
+    const peerFindings = members === undefined ? [] : await checkPeersUseStore(objects, members);
+    return [...notes, ...permissionFindings, ...peerFindings];
   };
   if (!store.startsWith("file:")) return examine();
   const directory = fileURLToPath(store);
@@ -148,8 +78,20 @@ async function checkPermissions(objects: ObjectStore, cluster: string, retention
   }
 }
 
+function notesAboutStore(url: string, objects: Awaited<ReturnType<typeof openStore>>): Finding[] {
+  const notes: Finding[] = [];
+  // The environment may name a proxy that is not used for this store.
+  const proxyWarning = ignoredProxy(url);
+  if (proxyWarning !== undefined) notes.push(note("checkpoint store", proxyWarning));
+    // A store that ignores create-only writes is just a note. The agent runs with it and `patina status` reports it, so
+    // it must not keep a host from joining.
+  const fault = objects.createOnly?.fault;
+  if (fault !== undefined) notes.push({ ...note("checkpoint store", fault.message), hint: fault.hint });
+  return notes;
+}
+
 /** Checks that this is the peers' store, by looking in it for the newest checkpoint that a peer knows. */
-async function checkShared(objects: ObjectStore, { cluster, gossip, api }: Members): Promise<readonly Finding[]> {
+async function checkPeersUseStore(objects: ObjectStore, { cluster, gossip, api }: MemberConfig): Promise<readonly Finding[]> {
   const scheme = api.advertise?.startsWith("https:") === true ? "https" : "http";
   for (const seed of otherSeeds(gossip)) {
     // Guess the seed's API port: a cluster's agents normally all use the same one.
@@ -157,7 +99,7 @@ async function checkShared(objects: ObjectStore, { cluster, gossip, api }: Membe
     const client = new PatinaClient(url, { timeoutMs: PEER_TIMEOUT_MS });
     const answer = await client.call(API.listCheckpointNotes).catch(() => undefined);
     if (answer === undefined) continue;
-    // A note with the level `verified` announces a test restore rather than a new checkpoint.
+    // Agents announce their checkpoints in `notes`. The level `verified` announces a test restore instead.
     const newest = answer.notes.filter(({ level }) => level !== "verified").toSorted((a, b) => b.atMs - a.atMs)[0];
     if (newest === undefined) return [];
     if ((await objects.head(manifestKey(cluster.name, newest.manifest))) !== undefined) return [];

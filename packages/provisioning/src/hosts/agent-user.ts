@@ -15,6 +15,7 @@ export const ROUTER_DROP_IN = "/etc/systemd/system/patina-global.service.d/patin
 /** User and group lookups need a timeout, because a directory service such as LDAP may hang. */
 const LOOKUP_WITHIN_MS = 20_000;
 const NUMBER = /^\d{1,10}$/;
+const ROOT_ID = 0;
 
 export interface AgentUser {
   readonly name: string;
@@ -65,6 +66,7 @@ export function groupIdOf(group: string): number {
 }
 
 function findGroup(group: string): number | undefined {
+  // `getent` prints `name:password:id:members`.
   const id = NUMBER.test(group) ? group : outputOf("getent", "group", "--", group)?.split(":")[2];
   return id === undefined ? undefined : Number(id);
 }
@@ -74,22 +76,35 @@ function findGroup(group: string): number | undefined {
  * installed. Returns undefined for root, and for a user that does not exist.
  */
 export function userOfUnit(service: string): UnitUser | undefined {
+  const property = readUnitProperties(service);
+  const isInstalled = property("LoadState") === "loaded";
+  const name = isInstalled ? property("User") || "root" : intendedUserOf(service);
+  const userIds = (flag: string): number[] => outputOf("id", flag, "--", name)?.split(" ").map(Number) ?? [];
+  const [uid] = userIds("-u");
+  const [primaryGid = ROOT_ID] = userIds("-g");
+  const userGroups = userIds("-G");
+  if (uid === undefined || uid === ROOT_ID) return undefined;
+
+  // The unit can replace the user's primary group, and add further groups.
+  const [gid = primaryGid] = groupIdsIn(property("Group"));
+  // The prefix matches both `active` and `activating`.
+  const isInUse = property("UnitFileState") === "enabled" || property("ActiveState").startsWith("activ");
+  const runningGroups = groupsOfProcess(property("MainPID"));
+  const groups = [...userGroups, ...groupIdsIn(property("SupplementaryGroups"))];
+  return { name, uid, gid, groups, isInUse, service, runningGroups };
+}
+
+/** Returns a lookup in the output of `systemctl show`, with lines such as `User=patina`. A missing value is empty. */
+function readUnitProperties(service: string): (key: string) => string {
   const keys = "LoadState,UnitFileState,ActiveState,User,Group,SupplementaryGroups,MainPID";
   const shown = outputOf("systemctl", "show", `--property=${keys}`, "--", service) ?? "";
-  const valueOf = (key: string): string => new RegExp(`^${key}=(.*)$`, "m").exec(shown)?.[1] ?? "";
-  const name = valueOf("LoadState") === "loaded" ? valueOf("User") || "root" : intendedUserOf(service);
-  const userIds = (flag: string): number[] => outputOf("id", flag, "--", name)?.split(" ").map(Number) ?? [];
-  // `id` fails for a user that does not exist, who is then treated like root.
-  const [uid = 0] = userIds("-u");
-  const [ownGid = 0] = userIds("-g");
-  const groups = userIds("-G");
-  if (uid === 0) return undefined;
-  const groupIdsIn = (key: string): number[] => (valueOf(key).match(/\S+/g) ?? []).flatMap((it) => findGroup(it) ?? []);
-  const [gid = ownGid] = groupIdsIn("Group");
-  // The prefix matches both `active` and `activating`.
-  const isInUse = valueOf("UnitFileState") === "enabled" || valueOf("ActiveState").startsWith("activ");
-  const runningGroups = groupsOfProcess(valueOf("MainPID"));
-  return { name, uid, gid, groups: [...groups, ...groupIdsIn("SupplementaryGroups")], isInUse, service, runningGroups };
+  return (key) => new RegExp(`^${key}=(.*)$`, "m").exec(shown)?.[1] ?? "";
+}
+
+/** Converts a list such as `backup 1001` to ids, and skips unknown names. */
+function groupIdsIn(list: string): number[] {
+  const groups = list.match(/\S+/g) ?? [];
+  return groups.flatMap((group) => findGroup(group) ?? []);
 }
 
 function groupsOfProcess(pid: string): number[] | undefined {

@@ -39,29 +39,36 @@ export function installKeys(
   makeDirectoryDurably(home);
   const dir = join(home, "tls");
   const stagingDir = mkdtempSync(join(home, "tls-"));
-  const from = enrolledPaths(stagingDir);
-  const to = enrolledPaths(dir);
   const isUpdate = isDirectory(dir);
   try {
-    writeSecret(from.key, key);
+    writeSecret(enrolledPaths(stagingDir).key, key);
     storeIssued(stagingDir, issued, key);
     if (address !== undefined) writeSecret(join(stagingDir, GIVEN_ADDRESS), `${address}\n`);
-    const bothCasFile = join(stagingDir, BOTH_AUTHORITIES);
-    if (isUpdate) writePublic(bothCasFile, issued.ca + (before === undefined ? "" : authoritiesIn(before).join("")));
-    giveToOwnerOf(home, [...namesBelow(stagingDir), ...(isUpdate ? [dir] : [])]);
+    if (isUpdate) {
+      const oldCas = before === undefined ? "" : authoritiesIn(before).join("");
+      writePublic(join(stagingDir, BOTH_AUTHORITIES), issued.ca + oldCas);
+    }
+    const stagedPaths = pathsBelow(stagingDir);
+    giveToOwnerOf(home, isUpdate ? [...stagedPaths, dir] : stagedPaths);
     syncTreeToDisk(stagingDir);
-    if (!isUpdate) return moveOver(stagingDir, dir);
+    if (isUpdate) replaceOneByOne(stagingDir, dir);
+    else moveOver(stagingDir, dir);
+  } finally {
+    removeDurably(stagingDir);
+  }
+}
+
+function replaceOneByOne(stagingDir: string, dir: string): void {
+  const from = enrolledPaths(stagingDir);
+  const to = enrolledPaths(dir);
     moveOver(from.key, to.key);
     // Trust both CAs while the certificate is swapped. The loop below then installs the final `ca.crt`.
-    moveOver(bothCasFile, to.ca);
+  moveOver(join(stagingDir, BOTH_AUTHORITIES), to.ca);
     moveOver(from.cert, to.cert);
     // The keyring is last, as in the agent's own renewal.
     for (const name of readdirSync(stagingDir))
       if (join(stagingDir, name) !== from.keyring) moveOver(join(stagingDir, name), join(dir, name));
     moveOver(from.keyring, to.keyring);
-  } finally {
-    removeDurably(stagingDir);
-  }
 }
 
 /**
@@ -90,7 +97,7 @@ function giveToOwnerOf(home: string, paths: readonly string[]): void {
 }
 
 /** Returns the paths of everything in `dir`, and of `dir` itself. */
-function namesBelow(dir: string): string[] {
+function pathsBelow(dir: string): string[] {
   return [...readdirSync(dir, { recursive: true, encoding: "utf8" }), "."].map((name) => join(dir, name));
 }
 

@@ -6,6 +6,7 @@
  */
 import { isUtf8 } from "node:buffer";
 import { type Finding, note } from "../finding.js";
+import { entriesIn, decodeValue, withoutComment, type EnvironmentEntry, CONTINUED_COMMENT, splitValue } from "./environment-syntax.js";
 
 export type Variables = Readonly<Record<string, string>>;
 
@@ -18,24 +19,7 @@ export interface EnvironmentFile {
   readonly findings: readonly Finding[];
 }
 
-interface Assignment {
-  readonly line: number;
-  /** The text before the `=`, or `#` for a comment that ends in a backslash. */
-  readonly name: string;
-  /** The value as it is written, or undefined for a line without `=`. */
-  readonly text: string | undefined;
-}
-
 const NAME = /^[A-Za-z_]\w*$/;
-/**
- * A quote is special only at the start of a value or after another quoted part. An unclosed quote swallows the rest of
- * the file.
- */
-const QUOTED = String.raw`[ \t]*(?:'([^']*)('?)|"((?:\\[^]?|[^"\\])*)("?))`;
-/** A value is any number of quoted parts, and then the rest of the line, which a backslash can continue. */
-const VALUE = String.raw`(?:${QUOTED})*(?:\\[^]?|[^\\\r\n])*`;
-/** Matches a comment, or a name with an optional `=` and value. */
-const ENTRY = new RegExp(String.raw`(?<comment>[#;][^\r\n]*)|(?<name>[^ \t\r\n][^=\r\n]*)(?:=(?<text>${VALUE}))?`, "g");
 /** The variables that decide whether the store can be reached. */
 const FOR_THE_STORE = /^(AWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY|PROFILE)|HTTPS_PROXY|https_proxy|NODE_EXTRA_CA_CERTS)$/;
 
@@ -45,24 +29,25 @@ export function readEnvironmentFile(bytes: Uint8Array, file: string): Environmen
   const variables = new Map<string, string>();
   const meant = new Map<string, string>();
   const findings: Finding[] = [];
-  const say = (line: number, text: string, hint: string): void =>
+  const warn = (line: number, text: string, hint: string): void =>
     void findings.push({ ...note("environment", `${file}:${line}: ${text}`), hint });
   let unreadableLine = isUtf16 || bytes.includes(0) ? 1 : undefined;
-  for (const assignment of assignmentsIn(content)) {
-    const { line, name, text } = assignment;
-    const warning = warningAbout(assignment);
-    if (warning !== undefined) say(line, ...warning);
+  for (const entry of entriesIn(content)) {
+    const { line, name, text } = entry;
+    const warning = warningAbout(entry);
+    if (warning !== undefined) warn(line, ...warning);
     if (text === undefined) continue;
     // Decoding has replaced invalid bytes with U+FFFD. They matter only in an assignment, and not in a comment.
     if (!isUtf8(bytes) && `${name}${text}`.includes("\uFFFD")) unreadableLine ??= line;
-    if (NAME.test(name)) variables.set(name, valueOf(text));
+    if (NAME.test(name)) variables.set(name, decodeValue(text));
+    // Strip a byte order mark (U+FEFF) and `export`.
     const intendedName = name.replace(/^\uFEFF?(export\s+)?/, "");
-    if (NAME.test(intendedName)) meant.set(intendedName, valueOf(withoutComment(text)));
+    if (NAME.test(intendedName)) meant.set(intendedName, decodeValue(withoutComment(text)));
   }
   if (unreadableLine !== undefined) {
     variables.clear();
     findings.length = 0;
-    say(unreadableLine, "the text is not UTF-8, so systemd ignores the whole file", "Save it as UTF-8.");
+    warn(unreadableLine, "the text is not UTF-8, so systemd ignores the whole file", "Save it as UTF-8.");
   }
   return { variables: Object.fromEntries(variables), meant: Object.fromEntries(meant), findings };
 }
@@ -79,17 +64,9 @@ export function onlyInShell(shell: NodeJS.ProcessEnv, variables: Variables, file
   return [{ ...note("environment", text), hint: "Add the variables that the checkpoint store needs to that file." }];
 }
 
-function assignmentsIn(content: string): Assignment[] {
-  return [...content.matchAll(ENTRY)].flatMap(({ groups = {}, index }) => {
-    const { comment, name = "#", text } = groups;
-    if (comment !== undefined && !comment.endsWith("\\")) return [];
-    return { line: content.slice(0, index).split(/\r\n?|\n/).length, name: name.replace(/[ \t]+$/, ""), text };
-  });
-}
-
-function warningAbout({ name, text }: Assignment): readonly [text: string, hint: string] | undefined {
+function warningAbout({ name, text }: EnvironmentEntry): readonly [text: string, hint: string] | undefined {
   const ignored = "so systemd ignores this line";
-  if (name === "#")
+  if (name === CONTINUED_COMMENT)
     return ["systemd before 254 takes the next line as a part of this comment", "Delete the \\ at its end."];
   // A byte order mark before a comment or on an empty line loses no variable.
   if (/^\uFEFF(#|$)/.test(name)) return undefined;
@@ -97,38 +74,10 @@ function warningAbout({ name, text }: Assignment): readonly [text: string, hint:
   if (text === undefined) return [`there is no "=", ${ignored}`, "Write NAME=value, or begin a comment with #."];
   if (/^export\s/.test(name)) return [`"export" is in front of the name, ${ignored}`, "Delete that word."];
   if (!NAME.test(name)) return [`the name is not valid, ${ignored}`, "Use only letters, digits and _ before the =."];
-  if (partsOf(text).isOpen) return [`the quote in ${name} is not closed, so it takes all further lines`, "Close it."];
+  if (splitValue(text).isOpen) return [`the quote in ${name} is not closed, so it takes all further lines`, "Close it."];
   if (withoutComment(text) !== text)
     return [`systemd takes the comment as a part of ${name}`, "Put it on a line of its own, or the value in quotes."];
-  if (/\$[{(A-Za-z_]/.test(partsOf(text).rest))
+  if (/\$[{(A-Za-z_]/.test(splitValue(text).rest))
     return [`systemd does not expand $ in ${name}`, "Write the value itself, or put it in single quotes."];
   return undefined;
-}
-
-/**
- * Splits a value into its leading quoted parts, without their quotes, and the rest as it is written. `isOpen` means
- * that the last quote is not closed.
- */
-function partsOf(text: string): { quoted: string; rest: string; isOpen: boolean } {
-  let quoted = "";
-  let length = 0;
-  let isOpen = false;
-  for (const [match, single, singleEnd, double = "", doubleEnd] of text.matchAll(new RegExp(QUOTED, "gy"))) {
-    // Single quotes are literal. In double quotes, a backslash joins two lines, or escapes a special character.
-    quoted += single ?? double.replaceAll(/\\(?:\n|$|(["\\`$]))/g, "$1");
-    length += match.length;
-    isOpen = (singleEnd ?? doubleEnd) === "";
-  }
-  return { quoted, rest: text.slice(length), isOpen };
-}
-
-function valueOf(text: string): string {
-  const { quoted, rest } = partsOf(text);
-  // A backslash preserves the next character, even a trailing space. At the end of a line, it joins two lines.
-  return quoted + rest.replaceAll(/^[ \t]+|[ \t]+$|\\(?:[\r\n]|$|([^]))/g, "$1");
-}
-
-function withoutComment(text: string): string {
-  const { rest } = partsOf(text);
-  return text.slice(0, text.length - rest.length) + rest.replace(/[ \t]+#[^]*/, "");
 }

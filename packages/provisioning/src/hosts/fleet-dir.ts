@@ -15,94 +15,20 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
 import { type KeyRing, openObjectStore } from "@patina/checkpoint";
-import { formatAddress } from "@patina/endpoints";
 import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, isSameStore } from "@patina/operator";
-import { checkpointConfigSchema } from "@patina/backup";
 import { memberNameOf } from "@patina/security";
 import { readJsonFile, removeDurably, writePublic, writeSecret } from "@patina/system";
-import { z } from "zod";
 import { type AuthorityDir, createAuthorityDir, isAuthorityDir, openAuthorityDir } from "../tls/authority-dir.js";
 import { issueClient } from "../tls/client-dir.js";
 import { memberPathsIn } from "../tls/member-dir.js";
 import { readCertificate } from "../tls/read-certificate.js";
 import { AUTHORITY_DAYS } from "../tls/validity.js";
 import type { Variables } from "./environment-file.js";
-import { checkStandalone, havePortConflict, withSharedHostFlag } from "./fleet-growth.js";
+import { withSharedHostFlag } from "./fleet-growth.js";
+import { type FleetPlan, planSchema, apiOf, type FleetHost } from "./fleet-plan.js";
 import { variablesSchema } from "./host-settings.js";
+import { type PlanSettings, withRegionsAndSettings, emptyPlan, withRegionRetired } from "./plan-changes.js";
 import { StoreKeys } from "./store-keys.js";
-
-export const CLUSTER_NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;
-
-const machine = z.object({
-  cluster: z.string(),
-  /** The host's name, which is unique in its cluster. In a region, this is the worker name. */
-  name: z.string(),
-  /** The DNS name or IP address at which other hosts reach this host. */
-  address: z.string(),
-  /** The URL of the host's API, if its configuration was changed to another port. */
-  api: z.url().optional(),
-  /** Set for a router that shares a worker's host, and therefore uses different ports and its own Unix user. */
-  shares_host: z.literal(true).optional(),
-  /**
-   * Set for a router whose configuration includes its name. A router added by 0.4.0 stays unnamed, because it may own
-   * rows under its node id.
-   */
-  named: z.literal(true).optional(),
-  /** Whether this worker issues certificates to hosts that enrol. */
-  signer: z.boolean().optional(),
-  /** The lifetime of the host's certificates, if it differs from the default. */
-  days: z.number().positive().optional(),
-});
-
-export const planSchema = z.object({
-  regions: z.array(z.string()),
-  /** The retired regions, whose CA certificates the routers must delete. */
-  retired: z.array(z.string()).default([]),
-  /** The hosts of retired regions. They are listed again if their region is added back. */
-  retired_machines: z.array(machine).optional(),
-  locations: z.record(z.string(), z.object({ lat: z.number(), lon: z.number() })).default({}),
-  checkpoints: z.string().optional(),
-  /**
-   * The URL of the store for which this directory has had a key, so that a lost key file is noticed. Commands of 0.4.0
-   * drop this field.
-   */
-  sealed_store: z.string().optional(),
-  /** Which checkpoints the agents delete. */
-  retention: checkpointConfigSchema.shape.retention.unwrap().optional(),
-  /**
-   * Whether `operate` tokens must be signed. Fleets created by earlier releases lack this setting, because they have
-   * unsigned tokens.
-   */
-  signed_operators: z.boolean().optional(),
-  /** Set if the operator has declared that the fleet is a single region without routers. */
-  standalone: z.boolean().optional(),
-  /** Regions that ran before the fleet had routers. */
-  existing_regions: z.array(z.string()).optional(),
-  /** Where workers answer DNS queries: `HOST:PORT`, or a port on all addresses. */
-  dns: z.string().optional(),
-  /** The flags of each worker's registrar. */
-  register: z.string().optional(),
-  machines: z.array(machine),
-});
-
-export type FleetHost = z.infer<typeof machine>;
-export type FleetPlan = z.infer<typeof planSchema>;
-
-/** Settings that are left out stay as they are. `false` removes one. */
-type Settings = Pick<FleetPlan, "checkpoints" | "retention" | "locations" | "standalone"> &
-  Partial<Readonly<Record<"dns" | "register", string | false | undefined>>>;
-
-const PORTS = { gossip: 7946, api: 8080 };
-const SHARING_ROUTER_PORTS = { gossip: 7947, api: 8081 };
-export const AGENT_PORTS = [PORTS, SHARING_ROUTER_PORTS].flatMap(({ gossip, api }) => [gossip, api]);
-
-export function portsOf({ shares_host: isSharing }: Pick<FleetHost, "shares_host">): typeof PORTS {
-  return isSharing === true ? SHARING_ROUTER_PORTS : PORTS;
-}
-
-export function apiOf(host: Pick<FleetHost, "address" | "api" | "shares_host">): string {
-  return host.api ?? `https://${formatAddress(host.address, portsOf(host).api)}`;
-}
 
 export class FleetDir {
   readonly dir: string;
@@ -121,7 +47,10 @@ export class FleetDir {
     return join(this.dir, "operator");
   }
 
-  /** Throws `fleet-unknown` before `patina fleet init`, `config-invalid` for a damaged file, and `region-unknown` without this cluster. */
+  /**
+   * Reads the plan. Throws `fleet-unknown` before `patina fleet init`, `config-invalid` for a damaged file, and
+   * `region-unknown` if the fleet lacks this cluster.
+   */
   read(cluster: string = GLOBAL_CLUSTER): FleetPlan {
     const plan = this.#readFile();
     if (cluster === GLOBAL_CLUSTER || plan.regions.includes(cluster)) return plan;
@@ -169,7 +98,10 @@ export class FleetDir {
     );
   }
 
-  /** Makes the key that was prepared for `store` the current key. The URL must be normalised. */
+  /**
+   * A new store's key is first "prepared" in a file of its own. This "adopts" it as the current key. The URL must be
+   * normalised.
+   */
   adoptKey(store: string): void {
     this.keys.adopt(store);
     this.write(this.read());
@@ -192,10 +124,12 @@ export class FleetDir {
       this.adoptKey(store); // `fleet init` was interrupted, and no host uses the store yet.
       return preparedKey;
     }
-    const isRecorded = isSameStore(sealedStore, checkpoints);
-    if (currentKey !== undefined && !isRecorded) this.write(this.read()); // Version 0.4.0 does not record it.
-    // Having no key is fine, unless the plan records that this store had one.
-    if (currentKey !== undefined || !isRecorded) return currentKey;
+    const planRecordsKey = isSameStore(sealedStore, checkpoints);
+    if (currentKey !== undefined) {
+      if (!planRecordsKey) this.write(this.read()); // Version 0.4.0 does not record the key, but `write` does.
+      return currentKey;
+    }
+    if (!planRecordsKey) return undefined; // This store has never had a key.
     throw new AppError("sealing-mismatch", `${this.keys.path} is missing, and it is the key of ${store}`, {
       hint: `Copy it back from your backup, or from a host's checkpoint-*.json. To go on without a key, delete the line "sealed_store" in ${join(this.dir, "fleet.json")}.`,
     });
@@ -220,7 +154,7 @@ export class FleetDir {
   }
 
   /** Applies the settings and adds any missing regions. Existing regions and keys are kept. */
-  async init(regions: readonly string[], settings: Settings): Promise<FleetPlan> {
+  async init(regions: readonly string[], settings: PlanSettings): Promise<FleetPlan> {
     const plan = this.planWith(regions, settings);
     const listedClusters = this.isNew ? [] : [GLOBAL_CLUSTER, ...this.read().regions];
     for (const cluster of [GLOBAL_CLUSTER, ...plan.regions])
@@ -233,48 +167,13 @@ export class FleetDir {
    * Returns the plan that `init` would write. Throws `bad-request` if it is standalone but has routers or several
    * regions.
    */
-  planWith(
-    regions: readonly string[],
-    { checkpoints, retention, locations, standalone, dns, register }: Settings,
-  ): FleetPlan {
-    const before: FleetPlan = this.isNew
-      ? { regions: [], retired: [], locations: {}, signed_operators: true, machines: [] }
-      : this.read();
-    const allRegions = [...new Set([...before.regions, ...regions])];
-    // The hosts of a retired region return with their region, except those whose ports another agent has taken since.
-    const { retired_machines: retiredHosts = [], ...kept } = before;
-    const isBack = (it: FleetHost): boolean => allRegions.includes(it.cluster);
-    const isFree = (back: FleetHost): boolean => !before.machines.some((it) => havePortConflict(it, back));
-    const stillRetired = retiredHosts.filter((it) => !isBack(it));
-    const plan = {
-      ...kept,
-      machines: [...before.machines, ...retiredHosts.filter((it) => isBack(it) && isFree(it))],
-      ...(stillRetired.length === 0 ? {} : { retired_machines: stillRetired }),
-      regions: allRegions,
-      retired: before.retired.filter((region) => !allRegions.includes(region)),
-      locations: { ...before.locations, ...locations },
-      checkpoints: checkpoints ?? before.checkpoints,
-      retention: retention ?? before.retention,
-      standalone: standalone ?? before.standalone,
-      dns: dns === false ? undefined : (dns ?? before.dns),
-      register: register === false ? undefined : (register ?? before.register),
-    };
-    checkStandalone(plan, before.standalone === true);
-    return plan;
+  planWith(regions: readonly string[], settings: PlanSettings): FleetPlan {
+    return withRegionsAndSettings(this.isNew ? emptyPlan() : this.read(), regions, settings);
   }
 
   /** Retires a region. Its keys and hosts stay in the directory, so that `init` can bring it back. */
   retire(region: string): FleetPlan {
-    const before = this.read(region);
-    const plan = {
-      ...before,
-      regions: before.regions.filter((each) => each !== region),
-      retired: [...before.retired, region],
-      standalone: undefined,
-      existing_regions: before.existing_regions?.filter((each) => each !== region),
-      machines: before.machines.filter(({ cluster }) => cluster !== region),
-      retired_machines: [...(before.retired_machines ?? []), ...before.machines.filter((it) => it.cluster === region)],
-    };
+    const plan = withRegionRetired(this.read(region), region);
     this.write(plan);
     return plan;
   }

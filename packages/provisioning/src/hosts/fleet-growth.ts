@@ -5,7 +5,7 @@
  */
 import { AppError } from "@patina/base";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import type { FleetPlan, FleetHost } from "./fleet-dir.js";
+import type { FleetHost, FleetPlan } from "./fleet-plan.js";
 
 const isRouter = ({ cluster }: FleetHost): boolean => cluster === GLOBAL_CLUSTER;
 

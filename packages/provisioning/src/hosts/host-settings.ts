@@ -46,7 +46,8 @@ export function installRegisterFlags(
   const flags = `${FLAGS}"${words.join(" ")}"`;
   // Other lines are kept, since the file may also hold a token.
   const others = lines.filter((line) => line !== "" && !line.startsWith(FLAGS) && !line.startsWith(FROM_FLEET));
-  writeSecret(path, [...(hostFlags === undefined ? [FROM_FLEET + flags] : []), flags, ...others, ""].join("\n"));
+  const flagLines = hostFlags === undefined ? [FROM_FLEET + flags, flags] : [flags];
+  writeSecret(path, [...flagLines, ...others, ""].join("\n"));
   return flags === previousLine ? "same" : "new";
 }
 
@@ -68,14 +69,8 @@ export function installVariables(path: string, fleetVariables: Variables): { isN
   if (!isUtf8(bytes))
     throw new AppError("config-invalid", `${path} is not UTF-8`, { hint: "Save it as UTF-8, and join again." });
   const previousText = bytes.toString();
-  const begin = previousText.indexOf(BEGIN);
-  const end = previousText.indexOf(END);
-  // Everything outside the fleet's block belongs to the host. Without a complete block, that is the whole file.
-  const hostText =
-    begin === -1 || end < begin ? previousText : previousText.slice(0, begin) + previousText.slice(end + END.length);
-  const lines = Object.entries(fleetVariables).map(
-    ([name, value]) => `${name}="${value.replaceAll(/["\\`$]/g, "\\$&")}"\n`,
-  );
+  const hostText = withoutFleetBlock(previousText);
+  const lines = Object.entries(fleetVariables).map(([name, value]) => `${name}=${doubleQuoted(value)}\n`);
   // The host's own lines come last, because systemd uses the last value of a variable.
   const text = lines.length === 0 ? hostText : BEGIN + lines.join("") + END + hostText;
   if (text !== previousText) writeSecret(path, text);
@@ -91,4 +86,17 @@ export function installVariables(path: string, fleetVariables: Variables): { isN
     isNew: Object.keys({ ...oldVariables, ...newVariables }).some((name) => oldVariables[name] !== newVariables[name]),
     findings,
   };
+}
+
+/** Everything outside the fleet's block belongs to the host. Without a complete block, that is the whole file. */
+function withoutFleetBlock(text: string): string {
+  const begin = text.indexOf(BEGIN);
+  const end = text.indexOf(END);
+  if (begin === -1 || end < begin) return text;
+  return text.slice(0, begin) + text.slice(end + END.length);
+}
+
+/** Quotes a value for systemd: `a$b` becomes `"a\$b"`. */
+function doubleQuoted(value: string): string {
+  return `"${value.replaceAll(/["\\`$]/g, "\\$&")}"`;
 }

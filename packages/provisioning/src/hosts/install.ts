@@ -8,7 +8,8 @@ import { existsSync, readFileSync } from "node:fs";
 import { isIPv6 } from "node:net";
 import { basename, dirname, join, resolve } from "node:path";
 import { interfaceAddresses, removeDurably, writePublic, writeSecret, writeTogether } from "@patina/system";
-import { type JoinBundle, DIR_PLACEHOLDERS } from "./join-bundle.js";
+import { DIR_PLACEHOLDERS } from "./agent-config.js";
+import type { JoinBundle } from "./join-bundle.js";
 
 export interface Directories {
   /** The directory for the configuration and the keys. */
@@ -29,21 +30,29 @@ const CHECKSUM_HEADER = "# Written by `patina join`, which replaces this file as
 const EVERY_IPV4_ADDRESS = /^address = "0\.0\.0\.0:/gm;
 const IPV6_ONLY_SOCKETS = "/proc/sys/net/ipv6/bindv6only";
 
-export function installJoinBundle(
-  { cluster, config, files, removed }: JoinBundle,
-  directories: Directories,
-): Installed {
+export function installJoinBundle(bundle: JoinBundle, directories: Directories): Installed {
   const etc = resolve(directories.etc);
   const data = resolve(directories.data);
+  installKeyFiles(bundle, etc);
+  return installConfig(bundle, { etc, data });
+}
+
+function installKeyFiles({ cluster, files, removed }: JoinBundle, etc: string): void {
   // These files are replaced together, because an agent starts only if its certificate, key and CAs match.
   const clusterDir = `tls/${cluster}`;
   const clusterFiles = files.flatMap((file) =>
     dirname(file.path) === clusterDir ? { ...file, name: basename(file.path) } : [],
   );
   if (clusterFiles.length > 0) writeTogether(join(etc, clusterDir), cluster, clusterFiles);
-  for (const { path, text, secret } of files)
-    if (dirname(path) !== clusterDir) (secret ? writeSecret : writePublic)(join(etc, path), text);
+  for (const { path, text, secret } of files) {
+    if (dirname(path) === clusterDir) continue;
+    const write = secret ? writeSecret : writePublic;
+    write(join(etc, path), text);
+  }
   for (const path of removed) removeDurably(join(etc, path));
+}
+
+function installConfig({ cluster, config }: JoinBundle, { etc, data }: Directories): Installed {
   const path = join(etc, `${cluster}.toml`);
   const before = existsSync(path) ? readFileSync(path, "utf8") : undefined;
   if (before !== undefined && isEditedByHand(before)) return { config: path, isKept: true, isNew: false };

@@ -1,7 +1,14 @@
 /**
- * Rotates a cluster's CA and its gossip encryption key, for `patina fleet rotate`. A rotation has three rounds, and the
- * hosts install new join bundles after each. No connection breaks, because every host trusts the new keys before any
- * host uses them. The progress of a rotation is not stored separately, but is derived from the keyring.
+ * Rotates a cluster's CA and its gossip encryption key, for `patina fleet rotate`. A rotation has three rounds:
+ *
+ *   trust     hosts accept the new keys     the keyring has keys 1 and 2, and uses 1
+ *   use       hosts use the new keys        the keyring has keys 1 and 2, and uses 2
+ *   forget    hosts reject the old keys     the keyring has only key 2
+ *
+ * The progress is not stored separately: `nextRound` derives it from the keyring. `beginRound` changes the operator's
+ * fleet directory, and the `hostsInRound` then install new join bundles. `hostsBehind` checks that they have, before
+ * the next round. No connection breaks, because every host trusts the new keys before any host uses them. Workers and
+ * routers authenticate each other, so a new CA also concerns the hosts of that "other tier".
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,24 +16,14 @@ import { PatinaClient, useIdentity } from "@patina/api/client";
 import { asAppError, isUpFor, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
-import {
-  formatKeyring,
-  installKey,
-  issueCertificate,
-  type Keyring,
-  newestEpoch,
-  parseKeyring,
-  removeOldKeys,
-  signIdentity,
-  useNewestKey,
-} from "@patina/security";
+import { formatKeyring, installKey, issueCertificate, type Keyring, newestEpoch, parseKeyring, removeOldKeys, signIdentity, useNewestKey } from "@patina/security";
 import { newKey, newNodeId, systemNow, writePublic, writeSecret } from "@patina/system";
 import { z } from "zod";
 import { createAuthorityDir, forgetReplaced } from "../tls/authority-dir.js";
 import { AUTHORITY_DAYS, validFor } from "../tls/validity.js";
-import { apiOf, type FleetDir, type FleetHost } from "./fleet-dir.js";
+import type { FleetDir } from "./fleet-dir.js";
+import { type FleetHost, apiOf } from "./fleet-plan.js";
 
-/** After `trust`, hosts accept the new keys. After `use`, they use them. After `forget`, they reject the old keys. */
 export const ROUNDS = ["trust", "use", "forget"] as const;
 export type Round = (typeof ROUNDS)[number];
 
@@ -78,31 +75,35 @@ export async function hostsBehind(fleet: FleetDir, cluster: string, round: Round
   if (round === "trust") return [];
   const { regions, machines } = fleet.read();
   const trusted = [GLOBAL_CLUSTER, ...regions].map((name) => fleet.trusted(name)).join("");
-  const authorize = await asMemberOf(fleet, cluster);
+  const authorize = await memberRequestSigner(fleet, cluster);
   useIdentity({ authorities: () => trusted, authorize });
   // Before `use`, each host must have the new gossip key. Before `forget`, it must be encrypting ("sealing") with it.
-  const expectedMetric = `patina_key_epoch{key="${round === "use" ? "newest" : "sealing"}"} ${newestEpoch(keyringOf(fleet, cluster))}\n`;
+  const keyLabel = round === "use" ? "newest" : "sealing";
+  const expectedMetric = `patina_key_epoch{key="${keyLabel}"} ${newestEpoch(keyringOf(fleet, cluster))}\n`;
   const previousRound = round === "use" ? "trust" : "use";
   const listed = hostsInRound(previousRound, cluster, machines);
   const { hosts, problems } = await enrolledHosts(fleet, listed);
-  const behind = await mapLimited([...listed, ...hosts], async (machine) => {
-    try {
-      const metrics = await new PatinaClient(apiOf(machine), { timeoutMs: TIMEOUT_MS }).text("/metrics");
-      return machine.cluster !== cluster || metrics.includes(expectedMetric)
-        ? []
-        : [`${machine.name}: has the old files`];
+  const reasons = await mapLimited([...listed, ...hosts], async (host) => whyBehind(host, cluster, expectedMetric));
+  return [...problems, ...reasons.filter((reason) => reason !== undefined)];
+}
+
+/** Returns undefined if the host is up to date. A host of the other tier only has to trust the new CA. */
+async function whyBehind(host: FleetHost, rotatedCluster: string, expectedMetric: string): Promise<string | undefined> {
+  const isOtherTier = host.cluster !== rotatedCluster;
+  try {
+    const metrics = await new PatinaClient(apiOf(host), { timeoutMs: TIMEOUT_MS }).text("/metrics");
+    if (isOtherTier || metrics.includes(expectedMetric)) return undefined;
+    return `${host.name}: has the old files`;
     } catch (thrown) {
       // A host of the other tier always denies this request. It responds with `right-missing` only if it trusts the
       // certificate, so that error counts as success.
-      const isTrusted = machine.cluster !== cluster && asAppError(thrown).code === "right-missing";
-      return isTrusted ? [] : [`${machine.name}: ${messageOf(thrown)}`];
-    }
-  });
-  return [...problems, ...behind.flat()];
+    if (isOtherTier && asAppError(thrown).code === "right-missing") return undefined;
+    return `${host.name}: ${messageOf(thrown)}`;
+  }
 }
 
 /** Returns a function that signs requests with a temporary member certificate from the cluster's newest CA. */
-async function asMemberOf(fleet: FleetDir, cluster: string): Promise<(url: string) => Promise<string>> {
+async function memberRequestSigner(fleet: FleetDir, cluster: string): Promise<(url: string) => Promise<string>> {
   const { authority } = await fleet.authority(cluster);
   const member = { role: cluster === GLOBAL_CLUSTER ? "global" : "regional", node: newNodeId(), hosts: [] } as const;
   // The certificate is valid for one day, and a random node id serves as its serial number.
@@ -124,7 +125,7 @@ async function enrolledHosts(
   const problems = await mapLimited(signers, async (signer) => {
     try {
       const api = apiOf(signer);
-      const authorize = await asMemberOf(fleet, signer.cluster);
+      const authorize = await memberRequestSigner(fleet, signer.cluster);
       const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS, sign: async () => authorize(api) });
       const answer = await client.call(API.listMembers);
       for (const { state, meta } of membersDocument.parse(answer).members) {

@@ -47,10 +47,15 @@ export async function conflictOnHost(bundle: JoinBundle, { etc, data }: Director
   const neighbour = runningClusters.find((it) =>
     cluster === GLOBAL_CLUSTER ? it !== GLOBAL_CLUSTER : it === GLOBAL_CLUSTER,
   );
+  if (neighbour === undefined) return undefined;
   // An agent that was installed earlier, or has local settings, may not use the ports in its bundle, so they are not
   // tested.
-  if (neighbour === undefined || installedClusters.includes(cluster) || hasOwnAddress(etc, cluster, "gossip"))
-    return undefined;
+  if (installedClusters.includes(cluster) || overridesAddress(etc, cluster, "gossip")) return undefined;
+  return gossipPortConflict(bundle, neighbour);
+}
+
+/** Returns a problem if the bundle's gossip address is in use. `neighbour` is the running agent's cluster. */
+async function gossipPortConflict(bundle: JoinBundle, neighbour: string): Promise<Finding | undefined> {
   const address = listenersIn(bundle.config).gossip?.address;
   if (address === undefined || (await bindFailure(address))?.code !== "EADDRINUSE") return undefined;
   return problem(
@@ -75,12 +80,13 @@ function nodeIdConflict({ cluster, name, files }: JoinBundle, nodeDir: string): 
 /** Returns a problem if the bundle changes the DNS address to one on which the agent could not listen. */
 async function dnsAddressConflict({ cluster, config }: JoinBundle, etc: string): Promise<Finding | undefined> {
   const wanted = listenersIn(config).dns?.address;
-  if (wanted === undefined || hasOwnAddress(etc, cluster, "dns")) return undefined;
-  const currentAddress = listenersIn(textOf(join(etc, `${cluster}.toml`))).dns?.address;
+  if (wanted === undefined || overridesAddress(etc, cluster, "dns")) return undefined;
+  const currentAddress = listenersIn(readIfExists(join(etc, `${cluster}.toml`))).dns?.address;
   const failure = currentAddress === wanted ? undefined : await bindFailure(wanted);
   // If the port stays the same, the running agent itself may be holding it, and releases it when it restarts.
   const isAgentsPort = currentAddress !== undefined && parseAddress(currentAddress).port === parseAddress(wanted).port;
-  if (failure === undefined || (failure.code === "EADDRINUSE" && isAgentsPort)) return undefined;
+  if (failure === undefined) return undefined;
+  if (failure.code === "EADDRINUSE" && isAgentsPort) return undefined;
   return problem(
     "addresses",
     `dns.address: cannot listen on ${wanted}: ${failure.message}`,
@@ -89,12 +95,12 @@ async function dnsAddressConflict({ cluster, config }: JoinBundle, etc: string):
 }
 
 /** Whether the host overrides the bundle's address for this section, in its local settings or its variables. */
-function hasOwnAddress(etc: string, cluster: string, section: "gossip" | "dns"): boolean {
-  if (listenersIn(textOf(join(etc, `${cluster}.local.toml`)))[section]?.address !== undefined) return true;
-  return new RegExp(`${section}_+address`, "i").test(textOf(join(etc, `${cluster}.env`)));
+function overridesAddress(etc: string, cluster: string, section: "gossip" | "dns"): boolean {
+  if (listenersIn(readIfExists(join(etc, `${cluster}.local.toml`)))[section]?.address !== undefined) return true;
+  return new RegExp(`${section}_+address`, "i").test(readIfExists(join(etc, `${cluster}.env`)));
 }
 
-function textOf(path: string): string {
+function readIfExists(path: string): string {
   return existsSync(path) ? readFileSync(path, "utf8") : "";
 }
 

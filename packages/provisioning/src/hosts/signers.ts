@@ -9,7 +9,8 @@ import { GLOBAL_CLUSTER } from "@patina/operator";
 import { expiryOf, isNetwork, signJoinToken } from "@patina/security";
 import { newBytes, systemNow } from "@patina/system";
 import { createSignersAuthority, signersAuthorityIn } from "../tls/authority-dir.js";
-import { apiOf, type FleetDir, type FleetHost } from "./fleet-dir.js";
+import type { FleetDir } from "./fleet-dir.js";
+import { type FleetHost, apiOf } from "./fleet-plan.js";
 import { hostsInRound, nextRound } from "./rotation.js";
 
 /** The maximum number of networks in a token. It keeps an enrolment request within the signer's size limit. */

@@ -76,34 +76,39 @@ export async function createAuthorityDir(
   }
   // A random node id serves as the certificate's serial number.
   const newCa = await createAuthority(cluster, validFor(days, systemNow().wallMs), newNodeId());
-  const oldCertificate = certificateIn(crt);
-  const oldCluster = oldCertificate && authorityClusterOf(new X509Certificate(oldCertificate));
-  if (oldCertificate !== undefined && oldCluster !== cluster) {
-    throw new AppError("bad-request", `${dir} is the CA of ${oldCluster ?? "no cluster"}, not of ${cluster}`);
-  }
+  const oldCertificate = certificateToReplace(dir, cluster);
+  let trusted = newCa.certificate;
+  if (oldCertificate !== undefined) {
   // The existing signers' CAs stay trusted, because enrolled hosts have certificates from them.
-  const oldSignerCertificates =
-    oldCertificate === undefined
-      ? []
-      : authoritiesIn({ ca: decodePem(readFileSync(crt), crt) }).filter(isSignersAuthority);
+    const oldSignersCas = authoritiesIn({ ca: decodePem(readFileSync(crt), crt) }).filter(isSignersAuthority);
+    trusted += oldCertificate + oldSignersCas.join("");
+  }
   const replacesSignersCa = rotatedKeyring !== undefined && existsSync(pathsIn(dir).signers);
   const newSignersCa = replacesSignersCa ? await newSignersAuthority(cluster, newCa.certificate) : undefined;
-  // Outside a rotation, an existing keyring stays as it is. A file whose text is undefined is not written.
-  const keyringText = rotatedKeyring ?? (existsSync(keyring) ? undefined : formatKeyring(newKeyring(newKey())));
-  const trusted =
-    newCa.certificate + (oldCertificate ?? "") + oldSignerCertificates.join("") + (newSignersCa?.certificate ?? "");
-  const secretFile = (name: string, text?: string): NamedFile[] =>
-    text === undefined ? [] : [{ name, text, secret: true }];
+  if (newSignersCa !== undefined) trusted += newSignersCa.certificate;
+
+  const files: NamedFile[] = [];
+  // Outside a rotation, an existing keyring stays as it is.
+  if (rotatedKeyring !== undefined || !existsSync(keyring))
+    files.push({ name: "keyring.json", text: rotatedKeyring ?? formatKeyring(newKeyring(newKey())), secret: true });
+  files.push({ name: "ca.key", text: newCa.key, secret: true }, { name: "ca.crt", text: trusted, secret: false });
+  if (newSignersCa !== undefined)
+    files.push({ name: "signers.pem", text: newSignersCa.certificate + newSignersCa.key, secret: true });
+
   // Keep a copy of the CA that is being replaced.
   if (existsSync(crt)) writePublic(`${crt}.replaced`, readFileSync(crt, "utf8"));
   if (existsSync(key)) writeSecret(`${key}.replaced`, readFileSync(key, "utf8"));
-  writeTogether(dir, cluster, [
-    ...secretFile("keyring.json", keyringText),
-    ...secretFile("ca.key", newCa.key),
-    { name: "ca.crt", text: trusted, secret: false },
-    ...secretFile("signers.pem", newSignersCa && newSignersCa.certificate + newSignersCa.key),
-  ]);
+  writeTogether(dir, cluster, files);
   return { ...(await openAuthorityDir(dir)), takesOver: oldCertificate !== undefined };
+}
+
+/** Returns the directory's current CA certificate, if any. Throws `bad-request` if it is another cluster's. */
+function certificateToReplace(dir: string, cluster: string): string | undefined {
+  const certificate = certificateIn(pathsIn(dir).crt);
+  if (certificate === undefined) return undefined;
+  const oldCluster = authorityClusterOf(new X509Certificate(certificate));
+  if (oldCluster === cluster) return certificate;
+    throw new AppError("bad-request", `${dir} is the CA of ${oldCluster ?? "no cluster"}, not of ${cluster}`);
 }
 
 /**
@@ -166,7 +171,7 @@ export async function openAuthorityDir(dir: string): Promise<AuthorityDir> {
   };
 }
 
-/** Returns the first certificate of the file as PEM, or undefined without a file. Throws `config-invalid` if it is damaged. */
+/** Returns the file's first certificate, or undefined without a file. Throws `config-invalid` if it is damaged. */
 function certificateIn(path: string): string | undefined {
   if (!existsSync(path)) return undefined;
   const [pem = ""] = CERTIFICATE.exec(decodePem(readFileSync(path), path)) ?? [];

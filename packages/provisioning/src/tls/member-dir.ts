@@ -36,6 +36,11 @@ export interface NewMember {
   readonly isSigner?: boolean | undefined;
 }
 
+interface ExistingMember {
+  readonly certificate: X509Certificate;
+  readonly name: MemberName;
+}
+
 export interface MemberPaths {
   readonly ca: string;
   readonly cert: string;
@@ -62,7 +67,9 @@ export interface IssuedMember extends MemberName {
   readonly isCutShort: boolean;
 }
 
-/** Throws `data-dir-not-empty` if the directory has a certificate, and `config-invalid` if the authority has expired. */
+/**
+ * Throws `data-dir-not-empty` if the directory has a certificate, and `config-invalid` if the authority has expired.
+ */
 export async function issueMember(dir: string, from: AuthorityDir, member: NewMember): Promise<IssuedMember> {
   if (existsSync(memberPathsIn(dir).cert)) {
     throw new AppError("data-dir-not-empty", `${dir} already has a certificate`, {
@@ -73,8 +80,8 @@ export async function issueMember(dir: string, from: AuthorityDir, member: NewMe
 }
 
 /**
- * Issues a new certificate and key for the same member. Throws `config-invalid` if there is none, or if it belongs to another
- * cluster.
+ * Issues a new certificate and key for the same member. Throws `config-invalid` if there is none, or if it belongs to
+ * another cluster.
  */
 export async function renewMember(
   dir: string,
@@ -103,20 +110,20 @@ export async function ensureMember(dir: string, from: AuthorityDir, member: NewM
   const { cert, ca, keyring } = memberPathsIn(dir);
   const existing = existsSync(cert) ? readMember(dir) : undefined;
   const node = member.node ?? existing?.name.node;
-  const isFromCurrentCa =
-    existing?.certificate.verify(new X509Certificate(from.authority.certificate).publicKey) === true;
-  const isValidLongEnough =
-    existing !== undefined && expiryOf(existing.certificate) > systemNow().wallMs + RENEW_BEFORE_MS;
-  const certifiedHosts = existing === undefined ? [] : hostNamesOf(existing.certificate);
-  const hasAllHostNames = (member.hosts ?? []).every((host) => certifiedHosts.includes(host));
-  const isSameMember =
-    existing !== undefined &&
-    existing.name.node === node &&
-    hasSignerUri(existing.certificate) === (member.isSigner === true);
-  if (!isFromCurrentCa || !isValidLongEnough || !hasAllHostNames || !isSameMember)
-    await issueInto(dir, from, { ...member, node });
+  const wanted = { ...member, node };
+  if (existing === undefined || needsReissue(existing, from, wanted)) await issueInto(dir, from, wanted);
   writePublic(ca, from.trusted);
   writeSecret(keyring, from.keyring);
+}
+
+function needsReissue({ certificate, name }: ExistingMember, from: AuthorityDir, wanted: NewMember): boolean {
+  const isFromCurrentCa = certificate.verify(new X509Certificate(from.authority.certificate).publicKey);
+  const isValidLongEnough = expiryOf(certificate) > systemNow().wallMs + RENEW_BEFORE_MS;
+  if (!isFromCurrentCa || !isValidLongEnough) return true;
+  const certifiedHosts = hostNamesOf(certificate);
+  const hasAllHostNames = (wanted.hosts ?? []).every((host) => certifiedHosts.includes(host));
+  const isSameMember = name.node === wanted.node && hasSignerUri(certificate) === (wanted.isSigner === true);
+  return !hasAllHostNames || !isSameMember;
 }
 
 async function issueInto(dir: string, from: AuthorityDir, member: NewMember): Promise<IssuedMember> {
@@ -146,7 +153,7 @@ async function issueInto(dir: string, from: AuthorityDir, member: NewMember): Pr
   return { cluster: from.authority.cluster, role, node, untilMs, isCutShort: untilMs < wanted.untilMs };
 }
 
-function readMember(dir: string): { readonly certificate: X509Certificate; readonly name: MemberName } {
+function readMember(dir: string): ExistingMember {
   const { cert } = memberPathsIn(dir);
   if (existsSync(cert)) {
     const certificate = readCertificate(readFileSync(cert), cert);

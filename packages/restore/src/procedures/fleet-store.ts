@@ -3,13 +3,14 @@
  * down, the command may know only a remembered URL, and the fleet may have moved to another store since. Before a
  * command changes anything in the store, this file also checks that the store belongs to this fleet.
  */
+import { openStore, type Patience, S3_LIMITS, type StoreLocation } from "@patina/backup";
 import { AppError } from "@patina/base";
 import { readIncomingMove, readMoveMarker, type ObjectStore, openObjectStore } from "@patina/checkpoint";
 import { type Fleet, isSameStore } from "@patina/operator";
-import { openStore, type Patience, S3_LIMITS, type StoreLocation } from "@patina/backup";
-import { type RunningAgent, refuseForeignStore } from "./agents.js";
 import { readOnly } from "./checkpoint-store.js";
+import { refuseForeignStore } from "./preconditions.js";
 import type { RestoreCluster } from "./request.js";
+import type { RunningAgent } from "./running-agents.js";
 import { refuseOtherStore } from "./same-store.js";
 
 /**
@@ -72,7 +73,7 @@ export async function locateFleetStore(
   for (const other of fleet.successors?.[cluster] ?? []) {
     if (other.store === store) continue;
     // If it is the same store with different parameters, the remembered parameters are out of date.
-    if (isSameStore(other.store, store) || (await hasReplaced(open(other.store), open(store)))) return other;
+    if (isSameStore(other.store, store) || (await isConfirmedSuccessor(open(other.store), open(store)))) return other;
   }
   return { store, keyFile: fleet.checkpoint_key_file };
 }
@@ -83,7 +84,8 @@ export async function locateFleetStore(
  * and are never followed. Either store may be gone, or its record may have expired; without a confirmation, the command
  * stays with the remembered store.
  */
-async function hasReplaced(next: ObjectStore, former: ObjectStore): Promise<boolean> {
+async function isConfirmedSuccessor(next: ObjectStore, former: ObjectStore): Promise<boolean> {
+  // A move leaves two records: the new store names where it came from, and the old store names where it went.
   const arrival = await readIncomingMove(next).catch(() => undefined);
   const cameFrom = arrival?.state === "done" ? arrival.from : undefined;
   if (cameFrom === former.url) return true;

@@ -4,14 +4,14 @@
  * present. This file also rejects a restore to a time that lies in the future.
  */
 import { PatinaClient } from "@patina/api/client";
+import { isAhead, type RestoreState, tipOf, withRestoredState } from "@patina/backup";
 import { AppError, messageOf, type RowWrite } from "@patina/base";
 import { type Chain, type ObjectStore, timeOf, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { API } from "@patina/contract";
-import { mapLimited } from "@patina/operator";
 import { deletionsBeatenIn, restampImage } from "@patina/database";
+import { mapLimited } from "@patina/operator";
 import { newNodeId, systemNow } from "@patina/system";
-import { isAhead, type RestoreState, tipOf, withRestoredState } from "@patina/backup";
-import type { RunningAgent } from "./agents.js";
+import type { RunningAgent } from "./running-agents.js";
 
 /**
  * How many agents with future timestamps, and how many without, are asked for a checkpoint. A few suffice, because the
@@ -53,19 +53,11 @@ export async function checkpointIfAhead(
   nowMs: number,
   say: (message: string) => void,
 ): Promise<void> {
-  const aheadOrEmpty = await mapLimited(running, async (agent) => {
-    // Ignore a failure, because an agent that is too busy for queries must not prevent a restore.
-    const answer = await new PatinaClient(agent.api)
-      .query("SELECT CAST(max(hlc) AS TEXT) FROM _patina_origins")
-      .catch(() => undefined);
-    const hlc = answer?.rows[0]?.[0];
-    return typeof hlc === "string" && isAhead(BigInt(hlc), nowMs) ? [agent] : [];
-  });
-  const agentsAhead = aheadOrEmpty.flat();
+  const isAheadByAgent = await mapLimited(running, async (agent) => hasFutureTimestamps(agent, nowMs));
+  const agentsAhead = running.filter((_, i) => isAheadByAgent[i]);
   if (agentsAhead.length === 0) return;
-  const agentsToCheckpoint = [agentsAhead, running.filter((agent) => !agentsAhead.includes(agent))].flatMap((group) =>
-    group.slice(0, AGENTS_PER_GROUP_MAX),
-  );
+  const otherAgents = running.filter((agent) => !agentsAhead.includes(agent));
+  const agentsToCheckpoint = [...agentsAhead.slice(0, AGENTS_PER_GROUP_MAX), ...otherAgents.slice(0, AGENTS_PER_GROUP_MAX)];
   say("agents have timestamps from the future: taking checkpoints of their current data");
   await mapLimited(agentsToCheckpoint, async ({ api, name }) => {
     try {
@@ -76,6 +68,16 @@ export async function checkpointIfAhead(
       );
     }
   });
+}
+
+/** Asks for the agent's highest timestamp (`hlc`, for hybrid logical clock). */
+async function hasFutureTimestamps(agent: RunningAgent, nowMs: number): Promise<boolean> {
+    // Ignore a failure, because an agent that is too busy for queries must not prevent a restore.
+    const answer = await new PatinaClient(agent.api)
+      .query("SELECT CAST(max(hlc) AS TEXT) FROM _patina_origins")
+      .catch(() => undefined);
+    const hlc = answer?.rows[0]?.[0];
+  return typeof hlc === "string" && isAhead(BigInt(hlc), nowMs);
 }
 
 /**
@@ -100,8 +102,9 @@ export async function bringToPresent(
 }
 
 /**
- * Finds the deletions that lost against a future timestamp. They survive only in the checkpoints of members that did
- * not apply the future writes, so this restores those checkpoints separately.
+ * Finds the deletions that lost against a future timestamp: a row is written with next year's date, and its deletion
+ * today counts as older. Such deletions survive only in the checkpoints of members that did not apply the future
+ * writes, so this restores those checkpoints separately.
  */
 async function overriddenDeletions(restore: RestoreState, database: string, nowMs: number): Promise<RowWrite[]> {
   try {

@@ -3,23 +3,14 @@
  * means writing its record to the object store, and this single write commits the restore. The record also contains the
  * request and the plan, so that a second run of an interrupted command can resume instead of restoring again.
  */
+import { floorOf } from "@patina/backup";
 import { messageOf } from "@patina/base";
-import {
-  finishedKey,
-  isUnreadable,
-  latestGeneration,
-  listCheckpoints,
-  type Manifest,
-  newestGeneration,
-  type ObjectStore,
-  openGeneration,
-} from "@patina/checkpoint";
+import { finishedKey, isUnreadable, latestGeneration, listCheckpoints, type Manifest, newestGeneration, type ObjectStore, openGeneration } from "@patina/checkpoint";
 import { findRouter, GLOBAL_CLUSTER } from "@patina/operator";
 import { z } from "zod";
-import { floorOf } from "@patina/backup";
-import type { RunningAgent } from "./agents.js";
 import { planSchema, type RestoreCluster, type RestorePlan } from "./request.js";
 import { type KnownRegion, regionsAt } from "./routers.js";
+import type { RunningAgent } from "./running-agents.js";
 
 /**
  * How long an interrupted restore can be resumed. By then the agents have switched on their own, so the same command
@@ -81,12 +72,10 @@ async function warnOfOldStore(
   objects: ObjectStore,
   { generation, heartbeatMs }: KnownRegion,
 ): Promise<void> {
+  if (from !== "latest") return;
   const recentSinceMs = Math.max(0, Math.floor(heartbeatMs - CHECKPOINTED_WITHIN_MS));
-  if (
-    from !== "latest" ||
-    (await listCheckpoints(objects, cluster, { generation, takenAtMs: recentSinceMs }, 1)).length > 0
-  )
-    return;
+  const recentCheckpoints = await listCheckpoints(objects, cluster, { generation, takenAtMs: recentSinceMs }, 1);
+  if (recentCheckpoints.length > 0) return;
   say(
     `the routers heard ${cluster} at ${new Date(heartbeatMs).toISOString()}, but ${objects.url} has no checkpoint of its last ${CHECKPOINTED_WITHIN_MS / 60_000} minutes. If its agents used another store, restore again with --store`,
   );
@@ -114,7 +103,7 @@ export async function openNextGeneration(
     atMs,
     by: requester === undefined ? "patina" : [requester.by, requester.user].filter(Boolean).join(" as "),
     ...(plan.refused === undefined ? {} : { refused: plan.refused }),
-    resume: JSON.stringify({ request: requestOf(restore), plan }),
+    resume: JSON.stringify({ request: requestIdentity(restore), plan }),
   });
 }
 
@@ -127,7 +116,7 @@ export async function interruptedPlan(restore: RestoreCluster, objects: ObjectSt
     const opened = await latestGeneration(objects, restore.cluster);
     if (opened?.resume === undefined || (await objects.now()) - opened.atMs > RESUMED_WITHIN_MS) return undefined;
     const { data: earlierRun } = resumeSchema.safeParse(JSON.parse(opened.resume));
-    if (earlierRun?.request !== requestOf(restore)) return undefined;
+    if (earlierRun?.request !== requestIdentity(restore)) return undefined;
     const finishedMarker = await objects.head(finishedKey(restore.cluster, opened.generation));
     return finishedMarker === undefined ? earlierRun.plan : undefined;
   } catch (thrown) {
@@ -142,6 +131,6 @@ export async function markFinished(objects: ObjectStore, { cluster, generation }
 }
 
 /** Identifies a request, so that a later run can tell whether it repeats the same one. */
-function requestOf({ from, source, reason }: RestoreCluster): string {
+function requestIdentity({ from, source, reason }: RestoreCluster): string {
   return JSON.stringify([from, source?.url, reason]);
 }

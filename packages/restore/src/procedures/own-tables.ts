@@ -5,56 +5,92 @@
  * so that a damaged store does not prevent the rebuild.
  */
 import { PatinaClient } from "@patina/api/client";
+import { revokedSince, tipOf, withRestoredState, type RevokedHost } from "@patina/backup";
 import { AppError, asAppError } from "@patina/base";
-import {
-  includes,
-  isUnreadable,
-  type Manifest,
-  newestGeneration,
-  type ObjectStore,
-  INITIAL_CHECKPOINT_GENERATION,
-} from "@patina/checkpoint";
+import { includes, isUnreadable, type Manifest, newestGeneration, type ObjectStore, INITIAL_CHECKPOINT_GENERATION } from "@patina/checkpoint";
+import { copyTables, createImage, describeImage, parseSchema, schemaAt, type Select, selectIn } from "@patina/database";
 import { mapLimited } from "@patina/operator";
 import { INDEX_TABLES } from "@patina/placement";
-import { copyTables, createImage, describeImage, parseSchema, schemaAt, type Select, selectIn } from "@patina/database";
 import { newNodeId } from "@patina/system";
-import { revokedSince, tipOf, withRestoredState } from "@patina/backup";
-import { select } from "../rewrite/live-rows.js";
-import type { RunningAgent } from "./agents.js";
+import { select } from "../rewrite/exact-query.js";
 import { testRestorePrefix } from "./checkpoint-store.js";
+import { revokedHostsOf, recordsAtAgent, tipsBeyond } from "./replica-records.js";
 import type { OwnTables, RestoreCluster } from "./request.js";
-import { revokedHostsOf, tipsBeyond, recordsAtAgent } from "./tokens.js";
+import type { RunningAgent } from "./running-agents.js";
+
+/** The running routers that may be copied from: those that are not revoked, and are in the newest generation. */
+interface UsableRouters {
+  readonly newestRouters: readonly RunningAgent[];
+  /** The numbered period between two restores that these routers are in, or 0 if there are no such routers. */
+  readonly routerGeneration: number;
+  readonly revoked: readonly RevokedHost[];
+}
 
 /** Creates the database `path` with the user's tables and an empty index. Throws if a running router cannot be read. */
 export async function createWithOwnTables(
   path: string,
-  { cluster, say }: RestoreCluster,
+  restore: RestoreCluster,
   objects: ObjectStore,
   running: readonly RunningAgent[],
 ): Promise<OwnTables> {
+  const { cluster } = restore;
+  const usable = await findUsableRouters(running, cluster);
+  const storeGeneration = await newestGeneration(objects, cluster);
+  const image = new NewDatabase(path, cluster);
+  const { checkpointTables, damage } = await addLatestCheckpoint(image, restore, objects, storeGeneration, usable);
+
+  // Routers that have missed a restore still have the rows that it reverted, so they are used only if there is no other
+  // source.
+  const haveMissedRestore = usable.routerGeneration < storeGeneration;
+  if (!haveMissedRestore || !image.exists) {
+  // Routers with the same digest have the same rows, so one of them is enough.
+    const routerByDigest = new Map(usable.newestRouters.map((it) => [it.userDataDigest, it]));
+    for (const router of routerByDigest.values()) await addRouter(image, router);
+  }
+  if (!image.exists) image.create(await schemaOfFirst(running));
+
+  const { schema, tables } = describeImage(path);
+  const userTables = parseSchema(schema.sql).tables.filter(({ name }) => !INDEX_TABLES.includes(name));
+  const kept = Object.fromEntries(userTables.map(({ name }) => [name, tables[name]?.rows ?? 0]));
+  const lost = [...checkpointTables].filter((name) => !INDEX_TABLES.includes(name) && !Object.hasOwn(tables, name));
+  return damage[0] === undefined ? { kept, lost } : { kept, lost, damage: damage[0] };
+}
+
+async function findUsableRouters(running: readonly RunningAgent[], cluster: string): Promise<UsableRouters> {
   const revoked = await revokedHostsOf(running, cluster);
   const revokedNodes = revokedSince(revoked);
   const trusted = running.filter(({ node }) => !revokedNodes.has(node));
   const routerGeneration = Math.max(0, ...trusted.map(({ generation }) => generation));
   const newestRouters = trusted.filter(({ generation }) => generation === routerGeneration);
-  // Routers with the same digest have the same rows, so one of them is enough.
-  const routers = [...new Map(newestRouters.map((it) => [it.userDataDigest, it])).values()];
-  const storeGeneration = await newestGeneration(objects, cluster);
-  const image = new NewImage(path, cluster);
+  return { newestRouters, routerGeneration, revoked };
+}
+
+/**
+ * Copies the latest checkpoint's rows into `image`, if it has writes that the routers lack. Returns the names of its
+ * tables, and the reasons why checkpoints could not be read.
+ */
+async function addLatestCheckpoint(
+  image: NewDatabase,
+  { cluster, say }: RestoreCluster,
+  objects: ObjectStore,
+  storeGeneration: number,
+  { newestRouters, routerGeneration, revoked }: UsableRouters,
+): Promise<{ checkpointTables: Set<string>; damage: string[] }> {
   const checkpointTables = new Set<string>();
   const damage: string[] = [];
+  const isStoreEmpty = storeGeneration === 0;
   try {
     // What the routers hold can be compared with the checkpoints only within the same generation.
     const replicas =
       storeGeneration === routerGeneration
         ? (await mapLimited(newestRouters, async ({ api }) => recordsAtAgent(api))).flat()
         : [];
-    // `tips` are the latest checkpoints with writes that no router has. A store that is in an older generation, or is
-    // empty (generation 0), has none.
-    const tips =
-      storeGeneration < routerGeneration || storeGeneration === 0 ? [] : await tipsBeyond(objects, cluster, replicas);
+    if (isStoreEmpty || storeGeneration < routerGeneration) return { checkpointTables, damage };
+    // These are the latest checkpoints with writes that no router has.
+    const tips = await tipsBeyond(objects, cluster, replicas);
+    if (tips.length === 0) return { checkpointTables, damage };
     for (const { schema } of tips) for (const { name } of parseSchema(schema.sql).tables) checkpointTables.add(name);
-    if (tips.length > 0) {
+
       const latest = { objects, cluster, which: "latest", prefix: testRestorePrefix(), revoked, say };
       // After damage, the restore falls back to older checkpoints. Those must not be used, because they may have rows
       // that the routers have since deleted.
@@ -62,26 +98,14 @@ export async function createWithOwnTables(
         [storeGeneration, INITIAL_CHECKPOINT_GENERATION].includes(tip.generation) &&
         !replicas.some((replica) => includes(replica, tip));
       await withRestoredState({ ...latest, onDamaged: ({ reason }) => damage.push(reason) }, async (state) => {
-        if (routers.length === 0 || state.branches.map(tipOf).some(hasNewWrites))
+      if (newestRouters.length === 0 || state.branches.map(tipOf).some(hasNewWrites))
           await image.add(selectIn(state.database));
       });
-    }
   } catch (thrown) {
     if (!isUnreadable(thrown)) throw thrown;
     damage.push(thrown.message);
   }
-  // Routers that have missed a restore still have the rows that it reverted, so they are used only if there is no other
-  // source.
-  if (storeGeneration <= routerGeneration || !image.exists)
-    for (const router of routers) await addRouter(image, router);
-  if (!image.exists) image.create(await schemaOfFirst(running));
-  const { schema, tables } = describeImage(path);
-  const userTables = parseSchema(schema.sql).tables.filter(({ name }) => !INDEX_TABLES.includes(name));
-  return {
-    kept: Object.fromEntries(userTables.map(({ name }) => [name, tables[name]?.rows ?? 0])),
-    lost: [...checkpointTables].filter((name) => !INDEX_TABLES.includes(name) && !Object.hasOwn(tables, name)),
-    ...(damage[0] === undefined ? {} : { damage: damage[0] }),
-  };
+  return { checkpointTables, damage };
 }
 
 /**
@@ -97,7 +121,7 @@ function selectAt({ api }: RunningAgent): Select {
   return async (...query) => select(client, ...query);
 }
 
-async function addRouter(image: NewImage, router: RunningAgent): Promise<void> {
+async function addRouter(image: NewDatabase, router: RunningAgent): Promise<void> {
   try {
     await image.add(selectAt(router));
   } catch (cause) {
@@ -113,7 +137,7 @@ async function addRouter(image: NewImage, router: RunningAgent): Promise<void> {
  * The new database. It is created with its first source's schema, and the applied schema versions of all sources then
  * determine the final one.
  */
-class NewImage {
+class NewDatabase {
   exists = false;
   readonly #path: string;
   readonly #cluster: string;

@@ -4,13 +4,13 @@
  * counted in the restored database itself, which has already been built on the workstation (the `Opening`).
  */
 import { PatinaClient } from "@patina/api/client";
-import { INITIAL_CHECKPOINT_GENERATION } from "@patina/checkpoint";
+import { tipOf } from "@patina/backup";
+import { INITIAL_CHECKPOINT_GENERATION, type Chain } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { describeImage, parseSchema, quoteName } from "@patina/database";
-import { tipOf } from "@patina/backup";
-import type { RunningAgent } from "./agents.js";
 import type { Opening } from "./opening.js";
 import type { RestoreCluster, RestorePlan } from "./request.js";
+import type { RunningAgent } from "./running-agents.js";
 import { schemaNotes } from "./schema-files.js";
 import { countTokens } from "./tokens.js";
 
@@ -29,13 +29,10 @@ export async function planOf(
 ): Promise<RestorePlan> {
   const { digest, tables, schema } = describeImage(database);
   const schemaFiles = await schemaNotes(database, schema.sql, running);
+  // A branch is a chain of checkpoints that ends in its tip. A network partition can leave several, which are merged.
+  // An index that was rebuilt from the regions has none.
   const [checkpoint = null, ...merged] = branches.map((chain) => tipOf(chain).id);
-  // Skip the initial checkpoint of an earlier restore, because its rows are as old as the checkpoint that it was built
-  // from.
-  const lastRegularCheckpoints = branches.map(
-    (chain) => chain.findLast((it) => it.generation !== INITIAL_CHECKPOINT_GENERATION) ?? tipOf(chain),
-  );
-  const takenAtMs = checkpoint === null ? atMs : Math.max(...lastRegularCheckpoints.map((it) => it.takenAtMs));
+  const takenAtMs = checkpoint === null ? atMs : Math.max(...branches.map(dataTakenAtMs));
   const manifests = [...new Map(branches.flat().map((manifest) => [manifest.id, manifest])).values()];
   const chunks = manifests.flatMap(({ content }) => content.chunks);
   const rows = Object.fromEntries(Object.entries(tables).map(([table, { rows: count }]) => [table, count ?? 0]));
@@ -59,6 +56,12 @@ export async function planOf(
     ...(schemaFiles.length === 0 ? {} : { schemaFiles }),
     ...(ownTables === undefined ? {} : { ownTables }),
   };
+}
+
+/** Skips the initial checkpoint of an earlier restore, whose rows are as old as the checkpoint it was built from. */
+function dataTakenAtMs(chain: Chain): number {
+  const lastRegular = chain.findLast((it) => it.generation !== INITIAL_CHECKPOINT_GENERATION);
+  return (lastRegular ?? tipOf(chain)).takenAtMs;
 }
 
 /**

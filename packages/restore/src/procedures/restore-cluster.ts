@@ -4,22 +4,24 @@
  * commits the restore: the record that "opens" the cluster's next generation. Before that write, nothing has changed.
  * After it, every agent restores itself, even if this command is killed.
  */
-import { keepRecords, withManifestCache, type ObjectStore, UPLOAD_MS_MAX } from "@patina/checkpoint";
+import { keepRecords, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { findRegionAgent } from "@patina/operator";
-import { askAgents, type RunningAgent, assertClusterState, switchAgentsToGeneration } from "./agents.js";
+import { switchAgentsToGeneration } from "./agents.js";
+import { buildAndOpen } from "./commit-restore.js";
 import { openFleetStore } from "./fleet-store.js";
-import { interruptedPlan, markFinished, nextGeneration, openNextGeneration } from "./generations.js";
-import { startLocalAgents } from "./local-agents.js";
-import { storeOpening, withOpening } from "./opening.js";
-import { planOf } from "./plan.js";
 import { presentMs, refuseFutureTime, checkpointIfAhead } from "./future-timestamps.js";
+import { interruptedPlan, markFinished, nextGeneration } from "./generations.js";
+import { startLocalAgents } from "./local-agents.js";
+import { assertClusterState } from "./preconditions.js";
 import type { RestoreCluster, RestoredCluster, RestorePlan } from "./request.js";
 import { waitForRouters } from "./routers.js";
+import { askAgents, type RunningAgent } from "./running-agents.js";
 
 /**
  * Throws `store-foreign`, `store-differs`, `data-dir-not-empty`, `region-unreachable`, `checkpoint-damaged` and
- * `checkpoint-conflict` before anything is changed. After any other error or a kill, the same request finishes the work.
+ * `checkpoint-conflict` before anything is changed. After any other error or a kill, the same request finishes the
+ * work.
  */
 export async function restoreCluster(restore: RestoreCluster): Promise<RestoredCluster> {
   const { fleet, cluster, claimant, isDryRun = false, say } = restore;
@@ -30,7 +32,7 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
   await refuseFutureTime(objects, restore.from);
 
   let plan = await interruptedPlan(restore, objects);
-  const resumed = plan && resumedOf(plan, running);
+  const resumed = plan && describeEarlierRun(plan, running);
   if (plan === undefined) {
     await assertClusterState(restore, running);
     const generation = await nextGeneration(restore, objects, running);
@@ -59,53 +61,10 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
 }
 
 /**
- * Builds the new state, has the operator confirm it, and commits it.
- *
- * A revocation or a drain made during the build or the countdown would be missing from that state, so in that case it
- * is built once more. The same applies to the user's tables when the index is rebuilt. The second build gets
- * `confirmed`, the store with the first build's list of checkpoints, so that `latest` still means the checkpoint that
- * the operator confirmed.
- */
-async function buildAndOpen(
-  restore: RestoreCluster,
-  objects: ObjectStore,
-  running: readonly RunningAgent[],
-  generation: number,
-  confirmed?: ObjectStore,
-): Promise<RestorePlan> {
-  const { fleet, cluster, say } = restore;
-  const isRebuild = restore.from === undefined;
-  const preservedDigestOf = ({ ordersDigest, userDataDigest }: RunningAgent): string =>
-    ordersDigest + (isRebuild ? userDataDigest : "");
-  const digestsBeforeBuild = new Set(running.map(preservedDigestOf));
-  let runningNow = running;
-  const storeWithFixedList = confirmed ?? withManifestCache(objects, cluster);
-  const plan = await withOpening(restore, storeWithFixedList, { running, generation }, async (opening) => {
-    const planned = await planOf(restore, opening, running, generation);
-    if (restore.isDryRun === true) return planned;
-    // Only the first build asks for confirmation. It returns undefined to request the second build.
-    if (confirmed === undefined) {
-      await restore.confirm?.(planned);
-      if (running.length > 0) runningNow = await askAgents(fleet, cluster);
-      if (runningNow.some((agent) => !digestsBeforeBuild.has(preservedDigestOf(agent)))) return undefined;
-    }
-    say(`storing it in ${objects.url}`);
-    const manifest = await storeOpening(objects, opening);
-    say(`opening generation ${generation}`);
-    restore.onStage?.("opening", generation);
-    await openNextGeneration(restore, objects, manifest, planned);
-    return planned;
-  });
-  if (plan !== undefined) return plan;
-  say(`${isRebuild ? "your tables, " : ""}tokens or drains have changed meanwhile: building the new state again`);
-  return buildAndOpen(restore, objects, runningNow, generation, storeWithFixedList);
-}
-
-/**
  * Describes how far an earlier run got. Agents switch to a new generation by themselves. If they all have, this run
  * reverts nothing, so the plan's counts of changed rows are cleared.
  */
-function resumedOf(
+function describeEarlierRun(
   { generation }: RestorePlan,
   running: readonly RunningAgent[],
 ): Pick<RestoredCluster, "resumed"> & Partial<Pick<RestoredCluster, "changed">> {

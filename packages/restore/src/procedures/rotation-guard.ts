@@ -39,21 +39,23 @@ export async function refuseUnusedStore(
 ): Promise<void> {
   const stores = storesOf(fleet);
   const isConfiguredStore = stores.some((it) => locationOf(it) === locationOf(storeToRotate.url));
-  const keyHolders = isConfiguredStore ? [] : await holdersOf(fleet, ring);
-  if (!isConfiguredStore && !isCertain && keyHolders.length === 0) return;
-  if (!(await hasCheckpoints(storeToRotate)))
-    throw new AppError("store-differs", `${storeToRotate.url} is empty, so it has no key to rotate`, {
-      hint: isConfiguredStore
-        ? "Nothing was changed. Start the fleet's agents, which fill it, and run the command again."
-        : UNCHANGED,
-    });
-  if (isConfiguredStore) return;
+  if (isConfiguredStore) {
+    const hint = "Nothing was changed. Start the fleet's agents, which fill it, and run the command again.";
+    return refuseEmptyStore(storeToRotate, hint);
+  }
+
+  const keyHolders = await agentsWithKey(fleet, ring);
+  const isThisFleetsKey = isCertain || keyHolders.length > 0;
+  if (!isThisFleetsKey) return;
+  await refuseEmptyStore(storeToRotate, UNCHANGED);
+
   // The URL is not one of the fleet's, but may be another URL for the same store. Only an agent that has the key can
   // prove that, in which case `causes` is undefined.
+  const holderByStore = new Map(keyHolders.map((it) => [it.store ?? "", it]));
   const causes =
     keyHolders.length === 0
       ? [`its directory names ${stores.join(", ") || "no store"}, and no agent shows that this is the same`]
-      : await whyOtherStore(storeToRotate, new Map(keyHolders.map((it) => [it.store ?? "", it])));
+      : await whyOtherStore(storeToRotate, holderByStore);
   if (causes === undefined) return;
   throw new AppError(
     "store-differs",
@@ -64,11 +66,16 @@ export async function refuseUnusedStore(
   );
 }
 
+async function refuseEmptyStore(store: ObjectStore, hint: string): Promise<void> {
+  if (await hasCheckpoints(store)) return;
+  throw new AppError("store-differs", `${store.url} is empty, so it has no key to rotate`, { hint });
+}
+
 /**
  * The running agents that have one of these keys. Adding a key must work without agents, so a rejected credential is
  * treated like no response.
  */
-async function holdersOf(fleet: Fleet, { keys }: KeyRing): Promise<RunningHost[]> {
+async function agentsWithKey(fleet: Fleet, { keys }: KeyRing): Promise<RunningHost[]> {
   const survey = await surveyFleet(fleet).catch(() => undefined);
   return survey?.running.filter((host) => keys.some(({ id }) => host.keys?.includes(id))) ?? [];
 }

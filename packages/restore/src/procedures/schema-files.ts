@@ -6,10 +6,10 @@
 import { PatinaClient } from "@patina/api/client";
 import { asAppError } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { mapLimited } from "@patina/operator";
 import { compareFiles, differenceText, hasAppliedSchema, parseSchema, type Schema, trySchema } from "@patina/database";
-import { type RunningAgent, namesOf } from "./agents.js";
+import { mapLimited } from "@patina/operator";
 import type { SchemaNote } from "./request.js";
+import { type RunningAgent, namesOf } from "./running-agents.js";
 
 type Verdict = Omit<SchemaNote, "agents">;
 
@@ -44,14 +44,21 @@ export async function schemaNotes(
       .then(judge)
       .catch((thrown: unknown) => warning(`cannot compare the schema files: ${asAppError(thrown).message}`)),
   );
-  // `running`, `verdicts` and `keys` are in the same order. Each verdict is reported once, at its first occurrence.
-  const keys = verdicts.map((verdict) => JSON.stringify(verdict));
-  return verdicts.flatMap((verdict, at) => {
-    if (verdict === undefined) return [];
-    const isRepeat = keys.indexOf(keys[at] ?? "") < at;
-    if (isRepeat) return [];
-    return { agents: namesOf(running.filter((_, other) => keys[other] === keys[at])), ...verdict };
-  });
+  return groupByVerdict(running, verdicts);
+}
+
+/** `running` and `verdicts` are in the same order. */
+function groupByVerdict(running: readonly RunningAgent[], verdicts: readonly (Verdict | undefined)[]): SchemaNote[] {
+  const groups = new Map<string, { verdict: Verdict; agents: RunningAgent[] }>();
+  for (const [i, agent] of running.entries()) {
+    const verdict = verdicts[i];
+    if (verdict === undefined) continue;
+    const key = JSON.stringify(verdict);
+    const group = groups.get(key) ?? { verdict, agents: [] };
+    group.agents.push(agent);
+    groups.set(key, group);
+  }
+  return [...groups.values()].map(({ verdict, agents }) => ({ agents: namesOf(agents), ...verdict }));
 }
 
 /** Compares one agent's schema files with the restored schema. Returns undefined if there is nothing to report. */

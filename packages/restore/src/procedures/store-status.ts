@@ -38,13 +38,13 @@ export async function readStoreStatus(
   const nowMs = systemNow().wallMs;
   const generation = Math.max(1, await newestGeneration(objects, cluster));
   const waiting = await readWaiting(objects, cluster, { generation, nowMs });
-  const generationCheckpoints = wantsAge ? await listCheckpoints(objects, cluster, { generation }) : [];
+  let checkpoints = wantsAge ? await listCheckpoints(objects, cluster, { generation }) : [];
   // A new generation has no checkpoints of its own until its agents have started, so fall back to all checkpoints.
-  const newest = newestAt(
-    wantsAge && generationCheckpoints.length === 0 ? await listCheckpoints(objects, cluster) : generationCheckpoints,
-    nowMs,
-  );
-  const isUnstarted = wantsAge && generation > 1 && generationCheckpoints.length === 0;
+  const isGenerationEmpty = wantsAge && checkpoints.length === 0;
+  if (isGenerationEmpty) checkpoints = await listCheckpoints(objects, cluster);
+  const newest = newestAt(checkpoints, nowMs);
+  // A cluster begins in generation 1, and each restore opens a later one.
+  const isUnstarted = isGenerationEmpty && generation > 1;
   return {
     unstarted: isUnstarted ? await latestGeneration(objects, cluster) : undefined,
     ageMs: newest && Math.max(0, nowMs - newest.takenAtMs),

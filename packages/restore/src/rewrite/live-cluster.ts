@@ -84,13 +84,7 @@ async function findCaughtUpAgent(name: string, agents: readonly RespondingAgent[
     const { client, worker } = must(agents[attempt % agents.length], "an agent");
     const { holdings } = await client.call(API.getDigest);
     const { ready } = await client.call(API.getReadiness);
-    // Look for an agent whose own writes this candidate lacks. `holdings` gives the highest version from each origin,
-    // and the ids of an agent's own origins start with its node id.
-    const ahead = agents.find((it) =>
-      Object.entries(it.holdings).some(
-        ([origin, head]) => origin.startsWith(it.node) && head > (holdings[origin] ?? 0),
-      ),
-    );
+    const ahead = agents.find((it) => hasWrittenBeyond(it, holdings));
     if (ready && ahead === undefined) return client;
     problem = ahead === undefined ? `${worker} is not ready` : `${worker} lacks writes of ${ahead.worker}`;
     await delay(POLL_EVERY_MS);
@@ -98,4 +92,14 @@ async function findCaughtUpAgent(name: string, agents: readonly RespondingAgent[
   throw new AppError("not-ready", `no agent of ${name} has all its writes: ${problem}`, {
     hint: "Nothing was changed. Wait until `patina verify` passes, or stop the agents that are cut off.",
   });
+}
+
+/**
+ * Whether the agent has made writes that `holdings` lacks. Holdings give the highest transaction number from each
+ * origin (a database in which writes were made), and the ids of an agent's own origins start with its node id.
+ */
+function hasWrittenBeyond(agent: RespondingAgent, holdings: Digest["holdings"]): boolean {
+  return Object.entries(agent.holdings).some(
+    ([origin, highest]) => origin.startsWith(agent.node) && highest > (holdings[origin] ?? 0),
+  );
 }

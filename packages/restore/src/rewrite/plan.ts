@@ -4,14 +4,12 @@
  * failures in it. The rows are kept in an unnamed temporary SQLite database, so that a million rows need little memory,
  * and a killed command leaves no file behind.
  */
-import { type Hlc, must, type SqlValue, valueToJson } from "@patina/base";
-import { Database, type PreparedStatement } from "@patina/sqlite";
-import { decodeKey, encodeKey, isSameValue, type TableSchema } from "@patina/database";
 import { type Action, ACTIONS, type LeftBecause } from "@patina/backup";
-import { columnsOf, type Key } from "./live-rows.js";
-
-/** Either the write that a row needs, or the reason why it is left alone. */
-export type Outcome = Action | LeftBecause;
+import { type Hlc, must, type SqlValue } from "@patina/base";
+import { encodeKey, type TableSchema } from "@patina/database";
+import { Database, type PreparedStatement } from "@patina/sqlite";
+import { type Outcome, type Difference, type StoredRow, shownRow } from "./difference.js";
+import type { Key } from "./live-rows.js";
 
 export interface PlannedRow {
   readonly key: Key;
@@ -39,36 +37,6 @@ export interface WaitingRow {
   readonly outcome: Action;
   readonly bytes: Buffer;
   readonly unlessAfter: string;
-}
-
-type Json = Readonly<Record<string, ReturnType<typeof valueToJson>>>;
-
-export interface ShownRow {
-  readonly table: string;
-  readonly key: Json;
-  readonly outcome: Outcome;
-  readonly owner: string | null;
-  /** The columns that differ; null where the row does not exist. */
-  readonly present: Json | null;
-  readonly wanted: Json | null;
-  readonly detail: string | null;
-}
-
-export interface Difference {
-  readonly counts: readonly { readonly table: string; readonly outcome: Outcome; readonly rows: number }[];
-  /** A few example rows for each entry of `counts`. */
-  readonly shown: readonly ShownRow[];
-  /** The number of rows to insert, update or delete. */
-  readonly changes: number;
-  /** The number of rows that should have been written, but could not be. */
-  readonly unwritten: number;
-}
-
-interface Stored extends Pick<ShownRow, "outcome" | "detail"> {
-  readonly owner: string;
-  readonly key: Buffer;
-  readonly present: Buffer | null;
-  readonly wanted: Buffer | null;
 }
 
 const TO_WRITE = "outcome IN ('insert', 'update', 'delete')";
@@ -101,7 +69,7 @@ export class Plan {
   }
 
   /** Returns a share's next batch. If any rows remain, it has at least one, however large. */
-  next({ table, owner }: Share, afterSeq: number, rowsMax: number, bytesMax: number): WaitingRow[] {
+  nextBatch({ table, owner }: Share, afterSeq: number, rowsMax: number, bytesMax: number): WaitingRow[] {
     const waiting = this.#db.prepare<unknown[], WaitingRow>(
       `SELECT seq, outcome, coalesce(wanted, present) AS bytes, unless_after AS unlessAfter FROM rows
        WHERE tbl = ? AND owner = ? AND seq > ? AND ${TO_WRITE} ORDER BY seq LIMIT ?`,
@@ -117,12 +85,12 @@ export class Plan {
   }
 
   /** Records that a row was not written, and why. */
-  leave(seq: number, why: LeftBecause, detail: string | undefined): void {
+  markUnwritten(seq: number, why: LeftBecause, detail: string | undefined): void {
     this.#db.prepare("UPDATE rows SET outcome = ?, detail = ? WHERE seq = ?").run(why, detail ?? null, seq);
   }
 
   /** Records that none of a share's rows after `afterSeq` was written, and why. */
-  leaveRest({ table, owner }: Share, afterSeq: number, why: LeftBecause, detail: string): void {
+  markRestUnwritten({ table, owner }: Share, afterSeq: number, why: LeftBecause, detail: string): void {
     this.#db
       .prepare(`UPDATE rows SET outcome = ?, detail = ? WHERE tbl = ? AND owner = ? AND seq > ? AND ${TO_WRITE}`)
       .run(why, detail, table.name, owner, afterSeq);
@@ -133,7 +101,7 @@ export class Plan {
     const counts = this.#db
       .prepare(`SELECT tbl AS "table", outcome, count(*) AS rows FROM rows NOT INDEXED GROUP BY 1, 2`)
       .all() as Difference["counts"];
-    const selectExamples = this.#db.prepare<unknown[], Stored>(
+    const selectExamples = this.#db.prepare<unknown[], StoredRow>(
       "SELECT * FROM rows WHERE tbl = ? AND outcome = ? LIMIT ?",
     );
     const shown = counts.flatMap(({ table, outcome }) =>
@@ -149,24 +117,4 @@ export class Plan {
   close(): void {
     this.#db.close();
   }
-}
-
-function shownRow(table: TableSchema, row: Stored): ShownRow {
-  const decoded = (bytes: Buffer): SqlValue[] => decodeKey(bytes, bytes.length);
-  const present = row.present && decoded(row.present);
-  const wanted = row.wanted && decoded(row.wanted);
-  const named = (names: readonly string[], values: Key) =>
-    names.map((name, i) => [name, valueToJson(values[i] ?? null)] as const);
-  const differs = (i: number): boolean => !present || !wanted || !isSameValue(present[i] ?? null, wanted[i] ?? null);
-  const differing = (values: Key): Json =>
-    Object.fromEntries(named(columnsOf(table), values).filter((_, i) => differs(i)));
-  return {
-    table: table.name,
-    key: Object.fromEntries(named(table.key, decoded(row.key))),
-    outcome: row.outcome,
-    owner: row.owner === "" ? null : row.owner,
-    present: present && differing(present),
-    wanted: wanted && differing(wanted),
-    detail: row.detail,
-  };
 }

@@ -2,20 +2,24 @@
  * Writes an earlier state of rows back to a running cluster. Both `patina region undo` and `patina salvage replay` use
  * it. Each row is written by the agent of the worker that owns it:
  *
- *   compare all rows ─► ask every owner whether it would write ─► write in small transactions, each row unless it has a newer write
+ *   1. Compare all rows, and record those that differ in a plan.
+ *   2. Group them into "shares", one for each table and owner, and have the operator confirm the counts.
+ *   3. Ask every owner whether it would accept the writes.
+ *   4. Write each share in small transactions. An agent skips any row that has a newer write.
  *
  * No transaction spans agents, so the operation is not atomic. Every foreseeable failure is therefore checked before
  * the first write, and a second run writes only the rows that remain.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { type PatinaClient, type RewriteAnswer, type RewriteBatch } from "@patina/api";
+import type { PatinaClient, RewriteAnswer, RewriteBatch } from "@patina/api";
 import { AppError, asAppError, type ErrorCode, must } from "@patina/base";
 import { API, REWRITE_ROWS_MAX } from "@patina/contract";
 import pLimit from "p-limit";
 import { compare, type WantedTable } from "./compare.js";
+import type { Difference } from "./difference.js";
 import type { LiveCluster } from "./live-cluster.js";
 import { columnsOf } from "./live-rows.js";
-import { type Difference, Plan, type Share, type WaitingRow } from "./plan.js";
+import { Plan, type Share, type WaitingRow } from "./plan.js";
 
 /** The choices if a row's owner has no running agent: fail, skip its rows, or let another agent write them. */
 export const ABSENT_OWNERS = ["refuse", "skip", "stand-in"] as const;
@@ -63,16 +67,9 @@ export async function rewrite(
   const plan = new Plan();
   try {
     for await (const wanted of tables) await compare(cluster, wanted, plan);
-    const writers = writersOf(cluster, plan, options);
+    const writers = chooseWriters(cluster, plan, options);
     await options.confirm?.(plan.difference(0));
-    if (options.mayWrite) {
-      const limit = pLimit(WRITERS_AT_ONCE);
-      await limit.map(writers, checkWriter);
-      const total = writers.reduce((sum, { rows }) => sum + rows, 0);
-      let done = 0;
-      options.say(`rows to write: ${total}`);
-      await limit.map(writers, async (it) => writeShare(it, plan, (rows) => options.onProgress((done += rows), total)));
-    }
+    if (options.mayWrite) await writeAll(writers, plan, options);
     return plan.difference(options.shownMax);
   } finally {
     plan.close();
@@ -80,7 +77,7 @@ export async function rewrite(
 }
 
 /** Chooses an agent for each share. Shares that are skipped for lack of an agent are marked as such in the plan. */
-function writersOf({ agents, reader, generation }: LiveCluster, plan: Plan, options: RewriteOptions): Writer[] {
+function chooseWriters({ agents, reader, generation }: LiveCluster, plan: Plan, options: RewriteOptions): Writer[] {
   const writers = plan.shares().map((share): Writer => {
     // Rows without an owner are written by the agent that the comparison has read from.
     const ownerAgent = share.owner === "" ? reader : agents.get(share.owner);
@@ -89,7 +86,7 @@ function writersOf({ agents, reader, generation }: LiveCluster, plan: Plan, opti
   if (options.absentOwners === "stand-in") return writers;
   const absent = writers.filter(({ isStandIn }) => isStandIn);
   if (absent.length > 0 && options.mayWrite && options.absentOwners === "refuse") throw ownersAbsent(absent);
-  for (const share of absent) plan.leaveRest(share, 0, "owner-absent", `no agent of ${share.owner} answers`);
+  for (const share of absent) plan.markRestUnwritten(share, 0, "owner-absent", `no agent of ${share.owner} answers`);
   return writers.filter(({ isStandIn }) => !isStandIn);
 }
 
@@ -99,6 +96,19 @@ function ownersAbsent(shares: readonly Share[]): AppError {
   return new AppError("owner-absent", `rows belong to workers whose agents do not answer: ${named.join(", ")}${more}`, {
     hint: "Nothing was changed. Start them, or add `--absent-owners skip` to leave their rows out, or `--absent-owners stand-in` to let another agent write for them.",
   });
+}
+
+async function writeAll(writers: readonly Writer[], plan: Plan, options: RewriteOptions): Promise<void> {
+      const limit = pLimit(WRITERS_AT_ONCE);
+      await limit.map(writers, checkWriter);
+      const total = writers.reduce((sum, { rows }) => sum + rows, 0);
+      let done = 0;
+      options.say(`rows to write: ${total}`);
+  const onWritten = (rows: number): void => {
+    done += rows;
+    options.onProgress(done, total);
+  };
+  await limit.map(writers, async (writer) => writeShare(writer, plan, onWritten));
 }
 
 /**
@@ -117,15 +127,15 @@ async function checkWriter(writer: Writer): Promise<void> {
 /** Writes a share in batches. `afterSeq` is the plan's sequence number of the last row that was sent. */
 async function writeShare(writer: Writer, plan: Plan, onWritten: (rows: number) => void): Promise<void> {
   for (let afterSeq = 0; ;) {
-    const rows = plan.next(writer, afterSeq, REWRITE_ROWS_MAX, BATCH_BYTES_MAX);
+    const rows = plan.nextBatch(writer, afterSeq, REWRITE_ROWS_MAX, BATCH_BYTES_MAX);
     if (rows.length === 0) return;
     const answer = await send(writer, rows).catch((thrown: unknown) => asAppError(thrown));
     if (answer instanceof AppError) {
       const outcome = TRANSIENT_ERRORS.includes(answer.code) ? "owner-absent" : "refused";
-      return plan.leaveRest(writer, afterSeq, outcome, answer.message);
+      return plan.markRestUnwritten(writer, afterSeq, outcome, answer.message);
     }
     // `left` lists the rows that the agent did not write, by their position in the batch.
-    for (const { row, why, detail } of answer.left) plan.leave(must(rows[row], "a row of the batch").seq, why, detail);
+    for (const { row, why, detail } of answer.left) plan.markUnwritten(must(rows[row], "a row of the batch").seq, why, detail);
     afterSeq = must(rows.at(-1), "a row").seq;
     onWritten(rows.length);
   }

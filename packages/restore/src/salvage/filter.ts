@@ -23,32 +23,33 @@ export class RowFilter {
    */
   hasUndecided = false;
   readonly #filters: SalvageFilters;
-  readonly #workers: ReadonlyMap<string, string>;
+  readonly #workerByNode: ReadonlyMap<string, string>;
   readonly #workerNames: ReadonlySet<string>;
   /** The cluster's node ids, and the origin of every row passed to `passes`. `unknownWriters` checks against them. */
-  readonly #origins: Set<string>;
+  readonly #seenOrigins: Set<string>;
 
   /** `workers` has the name of each node's worker. */
   constructor(filters: SalvageFilters, workers: ReadonlyMap<string, string>) {
     this.#filters = filters;
-    this.#workers = workers;
+    this.#workerByNode = workers;
     this.#workerNames = new Set(workers.values());
-    this.#origins = new Set(workers.keys());
+    this.#seenOrigins = new Set(workers.keys());
   }
 
   passes({ table, origin, at, forgotten }: SalvagedRow): boolean {
     const { table: tables, origin: only, exceptOrigin = [], since = -Infinity, until = Infinity } = this.#filters;
-    this.#origins.add(origin);
+    this.#seenOrigins.add(origin);
     if (tables !== undefined && !tables.includes(table)) return false;
     if (forgotten === true) {
       const filtersByWriter = only !== undefined || exceptOrigin.length > 0;
-      if (filtersByWriter || since > -Infinity || Date.parse(at) >= until) {
+      const filtersByTime = since > -Infinity || Date.parse(at) >= until;
+      if (filtersByWriter || filtersByTime) {
         this.hasUndecided = true;
         return false;
       }
     }
-    if (only !== undefined && !only.some((writer) => this.#isBy(writer, origin))) return false;
-    if (exceptOrigin.some((writer) => this.#isBy(writer, origin))) return false;
+    if (only !== undefined && !only.some((writer) => this.#matchesWriter(writer, origin))) return false;
+    if (exceptOrigin.some((writer) => this.#matchesWriter(writer, origin))) return false;
     return Date.parse(at) >= since && Date.parse(at) < until;
   }
 
@@ -62,14 +63,14 @@ export class RowFilter {
    */
   get unknownWriters(): string[] {
     const { origin: only = [], exceptOrigin = [] } = this.#filters;
-    return [...only, ...exceptOrigin].filter((writer) => ![...this.#origins].some((it) => this.#isBy(writer, it)));
+    return [...only, ...exceptOrigin].filter((writer) => ![...this.#seenOrigins].some((it) => this.#matchesWriter(writer, it)));
   }
 
   /**
    * Whether a row's origin matches a writer. If a name such as `a1` is both a worker and a prefix of a node id, it
    * means the worker.
    */
-  #isBy(writer: string, origin: string): boolean {
-    return this.#workerNames.has(writer) ? this.#workers.get(originNode(origin)) === writer : origin.startsWith(writer);
+  #matchesWriter(writer: string, origin: string): boolean {
+    return this.#workerNames.has(writer) ? this.#workerByNode.get(originNode(origin)) === writer : origin.startsWith(writer);
   }
 }

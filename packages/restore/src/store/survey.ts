@@ -57,12 +57,15 @@ async function surveyCluster(listed: readonly FleetAgent[], cluster: string): Pr
   // Record each URL's cluster, so that requests to it use that cluster's credential.
   for (const api of unlisted) learnApi(api, cluster);
   const results = [...listedResults, ...(await askAll(unlisted.map((api) => ({ name: new URL(api).host, api }))))];
+
   // An agent may have been asked twice, if the operator and its peers know it by different URLs. Keep the first
   // response.
-  const byNode = new Map(results.toReversed().flatMap((it) => ("node" in it ? [[it.node, it] as const] : [])));
+  const responses = results.filter((it) => "node" in it);
+  const firstByNode = new Map(responses.toReversed().map((it) => [it.node, it]));
+  const failures = results.filter((it) => "reason" in it);
   return {
-    running: [...byNode.values()].reverse(),
-    silent: results.flatMap((it) => ("node" in it ? [] : { ...it, isAlive: aliveByUrl.get(it.api) === true })),
+    running: [...firstByNode.values()].reverse(),
+    silent: failures.map((it) => ({ ...it, isAlive: aliveByUrl.get(it.api) === true })),
   };
 }
 

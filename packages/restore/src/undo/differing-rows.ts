@@ -3,14 +3,18 @@
  * whole tables. Each row stores a hash of its key, timestamp and values. The agent first sends only these hashes, in
  * large pages, and they are compared with the restored checkpoint (`db`). It then sends the keys of the few rows whose
  * hashes the checkpoint lacks.
+ *
+ * A deleted row's hash is only in the checkpoint, and a new row's hash is only in the region. An updated row has a
+ * different hash on each side, so its key is found twice.
  */
 import type { PatinaClient } from "@patina/api/client";
-import type { SqlValue } from "@patina/base";
-import type { Database } from "@patina/sqlite";
-import { quoteName, sqlError } from "@patina/database";
-import type { WantedRow } from "../rewrite/compare.js";
 import type { Bounds } from "@patina/backup";
-import { columnsOf, hashPages, type KeyRange, keysWithHashes, tableWithTimestamps } from "../rewrite/live-rows.js";
+import type { SqlValue } from "@patina/base";
+import { quoteName, sqlError } from "@patina/database";
+import type { Database } from "@patina/sqlite";
+import type { WantedRow } from "../rewrite/compare.js";
+import { columnsOf, tableWithTimestamps } from "../rewrite/live-rows.js";
+import { type KeyRange, hashPages, keysWithHashes } from "../rewrite/row-hashes.js";
 import type { SelectedTable } from "./selection.js";
 
 /**
@@ -85,12 +89,14 @@ function* pastRows(db: Database, { table, pastTable }: SelectedTable, bounds: Bo
 }
 
 /**
- * `bounds.earlier` protects writes that precede the requested time but are missing from the checkpoint. This narrows it
- * so that it does not cover the checkpoint's own write of the row. Such a row can still differ, because dropping a
- * column erases values without changing timestamps.
+ * An undo keeps the writes in `bounds.earlier`, a range of timestamps before the requested time, because the checkpoint
+ * may lack them. This makes the range start after `pastHlc`, the row's timestamp in the checkpoint. Dropping a column
+ * erases values without changing timestamps, and such a row would otherwise be kept instead of reverted.
  */
 function boundsAfter(pastHlc: SqlValue | undefined, bounds: Bounds): Bounds {
   const { earlier } = bounds;
-  if (earlier === undefined || typeof pastHlc !== "bigint" || pastHlc <= earlier.after) return bounds;
+  if (earlier === undefined) return bounds;
+  const isInCheckpoint = typeof pastHlc === "bigint";
+  if (!isInCheckpoint || pastHlc <= earlier.after) return bounds;
   return { ...bounds, earlier: { ...earlier, after: pastHlc } };
 }

@@ -31,61 +31,70 @@ const ADD_AGAIN = "Add it again with `patina schema apply FILE --region REGION`,
 
 type Schemas = Readonly<Record<"past" | "present", Schema>>;
 
+const ALL_ROWS = "1";
+const NO_ROWS = "0";
+
+/** For each schema, SQLite's error by table name, for the tables on which the condition does not compile. */
+type ConditionErrors = Readonly<Record<keyof Schemas, ReadonlyMap<string, string>>>;
+
 /** Throws `table-unknown` or `bad-request` if an explicitly named table cannot be undone, or if no table can. */
-export function selectTables(schemas: Schemas, { tables: named, where = "1" }: Selection): Selected {
-  const knownNames = [...new Set([...schemas.present.tables, ...schemas.past.tables].map(({ name }) => name))];
+export function selectTables(schemas: Schemas, { tables: named, where = ALL_ROWS }: Selection): Selected {
+  const knownNames = allTableNames(schemas);
   // Table names ignore case, so convert the operator's names to the schema's spelling.
   const requestedNames = named?.map((name) => knownNames.find((it) => it.toLowerCase() === name.toLowerCase()) ?? name);
-  const errors = { past: errorsOf(schemas.past, where), present: errorsOf(schemas.present, where) };
-  const notes: string[] = [];
-  const results = [...new Set(requestedNames ?? knownNames)].map((name): SelectedTable | AppError => {
-    const [past, table] = [schemas.past, schemas.present].map(({ tables }) => tables.find((it) => it.name === name));
-    if (past === undefined || table === undefined || past.key.join() !== table.key.join())
-      return incomparable(name, past, table, knownNames);
+  const errors = { past: conditionErrors(schemas.past, where), present: conditionErrors(schemas.present, where) };
+
+  const tables: SelectedTable[] = [];
+  const refusals: AppError[] = [];
+  for (const name of new Set(requestedNames ?? knownNames)) {
+    const result = selectTable(name, schemas, where, errors);
+    if (result instanceof AppError) refusals.push(result);
+    else tables.push(result);
+  }
+  const maySkipTables = named === undefined && tables.length > 0;
+  if (refusals[0] !== undefined && !maySkipTables) throw refusals[0];
+  return { tables, notes: [...refusals.map(({ message }) => message), ...tables.flatMap(removedColumnNotes)] };
+}
+
+function allTableNames({ past, present }: Schemas): string[] {
+  return [...new Set([...present.tables, ...past.tables].map(({ name }) => name))];
+}
+
+/** Returns an error, without throwing it, if the table cannot be undone. */
+function selectTable(name: string, schemas: Schemas, where: string, errors: ConditionErrors): SelectedTable | AppError {
+  const pastTable = schemas.past.tables.find((it) => it.name === name);
+  const table = schemas.present.tables.find((it) => it.name === name);
+  const refusal = (what: string, hint: string): AppError => new AppError("table-unknown", `${name} ${what}`, { hint });
+  if (pastTable === undefined && table === undefined)
+    return refusal("is not a table of the schema", `The tables are ${allTableNames(schemas).join(", ")}.`);
+  if (pastTable === undefined) {
+    const hint = "Name a later time, or delete its rows with `patina exec --region REGION SQL`.";
+    return refusal("is newer than the checkpoint", hint);
+  }
+  if (table === undefined) return refusal("is no longer in the schema", ADD_AGAIN);
+  if (pastTable.key.join() !== table.key.join()) {
+    const hint = "Read its old rows with `patina checkpoint export URL FILE --region REGION`.";
+    return refusal("had another primary key then", hint);
+  }
     if (errors.past.has(name) && errors.present.has(name)) {
       const hint = `Write a condition on its columns, such as --where "app = 'web'".`;
       return new AppError("bad-request", `--where does not fit ${name}: ${errors.present.get(name) ?? ""}`, { hint });
     }
-    const removed = past.columns.filter((column) => !table.columns.some((it) => it.name === column.name));
-    notes.push(...removed.map((column) => `${name}.${column.name} is no longer in the schema. ${ADD_AGAIN}`));
     // The line break keeps a trailing SQL comment in the condition from swallowing the closing parenthesis.
-    const conditionFor = (side: keyof Schemas): string => (errors[side].has(name) ? "0" : `(${where}\n)`);
-    return { table, pastTable: past, where: { past: conditionFor("past"), present: conditionFor("present") } };
-  });
-  const refusals = results.filter((it) => it instanceof AppError);
-  const tables = results.flatMap((it) => (it instanceof AppError ? [] : [it]));
-  if (refusals[0] !== undefined && (named !== undefined || tables.length === 0)) throw refusals[0];
-  return { tables, notes: [...refusals.map(({ message }) => message), ...notes] };
+  const conditionFor = (side: keyof Schemas): string => (errors[side].has(name) ? NO_ROWS : `(${where}\n)`);
+  return { table, pastTable, where: { past: conditionFor("past"), present: conditionFor("present") } };
 }
 
-function incomparable(
-  name: string,
-  past: TableSchema | undefined,
-  present: TableSchema | undefined,
-  knownNames: readonly string[],
-): AppError {
-  const refusal = (what: string, hint: string): AppError => new AppError("table-unknown", `${name} ${what}`, { hint });
-  if (past === undefined) {
-    return present === undefined
-      ? refusal("is not a table of the schema", `The tables are ${knownNames.join(", ")}.`)
-      : refusal(
-          "is newer than the checkpoint",
-          "Name a later time, or delete its rows with `patina exec --region REGION SQL`.",
-        );
-  }
-  return present === undefined
-    ? refusal("is no longer in the schema", ADD_AGAIN)
-    : refusal(
-        "had another primary key then",
-        "Read its old rows with `patina checkpoint export URL FILE --region REGION`.",
-      );
+function removedColumnNotes({ table, pastTable }: SelectedTable): string[] {
+  const removed = pastTable.columns.filter((column) => !table.columns.some((it) => it.name === column.name));
+  return removed.map((column) => `${table.name}.${column.name} is no longer in the schema. ${ADD_AGAIN}`);
 }
 
 /**
  * Returns the error for each table on which the condition does not compile. Compiling it both with and without
  * parentheses proves that it is a single expression, unlike `1) OR (1`.
  */
-function errorsOf(schema: Schema, where: string): Map<string, string> {
+function conditionErrors(schema: Schema, where: string): Map<string, string> {
   const errors = new Map<string, string>();
   const empty = new Database(":memory:").exec(schema.sql);
   for (const { name } of schema.tables) {

@@ -1,0 +1,65 @@
+/**
+ * Checks the network before an agent starts: whether the agent can listen on its addresses, what its own name resolves
+ * to, and whether its seeds (the members that it contacts to join) respond. `check-agent.ts` collects the results. A
+ * problem means that the agent would not work, and a note only tells the operator about something unusual.
+ */
+import { createServer } from "node:net";
+import type { DaemonConfig } from "@patina/daemon";
+import { parseAddress, listenError, isLoopback, addressesOfName, whyUnreachable } from "@patina/system";
+import { type Finding, note, problem } from "../finding.js";
+
+/** Tries to listen on an address. A port that is in use is only a note, because the agent may already be running. */
+export async function checkAddress(key: string, address: string): Promise<readonly Finding[]> {
+  const { host, port } = parseAddress(address);
+  const server = createServer();
+  const thrown = await new Promise<NodeJS.ErrnoException | undefined>((resolve) => {
+    server.once("error", resolve).once("listening", () => resolve(undefined));
+    server.listen(port, host);
+  });
+  server.close();
+  if (thrown === undefined) return [];
+  if (thrown.code === "EADDRINUSE")
+    return [note("addresses", `${key}: ${address} is in use by the agent or by another program`)];
+  const { hint } = listenError(thrown, key, address);
+  return [problem("addresses", `${key}: cannot listen on ${address}: ${thrown.message}`, hint)];
+}
+
+/** Notes if the host's own name resolves to loopback here. Patina works around that, but other programs may not. */
+export async function checkOwnName({ gossip }: Pick<DaemonConfig, "gossip">): Promise<readonly Finding[]> {
+  const { host } = parseAddress(gossip.advertise ?? gossip.address);
+  const { host: listening } = parseAddress(gossip.address);
+  if (isLoopback(host) || isLoopback(listening)) return [];
+  const addresses = await addressesOfName(host);
+  if (addresses.length === 0 || !addresses.every(isLoopback)) return [];
+  const effect =
+    listening === host
+      ? "so the agent listens only on loopback"
+      : "so checks and the agent's DNS use the address of this host's interface instead";
+  return [
+    note("addresses", `${host} resolves to ${addresses.join(" and ")} here, perhaps through /etc/hosts, ${effect}`),
+  ];
+}
+
+export function otherSeeds({ seeds, advertise, address }: DaemonConfig["gossip"]): string[] {
+  return seeds.filter((seed) => seed !== (advertise ?? address));
+}
+
+/**
+ * Tries to reach the seeds. If none responds, that is only a note, because a cluster's first agent has no peers yet. A
+ * name that does not resolve is a problem, unless another seed responds, in which case its host may simply have been
+ * retired.
+ */
+export async function checkSeeds({ gossip }: Pick<DaemonConfig, "gossip">): Promise<readonly Finding[]> {
+  const probes = await Promise.all(
+    otherSeeds(gossip).map(async (seed) => ({ seed, failure: await whyUnreachable(seed) })),
+  );
+  const doesAnyRespond = probes.some(({ failure }) => failure === undefined);
+  const unresolved = probes.filter(({ failure }) => failure?.startsWith("ENOTFOUND") === true);
+  if (unresolved.length > 0) {
+    const report = doesAnyRespond ? note : problem;
+    return unresolved.map(({ seed }) => report("peers", `gossip.seeds: the name of ${seed} cannot be looked up`));
+  }
+  if (doesAnyRespond || probes.length === 0) return [];
+  const reasons = probes.map(({ seed, failure }) => `${seed} (${failure})`).join(", ");
+  return [note("peers", `no seed answers: ${reasons}. That is expected only for the first agent of a cluster`)];
+}

@@ -1,0 +1,77 @@
+/**
+ * Defines the plan, which is the content of `fleet.json` on the operator's workstation: a fleet's regions, settings and
+ * hosts. Each agent's configuration is generated from the plan. Its released key `machines` lists hosts, not instances
+ * of apps. A host is either a worker in a region, or a router in the cluster `global`.
+ */
+import { checkpointConfigSchema } from "@patina/backup";
+import { formatAddress } from "@patina/endpoints";
+import { z } from "zod";
+
+export const CLUSTER_NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;
+
+const machine = z.object({
+  cluster: z.string(),
+  /** The host's name, which is unique in its cluster. In a region, this is the worker name. */
+  name: z.string(),
+  /** The DNS name or IP address at which other hosts reach this host. */
+  address: z.string(),
+  /** The URL of the host's API, if its configuration was changed to another port. */
+  api: z.url().optional(),
+  /** Set for a router that shares a worker's host, and therefore uses different ports and its own Unix user. */
+  shares_host: z.literal(true).optional(),
+  /**
+   * Set for a router whose configuration includes its name. A router added by 0.4.0 stays unnamed, because it may own
+   * rows under its node id.
+   */
+  named: z.literal(true).optional(),
+  /** Whether this worker issues certificates to hosts that enrol. */
+  signer: z.boolean().optional(),
+  /** The lifetime of the host's certificates, if it differs from the default. */
+  days: z.number().positive().optional(),
+});
+
+export const planSchema = z.object({
+  regions: z.array(z.string()),
+  /** The retired regions, whose CA certificates the routers must delete. */
+  retired: z.array(z.string()).default([]),
+  /** The hosts of retired regions. They are listed again if their region is added back. */
+  retired_machines: z.array(machine).optional(),
+  locations: z.record(z.string(), z.object({ lat: z.number(), lon: z.number() })).default({}),
+  checkpoints: z.string().optional(),
+  /**
+   * The URL of the store for which this directory has had a key, so that a lost key file is noticed. Commands of 0.4.0
+   * drop this field.
+   */
+  sealed_store: z.string().optional(),
+  /** Which checkpoints the agents delete. */
+  retention: checkpointConfigSchema.shape.retention.unwrap().optional(),
+  /**
+   * Whether `operate` tokens must be signed. Fleets created by earlier releases lack this setting, because they have
+   * unsigned tokens.
+   */
+  signed_operators: z.boolean().optional(),
+  /** Set if the operator has declared that the fleet is a single region without routers. */
+  standalone: z.boolean().optional(),
+  /** Regions that ran before the fleet had routers. */
+  existing_regions: z.array(z.string()).optional(),
+  /** Where workers answer DNS queries: `HOST:PORT`, or a port on all addresses. */
+  dns: z.string().optional(),
+  /** The flags of each worker's registrar. */
+  register: z.string().optional(),
+  machines: z.array(machine),
+});
+
+export type FleetHost = z.infer<typeof machine>;
+export type FleetPlan = z.infer<typeof planSchema>;
+
+const PORTS = { gossip: 7946, api: 8080 };
+const SHARING_ROUTER_PORTS = { gossip: 7947, api: 8081 };
+export const AGENT_PORTS = [PORTS, SHARING_ROUTER_PORTS].flatMap(({ gossip, api }) => [gossip, api]);
+
+export function portsOf({ shares_host: isSharing }: Pick<FleetHost, "shares_host">): typeof PORTS {
+  return isSharing === true ? SHARING_ROUTER_PORTS : PORTS;
+}
+
+export function apiOf(host: Pick<FleetHost, "address" | "api" | "shares_host">): string {
+  return host.api ?? `https://${formatAddress(host.address, portsOf(host).api)}`;
+}

@@ -1,0 +1,57 @@
+/**
+ * Computes a fleet's new plan (`fleet.json`) when settings change, or a region is added or retired. `FleetDir` saves
+ * the result. Retiring a region moves its hosts from `machines` to `retired_machines`, and adding it again moves them
+ * back.
+ */
+import { havePortConflict, checkStandalone } from "./fleet-growth.js";
+import type { FleetPlan, FleetHost } from "./fleet-plan.js";
+
+/** Settings that are left out stay as they are. `false` removes one. */
+export type PlanSettings = Pick<FleetPlan, "checkpoints" | "retention" | "locations" | "standalone"> &
+  Partial<Readonly<Record<"dns" | "register", string | false | undefined>>>;
+
+export function emptyPlan(): FleetPlan {
+  return { regions: [], retired: [], locations: {}, signed_operators: true, machines: [] };
+}
+
+/** Throws `bad-request` if the result would be standalone, but have routers or several regions. */
+export function withRegionsAndSettings(
+  before: FleetPlan,
+  regions: readonly string[],
+  { checkpoints, retention, locations, standalone, dns, register }: PlanSettings,
+): FleetPlan {
+    const allRegions = [...new Set([...before.regions, ...regions])];
+    // The hosts of a retired region return with their region, except those whose ports another agent has taken since.
+  const { retired_machines: retiredHosts = [], ...otherFields } = before;
+  const isInActiveRegion = (host: FleetHost): boolean => allRegions.includes(host.cluster);
+  const hasFreePorts = (host: FleetHost): boolean => !before.machines.some((it) => havePortConflict(it, host));
+  const returningHosts = retiredHosts.filter((it) => isInActiveRegion(it) && hasFreePorts(it));
+  const stillRetired = retiredHosts.filter((it) => !isInActiveRegion(it));
+  const plan = {
+    ...otherFields,
+    machines: [...before.machines, ...returningHosts],
+      ...(stillRetired.length === 0 ? {} : { retired_machines: stillRetired }),
+      regions: allRegions,
+      retired: before.retired.filter((region) => !allRegions.includes(region)),
+      locations: { ...before.locations, ...locations },
+      checkpoints: checkpoints ?? before.checkpoints,
+      retention: retention ?? before.retention,
+      standalone: standalone ?? before.standalone,
+      dns: dns === false ? undefined : (dns ?? before.dns),
+      register: register === false ? undefined : (register ?? before.register),
+    };
+    checkStandalone(plan, before.standalone === true);
+    return plan;
+  }
+
+export function withRegionRetired(before: FleetPlan, region: string): FleetPlan {
+  return {
+      ...before,
+      regions: before.regions.filter((each) => each !== region),
+      retired: [...before.retired, region],
+      standalone: undefined,
+      existing_regions: before.existing_regions?.filter((each) => each !== region),
+      machines: before.machines.filter(({ cluster }) => cluster !== region),
+      retired_machines: [...(before.retired_machines ?? []), ...before.machines.filter((it) => it.cluster === region)],
+    };
+}

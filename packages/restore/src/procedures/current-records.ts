@@ -1,0 +1,44 @@
+/**
+ * Chooses where a restore reads the records that it must not revert: tokens, drains and the event log. Only the newest
+ * generation (the period since the last restore) counts. Its running agents are read first. The store's latest
+ * checkpoints are read too if they have writes that those agents lack, such as a revocation at an agent that has since
+ * died. The caller merges the results.
+ */
+import { withRestoredState } from "@patina/backup";
+import { type ObjectStore, newestGeneration, isUnreadable } from "@patina/checkpoint";
+import { mapLimited } from "@patina/operator";
+import { testRestorePrefix } from "./checkpoint-store.js";
+import { type ReplicaRecords, recordsAtAgent, recordsInDatabase, tipsBeyond } from "./replica-records.js";
+import type { RestoreCluster } from "./request.js";
+import type { RunningAgent } from "./running-agents.js";
+
+/** `restored` is the path of the database that is being restored. */
+export async function currentRecords(
+  { cluster, from, source, say }: RestoreCluster,
+  objects: ObjectStore,
+  running: readonly RunningAgent[],
+  restored: string,
+): Promise<ReplicaRecords[]> {
+  const storeGeneration = await newestGeneration(objects, cluster);
+  const newest = Math.max(storeGeneration, ...running.map(({ generation }) => generation));
+  // Agents with the same digest have the same records, so only one of them is read.
+  const agentUrlByDigest = new Map(
+    running.filter(({ generation }) => generation === newest).map((it) => [it.preservedRecordsDigest, it.api]),
+  );
+  const replicas = (await mapLimited([...agentUrlByDigest.values()], recordsAtAgent)).flat();
+  // The store has nothing to add if it is in an older generation than the agents, or is empty (generation 0).
+  if (storeGeneration < newest || storeGeneration === 0) return replicas;
+  // If the latest checkpoint is the one being restored, its records are already in the restored database.
+  if (from === "latest" && source === undefined) return [...replicas, ...recordsInDatabase(restored)];
+  try {
+    if ((await tipsBeyond(objects, cluster, replicas)).length === 0) return replicas;
+    const latest = { objects, cluster, which: "latest", prefix: testRestorePrefix() };
+    replicas.push(...(await withRestoredState(latest, ({ database }) => recordsInDatabase(database))));
+  } catch (thrown) {
+    if (!isUnreadable(thrown)) throw thrown;
+    say(
+      `cannot read the tokens in the latest checkpoint, so check \`patina token list --region ${cluster}\` afterwards: ${thrown.message}`,
+    );
+  }
+  return replicas;
+}

@@ -1,0 +1,69 @@
+/**
+ * Stops an operator's restore before it changes anything, if it seems to be aimed at the wrong target. The object store
+ * must belong to this fleet, and the cluster must be in the state that the request's mode expects:
+ *
+ *   restore    the cluster is down, and has no data on this host
+ *   replace    the cluster may be running
+ *   rollback   at least one agent is running
+ *
+ * The command may reach the fleet only through a tunnel to one agent. Silence then does not prove that others are down.
+ */
+import { AppError } from "@patina/base";
+import { type ObjectStore, checkOwnership, claimStore, foreignStore, newestGeneration } from "@patina/checkpoint";
+import { entryAgentOf, outOfReach } from "@patina/operator";
+import { refuseLocalData } from "./local-agents.js";
+import type { RestoreCluster } from "./request.js";
+import { answersRouters } from "./routers.js";
+import { type RunningAgent, checkGeneration, namesOf } from "./running-agents.js";
+
+/**
+ * Throws `store-foreign` if the store is another fleet's. The evidence is the running agents' ids, and `claimant`: the
+ * CAs and node ids in the operator's files.
+ */
+export async function refuseForeignStore(
+  { cluster, claimant, isDryRun }: Pick<RestoreCluster, "cluster" | "claimant" | "isDryRun">,
+  objects: ObjectStore,
+  running: readonly RunningAgent[],
+): Promise<void> {
+  const evidence = { ...claimant, nodes: [...claimant.nodes, ...running.map(({ node }) => node)] };
+  // Both functions return the same verdict, but `claimStore` may also record the ownership in the store.
+  const ownership = await (isDryRun === true ? checkOwnership : claimStore)(objects, cluster, evidence);
+  if (ownership === "own") return;
+  // The rejection is final if the operator's CAs do not match. It is also final for `unproven`, which means that the
+  // store has neither an owner record nor any write of this cluster's members.
+  if (claimant.authorities.length > 0 || ownership === "unproven") throw foreignStore(objects, cluster);
+  // An operator who has only a token has no CA with which to prove ownership, so let an agent check the store. An agent
+  // in an old generation restarts when it is asked, so a dry run must not ask such an agent.
+  const storeGeneration = await newestGeneration(objects, cluster);
+  const agentToAsk = running.find(({ generation }) => isDryRun !== true || generation >= storeGeneration);
+  if (agentToAsk !== undefined) await checkGeneration(agentToAsk);
+}
+
+/** Throws unless the cluster is in the state that the request expects. */
+export async function assertClusterState(restore: RestoreCluster, running: readonly RunningAgent[]): Promise<void> {
+  const { fleet, cluster, mode, isDryRun, from } = restore;
+  const tunnelAgent = entryAgentOf(fleet);
+  if (mode === "rollback") {
+    // A request without `from` rebuilds the global index. Its dry run needs no agent.
+    const isRebuildPreview = isDryRun === true && from === undefined;
+    if (running.length > 0 || isRebuildPreview) return;
+    if (tunnelAgent !== undefined && tunnelAgent.cluster !== cluster) throw outOfReach(tunnelAgent, cluster);
+    throw new AppError("region-unreachable", `no agent of ${cluster} answers`, {
+      hint: "Are they running, and is the port open? `restore` works without them.",
+    });
+  }
+  if (isDryRun === true) return;
+  if (mode === "restore") {
+    const isRunning = running.length > 0 || (await answersRouters(fleet, cluster));
+    const hasNobodyResponded = isRunning === undefined; // Neither an agent nor a router.
+    if (hasNobodyResponded && tunnelAgent !== undefined)
+    throw outOfReach(tunnelAgent, cluster, "Nothing was changed. --replace restores it whether it runs or not.");
+  if (isRunning === true) {
+    const who = namesOf(running) || "it answers the routers, though not this host";
+    throw new AppError("data-dir-not-empty", `${cluster} is running (${who}), so nothing was changed`, {
+      hint: "Agents with empty disks restore themselves. --replace takes a running cluster back to the checkpoint; --dry-run shows what that changes.",
+    });
+  }
+  }
+  refuseLocalData(restore, new Set(running.map(({ api }) => api)));
+}

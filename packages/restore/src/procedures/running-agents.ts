@@ -1,0 +1,89 @@
+/**
+ * Finds out which agents of a cluster are running, as the first step of an operator's restore. Each agent reports its
+ * generation (the numbered period between two restores), and a digest of each table. Agents with equal digests have the
+ * same rows, so later steps read only one of them.
+ */
+import { PatinaClient } from "@patina/api/client";
+import { isUpFor } from "@patina/base";
+import { API } from "@patina/contract";
+import { TOKENS, ORDERS, MEMBERS_TABLE_NAME, SCHEMAS_TABLE_NAME } from "@patina/database";
+import { type FleetAgent, type Fleet, mapLimited, agentsOfCluster, isUnreachable } from "@patina/operator";
+import { INDEX_TABLES } from "@patina/placement";
+
+export interface RunningAgent extends FleetAgent {
+  readonly node: string;
+  readonly generation: number;
+  /** A digest of the records that survive a restore: tokens, drains and events. */
+  readonly preservedRecordsDigest: string;
+  /** A digest of only the tokens, revocations and drains. */
+  readonly ordersDigest: string;
+  /** A digest of the applied schema and the user's tables, which excludes the global index. */
+  readonly userDataDigest: string;
+}
+
+export const ANSWER_WITHIN_MS = 5000;
+/** A generation check gets more time, because the agent has to query the object store. */
+const CHECK_WITHIN_MS = 30_000;
+const NAMED_MAX = 5;
+
+/** Returns the cluster's running agents. Throws if an agent rejects the operator's credential. */
+export async function askAgents(fleet: Fleet, cluster: string): Promise<RunningAgent[]> {
+  const responses = await mapLimited(agentsOfCluster(fleet, cluster), async (agent) => describeAgent(agent, cluster));
+  return responses.filter((agent) => agent !== undefined);
+}
+
+/** Reads an agent's generation and digests. Undefined if it is unreachable, or belongs to another cluster. */
+export async function describeAgent(agent: FleetAgent, clusterName: string): Promise<RunningAgent | undefined> {
+  try {
+    const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
+    const { node, cluster, tables } = await client.call(API.getDigest);
+    if (cluster.name !== clusterName) return undefined;
+    const ordersDigest = [tables[TOKENS.table], tables[ORDERS.table]].join();
+    return {
+      ...agent,
+      node,
+      generation: cluster.generation,
+      preservedRecordsDigest: [ordersDigest, tables[MEMBERS_TABLE_NAME]].join(),
+      ordersDigest,
+      userDataDigest: Object.entries(tables)
+        .flatMap(([table, digest]) => (isUserData(table) ? `${table} ${digest}` : []))
+        .sort()
+        .join(),
+    };
+  } catch (thrown) {
+    if (isUnreachable(thrown)) return undefined;
+    throw thrown;
+  }
+}
+
+function isUserData(table: string): boolean {
+  return table === SCHEMAS_TABLE_NAME || !(table.startsWith("_patina_") || INDEX_TABLES.includes(table));
+}
+
+/**
+ * The ids of the running nodes. If the command reaches the cluster through a tunnel, it has to ask the agent at the
+ * tunnel's end about the others.
+ */
+export async function runningNodes(running: readonly RunningAgent[]): Promise<Set<string>> {
+  const tunnelAgent = running.find(({ through }) => through !== undefined);
+  const membership =
+    tunnelAgent && (await new PatinaClient(tunnelAgent.api, { timeoutMs: ANSWER_WITHIN_MS }).call(API.listMembers));
+  const alive = membership?.members.flatMap(({ nodeId, state }) => (isUpFor("work", state) ? nodeId : [])) ?? [];
+  return new Set([...running.map(({ node }) => node), ...alive]);
+}
+
+/**
+ * Makes the agent read the newest generation in its store, and returns that number. The agent restarts if it is in an
+ * older generation.
+ */
+export async function checkGeneration({ api }: FleetAgent): Promise<number> {
+  const client = new PatinaClient(api, { timeoutMs: CHECK_WITHIN_MS });
+  return (await client.call(API.checkGeneration)).generation ?? 0;
+}
+
+/** Lists agents for a message, as in "a, b, c, d, e and 2 more". */
+export function namesOf(agents: readonly FleetAgent[]): string {
+  const more = agents.length > NAMED_MAX ? ` and ${agents.length - NAMED_MAX} more` : "";
+  const names = agents.slice(0, NAMED_MAX).map(({ name }) => name);
+  return names.join(", ") + more;
+}

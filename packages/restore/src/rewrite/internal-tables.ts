@@ -1,0 +1,34 @@
+/**
+ * Reads two of Patina's internal tables from a running agent, so that an undo or a replay knows which rows to leave
+ * alone. `_patina_moves` has a JSON note for each machine that moved between regions. `_patina_registrars` lists the
+ * registrars, the processes that keep a worker's rows up to date.
+ */
+import { PatinaClient } from "@patina/api/client";
+import { rowsTable, type TableSchema } from "@patina/database";
+import { select } from "./exact-query.js";
+
+const MOVES = rowsTable("_patina_moves");
+const REGISTRARS = rowsTable("_patina_registrars");
+
+/** The notes about a table's machines that moved between regions, by id. */
+export async function moveNotes(client: PatinaClient, table: TableSchema): Promise<Map<string, string>> {
+  const rows = await select(client, ["id", "note"], `${MOVES} WHERE tbl = ?`, [table.name]);
+  return new Map(rows as [string, string][]);
+}
+
+/** When each machine's move note was written, in Unix milliseconds. */
+export async function moveTimes(client: PatinaClient, table: TableSchema): Promise<Map<string, number>> {
+  const rows = await select(client, ["id", "at"], `${MOVES} WHERE tbl = ?`, [table.name]);
+  return new Map(rows.map(([id, at]) => [String(id), Number(at)]));
+}
+
+/** When a machine last moved from or to this region, in Unix ms; 0 if none ever did. */
+export async function lastMoveMs(client: PatinaClient): Promise<number> {
+  const [row] = await select(client, ["at"], `${MOVES} ORDER BY at DESC LIMIT 1`, []);
+  return Number(row?.[0] ?? 0);
+}
+
+/** The registrars whose leases have not expired. */
+export async function runningRegistrars(client: PatinaClient): Promise<[worker: string, source: string][]> {
+  return (await select(client, ["worker", "source"], `${REGISTRARS} WHERE lapsed = 0`, [])) as [string, string][];
+}
